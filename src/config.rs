@@ -119,12 +119,12 @@ pub struct NodeConfig {
 /// Which clients may use a dangerous command.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Allowed {
-    /// No client is allowed.
+    /// No client may use the dangerous command.
     #[default]
     No,
-    /// Every client is allowed.
+    /// Every client may use the dangerous command.
     Yes,
-    /// Only clients on the same machine.
+    /// Only clients on the same machine may use the dangerous command.
     Local,
 }
 
@@ -158,7 +158,7 @@ pub enum EngineKind {
 /// An error in a config file, with its location and a suggested fix.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigError {
-    /// The file's path as the user gave it.
+    /// The path of the config file, as the user gave it.
     pub file: PathBuf,
     /// The line number, starting at 1, or `None` if the error concerns the whole file.
     pub line: Option<usize>,
@@ -230,8 +230,8 @@ impl Config {
         self.nodes.iter().find(|node| node.name == name)
     }
 
-    /// Returns how many nodes of this config have the same host in their peer address as `node`,
-    /// including `node` itself.
+    /// Returns how many configured nodes, including `node`, have the same host in their peer
+    /// address as `node`.
     pub fn nodes_on_machine(&self, node: &NodeConfig) -> usize {
         let host = |node: &NodeConfig| node.peer.rsplit_once(':').map(|(host, _)| host.to_owned());
         let own = host(node);

@@ -138,7 +138,7 @@ fn first_word(text: &str) -> String {
     text.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect()
 }
 
-/// Returns the rule violations in a file of this module.
+/// Returns the rule violations in `text`, the source of a file that belongs to `module`.
 fn violations(module: &str, text: &str) -> Vec<String> {
     let code = code(text);
     let mut violations = Vec::new();

@@ -130,8 +130,8 @@ pub struct RecoverArgs {
     /// The surviving node whose data the new cluster starts from.
     #[arg(long, value_name = "NAME")]
     pub node: String,
-    /// Nodes to exclude from the comparison of survivors, because they are lost or you give up
-    /// their writes.
+    /// Nodes whose logs are not compared with the surviving node's, because they are lost or you
+    /// accept losing their writes.
     #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
     pub without: Vec<String>,
     /// Skip commands that panic while the log is replayed, even though they may have been

@@ -22,7 +22,8 @@ pub fn depends_on_values(spec: &Spec, args: &[Bytes]) -> bool {
     spec.cost.depends_on_values(args)
 }
 
-/// Returns the result size that the arguments alone imply. The arity must be valid.
+/// Estimates the size of a command's result from its arguments alone. The caller must have checked
+/// the number of arguments.
 pub fn of_arguments(spec: &Spec, args: &[Bytes]) -> usize {
     (spec.cost.asked)(args).min(PAIR_BYTES_LIMIT)
 }
@@ -59,8 +60,8 @@ pub fn worst(spec: &Spec, args: &[Bytes]) -> usize {
     if depends_on_values(spec, args) { PAIR_BYTES_LIMIT } else { of_arguments(spec, args) }
 }
 
-/// Returns the estimated reply size of a command that reads many keys or a key range, for use when
-/// the read is part of a log entry. Returns 0 for other commands.
+/// Returns the estimated reply size of a command that reads many keys or a key range as part of a
+/// log entry. Returns 0 for other commands.
 pub fn of_multi_key_read(spec: &Spec, args: &[Bytes]) -> usize {
     if (spec.cost.values)(args) == Values::Many { ENTRY_ESTIMATE_MAX } else { 0 }
 }

@@ -81,7 +81,7 @@ const SLOTS: usize = 1024;
 /// The index of commands by name. A command's numeric index is its position in `slots`, and
 /// subcommands are numbered from `SLOTS` on.
 struct Lookup {
-    /// A hash table by name, with linear probing.
+    /// A hash table of the command specs, keyed by command name, with linear probing.
     slots: Box<[Option<&'static Spec>]>,
     subcommands: Vec<&'static Spec>,
 }
@@ -140,7 +140,7 @@ pub fn index_of_call(index: usize, spec: &Spec, args: &[Bytes]) -> usize {
     at.map_or(index, |at| SLOTS + at)
 }
 
-/// Returns the spec with this index.
+/// Returns the command spec at `index` in the command table.
 pub fn at(index: usize) -> Option<&'static Spec> {
     let lookup = LOOKUP.get_or_init(build_lookup);
     match index.checked_sub(SLOTS) {
@@ -232,8 +232,8 @@ mod tests {
 
     #[test]
     fn commands_with_several_specs_are_not_fast() {
-        // Consecutive calls of a fast command in a pipeline share one lookup by command name, so
-        // the spec must not depend on the arguments.
+        // Consecutive pipelined calls of a command with the `fast` flag share one lookup by name,
+        // so the command's spec must not depend on its arguments.
         let has_one_spec =
             |spec: &Spec| spec.more.subcommands.is_empty() && spec.more.variant.is_none();
         assert!(all().all(|spec| has_one_spec(spec) || !spec.has(Flag::Fast)));

@@ -17,11 +17,11 @@ pub struct OutputLimit {
 /// The output limits for each class of clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OutputLimits {
-    /// The limit on replies.
+    /// The output buffer limit of Redis' `normal` client class, which applies to replies.
     pub normal: OutputLimit,
     /// This limit is stored but unused, because replicas do not connect as clients.
     pub replica: OutputLimit,
-    /// The limit on published messages and invalidations.
+    /// The output limit for pub/sub messages and CLIENT TRACKING invalidations.
     pub pubsub: OutputLimit,
 }
 

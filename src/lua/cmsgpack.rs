@@ -10,7 +10,7 @@ use super::output::Output;
 /// The nesting limit for encoding. Deeper tables are encoded as nil.
 const DEPTH_WRITTEN_MAX: usize = 16;
 
-/// Creates the library's table.
+/// Creates the Lua table that holds the `cmsgpack` functions.
 pub fn table(lua: &Lua) -> Result<Table> {
     let table = lua.create_table()?;
     let functions: [(&str, Function); 4] = [
@@ -201,7 +201,7 @@ struct Open {
 }
 
 enum Key {
-    /// The next index of an array.
+    /// The index at which the array's next element is stored.
     Index(usize),
     /// The map key that is waiting for its value, if any.
     Map(Option<Value>),
@@ -215,8 +215,8 @@ enum Item {
 }
 
 impl<'a> Reader<'a> {
-    /// Decodes one complete value. `held` is the number of earlier results, which count towards the
-    /// stack limit.
+    /// Decodes one complete value. `held` is the number of values already decoded, which count
+    /// towards the Lua stack limit.
     fn value(&mut self, held: usize) -> Result<Value> {
         loop {
             let (left, key) = match self.item()? {

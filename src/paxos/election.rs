@@ -43,10 +43,11 @@ pub(super) struct ReceivedPromise {
     pub last: Position,
     pub base: Index,
     pub chosen: Index,
-    /// The ballot of the entry at `chosen`. It is `None` if the sender runs cluster version 0.
+    /// The ballot of the entry at the sender's highest chosen index, `chosen`. It is `None` if the
+    /// sender runs cluster version 0.
     pub chosen_ballot: Option<Ballot>,
-    /// The sender's replicated clock (the time by which keys expire) at `heard_us`, or 0 if the
-    /// sender's clock was not synchronized.
+    /// The time on the sender's replicated clock (by which keys expire) when this promise arrived,
+    /// at `heard_us`. It is 0 if that clock was not synchronized.
     pub time_ms: u64,
     pub heard_us: u64,
 }
@@ -105,7 +106,8 @@ impl Replica {
         }
     }
 
-    /// Returns whether this node may promise a new ballot now.
+    /// Returns whether this node may promise a new ballot now. It must be a voter, be past its wait
+    /// after a restart, and neither hold nor have granted an unexpired lease.
     pub(super) fn willing(&self) -> bool {
         let leads = match &self.role {
             Role::Leader(leading) => self.now_us < leading.lease_until_us,
@@ -261,17 +263,17 @@ impl Replica {
             return self.lead_if_promises_still_count(ballot, &promises);
         }
         if best.base > self.chosen {
-            // The most up-to-date node has compacted the entries that this node needs. Only a
-            // snapshot could close the gap, and only a leader sends snapshots, so nominate that
-            // node instead.
+            // The most up-to-date node has compacted the entries that this candidate needs. Only a
+            // snapshot could close the gap, and only a leader sends snapshots, so ask that node to
+            // stand for election instead.
             self.role = Role::Follower;
             self.election_at_us = self.now_us + 2 * self.settings.lease_us + self.jitter_us();
             return self.send(best.node, Message::Nominate { ballot });
         }
         self.following.matched = self.chosen;
         if best.last.index <= self.chosen {
-            // The other node's log ranks higher, but it ends within the chosen entries that this
-            // node already has, so there is nothing to fetch.
+            // The other node's log is more up to date by ballot and index, but it holds only chosen
+            // entries that this node already has. There is nothing to fetch.
             self.truncate_after(self.chosen);
             return self.lead_if_promises_still_count(ballot, &promises);
         }
@@ -376,14 +378,14 @@ impl Replica {
         }
     }
 
-    /// Returns the index up to which the log copied during the election is known to be chosen. The
-    /// new leader needs this index because a member that lost its disk votes only once the entry
-    /// that readmits it is known to be chosen. Without that member's vote, the leader might never
-    /// get the entry chosen again.
+    /// Returns the index up to which the log that the candidate copied during the election is known
+    /// to be chosen. A member that lost its disk votes again only once the entry that readmits it
+    /// is known to be chosen. The new leader therefore needs this index: without that member's
+    /// vote, it might never get that entry chosen again.
     ///
-    /// Returns `None` if a promise names a chosen entry that the copied log lacks. The copied log
-    /// holds everything chosen under lower ballots, so that entry was chosen under a higher ballot
-    /// and reached the sender in a snapshot. This candidate is outdated.
+    /// Returns `None` if this candidate is outdated, which is the case if a promise names a chosen
+    /// entry that the copied log lacks. The copied log holds everything chosen under lower ballots,
+    /// so that entry was chosen under a higher ballot and reached the promising node in a snapshot.
     fn chosen_by_promises(&self, promises: &[ReceivedPromise]) -> Option<Index> {
         let mut chosen = self.chosen;
         for promise in promises {

@@ -74,7 +74,7 @@ impl Membership {
         self.members.len()
     }
 
-    /// Returns the member with this id, if there is one.
+    /// Returns the member with the id `id`, if there is one.
     pub fn get(&self, id: NodeId) -> Option<&Member> {
         self.members.get(usize::from(id.0))
     }

@@ -20,8 +20,8 @@ use crate::net::WriteHalf;
 /// The size limit of one batch of writes, unless a single frame is larger.
 const BATCH_BYTES: usize = 1024 * 1024;
 /// The largest payload that the caller of `push` writes to the socket itself. Larger frames hold
-/// many clients' writes and are left to the connection's task, so that the consensus loop can start
-/// its own disk write first.
+/// many clients' writes. The connection's task sends those, so that the consensus loop can start
+/// its own disk write sooner.
 const DIRECT_WRITE_BYTES_MAX: usize = 1024;
 
 /// An element of the outgoing queue: a whole frame, or the rest of a partly written frame.
@@ -29,7 +29,7 @@ const DIRECT_WRITE_BYTES_MAX: usize = 1024;
 pub(super) enum Piece {
     /// A frame's payload, without the header.
     Frame(Bytes),
-    /// The rest of a frame of which `push` could write only a part to the socket.
+    /// The unwritten rest of a frame that `push` wrote only partly to the socket.
     Remainder(Bytes),
 }
 
@@ -44,7 +44,7 @@ impl Piece {
 
 #[derive(Debug, Default)]
 struct State {
-    /// The stream, or `None` while disconnected.
+    /// The write half of the connection to the peer, or `None` while disconnected.
     writer: Option<WriteHalf>,
     pieces: VecDeque<Piece>,
     /// The size in bytes of all frames that are queued or being written.
@@ -137,7 +137,8 @@ impl Queue {
         state.pieces.drain(..count).collect()
     }
 
-    /// Reports that a batch has been written, so its bytes no longer count against the limit.
+    /// Records that `batch` has been written to the socket, so its bytes no longer count against
+    /// the queue's size limit.
     pub(super) fn written(&self, batch: &[Piece]) {
         let bytes: usize = batch.iter().map(Piece::size_bytes).sum();
         let mut state = self.state.lock();

@@ -148,7 +148,8 @@ proptest! {
         prop_assert!(read(bytes).is_err());
     }
 
-    /// Arbitrary fields with valid checksums must cause neither a panic nor a huge allocation.
+    /// Reading a snapshot with corrupt fields but valid checksums must cause neither a panic nor a
+    /// huge allocation.
     #[test]
     fn damage_with_valid_checksums_never_panics(
         changes in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..6),

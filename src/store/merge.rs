@@ -99,7 +99,8 @@ pub(super) fn scan_merged<'a>(
     Ok(())
 }
 
-/// Visits the memtable rows that precede an engine row, and then the newest version of that row.
+/// Visits the memtable rows that precede `row` in scan order, and then the newest version of `row`.
+/// `row` is the next row from the storage engine.
 fn visit_through(
     merged: &mut Merged<'_>,
     row: &[u8],

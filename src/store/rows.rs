@@ -23,11 +23,11 @@ pub enum StoreError {
     /// it may block.
     #[error("the row is not in memory")]
     NotInMemory,
-    /// The scan would need a slow sort, and the caller disallowed that. The caller should retry
-    /// where it may block.
+    /// The scan would first have to sort a memtable, which is slow, and the caller disallowed that.
+    /// The caller should retry on a thread that may block.
     #[error("the store would have to wait")]
     WouldWait,
-    /// The state is being rebuilt, or was rebuilt after this view was taken.
+    /// The store is being rebuilt from a snapshot, or was rebuilt after the caller took its view.
     #[error("the store is being rebuilt from a snapshot")]
     Replaced,
     /// The command or transaction that is being applied exceeded the limit on the work it may do.
@@ -47,8 +47,8 @@ pub trait Rows {
         Ok(())
     }
 
-    /// Returns the log index of this state, or `None` if it is unknown or a log entry is being
-    /// applied.
+    /// Returns the index of the last log entry applied to these rows. Returns `None` if it is
+    /// unknown or an entry is being applied.
     fn index(&self) -> Option<u64> {
         None
     }

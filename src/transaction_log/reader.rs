@@ -24,7 +24,7 @@ impl Reader {
         Reader { index }
     }
 
-    /// Returns the position before the first entry.
+    /// Returns the position (index and ballot) that precedes the first entry still in the log.
     pub fn base(&self) -> Position {
         self.index.read().base
     }

@@ -41,7 +41,7 @@ const POLL_EVERY: Duration = Duration::from_millis(10);
 pub enum Stop {
     Violation(Violation),
     Interrupted,
-    /// The runner itself failed.
+    /// The chaos test program itself failed, not the cluster under test.
     Failed(anyhow::Error),
 }
 
@@ -185,7 +185,8 @@ impl FaultInjector {
         });
     }
 
-    /// Runs all steps of the active faults that are ready. With `hurry`, `Step::Wait` is skipped.
+    /// Advances each active fault by running its steps until one has to wait. If `hurry` is set,
+    /// `Step::Wait` is skipped.
     fn advance_faults(&mut self, hurry: bool) -> RunResult {
         let mut active = std::mem::take(&mut self.active);
         for fault in &mut active {
@@ -206,7 +207,7 @@ impl FaultInjector {
         Ok(())
     }
 
-    /// Runs or polls one step, and returns whether it is complete.
+    /// Runs or polls one step of a fault, and returns whether the step is complete.
     fn take_step(&mut self, step: &Step, fault: &mut Active, hurry: bool) -> Result<bool, Stop> {
         match step {
             Step::Kill(member_id) => self.cluster.nodes[*member_id].kill(),

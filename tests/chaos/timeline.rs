@@ -35,7 +35,8 @@ pub struct Fault {
 }
 
 impl Fault {
-    /// Returns whether this period overlaps the fault or the recovery time after it.
+    /// Returns whether the period from `from_us` to `until_us` overlaps this fault or the recovery
+    /// time after it.
     fn overlaps(&self, from_us: u64, until_us: u64) -> bool {
         let end_us = self.ended_us.map_or(u64::MAX, |us| us + AFTERMATH_US);
         self.began_us <= until_us && from_us <= end_us
@@ -63,8 +64,8 @@ impl Gap {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Gaps {
     pub injected: usize,
-    /// The longest write outage around the faults that overlapped no other fault, or `None` if
-    /// there were no such faults.
+    /// The longest write outage during a fault that overlapped no other fault, or `None` if there
+    /// was no such fault.
     pub alone: Option<Gap>,
     /// The longest write outage around any fault of this kind.
     pub any: Gap,
@@ -128,7 +129,8 @@ impl Timeline {
         gaps
     }
 
-    /// Returns whether no other fault overlapped this one, counting the recovery time after each.
+    /// Returns whether no other fault overlapped `fault`. The recovery time after a fault counts as
+    /// part of that fault.
     fn is_alone(&self, fault: &Fault) -> bool {
         let until_us = fault.ended_us.map_or(u64::MAX, |us| us + AFTERMATH_US);
         let meets = |other: &&Fault| other.overlaps(fault.began_us, until_us);

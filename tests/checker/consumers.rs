@@ -25,7 +25,7 @@ pub const GROUP: &str = "workers";
 /// An operation on the stream.
 #[derive(Clone, Debug)]
 pub enum StreamOp {
-    /// XADD of the operation's number.
+    /// An XADD whose value is the number of this operation.
     Add,
     /// XREADGROUP of up to `count` new entries.
     ReadGroup { consumer: u32, count: u32 },
@@ -180,14 +180,14 @@ struct Entry {
 #[derive(Default)]
 pub struct Consumers {
     names: u32,
-    /// The entries, by the operation that added them.
+    /// The stream entries, keyed by the number of the XADD operation that added them.
     entries: BTreeMap<usize, Entry>,
     ids: BTreeMap<Id, usize>,
     /// The completion time of each XADD, with the highest id returned up to then.
     highest: Vec<(u64, Id)>,
     /// The XACKs that returned 0 because the entry was not pending.
     failed_acks: Vec<(Id, Times)>,
-    /// The final state, which must be set before `check` is called.
+    /// The state of the stream at the end of the test. It must be set before `check` is called.
     pub end: Option<FinalStream>,
 }
 
@@ -383,8 +383,8 @@ pub fn is_without_group(reply: &Reply) -> bool {
     matches!(reply, Reply::Error(text) if text.starts_with("NOGROUP"))
 }
 
-/// Returns whether `owner` can own the entry: no other consumer definitely received it later, or
-/// `owner` has a read or claim with an unknown outcome.
+/// Returns whether `entry` can be pending for the consumer `owner`. It can if no other consumer
+/// definitely received it later, or if `owner` has a read or claim with an unknown outcome.
 fn may_own(entry: &Entry, owner: &str, unanswered: &[&StreamOp]) -> bool {
     let is_owner = |consumer: &u32| consumer.to_string() == owner;
     let is_last = |(consumer, times): &(u32, Times)| {
@@ -419,8 +419,9 @@ fn a_delivered_entry_is_acknowledged_or_pending_for_one_consumer() {
         (StreamOp::Claim { consumer, idle_ms: 1, count: 1 }, Reply::Array(parts))
     };
     let done = |reply| (StreamOp::Acknowledge { id: ID }, Reply::Integer(reply));
-    // Adds one entry and runs `stream_ops` in sequence. `last` and `owner` give the final state,
-    // and `unanswered` the operations with an unknown outcome.
+    // Checks a history that adds one stream entry and then runs `stream_ops` in sequence. At the
+    // end, `last` is the group's last delivered id, and `owner` is the consumer for which the entry
+    // is pending. `unanswered` lists the operations with an unknown outcome.
     let run = |stream_ops: &[(StreamOp, Reply)],
                last: Id,
                owner: Option<u32>,

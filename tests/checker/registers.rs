@@ -46,11 +46,13 @@ pub enum Action {
     /// A write that returns the old value. The fields are the value written and the value returned;
     /// the outer `None` means that the result is unknown.
     Exchange(usize, Option<Option<usize>>),
-    /// A deletion, with whether the register had a value, if that is known.
+    /// A deletion. The field says whether the register had a value, and is `None` if that is
+    /// unknown.
     Delete(Option<bool>),
 }
 
-/// Returns the action that a reply reports, or `None` if the reply is malformed.
+/// Converts the reply to operation `op` into a register action for the checker. Returns `None` if
+/// the reply is malformed.
 pub fn action(kind: &Kind, op: usize, reply: &Reply) -> Option<Action> {
     let value = |reply: &Reply| match reply {
         Reply::Null => Some(None),
@@ -220,7 +222,8 @@ fn search(recorded: &[RecordedOp]) -> Search {
         if seen.len() > STATES_MAX {
             return Search::GivenUp;
         }
-        // An operation may come next if no remaining operation completed before it was invoked.
+        // An operation may come next in the linearization unless it was invoked after another
+        // remaining operation completed.
         let left = || (placed.placed_below..recorded.len()).filter(|index| !placed.has(*index));
         let first_completed_us =
             left().filter_map(|index| recorded[index].completed_us).min().unwrap_or(u64::MAX);

@@ -70,7 +70,7 @@ fn commands_newer_than_the_cluster_version_stay_out_of_the_log() {
     assert!(is_error(&client.ask(&[b"SORT", b"l", b"STORE", b"d"]), "TRYAGAIN"));
     let set_events = [b"CONFIG" as &[u8], b"SET", b"notify-keyspace-events", b"KEA"];
     assert!(is_error(&client.ask(&set_events), "TRYAGAIN"));
-    // A transaction that writes also puts its reads in the log.
+    // If a transaction contains a write, its read commands go through the log too.
     for read in [&[b"HGET" as &[u8], b"h", b"f"][..], &[b"SORT", b"l"]] {
         assert_eq!(client.ask(&[b"MULTI"]), Reply::OK);
         assert_eq!(client.ask(&[b"SET", b"a", b"1"]), Reply::QUEUED);
@@ -158,8 +158,8 @@ fn version_1_refuses_results_that_are_too_large_together() {
     assert_eq!(client.ask(&[b"DBSIZE"]), Reply::Integer(51 - refused as i64));
 }
 
-/// Another client's write that is still in flight can make a value large, and no size estimate
-/// accounts for that.
+/// At cluster version 1, small writes must stay bounded even if another client's write in flight
+/// makes their value large. No size estimate accounts for such a write.
 #[test]
 fn version_1_bounds_short_writes_to_a_value_that_became_long() {
     let mut client = Client::new();
@@ -214,7 +214,7 @@ fn expensive_reads_run_as_long_reads() {
     }
 }
 
-/// Returns a WATCH request for the keys with these numbers.
+/// Returns a WATCH request with one key for each number in `keys`.
 fn watch(keys: std::ops::Range<usize>) -> Request {
     let keys = keys.map(|key| Bytes::from(format!("k{key:07}")));
     Request { arguments: [Bytes::from("WATCH")].into_iter().chain(keys).collect() }
@@ -244,7 +244,8 @@ fn many_watched_keys_are_checked_in_a_long_read() {
     let gets = vec!["GET a"; 3000];
     ask(vec![watch(0..3000)]);
     assert_eq!(ask(in_multi(&gets)), (1, Reply::Array(vec![Reply::Null; 3000])));
-    // A read that is too large to run inline also detects that a watched key has changed.
+    // A read-only transaction that is too large to run on the I/O thread also detects that a
+    // watched key has changed.
     ask(vec![watch(0..3000), watch(3000..6000), request("SET k0005999 1")]);
     assert_eq!(ask(in_multi(&["GET a"])), (1, Reply::NullArray));
 }

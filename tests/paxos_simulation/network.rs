@@ -43,8 +43,8 @@ pub enum Event {
 }
 
 impl Event {
-    /// Returns the node that the event is for, and the process number if it is for one process
-    /// only.
+    /// Returns the node that the event is for. If the event applies only to one run of that node
+    /// between restarts, also returns the process number of that run.
     pub fn target(&self) -> Option<(usize, Option<u32>)> {
         match self {
             Event::Deliver { to, .. } => Some((*to, None)),
@@ -109,7 +109,7 @@ pub enum Cut {
 struct Link {
     cut: Cut,
     cut_until_us: u64,
-    /// The arrival time of the last in-order message.
+    /// The arrival time of the latest message that was scheduled for in-order delivery.
     last_us: u64,
 }
 
@@ -141,8 +141,8 @@ impl Links {
         self.link(from, to, channel).cut_until_us > now_us
     }
 
-    /// Returns the arrival time of a message that is sent now with this delay, or `None` if it is
-    /// lost.
+    /// Returns the arrival time of a message that is sent at `now_us` with a delay of `delay_us`,
+    /// or `None` if the message is lost.
     pub fn arrives_us(
         &mut self,
         (from, to, channel): (usize, usize, usize),

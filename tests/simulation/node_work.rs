@@ -32,8 +32,8 @@ impl World {
         }
         let entries = saves.iter().flat_map(|save| &save.entries);
         let largest = entries.map(|entry| entry.value.size_bytes()).max().unwrap_or(0);
-        // Record the size before the write can fail, because the entry may be sent to followers in
-        // any case.
+        // Record the size of the largest entry before writing to the log. The entry may be sent to
+        // followers even if that write fails.
         self.entry_bytes_max = self.entry_bytes_max.max(largest);
         let Some(process) = self.process(node) else { return };
         process.queued.extend(saves);
@@ -468,8 +468,8 @@ impl World {
         self.after(delay_us, Event::Flush { node, generation });
     }
 
-    /// Reads every row of every store, because a flipped bit is only detected on a read, and
-    /// restarts the nodes where that fails. Returns true if all stores are intact.
+    /// Reads every row of every node's store, and restarts each node on which a read fails. Only a
+    /// read detects a flipped bit. Returns true if all stores are intact.
     pub fn restart_damaged_stores(&mut self) -> bool {
         let mut whole = true;
         for node in 0..self.plan.member_count {

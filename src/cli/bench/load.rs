@@ -83,12 +83,12 @@ impl Totals {
         self.by_kind.iter().map(Histogram::len).sum()
     }
 
-    /// Returns the latencies of one kind, in microseconds.
+    /// Returns the latencies of the commands of type `kind`, in microseconds.
     pub fn of(&self, kind: Kind) -> &Histogram<u64> {
         &self.by_kind[kind.position()]
     }
 
-    /// Returns the latencies of all kinds together, in microseconds.
+    /// Returns the latencies of all command types together, in microseconds.
     pub fn all(&self) -> Histogram<u64> {
         let mut all = Totals::new().by_kind.swap_remove(0);
         for histogram in &self.by_kind {
@@ -119,7 +119,8 @@ pub struct Shared {
 }
 
 impl Shared {
-    /// Creates the state for these servers, with the likely master first.
+    /// Creates the state that the benchmark clients share. `addresses` lists the servers, with the
+    /// likely master first.
     pub fn new(addresses: Vec<String>, threads: usize) -> Shared {
         assert!(!addresses.is_empty(), "a load needs a server");
         assert!(threads > 0, "a load needs a thread");
@@ -135,7 +136,7 @@ impl Shared {
         }
     }
 
-    /// Returns the number of errors so far, by first word.
+    /// Returns the number of errors so far, grouped by the first word of the error message.
     pub fn errors(&self) -> BTreeMap<String, u64> {
         self.errors.lock().clone()
     }
@@ -246,7 +247,7 @@ struct Round<'a> {
     shared: &'a Shared,
     totals: &'a Mutex<Totals>,
     sent: Instant,
-    /// When replies last arrived.
+    /// The time at which replies last arrived from the server.
     answered: Instant,
 }
 
@@ -274,7 +275,7 @@ impl Round<'_> {
 
 struct Connection {
     stream: Stream,
-    /// The index of the server's address.
+    /// The position of the connected server in the shared list of addresses.
     position: usize,
     buffer: BytesMut,
     /// A timer that fires when a pipeline may have timed out. It is reset only after it fires, not
@@ -431,7 +432,7 @@ pub(super) mod tests {
         address
     }
 
-    /// Runs one client briefly against these servers.
+    /// Runs one benchmark client briefly against the servers at `addresses`.
     async fn load(addresses: Vec<String>) -> Shared {
         let begin = Instant::now();
         let plan = Plan {

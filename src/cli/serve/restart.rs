@@ -22,8 +22,8 @@ pub fn exec_self() -> std::io::Error {
     command.args(arguments).exec()
 }
 
-/// Returns the path through which to re-execute the running program. If an upgrade has replaced the
-/// file, the path still refers to the old program, because the operator decides when the new
+/// Returns the path through which to re-execute the running program. The path refers to the old
+/// program even if an upgrade has replaced its file. This leaves it to the operator when the new
 /// version starts.
 fn program(running: &Path) -> PathBuf {
     // If the executable was deleted, the symlink's target ends in " (deleted)", and no such path

@@ -157,8 +157,9 @@ fn prefix_of_call(args: &[Bytes]) -> Result<KeyRange, Reply> {
     Ok(KeyRange::of_prefix(&args[1]))
 }
 
-/// A range with at most this many rows is deleted by the entry that holds the command. A larger
-/// range is deleted gradually by later entries. All nodes must use the same value.
+/// A key range with at most this many rows is deleted at once, by the log entry that holds the
+/// command. A larger range is deleted gradually by later log entries. All nodes must use the same
+/// value.
 const AT_ONCE_ROWS_MAX: usize = 1000;
 
 fn delete_range(keyspace: &mut Keyspace, range: KeyRange) -> Outcome {

@@ -22,7 +22,8 @@ pub const BMPOP_KEYS: KeySpec = KeySpec::counted(2, TAKE);
 /// The keys of `BLPOP key ... timeout`, BRPOP, BZPOPMIN and BZPOPMAX.
 pub const BPOP_KEYS: KeySpec = KeySpec::range(1, -2, TAKE);
 
-/// Returns the reply of a pop if none of its keys exists, or `None` if there is something to pop.
+/// Returns the null reply for a pop command if none of its keys exists. Returns `None` if there is
+/// something to pop.
 pub fn nothing_to_pop(
     view: &View,
     args: &[Bytes],

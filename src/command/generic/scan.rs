@@ -89,8 +89,8 @@ struct Position {
     since: Option<Version>,
 }
 
-/// The maximum length of a scan's upper bound, which is stored for every cursor. If the database's
-/// last key is longer, the bound is a truncated prefix of that key, rounded up.
+/// The maximum length of the key at which a scan ends. That key is stored for every cursor. If the
+/// database's last key is longer, the scan ends at a prefix of it, rounded up.
 const END_BYTES_MAX: usize = 256;
 
 impl Position {
@@ -116,8 +116,8 @@ impl Position {
         rest
     }
 
-    /// Encodes `since` (u64 and u32, zeros for `None`), the length of `end` (u32), `end` and
-    /// `after`.
+    /// Encodes the scan position as these fields, in order: `since` (u64 and u32, zeros for
+    /// `None`), the length of `end` (u32), `end` and `after`.
     fn encode(&self) -> Bytes {
         let after = self.after.as_deref().unwrap_or_default();
         let mut argument =

@@ -189,7 +189,7 @@ struct Search<'a> {
     destination: Option<&'a Bytes>,
     /// STOREDIST: store distances as the scores.
     stores_distance: bool,
-    /// The name of the keyspace event for the destination.
+    /// The name of the keyspace notification that is published for the destination key.
     event: &'static str,
 }
 
@@ -415,8 +415,8 @@ struct Match {
     metres: f64,
 }
 
-/// Appends the members in this score range that are inside the area, and stops once the length of
-/// `found` reaches `enough`.
+/// Appends to `found` the members that have a score in `scores` and lie inside `area`. Stops once
+/// `found` has `enough` members.
 fn find(
     set: &Elements,
     area: &Area,

@@ -175,7 +175,7 @@ fn lset(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     Ok(Reply::OK)
 }
 
-/// Parses LINSERT. The flag is true for AFTER.
+/// Parses LINSERT. The returned boolean is true for AFTER and false for BEFORE.
 fn parse_linsert(args: &[Bytes]) -> Result<(&[Bytes], bool), Reply> {
     check_elements([&args[4]])?;
     match () {
@@ -245,8 +245,8 @@ fn remove_in_one_pass(list: &mut Collection, element: &[u8], count: i64) -> Resu
     Ok(list.remove_equal(ranks, element)?)
 }
 
-/// Implements LREM for cluster version 1, which removes the occurrences one at a time and fails if
-/// their total size exceeds that version's limit for one command.
+/// Implements LREM as cluster version 1 does. It removes the occurrences one at a time, and fails
+/// if their total size exceeds that version's limit for one command.
 fn remove_singly(list: &mut Collection, wanted_element: &[u8], count: i64) -> Result<u64, Failure> {
     let wanted = if count == 0 { u64::MAX } else { count.unsigned_abs() };
     let (mut found, mut examined, mut work) = (Vec::new(), 0, WorkLimit::new());

@@ -94,7 +94,8 @@ struct WriteBudget {
 
 impl WriteBudget {
     fn take(&mut self, args: &[Bytes]) -> Result<(), Stopped> {
-        // The overhead of a command, in addition to its arguments.
+        // The bytes charged to the script's write budget for each command, in addition to its
+        // arguments.
         const COMMAND_BYTES: u64 = 64;
         let left = self.bytes.checked_sub(command_bytes(args) as u64 + COMMAND_BYTES);
         self.bytes = left.ok_or(Stopped)?;
@@ -135,8 +136,8 @@ pub(super) struct FromLog<'k, 'a> {
     /// The number of commands that the script has called.
     commands: u64,
     limits: ScriptLimits,
-    /// The cost, in Lua instructions, of called commands that the interpreter has not counted yet;
-    /// see [`Host::take_instructions`].
+    /// The cost of the Redis commands that the script has called, in Lua instructions, that has not
+    /// been charged to the interpreter yet; see [`Host::take_instructions`].
     uncounted_instructions: u64,
     seed: u64,
     failure: Option<Failure>,
@@ -327,8 +328,9 @@ impl<'v, 'a> OnView<'v, 'a> {
             }
             None => run(self.view),
         };
-        // A command's reply does not count against the read's limit on reply bytes, so restore that
-        // quota. A reply that the script keeps counts against the Lua memory limit instead.
+        // Replies to the commands that a script calls do not count against the limit on reply
+        // bytes, so restore that quota. A reply that the script keeps counts against the Lua memory
+        // limit instead.
         self.view.allow(ReadQuota { reply_bytes, ..self.view.left() });
         match self.view.exceeded().map_or(result, |what| Err(Failure::Exceeded(what))) {
             Ok(Some(reply)) | Err(Failure::Refused(reply)) => Ok(reply),

@@ -35,7 +35,8 @@ pub struct LuaCall {
 }
 
 impl LuaCall {
-    /// Returns `None` if the command does not run Lua.
+    /// Creates a `LuaCall` from a command and its arguments. Returns `None` if the command does not
+    /// run Lua.
     pub fn of(spec: &Spec, args: &[Bytes]) -> Option<LuaCall> {
         spec.runs_lua().then(|| LuaCall {
             is_function: spec.does(Behaviour::RunsFunction),

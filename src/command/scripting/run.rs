@@ -12,8 +12,8 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::keyspace::{Budget, Exceeded, Keyspace, ReadQuota, ScriptLimits, V2, View};
 use crate::lua::{Engine, Limits, Program, Stop};
 
-/// The number of Lua instructions that count as reading one row against the work limit of a read.
-/// Reading a row takes about as long as this many of the fastest instructions.
+/// This many Lua instructions are charged to a read's work limit like reading one row. Reading a
+/// row takes about as long as this many of the fastest instructions.
 const INSTRUCTIONS_PER_STEP: u64 = 200;
 
 /// The error of EVAL_RO and FCALL_RO for a script or function that declares flags without
@@ -26,8 +26,8 @@ thread_local! {
 }
 
 pub(super) fn with_engine<R>(run: impl FnOnce(&mut Engine) -> R) -> R {
-    // The engine is taken out of the thread-local while it runs, so that a panic drops it and it is
-    // not reused.
+    // Take the Lua engine out of the thread-local while it runs. A panic then drops the engine, so
+    // that it is never reused.
     let mut engine = ENGINE.take().unwrap_or_default();
     let result = run(&mut engine);
     ENGINE.set(Some(engine));

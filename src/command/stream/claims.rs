@@ -108,9 +108,8 @@ impl<'a> Claim<'a> {
     }
 }
 
-/// Creates the consumer if needed, and records the time of its last attempt to read or claim (the
-/// seen time). If `active` is true, entries were claimed, so the time of its last success (the
-/// active time) is set too.
+/// Creates the consumer if needed, and sets its seen time (its last attempt to read or claim). If
+/// `active` is true, entries were claimed, so its active time (its last success) is set too.
 fn mark_seen(
     stream: &mut Collection,
     group: StreamGroup,

@@ -239,7 +239,8 @@ fn bitpos(view: &View, args: &[Bytes]) -> Outcome {
         Some((position, byte)) => {
             (first / 8 + position as u64) as i64 * 8 + i64::from(byte.leading_zeros())
         }
-        // Without an explicit end, the string counts as padded with zeros on the right.
+        // If BITPOS is given no end position, it treats the string as padded with zeros on the
+        // right.
         None if !bit && !has_end => value.len() as i64 * 8,
         None => -1,
     }))

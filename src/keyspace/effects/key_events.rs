@@ -21,23 +21,23 @@ pub(super) const ROW: [u8; 5] = [0, 0, 0, 0, b'N'];
 /// A flag of `notify-keyspace-events`: a class of events, or a kind of channel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EventClass {
-    /// Commands that work on keys of any type.
+    /// Events from commands that work on keys of any type.
     Generic,
-    /// String commands.
+    /// Events from commands on strings.
     String,
-    /// List commands.
+    /// Events from commands on lists.
     List,
-    /// Set commands.
+    /// Events from commands on sets.
     Set,
-    /// Hash commands.
+    /// Events from commands on hashes.
     Hash,
-    /// Sorted set commands.
+    /// Events from commands on sorted sets.
     SortedSet,
     /// Expired keys.
     Expired,
     /// Never emitted, because keys are not evicted.
     Evicted,
-    /// Stream commands.
+    /// Events from commands on streams.
     Stream,
     /// Never emitted, because there are no modules.
     Module,
@@ -74,7 +74,8 @@ const LETTERS: [(u8, EventClass); 14] = [
     (b'm', Missed),
 ];
 
-/// The letter `A` is an alias for this many classes at the start of `LETTERS`.
+/// In `notify-keyspace-events`, the letter `A` stands for the first `ALL` event classes in
+/// `LETTERS`.
 const ALL: usize = 10;
 
 /// The setting `notify-keyspace-events`.
@@ -85,10 +86,12 @@ impl EventClasses {
     /// No events.
     pub const NONE: EventClasses = EventClasses(0);
 
-    /// All valid letters, in the order in which Redis' error message lists them.
+    /// All letters that are valid in `notify-keyspace-events`, in the order in which Redis' error
+    /// message lists them.
     pub const LETTERS: &str = "Ag$lshzxeKEtmdn";
 
-    /// Parses the setting as Redis does. Returns `None` if it contains an unknown letter.
+    /// Parses a value of `notify-keyspace-events` as Redis does. Returns `None` if it contains an
+    /// unknown letter.
     pub fn parse(letters: &[u8]) -> Option<EventClasses> {
         letters.iter().try_fold(EventClasses::NONE, |classes, letter| match letter {
             b'A' => Some(EventClasses(classes.0 | EventClasses::all().0)),
@@ -111,8 +114,8 @@ impl EventClasses {
         self.0 & 1 << class as u16 != 0
     }
 
-    /// Reads the replicated setting. Returns `None` if it was never set, in which case the config
-    /// file's value applies.
+    /// Reads the replicated value of `notify-keyspace-events`. Returns `None` if it was never set,
+    /// in which case the config file's value applies.
     pub fn read(rows: &(impl Rows + ?Sized)) -> Result<Option<EventClasses>, StoreError> {
         let Some(row) = rows.get(&ROW)? else { return Ok(None) };
         let damaged = || StoreError::Damaged(format!("invalid notify-keyspace-events row {row:?}"));
@@ -156,7 +159,7 @@ impl KeyEvent {
     }
 }
 
-/// A message or event that an entry produces for subscribers.
+/// A pub/sub message or keyspace notification that results from applying a log entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Published {
     /// A message that a client published. The node that proposed the log entry sends it to all

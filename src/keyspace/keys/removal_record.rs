@@ -44,7 +44,7 @@ const FINISHED: [u8; 5] = [0, 0, 0, 0, b'F'];
 const FINISHED_END: [u8; 5] = [0, 0, 0, 0, b'F' + 1];
 const FORMAT_FINISHED: u8 = 1;
 
-/// The most range deletions that may be in progress at a time. Every read checks its keys against
+/// The maximum number of range deletions in progress at a time. Every read checks its keys against
 /// all of them.
 pub const REMOVALS_MAX: usize = 64;
 /// The longest start or end key of a range that is deleted in the background. Both keys are stored
@@ -54,19 +54,19 @@ pub const BOUND_BYTES_MAX: usize = 64 << 10;
 /// The interval between rounds of range deletion or garbage collection, which leaves most of the
 /// time to client writes.
 pub const STEP_EVERY_MS: u64 = 10;
-/// How long a finished range deletion of record format 1 keeps its count of deleted keys for the
-/// waiting client.
+/// How long the number of deleted keys is kept for the waiting client after a range deletion
+/// finishes. This applies to deletions whose record is stored in format 1.
 pub const KEPT_MS: u64 = 60_000;
-/// The number of finished range deletions whose counts of deleted keys are kept. Each deletion
-/// takes at least [`STEP_EVERY_MS`], so a client that checks every second still finds its count.
-/// Changing the value would change how old log entries replay.
+/// How many finished range deletions keep a record of the number of keys they deleted. Each
+/// deletion takes at least [`STEP_EVERY_MS`], so a client that polls every second still finds its
+/// result. Changing the value would change how old log entries replay.
 pub const FINISHED_MAX: usize = 256;
 
 /// A range tombstone: the stored state of a key range that is being deleted in the background.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Removal {
-    /// Keys in the range that were last changed before this version count as deleted. The version
-    /// also identifies the range deletion.
+    /// The log position that identifies this range deletion. Keys in the range that were last
+    /// changed before this position count as deleted.
     pub version: Version,
     /// The row key prefix of the database that holds the keys.
     pub space: u32,
@@ -76,7 +76,7 @@ pub struct Removal {
     /// then are not counted as deleted.
     pub clock_ms: u64,
     /// The time on the replicated clock when this range deletion last deleted a batch of rows, or
-    /// when its turn to do so came.
+    /// when it became the next deletion to be worked on.
     pub stepped_ms: u64,
     /// The number of keys deleted so far.
     pub removed: u64,
@@ -96,8 +96,8 @@ impl Removal {
         self.finished_ms == 0 && older && self.range.contains(key)
     }
 
-    /// Returns when the range deletion's next round of deleting rows is due or, if the deletion has
-    /// finished, when this record can be deleted.
+    /// Returns the time at which the next batch of rows is due to be deleted. If the range deletion
+    /// has finished, returns the time at which this record can be removed.
     pub fn due_ms(&self) -> u64 {
         match self.finished_ms {
             0 => self.stepped_ms.saturating_add(STEP_EVERY_MS),
@@ -239,8 +239,8 @@ pub(super) fn put_finished(rows: &mut dyn RowsMut, removal: &Removal) -> Result<
     Ok(())
 }
 
-/// Returns the index of the range deletion that makes a key invisible: the first one that covers
-/// the key and began after the key's last change.
+/// Returns the index in `removals` of the range deletion that hides `key`. This is the first
+/// deletion that covers the key and began after the key's last change.
 pub(in crate::keyspace) fn hiding_removal(
     removals: &[Removal],
     space: u32,

@@ -12,19 +12,20 @@ use crate::store::{Rows, RowsMut, StoreError};
 pub struct Cache {
     location: Location,
     next_node: u64,
-    /// Nodes with this number or a higher one are not in the store yet.
+    /// B-tree nodes with this number or a higher one are not in the store yet.
     first_new: u64,
     /// Whether long separator keys (the lower bounds of children) are truncated when a branch is
     /// split or built. This is true from cluster version 2 on.
     pub(super) truncates_separators: bool,
-    /// The cached nodes by number. `None` marks a deleted node.
+    /// The cached B-tree nodes, by node number. `None` marks a deleted node.
     nodes: BTreeMap<u64, Option<Data>>,
     /// The total size in bytes of the cached nodes.
     bytes: usize,
 }
 
 impl Cache {
-    /// Creates an empty cache. `next_node` must be higher than the number of every existing node.
+    /// Creates an empty cache. `next_node` must be higher than the number of every existing B-tree
+    /// node.
     pub fn new(location: Location, next_node: u64, truncates_separators: bool) -> Cache {
         let nodes = BTreeMap::new();
         Cache { location, next_node, first_new: next_node, truncates_separators, nodes, bytes: 0 }
@@ -47,12 +48,12 @@ impl Cache {
         old
     }
 
-    /// Returns where the nodes are stored.
+    /// Returns where the collection's B-tree nodes are kept in the store.
     pub fn location(&self) -> Location {
         self.location
     }
 
-    /// Returns the number that the next new node gets.
+    /// Returns the number that will identify the next new B-tree node.
     pub fn next_node(&self) -> u64 {
         self.next_node
     }
@@ -92,7 +93,7 @@ impl Cache {
         self.release(old);
     }
 
-    /// Writes the modified nodes and deletes the deleted ones.
+    /// Writes the modified B-tree nodes to the store, and removes the rows of deleted nodes.
     pub fn write(self, rows: &mut dyn RowsMut) {
         for (node, data) in self.nodes {
             let row = self.location.row(node);
@@ -122,9 +123,9 @@ fn prefetch(node: &[u8]) {
 
 /// Reads tree nodes from the cache, or from the store if they are not cached.
 pub struct CachedNodes<'a> {
-    /// The stored nodes.
+    /// The store's rows, from which uncached B-tree nodes are read.
     pub rows: &'a dyn Rows,
-    /// The changes that are not written yet.
+    /// The changes to the B-tree that have not been written to the store yet.
     pub cache: &'a Cache,
 }
 

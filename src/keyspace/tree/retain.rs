@@ -1,4 +1,5 @@
-//! Removes many scattered elements in one pass, which reads and rewrites each leaf at most once.
+//! Removes many scattered elements from a collection's B-tree in one pass. Each leaf is read and
+//! rewritten at most once.
 
 use std::ops::Range;
 
@@ -16,9 +17,9 @@ use crate::store::{Rows, StoreError};
 pub type Keep<'f> = dyn FnMut(&[u8], &[u8]) -> bool + 'f;
 
 impl Root {
-    /// Calls `keep` for the elements at these ranks, in order, and removes those for which it
-    /// returns false. Fails with [`StoreError::OverBudget`] once the cache holds more than
-    /// `cached_bytes_max`.
+    /// Calls `keep` in order for the elements whose positions are in `ranks`, and removes those for
+    /// which it returns false. Fails with [`StoreError::OverBudget`] once the cached tree nodes
+    /// exceed `cached_bytes_max`.
     pub fn retain(
         &mut self,
         layout: Layout,
@@ -47,8 +48,8 @@ struct Pass<'p, 'f> {
 }
 
 impl Pass<'_, '_> {
-    /// Filters a subtree and returns its top node, which is unchanged if no element was removed and
-    /// empty if all were.
+    /// Filters the elements of a subtree and returns the subtree's root. The root is unchanged if
+    /// no element was removed, and empty if all were removed.
     fn node(&mut self, level: u8, node: Data, ranks: Range<u64>) -> Result<Data, StoreError> {
         if level == 0 { self.leaf(node, ranks) } else { self.branch(level, node, ranks) }
     }
@@ -80,8 +81,8 @@ impl Pass<'_, '_> {
 
     fn branch(&mut self, level: u8, branch: Data, ranks: Range<u64>) -> Result<Data, StoreError> {
         let (mut kept, mut end, at_start) = (Vec::<OwnedChild>::new(), 0, self.delta.elements);
-        // The size of the last kept child if it has shrunk, because the next child may then be
-        // merged into it.
+        // The size of the most recently kept child node, if that node has shrunk. The next child
+        // may then be merged into it.
         let mut shrunk_bytes = None;
         for mut child in children(&branch)? {
             let start = end;
@@ -106,8 +107,7 @@ impl Pass<'_, '_> {
                 shrunk_bytes = Some(self.merge(level - 1, last, child, &node)?);
             } else {
                 shrunk_bytes = (removed > 0).then_some(node.len());
-                // An unchanged node is not cached, so that only the nodes to be written take
-                // memory.
+                // Cache only changed B-tree nodes, so that only those to be written take memory.
                 if matches!(node, Data::Owned(_)) {
                     self.cache.put(child.node, node);
                 }
@@ -117,8 +117,8 @@ impl Pass<'_, '_> {
         Ok(if self.delta.elements == at_start { branch } else { Data::Owned(encode(&kept)) })
     }
 
-    /// Appends a child, whose bytes are `node`, to its left sibling. Returns the sibling's new
-    /// size.
+    /// Merges the B-tree node `right`, whose bytes are `node`, into its sibling `left`. Returns the
+    /// new size of `left`.
     fn merge(
         &mut self,
         level: u8,

@@ -40,9 +40,10 @@ fn main() -> Result<()> {
     Ok(())
 }
 
-/// Returns the directory of Lua's sources, for which `lua-src` has no API. This creates a directory
-/// where `lua-src` wants to copy `lua.h`, so that its build fails with an error that names the
-/// source path. `cargo metadata` would also work, but it downloads the test-only dependencies.
+/// Returns the directory of Lua's sources. `lua-src` has no API for this, so the function makes its
+/// build fail and reads the path from the error. To cause the failure, it creates a directory at
+/// the path to which `lua.h` would be copied. `cargo metadata` would also work, but it downloads
+/// the test-only dependencies.
 fn find_sources(scratch: &Path) -> Result<PathBuf> {
     fs::create_dir_all(scratch.join("include/lua.h"))?;
     let built = lua_src::Build::new().out_dir(scratch).opt_level("0").try_build(lua_src::Lua51);

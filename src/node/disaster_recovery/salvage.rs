@@ -13,13 +13,14 @@ use crate::transaction_log::{LogError, Options, PartialLog, TransactionLog};
 pub struct Salvaged {
     /// The disk from which to read the node's files. It hides the unusable part of the log.
     pub disk: Arc<dyn Disk>,
-    /// The segment and offset of the damage, if the entries from there on are left out.
+    /// The log segment and offset of the damage at which the usable log ends, or `None` if the
+    /// log's end was not cut off.
     pub ends_at: Option<(PathBuf, u64)>,
 }
 
-/// Returns the usable files of the stopped node in `directory`. Damage in a segment that the
-/// newest snapshot covers entirely loses nothing. Any other damage ends the log, because a later entry cannot be
-/// applied without it.
+/// Returns the usable files of the stopped node in `directory`. A damaged log segment loses nothing
+/// if the newest snapshot covers all of it. Otherwise the usable log ends at the damage, because
+/// entries must be applied without gaps.
 ///
 /// # Errors
 /// The files cannot be read, or the log is damaged before its first record.
@@ -44,8 +45,8 @@ pub fn salvage(
         }
         Err(error) => return Err(error.into()),
     }
-    // Try the shortest suffix of the log that reaches back to the snapshot, because it contains the
-    // least damage.
+    // Use as few of the newest log segments as are needed to reach back to the snapshot, because
+    // fewer segments contain less damage.
     if let Some(snapshot) = snapshot {
         for suffix in PartialLog::suffixes(disk, &path) {
             if let Ok((salvaged, base)) = cut_at_damage(Arc::new(suffix), base_of)
@@ -58,7 +59,8 @@ pub fn salvage(
     Ok(cut_at_damage(disk.clone(), base_of)?.0)
 }
 
-/// Returns the log up to its first damage, and the index after which it starts.
+/// Returns the part of the log before its first damage, and the index that precedes the log's first
+/// entry.
 fn cut_at_damage(
     disk: Arc<dyn Disk>,
     base_of: impl Fn(&Arc<dyn Disk>) -> Result<Index, LogError>,

@@ -20,7 +20,8 @@ const NEARLY_CURRENT_ENTRIES: u64 = 256;
 /// The longest time for which a leadership handover pauses writes. If the handover does not
 /// complete during the pause, writes resume for the same length of time.
 const PAUSE_US_MAX: u64 = 200_000;
-/// How long a master waits for a replica that asked for leadership to catch up.
+/// After a replica asks for leadership, the master waits at most this long for the replica to catch
+/// up.
 const REQUEST_TIMEOUT_US: u64 = 10_000_000;
 
 /// A handover in progress.
@@ -28,9 +29,10 @@ const REQUEST_TIMEOUT_US: u64 = 10_000_000;
 pub(super) struct HandOver {
     order: HandOverRequest,
     deadline_us: u64,
-    /// The start of the current pause of writes, if there is one.
+    /// The time at which writes were paused for the leadership handover; `None` if they are not
+    /// paused.
     paused_since_us: Option<u64>,
-    /// Writes are not paused again before this time.
+    /// The earliest time at which the leadership handover may pause writes again.
     next_pause_at_us: u64,
 }
 

@@ -53,9 +53,11 @@ const CANDIDATE_BACKLOG_MAX: u64 = 256;
 /// How long a graceful stop waits for proposed entries, at most. It also waits no longer than a
 /// lease.
 const STOP_WAIT_US: u64 = 1_000_000;
-/// The interval between iterations of the driver's loop while [`Driver::is_waiting`].
+/// The interval between iterations of the driver's loop while work is due before the next regular
+/// tick; see [`Driver::is_waiting`].
 const SOON_US: u64 = 2_000;
-/// The most entries that may be proposed and not applied. Further writes wait in the queue.
+/// The maximum number of log entries that are proposed but not yet applied. Further writes wait in
+/// the queue.
 const UNAPPLIED_ENTRIES_MAX: u64 = 1024;
 
 /// The settings and the recovered state from which a driver starts.
@@ -70,9 +72,9 @@ pub struct DriverSetup {
     pub applied: Applied,
     /// This node's snapshots with their sizes, oldest first.
     pub snapshots: Vec<(SnapshotId, SnapshotSize)>,
-    /// The bytes of log between two snapshots.
+    /// The number of bytes that are appended to the log between two snapshots.
     pub snapshot_every_bytes: u64,
-    /// The bytes of log since the newest snapshot.
+    /// The number of bytes appended to the log since the newest snapshot.
     pub log_bytes_since_snapshot: u64,
     /// The highest supported cluster version, and the delay before an automatic upgrade.
     pub versions: VersionSettings,
@@ -111,7 +113,8 @@ pub struct Driver {
     applied: Applied,
     /// The last index that was handed to the applier.
     dispatched: Index,
-    /// The last index and the size of each job that the applier has not finished.
+    /// For each batch of entries that the apply thread has not finished: its last log index and its
+    /// size in bytes.
     dispatched_bytes: std::collections::VecDeque<(Index, usize)>,
     reading_for_apply: bool,
     clock_entries: ClockEntries,
@@ -134,9 +137,9 @@ pub struct Driver {
     /// When this leader noticed that it has no lease; `None` while it has one or does not lead.
     lease_lost_at_us: Option<u64>,
     hand_over: Option<HandOver>,
-    /// Until this time the absence of a leader is attributed to a handover.
+    /// Until this time, the node assumes that a missing leader is due to a leadership handover.
     successor_expected_until_us: u64,
-    /// The last ballot whose leader has sent the time of the replicated clock to this node. A
+    /// The ballot of the latest leader that has sent its replicated clock time to this node. A
     /// leader sends that time only once it is ready to serve clients.
     master_ballot: Ballot,
     stamp_sent_at_us: u64,
@@ -290,13 +293,13 @@ impl Driver {
         self.tick_every_us().min(SOON_US)
     }
 
-    /// Returns whether work becomes due before the next regular tick.
+    /// Returns whether the driver has delayed work that becomes due before the next regular tick.
     pub fn is_waiting(&self) -> bool {
         self.clock_entries.is_paused(self.now_us)
     }
 
-    /// Returns whether the applier's progress should wake the driver. Otherwise the driver sees it
-    /// at its next tick or input.
+    /// Returns whether the apply thread should wake the driver when it has applied entries.
+    /// Otherwise the driver notices the progress at its next tick or input.
     pub fn awaits_applied(&self) -> bool {
         // A store that was just loaded from a snapshot may briefly be ahead of the log.
         let unapplied = self.replica.last().index.0.saturating_sub(self.applied.index.0);
@@ -316,8 +319,9 @@ impl Driver {
         self.handed_over
     }
 
-    /// If the cluster knows a later incarnation (lifetime of a node's data) of this member, returns
-    /// that incarnation. The node must then restart with a higher one.
+    /// An incarnation numbers one lifetime of a node's data. If the cluster knows a later
+    /// incarnation of this node than the running one, returns it. The node must then restart with
+    /// an even higher incarnation.
     pub fn outlived(&self) -> Option<Incarnation> {
         self.outlived
     }
@@ -409,8 +413,8 @@ impl Driver {
         }
     }
 
-    /// Queues a submission or refuses it. Commands that only delete data are accepted even if the
-    /// disk is nearly full.
+    /// Queues a batch of client writes to be proposed, or refuses it. Commands that only delete
+    /// data are accepted even if the disk is nearly full.
     fn on_submission(&mut self, submission: Submission) {
         let only_deletes = || {
             !self.log_full && delete_only::only_deletes(submission.items.clone(), submission.count)
@@ -552,7 +556,8 @@ impl Driver {
         self.clock.stamp_ms(self.now_us).max(self.applied.stamp_ms)
     }
 
-    /// Returns the time that the replicated clock should show according to this node's wall clock.
+    /// Returns the time that the replicated clock should show: this node's wall clock plus the
+    /// known offsets from it.
     fn replicated_clock_target_ms(&self, environment: &dyn Environment) -> u64 {
         let ahead_ms = self.applied.ahead_ms.saturating_add(self.wall_clocks.own_behind_ms);
         environment.wall_ms().saturating_add_signed(ahead_ms)

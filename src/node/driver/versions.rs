@@ -19,8 +19,8 @@ impl Driver {
     }
 
     /// Records the applied cluster version in the transaction log, and notes the versions that the
-    /// members support. It runs on every node, so that a new master does not restart the wait for
-    /// an automatic upgrade.
+    /// members support. Followers do this too, so that the delay before an automatic upgrade does
+    /// not start over when one of them becomes the master.
     pub(super) fn track_versions(&mut self, environment: &mut dyn Environment) {
         // Only an applied upgrade counts. An upgrade that is merely in the log may still be
         // truncated, and the previous release must then be able to open the log.

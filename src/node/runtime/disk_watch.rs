@@ -17,7 +17,8 @@ use crate::disk::Disk;
 /// Writes resume only once an extra margin is free, so that a disk at the limit does not change
 /// state with every write. The margin is the reserve divided by this value.
 const MARGIN_DIVISOR: u64 = 8;
-/// Snapshots and flushes must leave a part of the reserve free: the reserve divided by this value.
+/// Snapshots and flushes must leave some disk space free: the configured disk reserve divided by
+/// this value.
 const KEPT_FREE_DIVISOR: u64 = 4;
 
 /// The node's directory, and the space that must stay free in it.
@@ -59,8 +60,8 @@ pub(super) struct DiskUsage {
 }
 
 impl DiskUsage {
-    /// Returns whether optional files, such as spare segments, should be removed. This happens well
-    /// before writes are refused.
+    /// Returns whether disk space is low enough that optional files, such as spare log segments,
+    /// should be removed. This happens well before writes are refused.
     pub fn is_scarce(&self) -> bool {
         let reserve_bytes = self.reserve_bytes.saturating_mul(2);
         self.free_bytes < self.unflushed_bytes.saturating_add(reserve_bytes)
@@ -76,8 +77,8 @@ pub(super) struct DiskWatch {
 }
 
 impl DiskWatch {
-    /// Updates the flags from a new measurement. Returns whether the disk is nearly full, if that
-    /// has changed.
+    /// Updates the assessment of disk space from `usage`. Returns `Some(is_nearly_full)` if that
+    /// state has changed, and `None` otherwise.
     pub fn update(&self, usage: DiskUsage) -> Option<bool> {
         self.scarce.store(usage.is_scarce(), Ordering::SeqCst);
         let DiskUsage { free_bytes, reserve_bytes, unflushed_bytes, lacks_segment } = usage;
@@ -103,7 +104,8 @@ impl DiskWatch {
     }
 }
 
-/// Returns the number of bytes that flushes may write while leaving a part of the reserve free.
+/// Returns how many bytes flushes may write, given that a fraction of the disk reserve,
+/// `reserve_bytes`, must stay free.
 fn flush_budget_bytes(free_bytes: u64, reserve_bytes: u64) -> u64 {
     free_bytes.saturating_sub(reserve_bytes / KEPT_FREE_DIVISOR)
 }

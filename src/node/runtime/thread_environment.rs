@@ -20,10 +20,11 @@ use crate::store::MemtableUsage;
 
 /// The shortest interval between two checks for a pause of the machine.
 const PAUSE_CHECK_INTERVAL_US: u64 = 1_000;
-/// A store with full memtables counts as stalled when its backlog has not changed for this long.
+/// A store with full memtables counts as stalled once its amount of unflushed data has not changed
+/// for this long.
 const STORE_STALLED_US: u64 = 10_000_000;
 
-/// The environment of a real node.
+/// The driver's `Environment` in a real node, as opposed to a simulated one.
 pub(super) struct ThreadEnvironment {
     pub(super) context: ThreadContext,
     pub(super) handle: Handle,
@@ -82,8 +83,8 @@ impl Environment for ThreadEnvironment {
     }
 
     fn publish(&mut self, status: &Arc<Status>) {
-        // The durable index must be stored before newly dispatched entries are applied; see
-        // `log_durable`.
+        // Update `log_durable` before new entries are passed to the apply thread, so that the store
+        // never flushes an entry that is not yet durable in the log.
         self.context.log_durable.store(status.durable.0, Ordering::SeqCst);
         self.handle.publish(status);
         let synced = status.followers.iter().map(|follower| follower.matched.0).sum::<u64>();
@@ -148,8 +149,8 @@ impl Environment for ThreadEnvironment {
             return false;
         }
         self.next_pause_check_us = boot_us + PAUSE_CHECK_INTERVAL_US;
-        // Use `|` so that both detectors run. Otherwise the second would report the same pause
-        // again later.
+        // Use `|` instead of `||`, so that both checks for a pause of this process run. A skipped
+        // check would report the same pause again later.
         self.pause_detector.check(boot_us, wall_us) | self.disruptions.has_changed()
     }
 }

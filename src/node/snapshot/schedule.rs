@@ -31,7 +31,7 @@ pub(in crate::node) struct SnapshotSchedule {
     outstanding: Option<Index>,
     /// The time at which a failed snapshot is requested again.
     retry_at_us: Option<u64>,
-    /// The number of consecutive failures.
+    /// The number of consecutive snapshots that have failed.
     failures: u32,
     digests: Vec<(NodeId, SnapshotId)>,
     /// A log index, and two nodes whose snapshots at that index differ.
@@ -57,7 +57,8 @@ impl SnapshotSchedule {
         }
     }
 
-    /// Records that this many bytes of entries were handed to the applier.
+    /// Adds `bytes`, the size of entries passed to the apply thread, to the log growth since the
+    /// last snapshot.
     pub fn logged(&mut self, bytes: u64) {
         self.since_bytes = self.since_bytes.saturating_add(bytes);
     }
@@ -77,9 +78,9 @@ impl SnapshotSchedule {
             || self.since_bytes >= self.every_bytes.max(of_state).max(newest.file_bytes / 2)
     }
 
-    /// Requests a snapshot now, if this node leads and has no request outstanding. Only one request
-    /// may be outstanding because each snapshot freezes a memtable on all nodes, and no memtable is
-    /// flushed while an older snapshot is being written.
+    /// Requests a snapshot now, if this node is the leader and has no request outstanding. Only one
+    /// request may be outstanding, to limit memory use: each snapshot freezes a memtable on every
+    /// node, and no memtable is flushed while an older snapshot is being written.
     pub fn want(&mut self, leads: bool) {
         self.wanted = leads && self.outstanding.is_none();
     }

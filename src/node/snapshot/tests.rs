@@ -33,8 +33,8 @@ fn frozen() -> FrozenState {
     }
 }
 
-/// Startup may reset the log to a fetched snapshot whose rename is not durable yet. A power failure
-/// must not then leave a log that starts after a missing snapshot.
+/// At startup, a node may find a fetched snapshot whose rename is not durable yet, and reset its
+/// log to start after it. A power failure must not then lose that snapshot.
 #[test]
 fn a_snapshot_found_at_startup_survives_a_power_failure() {
     let source = SimulatedDisk::new(1);

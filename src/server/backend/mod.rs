@@ -36,12 +36,12 @@ pub trait Backend: Send + Sync {
     /// Sorts the memtables by key. This may take a while, but blocks only the calling threads.
     fn sort_memtables(&self);
 
-    /// Checks that this node is the master, that its lease is valid now, and that a view of the
-    /// store at log index `view_index` dates from its current leadership. An older view may lack
-    /// writes that another master has acknowledged.
+    /// Checks that this node is the master and that its lease is valid now. Also checks that the
+    /// view of the store at log index `view_index` was taken during its current leadership, because
+    /// an older view may lack writes that another master has acknowledged.
     ///
-    /// Call this AFTER reading from the view and before sending the reply, which proves that the
-    /// view was current. Pass `u64::MAX` if nothing was read.
+    /// Call this AFTER reading from the view and before sending the reply. Success then proves that
+    /// the view was current. Pass `u64::MAX` if nothing was read.
     fn lease(&self, view_index: u64) -> Result<(), ClientRefusal>;
 
     /// Checks that READONLY reads may be served: this node leads or follows a leader, or did so
@@ -62,7 +62,7 @@ pub trait Backend: Send + Sync {
         self.stamp_ms()
     }
 
-    /// Returns up to which index each node's log is on disk.
+    /// Returns, for each node, the index up to which its log is on disk.
     fn synced(&self) -> Synced;
 
     /// Returns the node's status, without the memory and CPU usage of the process.
@@ -79,8 +79,9 @@ pub trait Backend: Send + Sync {
     /// earlier snapshot request is still in progress on this node.
     fn write_snapshot(&self) -> Result<(), ClientRefusal>;
 
-    /// Requests an upgrade of the cluster to at least `version`. `Ok` means that the master is
-    /// about to propose the upgrade, and [`ClientRefusal::TryAgain`] says what blocks it.
+    /// Requests an upgrade of the cluster version to at least `version`. `Ok` means that the master
+    /// is about to propose the upgrade. [`ClientRefusal::TryAgain`] gives the reason why it cannot
+    /// yet.
     fn raise_cluster_version(&self, version: u16) -> Result<(), ClientRefusal>;
 
     /// Starts a graceful shutdown of this node. A master transfers its leadership first.
@@ -113,7 +114,7 @@ pub struct Synced {
 pub struct ClientSubmission {
     /// The encoded items (such as commands and transactions), concatenated.
     pub items: Bytes,
-    /// The number of items.
+    /// The number of commands and transactions encoded in `items`.
     pub count: u32,
     /// The estimated total size of the replies, in bytes; see `command::size_estimate`.
     pub charge: usize,

@@ -23,7 +23,7 @@ struct Queue {
 }
 
 impl Outcomes {
-    /// Creates the queues for this many threads.
+    /// Creates one result queue for each of `threads` I/O threads.
     pub fn new(threads: usize) -> Outcomes {
         Outcomes { threads: (0..threads).map(|_| Queue::default()).collect() }
     }
@@ -46,9 +46,9 @@ impl Outcomes {
         self.threads[thread].submitted.notify_one();
     }
 
-    /// Calls `wake` whenever connections on the given I/O thread have queued writes, and never
-    /// returns. This task must run on that thread, where it is scheduled after all ready
-    /// connections, so that their writes are batched into one log entry.
+    /// Calls `wake` whenever connections on I/O thread `thread` have queued writes, and never
+    /// returns. This task must run on that thread. It is then scheduled after all ready
+    /// connections, so their writes are batched into one log entry.
     pub async fn wake_driver(&self, thread: usize, wake: impl Fn()) {
         loop {
             self.threads[thread].submitted.notified().await;

@@ -26,8 +26,8 @@ pub enum Access {
     /// The write may remove elements.
     Removes,
     /// The write may both add and remove elements. The number is a hash of its commands or scripts,
-    /// so that calls of the same script may be in flight together. Otherwise a job queue would need
-    /// one log entry for each script call.
+    /// and writes with the same hash may be in flight together. Otherwise an application that runs
+    /// a job queue with a script would need one log entry per call.
     Mixed(u64),
 }
 
@@ -51,9 +51,9 @@ impl Access {
                 if keys.positions(args).any(|position| is_awaited(db, &args[position])) {
                     let has = |flags: &[KeyFlag]| flags.iter().any(|it| keys.flags.contains(it));
                     adds |= has(&[Insert, Update]);
-                    // Trimming returns no element to a client, so it does not count as removing. A
-                    // pipeline that alternates pushes and trims then still needs only one log
-                    // entry.
+                    // Trimming returns no element to a client, so it does not count as removing
+                    // elements. This lets a pipeline that alternates pushes and trims fit in one
+                    // log entry.
                     removes |= has(&[Reads, Remove, Overwrite]);
                     touches = true;
                 }
@@ -109,7 +109,7 @@ impl Phases {
         start(Permit(self.clone()));
     }
 
-    /// Returns whether a write is in flight to a key that clients are blocked on.
+    /// Returns whether any key that clients are blocked on has a write in flight.
     pub(super) fn is_running(&self) -> bool {
         self.0.lock().running > 0
     }

@@ -41,10 +41,10 @@ pub type Respond = Box<dyn FnOnce(Result<SubmissionReplies, ClientRefusal>) + Se
 /// must not block.
 pub type Propose = dyn Fn(ClientSubmission, Respond) + Send + Sync;
 
-/// A key of a logical database.
+/// A database number and a key in that database.
 type Key = (u8, Bytes);
-/// The id of a blocked client whose command is proposed, and the key whose new element it is
-/// expected to pop, if any.
+/// A blocked client whose command is being proposed: the client's id, and the key (if any) from
+/// which it is expected to pop a new element.
 type Served = (u64, Option<Key>);
 
 /// The status of a blocked command.
@@ -61,7 +61,7 @@ pub enum Found {
 }
 
 struct Waiter {
-    /// The connection to wake; `None` for a session that polls.
+    /// The connection to wake; `None` if the session polls for the command's result instead.
     client: Option<Arc<Client>>,
     tracking_client: Option<TrackingClient>,
     db: u8,
@@ -76,8 +76,9 @@ struct Waiter {
     /// Whether the timeout passed while the command was in flight. The command is then not proposed
     /// again.
     is_expired: bool,
-    /// Whether one of the keys got elements while the command was in flight. The push may come
-    /// after the command in the log, so the command is proposed again if it finds nothing.
+    /// Whether one of the awaited keys received elements while the blocked command was in flight.
+    /// The push may come after the command in the log, so the command is proposed again if it finds
+    /// nothing.
     passed_over: bool,
 }
 
@@ -88,7 +89,8 @@ impl Waiter {
         }
     }
 
-    /// Returns whether the command pops from a queue and has exactly one key.
+    /// Returns whether the blocked command pops elements, as BLPOP does, and waits on exactly one
+    /// key.
     fn has_one_key(&self) -> bool {
         self.sharing == Sharing::Queue && self.call.get().keys().count() == 1
     }
@@ -153,8 +155,8 @@ impl Blocked {
         })
     }
 
-    /// Adds a command to the queues of its keys and returns its id. The caller must check for
-    /// elements afterwards.
+    /// Registers a blocked command in the wait queue of each of its keys, and returns the waiter's
+    /// id. The caller must then check whether the keys already have elements.
     pub(in crate::server) fn enter(
         &self,
         (client, tracking_client): (Option<Arc<Client>>, Option<TrackingClient>),
@@ -217,8 +219,9 @@ impl Blocked {
         Some(waiter.found)
     }
 
-    /// Removes a waiter and returns its status. If its command is in flight, the waiter stays
-    /// queued and the caller must wait for the result.
+    /// Removes the blocked client `number` from the queues and returns its status. If its command
+    /// has been proposed and has no result yet, the client stays queued and the caller must wait
+    /// for the result.
     pub(in crate::server) fn give_up(&self, number: u64) -> Found {
         // The check and the removal share one lock, because the apply thread may serve the waiter
         // at any moment.
@@ -235,29 +238,29 @@ impl Blocked {
         queues.waiters.get(&number).map_or(Found::Nothing, |waiter| waiter.found.clone())
     }
 
-    /// Returns whether the waiter's command has been applied and found nothing. From then on, the
-    /// queues propose the command again when a new element arrives.
+    /// Returns whether the command of the blocked client `number` has been applied and found no
+    /// element. From then on, the command is proposed again whenever an element arrives.
     pub(in crate::server) fn found_nothing(&self, number: u64) -> bool {
         self.queues.lock().waiters.get(&number).is_some_and(|waiter| waiter.found_nothing)
     }
 
-    /// Records that the timeout has passed while the command is in flight. It is not proposed
-    /// again.
+    /// Records that the blocked client `number` timed out while its command was in flight, so that
+    /// the command is not proposed again.
     pub(in crate::server) fn expire(&self, number: u64) {
         if let Some(waiter) = self.queues.lock().waiters.get_mut(&number) {
             waiter.is_expired = true;
         }
     }
 
-    /// Handles a newly blocked client whose command would change data if it ran now. Proposes that
-    /// command, or that of a client that has waited longer on the same keys, and wakes this client
-    /// once the proposal is applied. `rounds` is the number of earlier calls for this client.
-    /// `is_over` means that the client's timeout has passed.
+    /// Handles the newly blocked client `number`, whose command would change data if it ran now.
+    /// Proposes either its command or the command of a client that has waited longer on the same
+    /// keys. Client `number` is woken once the proposal is applied. `rounds` is the number of
+    /// earlier calls for this client. `is_over` means that the client's timeout has passed.
     ///
-    /// For a list or sorted set, an element is available, and it goes to the client that has waited
-    /// longest. A stream consumer's command may only need to register the consumer in its group,
-    /// which no other client's command can do. A consumer therefore yields to a longer-waiting one
-    /// at most once, and only while a write to a key with blocked clients is in flight.
+    /// For a list or sorted set, the available element goes to the client that has waited longest.
+    /// A stream consumer's command may only need to register the consumer in its group, which no
+    /// other client's command can do. A consumer therefore yields to a longer-waiting one at most
+    /// once, and only while a write to a key with blocked clients is in flight.
     pub(in crate::server) fn serve(self: &Arc<Self>, number: u64, rounds: u32, is_over: bool) {
         let is_contended = rounds == 0 && self.phases.is_running();
         let queues = self.queues.lock();
@@ -297,9 +300,9 @@ impl Blocked {
         self.filled(&filled, Box::new(|| ()));
     }
 
-    /// Serves the clients that are blocked on keys to which a log entry has added elements. It must
-    /// be called in log order. `then` is called once those clients have been served, so that the
-    /// client that pushed the elements cannot see them still in the key.
+    /// Serves the clients that are blocked on the keys in `filled`, to which a log entry has added
+    /// elements. Calls must be made in log order. `then` runs once those clients have been served,
+    /// so that the pushing client never sees elements that were due to them.
     pub fn filled(self: &Arc<Self>, filled: &[ReadyKey], then: Callback) {
         self.propose_for(Vec::new(), filled, then);
     }
@@ -350,8 +353,9 @@ impl Blocked {
             drop(queues);
             return then();
         }
-        // A command with several keys may pop from another key than the one it was picked for, so
-        // it must not run before the command of a client that has waited longer.
+        // A command that is blocked on several keys may pop from any of them, not only from the key
+        // that woke it. Run the commands in arrival order, so that it cannot take an element from a
+        // client that has waited longer.
         if served.iter().any(|(number, _)| !waiters[number].has_one_key()) {
             served.sort_by_key(|(number, _)| *number);
         }
@@ -388,17 +392,18 @@ impl Blocked {
             Ok(answers) => answers.replies.clone().into_iter(),
             Err(_) => Vec::new().into_iter(),
         };
-        // Keys whose new element may not have been popped. The next blocked client gets to try
-        // them.
+        // The keys that may still hold a newly pushed element. They are offered to the next blocked
+        // client.
         let mut left: Vec<ReadyKey> = Vec::new();
         let mut again = Vec::new();
         let mut queues = self.queues.lock();
         for (number, meant) in served {
             let waiter = queues.waiters.get_mut(&number);
             let has_one_key = || waiter.as_ref().is_some_and(|waiter| waiter.has_one_key());
-            // If the client's only key now has another type, the client keeps waiting as if the key
-            // were empty. With several keys it gets the error, because that key would stop every
-            // later attempt before it reaches the others.
+            // If the client blocks on one key and that key now has the wrong type, the client keeps
+            // waiting as if the key were empty. A client that blocks on several keys gets the error
+            // instead, because every retry would fail on the wrong-typed key before it reached the
+            // later keys.
             let reply = replies.next().filter(|reply| *reply != WRONG_TYPE || !has_one_key());
             if let Some((db, key)) = &meant {
                 let name = Reply::Bulk(key.clone());
@@ -469,8 +474,8 @@ mod tests {
         );
     }
 
-    /// Completes the oldest proposed batch. `taken` has the key from which each command popped an
-    /// element.
+    /// Completes the oldest proposed batch of blocked commands. For each command, `taken` has the
+    /// key from which it popped an element, if any.
     fn answer(proposed: &Proposed, taken: &[Option<&'static str>]) {
         let (count, respond) = proposed.lock().remove(0);
         assert_eq!(count as usize, taken.len());

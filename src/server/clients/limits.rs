@@ -15,12 +15,12 @@ pub const OUTPUT_TURN_BYTES: usize = 1024 * 1024;
 /// The limits for client connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ConnectionLimits {
-    /// The most simultaneous connections.
+    /// The maximum number of simultaneous client connections.
     pub clients_max: usize,
     /// The size limits of one request.
     pub requests: RequestLimits,
-    /// The most bytes of requests that are buffered while earlier requests wait or their replies
-    /// are unread.
+    /// The maximum number of request bytes buffered for a client while its earlier requests are
+    /// waiting or it has not read their replies.
     pub input_bytes_max: usize,
     /// How long a client with unsent replies may neither read nor send before it is disconnected.
     pub flush_timeout: Duration,
@@ -82,8 +82,9 @@ impl OutputWatch {
         is_over(limit.hard_bytes) || self.deadline(limit).is_some_and(|at| at <= Instant::now())
     }
 
-    /// Returns when the client will be disconnected if its output stays above the soft limit. As in
-    /// Redis, whole seconds are compared, so that is one second after the configured time.
+    /// Returns when the client will be disconnected if its output stays above the soft limit. Like
+    /// Redis, the check compares whole seconds, so the deadline is one second later than the
+    /// configured time.
     pub fn deadline(&self, limit: OutputLimit) -> Option<Instant> {
         let seconds = limit.soft_seconds.saturating_add(1);
         self.over_soft_since?.checked_add(Duration::from_secs(seconds))

@@ -10,7 +10,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 /// The limit on the total size of the preallocated input buffers of all clients.
 const BYTES_MAX: usize = 32 << 20;
 
-/// The total size of a node's preallocated input buffers, each tracked by an [`Announced`].
+/// The total size of the input buffers that a node has preallocated for client requests. Each
+/// buffer is tracked by an [`Announced`].
 #[derive(Debug, Default)]
 pub struct AnnouncedBytes(AtomicUsize);
 

@@ -41,7 +41,8 @@ pub trait ConnectionHandler: Send + 'static {
         out: &mut BytesMut,
     ) -> Step<Self::Ticket>;
 
-    /// Like `handle`, but called after [`Step::Long`] on a thread that may block.
+    /// Like `handle`, but runs on a thread that may block. It is called after [`Step::Long`] has
+    /// reported that a request may take long.
     fn handle_blocking(
         &mut self,
         requests: &mut VecDeque<Request>,
@@ -50,11 +51,11 @@ pub trait ConnectionHandler: Send + 'static {
         self.handle(requests, out)
     }
 
-    /// Delivers the result of the future that the last call to `handle` asked to wait for.
+    /// Passes the handler the result of the future that `handle` last returned in `Step::Wait`.
     fn resume(&mut self, outcome: <Self::Ticket as Future>::Output, out: &mut BytesMut);
 
-    /// Returns whether the connection ends as soon as the client closes its sending side, even
-    /// though a reply is pending.
+    /// Returns whether to close the connection as soon as the client closes its sending side,
+    /// without waiting for a pending reply.
     fn ends_when_closed(&self) -> bool {
         false
     }

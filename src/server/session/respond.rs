@@ -28,8 +28,8 @@ pub struct Responder<'a> {
 }
 
 impl Responder<'_> {
-    /// Sends the replies and messages that a handler's response calls for, and updates the
-    /// statistics.
+    /// Sends the replies and messages in a command handler's `response` to the client, and updates
+    /// the statistics.
     pub fn respond(&mut self, response: Response) {
         match response {
             Response::Reply(reply) | Response::Close(Some(reply)) => self.reply(reply),
@@ -80,8 +80,8 @@ impl Responder<'_> {
         }
     }
 
-    /// Clears the wait state of a finished request, and sends the pushed messages that were held
-    /// back until its reply.
+    /// Clears the state of a request that has finished waiting. Then sends the push messages that
+    /// had to wait for that request's reply.
     pub fn unpark(&mut self) {
         let was_blocked = self.state.parking.is_blocked();
         self.state.parking.unpark(self.shared, self.client);
@@ -110,8 +110,8 @@ impl Responder<'_> {
         self.send(&reply);
     }
 
-    /// Encodes the replies that waited for the in-flight batch of writes, given that batch's
-    /// result.
+    /// Handles the `outcome` of the batch of writes that was in flight, and encodes the replies
+    /// that were waiting for it.
     pub fn complete(&mut self, outcome: Result<SubmissionReplies, ClientRefusal>) {
         let (submission, pending) = self.state.pipeline.complete();
         self.state.deletion_slots.release();
@@ -167,8 +167,8 @@ impl Responder<'_> {
         self.state.pipeline.recycle(pending);
     }
 
-    /// Sends the complete reply to a command or transaction that the log has applied. `layout` is
-    /// set for a transaction.
+    /// Sends the complete reply to a command or transaction that was applied from the log. For a
+    /// transaction, `layout` says how to merge in the replies that the session computes itself.
     fn send_applied(&mut self, reply: Reply, layout: Option<Layout>) {
         let Some(layout) = layout else { return self.send(&reply) };
         let changes_subscriptions = layout.changes_subscriptions();
@@ -214,8 +214,8 @@ impl Responder<'_> {
         }
     }
 
-    /// Sends a reply that was waiting for background range deletions to count their deleted keys,
-    /// if there is such a reply and the counts are now known.
+    /// Sends the pending reply of a command that deletes key ranges in the background, once the
+    /// numbers of deleted keys are known. Does nothing if no such reply is pending.
     pub fn resume_counting(&mut self, cx: Context) -> Handled {
         let Some(incomplete) = self.state.parking.take_incomplete() else {
             return Ok(Response::None);

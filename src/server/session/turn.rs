@@ -24,14 +24,15 @@ const BATCHING_TIME_SLICE_US: u64 = 20_000;
 /// What the connection must do next when the session stops handling requests.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Send the output and read more. Requests are left in the queue if the output is large or the
-    /// time slice has ended; handle them after other connections have had their turn.
+    /// Send the output and read more requests. The session leaves requests in the queue if its
+    /// output is large or its time slice has ended. Handle those after other connections have had
+    /// their turn.
     Idle,
     /// Propose this batch of writes, pass the result to [`super::Session::complete`], then handle
     /// requests again.
     Submit(ClientSubmission),
-    /// Send the output, and handle requests again when the connection is woken or after this much
-    /// time. Doing so earlier is harmless.
+    /// Send the output, then handle requests again when the connection is woken or the timeout, if
+    /// any, has passed. Handling them earlier is harmless.
     Park(Option<Duration>),
     /// The next request may block the thread for a long time. Send the output, then call
     /// [`super::Session::handle_blocking`].
@@ -64,8 +65,8 @@ fn handle_requests(
         return Step::Close;
     }
     if requests.is_empty() {
-        // A blocked client's request stays in the queue unless the connection is closing, so an
-        // empty queue means that any blocked command must be cancelled.
+        // A blocked command stays in the request queue unless the connection is closing. If the
+        // queue is empty, any blocked command must therefore be cancelled.
         responder.cancel_blocked();
     }
     loop {
@@ -84,8 +85,8 @@ fn handle_requests(
         state.reply_mode.begin_request();
         state.accounting.begin_request();
         state.reader.begin_request();
-        // The commands for MONITOR are collected before dispatch, because EXEC consumes the
-        // transaction.
+        // Collect the commands to show to MONITOR before running the request, because EXEC consumes
+        // the transaction's queue.
         let monitored = cx.shared.stats.monitors().any().then(|| {
             monitor::commands_to_show(cx.client.db(), &state.transaction, &request.arguments)
         });
@@ -103,8 +104,9 @@ fn handle_requests(
         let state = &mut *responder.state;
         if let Some(commands) = monitored {
             let mut script_calls = state.reader.take_script_calls();
-            // A script that was submitted to the log runs again when it is applied. MONITOR shows
-            // the commands that it calls at that point, so they are dropped here.
+            // A script that was submitted to the log runs again when it is applied, and MONITOR
+            // shows the commands that it calls then. Drop the calls from this first run, so that
+            // they are not shown twice.
             script_calls.retain(|_| !state.pipeline.has_items());
             if state.accounting.was_run() {
                 monitor::show(cx, commands, script_calls);
@@ -146,7 +148,8 @@ fn begin_wait(cx: Context, state: &mut SessionState, wait: Wait) -> Option<Step>
             submit(cx, state)
         }
         Wait::Park(awaited, longest) => {
-            // The event may have happened before the client was registered for it.
+            // The awaited event may have happened before the client was registered to be woken by
+            // it, so check again before waiting.
             if awaited.is_some_and(|it| state.parking.register(&cx.shared.waiters, cx.client, it)) {
                 return None;
             }
@@ -157,8 +160,8 @@ fn begin_wait(cx: Context, state: &mut SessionState, wait: Wait) -> Option<Step>
     })
 }
 
-/// Returns whether the session has used up its time slice. While precomputed replies to later reads
-/// remain, it returns false without reading the clock.
+/// Returns whether the session has used up its time slice. Returns false without reading the clock
+/// while the session still holds replies to pipelined reads that it executed early.
 fn has_slice_ended(cx: Context, state: &SessionState, began_us: u64) -> bool {
     let slice_us = if state.pipeline.has_items() { BATCHING_TIME_SLICE_US } else { TIME_SLICE_US };
     !state.reader.has_replies_ahead() && cx.now_us().saturating_sub(began_us) >= slice_us

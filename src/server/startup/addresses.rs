@@ -78,8 +78,9 @@ async fn try_to_listen(address: &str) -> Result<TcpListener, Failure> {
     for resolved in lookup_host(address).await.map_err(Failure::Unavailable)? {
         match TcpListener::bind(resolved).await {
             Ok(listener) => return Ok(listener),
-            // A name may resolve to several addresses, some of which this machine never has. Prefer
-            // any other error to this one, because it is more informative.
+            // A name may resolve to several addresses, some of which this machine never has.
+            // `AddrNotAvailable` therefore says little, and must not replace a different error from
+            // another address.
             Err(error) if error.kind() == ErrorKind::AddrNotAvailable => {
                 if let Failure::Unavailable(_) = failure {
                     failure = Failure::Unavailable(error);

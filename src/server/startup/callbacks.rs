@@ -81,7 +81,7 @@ struct State {
 }
 
 impl MasterEvents {
-    /// Starts publishing events.
+    /// Starts publishing Sentinel events when the master changes.
     pub(super) fn attach(&self, backend: Arc<NodeBackend>, shared: Arc<Shared>) {
         let mut state = self.0.lock();
         backend.master_changed(state.master);

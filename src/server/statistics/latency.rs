@@ -18,7 +18,7 @@ struct Event {
     /// The samples, oldest first. Each is a time in seconds since the epoch, and the longest
     /// latency during that second in ms.
     samples: VecDeque<(u64, u64)>,
-    /// The longest latency ever recorded.
+    /// The longest latency ever recorded for this event.
     longest_ms: u64,
 }
 
@@ -63,7 +63,7 @@ impl LatencyMonitor {
         Reply::Array(events.iter().map(event).collect())
     }
 
-    /// Returns the samples of one event.
+    /// Implements LATENCY HISTORY: returns the samples of the event `name`.
     pub(in crate::server) fn history(&self, name: &[u8]) -> Reply {
         let events = self.events.lock();
         let samples = std::str::from_utf8(name).ok().and_then(|name| events.get(name));

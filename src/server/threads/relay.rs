@@ -51,8 +51,8 @@ impl Relay {
         }
     }
 
-    /// Queues the delivery of a pub/sub message of this size. The message is dropped if the queue
-    /// is full, which at-most-once delivery allows.
+    /// Queues `job`, which delivers a pub/sub message of size `bytes`. If the queue is full the
+    /// message is dropped, which at-most-once delivery allows.
     pub fn run_for_message(&self, bytes: usize, job: impl FnOnce() + Send + 'static) {
         if self.message_bytes.load(Ordering::Relaxed) >= MESSAGE_BYTES_MAX {
             return;

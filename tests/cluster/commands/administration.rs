@@ -91,7 +91,7 @@ fn debug_sleep_blocks_only_its_own_connection() {
     assert!(calls.starts_with("calls=1,usec=2"), "{calls}");
 }
 
-/// Six reads that take seconds each are queued when the node is stopped.
+/// Stopping a node must not wait for slow reads. The test queues six reads that take seconds each.
 #[test]
 fn a_stop_does_not_wait_for_long_reads() {
     let mut cluster = Cluster::single_node();
@@ -140,7 +140,8 @@ fn a_monitor_receives_commands_and_is_disconnected_when_it_stops_reading() {
     let line = next();
     assert!(line.starts_with('+') && line.ends_with("\"SET\" \"a\" \"1\""), "{line}");
 
-    // This monitor never reads. Large values fill its socket buffers and then its bounded queue.
+    // This MONITOR client never reads. Large values fill its socket buffers and then its bounded
+    // queue on the server.
     let listed = || cluster.redis_cli(master, &["CLIENT", "LIST"]);
     let slow_monitor = send_on_new_connection(&cluster, master, &[b"MONITOR"]);
     let port = slow_monitor.local_addr().expect("the connection is open").port();

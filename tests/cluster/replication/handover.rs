@@ -59,7 +59,7 @@ fn a_handover_to_a_stalled_replica_is_aborted() {
     load.wait_for(100);
     let (master, target) = (cluster.master(), cluster.replica());
     let port = cluster.port(target).to_owned();
-    // With FORCE the target may lag behind, but it must still respond.
+    // With FAILOVER's FORCE option, the target node may lag behind, but it must still respond.
     for force in [&[][..], &["force"]] {
         cluster.wait_until_caught_up(target);
         cluster.stall(target);

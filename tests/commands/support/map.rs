@@ -13,7 +13,8 @@ pub struct MapRows {
     pub index: Option<u64>,
     /// The undo log of the open savepoints: each changed row with its old value, in order.
     replaced: Vec<(Bytes, Option<Bytes>)>,
-    /// The offset in `replaced` at which each open savepoint begins.
+    /// For each open savepoint, the length that the undo list `replaced` had when the savepoint was
+    /// opened.
     parts: Vec<usize>,
 }
 

@@ -13,7 +13,8 @@ use crate::lua::{Engine, Limits, Registered, Stop};
 /// before each function call. All nodes must use the same values.
 const INSTRUCTIONS: u64 = 10_000_000;
 const MEMORY_BYTES: usize = 64 << 20;
-/// The instruction limit that all libraries of one FUNCTION RESTORE share.
+/// The limit on the total number of Lua instructions for loading all libraries of one FUNCTION
+/// RESTORE.
 const INSTRUCTIONS_TOGETHER: u64 = 200_000_000;
 
 /// A library whose code has registered its functions successfully.
@@ -24,8 +25,8 @@ pub(super) struct Library {
 }
 
 impl Library {
-    /// Runs a library's code to register its functions. `count` is the number of libraries in the
-    /// same command.
+    /// Runs a library's code to register its functions. `count` is the number of libraries that the
+    /// command loads; they share one instruction limit.
     pub fn load(code: &Bytes, count: usize) -> Result<Library, Reply> {
         let (name, body) = header_of(code)?;
         check_pair(&name, code.len())?;
@@ -57,8 +58,8 @@ fn function(registered: Registered) -> Function {
     }
 }
 
-/// Returns the code after the shebang line. It starts with the line break, so that line numbers
-/// stay correct.
+/// Returns the code after the shebang line. The result starts with that line's line break, so that
+/// line numbers stay correct.
 pub(super) fn body_of(code: &[u8]) -> &[u8] {
     let end = code.iter().position(|byte| *byte == b'\n');
     &code[end.unwrap_or(code.len())..]

@@ -21,7 +21,8 @@ const RANK_MAX: u8 = 32;
 const RANKED_LENGTH_MAX: usize = 4;
 /// The longest run of zeros that is encoded in one byte.
 const SHORT_LENGTH_MAX: usize = 64;
-/// The number of run-length encoded runs that are checked for merging after a register changes.
+/// How many runs of the sparse encoding are checked for merging with their neighbour after a
+/// register changes.
 const JOINED_RUNS: usize = 5;
 
 /// One run of the run-length encoding: consecutive registers with the same value.
@@ -29,9 +30,9 @@ const JOINED_RUNS: usize = 5;
 pub struct Run {
     /// The value of each register in the run.
     pub rank: u8,
-    /// The number of registers.
+    /// The number of registers in the run.
     pub length: usize,
-    /// The length of the run's encoding.
+    /// The size of the encoded run, in bytes.
     pub bytes: usize,
 }
 
@@ -120,8 +121,8 @@ pub fn raise(value: &mut Vec<u8>, register: usize, rank: u8) -> Result<bool, Cor
     Ok(true)
 }
 
-/// Merges adjacent runs of registers with the same nonzero value if they fit in one run, starting
-/// at byte offset `at`.
+/// Merges adjacent runs, starting at byte offset `at`. Two runs are merged if their registers have
+/// the same nonzero value and the combined length fits in one run.
 fn join(value: &mut Vec<u8>, mut at: usize) {
     for _ in 0..JOINED_RUNS {
         let Ok(run) = Run::read(&value[at..]) else { return };

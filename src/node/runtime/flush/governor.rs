@@ -12,26 +12,28 @@ use crate::store::MemtableUsage;
 
 /// A flush starts once the memtables, or the unflushed log, reach this fraction of their limit.
 const FLUSH_THRESHOLD: f64 = 3.0 / 8.0;
-/// The fraction of the memory limit from which flushes run without sleeping and writes are stalled.
+/// Once the memtables fill this fraction of their memory limit, writes are throttled and the flush
+/// thread no longer sleeps.
 const STALL_THRESHOLD: f64 = 0.5;
-/// The fraction of the memory limit at which the write stall reaches [`DELAY_MAX`]. The remaining
-/// memory is for the memtables that are being flushed, which are freed only when the engine has all
-/// their rows.
+/// The fraction of the memtables' memory limit at which the delay between writes reaches
+/// [`DELAY_MAX`]. The remaining memory is for memtables that are being flushed, because they are
+/// freed only once all their rows are in the engine.
 const FULL_STALL_THRESHOLD: f64 = 0.75;
-/// The longest delay between two entries with client writes. It is well below the timeout of a
-/// write.
+/// The longest delay that write throttling puts between two log entries with client writes. It is
+/// well below the timeout of a write.
 const DELAY_MAX: Duration = Duration::from_millis(500);
 /// The limit on the bytes of log whose changes are not flushed yet. A restart must replay that part
 /// of the log.
 const LOG_BYTES_MAX: f64 = 2e9;
-/// The limit on the size of the log entries not yet flushed to the engine, as a multiple of the log
-/// bytes between two snapshots. Even entries that a snapshot covers cannot be compacted until they
-/// are flushed.
+/// The size limit for log entries whose changes are not flushed yet, as a multiple of
+/// `snapshot_every_bytes`. Such entries cannot be removed from the log, even if a snapshot covers
+/// them.
 const LOG_SNAPSHOTS_MAX: f64 = 8.0;
-/// Even on a full disk, the limit on the size of the log entries not yet flushed to the engine is
-/// at least this many bytes.
+/// The size limit for log entries whose changes are not flushed yet shrinks with the free disk
+/// space, but never below this many bytes.
 const LOG_BYTES_MIN: f64 = 128e6;
-/// A flush starts at this many frozen memtables, because each lookup searches all of them.
+/// A flush starts once there are this many frozen memtables, because each lookup searches all of
+/// them.
 const FROZEN_MEMTABLES_MAX: usize = 4;
 /// Any unflushed data, however little, is flushed this long after the last flush.
 const INTERVAL: Duration = Duration::from_secs(300);
@@ -39,20 +41,21 @@ const INTERVAL: Duration = Duration::from_secs(300);
 const INTERVAL_PAUSED: Duration = Duration::from_secs(30);
 /// Writes count as paused when no entry was applied for this long.
 const PAUSE: Duration = Duration::from_secs(1);
-/// While writes arrive, a flush sleeps up to this many times as long as it worked.
+/// While writes are arriving, the flush thread sleeps between steps, for up to this multiple of the
+/// time that it just worked.
 const SLEEP_FACTOR: f64 = 15.0;
-/// How often the engine releases disk space while writes arrive. Deleting files can delay the log's
-/// syncs.
+/// How often the storage engine releases unused disk space while writes are arriving. This is
+/// infrequent because deleting files can delay the log's syncs.
 const RELEASE_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The store's unflushed data.
+/// The amount of data that the store has not flushed yet.
 #[derive(Clone, Copy, Debug)]
 pub struct Backlog {
     /// The last index applied to the store.
     pub applied: u64,
     /// The last index flushed to the engine.
     pub flushed: u64,
-    /// The size of the log between `flushed` and `applied`.
+    /// The size of the log entries that are applied to the store but not yet flushed to the engine.
     pub log_bytes: u64,
     /// The number of bytes that flushes may still write to the disk.
     pub budget_bytes: u64,
@@ -142,8 +145,8 @@ impl Governor {
         now - self.applied_at >= PAUSE
     }
 
-    /// Returns the unflushed memory or the unflushed log as a fraction of its limit, whichever is
-    /// higher. The log's limit is capped by the free space on the disk.
+    /// Returns the higher of two ratios: unflushed memtable data to its limit, and log bytes with
+    /// unflushed changes to their limit. The limit for the log is capped by the free disk space.
     fn filled(&self, backlog: &Backlog) -> f64 {
         let budget_bytes = (backlog.budget_bytes as f64).max(LOG_BYTES_MIN);
         let log = backlog.log_bytes as f64 / self.log_bytes_max.min(budget_bytes);
@@ -155,8 +158,8 @@ fn memory_filled(memtables: &MemtableUsage) -> f64 {
     memtables.memory_bytes as f64 / memtables.memory_bytes_max.max(1) as f64
 }
 
-/// Converts the fraction of a limit that is in use to an urgency, from 0 when nothing is waiting to
-/// be flushed to 1 when a flush must not sleep.
+/// Converts `filled`, the used fraction of a limit on unflushed data, to the urgency of flushing.
+/// The result ranges from 0 (nothing to flush) to 1 (flush without sleeping).
 fn urgency(filled: f64) -> f64 {
     (filled / STALL_THRESHOLD).min(1.0)
 }
@@ -166,7 +169,8 @@ pub fn memory_urgency(memtables: &MemtableUsage) -> f64 {
     urgency(memory_filled(memtables))
 }
 
-/// Returns the write stall: the shortest time between two entries with client writes.
+/// Returns the minimum time between two log entries with client writes. This delay slows writes
+/// down as the memtables fill.
 pub fn write_delay(memtables: &MemtableUsage) -> Duration {
     // Count the bytes of changes that are held in memory and not yet written to the engine.
     let lacking_bytes = memtables.changes_bytes.saturating_sub(memtables.written_bytes);
@@ -204,8 +208,8 @@ mod tests {
         }
     }
 
-    /// Returns the decision for this backlog, `second` seconds after the start. Writes either
-    /// continued until then or were `paused`.
+    /// Returns the governor's decision for `backlog`, `second` seconds after the start. If `paused`
+    /// is true, no writes arrived during that time.
     fn decision(backlog: Backlog, second: u64, paused: bool) -> Decision {
         let start = Instant::now();
         let mut governor = Governor::new(5, SNAPSHOT_EVERY_BYTES, start);

@@ -19,8 +19,8 @@ pub(super) use governor::{memory_urgency, write_delay};
 
 /// A flush in progress pauses while the disk has fewer than this many bytes available for it.
 const FREE_BYTES_MIN: u64 = 1 << 20;
-/// The delay before a flush that ran out of space is retried, and the shortest interval between
-/// syncs.
+/// The delay before retrying a flush that ran out of disk space. It is also the minimum interval
+/// between syncs of the storage engine.
 const RETRY: Duration = Duration::from_secs(1);
 
 /// Flushes until the node stops.
@@ -46,7 +46,7 @@ struct Flusher<'a> {
     data_directory: &'a DataDirectory,
     context: &'a ThreadContext,
     governor: RefCell<Governor>,
-    /// The engine is not synced before this time.
+    /// The earliest time at which the storage engine may be synced again.
     sync_at: Instant,
     lacks_space: bool,
 }
@@ -92,8 +92,8 @@ impl Flusher<'_> {
             );
         }
         match progress {
-            // The engine serves no reads while it writes a batch of rows, so the applier's scans
-            // need the pauses between batches.
+            // The engine serves no reads while it writes a batch of rows. Pause between batches, so
+            // that the apply thread can run its scans.
             FlushProgress::Worked | FlushProgress::Maintenance => {
                 let worked = began.elapsed();
                 let is_urgent = self.throttle(worked).is_zero();

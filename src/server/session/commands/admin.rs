@@ -84,8 +84,8 @@ pub fn latency(shared: &Shared, args: &[Bytes]) -> Reply {
     }
 }
 
-/// Implements LATENCY HISTOGRAM. The name of a command with subcommands, such as CONFIG, selects
-/// all of them.
+/// Implements LATENCY HISTOGRAM. Naming a container command, such as CONFIG, selects all of its
+/// subcommands.
 fn histograms(counters: &Counters, names: &[Bytes]) -> Reply {
     let asked = |full: &str| {
         let container = full.split('|').next().unwrap_or_default();
@@ -116,7 +116,8 @@ pub fn shutdown(backend: &dyn Backend, args: &[Bytes]) -> Result<Reply, Reply> {
     if given("ABORT") {
         return Err(Reply::error("ERR No shutdown in progress."));
     }
-    // Every acknowledged write is already on disk, so SAVE and FORCE have no effect.
+    // Every acknowledged write is already on disk, so SHUTDOWN's SAVE and FORCE options have no
+    // effect.
     backend.shut_down();
     Ok(Reply::OK)
 }

@@ -40,12 +40,13 @@ pub fn run(
         }
         ("protocol", [kind]) => protocol(kind),
         ("object", [key]) => object(cx, key),
-        // Every acknowledged write is already on disk, and is loaded at the next start.
+        // These subcommands have nothing to do: every acknowledged write is already on disk, and is
+        // loaded at the next start.
         ("reload", _) | ("loadaof", []) => Reply::OK,
         // This server has no quicklists and no cron job to pause.
         ("quicklist-packed-threshold" | "pause-cron", [_]) => Reply::OK,
-        // Expired keys are deleted as the replicated log advances its clock. That cannot be turned
-        // off.
+        // Expired keys are always deleted as the replicated clock advances, so active expiry cannot
+        // be turned off.
         ("set-active-expire", [on]) => match integer(on) {
             Some(0) => Reply::error("ERR DEBUG SET-ACTIVE-EXPIRE 0 is not supported"),
             _ => Reply::OK,

@@ -29,8 +29,8 @@ use crate::server::status::info::{self, Databases};
 use crate::server::{ClientRefusal, NodeInfo};
 
 /// Runs a command that needs no log entry, and returns its single reply without waiting. EXEC also
-/// calls this function, so a command that normally waits or replies several times behaves here as
-/// it does inside a transaction.
+/// uses this function. A command that normally waits or replies several times therefore behaves
+/// here as it does inside a transaction.
 pub fn reply(cx: Context, tracking: &mut ClientTracking, call: Admitted) -> Reply {
     let Action::Connection(command) = call.action() else {
         unreachable!("{} is not a session command", call.spec().name)
@@ -66,8 +66,8 @@ pub fn reply(cx: Context, tracking: &mut ClientTracking, call: Admitted) -> Repl
         Connection::TxId => arakoon::txid(cx),
         Connection::AtLeast => arakoon::at_least(cx, &args[1]),
         Connection::Master => Ok(arakoon::master(&backend.info())),
-        // The cluster version has already been upgraded, because this request was held back until
-        // then.
+        // This upgrade request was held back until the cluster version was upgraded, so only the
+        // reply is left to send.
         Connection::Upgrade => Ok(Reply::Integer(CLUSTER_VERSION.into())),
         Connection::Progress => Ok(Reply::Integer(cx.check_master().is_ok().into())),
         Connection::Stats => Ok(arakoon::stats(&backend.info_with_process())),

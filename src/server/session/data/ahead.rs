@@ -21,7 +21,8 @@ use crate::store::{Rows, StoreError};
 /// The maximum number of pipelined reads that share one view of the store. It is limited because
 /// the next log entry cannot be applied while the view is held.
 const READS_MAX: usize = 32;
-/// Reading ahead stops once the replies have this many bytes.
+/// The session stops executing pipelined reads ahead of their turn once their replies total this
+/// many bytes.
 const BYTES_MAX: usize = 64 << 10;
 /// The maximum number of arguments, including the command name, of a read that may be executed
 /// ahead of time.
@@ -32,14 +33,14 @@ const ARGUMENT_BYTES_MAX: usize = 1 << 10;
 /// The result of a pipelined read that was executed ahead of its turn.
 pub struct Prefetched {
     pub reply: Reply,
-    /// Keyspace hits and misses.
+    /// The numbers of keyspace hits and misses that the read caused.
     pub lookups: (u64, u64),
 }
 
 /// The results of pipelined reads that were executed ahead of time, together with an earlier read.
 #[derive(Default)]
 pub struct ReadAhead {
-    /// The result for the current request.
+    /// The result of the current request, if it was executed ahead of its turn.
     current: Option<Prefetched>,
     /// The results for the requests after the current one, in order.
     later: VecDeque<Prefetched>,
@@ -49,7 +50,8 @@ pub struct ReadAhead {
 }
 
 impl ReadAhead {
-    /// Moves on to the next request.
+    /// Moves on to the next pipelined request, and makes its precomputed result (if any) the
+    /// current one.
     pub fn advance(&mut self) {
         self.current = self.later.pop_front();
         if self.current.is_none() {
@@ -62,7 +64,7 @@ impl ReadAhead {
         self.current.take()
     }
 
-    /// Returns whether there are no results for later requests.
+    /// Returns true if no pipelined request after the current one has a precomputed result.
     pub fn is_empty(&self) -> bool {
         self.later.is_empty()
     }
@@ -72,13 +74,15 @@ impl ReadAhead {
         (self.current, self.alone) = (None, 0);
     }
 
-    /// Returns whether the current request may start reading ahead.
+    /// Returns whether the current request may also execute the pipelined reads that are queued
+    /// behind it.
     pub fn may_begin(&self) -> bool {
         self.alone == 0
     }
 
-    /// Executes all reads of `run` except the first, which the caller has just executed on `view`.
-    /// Stops at a read that needs the disk, finds an expired key or exceeds the work budget.
+    /// Executes the pipelined reads in `run`, except the first, which the caller has just executed
+    /// on `view`. Stops at a read that needs the disk, finds an expired key or exceeds the work
+    /// budget.
     pub fn read(&mut self, run: &Run, view: &View, rows: &dyn Rows) -> Result<(), StoreError> {
         let mut bytes = 0;
         let mut before = view.hits_and_misses();
@@ -87,8 +91,8 @@ impl ReadAhead {
             let reply = match read(view, call.args()) {
                 Ok(reply) => reply,
                 Err(StoreError::NotInMemory | StoreError::WouldWait) => {
-                    // The rows of the remaining reads are probably on disk too, and have already
-                    // been prefetched, so those reads run one by one.
+                    // The rows of the remaining reads are probably on disk too, and prefetching
+                    // them has already been requested. Execute those reads one by one.
                     self.alone = run.0.len() - 1 - self.later.len();
                     break;
                 }
@@ -124,7 +128,8 @@ impl<'a> Run<'a> {
         Some(Run(reads.collect())).filter(|run| run.0.len() > 1)
     }
 
-    /// Lets the store fetch the rows of all reads together.
+    /// Hints to the store that the keys of all these pipelined reads are needed soon, so that it
+    /// can prefetch them together.
     pub fn prefetch_rows(&self, view: &View) {
         view.touch(self.0.iter().flat_map(|(_, call)| call.keys()).map(|key| &key[..]));
     }

@@ -19,7 +19,7 @@ use crate::server::session::context::{Context, Wait};
 /// What a WAIT or WAITAOF is waiting for.
 #[derive(Clone, Copy)]
 pub(super) struct WaitTarget {
-    /// The index that must be on the other nodes' disks.
+    /// The log index up to which the other nodes must have the log on disk.
     index: u64,
     /// The deadline, by the clock that timestamps log entries; `None` if there is no timeout.
     until_ms: Option<u64>,
@@ -62,8 +62,8 @@ pub fn timeout(argument: &[u8]) -> Result<u64, Reply> {
     u64::try_from(number).map_err(|_| Reply::error("ERR timeout is negative"))
 }
 
-/// Returns whether this node has the applied entry at `index` on disk, and how many other nodes
-/// have.
+/// Returns whether the applied log entry at `index` is on this node's disk, and the number of other
+/// nodes that have it on disk.
 fn synced(index: u64, backend: &dyn Backend) -> (bool, i64) {
     let synced = backend.synced();
     let here = synced.here >= index;
@@ -114,8 +114,8 @@ pub fn run(
     }
 }
 
-/// Returns the current numbers of nodes that have the writes on disk, without waiting, as WAIT and
-/// WAITAOF do inside a transaction.
+/// Builds the reply of WAIT or WAITAOF inside a transaction, where they do not block. The reply
+/// counts the nodes that already have the client's writes on disk.
 pub fn without_waiting(cx: Context, args: &[Bytes], with_local: bool) -> Result<Reply, Reply> {
     let (_, index) = prepare(cx, args, with_local)?;
     Ok(reply(with_local, synced(index, cx.backend)))

@@ -37,11 +37,11 @@ pub fn runs_at_once(spec: &Spec) -> bool {
 #[derive(Default)]
 struct Transaction {
     queue: Vec<OwnedCall>,
-    /// The size of all arguments, in bytes.
+    /// The total size of the arguments of all queued commands, in bytes.
     bytes: usize,
     /// The estimated size of all results, in bytes.
     estimate: usize,
-    /// The size of the largest command or estimated result, in bytes.
+    /// The largest size, in bytes, of any queued command or of its estimated result.
     largest: usize,
     /// A command could not be queued, so EXEC will fail.
     is_aborted: bool,
@@ -86,12 +86,14 @@ impl TransactionState {
         self.open.as_ref().map(|open| open.queue.len())
     }
 
-    /// Returns whether any queued command passes the test, even if the transaction is aborted.
+    /// Returns whether `test` is true for any command queued since MULTI, even if the transaction
+    /// is aborted.
     pub fn has_queued(&self, test: impl Fn(&Spec) -> bool) -> bool {
         self.open.as_ref().is_some_and(|open| open.any(test))
     }
 
-    /// Returns the calls that EXEC would run, each with its database. The first runs in `db`.
+    /// Returns the commands that EXEC would run, each with its database. `db` is the database that
+    /// is selected at the start.
     pub fn calls(&self, mut db: u8) -> impl Iterator<Item = (u8, Admitted<'_>)> {
         let open = self.open.iter().filter(|open| !open.is_aborted);
         open.flat_map(Transaction::calls).map(move |call| {
