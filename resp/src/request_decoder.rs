@@ -97,7 +97,8 @@ pub enum DecodeError {
         /// The limit in bytes.
         max: usize,
     },
-    /// A request exceeds the limit. This is detected from a header, before the bytes arrive.
+    /// The request's total size exceeds the limit. This is detected from an announced length,
+    /// before the data arrives.
     #[error("Protocol error: request too big, more than {max} bytes")]
     RequestTooBig {
         /// The limit in bytes.

@@ -102,8 +102,8 @@ impl Dev {
                 Ok(Event::Roles(roles)) => self.show_table(&roles, children),
                 Ok(Event::Stop) => break,
                 Err(RecvTimeoutError::Timeout) => {}
-                // This does not happen while the signal thread runs, because that thread holds a
-                // sender.
+                // The channel cannot disconnect while the signal thread runs, because that thread
+                // holds a sender.
                 Err(RecvTimeoutError::Disconnected) => break,
             }
             let due = Instant::now() + POLL_EVERY;

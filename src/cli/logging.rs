@@ -45,8 +45,8 @@ pub fn start(level: Option<&str>) -> anyhow::Result<()> {
         .compact()
         .with_env_filter(filter)
         .with_writer(|| writer.clone())
-        // The subscriber would report its internal errors on stderr, and panic if stderr cannot be
-        // written.
+        // Otherwise the `tracing` subscriber reports its internal errors on stderr, and panics if
+        // stderr cannot be written.
         .log_internal_errors(false)
         .with_ansi(io::stderr().is_terminal())
         .try_init()

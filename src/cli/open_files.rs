@@ -17,7 +17,7 @@ pub fn clients_allowed(wanted: usize) -> usize {
     let enough = |current: Option<u64>| current.is_none_or(|current| current >= needed);
     let mut current = limit.current;
     if !enough(current) {
-        // `None` means unlimited.
+        // A hard limit of `None` means unlimited.
         let raised = limit.maximum.map_or(needed, |maximum| maximum.min(needed));
         let rlimit = Rlimit { current: Some(raised), maximum: limit.maximum };
         if setrlimit(Resource::Nofile, rlimit).is_ok() {

@@ -5,7 +5,7 @@
 //! generator is Wang Yi's wyrand (constants of wyhash 4.2), and ranges use Lemire's
 //! multiply-and-reject method.
 
-/// A seeded generator whose output never changes.
+/// A seeded random number generator. A given seed must produce the same numbers in every release.
 pub struct Random {
     state: u64,
 }

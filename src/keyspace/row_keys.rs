@@ -1,5 +1,5 @@
-//! Builds the row keys under which the store keeps each Redis key, and its entries in the indexes of
-//! expiry times.
+//! Builds the storage engine's row keys, both for Redis keys and for their entries in the expiry
+//! indexes.
 
 use bytes::{BufMut, Bytes, BytesMut};
 
@@ -15,7 +15,8 @@ pub(super) fn prefix(space: u32, tag: u8) -> [u8; PREFIX_BYTES] {
     [a, b, c, d, tag]
 }
 
-/// Returns the row key under which a key is stored.
+/// Returns the storage engine's row key for the Redis key `key`. `space` is the prefix of its
+/// database.
 pub(super) fn key_row(space: u32, key: &[u8]) -> Bytes {
     let mut row = BytesMut::with_capacity(PREFIX_BYTES + key.len());
     row.put_slice(&prefix(space, TAG_KEY));
@@ -23,12 +24,14 @@ pub(super) fn key_row(space: u32, key: &[u8]) -> Bytes {
     row.freeze()
 }
 
-/// Returns a key's row key in the index by expiry time.
+/// Returns the row key of the entry for the Redis key `key` in the expiry index, which is sorted by
+/// expiry time.
 pub(super) fn deadline_row(space: u32, deadline_ms: u64, key: &[u8]) -> Bytes {
     index_row(space, TAG_DEADLINE, deadline_ms, key)
 }
 
-/// Returns a key's row key in the expiry index with this tag.
+/// Returns the row key of the entry for the Redis key `key` in an expiry index. `tag` selects the
+/// index.
 pub(super) fn index_row(space: u32, tag: u8, deadline_ms: u64, key: &[u8]) -> Bytes {
     let mut row = BytesMut::with_capacity(PREFIX_BYTES + 8 + key.len());
     row.put_slice(&prefix(space, tag));
@@ -37,7 +40,8 @@ pub(super) fn index_row(space: u32, tag: u8, deadline_ms: u64, key: &[u8]) -> By
     row.freeze()
 }
 
-/// Calls `with` with the result of [`key_row`], which is built on the stack if the key is short.
+/// Passes the same bytes as [`key_row`] returns to the closure `with`. For a short key, they are
+/// built on the stack, which avoids an allocation.
 pub(super) fn with_key_row<R>(space: u32, key: &[u8], with: impl FnOnce(&[u8]) -> R) -> R {
     let mut buffer = [0u8; 128];
     let length = PREFIX_BYTES + key.len();

@@ -21,15 +21,16 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// Creates limits for a newly created Lua state. Memory use includes uncollected garbage, so
-    /// only in a new state does a script reach the memory limit at the same point on all nodes.
+    /// Creates limits for a new Lua interpreter. Only in a new interpreter does a script reach the
+    /// memory limit at the same point on all nodes, because memory use includes uncollected
+    /// garbage.
     pub const fn new(instructions: u64, memory_bytes: usize) -> Limits {
         Limits { instructions, memory_bytes, is_conservative: false, is_trial: false }
     }
 
-    /// Returns stricter limits for a Lua state that has already run other scripts. The script
-    /// either ends exactly as it would in a new state, or stops with [`Stop::Memory`] and must be
-    /// run again in a new state.
+    /// Returns stricter limits for reusing a Lua interpreter that has already run other scripts. A
+    /// script then either ends exactly as it would in a new interpreter, or stops with
+    /// [`Stop::Memory`] and must be rerun in a new one.
     pub const fn conservative(self) -> Limits {
         Limits { is_conservative: true, ..self }
     }

@@ -41,13 +41,13 @@ pub trait Host {
     /// unconditionally; the host itself must remember why it did so.
     fn command(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped>;
 
-    /// Returns and resets the cost, in instructions, of the commands executed since the last call.
-    /// It excludes the cost of their arguments and replies.
+    /// Returns the cost of the Redis commands executed since the last call, expressed in Lua
+    /// instructions, and resets it. It excludes the cost of their arguments and replies.
     fn take_instructions(&mut self) -> usize {
         0
     }
 
-    /// Returns whether the command exists.
+    /// Returns whether `args` names an existing Redis command.
     fn knows(&self, args: &[Bytes]) -> bool;
 
     /// Returns the seed for `math.random`. It must differ between runs and be the same on all

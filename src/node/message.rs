@@ -27,10 +27,10 @@ pub enum NodeMessage {
     },
     /// The sender has written this snapshot. The receiver compares the hash with its own.
     SnapshotDigest(SnapshotId),
-    /// Requests a chunk of the snapshot `partial`, or else the first chunk of the receiver's newest
-    /// snapshot.
+    /// Requests a chunk of the partly fetched snapshot `partial`. Without such a snapshot, it
+    /// requests the first chunk of the receiver's newest snapshot.
     SnapshotRequest {
-        /// The snapshot that the sender has started to fetch.
+        /// The snapshot that the requesting node has partly fetched, if any.
         partial: Option<SnapshotId>,
         /// The offset of the requested chunk in the snapshot `partial`.
         offset_bytes: u64,
@@ -42,15 +42,16 @@ pub enum NodeMessage {
         /// The ballot of the leader that is asked to hand over.
         ballot: paxos::Ballot,
     },
-    /// Tells the master that the replicated clock is far from the sender's wall clock. It is sent
-    /// only once all nodes support this message.
+    /// Tells the master that the replicated clock is far from the sender's wall clock. Nodes send
+    /// this message only when every node supports it.
     WallClock {
         /// The replicated clock minus the sender's wall clock, in ms.
         ahead_ms: i64,
     },
     /// From the master: a pub/sub message for the receiver's subscribers.
     Publish {
-        /// The id to return in [`NodeMessage::Received`]. `None`: no reply is needed.
+        /// The id that the receiver must echo in [`NodeMessage::Received`], or `None` if no reply
+        /// is needed.
         number: Option<u64>,
         /// Whether the channel is a shard channel.
         sharded: bool,
@@ -73,8 +74,8 @@ pub enum NodeMessage {
         /// The last entry that the sender has started to apply.
         index: paxos::Index,
     },
-    /// From the leader: the receiver skipped commands that panicked on it but that the leader did
-    /// not skip, so the receiver's state must be replaced by a snapshot.
+    /// From the leader: the receiver must replace its state with a snapshot. The receiver skipped
+    /// commands after they panicked, but the leader did not skip them.
     SkipsRejected {
         /// The leader's newest snapshot, if it is ahead of the receiver.
         snapshot: Option<SnapshotId>,
@@ -118,7 +119,8 @@ impl NodeMessage {
         postcard::to_stdvec(self).expect("writing to memory cannot fail").into()
     }
 
-    /// Returns whether this is a pub/sub message, which the server handles instead of the driver.
+    /// Returns whether this is a pub/sub message. Those go to the client-facing server, not to the
+    /// consensus loop.
     pub fn is_for_subscribers(&self) -> bool {
         matches!(self, NodeMessage::Publish { .. } | NodeMessage::Received { .. })
     }

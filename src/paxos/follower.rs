@@ -1,9 +1,10 @@
 //! The follower (acceptor): appends a leader's entries and grants it a lease.
 //!
 //! A follower appends entries only after a `previous` position that its log holds, and truncates
-//! only from the first entry that differs. Elections rank logs by their *accepted* ballot. A
-//! follower sets that to the leader's ballot only once it holds the whole log that the leader
-//! adopted in its election, and saves the ballot in the same record as the last of those entries.
+//! only from the first entry that differs. Elections rank logs by their *accepted* ballot. A new
+//! leader adopts a log in its election, and a follower sets its accepted ballot to the leader's
+//! only once it holds all of that log. It saves the ballot in the same record as the last adopted
+//! entry.
 
 use super::election::contiguous;
 use super::log::Holds;
@@ -56,8 +57,8 @@ impl FollowerState {
 }
 
 impl Replica {
-    /// Follows the sender, unless its ballot is outdated or released. Returns whether the message
-    /// should be processed.
+    /// Accepts `from` as the leader, unless `ballot` is outdated or its leader has released its
+    /// lease. Returns whether the sender's message should be processed.
     fn follow(&mut self, from: NodeId, ballot: Ballot) -> bool {
         self.round_seen = self.round_seen.max(ballot.round);
         let promised = self.state.promised;
@@ -134,9 +135,9 @@ impl Replica {
         found.map(|entry| entry.index)
     }
 
-    /// Records that the log of the leader of `ballot` differs from this node's chosen entries at
-    /// `index`. This is harmless if the leader is outdated, because a snapshot may have brought
-    /// this node entries of a later ballot.
+    /// Records that the leader of `ballot` has a different entry at `index` than the one this node
+    /// knows to be chosen. The conflict is ignored if that leader is outdated, because this node
+    /// may have received entries of a later ballot through a snapshot.
     fn note_conflict(&mut self, ballot: Ballot, index: Index) {
         let outdated = self.log.ballot_at(self.chosen).is_some_and(|chosen| chosen > ballot);
         if !outdated && self.following.conflict.is_none() {
@@ -175,8 +176,8 @@ impl Replica {
         let Some(adopted) = self.following.adopted else { return };
         let covers = self.following.matched >= adopted || plants(Bug::HalfSyncedOutranks);
         if self.state.accepted < ballot && covers {
-            // Elections compare logs of the same accepted ballot by length, so remove the entries
-            // of older leaders that would make this log look longer.
+            // Elections compare two logs by length if their accepted ballots are equal. So remove
+            // the trailing entries from older leaders, which would make this log look longer.
             let matched = self.following.matched.max(self.chosen);
             self.truncate_after(matched);
             self.state.accepted = ballot;
@@ -200,8 +201,8 @@ impl Replica {
         self.after_saves(Deferred::Send(from, Message::Accepted { ballot, index, vote }));
     }
 
-    /// Sends the leader another Accepted, because the log has advanced or this node has gained its
-    /// vote. Sends nothing if the promised ballot is this node's own.
+    /// Sends the leader another `Accepted` message, because the log has advanced or this node has
+    /// become eligible to vote. Sends nothing unless this node follows another node.
     pub(super) fn resend_accepted(&mut self) {
         let leader = self.following.ballot;
         let follows = matches!(self.role, Role::Follower) && leader.node != self.settings.node;
@@ -231,8 +232,8 @@ impl Replica {
         }
         let until_us = self.now_us.saturating_add(lease_us);
         if lease_us > self.state.lease_bound_us {
-            // After a restart, this node waits out the longest lease that it ever granted, so save
-            // the new maximum before replying.
+            // Save the new maximum lease duration before replying. After a restart, this node must
+            // wait as long as the longest lease that it ever granted.
             self.state.lease_bound_us = lease_us;
             self.save_state();
             if !self.may_vote() {
@@ -278,8 +279,9 @@ impl Replica {
     }
 
     /// Tells the replica that a snapshot at `position` is on disk. `members` holds each member's
-    /// incarnation (disk lifetime), as listed in the snapshot. Returns whether the replica used the
-    /// snapshot. It does not if, for example, the position is already known to be chosen.
+    /// incarnation (the number that identifies its data directory), as listed in the snapshot.
+    /// Returns false if the replica ignores the snapshot, for example because `position` is already
+    /// known to be chosen.
     pub fn snapshot_installed(
         &mut self,
         now_us: u64,
@@ -294,8 +296,8 @@ impl Replica {
             self.leave_cluster_before(position);
         }
         if self.state.members.is_empty() {
-            // This node has no cluster yet. The snapshot becomes the start of its log, from which
-            // the new cluster will be bootstrapped.
+            // This node does not belong to a cluster yet. Its log will start at the snapshot, and
+            // the new cluster will be bootstrapped from that log.
             let is_new = position.index > self.log.base().index && is_plausible_position(position);
             if is_new {
                 self.reset_log(position);

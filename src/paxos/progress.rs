@@ -22,8 +22,8 @@ pub(super) enum Flow {
     Probe { waiting_until_us: u64 },
     /// The leader sends as fast as the window allows.
     Stream,
-    /// The leader waits for entries from the transaction log. `streams` is true if the previous
-    /// mode was [`Flow::Stream`].
+    /// The leader waits until the entries to send have been read from its on-disk log. `streams` is
+    /// true if the previous mode was [`Flow::Stream`].
     Reading { streams: bool },
 }
 
@@ -33,8 +33,8 @@ pub(super) struct InFlight {
     pub first: Index,
     pub end: Index,
     pub bytes: usize,
-    /// The total bytes that the leader had proposed when it sent this message. The more it has
-    /// proposed since, the more bytes may be in flight to a lagging follower.
+    /// The total bytes that the leader had proposed when it sent this message. The bytes proposed
+    /// since then determine how much may be in flight to a lagging follower.
     pub proposed_bytes: u64,
 }
 
@@ -42,11 +42,11 @@ pub(super) struct InFlight {
 #[derive(Clone, Debug)]
 pub(super) struct Progress {
     pub node: NodeId,
-    /// The follower's newest known incarnation.
+    /// The follower's newest known incarnation, the number that identifies its data directory.
     pub incarnation: Incarnation,
     /// The follower's durable log matches the leader's up to this index.
     pub matched: Index,
-    /// Whether the follower has reported that its acknowledgements count as votes.
+    /// Whether the follower has reported that its acknowledgements may count toward a quorum.
     pub votes: bool,
     /// The next entry to send.
     pub next: Index,
@@ -66,17 +66,20 @@ pub(super) struct Progress {
     pub behind: bool,
     /// Whether the follower's last heartbeat reply reported a healthy disk.
     pub disk_is_healthy: bool,
-    /// The index at which sending resumed after the follower's last Gap message, or `None` if it
-    /// has advanced since. It detects a repeated gap at the same index.
+    /// The index at which sending resumed after the follower last reported a gap in its log, or
+    /// `None` if the follower has advanced since. The leader uses it to detect a repeated gap at
+    /// the same index.
     pub gap_at: Option<Index>,
     /// The round-trip time of the last heartbeat.
     round_trip_us: u64,
-    /// How many times the assumed speed of the link has been halved.
+    /// How many times the leader has halved the bandwidth that it assumes for the link to this
+    /// follower.
     slowdowns: u32,
 }
 
 impl Progress {
-    /// Creates the state for a follower that is probed from `next`.
+    /// Creates the leader's record of a follower. The search for the point where their logs match
+    /// starts at index `next`.
     pub fn new(node: NodeId, incarnation: Incarnation, next: Index, now_us: u64) -> Progress {
         Progress {
             node,
@@ -98,7 +101,8 @@ impl Progress {
         }
     }
 
-    /// Forgets the messages in flight and returns to probing from `next`.
+    /// Forgets the messages in flight, and searches again for the point where the two logs match,
+    /// starting at index `next`.
     pub fn restart(&mut self, now_us: u64) {
         self.in_flight.clear();
         self.in_flight_bytes = 0;
@@ -175,8 +179,8 @@ impl Progress {
     /// follower, but it may share disk and network with nodes that clients do wait for, so it is
     /// throttled.
     ///
-    /// Per round trip, it gets one message of entries (such messages are at least half full), plus
-    /// twice the bytes that the leader proposed during that round trip. This lets it catch up
+    /// In each round trip, it may get one message of entries plus twice the bytes that the leader
+    /// proposed meanwhile. Such a message is at least half full. This lets the follower catch up
     /// however far behind it is.
     fn catch_up_window_bytes(&self, proposed_bytes: u64, settings: &Settings) -> usize {
         let since_bytes = self.in_flight.front().map_or(0, |it| proposed_bytes - it.proposed_bytes);

@@ -67,7 +67,7 @@ impl ConnectionSlot {
 pub(super) struct Inbound {
     pub(super) config: Arc<PeersConfig>,
     pub(super) on_frame: OnFrame,
-    /// Indexed by member id, then by channel.
+    /// The state of each incoming connection, indexed by member id and then by channel.
     pub(super) slots: Vec<[ConnectionSlot; Channel::COUNT]>,
     /// Signalled when a peer dials this node, so that the outgoing connections to that peer end
     /// their reconnect backoff. Indexed by member id, then by channel.

@@ -38,12 +38,14 @@ pub struct PeerStatus {
     pub queue_bytes: usize,
 }
 
-/// The connections to all other nodes. Dropping it closes them without writing the queued frames.
+/// The connections to all other nodes. Dropping this value closes them without sending the queued
+/// frames.
 pub struct Peers {
     config: Arc<PeersConfig>,
     inbound: Arc<Inbound>,
     handshake_state: Arc<HandshakeState>,
-    /// Indexed by member id, then by channel. This node's own queues are unused.
+    /// The queues of outgoing frames, indexed by member id and then by channel. Those at this
+    /// node's own id are unused.
     queues: Vec<[Arc<Queue>; Channel::COUNT]>,
     incarnation: watch::Sender<Incarnation>,
     stopping: watch::Sender<bool>,
@@ -125,8 +127,8 @@ impl Peers {
         });
     }
 
-    /// Sets the identity of this node's cluster. A connection repeats its handshake unless the peer
-    /// has already reported the same identity.
+    /// Sets the identity of this node's cluster. Each open connection then repeats its handshake,
+    /// unless its peer has already reported the same identity.
     pub fn set_identity(&self, identity: u128) {
         self.handshake_state.set_identity(identity);
     }

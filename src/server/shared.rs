@@ -110,9 +110,10 @@ impl std::fmt::Debug for Shared {
 /// The counts of diagnostic log lines that have not been written to the output.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct UnwrittenLog {
-    /// Lines that are queued because the disk is full or the reader is slow.
+    /// The number of log lines that are queued because the disk is full or the reader of the output
+    /// is slow.
     pub waiting: u64,
-    /// Lines that were dropped because the queue was full.
+    /// The number of log lines that were dropped because the queue was full.
     pub dropped: u64,
 }
 

@@ -1,4 +1,5 @@
-//! Files that are read and written whole: the flush journal and the control file.
+//! Files that are read and written whole: the flush journal, and `store.trust`, which records
+//! whether the storage engine can be reused after a restart.
 //!
 //! The store has its own trait for them because it does not depend on the `disk` module.
 

@@ -1,9 +1,9 @@
-//! Gives each node drifting and offset clocks.
+//! Gives each node clocks that drift and are offset from real time.
 //!
 //! libfaketime controls the wall clock. It reads the offset and rate from a file, so the clock can
-//! jump while the node runs. The boot clock, which leases use, bypasses libfaketime. Its rate comes
-//! from a test-only environment variable and changes at each start, and its origin comes from a
-//! time namespace.
+//! jump while the node runs. Leases use the boot clock, which bypasses libfaketime. A test-only
+//! environment variable sets that clock's rate, which changes at each start. A Linux time namespace
+//! sets its origin.
 
 use std::path::{Path, PathBuf};
 

@@ -37,9 +37,9 @@ const THINK_MS_MAX: u64 = 30;
 const RETRY_MS_MAX: u64 = 20;
 /// The number of lists, and of registers, in use at one time.
 const LISTS: u32 = 4;
-/// How far the cluster's replicated clock may be ahead of the test runner's wall clock, apart from
-/// injected jumps. This covers clock drift and the amount by which the replicated clock can run
-/// ahead of the master's wall clock.
+/// How far the cluster's replicated clock may be ahead of the test runner's wall clock, not
+/// counting injected jumps. This allows for clock drift, and for the replicated clock running ahead
+/// of the master's wall clock.
 const CLOCK_SLACK_MS: u64 = 2_000;
 
 /// The history and statistics that the clients collect.
@@ -103,8 +103,8 @@ pub struct Load {
 }
 
 impl Load {
-    /// Starts the main clients, plus a quarter as many stale readers and a quarter as many caching
-    /// clients.
+    /// Starts the regular clients. It also starts clients that do stale reads and clients that use
+    /// client-side caching, each a quarter as many.
     pub fn start(runtime: &Runtime, clock: Clock, arguments: &Arguments) -> Load {
         let (nodes, seed) = (arguments.nodes, arguments.seed());
         let main = usize::from(arguments.clients);
@@ -150,8 +150,8 @@ struct Client {
     workload_state: WorkloadState,
     node: usize,
     connection: Option<Connection>,
-    /// A unique number for the current connection. The checker orders the operations of one
-    /// connection.
+    /// A unique number for the current connection. The history checker uses it to keep the
+    /// operations of one connection in order.
     connection_id: u64,
 }
 
@@ -206,7 +206,7 @@ impl Client {
         self.node = self.rng.usize(..self.shared.nodes);
     }
 
-    /// Runs one operation and returns the longest pause after it, in milliseconds.
+    /// Runs one operation. Returns the maximum time to pause before the next one, in milliseconds.
     async fn run_operation(&mut self, mut connection: Connection) -> u64 {
         let (op, kind) = {
             let mut record = self.shared.record();
@@ -251,8 +251,8 @@ impl Client {
         pause_ms_max
     }
 
-    /// Chooses the node for the next operation and returns the longest pause before it, in
-    /// milliseconds.
+    /// Chooses the node for the next operation, based on `response`. Returns the maximum time to
+    /// pause before that operation, in milliseconds.
     fn choose_next_node(&mut self, response: &Response) -> u64 {
         match response {
             Response::Reply(_) => return THINK_MS_MAX,

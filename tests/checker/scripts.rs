@@ -4,8 +4,8 @@
 use arakoon::lua::name_of;
 use bytes::Bytes;
 
-/// Appends to two lists. It also hashes every possible source of nondeterminism into one key, so
-/// that a difference between nodes persists until the stores are compared.
+/// A script that appends to two lists. It also hashes every possible source of nondeterminism into
+/// one key, so that any difference between nodes is still visible when their data is compared.
 const APPEND_BOTH: &str = "
     local time = redis.call('time')
     local seen = { redis.call('get', 'digest') or '', time[1], time[2], math.random(1e9) }

@@ -221,7 +221,8 @@ fn stream_dumps_are_interchangeable_with_redis() {
         "xgroup create from none $ entriesread 7",
         "xreadgroup group all c count 5 streams from >",
         "xreadgroup group all d count 200 streams from >",
-        // The delivery time is so far back that the time of the query does not matter.
+        // Set a delivery time in the distant past, so that it does not matter exactly when each
+        // server is queried.
         &format!("xclaim from all d 0 {third} time 1000 retrycount 300 justid"),
         &format!("xdel from {third} {last}"),
         "xtrim from maxlen 318",

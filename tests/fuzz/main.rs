@@ -40,7 +40,8 @@ fn no_command_harms_the_cluster() {
     fuzz(Inputs::Extreme, None);
 }
 
-/// Finds changes to the effect of a log entry that are not gated on a cluster version.
+/// Detects code changes that make a log entry apply differently than in the released program,
+/// without being gated on a cluster version.
 #[test]
 fn old_and_new_nodes_keep_the_same_state() {
     match released_program() {
@@ -49,7 +50,8 @@ fn old_and_new_nodes_keep_the_same_state() {
     }
 }
 
-/// Runs one seed, and further ones until `ARAKOON_SECONDS` have passed.
+/// Fuzzes with one random seed, and then with more seeds until the number of seconds in
+/// `ARAKOON_SECONDS` has passed.
 fn fuzz(inputs: Inputs, released: Option<&Path>) {
     let until = Instant::now() + Duration::from_secs(env_number("ARAKOON_SECONDS", 0) as u64);
     let mut outcomes = BTreeMap::<&str, (u64, u64)>::new();
@@ -109,7 +111,8 @@ impl Run {
             let sender =
                 Sender::new(values, self.nodes.cluster.addresses(), master, record.clone());
             let ended = ended.clone();
-            // After a failure nothing receives the result, and the thread ends at its deadline.
+            // If the test has already failed, nothing receives the result, and this thread just
+            // ends at its deadline.
             std::thread::spawn(move || {
                 ended.send((number, sender.run(ROUND, HEAVY_ONE_IN[round])))
             });

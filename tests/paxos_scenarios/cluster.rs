@@ -100,8 +100,8 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Starts all nodes. If `bootstrapped` is set, every member already votes and knows the first
-    /// incarnations of the others.
+    /// Starts all nodes. If `bootstrapped` is set, the cluster is already formed: every member may
+    /// vote and knows the others' initial incarnation (the number that identifies a disk).
     pub fn new(settings: Settings, bootstrapped: bool) -> Cluster {
         let member_count = settings.member_count;
         let mut disk = Disk::default();
@@ -173,8 +173,8 @@ impl Cluster {
         state.incarnation = incarnation;
     }
 
-    /// Does what `arakoon recover` does to a stopped node. The node gets a new incarnation (disk
-    /// lifetime), a snapshot of all its entries, and no membership.
+    /// Does what `arakoon recover` does to a stopped node. The node gets a new incarnation (the
+    /// number that identifies its disk), a snapshot of all its entries, and an empty member list.
     pub fn recover(&mut self, node: NodeId) {
         let state = self.node(node);
         let last = state.disk.entries.last().map_or(state.disk.base, Entry::position);

@@ -81,8 +81,8 @@ impl Disk {
         }
     }
 
-    /// Compacts the log up to the older snapshot, but not beyond `most`. Returns the new base
-    /// index.
+    /// Compacts the log up to the older of the two retained snapshots, but not beyond index `most`.
+    /// Returns the last removed index, or `None` if nothing is compacted.
     pub fn compact(&mut self, most: Index) -> Option<Index> {
         let [older, _] = &self.snapshots[..] else { return None };
         let below = older.position.index.min(most);

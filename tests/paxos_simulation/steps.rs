@@ -36,7 +36,7 @@ pub enum Act {
     /// Restores the connections between this node and the listed nodes, except those for
     /// heartbeats.
     ReconnectExceptHeartbeats(usize, Vec<usize>),
-    /// The leader hands over to this node.
+    /// The leader transfers leadership to the node with this index.
     HandOverTo(usize),
     /// The leader steps down.
     Depose,

@@ -25,7 +25,8 @@ pub fn released_program() -> Option<PathBuf> {
     path_from_env("ARAKOON_RELEASED")
 }
 
-/// Makes the path absolute, because a node may start in another working directory.
+/// Returns the path in the environment variable `variable`. The path is made absolute, because a
+/// node may start in another working directory.
 fn path_from_env(variable: &str) -> Option<PathBuf> {
     let path = PathBuf::from(std::env::var_os(variable)?);
     Some(std::path::absolute(&path).unwrap_or(path))
@@ -47,7 +48,7 @@ pub fn redis_cli(port: &str, arguments: &[&str]) -> String {
 
 /// The `arakoon serve` process of one node. It can be started repeatedly, and is killed on drop.
 pub struct NodeProcess {
-    /// The program that the next start runs.
+    /// The executable to run the next time the node is started.
     pub program: PathBuf,
     name: String,
     config: PathBuf,

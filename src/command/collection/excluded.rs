@@ -4,9 +4,10 @@ use bytes::Bytes;
 
 use crate::keyspace::{Elements, ReadError, Type, V2};
 
-/// The memory limit, in bytes, for all inputs that are loaded into the hash table.
+/// The most memory, in bytes, that the sets subtracted by SDIFF or ZDIFF may take when they are
+/// loaded into a hash table.
 const LOADED_BYTES_MAX: u64 = 64 << 20;
-/// The estimated overhead of a loaded member, in bytes.
+/// The estimated memory overhead of each set member that is loaded into memory, in bytes.
 const MEMBER_BYTES: u64 = 64;
 
 /// The union of several sets or sorted sets, for the membership tests of SDIFF and ZDIFF.
@@ -36,8 +37,8 @@ impl<'v, 'a> Excluded<'v, 'a> {
             }
             loaded_bytes += bytes;
             let mut load = |member: Bytes| {
-                // Count the real size against the budget, because the stored size of an input can
-                // be an underestimate.
+                // Count each loaded member toward the command's memory limit, because the size
+                // recorded for the collection can be too low.
                 input.view().answer(member.len())?;
                 excluded.loaded.insert(member);
                 Ok(true)

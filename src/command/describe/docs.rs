@@ -39,8 +39,8 @@ pub(super) fn docs(spec: &Spec) -> (Reply, Reply) {
     (Reply::bulk(spec.name), Reply::Map(docs))
 }
 
-/// Assigns a command's key arguments, in order, to its key specs (as in COMMAND DOCS). The last key
-/// spec covers all remaining keys.
+/// Tracks which key spec each key argument belongs to, for COMMAND DOCS. Key arguments are matched
+/// to key specs in order, and the last spec covers all remaining keys.
 struct Keys {
     seen: usize,
     specs: usize,

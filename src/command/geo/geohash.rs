@@ -25,7 +25,8 @@ struct Axis {
     max: f64,
 }
 
-/// Scores cover the EPSG:3857 projection, which excludes the poles.
+/// The coordinate ranges that a geohash score can encode. They are those of the Web Mercator
+/// projection (EPSG:3857), which excludes the poles.
 const LONGITUDES: Axis = Axis { min: -180.0, max: 180.0 };
 const LATITUDES: Axis = Axis { min: -85.05112878, max: 85.05112878 };
 /// Standard geohash strings cover all latitudes.

@@ -330,7 +330,7 @@ fn hlen(view: &View, args: &[Bytes]) -> Outcome {
     Ok(Reply::Integer(hash.map_or(0, |hash| hash.count() as i64)))
 }
 
-/// Maps every field of the hash with `take`, and returns the results.
+/// Calls `take` on every field of the hash, and returns the results.
 fn all<T>(view: &View, args: &[Bytes], take: impl Fn(Found) -> T) -> Result<Vec<T>, Failure> {
     let mut all = Vec::new();
     if let Some(hash) = elements(view, &args[1], Type::Hash)? {

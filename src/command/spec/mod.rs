@@ -67,8 +67,8 @@ pub struct Spec {
     pub more: More,
 }
 
-/// A function that picks another spec for a call whose options change whether it writes, such as
-/// SORT without STORE. It returns `None` to use the command's own spec.
+/// A function that picks a different spec if the arguments change whether the command writes. For
+/// example, SORT without STORE only reads. It returns `None` to use the command's own spec.
 pub type SelectVariant = fn(&[Bytes]) -> Option<&'static Spec>;
 
 /// A function that returns the keys and timeout that a call blocks on, or `None` if the call does
@@ -87,20 +87,20 @@ pub struct More {
     /// category.
     pub categories: &'static [Category],
     /// Set for a command whose options decide whether it writes, such as SORT. The function selects
-    /// the alternative spec for a call. That spec has the same name, arity and keys, except for the
-    /// keys that are written.
+    /// an alternative spec from the arguments. That spec has the same name and arity, and differs
+    /// in its keys only by those that are written.
     pub variant: Option<SelectVariant>,
     /// Hints for cluster clients.
     pub tips: &'static [Tip],
     /// Set if the command is deprecated.
     pub deprecated: Option<Deprecated>,
-    /// Returns the level (the version of the command's semantics) that a node must support to apply
-    /// a call; see [`batch`]. It is above 1 for calls that an earlier release would interpret
-    /// differently.
+    /// Returns the version of the command's semantics that a node must support to apply it with
+    /// these arguments. This version is called the level; see [`batch`]. It is above 1 if an
+    /// earlier release would interpret the arguments differently.
     pub level: fn(&[Bytes]) -> u8,
-    /// Returns the cluster version that introduced the command or, if later, the newest option used
-    /// in the call. Given only the command name, it returns the version that introduced the
-    /// command. See [`Spec::min_version`].
+    /// Returns the lowest cluster version that supports the command and all options in the
+    /// arguments. Given only the command name, it returns the version that introduced the command.
+    /// See [`Spec::min_version`].
     pub min_version: fn(&[Bytes]) -> u16,
     /// Set if the command is an assertion, whose failure rolls back its transaction. The function
     /// validates the arguments before the transaction runs.
@@ -116,7 +116,7 @@ pub struct More {
 /// What a blocking call waits for.
 #[derive(Clone, Debug)]
 pub struct Waits<'a> {
-    /// The call is retried when any of these keys receives data.
+    /// The keys that the command blocks on. The command is retried when any of them receives data.
     pub keys: &'a [Bytes],
     /// The timeout argument.
     pub timeout: &'a Bytes,
@@ -164,7 +164,8 @@ pub struct Deprecated {
 }
 
 impl Spec {
-    /// Returns the spec of a command that the session handles, with no keys and O(1) complexity.
+    /// Returns the spec of a command that runs in the client's session rather than on the data. The
+    /// spec has no keys and O(1) complexity.
     pub const fn of_session(
         name: &'static str,
         arity: i32,
@@ -268,8 +269,8 @@ impl Spec {
         self.more.waits.and_then(|waits| waits(args))
     }
 
-    /// Returns the lowest cluster version in which every node supports this command and its
-    /// options. The call may enter the log only from that version on.
+    /// Returns the lowest cluster version that supports this command with the options in `args`.
+    /// The command must not be proposed while the cluster is at a lower version.
     pub fn min_version(&self, args: &[Bytes]) -> u16 {
         use Group::{Geo, Hash, HyperLogLog, List, Scripting, Set, SortedSet, Stream};
         let is_of_v1 = self.does(Behaviour::NeedsV1)
@@ -280,20 +281,21 @@ impl Spec {
         (self.more.min_version)(args).max(if is_of_v1 { V1 } else { 0 })
     }
 
-    /// Validates an assertion's arguments before its transaction runs. Other commands always pass.
+    /// Validates `args` before the transaction runs, if this command is an assertion (a command
+    /// whose failure rolls back its transaction). Other commands always pass.
     pub fn check_assertion(&self, args: &[Bytes]) -> Result<(), Reply> {
         self.more.assertion.map_or(Ok(()), |check| check(args))
     }
 
-    /// Returns whether this is a write whose result size depends on stored values, so that a short
-    /// call can write or return a large value. That size is limited when the call is applied. It
-    /// cannot be checked earlier, because other writes may be applied first.
+    /// Returns whether this is a write whose result size depends on stored values, so that short
+    /// arguments can write or return a large value. The size limit is enforced when the log entry
+    /// is applied. It cannot be checked earlier, because other writes may be applied first.
     pub fn is_bounded(&self, args: &[Bytes]) -> bool {
         self.is_write() && self.cost.depends_on_values(args)
     }
 
-    /// Returns the level (the version of the command's semantics) that a node must support to apply
-    /// this call; see [`batch`].
+    /// Returns the version of the command's semantics that a node must support to apply it with
+    /// `args`. This version is called the level; see [`batch`].
     pub fn level(&self, args: &[Bytes]) -> u8 {
         match self.is_bounded(args) || self.does(Behaviour::RepliesLater) || self.runs_lua() {
             true => batch::LEVEL_BOUNDED,

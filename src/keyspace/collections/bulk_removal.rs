@@ -21,14 +21,15 @@ const ONE_BY_ONE_MAX: u64 = 16;
 /// After a range of members is removed, a sorted set rebuilds its member-to-score index if at most
 /// one member in this many remains.
 const REBUILD_RATIO: u64 = 8;
-/// A sorted set's member-to-score index is rebuilt only if the remaining members take at most this
-/// many bytes in the index and the score tree together.
+/// The size limit for rebuilding a sorted set's member-to-score index. It applies to the combined
+/// size of the remaining members in that index and in the tree ordered by score.
 const REBUILT_BYTES_MAX: u64 = 64 << 20;
 /// Up to this many removed members are deleted from a sorted set's member-to-score index
 /// immediately. If there are more, their index entries are left stale and purged later.
 const EAGER_MEMBERS_MAX: u64 = 256;
-/// Removed members are deleted from the member-to-score index immediately only if they take at most
-/// this many bytes in the index and the score tree together.
+/// The size limit for deleting removed members from a sorted set's member-to-score index
+/// immediately rather than later. It applies to their combined size in that index and in the tree
+/// ordered by score.
 const EAGER_BYTES_MAX: u64 = 1 << 20;
 
 impl Collection<'_, '_> {
@@ -76,8 +77,8 @@ impl Collection<'_, '_> {
         let bytes_max = rows.budget.bytes_left();
         let changed =
             self.trees[tree].retain(layout, ranks, keep, rows, &mut self.cache, bytes_max);
-        // If `retain` stopped early because it used too much memory, this call marks the command's
-        // budget as exceeded and fails.
+        // `retain` stops early if it uses too much memory. In that case, reserving even zero bytes
+        // fails, which reports that the command exceeded its memory limit.
         self.reserve(0)?;
         let changed = changed?;
         let removed = changed.elements.unsigned_abs();
@@ -96,8 +97,8 @@ impl Collection<'_, '_> {
         self.remove_range(0, SEQUENCE, ranks)
     }
 
-    /// Removes the elements at these ranks of a list that equal `element`, and returns their
-    /// number.
+    /// Removes the list elements that equal `element` and whose positions are in `ranks`. Returns
+    /// how many were removed.
     pub fn remove_equal(&mut self, ranks: Range<u64>, element: &[u8]) -> Result<u64, StoreError> {
         self.retain(0, SEQUENCE, ranks, &mut |found, _| found != element)
     }
@@ -120,9 +121,9 @@ impl Collection<'_, '_> {
                 self.mark_stale(ranks.clone())?;
             }
         }
-        // The score tree and the member index hold the same bytes, so `remove_range` reduces the
-        // size estimate for both. Any reduction made above is undone, so that it does not count
-        // twice.
+        // Restore the size estimate, so that the removals above are not counted twice.
+        // `remove_range` reduces the estimate for both the score-ordered tree and the
+        // member-to-score index, which hold the same bytes.
         self.bytes = bytes;
         self.remove_range(0, SORTED_NAMES, ranks)?;
         if self.trees.len() > 1 && (rebuilds || self.trees[0].level == 0) {

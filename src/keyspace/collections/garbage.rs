@@ -1,11 +1,11 @@
-//! Garbage collection of tree nodes that no key refers to any more.
+//! Garbage collection of the B-tree nodes of collections, once no key refers to them.
 //!
-//! Deleting a million elements in one entry would delay all later writes. So only the key's row,
-//! which holds the only references to the nodes, is deleted at once. Unless there are only a few
-//! nodes, the entry appends the topmost ones to a queue (`garbage_queue.rs`). Each clock entry (a
-//! log entry for background work) then deletes a bounded number of queued nodes. The queue is
-//! stored in rows and advanced by log entries, so it is the same on every node. The nodes of a
-//! flushed database are dropped together with all its other rows.
+//! Deleting a million elements in one log entry would delay all later writes. So only the key's
+//! row, which holds the only references to the tree nodes, is deleted at once. Unless there are
+//! only a few tree nodes, the topmost ones are appended to a queue (`garbage_queue.rs`). Each later
+//! log entry for background work then deletes a bounded number of them. The queue is stored in rows
+//! and advanced by log entries, so it is the same on every replica. The tree nodes of a flushed
+//! database are dropped together with all its other rows.
 
 use bytes::Bytes;
 
@@ -52,8 +52,8 @@ impl Keyspace<'_> {
         }
     }
 
-    /// Queues a background task that purges removed members from the index of the sorted set at
-    /// this key, and returns the task's number.
+    /// Queues a background task that purges removed members from the member-to-score index of the
+    /// sorted set `key`. Returns the task's number.
     pub(super) fn queue_purge(&mut self, space: u32, key: &[u8]) -> u64 {
         let task = Task::Purge { space, key: Bytes::copy_from_slice(key) };
         self.meta.garbage.push(&mut self.rows, &task)
@@ -81,8 +81,8 @@ impl Keyspace<'_> {
                     continue;
                 }
             };
-            // If the database has been flushed, its nodes were already dropped with all its other
-            // rows.
+            // If the database has been flushed, its tree nodes were already dropped with all its
+            // other rows.
             let mut databases = self.meta.databases.iter();
             let space_exists = databases.any(|database| database.space == location.space);
             while let Some((level, node)) = nodes.0.pop_if(|_| space_exists && left > 0) {

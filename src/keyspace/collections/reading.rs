@@ -1,4 +1,4 @@
-//! Reads a collection through a view.
+//! Read-only access to the elements of a collection, such as a list or a hash.
 
 use bytes::Bytes;
 
@@ -10,10 +10,12 @@ use crate::keyspace::limits::read_quota::steps_of;
 use crate::keyspace::tree::{Content, Found, Layout, Location, Node, Nodes, Reader, read_node};
 use crate::keyspace::{Header, ReadError, Stored, Type, View};
 
-/// Visiting this many elements costs one step, the unit of work in quotas and budgets.
+/// The number of visited elements that count as one step. A step is the unit in which a command's
+/// work is limited.
 pub(in crate::keyspace) const ELEMENTS_PER_STEP: u64 = 8;
 
-/// A collection as seen through a view. Reads are charged to the view's quota.
+/// Read access to one collection, such as a list or a hash. Reads count toward the work limit of
+/// the `View` that it was opened from.
 pub struct Elements<'v, 'a> {
     nodes: ViewNodes<'v, 'a>,
     kind: Type,
@@ -25,10 +27,11 @@ pub struct Elements<'v, 'a> {
 /// The hash fields that have expired but are still stored.
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::keyspace) struct Expired {
-    /// The number of fields that have expired by the replicated clock, and are therefore absent.
+    /// The number of hash fields that have expired according to the replicated clock. They are
+    /// still stored, but commands treat them as absent.
     pub gone: u64,
-    /// Whether further fields have expired by the current time but not yet by the replicated clock.
-    /// See [`View::saw_due_key`].
+    /// Whether any other field is past its expiry time by the current time, but not yet by the
+    /// replicated clock, which may lag. See [`View::saw_due_key`].
     pub due: bool,
 }
 
@@ -148,12 +151,12 @@ impl<'v, 'a> Elements<'v, 'a> {
         self.first().rank(&scored(score, member))
     }
 
-    /// Returns how many members of a sorted set have a lower score, or with `or_equal` at most this
-    /// score.
+    /// Returns how many members of a sorted set have a score below `score`. If `or_equal` is set,
+    /// members with exactly that score count too.
     pub fn below(&self, score: f64, or_equal: bool) -> Result<u64, ReadError> {
         let mut bytes = score_bytes(score);
         if or_equal {
-            // This cannot overflow, because only NaN has all bits set.
+            // Adding 1 cannot overflow, because only the encoding of a NaN has all bits set.
             bytes = (u64::from_be_bytes(bytes) + 1).to_be_bytes();
         }
         self.first().rank(&bytes)

@@ -6,7 +6,7 @@ use super::meta::Database;
 use crate::keyspace::row_keys::{PREFIX_BYTES, TAG_DEADLINE, deadline_row, prefix};
 use crate::store::{Rows, StoreError};
 
-/// The number of index rows in one sample.
+/// The number of adjacent rows of the expiry index that are read as one sample.
 const SAMPLES: usize = 16;
 
 /// Returns the mean remaining TTL in ms of the keys that have one, or 0 if there are none.
@@ -49,7 +49,8 @@ pub fn mean_ttl_ms(
     Ok(((sum + unread * mean_of_unread) / (read as f64 + unread).max(1.0)) as u64)
 }
 
-/// Returns the first `count` expiry times from `from_ms` on, or with `reverse` the last ones.
+/// Returns up to `count` expiry times that are at or after `from_ms`: the earliest ones, or the
+/// latest ones if `reverse` is set.
 fn deadlines(
     rows: &(impl Rows + ?Sized),
     space: u32,

@@ -32,8 +32,8 @@ impl KeyRange {
         key >= &self.first[..] && self.end.as_ref().is_none_or(|end| key < &end[..])
     }
 
-    /// Returns the half-open range of row keys for the database with the prefix `space`, or `None`
-    /// if the range is empty.
+    /// Converts this key range to a half-open range of storage row keys. `space` is the row key
+    /// prefix of the database. Returns `None` if the range is empty.
     pub(in crate::keyspace) fn rows(&self, space: u32) -> Option<(Vec<u8>, Vec<u8>)> {
         let from = [&prefix(space, TAG_KEY), &self.first[..]].concat();
         let to = match &self.end {

@@ -23,8 +23,8 @@ pub const ITEM_STEPS_MAX: u64 = 20_000_000;
 /// The most bytes that one command or transaction may hold in written rows, replies and published
 /// messages.
 pub const ITEM_BYTES_MAX: u64 = 512 << 20;
-/// The maximum size of one row with its value: 16 MiB of key and value, and ample space for
-/// headers.
+/// The maximum size of one stored row, including its value. It leaves room for 16 MiB of Redis key
+/// and value, plus ample space for headers.
 pub const ROW_BYTES_MAX: usize = 20 << 20;
 
 /// The memory that a changed row takes until its log entry is fully applied, in addition to its key
@@ -60,12 +60,12 @@ struct Usage {
 /// Counts the work of a log entry, and enforces the limits of its running command or transaction.
 #[derive(Default)]
 pub struct Budget {
-    /// The work since the log entry began, about one step per row read or written. In every cluster
-    /// version, a script is charged for the amount by which each of its commands increases this
-    /// count.
+    /// The work done since the log entry began, about one step per row read or written. In every
+    /// cluster version, the steps that a script's commands add here count against the script's
+    /// instruction limit.
     steps: Cell<u64>,
-    /// `None` if no limits apply: below cluster version 2, and for background work that the master
-    /// proposes itself.
+    /// The limits and usage of the running command or transaction. It is `None` if no limits apply:
+    /// below cluster version 2, and for background work that the master proposes itself.
     usage: Cell<Option<Usage>>,
     exceeded: Cell<Option<Limit>>,
     has_stopped_script: Cell<bool>,
@@ -74,8 +74,8 @@ pub struct Budget {
     /// The rows that the running transaction has deleted, so that its scans can be charged for
     /// skipping them. They are recorded only if the transaction scans keys.
     deleted_rows: Option<BTreeSet<Vec<u8>>>,
-    /// The size of the latest write to each row, by the hash of the row key. Earlier writes to the
-    /// same row no longer take memory.
+    /// Maps the hash of each written row key to the size of its latest write. Only the latest write
+    /// to a row counts, because it replaces the earlier ones in memory.
     row_bytes: foldhash::HashMap<u64, u64>,
 }
 
@@ -105,13 +105,13 @@ impl Budget {
         self.usage.take().map_or(0, |usage| usage.bytes)
     }
 
-    /// Marks the work since `begin_item` as a MULTI/EXEC transaction. `scans` says whether any of
-    /// its commands scans keys.
+    /// Marks the unit of work that `begin_item` started as a MULTI/EXEC transaction. `scans` says
+    /// whether any of its commands scans keys.
     pub(in crate::keyspace) fn begin_transaction(&mut self, scans: bool) {
         (self.is_transaction, self.deleted_rows) = (true, scans.then(BTreeSet::new));
     }
 
-    /// Records whether the command that starts now is a script.
+    /// Records whether the command that is about to run is a script.
     pub fn begin_command(&self, is_script: bool) {
         self.is_in_script.set(is_script);
     }
@@ -157,7 +157,7 @@ impl Budget {
         self.has_stopped_script.set(true);
     }
 
-    /// See [`Budget::note_stopped_script`].
+    /// Returns whether a script was stopped at a limit. See [`Budget::note_stopped_script`].
     pub fn has_stopped_script(&self) -> bool {
         self.has_stopped_script.get()
     }
@@ -182,8 +182,8 @@ impl Budget {
         }
     }
 
-    /// Charges a scan of `from..to` one unit of work for each row in that range that the
-    /// transaction has deleted, because the scan has to skip these tombstones. Scripts are exempt,
+    /// Charges the extra work of scanning `from..to`: one step for each row in that range that the
+    /// transaction has deleted, because the scan has to skip its tombstone. Scripts are exempt,
     /// because this work counts against their instruction limit.
     pub(in crate::keyspace) fn spend_for_scan(&self, from: &[u8], to: &[u8]) {
         if let Some(deleted) = &self.deleted_rows
@@ -194,12 +194,13 @@ impl Budget {
         }
     }
 
-    /// Charges bytes that stay in memory until the log entry is fully applied.
+    /// Counts `bytes` toward the memory limit, for data that stays in memory until the log entry is
+    /// fully applied.
     pub fn hold(&self, bytes: u64) {
         self.replace(0, bytes);
     }
 
-    /// Marks the budget as exceeded if this many more bytes would not fit. The bytes are not
+    /// Marks the budget as exceeded if it has no room for `bytes` more bytes. The bytes are not
     /// charged.
     pub fn reserve(&self, bytes: u64) {
         if let Some(usage) = self.usage.get()
@@ -248,14 +249,16 @@ impl Budget {
         self.usage.set(checkpoint.usage);
     }
 
-    /// Sets aside and returns the table of written row sizes, and starts an empty one. A script
-    /// attempt can then be undone without affecting later charges.
+    /// Returns the map of written row sizes and replaces it with an empty one. A script's writes
+    /// are then tracked separately, so that they can be undone without affecting how later writes
+    /// count toward the memory limit.
     pub(in crate::keyspace) fn suspend_rows(&mut self) -> foldhash::HashMap<u64, u64> {
         std::mem::take(&mut self.row_bytes)
     }
 
-    /// Restores the table of written row sizes from [`Budget::suspend_rows`]. If the rows written
-    /// meanwhile were `kept`, they are merged into it.
+    /// Restores `earlier`, the map of written row sizes that [`Budget::suspend_rows`] returned. If
+    /// `kept` is true, the writes made since then were not undone, and their sizes are merged into
+    /// it.
     pub(in crate::keyspace) fn resume_rows(
         &mut self,
         earlier: foldhash::HashMap<u64, u64>,

@@ -17,11 +17,11 @@ const MIB: u64 = 1 << 20;
 /// The resources that one run of a script may use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ScriptLimits {
-    /// The number of Lua VM instructions.
+    /// The most Lua VM instructions that a script may execute.
     pub instructions: u64,
-    /// The memory of the Lua VM.
+    /// The most memory that the Lua VM may use, in bytes.
     pub memory_bytes: u64,
-    /// The bytes that the script's commands write.
+    /// The maximum number of bytes that a script's commands may write.
     pub written_bytes: u64,
 }
 

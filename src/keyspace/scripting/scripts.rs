@@ -1,4 +1,5 @@
-//! The replicated script cache, and the support for running a script on a view or in an entry.
+//! The replicated script cache, and support for running a script either on a read-only view or as
+//! part of a log entry.
 //!
 //! ```text
 //! row:    space 0, tag `S`, SHA-1 in hexadecimal digits
@@ -46,8 +47,8 @@ impl View<'_> {
         self.script.command.get() > 0
     }
 
-    /// Records that a script tried a write command on this read-only view. The script's result must
-    /// then not be based on stale data.
+    /// Records that a script tried a write command on this read-only view. The caller must then not
+    /// return the script's result if the view may be stale.
     pub fn note_write(&self) {
         self.script.saw_write.set(true);
     }
@@ -64,7 +65,8 @@ impl View<'_> {
         self.script.killed.replace(Some(killed));
     }
 
-    /// Takes the flag that kills the next script, if one was set. See [`View::set_kill_flag`].
+    /// Removes and returns the flag through which SCRIPT KILL can stop the next script, if there is
+    /// one. See [`View::set_kill_flag`].
     pub fn take_kill_flag(&self) -> Option<Arc<AtomicBool>> {
         self.script.killed.take()
     }
@@ -77,9 +79,10 @@ impl View<'_> {
 }
 
 impl Keyspace<'_> {
-    /// Runs a script, and rolls it back if it fails. Unlike a plain rollback, this also restores
-    /// the version and id counters, because nodes differ in how often they attempt a script and how
-    /// far each attempt gets.
+    /// Runs a script through `run`, and rolls it back if it fails. Unlike a plain rollback, this
+    /// also restores the counters for key versions and collection ids. Nodes would otherwise
+    /// diverge, because they differ in how often they attempt a script and how far each attempt
+    /// gets.
     pub fn attempt<T, E>(&mut self, run: impl FnOnce(&mut Self) -> Result<T, E>) -> Result<T, E> {
         let (database, counters) =
             (self.database, (self.version, self.collections, self.expired_fields));
@@ -109,9 +112,9 @@ impl Keyspace<'_> {
         self.rows.budget.steps()
     }
 
-    /// Returns the total current size of the long values that the running script has written. The
-    /// size of the commands' arguments does not limit this total, because a short command can
-    /// create a long value.
+    /// Returns the total size of the values that the running script has written, counting only the
+    /// latest value of each row and ignoring short values. The limit on argument size does not
+    /// bound this total, because a short command can create a long value.
     pub fn held_bytes(&self) -> u64 {
         self.rows.script_writes.as_ref().map_or(0, |script_writes| script_writes.bytes as u64)
     }
@@ -127,7 +130,8 @@ impl Keyspace<'_> {
         self.script_bytes += bytes;
     }
 
-    /// Returns the bytes recorded by [`Keyspace::add_script_bytes`] since the last call.
+    /// Returns how many bytes scripts have written or published since the last call, as recorded by
+    /// [`Keyspace::add_script_bytes`].
     pub fn take_script_bytes(&mut self) -> u64 {
         std::mem::take(&mut self.script_bytes)
     }

@@ -1,5 +1,5 @@
-//! A group's `entries-read` and `lag`, from cluster version 2 on. The rules give the same results
-//! as Redis 8.
+//! Computes a consumer group's `entries-read` and `lag`, with the same results as Redis 8. These
+//! rules apply from cluster version 2 on.
 
 use super::{COUNTER_MAX, StreamGroup, StreamId, StreamState};
 

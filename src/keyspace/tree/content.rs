@@ -13,13 +13,13 @@ use crate::store::{Rows, StoreError};
 const SMALL: u8 = 0;
 const LARGE: u8 = 1;
 const LARGE_WITH_STALE: u8 = 2;
-/// The length of the lower and upper bounds in [`StaleMembers`], which are prefixes of score and
-/// member.
+/// The length of the lower and upper bounds in [`StaleMembers`]. Each bound is a prefix of a sorted
+/// set element, which is its score followed by its member name.
 const BOUND_BYTES: usize = 32;
 const STALE_BYTES: usize = 3 * 8 + 2 * BOUND_BYTES;
 
-/// The length of the fixed fields in the key's row, for a collection that has more than a single
-/// leaf.
+/// The total length of the fixed-size fields in a collection's main row, if its tree has more than
+/// one leaf.
 const LARGE_BYTES: usize = 1 + 8 + 4 + U48_BYTES + 8;
 
 /// A tree's root.
@@ -48,7 +48,7 @@ impl Root {
 pub struct Allocation {
     /// The collection's id.
     pub id: Id,
-    /// The number that the next new node gets.
+    /// The number to assign to the next new B-tree node.
     pub next_node: u64,
 }
 
@@ -56,25 +56,27 @@ pub struct Allocation {
 /// that have not been purged yet. The fields are stored in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StaleMembers {
-    /// The number of index entries left over from removed members, at least 1.
+    /// The number of removed members that are still in the sorted set's member-to-score index. It
+    /// is at least 1.
     pub count: u64,
-    /// The rank in the member-to-score index at which the background purge of stale entries
-    /// continues.
+    /// The position in the sorted set's member-to-score index at which the background purge of
+    /// removed members resumes.
     pub next_rank: u64,
-    /// The number of the task in the garbage collection queue that purges the stale index entries.
+    /// The number of the garbage collection task that purges removed members from the sorted set's
+    /// member-to-score index.
     pub queue_number: u64,
-    /// A lower bound on the scores and members of all stale index entries, encoded by
-    /// [`StaleMembers::bound`].
+    /// A lower bound on the score and name of every removed member that is still in the
+    /// member-to-score index. It is encoded by [`StaleMembers::bound`].
     pub low: [u8; BOUND_BYTES],
-    /// An upper bound on the scores and members of all stale index entries, encoded by
-    /// [`StaleMembers::bound`].
+    /// An upper bound on the score and name of every removed member that is still in the
+    /// member-to-score index. It is encoded by [`StaleMembers::bound`].
     pub high: [u8; BOUND_BYTES],
 }
 
 impl StaleMembers {
-    /// Returns a fixed-length, zero-padded prefix of a sorted set element (encoded score, then
-    /// member), which is given as `front` followed by `back`. A later element never has a lower
-    /// prefix.
+    /// Returns a fixed-length, zero-padded prefix of a sorted set element, for use as a range
+    /// bound. The element (its encoded score, then its member name) is the concatenation of `front`
+    /// and `back`. Prefixes never sort in the opposite order of their elements.
     pub fn bound(front: &[u8], back: &[u8]) -> [u8; BOUND_BYTES] {
         let mut bound = [0; BOUND_BYTES];
         let middle = front.len().min(BOUND_BYTES);
@@ -84,8 +86,9 @@ impl StaleMembers {
         bound
     }
 
-    /// Returns whether a sorted set element, given as `front` followed by `back`, lies in the range
-    /// that was removed in bulk, so that its index entry may be stale.
+    /// Returns whether a sorted set element lies in the range that was removed in bulk. If so, its
+    /// entry in the member-to-score index may be stale. The element is the concatenation of `front`
+    /// and `back`.
     pub fn covers(&self, front: &[u8], back: &[u8]) -> bool {
         (self.low..=self.high).contains(&StaleMembers::bound(front, back))
     }
@@ -186,19 +189,19 @@ impl Content {
     }
 }
 
-/// A list of nodes, each as level and node number.
+/// A list of B-tree nodes, each given by its level and its node number.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeList(pub Vec<(u8, u64)>);
 
 impl NodeList {
-    /// Appends the children of a branch that has this level.
+    /// Appends the children of the encoded branch node `branch`, which is at `level` in the tree.
     pub fn add_children(&mut self, level: u8, branch: &[u8]) -> Result<(), StoreError> {
         let children = children(branch)?;
         self.0.extend(children.iter().map(|child| (level - 1, child.node)));
         Ok(())
     }
 
-    /// Appends each node as level u8 and node number u48.
+    /// Appends each tree node to `out` as a 1-byte level and a 6-byte node number.
     pub fn encode(&self, out: &mut impl BufMut) {
         for (level, node) in &self.0 {
             out.put_u8(*level);

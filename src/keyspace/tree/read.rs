@@ -11,9 +11,9 @@ use crate::store::StoreError;
 /// An element that was read from a tree.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Found {
-    /// The name, which is the whole element unless elements are pairs.
+    /// The element's name. It is the whole element, unless the tree holds name-value pairs.
     pub name: Bytes,
-    /// The value, which is empty unless elements are pairs.
+    /// The element's value. It is empty unless the tree holds name-value pairs.
     pub value: Bytes,
 }
 
@@ -25,7 +25,7 @@ impl Found {
 
 /// A reader for one B+ tree.
 pub struct Reader<'a, N> {
-    /// The source of the tree's nodes.
+    /// The storage from which the B-tree's nodes are read.
     pub nodes: &'a N,
     /// The order and shape of the elements.
     pub layout: Layout,
@@ -165,9 +165,9 @@ impl<'a, N: Nodes> Reader<'a, N> {
                 }
             }
             let Some(next) = next else { return Ok(0) };
-            // Elements with the same hash can span several leaves, and a cursor, which is only a
-            // hash, cannot point between them. So a page may end only where the next leaf's lower
-            // bound is no longer than a hash.
+            // A scan cursor is only a hash, so it cannot point between elements with the same hash,
+            // which can span several leaves. So end the page only if the next leaf's lower bound
+            // fits in a cursor.
             let is_clean = next.len() <= bytes_of_cursor(0).len();
             if visited >= count && is_clean {
                 return Ok(cursor_of(&next));

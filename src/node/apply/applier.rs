@@ -43,8 +43,8 @@ pub struct Applier {
     /// The keyspace notification classes in effect.
     events: EventClasses,
     /// The end of the log at startup. Entries up to here are replayed without keyspace
-    /// notifications, because their subscribers disconnected at the restart. An entry of a later
-    /// ballot is not a replay, whatever its index, since it has overwritten the end of the log.
+    /// notifications, because the subscribers disconnected at the restart. An entry with a later
+    /// ballot never counts as replayed, whatever its index, because it was written after startup.
     replayed_until: Position,
     deferred: Vec<Submission>,
 }
@@ -126,8 +126,9 @@ impl Applier {
         self.applied
     }
 
-    /// Takes the remainders of the submissions that were only partly executed. The caller passes
-    /// them on as [`crate::node::Input::Deferred`], so that they are proposed again.
+    /// Takes the client writes that were in an applied log entry but were not executed with the
+    /// rest of their batch. The caller passes them on as [`crate::node::Input::Deferred`], so that
+    /// they are proposed again.
     pub fn take_deferred(&mut self) -> Vec<Submission> {
         std::mem::take(&mut self.deferred)
     }
@@ -205,8 +206,9 @@ impl Applier {
                 continue;
             }
             if effects.changes_skips {
-                // No events were sent while this node waited for the cluster to agree to skip a
-                // command that panicked, so tell the sessions that anything may have changed.
+                // This node sent no change notifications while it waited for the cluster to agree
+                // to skip a command that panicked. So tell the client sessions that any key may
+                // have changed.
                 (effects.changed, effects.swapped, effects.removal_ended) =
                     (Changed::ALL, true, true);
             }
@@ -259,8 +261,9 @@ impl Applier {
         notes_reads: bool,
     ) -> Result<Effects, ApplyError> {
         let (mut mode, mut progress) = (self.mode(wanted, notes_reads), Progress::default());
-        // A failed attempt is discarded completely. The next attempt skips the command that
-        // panicked, or rolls back the one that failed.
+        // If an attempt to apply the entry fails, all its changes are discarded. The next attempt
+        // skips the command that panicked, or undoes the changes of the command that returned an
+        // error.
         let (rows, effects) = loop {
             let mut rows = self.store.entry();
             match panics::contain(|| self.run(entry, &mut rows, mode, &progress)) {
@@ -294,8 +297,9 @@ impl Applier {
         Ok(effects)
     }
 
-    /// Distributes an entry's replies among the submissions that wait for it. A submission whose
-    /// remaining commands must be proposed again is left out of the result.
+    /// Splits an entry's replies among the client requests that wait for it. A request that was
+    /// only partly executed is left out of the result, and its remaining commands are queued to be
+    /// proposed again.
     fn distribute(
         &mut self,
         effects: Effects,
@@ -390,7 +394,8 @@ impl Applier {
         })
     }
 
-    /// Updates the progress and the counters after an entry has become visible.
+    /// Updates the applied log position and the statistics counters, after an entry's changes have
+    /// become visible to readers.
     fn note(&mut self, entry: &Entry, effects: &Effects) -> Result<(), StoreError> {
         let cluster = match effects.sets_cluster_record {
             true => self.read_cluster()?,
@@ -419,8 +424,8 @@ impl Applier {
 fn tracking_clients(waiters: &[Waiter]) -> TrackingClients {
     let (mut tracking_clients, mut before) = (TrackingClients::default(), 0);
     for waiter in waiters {
-        // Leave out a client that was already told that its write's outcome is unknown (UNCERTAIN).
-        // It needs the invalidations for that write even with NOLOOP.
+        // Skip a client that has already received an UNCERTAIN error (outcome unknown). That client
+        // must receive the invalidations for its own write even if it set NOLOOP.
         if waiter.respond.is_some() {
             tracking_clients.append(before, &waiter.tracking_clients);
         }

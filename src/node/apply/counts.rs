@@ -27,8 +27,8 @@ impl AppliedCounts {
         self.changes.load(Ordering::Relaxed)
     }
 
-    /// Returns whether this node has skipped a command that panicked, and other nodes may have
-    /// applied it. The flag is set before the state without that command becomes visible.
+    /// Returns whether this node has skipped a panicking command that other nodes may have applied.
+    /// The flag is set before readers can see the state that lacks the command.
     pub fn is_unconfirmed(&self) -> bool {
         self.is_unconfirmed.load(Ordering::SeqCst)
     }

@@ -1,16 +1,17 @@
 //! Measures the offset of the replicated clock (the time by which keys expire) from real time,
 //! using the wall clocks of a majority.
 //!
-//! The replicated clock never goes back, and approaches the master's wall clock by only 10% of the
-//! elapsed time. If the wall clock is wrong at the first start after an outage, an error of one
-//! hour would therefore last ten hours. When a majority of the nodes agree for some seconds on an
-//! offset that is too large for slewing, the master records the offset in an entry. Absolute times
-//! are converted with that offset from then on.
+//! The replicated clock never goes back, and is slewed toward the master's wall clock by only 10%
+//! of the elapsed time. If the wall clock is one hour off at the first start after an outage, the
+//! error would therefore last ten hours. So when a majority agrees for some seconds on an offset
+//! that is too large for slewing, the master records the offset in a log entry. Absolute times are
+//! converted with that offset from then on.
 
 use crate::paxos::NodeId;
 
-/// If the replicated clock is at most this far from real time, the offset is not corrected by a log
-/// entry. Slewing (running the clock 10% fast or slow) removes it at one second per ten seconds.
+/// The largest offset of the replicated clock from real time that is left to slewing instead of
+/// being corrected by a log entry. Slewing runs the clock 10% fast or slow, and so removes one
+/// second of offset every ten seconds.
 pub const SLEW_OFFSET_MS_MAX: i64 = 5_000;
 /// Two clocks agree if they differ by at most this.
 const AGREE_WITHIN_MS: i64 = 1_000;
@@ -30,7 +31,8 @@ pub struct WallClockReports {
     agreed_since_us: Option<u64>,
     /// How far the master's own wall clock is behind that of the majority.
     pub own_behind_ms: i64,
-    /// The last correction that this master proposed. Its entry may not be applied yet.
+    /// The clock offset that this master last proposed as a correction. The log entry that carries
+    /// it may not be applied yet.
     corrected_ms: i64,
 }
 
@@ -42,9 +44,10 @@ impl WallClockReports {
         self.reports.push((node, ahead_ms, now_us));
     }
 
-    /// Returns the offset of the replicated clock from real time, once a majority of `member_count`
-    /// has agreed for long enough on an offset that is far from the currently known one,
-    /// `known_ms`. `own_ms` is the replicated clock's offset from this node's wall clock.
+    /// Returns a new offset of the replicated clock from real time, if one should be recorded. That
+    /// requires a majority of the `member_count` nodes to agree on it for long enough, and it must
+    /// be far from the current offset, `known_ms`. `own_ms` is the replicated clock's offset from
+    /// this node's wall clock.
     pub fn look(
         &mut self,
         own_ms: i64,
@@ -58,8 +61,8 @@ impl WallClockReports {
         let near = |one: i64, other: i64| one.abs_diff(other) <= AGREE_WITHIN_MS.unsigned_abs();
         let by_majority =
             reports().find(|one| 2 * reports().filter(|it| near(*it, *one)).count() > member_count);
-        // Forget the error of the master's wall clock once that clock has been fixed, that is, once
-        // it is closer to the majority's time than to its old, wrong time.
+        // Forget the recorded error of the master's wall clock once that clock has been fixed. It
+        // counts as fixed when it is closer to the majority's time than to its old, wrong time.
         let wrong_ms = self.corrected_ms.saturating_add(self.own_behind_ms);
         if own_ms.abs_diff(self.corrected_ms) < own_ms.abs_diff(wrong_ms) {
             self.own_behind_ms = 0;
@@ -87,9 +90,9 @@ mod tests {
     const SECOND_US: u64 = 1_000_000;
     const HOUR_MS: i64 = 3_600_000;
 
-    /// Feeds these wall clock reports once per second for ten seconds. Returns the second at which
-    /// the replicated clock's offset was corrected, the new offset, and the error of the master's
-    /// own wall clock.
+    /// Simulates ten seconds in which the other nodes report the clock offsets `others` once per
+    /// second. Returns the second at which the replicated clock's offset was corrected, the new
+    /// offset, and the error of the master's own wall clock.
     fn found(own_ms: i64, others: &[i64], known_ms: i64) -> Option<(u64, i64, i64)> {
         let mut clocks = WallClockReports::default();
         (0..10).find_map(|second| {

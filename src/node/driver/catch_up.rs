@@ -14,7 +14,8 @@ use crate::paxos::NodeId;
 #[derive(Debug, Default)]
 pub(super) struct CatchUpState {
     fetch: Option<Fetch>,
-    /// A fetched snapshot that the store has loaded, but to which the log has not been reset yet.
+    /// A fetched snapshot that is already loaded into the store. The log still has to be reset to
+    /// start after it.
     installed: Option<SnapshotInfo>,
 }
 
@@ -23,7 +24,8 @@ impl CatchUpState {
         self.installed.is_some() || self.fetch.as_ref().is_some_and(Fetch::is_complete)
     }
 
-    /// Cancels an incomplete transfer. A node that becomes the leader has caught up.
+    /// Cancels the snapshot transfer unless it is complete. A node that becomes the leader no
+    /// longer needs the snapshot, because it has caught up.
     pub fn cancel(&mut self) {
         self.fetch.take_if(|fetch| !fetch.is_complete());
     }
@@ -42,9 +44,8 @@ impl Driver {
         match &mut self.catch_up.fetch {
             // A new leader may have the same snapshot, so continue the transfer from that leader.
             Some(fetch) if leads => fetch.switch_to(from, now_us),
-            // After a disaster recovery, the new cluster has no leader until it is bootstrapped,
-            // and every node that has the snapshot announces it. Keep the sender as a fallback
-            // source.
+            // After a disaster recovery, every node that has the snapshot announces it, because the
+            // new cluster has no leader yet. Keep the sender as a fallback source.
             Some(fetch) => fetch.fall_back_to(from),
             None => {
                 tracing::info!(%from, "too far behind to catch up from the log; fetching a snapshot");
@@ -108,7 +109,8 @@ impl Driver {
         self.install_snapshot_in_log();
     }
 
-    /// Resets the log to the snapshot that the store has loaded, as soon as Paxos allows it.
+    /// Resets the log so that it starts after the snapshot that the store has loaded, as soon as
+    /// the Paxos replica accepts that snapshot.
     pub(super) fn install_snapshot_in_log(&mut self) {
         let Some(installed) = &self.catch_up.installed else { return };
         let (now_us, position) = (self.now_us(), installed.position);

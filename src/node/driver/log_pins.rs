@@ -14,9 +14,9 @@ use crate::paxos::{Index, NodeId};
 
 /// The log is no longer retained for a follower that has been silent for this long.
 const SILENT_US_MAX: u64 = 30_000_000;
-/// The log is retained for a lagging follower only while it is catching up. Its lag is checked each
-/// time the log has grown by this many bytes, or by [`STATES_LOGGED_MAX`] times the size of the
-/// stored data if that is more, and must have shrunk.
+/// The log is retained for a lagging follower only while its lag keeps shrinking. The lag is
+/// checked each time the log has grown by this many bytes, or by [`STATES_LOGGED_MAX`] times the
+/// size of the stored data if that is more.
 const LOGGED_BYTES_MAX: u64 = 1 << 30;
 const STATES_LOGGED_MAX: u64 = 2;
 /// The delay before retrying when a snapshot that a follower needs could not be written.
@@ -27,14 +27,14 @@ const WRITE_AGAIN_AFTER_US: u64 = 10_000_000;
 #[derive(Debug, Default)]
 pub(super) struct LogPins {
     pins: BTreeMap<NodeId, Pin>,
-    /// No snapshot is written for a follower before this time; `u64::MAX` while such a snapshot is
-    /// being written.
+    /// The earliest time at which this node may write a snapshot for a lagging follower. It is
+    /// `u64::MAX` while such a snapshot is being written.
     write_at_us: u64,
 }
 
 #[derive(Debug)]
 struct Pin {
-    /// The snapshot's index.
+    /// The log index of the snapshot that the follower catches up from.
     snapshot: Index,
     /// The follower needs the entries after this one.
     after: Index,
@@ -71,7 +71,7 @@ impl Driver {
         environment: &mut dyn Environment,
     ) {
         let base = self.replica.base().index;
-        // A snapshot is usable only if the log continues from it.
+        // A snapshot is usable only if this node still has all log entries after it.
         let usable = |name: &SnapshotId| name.index >= base;
         let partial = partial.filter(usable);
         let Some(name) = partial.or(self.snapshots.newest().filter(usable)) else {
@@ -102,8 +102,9 @@ impl Driver {
         self.write_own_snapshot(environment);
     }
 
-    /// Writes a snapshot on this node without proposing an entry. There may be no quorum, or no
-    /// cluster yet, until the node that needs the snapshot has caught up.
+    /// Writes a snapshot on this node without first proposing a snapshot request to the log. Such a
+    /// proposal might never be chosen: there may be no quorum, or no cluster yet, until the node
+    /// that needs the snapshot has caught up.
     fn write_own_snapshot(&mut self, environment: &mut dyn Environment) {
         let position = self.replica.position_at(self.dispatched);
         if let Some(position) = position.filter(|position| position.index > Index(0))
@@ -144,8 +145,8 @@ impl Driver {
                 tracing::warn!(%node, "a replica catches up more slowly than the log grows; it will fetch a newer snapshot");
             }
             let caught_up = installed && matched >= newest;
-            // Retaining log for a follower costs extra disk space only if that log is older than
-            // the newest snapshot.
+            // Entries retained for a follower cost extra disk space only if they are older than the
+            // newest snapshot.
             let needs_space = disk_nearly_full && pin.after < newest;
             let ends = caught_up || silent || too_slow || needs_space;
             if ends {

@@ -1,11 +1,11 @@
-//! Tracks submissions (client writes) from the queue until their log entry is handed to the
-//! applier. The submissions that share one entry are called a batch.
+//! Tracks submissions (client writes) from the time they are queued until their log entry is handed
+//! to the applier. The submissions that share one entry are called a batch.
 //!
 //! Each submission gets exactly one outcome. It fails at its deadline, unless its entry is chosen
-//! by then. If it was not proposed, it is refused as not applied. If it was proposed and is not
-//! known to be chosen, it gets UNCERTAIN. The deadline counts from the queue's last progress, so
-//! under overload submissions wait instead of failing. The queue needs no limit, because a
-//! connection has one submission at a time.
+//! by then. If it was never proposed, the error says that it was not applied. If it was proposed
+//! but is not known to be chosen, the error is UNCERTAIN. The deadline counts from the queue's last
+//! progress, so under overload submissions wait instead of failing. The queue needs no limit,
+//! because a connection has one submission at a time.
 
 use std::collections::VecDeque;
 
@@ -31,7 +31,8 @@ const BATCH_BYTES_MAX: usize = 1 << 20;
 struct Proposed {
     position: Position,
     waiters: Vec<Waiter>,
-    /// The earliest deadline of the submissions in this entry; `u64::MAX` once they have timed out.
+    /// The earliest deadline of the client writes in this log entry, or `u64::MAX` once they have
+    /// timed out.
     deadline_us: u64,
     proposed_us: u64,
     bytes: usize,
@@ -45,14 +46,16 @@ pub(super) struct Proposals {
     write_timeout_us: u64,
     /// The boot clock time of the current iteration of the driver's loop.
     now_us: u64,
-    /// The last time at which the queue made progress, or the store did while the queue was waiting
-    /// for it. It is set to a future time while large entries may still be syncing.
+    /// The time from which the timeouts of queued writes count. It is when the queue last made
+    /// progress, or when the store did while the queue waited for it. It lies in the future while
+    /// large entries may still be syncing.
     progress_us: u64,
     /// The size of the commands in the entry that was built last, in bytes.
     sealed_bytes: usize,
 }
 
-/// Returns the timeout of a submission: two leases, clamped to between 1 and 5 seconds.
+/// Returns how long a client's write may wait for its outcome: twice the lease duration, clamped to
+/// between 1 and 5 seconds.
 pub fn write_timeout_us(lease_us: u64) -> u64 {
     (2 * lease_us).clamp(1_000_000, 5_000_000)
 }
@@ -127,8 +130,8 @@ impl Proposals {
             let extra_us = large_write_us(in_flight_bytes + bytes);
             (self.progress_us, self.sealed_bytes) = (self.now_us + extra_us, bytes);
             if extra_us > 0 {
-                // One sync may cover all entries in flight, so the deadlines of the earlier entries
-                // are extended too.
+                // The earlier entries in flight may share one disk sync with this large entry, so
+                // extend their deadlines too.
                 deadline_us = self.progress_us + self.write_timeout_us;
                 for entry in &mut self.proposed {
                     let extended_us = entry.proposed_us + extra_us + self.write_timeout_us;
@@ -149,8 +152,9 @@ impl Proposals {
         submission.read_at_us.max(self.progress_us) + self.write_timeout_us
     }
 
-    /// Restarts the timeouts of the queued submissions and of the proposed entries up to `chosen`.
-    /// The driver calls this while the store is behind but making progress.
+    /// Restarts the timeouts of the queued client writes and of the proposed entries up to index
+    /// `chosen`. The consensus loop calls this while the store lags behind the log but is making
+    /// progress.
     pub fn wait_for_store(&mut self, now_us: u64, chosen: Index) {
         self.progress_us = self.progress_us.max(now_us);
         for proposed in self.proposed.iter_mut().take_while(|it| it.position.index <= chosen) {
@@ -158,7 +162,8 @@ impl Proposals {
         }
     }
 
-    /// Removes and returns the submissions that wait for the chosen entry at `position`.
+    /// Removes and returns the client writes that wait for the result of the chosen entry at
+    /// `position`.
     pub fn take(&mut self, position: Position) -> Vec<Waiter> {
         // An earlier proposal was never handed to the applier, because a snapshot covered its
         // index. Its outcome is unknown.

@@ -1,5 +1,5 @@
-//! Decides what the driver proposes, and when: batches of client writes, and the master's own
-//! entries.
+//! Decides what the master proposes to the log, and when: batches of client writes, and its own
+//! maintenance entries.
 
 use bytes::BytesMut;
 
@@ -14,8 +14,8 @@ use crate::planted::{Bug, plants};
 /// meanwhile are combined into the next entry. Entries thus grow with the load, and a write pays
 /// the network's latency only once.
 const UNSAVED_ENTRIES_MAX: u64 = 1;
-/// The most entries that may be proposed and not chosen. It bounds the writes that become UNCERTAIN
-/// when leadership ends.
+/// The most entries that may be proposed but not yet chosen. It bounds how many writes fail with
+/// UNCERTAIN (outcome unknown) when this node loses leadership.
 const UNCHOSEN_ENTRIES_MAX: u64 = 256;
 
 impl Driver {
@@ -26,8 +26,8 @@ impl Driver {
             return;
         }
         if !self.serves() {
-            // A lease that expired under load is usually renewed by the next heartbeat, so queued
-            // writes wait half a lease for that.
+            // If the lease expired under load, the next heartbeat usually renews it. So wait for
+            // half the lease duration before refusing the queued writes.
             let since_us = *self.lease_lost_at_us.insert(lease_lost_at_us.unwrap_or(self.now_us));
             let may_renew = self.established() && self.now_us < since_us + self.lease_us() / 2;
             if !may_renew || plants(Bug::RefusedWritesProposedLater) {
@@ -39,8 +39,8 @@ impl Driver {
         if self.pauses_writes() {
             return;
         }
-        // A cluster version upgrade is proposed first, so that a new cluster applies even its first
-        // write by the newest rules.
+        // Propose any cluster version upgrade before client writes, so that even a new cluster's
+        // first write runs under the newest version.
         if !self.stopping() {
             self.propose_raise(environment);
         }

@@ -190,9 +190,9 @@ impl Driver {
         environment.publish(&self.status);
     }
 
-    /// Returns the master (the leader, once it serves clients), if this node knows one. Another
-    /// node counts as the master once it has sent the replicated clock's value, which a leader does
-    /// only after its first entry is applied.
+    /// Returns the master, if this node knows one. A leader becomes the master, and serves clients,
+    /// once it has applied its first entry. Other nodes learn of this when the leader starts
+    /// sending them the replicated clock's value.
     fn master(&self) -> Option<NodeId> {
         let leader = self.replica.leader()?;
         let serves = match leader == self.settings.node {

@@ -14,8 +14,8 @@ const TIMEOUT_US: u64 = 1_000_000;
 /// Each timeout doubles the time allowed for a chunk, at most this many times (up to 32 s for a 512
 /// KiB chunk).
 const SLOWDOWNS_MAX: u32 = 5;
-/// The number of chunks allowed in flight is the round-trip time divided by this value, which
-/// allows about 100 MB/s.
+/// One chunk may be in flight for every this many microseconds of round-trip time. That allows
+/// about 100 MB/s.
 const ROUND_TRIP_US_PER_CHUNK: u64 = 5_000;
 /// The most chunks in flight, which bounds the memory use of both nodes.
 const WINDOW_MAX: u64 = 32;
@@ -31,7 +31,7 @@ pub(in crate::node) struct Fetch {
     /// The first chunk has been requested.
     started: bool,
     began_at_us: u64,
-    /// The time of the last progress or timeout.
+    /// When the transfer last made progress or last timed out.
     progress_at_us: u64,
     /// The number of chunks that are being written to disk. The transfer must not switch to another
     /// file meanwhile.
@@ -169,8 +169,8 @@ impl Fetch {
             return false;
         }
         if chunk.offset_bytes > 0 {
-            // Another node's file of the same snapshot may be divided into different blocks, so the
-            // transfer restarts.
+            // The chunk is from another node's copy of the same snapshot. That copy may be divided
+            // into different blocks, so restart the transfer.
             if known.is_some_and(|(name, _)| name == chunk.name) {
                 (self.file, self.started) = (None, false);
             }

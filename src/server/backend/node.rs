@@ -28,7 +28,7 @@ use crate::store::{Rows, StoreError};
 /// The parts of a running node that its backend uses besides the [`Handle`]. The simulator uses the
 /// default, which has no snapshots and no reachable peers.
 pub struct NodeServices {
-    /// The snapshots that the node writes.
+    /// The directory in which the node stores its snapshots.
     pub snapshots: Option<SnapshotDirectory>,
     /// The connections to the other nodes.
     pub peers: Arc<PeerOutbox>,
@@ -106,8 +106,10 @@ impl NodeBackend {
 
     /// Submits a client's writes to the consensus loop. The outcome is sent to `to` through the
     /// queue of the client's I/O thread, `thread`. If `to` is dropped without a value, the outcome
-    /// is unknown. The `permit`, which keeps list pushes and pops from overlapping while clients
-    /// are blocked on keys, is released when the outcome is known.
+    /// is unknown.
+    ///
+    /// `permit` keeps list pushes and pops from overlapping while clients are blocked on keys. It
+    /// is released when the outcome is known.
     pub(in crate::server) fn submit(
         &self,
         submission: ClientSubmission,
@@ -115,9 +117,9 @@ impl NodeBackend {
         to: oneshot::Sender<node::Outcome>,
         permit: Option<Permit>,
     ) {
-        // While this submission holds the list push/pop permit, other writes wait, and it may come
-        // from another thread. So wake the consensus loop immediately instead of batching the
-        // wakeup.
+        // Wake the consensus loop immediately if this submission holds a permit, instead of
+        // batching the wakeup. Other list pushes or pops are waiting for the permit, and the
+        // submission may come from another thread.
         let is_urgent = permit.is_some();
         let outcomes = self.services.outcomes.clone();
         let respond = Box::new(move |outcome| {

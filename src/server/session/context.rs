@@ -15,7 +15,8 @@ use crate::server::scripts::running::Slot;
 use crate::server::status::hello;
 use crate::server::{Backend, ClientRefusal, Shared};
 
-/// The result of a handler. After `Err` the request stays first in the queue and is handled again.
+/// The result of a command handler. After `Err`, the request stays at the front of the queue and is
+/// handled again once the wait is over.
 pub type Handled = Result<Response, Wait>;
 
 /// What the session must do after a request has been handled.
@@ -52,8 +53,8 @@ pub enum Wait {
     /// A read has found an expired key, so a log entry must first advance the replicated clock that
     /// decides expiry.
     ReplicatedClock,
-    /// The session sleeps until its connection is woken, for example by the given event, or until
-    /// the given timeout passes.
+    /// The session sleeps until its connection is woken or the optional timeout passes. If an
+    /// `Awaited` event is set, that event also wakes the connection.
     Park(Option<Awaited>, Option<Duration>),
     /// The request may take a long time, so the session must move off the shared I/O thread.
     LongStep,
@@ -65,8 +66,8 @@ pub struct Context<'a> {
     pub shared: &'a Shared,
     pub client: &'a ClientState,
     pub backend: &'a dyn Backend,
-    /// Whether the session runs off the shared I/O thread, so that the handler may take a long
-    /// time.
+    /// Whether the request is running on a thread other than the shared I/O threads. Only then may
+    /// its handler take a long time.
     pub is_long_step: bool,
 }
 
@@ -80,7 +81,8 @@ impl Context<'_> {
         self.client.has(ClientFlag::ReadOnly)
     }
 
-    /// Fails on a shared I/O thread, so that the request is retried on a thread that it may block.
+    /// Fails if called on a shared I/O thread. The request is then retried on another thread, where
+    /// it may take a long time.
     pub fn require_long_step(&self) -> Result<(), Wait> {
         if self.is_long_step { Ok(()) } else { Err(Wait::LongStep) }
     }
@@ -90,7 +92,8 @@ impl Context<'_> {
         self.backend.lease(u64::MAX)
     }
 
-    /// Fails unless this node may serve reads in the client's mode.
+    /// Fails unless this node may serve the client's reads. A READONLY client may read from a
+    /// follower; any other client needs the master.
     pub fn check_serves_reads(&self) -> Result<(), ClientRefusal> {
         if self.is_read_only() { self.backend.follows() } else { self.check_master() }
     }
@@ -116,7 +119,8 @@ impl Context<'_> {
         self.check_min_index(index)
     }
 
-    /// Fails with BUSY if the script in this slot has run for longer than `busy-reply-threshold`.
+    /// Fails with BUSY if `slot` holds a script that has run for longer than
+    /// `busy-reply-threshold`.
     pub fn check_busy(&self, slot: &Slot) -> Result<(), ClientRefusal> {
         let threshold_ms = self.shared.parameters.busy_threshold_ms();
         slot.busy(threshold_ms, || self.now_us()).map_or(Ok(()), Err)
@@ -158,8 +162,9 @@ impl NodePolicy for Context<'_> {
 
 /// Returns the error for a refused command in database `db`, in a form that the client understands.
 ///
-/// A client that follows MOVED arrives in database 0. So a client in another database is not a
-/// cluster client, and gets the error of a Redis replica instead.
+/// A client that follows a MOVED redirect starts in database 0 on the new node. So a client in
+/// another database is assumed not to be a cluster client, and gets the error that a Redis replica
+/// would send.
 pub fn refusal_reply(
     shared: &Shared,
     client: &ClientState,
@@ -177,8 +182,9 @@ pub fn refusal_reply(
     }
 }
 
-/// A read-only view of the request queue, for handlers that process later requests together with
-/// the current one. It exposes only requests that pass the admission checks.
+/// A read-only view of a connection's queued requests, for handlers that process later requests
+/// together with the current one. It exposes only requests that pass the checks made before any
+/// command runs.
 #[derive(Clone, Copy)]
 pub struct Lookahead<'a> {
     requests: &'a VecDeque<Request>,
@@ -195,9 +201,9 @@ impl<'a> Lookahead<'a> {
         self.requests.len() > 1
     }
 
-    /// Returns the queued commands, starting with the current one and stopping before the first
-    /// that fails the admission checks. The caller must stop at a command that can change the
-    /// client's mode.
+    /// Returns the queued commands, starting with the current one. It stops before the first that
+    /// fails the checks made before any command runs. The caller must stop at a command that can
+    /// change the connection's mode, because those checks depend on it.
     pub fn calls(self) -> impl Iterator<Item = Admitted<'a>> {
         self.requests.iter().map_while(move |request| match &request.arguments[..] {
             [] => None,

@@ -18,10 +18,10 @@ use crate::server::blocking::phases::Access;
 const SUBMISSION_BYTES_MAX: usize = 1 << 20;
 /// The maximum number of replies that may wait for one batch of writes.
 const PENDING_MAX: usize = 16_384;
-/// The maximum number of expired keys to delete in a log entry that a read proposes to advance the
-/// replicated clock. The read needs only the new time, but DBSIZE should no longer count the
-/// expired key that the read found. The limit is small because many clients may read while many
-/// keys expire; the master's own clock updates delete the rest.
+/// The most expired keys to delete when a read proposes a log entry to advance the replicated
+/// clock. The read needs only the new time, but DBSIZE should stop counting the expired key that
+/// the read found. The limit is small because many clients may read while many keys expire. The
+/// master's own expiry entries delete the rest.
 const EXPIRED_PER_READ_MAX: u16 = 16;
 
 /// A reply that is sent once the current batch of writes has been applied or refused. Each `usize`
@@ -31,11 +31,11 @@ pub enum Pending {
     Known(Reply),
     /// A placeholder for the reply to a single command in the batch.
     Command(usize),
-    /// A placeholder for the reply to a transaction in the batch. The number is the statistics
-    /// index of EXEC.
+    /// A placeholder for the reply to a transaction in the current batch of writes. The `usize` is
+    /// the index of EXEC in the per-command statistics.
     Transaction(Layout, usize),
-    /// A placeholder for the result of a clock update, which a read added to the batch after
-    /// finding an expired key. It is not sent to the client.
+    /// A placeholder for the result of a request to advance the replicated clock. A read adds such
+    /// a request to the batch when it finds an expired key. The result is not sent to the client.
     Clock,
 }
 
@@ -51,7 +51,8 @@ pub struct TransactionItem<'a> {
 
 #[derive(Default)]
 pub struct Pipeline {
-    /// The encoded commands, transactions and clock updates of the next batch for the log.
+    /// The encoded contents of the next batch to propose: commands, transactions, and requests to
+    /// advance the replicated clock.
     items: BytesMut,
     count: u32,
     /// The estimated total size of the batch's results, in bytes.
@@ -99,9 +100,9 @@ impl Pipeline {
         self.access
     }
 
-    /// Records whether the next request adds or removes elements of keys that other clients are
-    /// blocked on. Fails if the writes batched so far affect such keys differently, because they
-    /// must then be submitted first.
+    /// Records `access`, which says whether the next request adds or removes elements of keys that
+    /// other clients are blocked on. Fails if the current batch has a different kind of access. The
+    /// caller must then submit that batch first.
     pub fn join_phase(&mut self, access: Option<Access>) -> Result<(), Wait> {
         if !self.has_items() {
             self.access = None;
@@ -122,8 +123,8 @@ impl Pipeline {
         self.pending.push(Pending::Clock);
     }
 
-    /// Adds a write to the batch. `seed` is the random seed if it is a script, and `estimate` is
-    /// the estimated size of its result in bytes.
+    /// Adds a write command to the batch. `seed` is the random seed, if the command runs a script.
+    /// `estimate` is the estimated size of the command's result in bytes.
     pub fn push_command(&mut self, db: u8, call: Admitted, seed: Option<u64>, estimate: usize) {
         self.begin_item(call.spec().level(call.args()), seed, estimate);
         batch::encode_command(&mut self.items, db, call.args());

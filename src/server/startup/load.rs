@@ -68,7 +68,8 @@ pub(super) async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result
 
     let recovered = opened.cluster.as_ref().map(ClusterIdentity::from);
     if let Some(recovered) = recovered.filter(|recovered| stored.as_ref() != Some(recovered)) {
-        // The `cluster` file was lost, or the node stopped before writing it.
+        // The file named `cluster`, which records the cluster's identity and members, was lost or
+        // was never written.
         recovered.write(directory).context("cannot write the file `cluster`")?;
         if recovered.members != options.membership.names() {
             return Ok(LoadOutcome::MemberOrderChanged);
@@ -103,7 +104,8 @@ async fn open_while_loading(
     });
     let listener = listener.context("cannot listen for clients")?;
     let (options, early_stop) = (options.clone(), host.early_stop.clone());
-    // The calling thread must stay free to receive signals.
+    // Open the data directory on another thread, because this one must stay free to receive
+    // signals.
     let opened = spawn_blocking(move || open::open(&options, Incarnation(0), &early_stop));
     let opened = opened.await.context("cannot open the data directory")??;
     listener.shutdown(CLIENT_SHUTDOWN_TIMEOUT).await;

@@ -35,7 +35,7 @@ pub struct SledEngine {
     directory: PathBuf,
     cache_capacity_bytes: u64,
     flush_every_ms: u64,
-    /// `None` after closing, or if reopening after a wipe failed.
+    /// The open database. It is `None` after closing, or if reopening it after a wipe failed.
     files: RwLock<Option<Files>>,
 }
 
@@ -176,7 +176,8 @@ impl Engine for SledEngine {
     fn sync(&self) -> Result<(), StoreError> {
         let Files { db, data } = self.files()?;
         let flushed = guarded(|| db.flush());
-        // Any failed sync, even on a full disk, means that data sled considers written is lost.
+        // If a sync fails, even because the disk is full, data that sled considers written has been
+        // lost.
         data.sync_all().map_err(|error| {
             StoreError::Damaged(format!("cannot sync sled's data file: {error}"))
         })?;

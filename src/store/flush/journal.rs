@@ -18,7 +18,7 @@ const VERSION: u8 = 1;
 /// and after the flush, and the checksum.
 const FRAME_BYTES: usize = 8 + 1 + 8 + 8 + 4;
 
-/// A complete journal.
+/// A decoded flush journal, which lists all changes of one memtable flush.
 #[derive(Debug, PartialEq, Eq)]
 pub(in crate::store) struct Journal {
     /// The engine's applied index before the flush.

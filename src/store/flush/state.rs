@@ -7,16 +7,18 @@ use crate::store::engine::Engine;
 use crate::store::local_rows::{RETIRED_END, RETIRED_FIRST, retired_space};
 use crate::store::rows::StoreError;
 
-/// The background work that is unfinished: the current flush, and discarded rows to delete.
+/// The store's unfinished background work: the current memtable flush, and the deletion of
+/// discarded rows.
 #[derive(Default)]
 pub(in crate::store) struct Flusher {
     pub(super) current: Option<ActiveFlush>,
-    /// The key prefixes that the engine records as discarded, and whose rows may still have to be
-    /// deleted.
+    /// The key prefixes whose data has been discarded, as recorded in the storage engine. Their
+    /// rows may still have to be deleted.
     pub(super) retired: BTreeSet<u32>,
 }
 
-/// A journaled flush that is being applied batch by batch.
+/// A memtable flush whose changes are already in the journal and are being written to the storage
+/// engine in batches.
 pub(super) struct ActiveFlush {
     /// The merged changes of the memtables being flushed, in ascending order.
     pub(super) changes: Vec<Change>,

@@ -10,8 +10,9 @@ pub(in crate::store) struct EmptyRanges {
 }
 
 impl EmptyRanges {
-    /// Records that `first..=last` stays empty until all rows with its four-byte key prefix are
-    /// discarded. Replaces the previous range with that prefix.
+    /// Records that the row key range `first..=last` is empty. It must stay empty until all rows
+    /// with the same four-byte prefix are discarded. One range is kept per prefix, so this replaces
+    /// any earlier one.
     pub fn note(&mut self, first: Bytes, last: Bytes) {
         assert!(
             first <= last,
@@ -36,7 +37,7 @@ impl EmptyRanges {
         assert!(!within, "row {} was written into a range declared empty", row.escape_ascii());
     }
 
-    /// Forgets the empty range with the key prefix `space`.
+    /// Forgets which range of row keys was known to be empty under the key prefix `space`.
     pub fn forget(&mut self, space: [u8; 4]) {
         self.ranges.retain(|(from, _)| space_of(from) != space);
     }

@@ -11,7 +11,7 @@ use super::changes::{HashedKey, OwnedChange, SortKey, range_of};
 
 /// The latest write to a row.
 pub(in crate::store) struct Written {
-    /// `None` is a tombstone.
+    /// The row's new value, or `None` if the row is deleted.
     pub value: Option<Bytes>,
     /// The number of the savepoint that made the write, or 0 outside of any savepoint.
     pub savepoint: u32,
@@ -31,7 +31,7 @@ pub(in crate::store) struct EntryChanges {
 }
 
 struct Indexed {
-    /// Offset in `rows`.
+    /// The position of the change in the `rows` vector.
     at: u32,
     /// See [`Written::savepoint`].
     savepoint: u32,

@@ -6,12 +6,12 @@ use std::sync::atomic::AtomicUsize;
 /// The total size of all memtables, in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct MemtableUsage {
-    /// The memory in use.
+    /// The memory that the memtables use, in bytes.
     pub memory_bytes: usize,
-    /// The memory limit.
+    /// The limit on the memory of all memtables, in bytes.
     pub memory_bytes_max: usize,
-    /// The size of all unflushed changes, including spilled ones. It approximates their size on
-    /// disk.
+    /// The size of all unflushed changes, including those spilled to temporary files. It
+    /// approximates their size on disk.
     pub changes_bytes: usize,
     /// The part of [`MemtableUsage::changes_bytes`] that a flush in progress has already written.
     /// It is still in memory, because a memtable is freed only when its flush is complete.

@@ -1,9 +1,9 @@
 //! Rebuilds the store incrementally from the rows of a snapshot.
 //!
-//! A rebuild first sets a rebuild-in-progress flag in the control file, and clears the flag last. A
-//! kill in between therefore leads to an empty engine and a new rebuild, never to a partial state.
-//! A rebuild that is stopped gracefully saves its progress, and the next rebuild from the same
-//! snapshot resumes there.
+//! A rebuild first sets an in-progress flag in the file `store.trust`, which is kept outside of the
+//! storage engine, and clears the flag last. If the process is killed in between, the next start
+//! wipes the engine and rebuilds it, so a partial state is never used. A rebuild that is stopped
+//! gracefully saves its progress, and the next rebuild from the same snapshot resumes there.
 
 use std::sync::atomic::Ordering;
 
@@ -26,8 +26,9 @@ const INGESTED_BYTES: usize = 32 << 20;
 /// The approximate memory overhead per row.
 const ROW_OVERHEAD_BYTES: usize = 100;
 
-/// Reopens the engine of a gracefully stopped rebuild, if the control file records one. The saved
-/// progress is cleared from the file, so that a kill before the next stop starts the rebuild over.
+/// Reopens the storage engine to resume a rebuild, if the file `store.trust` records that one was
+/// stopped gracefully. The saved progress is then cleared from the file, so that the rebuild starts
+/// over if the process is killed.
 #[allow(clippy::type_complexity)]
 pub(super) fn reopen(
     choice: &EngineChoice,
@@ -51,9 +52,9 @@ pub(super) fn reopen(
     Ok(is_intact.then_some(((engine, control), partial)))
 }
 
-/// A rebuild in progress. Reads fail with [`StoreError::Replaced`] until it finishes. If it is
-/// dropped early, the store stays unreadable until another rebuild finishes or the store is
-/// reopened.
+/// A rebuild in progress, which replaces the store's contents with a snapshot. Reads fail with
+/// [`StoreError::Replaced`] until it finishes. If it is dropped early, the store stays unreadable
+/// until another rebuild finishes or the store is reopened.
 pub struct Rebuild {
     store: Store,
     batch: Vec<Change>,
@@ -65,7 +66,8 @@ pub struct Rebuild {
 }
 
 impl Store {
-    /// Drops the whole state and starts a rebuild. Existing frozen views become stale.
+    /// Discards all data in the store and starts a rebuild. Existing point-in-time views become
+    /// invalid.
     pub fn rebuild(&self) -> Result<Rebuild, StoreError> {
         let shared: &Shared = &self.shared;
         shared.rebuild_progress.lock().take();
@@ -102,7 +104,7 @@ impl Store {
 
     /// Like [`Store::rebuild`], but resumable. `source` identifies the snapshot, and the same
     /// `source` must always mean the same rows. If an earlier rebuild from that snapshot was
-    /// stopped, the new rebuild continues with the row after [`Rebuild::last`].
+    /// stopped, the caller continues with the row after [`Rebuild::last`].
     pub fn rebuild_from(&self, source: &[u8]) -> Result<Rebuild, StoreError> {
         let partial =
             self.shared.rebuild_progress.lock().take().filter(|partial| partial.source == source);
@@ -116,7 +118,8 @@ impl Store {
         }
     }
 
-    /// Replaces the whole state with `rows`, the state at index `applied`, in ascending order.
+    /// Replaces the store's contents with `rows`, which must be in ascending key order. `applied`
+    /// is the log index that the rows reflect.
     pub fn reset_to_rows(
         &self,
         applied: u64,
@@ -157,7 +160,8 @@ impl Rebuild {
         Ok(())
     }
 
-    /// Returns the last row key added by this rebuild or by the stopped rebuild that it resumes.
+    /// Returns the key of the last row added so far. If this rebuild resumes an interrupted one,
+    /// the rows added before the interruption count too.
     pub fn last(&self) -> Option<&Bytes> {
         self.last.as_ref()
     }

@@ -29,7 +29,7 @@ struct Persistent {
 }
 
 impl Persistent {
-    /// Returns an empty state whose engine supports ingestion.
+    /// Returns empty simulated storage whose engine supports bulk ingestion of sorted rows.
     fn ingesting() -> Self {
         let persistent = Persistent::default();
         persistent.engine.set_ingests(Some(INGESTED_ROW_BYTES_MAX));

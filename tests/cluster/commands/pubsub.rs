@@ -20,7 +20,7 @@ fn push(words: &[&str], count: Option<i64>) -> Reply {
     Reply::Array(words.chain(count.map(Reply::Integer)).collect())
 }
 
-/// Asserts that this is the subscriber's next message.
+/// Asserts that the next message that `subscriber` receives is `message`.
 fn expect(subscriber: &mut Client, message: &str) {
     let received = subscriber.receive().expect("receive a message");
     assert_eq!(received, push(&["message", CHANNEL, message], None));
@@ -102,8 +102,8 @@ fn a_deposed_master_publishes_nothing() {
         Err(_) => {}
         Ok(reply) => panic!("a deposed master replied {reply:?}"),
     }
-    // The message "new" waits in the stalled node's socket and is delivered late. That node's
-    // subscriber stays connected.
+    // The message "new", which was published during the stall, waits in the stalled node's socket
+    // and is delivered late. That node's subscriber stays connected.
     let last = eventually("a master publishes", || {
         let reply = publish(&cluster, cluster.master(), "last").ok()?;
         matches!(reply, Reply::Integer(2)).then_some("last")

@@ -69,7 +69,8 @@ fn a_long_writing_script_blocks_neither_reads_nor_heartbeats() {
     ask(&mut queuing, &["MULTI"]);
     assert_eq!(ask(&mut queuing, &["SET", "key", "queued"]), Reply::QUEUED);
     let script = begin(&cluster, master, ["FCALL", "write", "0"]);
-    // Each read needs the lease, so heartbeats must continue while the script runs.
+    // The master serves a read only while it holds its lease, so these reads show that heartbeats
+    // continue while the script runs.
     eventually("the script has run for several leases", || {
         assert_eq!(ask(&mut client, &["GET", "key"]), Reply::bulk("old"));
         running_ms(&mut client).filter(|ms| *ms > 4000)

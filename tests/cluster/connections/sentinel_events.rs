@@ -33,7 +33,8 @@ impl Listener {
                 other => panic!("{other:?}"),
             };
             let (name, message) = (text(2), text(3));
-            // Each event is also published under the cluster's id. Skip that copy.
+            // Each event is published a second time with the cluster's id, `test`, as the master
+            // name. Skip that copy.
             if message.split(' ').any(|word| word == "test") {
                 continue;
             }
@@ -77,7 +78,8 @@ fn a_failover_publishes_the_events_that_sentinel_does() {
         let new = switch
             .strip_prefix(&format!("mymaster {old} "))
             .expect("the event names the old master, then the new one");
-        // node-redis rediscovers the master on these events, not on +switch-master.
+        // The node-redis client rediscovers the master on `+slave` and `+sdown`, not on
+        // `+switch-master`.
         let replica = listener.wait_for("+slave", &old);
         assert!(replica.ends_with(&format!("@ mymaster {new}")), "{replica}");
         listener.wait_for("+sdown", "slave");

@@ -32,8 +32,8 @@ fn assert_has(cluster: &Cluster, key: &str) {
     assert_eq!(cluster.redis_cli(cluster.master(), &["get", key]), "yes");
 }
 
-/// Leaves the master stopped with 20 or more entries that no other node has, and the other two
-/// running with a new master. Returns the deposed master.
+/// Stops the master while its log has 20 or more entries that no other node has. The other two
+/// nodes are left running with a new master. Returns the old master's index.
 pub fn depose_master_with_a_tail(cluster: &mut Cluster) -> usize {
     let master = cluster.master();
     let others = [(master + 1) % 3, (master + 2) % 3];

@@ -80,7 +80,7 @@ fn a_node_that_is_still_loading_stops_gracefully() {
     cluster.stop_all();
     for _ in 0..5 {
         cluster.start_node(0);
-        // Once it listens, the node replies LOADING while it opens its data.
+        // The node accepts connections before its data is loaded, and replies LOADING until then.
         eventually("the node accepts connections", || TcpStream::connect(cluster.address(0)).ok());
         assert!(cluster.stop(0).success(), "{}", cluster.log(0));
     }

@@ -126,8 +126,8 @@ const NAMES: &[&str] = &[
     "pfmerge",
     "pfdebug",
 ];
-/// Keys that only HyperLogLog commands change. On a corrupt HyperLogLog, Redis keeps the part of a
-/// change that it made before it found the corruption.
+/// Keys that only HyperLogLog commands change, so that their values are never corrupt. On a corrupt
+/// HyperLogLog, Redis can fail halfway and keep a partial change.
 const SKETCHES: &[&str] = &["h", "i", "{x}h"];
 const INDEXES: &[&str] =
     &["0", "1", "-1", "2", "-2", "3", "-3", "5", "100", "-100", "9223372036854775807", "x"];
@@ -424,8 +424,8 @@ pub fn random_command(random: &mut fastrand::Rng) -> Vec<Bytes> {
             key(random, &mut words);
             words.extend([pick(random, INDEXES), pick(random, VALUES)]);
             if let Some(offset) = words.get_mut(2).filter(|offset| offset.len() > 4) {
-                // Avoid offsets between 16 and 512 MiB, which Redis accepts but which exceed our
-                // size limit.
+                // Avoid offsets in the range from 16 MiB to 512 MiB, which Redis accepts but which
+                // exceed Arakoon's size limit.
                 *offset = "600000000";
             }
         }
@@ -487,7 +487,8 @@ pub fn random_command(random: &mut fastrand::Rng) -> Vec<Bytes> {
                 words.push(pick(random, elements));
             }
         }
-        // Always name several keys. With a single key, Redis caches the count in the value.
+        // Always pass PFCOUNT several keys. With a single key, Redis modifies the stored value to
+        // cache the count.
         "pfcount" => {
             words.extend((0..random.usize(3..5)).map(|_| pick(random, SKETCHES)));
             if random.u8(..8) == 0 {

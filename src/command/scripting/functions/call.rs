@@ -66,8 +66,8 @@ pub(in super::super) fn fcall(keyspace: &mut Keyspace, call: Call) -> Outcome {
     run_from_log(keyspace, &found.job(&call))
 }
 
-/// Tries to run FCALL as a read, without going through the log. Returns `None` if the function
-/// needs to write.
+/// Tries to run FCALL on a read-only view, which avoids a log entry. Returns `None` if the Lua
+/// function needs to write.
 pub(in super::super) fn writes_nothing(
     view: &View,
     args: &[Bytes],

@@ -20,15 +20,16 @@ pub fn on_view(call: Admitted, view: &View) -> Result<Option<Reply>, StoreError>
     }
     match call.dry_run().map_or(Ok(None), |dry_run| dry_run(view, call.args())) {
         Ok(reply) => reply.map(|reply| within_quota(reply, view, before)).transpose(),
-        // A command that exceeds its work budget is retried with a larger one, or else goes to the
-        // log. A script that exceeds every budget gets an error instead, because running it from
-        // the log would delay all writes.
+        // A command that exceeds its work limit is retried with a higher limit, or else is executed
+        // through the log. A script that exceeds every limit gets an error instead, because
+        // executing it through the log would delay all writes.
         Err(Failure::Exceeded(_)) if !is_script => Ok(None),
         Err(failure) => settle(Err(failure)).map(Some),
     }
 }
 
-/// Handles a write without the log if it changes nothing. Returns `None` if it needs the log.
+/// Replies to a write command without replicating it, if a dry run shows that it changes nothing.
+/// Returns `None` if the command must go through the log.
 pub fn handle(data: &mut DataContext, call: Admitted) -> Option<Handled> {
     Some(match reply(data, call).transpose()? {
         Ok(reply) => {

@@ -23,16 +23,17 @@ use crate::server::session::context::{Context, Handled, Response, Wait};
 use crate::server::statistics::counters::Counters;
 use crate::store::{Rows, StoreError};
 
-/// How many times a read that finds an expired key tries to advance the replicated clock, before it
-/// treats the key as still present. Once is enough, unless a new master's timestamps are behind the
-/// old master's.
+/// How many times a read tries to advance the replicated clock past a key's expiry time. After
+/// that, the read treats the key as still present. One attempt is enough, unless a new master's
+/// timestamps are behind the old master's.
 const ATTEMPTS_MAX: u32 = 3;
 /// The size limit for a reply, and for all replies of a transaction together.
 const REPLY_BYTES_MAX: u64 = 512 << 20;
-/// The budget of a read that holds the store's lock, and so delays the next log entry: a few
-/// milliseconds of work.
+/// The work limit for a read that holds the store's lock. It allows only a few milliseconds,
+/// because the next log entry cannot be applied meanwhile.
 pub const BRIEF: ReadQuota = ReadQuota { steps: 5000, reply_bytes: REPLY_BYTES_MAX };
-/// The budget of a read on a point-in-time view, which does not block writes: minutes of work.
+/// The work limit for a read on a point-in-time view. It allows minutes of work, because such a
+/// read does not block writes.
 pub const LONG: ReadQuota = ReadQuota { steps: 200_000_000, reply_bytes: REPLY_BYTES_MAX };
 
 /// The reply to a command that panicked before it reached the log.
@@ -40,7 +41,8 @@ pub const PANICKED: Reply = Reply::Error(Cow::Borrowed(
     "ERR internal error: the command panicked and changed nothing; see the server's log",
 ));
 
-/// A function that reads rows, given the time in milliseconds since the epoch and a budget.
+/// A callback that performs a read. It receives the store's rows, the current time in milliseconds
+/// since the epoch, and a limit on its work.
 type ReadAt<'a, T> = dyn FnMut(&dyn Rows, u64, ReadQuota) -> Result<(T, Observed), StoreError> + 'a;
 
 /// Conditions that a read encountered, which decide whether its result may be used or the read must
@@ -53,8 +55,8 @@ pub struct Observed {
     /// The limit that the read exceeded, if any. The result is then invalid, unless it is the error
     /// that reports this limit.
     pub exceeded: Option<Exceeded>,
-    /// A write command was run against a read-only view, to see whether it would change anything.
-    /// Its result is valid only on the master's current state.
+    /// Whether a write command was tried on the read-only view, to see if it would change anything.
+    /// If so, the result is valid only if the view shows the master's current state.
     pub write: bool,
 }
 
@@ -67,8 +69,8 @@ impl Observed {
         }
     }
 
-    /// Adds what another read ran into on `view` (an expired key, an attempted write or an exceeded
-    /// limit), and resets the view's record of an exceeded limit.
+    /// Merges in the conditions that a read recorded on `view`: an expired key, an attempted write
+    /// or an exceeded limit. Also clears the exceeded limit on `view`.
     pub fn add(&mut self, view: &View) {
         self.expired_key |= view.saw_due_key();
         self.write |= view.saw_write();
@@ -110,14 +112,13 @@ impl NoResult {
     }
 }
 
-/// A read that found an expired key, and is repeated once a log entry has advanced the replicated
-/// clock.
+/// The state of a read that found an expired key. The read is repeated once a log entry has
+/// advanced the replicated clock.
 struct Retry {
     /// The time against which the read checks expiry, in milliseconds since the epoch.
     now_ms: u64,
     attempts: u32,
-    /// If this read requested a log entry to advance the replicated clock and was refused, the
-    /// reason for the refusal.
+    /// Why this read's request to advance the replicated clock was refused, if it was.
     refusal: Option<ClientRefusal>,
 }
 
@@ -167,7 +168,7 @@ impl Reader {
         !self.ahead.is_empty()
     }
 
-    /// Returns whether the current request has met an expired key and is being repeated.
+    /// Returns whether the current read is being retried because it found an expired key.
     pub fn is_retrying(&self) -> bool {
         self.retry.is_some()
     }
@@ -192,8 +193,9 @@ impl Reader {
         self.lookups = (self.lookups.0 + hits, self.lookups.1 + misses);
     }
 
-    /// Calls `read` on a view of the store, and checks the lease afterwards. If `read` exceeds the
-    /// small `BRIEF` budget, it is called again with the `LONG` budget.
+    /// Calls `read` on a view of the store, and then checks that this node may serve the result,
+    /// which normally requires the master's lease. If `read` exceeds the small `BRIEF` work limit,
+    /// it is called again with the `LONG` limit.
     pub fn view<T>(&mut self, cx: Context, read: &mut ReadAt<T>) -> Result<T, NoResult> {
         // A read changes nothing, so a panic can safely be caught. Only this command fails.
         contain(|| self.view_traced(cx, read)).unwrap_or(Err(NoResult::Panicked))
@@ -259,8 +261,8 @@ fn only_stops_writes(refusal: &ClientRefusal) -> bool {
     )
 }
 
-/// Runs `read` under the store's lock. If it needs too much work for that, reruns it on a
-/// point-in-time view. Also returns the log index of the state that was read.
+/// Runs `read` under the store's lock. If `read` exceeds the work allowed under the lock, it is
+/// rerun on a point-in-time view. The result includes the log index of the state that was read.
 fn read_on_suitable_view<T>(
     cx: Context,
     now_ms: u64,

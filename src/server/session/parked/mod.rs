@@ -38,8 +38,8 @@ enum Parked {
     Wait(WaitTarget),
     /// SAVE waits for a snapshot.
     Save(Saving),
-    /// The last reply to the previous batch of writes is the next one to be sent, but must wait
-    /// until background range deletions have counted their deleted keys.
+    /// The reply to the last command of a write batch needs the number of keys that were deleted.
+    /// It waits until the background range deletions have counted them.
     Counts(IncompleteReply),
     /// DEBUG SLEEP waits until the monotonic clock reaches `until_us`.
     Sleep { since_us: u64, until_us: u64 },
@@ -71,15 +71,16 @@ impl Parking {
         }
     }
 
-    /// Returns whether a command is in the log, or has been applied, and its reply has not been
-    /// sent. Pushed messages must wait for that reply, because they may invalidate values in it.
+    /// Returns whether the client awaits the reply to a command that is already proposed or
+    /// applied. Push messages must wait for that reply, because they may invalidate values in it.
     pub fn owes_reply(&self, blocked: &Blocked) -> bool {
         matches!(self.parked, Some(Parked::Counts(_)))
             || self.blocked_status(blocked).is_some_and(|status| status != Found::Nothing)
     }
 
-    /// Registers the connection to be woken by an event. Returns true if it was not registered
-    /// before; the caller must then check its condition once more.
+    /// Arranges for the client's connection to be woken when the event `awaited` occurs. Returns
+    /// true if this is a new registration. The caller must then check again whether it needs to
+    /// wait, because the event may just have occurred.
     pub fn register(&mut self, waiters: &Waiters, client: &ClientState, awaited: Awaited) -> bool {
         let Some(connection) = client.connection().filter(|_| self.registered != Some(awaited))
         else {
@@ -94,7 +95,7 @@ impl Parking {
         true
     }
 
-    /// Ends the wait and all its registrations.
+    /// Ends the session's wait, and unregisters the session from everything that could wake it.
     pub fn unpark(&mut self, shared: &Shared, client: &ClientState) {
         if let Some(parked) = self.parked.take() {
             if let Parked::Blocked(call) = parked {
