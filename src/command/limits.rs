@@ -10,8 +10,8 @@ use resp::Reply;
 use super::v1_texts;
 use crate::keyspace::{Exceeded, Limit, ROW_BYTES_MAX};
 
-/// Once the commands of an entry hold this many bytes of changes and replies, its remaining
-/// commands are deferred to a later entry. All nodes must use the same value.
+/// Once the commands of a log entry have produced this many bytes of changes and replies, its
+/// remaining commands are deferred to a later entry. All nodes must use the same value.
 pub const ENTRY_BYTES_MAX: u64 = 64 << 20;
 /// Once an entry has taken this many steps (a step is one row or 8 KiB of data), its remaining
 /// commands are deferred to a later entry. This is a few seconds of work. All nodes must use the
@@ -30,14 +30,15 @@ const PREFIXES: &[&str] = &[
     "TRYAGAIN 64 large ranges",
 ];
 
-/// Returns whether a reply reports one of this server's limits. Do not use it on a script's reply,
-/// which can be any text.
+/// Returns whether `reply` is an error for exceeding one of this server's limits. Do not use it on
+/// a script's reply, which can be any text.
 pub fn is_limit_error(reply: &Reply) -> bool {
     matches!(reply, Reply::Error(text) if PREFIXES.iter().any(|it| text.starts_with(it)))
 }
 
-/// Returns whether a reply may report one of this server's limits, including the limits on scripts.
-/// The result is not certain, because a script can return the same text deliberately.
+/// Returns whether `reply` looks like an error for exceeding one of this server's limits, including
+/// the limits on scripts. False positives are possible, because a script can return the same text
+/// deliberately.
 pub fn may_be_limit_error(reply: &Reply) -> bool {
     let of_script =
         ["ERR the script took more than ", "ERR the script's commands wrote more than "];
@@ -108,8 +109,8 @@ pub fn read_exceeded(what: Exceeded) -> Reply {
     })
 }
 
-/// Replaces an error from [`read_exceeded`] with its wording in cluster version 1, which has lower
-/// limits.
+/// If `reply` is an error from [`read_exceeded`], returns the text that cluster version 1 uses for
+/// it, because that version has lower limits. Other replies are returned unchanged.
 pub fn in_version_1(reply: Reply) -> Reply {
     match &reply {
         Reply::Error(text) if text == TOO_MANY_STEPS => Reply::error(v1_texts::TOO_MANY_STEPS),

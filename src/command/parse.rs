@@ -82,8 +82,8 @@ pub fn offset_range(first: i64, last: i64, length: u64) -> Option<(u64, u64)> {
     }
 }
 
-/// Works like [`offset_range`], except that two offsets before the start always select offset 0, as
-/// in BITPOS.
+/// Like [`offset_range`], but if both offsets lie before the start, the range is always offset 0
+/// alone, even if `first > last`. BITPOS behaves this way.
 pub fn clamped_offset_range(first: i64, last: i64, length: u64) -> Option<(u64, u64)> {
     let length = i64::try_from(length).unwrap_or(i64::MAX);
     let from_start = |offset: i64| if offset < 0 { offset.saturating_add(length) } else { offset };
@@ -145,9 +145,9 @@ pub fn command_bytes(args: &[Bytes]) -> usize {
 /// The format of a time argument: seconds or milliseconds, relative or absolute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TimeFormat {
-    /// 1000 for seconds, 1 for milliseconds.
+    /// The length of the time unit in milliseconds: 1000 for seconds, 1 for milliseconds.
     pub unit_ms: i64,
-    /// True for a time from now, and false for a Unix time.
+    /// True if the time is relative to now, and false if it is a Unix timestamp.
     pub relative: bool,
 }
 
@@ -177,8 +177,8 @@ pub struct Time {
 }
 
 impl Time {
-    /// Parses a time. If `positive` is true, zero and negative values are errors. `name` is the
-    /// command name for error messages.
+    /// Parses an expiry time in the format `form`. If `positive` is true, zero and negative values
+    /// are errors. `name` is the command name for error messages.
     pub fn parse(text: &[u8], form: TimeFormat, positive: bool, name: &str) -> Result<Time, Reply> {
         let number = integer_argument(text)?;
         if positive && number <= 0 {
@@ -202,8 +202,9 @@ impl Time {
     }
 }
 
-/// Consumes the value of a time option such as EX. The same option may be repeated, and the last
-/// value wins. A different time option than `before` is a syntax error.
+/// Consumes the value of an expiry option such as EX. `before` is the previous expiry option of the
+/// same command, if any. Repeating the same option is allowed, and the last value wins. Mixing
+/// different ones is a syntax error.
 pub fn next_time<'a>(
     options: &mut std::slice::Iter<'a, Bytes>,
     form: TimeFormat,

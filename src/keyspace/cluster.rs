@@ -15,8 +15,8 @@ const FORMAT: u8 = 1;
 /// Cluster version 1: collections, streams and scripts exist, keys record when they were created,
 /// and RESTORE requires a checksum.
 pub const V1: u16 = 1;
-/// Cluster version 2: every command runs under a budget and is rolled back when it exceeds a limit.
-/// `docs/formats.md` lists the commands whose results differ from version 1.
+/// Cluster version 2, in which every command has resource limits and is rolled back if it exceeds
+/// one. `docs/formats.md` lists the commands whose results differ from version 1.
 pub const V2: u16 = 2;
 
 /// The highest cluster version that this program supports.
@@ -26,7 +26,7 @@ pub const V2: u16 = 2;
 /// version is itself raised through the log, so an old entry always replays as it first ran.
 pub const CLUSTER_VERSION: u16 = V2;
 
-/// Data of a cluster version that this program does not support.
+/// The error for data that was written under a newer cluster version than this program supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "the data are of cluster version {found}, but this program supports only {highest}; upgrade this node"
@@ -37,7 +37,8 @@ pub struct NewerVersion {
 }
 
 impl NewerVersion {
-    /// Fails if the version of the data is above the highest supported one.
+    /// Fails if `found`, the cluster version of some stored data, is above `highest`, the highest
+    /// supported version.
     pub fn check(found: u16, highest: u16) -> Result<(), NewerVersion> {
         if found <= highest { Ok(()) } else { Err(NewerVersion { found, highest }) }
     }
@@ -57,9 +58,10 @@ impl fmt::Display for Identity {
 /// The cluster's version, identity and members, which are stored in one replicated row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterRecord {
-    /// The cluster version, which every node supports. See [`CLUSTER_VERSION`].
+    /// The cluster version: the level of features and formats that is in use. Every node supports
+    /// it. See [`CLUSTER_VERSION`].
     pub version: u16,
-    /// The cluster's identity.
+    /// The random number, chosen at bootstrap, that identifies the cluster.
     pub identity: Identity,
     /// The names of the nodes, indexed by member id.
     pub members: Vec<String>,
@@ -92,9 +94,9 @@ impl ClusterRecord {
         rows.put(&ROW, self.encode());
     }
 
-    /// Applies a record from a log entry. The first record defines the cluster, and later ones can
-    /// only raise its version. A record with another identity is ignored, because a deposed master
-    /// may have proposed it.
+    /// Applies `self`, a cluster record from a log entry, to the stored record. The first record
+    /// defines the cluster, and later ones can only raise its version. A record with a different
+    /// cluster identity is ignored, because a deposed master may have proposed it.
     pub fn adopt(&self, rows: &mut (impl RowsMut + ?Sized)) -> Result<(), StoreError> {
         match ClusterRecord::read(rows)? {
             None => self.write(rows),

@@ -16,8 +16,8 @@ use crate::planted::{Bug, noise};
 /// If a Lua state still uses more memory than this when a script has finished, the state is
 /// replaced by a new one.
 const KEPT_BYTES_MAX: usize = 32 << 20;
-/// A Lua state that caches more compiled chunks than this is replaced by a new one, because every
-/// garbage collection traverses them.
+/// The most compiled chunks that a Lua state may cache. Above this number the state is replaced by
+/// a new one, because every garbage collection traverses all cached chunks.
 pub(super) const COMPILED_MAX: usize = 1000;
 /// The limits for compiling. Each source byte is charged as at least four instructions, so the
 /// instruction limit also bounds the memory.
@@ -138,7 +138,7 @@ impl Engine {
         }
     }
 
-    /// Checks that a script compiles. The error is the reply for the client.
+    /// Checks that a script compiles. If it does not, returns the error reply for the client.
     pub fn check(&mut self, script: &[u8]) -> Result<(), Reply> {
         self.compile(Source::Script, script, COMPILING)
             .expect("only a trial run is aborted while compiling")

@@ -1,7 +1,7 @@
-//! Loads function libraries. A library's code registers its functions, and runs again before every
-//! call.
+//! Loads the Lua libraries of FUNCTION LOAD. A library's top-level code registers its functions,
+//! and is run again before every function call.
 //!
-//! During loading, the code can access little more than `redis.register_function`. The registered
+//! The top-level code can access little more than `redis.register_function`. The registered
 //! functions have the same globals as scripts.
 
 use std::cell::RefCell;
@@ -42,8 +42,8 @@ pub struct Loaded {
 
 /// Runs library code and collects the functions that it registers.
 pub struct Loader {
-    /// The environment of all libraries: an empty table whose `__index` is either `while_loading`
-    /// or the globals.
+    /// The Lua environment of all function libraries. It is an empty table whose `__index` is
+    /// `while_loading` while a library is being loaded, and the script globals otherwise.
     pub environment: Table,
     metatable: Table,
     while_loading: Table,
@@ -154,8 +154,9 @@ fn bits_of(lua: &Lua, flags: &Value) -> Result<u8> {
     })
 }
 
-/// Converts a string or number to bytes. Each byte is charged as one instruction, so the
-/// instruction limit also bounds the memory of these copies.
+/// Converts a Lua string or number to bytes. Any other value fails with the message `otherwise`.
+/// Each byte counts as one instruction toward the instruction limit, which therefore also bounds
+/// the memory of these copies.
 fn bytes(lua: &Lua, value: &Value, otherwise: &str) -> Result<Vec<u8>> {
     let bytes = lua.coerce_string(value.clone())?.ok_or_else(|| refuse(otherwise))?.as_bytes();
     pay(lua, VALUE_COST + bytes.len())?;

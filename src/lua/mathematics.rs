@@ -1,6 +1,6 @@
-//! Deterministic replacements for the functions of Lua's `math` whose results depend on the CPU or
-//! the C library. Random numbers use Redis' generator, seeded by the host unless the script sets a
-//! seed.
+//! Deterministic replacements for the functions of Lua's `math` library whose results depend on the
+//! CPU or the C library. Random numbers come from the same generator as in Redis. The server seeds
+//! it, unless the script sets its own seed.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -26,8 +26,8 @@ const MASK: u64 = (1 << 48) - 1;
 const RANDOM_MAX: f64 = 2_147_483_647.0;
 
 impl Random {
-    /// Seeds the generator for a run. The seed is hashed, so that consecutive seeds give unrelated
-    /// first numbers.
+    /// Seeds the random number generator before a script runs. The seed is hashed, so that
+    /// consecutive seeds give unrelated first numbers.
     pub fn begin(&self, seed: u64) {
         self.seed(xxh3_64(&seed.to_le_bytes()) as i32);
     }
@@ -44,7 +44,7 @@ impl Random {
     }
 }
 
-/// Installs the deterministic functions in the `math` table.
+/// Replaces the platform-dependent functions in Lua's `math` table with deterministic ones.
 pub fn replace(lua: &Lua, table: &Table, random: &Random) -> Result<()> {
     let unary: [(&str, Unary); 13] = [
         ("acos", libm::acos),

@@ -14,7 +14,7 @@ use super::submission::{Submission, Waiter};
 use crate::keyspace::{Identity, Skipped};
 use crate::paxos::{Entry, Incarnation, Index, NodeId, Position, ReadRequest, Save, SaveId};
 
-/// Chosen log entries to apply to the store.
+/// A batch of committed (in Paxos terms, chosen) log entries to apply to the store.
 pub struct ApplyJob {
     /// Contiguous chosen entries in log order, each with the clients' requests that wait for its
     /// replies.
@@ -24,9 +24,9 @@ pub struct ApplyJob {
 /// The reason for a read of the log, which decides where the entries go.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReadPurpose {
-    /// Paxos requested the entries.
+    /// The entries are read for the Paxos state machine, which requested them.
     Replica(ReadRequest),
-    /// The entries are to be applied.
+    /// The entries are read so that they can be applied to the store.
     Apply {
         /// The first index to read.
         from: Index,
@@ -48,8 +48,9 @@ impl ReadPurpose {
 /// A job on snapshot files.
 #[derive(Clone, Debug)]
 pub enum SnapshotJob {
-    /// Sends a chunk of `partial`, the snapshot that the other node has partly fetched, or the
-    /// first chunk of the newest snapshot if `partial` is not available.
+    /// Sends a snapshot chunk to another node. The chunk comes from `partial`, the snapshot which
+    /// that node has started to fetch. If `partial` is not available, sends the first chunk of the
+    /// newest snapshot.
     Serve {
         /// The recipient.
         to: NodeId,
@@ -58,10 +59,11 @@ pub enum SnapshotJob {
         /// The offset of the requested chunk in the snapshot file.
         offset_bytes: u64,
     },
-    /// Closes the snapshot that was held open for this node, whose transfer has ended.
+    /// Closes the snapshot file that was kept open for a transfer to the specified node. That
+    /// transfer has ended.
     Release(NodeId),
-    /// Writes a snapshot on this node only, once the entry at this position is applied. The result
-    /// is [`Input::SnapshotWritten`] or [`Input::SnapshotFailed`].
+    /// Writes a snapshot once the entry at this log position has been applied. Other nodes are not
+    /// asked to write one. The result is [`Input::SnapshotWritten`] or [`Input::SnapshotFailed`].
     Write(Position),
     /// Stores a received chunk. The result is [`Input::SnapshotChunkStored`].
     Keep(SnapshotChunk),
@@ -87,7 +89,7 @@ pub enum Input {
     /// Commands of a client that were not executed because their log entry reached its work limit.
     /// They must be proposed again.
     Deferred(Submission),
-    /// The write to the transaction log with this id and all earlier ones are durable.
+    /// Reports that the transaction log has synced the write with this id, and all earlier writes.
     Saved(SaveId),
     /// The result of a read of the log. The list is empty if the entries are no longer in the log.
     Read(ReadPurpose, Vec<Entry>),
@@ -100,22 +102,27 @@ pub enum Input {
         /// The snapshot's size.
         size: SnapshotSize,
     },
-    /// The snapshot at this index was not written. Either the disk was full, or a fetched snapshot
-    /// replaced the state, or this node skipped a command that panicked and the cluster has not yet
-    /// agreed to skip it.
+    /// The snapshot at this index was not written, for one of these reasons:
+    ///
+    /// - The disk was full.
+    /// - A snapshot fetched from another node replaced the state.
+    /// - This node skipped a command that panicked, and the cluster has not yet agreed to skip it.
     SnapshotFailed(Index),
-    /// This snapshot was found damaged while it was served, and has been removed.
+    /// The snapshot was found to be damaged while it was being sent to another node, and has been
+    /// removed.
     SnapshotDamaged(SnapshotId),
     /// A received snapshot chunk has been written to disk.
     SnapshotChunkStored {
         /// The snapshot's id.
         name: SnapshotId,
-        /// The length of the file's prefix that has been stored; 0 if the partial file is gone.
+        /// How many bytes of the snapshot file have been stored so far; 0 if the partial file no
+        /// longer exists.
         kept_bytes: u64,
         /// The size of the complete file.
         size_bytes: u64,
     },
-    /// The store now holds this snapshot. `None`: the snapshot was damaged or no longer needed.
+    /// A snapshot installation has ended. The value is the snapshot that the store now holds, or
+    /// `None` if the snapshot was damaged or no longer needed.
     SnapshotInstalled(Option<SnapshotInfo>),
     /// The log was compacted, and now starts after this index.
     Compacted(Index),
@@ -123,8 +130,8 @@ pub enum Input {
     DiskNearlyFull(bool),
     /// Whether the log is about to run out of space, so that even deletions must be refused.
     LogFull(bool),
-    /// The operator allows the cluster to skip commands that panic, even if an earlier master may
-    /// have acknowledged them.
+    /// An operator's request to let the cluster skip logged commands that panic when applied, even
+    /// if an earlier master may have acknowledged them.
     SkipFailedCommands,
     /// Requests a graceful stop: transfer the leadership, then end the consensus loop.
     Stop,
@@ -132,13 +139,13 @@ pub enum Input {
     HandOver(HandOverRequest),
     /// Cancels a leadership transfer that is not complete yet.
     AbortHandOver,
-    /// Requests that this node becomes the master, by asking the current master to hand over.
+    /// Asks the current master to hand the leadership over to this node.
     AskForMastership {
-        /// Campaigns immediately if no master is known.
+        /// If true and no master is known, this node starts an election immediately.
         force: bool,
     },
-    /// Requests a snapshot on all nodes. It is ignored unless this node leads and has no earlier
-    /// request outstanding.
+    /// Requests that all nodes write a snapshot. The request is ignored if this node is not the
+    /// leader, or if an earlier request is still in progress.
     WriteSnapshot,
     /// Requests an immediate upgrade to this cluster version. It takes effect only if this node
     /// leads and all members support the version.
@@ -186,16 +193,16 @@ pub trait Environment {
     fn apply(&mut self, job: ApplyJob);
     /// Starts a job on snapshot files.
     fn snapshot(&mut self, job: SnapshotJob);
-    /// Compacts the log below an index, keeping what the store has not synced yet. The result is
-    /// [`Input::Compacted`], if anything was dropped.
+    /// Drops the log entries before the index `below`, except those whose effects the store has not
+    /// synced to disk yet. If anything was dropped, the result is [`Input::Compacted`].
     fn compact_log(&mut self, below: Index);
-    /// Publishes the status to client sessions. It must take effect before this method returns,
-    /// because a master that has stopped serving may release its lease in the next call.
+    /// Makes the node's status visible to client sessions. The status must be visible before this
+    /// method returns: a master that has stopped serving may give up its lease right afterwards.
     fn publish(&mut self, status: &Arc<Status>);
     /// Closes the connection of every client that is not in READONLY mode.
     fn close_clients(&mut self);
-    /// Returns whether the store's memtables are full. No entries are handed over to be applied
-    /// while they are. Must not wait for the store.
+    /// Returns whether the store's memtables are full. While they are full, no log entries are sent
+    /// to be applied. This method must not block on the store.
     fn is_memory_full(&self) -> bool;
     /// Returns whether another entry with client writes may be proposed now. Returns false while
     /// the memtables are full, or during the delay that a write stall puts between entries. Must
@@ -206,12 +213,14 @@ pub trait Environment {
     fn store_makes_progress(&mut self) -> bool {
         false
     }
-    /// Records that an entry with client writes was proposed, which starts the write stall's delay.
+    /// Records the time at which an entry with client writes was proposed. During a write stall,
+    /// the delay before the next such entry is counted from that time.
     fn note_writes_proposed(&self);
     /// Returns the highest cluster version that another node supports, or `None` while it is not
     /// connected.
     fn peer_version(&self, node: NodeId) -> Option<u16>;
-    /// Makes the transaction log unreadable for releases that do not support this cluster version.
+    /// Marks the transaction log so that releases which do not support `cluster_version` cannot
+    /// read it.
     fn mark_log(&mut self, cluster_version: u16);
     /// Returns the wall clock in milliseconds since the epoch.
     fn wall_ms(&self) -> u64;
@@ -225,8 +234,8 @@ pub struct HandOverRequest {
     /// The node that should become the leader. `None` selects the follower with the longest
     /// matching log.
     pub target: Option<NodeId>,
-    /// Transfers the leadership at the timeout even if the successor is behind. The successor then
-    /// fetches the missing entries.
+    /// If true, the leadership is transferred when the timeout expires, even if the successor's log
+    /// is behind. The successor then fetches the missing entries.
     pub force: bool,
     /// How long to wait for the successor to catch up. `None` waits without limit.
     pub timeout_us: Option<u64>,

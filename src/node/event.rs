@@ -15,17 +15,18 @@ pub enum NodeEvent {
     /// The background deletion of a large range has finished, so a reply that needs the number of
     /// deleted elements can now be sent.
     RemovalEnded,
-    /// These keys gained elements that blocked clients may want. The callback sends the log entry's
-    /// replies, and must be called after the blocked clients have been served.
+    /// A log entry added elements to these keys, which blocked clients may be waiting for. The
+    /// callback sends the replies of that entry's commands, and must be called after the blocked
+    /// clients have been served.
     ReadyKey(Vec<ReadyKey>, Callback),
-    /// Databases were swapped, or a snapshot replaced them.
+    /// SWAPDB swapped two databases, or a snapshot replaced all databases.
     Swapped,
     /// An entry produced these keyspace notifications and pub/sub messages, in order. The pub/sub
     /// messages are reported only on the node that proposed the entry.
     Published(Vec<Published>),
-    /// An entry changed these keys, so client-side caches must be invalidated. The second field
-    /// says which of its commands came from clients with CLIENT TRACKING. The entry's replies are
-    /// sent after the listener returns.
+    /// A log entry changed these keys, so client-side caches must be invalidated. The second field
+    /// says which of the entry's commands came from clients with CLIENT TRACKING. The replies to
+    /// those commands and the rest of the entry are sent only after the event listener returns.
     Changed(Changed, TrackingClients),
     /// A script that is being applied from the log starts to run (`Some`), or has finished
     /// (`None`).

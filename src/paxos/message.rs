@@ -26,12 +26,12 @@ pub enum Message {
         /// The incarnation of each member, a number that identifies one lifetime of its disk. The
         /// list is empty if the sender has not joined a cluster either.
         members: Vec<Incarnation>,
-        /// The newest incarnation (one lifetime of a disk) of the asking member that the sender has
-        /// heard from, whether or not that incarnation has become a voter.
+        /// The newest incarnation (one lifetime of a disk) that the replying node has seen of the
+        /// node that asked. That incarnation may not have the right to vote yet.
         newest: Incarnation,
-        /// The position after which the sender's log starts. If the sender has not joined a
-        /// cluster, it is non-zero only after `arakoon recover`. Nodes of cluster version 0 send
-        /// `None`.
+        /// The position just before the first entry of the sender's log. For a sender that has not
+        /// joined a cluster, the position is zero unless `arakoon recover` was run. Nodes of
+        /// cluster version 0 send `None`.
         base: Option<Position>,
     },
     /// Announces that the cluster has been bootstrapped, after all members reported that they had
@@ -49,9 +49,11 @@ pub enum Message {
     PreVoteReply {
         /// The attempt counter, copied from the request.
         attempt: u64,
-        /// Whether the sender may vote and is not bound by a lease.
+        /// Whether the sender would vote for the candidate: it has the right to vote, and no
+        /// leader's lease prevents it.
         willing: bool,
-        /// The highest round that the sender has seen. The candidate picks a higher one.
+        /// The highest ballot round that the sender has seen. The candidate picks a higher one for
+        /// its ballot.
         round: u64,
     },
     /// Phase 1a ("Paxos Made Simple", 2.2): asks for a promise. Each attempt uses a new ballot, so
@@ -60,8 +62,9 @@ pub enum Message {
         /// The candidate's ballot.
         ballot: Ballot,
     },
-    /// Phase 1b: sent once the promise is durable. The log that it describes does not change until
-    /// a leader of this or a higher ballot writes to it.
+    /// Paxos phase 1b: promises to reject lower ballots, and describes the sender's log. It is sent
+    /// once the promise is durable. The sender's log then stays unchanged until a leader with the
+    /// promised ballot or a higher one writes to it.
     Promise {
         /// The promised ballot.
         ballot: Ballot,
@@ -113,8 +116,8 @@ pub enum Message {
         entries: Vec<Entry>,
         /// All entries up to this index are chosen.
         chosen: Index,
-        /// The last index of the log that the leader started with after its election. A follower
-        /// takes `ballot` as its accepted ballot only once its log matches up to here.
+        /// The index of the leader's last entry just after its election. A follower records
+        /// `ballot` as its accepted ballot only once its log matches the leader's up to this index.
         adopted: Index,
     },
     /// Phase 2b: a cumulative acknowledgement, sent once the entries are durable.
@@ -123,15 +126,17 @@ pub enum Message {
         ballot: Ballot,
         /// The sender's durable log matches the leader's up to this index.
         index: Index,
-        /// Whether this counts as a vote: the sender is a voter, and it holds the whole log that
-        /// the leader started with.
+        /// Whether this reply counts toward a quorum. It does if the sender has the right to vote
+        /// and holds every entry that the leader had when it was elected.
         vote: bool,
     },
-    /// Reports that the sender's log does not hold the `previous` position of an Accept.
+    /// Rejects an `Accept` because the sender's log lacks the entry at its `previous` position,
+    /// which precedes the new entries.
     Gap {
         /// The leader's ballot.
         ballot: Ballot,
-        /// The sender's chosen index. Every leader's log matches the sender's up to this index.
+        /// The highest index that the sender knows to be chosen (committed). Every leader's log
+        /// matches the sender's up to this index.
         chosen: Index,
     },
     /// Shows that the leader is alive, and asks for a lease.
@@ -151,15 +156,15 @@ pub enum Message {
     HeartbeatReply {
         /// The leader's ballot.
         ballot: Ballot,
-        /// The send time from the heartbeat.
+        /// The time at which the leader sent the heartbeat, copied from the request.
         sent_at_us: u64,
         /// Whether the sender grants the lease. If so, it promises no other ballot until the lease
         /// has expired by its own clock.
         granted: bool,
         /// The sender's durable log matches the leader's up to this index.
         index: Index,
-        /// Whether `index` counts as a vote. This repeats the flag of [`Message::Accepted`],
-        /// because that message may have been lost.
+        /// Whether the acknowledgement of `index` counts toward a quorum. This repeats the `vote`
+        /// flag of [`Message::Accepted`], because that message may have been lost.
         vote: bool,
         /// Whether the sender's disk completes its syncs in time. Nodes of cluster version 0 send
         /// `None`.
@@ -169,18 +174,19 @@ pub enum Message {
     Behind {
         /// The leader's ballot.
         ballot: Ballot,
-        /// The last index of the log that the leader started with, as in [`Message::Accept`].
+        /// The index of the leader's last entry just after its election, as in [`Message::Accept`].
         adopted: Index,
     },
-    /// Releases the lease. The leader has stopped serving and never serves under this ballot again.
+    /// Tells the receiver that the leader has given up its lease. The leader has stopped serving
+    /// clients and never serves under this ballot again.
     Release {
         /// The ballot that has ended.
         ballot: Ballot,
     },
-    /// Asks the receiver to campaign immediately, because there is no leader and the receiver's log
-    /// is the most up to date, or the receiver is the designated successor.
+    /// Asks the receiver to start an election immediately. It is sent when there is no leader and
+    /// the receiver has the most up-to-date log, or when the leader hands over to the receiver.
     Nominate {
-        /// The sender's ballot, which has ended.
+        /// The ballot under which the sender was the leader until now.
         ballot: Ballot,
     },
 }
@@ -188,7 +194,8 @@ pub enum Message {
 /// An upper bound on valid times, in milliseconds since the epoch. It does not overflow when
 /// converted to microseconds.
 const TIME_MS_MAX: u64 = 1 << 48;
-/// An upper bound on valid indexes and rounds. Adding to such a value does not overflow.
+/// An upper bound on valid log indexes and ballot rounds. It is far enough below `u64::MAX` that
+/// later additions cannot overflow.
 const COUNT_MAX: u64 = 1 << 62;
 
 fn is_plausible_index(index: Index) -> bool {

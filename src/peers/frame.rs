@@ -78,8 +78,8 @@ pub(super) async fn read_frame(
     }
 }
 
-/// Reads once. The end of the stream is an error, because peer connections are meant to stay open.
-/// Cancel safe.
+/// Performs one read from `stream` into `buffer`. The end of the stream is an error, because peer
+/// connections are meant to stay open. Cancel safe.
 pub(super) async fn read_more(
     stream: &mut (impl AsyncRead + Unpin),
     buffer: &mut BytesMut,

@@ -1,5 +1,5 @@
-//! The dialing side: maintains the connection to one peer for one channel, and writes the queued
-//! frames.
+//! The outgoing side of a peer connection: keeps one channel to one peer connected, and writes the
+//! queued frames to it.
 //!
 //! Frames that are queued during one write are batched into the next. Both sides send a keepalive
 //! about once a second and close a connection that stays silent, because TCP alone takes many
@@ -29,7 +29,7 @@ const BACKOFF_MAX: Duration = Duration::from_secs(1);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How often the dialer sends a keepalive while it has nothing else to send.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
-/// The connection is closed after this long without a keepalive from the acceptor.
+/// An outgoing connection is closed after this long without a keepalive from the peer.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 /// Smaller payloads are copied into one buffer for writing. Larger ones are written directly.
 const COPY_BYTES_MAX: usize = 32 * 1024;
@@ -124,8 +124,8 @@ impl Outbound {
         let hello =
             Hello::ours(&self.config.membership, incarnation, self.to, self.channel, description);
         let Reply { verdict, description } = send_hello(&mut stream, &hello).await?;
-        // A peer that runs an old release accepts the connection even if the cluster version is too
-        // high for it, so the dialer must check the version too.
+        // A peer that runs an old release accepts the connection even if it does not support the
+        // cluster version. So this node, which opened the connection, must check the version too.
         let (name, version) =
             (self.config.membership.name(self.to), version_of(description.as_ref()));
         let verdict = match (verdict, self.handshake_state.versions.reason_to_refuse(name, version))
@@ -149,9 +149,10 @@ impl Outbound {
     }
 
     fn record_refusal(&self, reason: &str, description: Option<ClusterDescription>) {
-        // Member ids follow the member order that the cluster stored at bootstrap. If this node has
-        // not joined a cluster yet and its config differs only in that order, pass the stored order
-        // to the callback instead of recording a refusal.
+        // Member ids depend on the order of the members that the cluster stored at bootstrap. A
+        // node that has not joined a cluster yet may have a config that lists the same members in
+        // another order. In that case, pass the stored order to the callback instead of recording
+        // the handshake as refused.
         if let Some(description) = description
             && description.identity.is_some()
             && self.handshake_state.identity().is_none()

@@ -75,8 +75,9 @@ pub(super) fn i24([low, middle, high]: [u8; 3]) -> i32 {
     i32::from_le_bytes([0, low, middle, high]) >> 8
 }
 
-/// Skips and verifies the length that follows an element, which Redis uses to traverse backwards.
-/// Its first 7-bit group is the most significant and may be 0.
+/// Skips and verifies the length that follows an element, which Redis uses to traverse a listpack
+/// backwards. The length is stored in 7-bit groups, most significant first, and the first group may
+/// be 0.
 fn skip_length(rest: &mut Reader, expected: usize) -> Result<(), DecodeError> {
     let mut length = 0;
     while length < expected {

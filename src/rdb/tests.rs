@@ -5,7 +5,7 @@ use proptest::prelude::*;
 
 use super::*;
 
-/// Returns a dump of this body with a valid footer.
+/// Returns a DUMP payload that consists of `body` and a valid footer.
 fn dump(body: &[u8], version: u16) -> Bytes {
     sealed(BytesMut::from(body), version)
 }
@@ -216,14 +216,14 @@ fn field_expiry_times_are_read() {
     let later = [("a", "1", 0), ("b", "2", 4_000_000_000_000), ("c", "x", 4_000_000_000_005)];
     let written = "1800409452a303000003010162c0020601630178000161c0010c0017420b63a5728c10";
     for (dump, value) in [
-        // Redis 8.2.
+        // A dump from Redis 8.2.
         (
             "1900409452a30300002d2d00000009008162020201f400409452a303000009816302817802f405409452a3\
              0300000981610201010001ff0c00c23eac307fb79f82",
             [later[1], later[2], later[0]],
         ),
         (written, [later[1], later[2], later[0]]),
-        // Valkey 9.1.
+        // A dump from Valkey 9.1.
         (
             "16030161c001ffffffffffffffff0162c00200409452a303000001630178ffffffffffffffff50001303ba\
              e2daa61848",
@@ -248,7 +248,8 @@ fn rare_forms() -> Vec<(Vec<u8>, Value)> {
             fields(&[("a", "1", 0), ("b", "2", 1000)]),
         ),
         ([&[23][..], &string(&triples)].concat(), fields(&[("b", "2", 1000), ("a", "1", 0)])),
-        // Redis 8.10, built from descriptions of its format.
+        // The encodings of Redis 8.10. These payloads were written by hand from descriptions of the
+        // format.
         ([&[29, 0][..], &names, &values].concat(), plain.clone()),
         (b"\x1f\x01\x02\x01a\x01b\x011\xc0\x02".into(), plain),
     ]
@@ -282,7 +283,7 @@ fn malformed_payloads_are_rejected() {
         packed(16, &listpack(&[b"\x01", b"\x81a", b"\x811", b"\x81a"])),
         packed(13, &ziplist(&[b"\x01a", b"\x01b", b"\x01a", b"\x01b"])),
         packed(11, b"\x02\0\0\0\x02\0\0\0\x01\0\x01\0"),
-        // A name without a value.
+        // A hash field without a value, and a sorted set member without a score.
         packed(13, &ziplist(&[b"\x01a"])),
         packed(17, &listpack(&[b"\x81a", b"\x01", b"\x81b"])),
         // An invalid integer width, and a count that exceeds the data.
@@ -332,7 +333,8 @@ fn invalid_expiry_times_and_types_are_rejected() {
         let body = [&[24], &least[..], b"\x01\x02\x01a\x01b"].concat();
         assert!(matches!(read(&body, 12), Err(DecodeError::Format | DecodeError::Invalid(_))));
     }
-    // Type 24 has a different meaning in Valkey.
+    // RDB type 24 has a different meaning in Valkey, so it is rejected in a dump with Valkey's RDB
+    // version, 80.
     let ours = encode(&fields(&[("a", "b", 1)]));
     let body = &ours[..ours.len() - FOOTER_BYTES];
     assert_eq!(read(body, 12), Ok(fields(&[("a", "b", 1)])));
@@ -391,7 +393,8 @@ fn a_stream_of_redis_is_read() {
     assert_eq!(decode(&from_hex(dump)), Ok(Value::Stream(stream)));
 }
 
-/// Returns a stream node with three entries, the second deleted, and the given header counts.
+/// Returns a stream node with three entries, of which the second is deleted. `live` and `deleted`
+/// are the entry counts to write in the node's header.
 fn node(live: u8, deleted: u8) -> Vec<u8> {
     let entries: [&[u8]; 21] = [
         &[live],
@@ -399,13 +402,13 @@ fn node(live: u8, deleted: u8) -> Vec<u8> {
         b"\x01",
         b"\x81a",
         b"\x00",
-        // An entry with the node's shared field names.
+        // A stream entry that uses the field names of its node's master entry.
         b"\x02",
         b"\x00",
         b"\x00",
         b"\x81x",
         b"\x04",
-        // A deleted entry with the shared field names.
+        // A deleted stream entry that uses the field names of its node's master entry.
         b"\x03",
         b"\x01",
         b"\x00",
@@ -422,13 +425,15 @@ fn node(live: u8, deleted: u8) -> Vec<u8> {
     listpack(&[&entries[..], &[b"\x06"]].concat())
 }
 
-/// Returns a stream's encoding up to its groups, with the entries 1-1 and 3-0.
+/// Returns the part of a stream's RDB encoding that precedes its consumer groups. The stream has
+/// the entries 1-1 and 3-0.
 fn stream_prefix(kind: u8, node: &[u8], counts: &[u8]) -> Vec<u8> {
     let first = id(1, 1).to_be_bytes();
     [&[kind, 1][..], &string(&first), &string(node), counts].concat()
 }
 
-/// Returns a group in which the first entry is pending for a consumer that was seen at time 9.
+/// Returns the RDB encoding of a consumer group with one consumer, last seen at time 9. The
+/// stream's first entry is pending for that consumer.
 fn reader(read: &[u8], active: &[u8]) -> Vec<u8> {
     let id = id(1, 1).to_be_bytes();
     let pending = [&b"\x01"[..], &id, b"\x05\0\0\0\0\0\0\0\x02"].concat();
@@ -499,12 +504,13 @@ fn inconsistent_streams_are_rejected() {
         changed(0, 1),
         changed(0, 3),
         [&stream_prefix(19, &node(1, 2), counts)[..], b"\x00"].concat(),
-        // The last id is below that of the last entry, or below that of a deleted entry.
+        // The stream's recorded last id is below the id of its last entry, or below the id of a
+        // deleted entry.
         changed(1, 2),
         changed(5, 5),
         // The number of entries ever added is below the current length.
         changed(7, 1),
-        // The same entries twice.
+        // A stream with two identical nodes, so that every entry id occurs twice.
         [&[19, 2][..], &[&stream_prefix(19, &node(2, 1), b"")[2..]; 2].concat(), counts, b"\x00"]
             .concat(),
         // A duplicate group name, and pending entries known only to the consumer or only to the

@@ -58,10 +58,12 @@ pub enum RebuildReason {
         /// The name of the previous engine.
         before: String,
     },
-    /// The control file is corrupt, or is missing although the engine is not empty.
+    /// The file `store.trust`, which records whether the engine can be reused, is corrupt, or is
+    /// missing although the engine is not empty.
     #[error("the control file store.trust is {0}")]
     BadControlFile(&'static str),
-    /// An earlier run found corruption or was interrupted during a rebuild.
+    /// The engine is flagged for a rebuild, because an earlier run of the node found corruption or
+    /// was interrupted during a rebuild.
     #[error("{0}")]
     Marked(String),
     /// A flush was interrupted, and its journal is missing or does not match the engine.
@@ -83,14 +85,15 @@ pub fn boot_clock_ms() -> u64 {
     now.tv_sec as u64 * 1000 + now.tv_nsec as u64 / 1_000_000
 }
 
-/// The rebuild reason that is written to the control file for the duration of a rebuild. The text
-/// is stored on disk and compared at startup, so it must not change.
+/// The rebuild reason that is stored in `store.trust` while the storage engine is being rebuilt.
+/// The text is compared at startup, so it must not change.
 pub(super) const REBUILD_MARK: &str = "a rebuild was interrupted";
 
-/// The contents of the control file.
+/// The contents of `store.trust`, the file that records whether the storage engine can be reused
+/// after a restart.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ControlState {
-    /// The index up to which the engine was synced.
+    /// The log index up to which the storage engine's data was synced to disk.
     pub synced_index: u64,
     /// Whether the last run closed the store gracefully.
     pub clean_stop: bool,
@@ -104,7 +107,8 @@ pub(super) struct ControlState {
     pub rebuild_progress: Option<RebuildProgress>,
 }
 
-/// The progress of a stopped rebuild. The engine holds exactly the snapshot's rows up to `last`.
+/// How far a rebuild of the storage engine from a snapshot had got when it was stopped. The engine
+/// holds exactly the snapshot's rows up to the key `last`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct RebuildProgress {
     /// Identifies the snapshot that the rows come from. Never empty.
@@ -113,7 +117,8 @@ pub(super) struct RebuildProgress {
     pub last: Vec<u8>,
 }
 
-/// The result of reading the control file.
+/// The result of reading `store.trust`, the file that records whether the storage engine can be
+/// reused after a restart.
 pub(super) enum ControlRead {
     Missing,
     Damaged,
@@ -195,7 +200,8 @@ impl ControlState {
         })
     }
 
-    /// Returns a reason to rebuild that is known without opening the engine, if there is one.
+    /// Returns why the storage engine must be rebuilt, if that can be determined without opening
+    /// it.
     pub fn rebuild_reason(
         &self,
         engine: &str,

@@ -1,6 +1,6 @@
-//! Crashes the log at every disk operation and at random ones, by a kill or a power failure.
-//! Compares the recovered log with a simple model: it must hold everything that was synced, and no
-//! partial update.
+//! Tests crash recovery of the log. A process kill or power failure is simulated at each disk
+//! operation in turn, and at random operations. The recovered log is compared with a simple model:
+//! it must hold everything that was synced, and no partial update.
 
 use super::tests::{
     DIRECTORY, ballot, create, identity, open, options, position, read_all, save, state, try_open,
@@ -125,8 +125,8 @@ fn run(disk: &SimulatedDisk, log: &mut TransactionLog, from: Model, seed: u64, s
                 _ => preparer.remove_spares(),
             },
             _ => {
-                // Only synced entries may be compacted, since they must be chosen and in a
-                // snapshot.
+                // Compact only synced entries. A real node compacts only entries that are committed
+                // and covered by a snapshot.
                 let model = &run.states[run.synced];
                 let newest = run.states.last().unwrap();
                 let common = model.entries.iter().zip(&newest.entries);

@@ -12,8 +12,9 @@ use super::{LogError, TransactionLog};
 use crate::disk::SimulatedDisk;
 use crate::paxos::{Index, Save};
 
-/// Returns a log whose records prove that entries 1 and 2 were synced, but not 3 and 4. Also
-/// returns the offset of each record and of the log's end.
+/// Returns a disk with a log of four entries. Its records prove that entries 1 and 2 were synced,
+/// but do not prove it for entries 3 and 4. Also returns the offset of each record and of the log's
+/// end.
 fn four_records() -> (SimulatedDisk, [usize; 5]) {
     let disk = SimulatedDisk::new(1);
     let mut log = create(&disk);
@@ -127,8 +128,9 @@ fn a_valid_record_after_a_hole_in_the_unsynced_tail_is_discarded() {
 
 #[test]
 fn damage_below_the_synced_offset_stops_with_file_and_offset() {
-    // Record 3 stores a synced offset that covers records 1 and 2. Recovery must use it even though
-    // record 3 follows the corruption.
+    // Record 3 stores the offset up to which the log was synced, which proves that records 1 and 2
+    // were durable. Recovery must use this proof even though record 3 comes after the corrupt
+    // bytes.
     for (record, lost) in [(0, 0..32), (0, 40..41), (1, 0..1500), (1, 1000..1001)] {
         let (disk, starts) = four_records();
         alter(&disk, 1, |bytes| {

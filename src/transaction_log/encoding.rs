@@ -111,9 +111,9 @@ pub(super) fn seal_record(
     header[0..4].copy_from_slice(&crc.to_le_bytes());
 }
 
-/// Encodes one atomic log update (a `Save`) as a record with a blank header and a padded body;
-/// [`seal_record`] completes it. `after` is the log's last position once the update's reset and
-/// truncation are applied, before its entries are appended.
+/// Encodes one atomic log update (a `Save`) as a record with a blank header and a padded body.
+/// [`seal_record`] fills in the header later. `after` is the log position that the update's entries
+/// follow, which is the end of the log after any reset or truncation in the update.
 pub(super) fn encode_save(out: &mut Vec<u8>, save: &Save, after: Position) {
     out.reserve(save.entries.iter().map(|entry| entry.value.size_bytes()).sum::<usize>() + 512);
     let start = begin(out);

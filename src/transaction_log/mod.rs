@@ -90,16 +90,16 @@ impl Default for Options {
 /// The state recovered by opening a log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Recovered {
-    /// The owner of the log.
+    /// Identifies the node that the log belongs to.
     pub identity: Identity,
     /// The most recently saved Paxos state.
     pub state: DurableState,
-    /// The position before the first entry.
+    /// The log position just before the first entry that the log still holds.
     pub base: Position,
     /// The index of the last entry, or `base.index` if the log is empty.
     pub last: Index,
-    /// The index up to which entries are known to be chosen: the highest chosen index in any
-    /// record, clamped to `base.index..=last`.
+    /// The index up to which entries are known to be chosen (committed). It is the highest such
+    /// index stored in any log record, clamped to `base.index..=last`.
     pub chosen: Index,
     /// The ballots of the retained entries, run-length encoded: each pair gives the index at which
     /// a ballot starts.

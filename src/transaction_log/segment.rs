@@ -10,12 +10,13 @@ use crate::paxos::Incarnation;
 pub(super) const SEGMENT_HEADER_BYTES: usize = 4096;
 /// The temporary name of the next segment's file, until its header and first record are synced.
 pub(super) const PREPARING_NAME: &str = "next.preparing";
-/// The suffix of files that are kept for reuse as segments. It follows a sequence number.
+/// The file name suffix of spare files, which are kept for reuse as log segments. The name is a
+/// sequence number followed by this suffix.
 const SPARE_SUFFIX: &str = ".spare";
 
 const MAGIC: [u8; 8] = *b"arakolog";
-/// The highest cluster version whose segments this program reads. Cluster version `n` has two
-/// segment format versions: `2n - 1` for a zero-filled file, and `2n` for a recycled file.
+/// The highest cluster version whose log segments this program can read. Cluster version `n` has
+/// two segment format versions: `2n - 1` for a new, zero-filled file, and `2n` for a recycled file.
 pub const CLUSTER_VERSION_MAX: u16 = 2;
 const FORMAT_MAX: u32 = 2 * CLUSTER_VERSION_MAX as u32;
 const NAME_BYTES_MAX: usize = 1024;

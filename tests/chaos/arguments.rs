@@ -46,8 +46,8 @@ pub struct Arguments {
     /// The number of nodes: 3 or 5.
     #[arg(long, default_value_t = 3, value_parser = parse_node_count)]
     pub nodes: usize,
-    /// The number of clients that read and write on the master. A quarter as many are added that
-    /// read in READONLY mode, and another quarter that use client-side caching.
+    /// The number of clients that read and write on the master. In addition, N/4 clients read in
+    /// READONLY mode, and N/4 use client-side caching.
     #[arg(long, default_value_t = 10, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=200))]
     pub clients: u16,
     /// Write an HTML page that shows operations and faults over time.
@@ -122,7 +122,7 @@ impl Arguments {
         self.only.as_ref().map_or_else(|| Kind::ALL.to_vec(), |only| only.0.clone())
     }
 
-    /// Returns the command that repeats this run's faults.
+    /// Returns the command line that repeats this test run with the same faults.
     pub fn command(&self) -> String {
         let mut text = format!(
             "cargo test --test chaos -- --seconds {} --seed {} --nodes {} --clients {}",
@@ -148,8 +148,8 @@ fn is_runner_option(word: &str) -> bool {
     OPTIONS.contains(&name) || matches!(word, "--help" | "-h")
 }
 
-/// Interprets the options and name filters of the standard test harness. If they select this test,
-/// returns a short run.
+/// Interprets the options and name filters that `cargo test` passes to a test binary. If they
+/// select the chaos test, returns a task for a short smoke run.
 fn smoke(words: &[String]) -> Task {
     const WITH_VALUE: [&str; 6] =
         ["--test-threads", "--color", "--format", "--logfile", "--shuffle-seed", "-Z"];

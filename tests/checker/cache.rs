@@ -1,8 +1,8 @@
 //! A client-side cache of lists, kept valid by CLIENT TRACKING.
 //!
-//! A cache hit is checked as a read at the moment when the master replied to another request on the
-//! connection. By then, the connection must have received the invalidations for all earlier
-//! acknowledged writes.
+//! The checker treats a cache hit as a read that took place when the master replied to another
+//! request on the same connection. By then, the connection must have received the invalidations for
+//! all earlier acknowledged writes.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -92,8 +92,9 @@ impl History {
         op
     }
 
-    /// Records and checks the outcome of an operation. `clock_ms` is the latest time by which the
-    /// cluster can have expired keys when the reply arrived, and `connection` is a unique number for the client's connection.
+    /// Records and checks the outcome of an operation. `clock_ms` is an upper bound on the
+    /// replicated clock, by which keys expire, at the moment when the reply arrived. `connection`
+    /// is a unique number for the client's connection.
     pub fn complete(
         &mut self,
         op: usize,
@@ -199,7 +200,8 @@ impl History {
         violation("replies", format!("operation {op}: {:?}", self.ops[op]))
     }
 
-    /// Returns the versions that an operation read and wrote, or `None` if the reply is malformed.
+    /// Returns the version of each object that an operation read or wrote, or `None` if the reply
+    /// is malformed. For example, the version of a list is its length.
     fn accesses(
         &mut self,
         op: usize,
@@ -304,7 +306,7 @@ impl History {
         Ok((('l', key), Access::Read(length)))
     }
 
-    /// Returns the lists that any operation may have changed.
+    /// Returns the keys of all lists that the recorded operations read or append to.
     pub fn list_keys(&self) -> Vec<u32> {
         let mut keys = BTreeSet::new();
         for op in &self.ops {
@@ -343,8 +345,9 @@ impl History {
                 let what = format!("{op} was refused, but is in list {key}");
                 return violation("refused is not applied", what);
             }
-            // An acknowledged append is already in the dependency graph, so this checks that its
-            // position in the list matches its reply. Any other append is added to the graph here.
+            // Record the append that produced this list element. If the append was acknowledged, it
+            // is already in the dependency graph, and this call checks that the element's position
+            // matches the append's reply. Otherwise the call adds it to the graph.
             self.graph.access(*op, ('l', key), Access::Write(index as u64 + 1))?;
             self.graph.time(*op, self.ops[*op].invoked_us, None);
         }
@@ -384,8 +387,8 @@ impl History {
         self.graph.check(describe)
     }
 
-    /// Checks that no refused write was observed, including reads that completed before the refusal
-    /// arrived.
+    /// Checks that no read saw the effect of a refused write. This includes reads that completed
+    /// before the writer learned of the refusal.
     fn check_late_refusals(&self) -> Checked<()> {
         for (key, winner) in &self.once {
             if let Outcome::Refused = self.ops[*winner].outcome {
@@ -396,8 +399,8 @@ impl History {
         self.scans.check_refused()
     }
 
-    /// Checks counters and watched keys: every version that no acknowledged write produced must be
-    /// explained by a separate write whose outcome is unknown.
+    /// Checks that counters and watched keys have no unexplained changes. Each version must come
+    /// from an acknowledged write, or else from a distinct write whose outcome is unknown.
     fn check_unaccounted(&self) -> Checked<()> {
         let mut unanswered: BTreeMap<Object, u64> = BTreeMap::new();
         for Op { kind, outcome, .. } in &self.ops {
@@ -423,7 +426,7 @@ impl History {
     }
 }
 
-/// Returns the lists that an operation appends to.
+/// Returns the keys of the lists that an operation appends to.
 fn appends_to(kind: &Kind) -> Vec<u32> {
     match kind {
         Kind::Append { key } => vec![*key],
@@ -433,9 +436,9 @@ fn appends_to(kind: &Kind) -> Vec<u32> {
     }
 }
 
-/// Converts the result of KEYS or AK.RANGE over a group of keys that are set only once into a read
-/// of every key in the group. Returns `None` if a key is outside the group, repeated or out of
-/// order.
+/// Converts the reply of KEYS or AK.RANGE into one read of each key in `group`, a group of
+/// write-once keys. Returns `None` if the reply has a key that is outside the group, repeated or
+/// out of order.
 fn once_seen(group: u32, keys: &[Reply]) -> Option<Vec<(Object, Access)>> {
     let first = group * ONCE_MEMBERS;
     let mut present = BTreeSet::new();

@@ -48,7 +48,7 @@ struct Scan {
     cursor_connection: Option<u64>,
 }
 
-/// The keys of all scanned groups, and all scans.
+/// The history of every key that the SCAN workload uses, and the state of every scan.
 #[derive(Default)]
 pub struct Scans {
     keys: BTreeMap<(u32, u32), KeyHistory>,
@@ -91,7 +91,8 @@ impl Scans {
         if free.is_empty() { None } else { Some((*group, free[choose(free.len())])) }
     }
 
-    /// Returns the key group and cursor for the next SCAN call, or `None` if the scan has ended.
+    /// Returns the group of keys that `scan` iterates over and the cursor for its next SCAN call,
+    /// or `None` if the scan has ended.
     pub fn next_step(&self, scan: usize) -> Option<(u32, String)> {
         let Scan { group, cursor, .. } = &self.scans[scan];
         Some((*group, cursor.clone()?))

@@ -13,15 +13,16 @@ const POLL_US: u64 = 20_000;
 /// How long a reply may take on a healed cluster with the slowest disks and network.
 const REPLY_TIMEOUT_US: u64 = 15_000_000;
 
-/// Returns whether the encoded commands belong to the blocked clients that this module tests. No
-/// other client uses their keys.
+/// Returns whether the encoded commands in `items` come from the blocked clients that this module
+/// tests. Only those clients use keys that start with `idle:`.
 pub fn is_for_idle_client(items: &[u8]) -> bool {
     items.windows(5).any(|bytes| bytes == b"idle:")
 }
 
 impl World {
-    /// Runs the checks of blocked clients. Returns `None` without reporting a violation if a
-    /// request is refused, for example because the master changed.
+    /// Checks the behaviour of clients that wait in blocking commands such as BLPOP. Returns `None`
+    /// without reporting a violation if a request is refused, for example because the master
+    /// changed.
     pub fn check_blocked_clients(&mut self) -> Option<()> {
         let now_us = self.now_us;
         let master = self.machines.iter().position(|machine| {

@@ -109,9 +109,9 @@ impl World {
         self.after(TIMEOUT_US, Event::ClientTimeout { client, round });
     }
 
-    /// Returns whether every running node has applied cluster version 1, the first version in which
-    /// keys record when they were created. If so, every current or future master has applied that
-    /// version.
+    /// Returns whether every running node has applied the upgrade to cluster version 1, from which
+    /// on keys record their creation time. If so, every current or future master has applied it
+    /// too.
     fn is_upgraded(&self) -> bool {
         let mut running = self.machines.iter().filter_map(|machine| machine.process.as_ref());
         running.all(|process| {
@@ -290,8 +290,8 @@ impl World {
             .clock
             .now_us(self.now_us)
             .saturating_sub(ticket.read_at_us.max(machine.progress.1));
-        // A refusal may be late by one tick (at most 10 ms). A success also needs time to be
-        // applied.
+        // An error reply may come one timer tick (at most 10 ms) after the write timeout. A
+        // successful write gets longer, because it must also be applied.
         let limit_us = match outcome {
             Some(Err(_)) => self.plan.write_timeout_us() + 12_000,
             Some(Ok(_)) => self.plan.write_timeout_us() + 3_000_000,

@@ -34,8 +34,8 @@ use crate::world::{Event, World};
 
 /// The client side and the network state of one connection.
 pub struct Connection {
-    /// The client that owns the connection. With `None`, replies stay in `received`; see
-    /// [`World::replies`].
+    /// The simulated client that owns the connection. It is `None` if the test drives the
+    /// connection directly. The replies then stay in `received`; see [`World::replies`].
     pub client: Option<usize>,
     pub node: usize,
     /// Whether the client side is still open.
@@ -82,7 +82,8 @@ pub struct Sessions {
     pub handle: Handle,
     clock_us: Arc<AtomicU64>,
     fatal: Arc<Mutex<Option<String>>>,
-    /// Submissions to propose on behalf of blocked clients.
+    /// The writes, such as the pop of a BLPOP, that must be proposed to the log on behalf of
+    /// blocked clients.
     waiter_submissions: Arc<Mutex<Vec<(arakoon::server::ClientSubmission, Respond)>>>,
     /// Writes that no longer have to wait for conflicting commands and can be submitted, each with
     /// its connection number.
@@ -172,9 +173,9 @@ pub struct EarlierView {
     requests: usize,
 }
 
-/// The backend that a session uses while it processes requests once. Reads may use an earlier view
-/// of the store while the lease is checked at the current time, because a real node can be paused
-/// between taking a view and checking the lease.
+/// The backend for one round of a session's request processing. It may serve reads from an earlier
+/// view of the store, but checks the lease at the current time. This simulates a real node that is
+/// paused between taking a view and checking the lease.
 struct Turn<'a> {
     node: &'a NodeBackend,
     earlier: Option<&'a EarlierView>,
@@ -384,8 +385,8 @@ impl World {
     fn schedule_turn(&mut self, node: usize, connection: usize) {
         let (now_us, generation) = (self.now_us, self.machines[node].generation);
         let takes_view_now = self.chance(self.plan.early_views);
-        // A client with CLIENT TRACKING never gets its read view in advance, because its keys must
-        // be registered before the view is taken.
+        // Never take the read view of the store early for a client that uses CLIENT TRACKING. The
+        // keys that it reads must be registered for invalidation before the view is taken.
         let client = self.connections[connection].client;
         let takes_view_now = takes_view_now
             && client
@@ -487,7 +488,8 @@ impl World {
         self.submit_admitted(node);
     }
 
-    /// Submits the writes that `server::blocking::phases` has allowed to proceed.
+    /// Submits the writes that were held back so as not to overtake blocked clients, and that
+    /// `server::blocking::phases` has now released.
     fn submit_admitted(&mut self, node: usize) {
         let Some(process) = self.process(node) else { return };
         let admitted = std::mem::take(&mut *process.sessions.admitted.lock());
@@ -560,7 +562,8 @@ impl World {
         end.session.complete(outcome.map_err(ClientRefusal::from), &mut out);
         end.session.deliver(&mut out);
         if end.closing {
-            // Only the requests in progress get a reply.
+            // The connection is closing, so drop the requests that have not started. Only those in
+            // progress get a reply.
             end.requests.clear();
         }
         self.send_to_client(connection, out.freeze());

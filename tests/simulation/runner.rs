@@ -19,7 +19,8 @@ pub struct RunResult {
     pub simulated_us: u64,
     pub operations: usize,
     pub acknowledged: usize,
-    /// The number of registers for which the linearizability search gave up.
+    /// The number of keys, each checked as a read/write register, for which the linearizability
+    /// search gave up.
     pub undecided: usize,
     pub scans: usize,
     pub stalled_steps: u64,
@@ -91,8 +92,8 @@ pub fn run_traced(plan: Plan, live: bool) -> RunResult {
     }
 }
 
-/// Runs a range of seeds, stopping early after `at_most`. Prints a report for each failure and
-/// returns the failed seeds.
+/// Runs one simulation for each of `seeds`, stopping early once the duration `at_most` has passed.
+/// Prints a report for each failure and returns the failed seeds.
 pub fn run_many(
     seeds: std::ops::Range<u64>,
     at_most: Option<Duration>,

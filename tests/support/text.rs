@@ -2,7 +2,7 @@
 
 use resp::Reply;
 
-/// Returns the reply as golden scripts show it.
+/// Formats a reply in the notation of the golden test files.
 pub fn of(reply: &Reply) -> String {
     let list = |replies: &[Reply]| replies.iter().map(of).collect::<Vec<_>>().join(", ");
     match reply {

@@ -1,4 +1,4 @@
-//! The single entrance for commands.
+//! The checks that every command must pass before it runs.
 //!
 //! [`admit`] resolves a request to its command spec and checks that the caller may run it. It is
 //! the only way to get an [`Admitted`], and only an `Admitted` gives access to the functions that
@@ -6,17 +6,17 @@
 //!
 //! | Path | Origin |
 //! |---|---|
-//! | a client's request, also one that a pipeline reads or publishes ahead of its turn | [`Origin::Client`] |
-//! | a command in MULTI, or of a blocked client; it is kept as an [`OwnedCall`] | [`Origin::Client`] |
+//! | a client's request, including a pipelined read or PUBLISH that runs early | [`Origin::Client`] |
+//! | a command queued by MULTI or kept for a blocked client, as an [`OwnedCall`] | [`Origin::Client`] |
 //! | `redis.call` in a script or function | [`Origin::Script`] |
-//! | an item of the log, which includes transactions and the commands of blocked clients | [`Origin::Log`] |
+//! | a command applied from the log, including transactions and the commands of blocked clients | [`Origin::Log`] |
 //!
 //! Access control belongs in [`admit`], with the user as a part of the origin. A check for
 //! `Origin::Script` or `Origin::Log` may depend only on replicated state, because all nodes must
 //! come to the same result.
 //!
-//! Conditions that pass with time (CLIENT PAUSE, a busy script, a lost lease) are not checked here.
-//! The session handles them.
+//! Temporary conditions (CLIENT PAUSE, a busy script, a lost lease) are not checked here. The
+//! client's session handles them.
 
 mod client;
 mod script;
@@ -39,7 +39,7 @@ use crate::keyspace::ChannelMessage;
 /// Where a request comes from. The origin decides which checks apply and how errors are worded.
 #[derive(Clone, Copy)]
 pub enum Origin<'a> {
-    /// A client's connection.
+    /// The request comes from a client connection.
     Client(ClientMode, &'a dyn NodePolicy),
     /// A script or function.
     Script(ScriptMode<'a>),
@@ -159,7 +159,7 @@ pub enum Action {
         /// Applies the command from the log, on every node.
         apply: Apply,
     },
-    /// The session handles the command.
+    /// A command that the client's session handles itself, without a read or write handler.
     Connection(Connection),
 }
 
@@ -199,8 +199,8 @@ impl<'a> Admitted<'a> {
         self.keys().next().map(|key| &key[..])
     }
 
-    /// Makes the command statistics count this call under the command of `original`, the call that
-    /// it replaces.
+    /// Makes the command statistics attribute this call to the command of `original`. Use it when
+    /// this call runs in place of `original`.
     pub fn counted_as(self, original: Admitted) -> Admitted<'a> {
         Admitted(Resolved { table_index: original.table_index, ..self.0 })
     }
@@ -229,7 +229,7 @@ impl OwnedCall {
         OwnedCall { spec: call.spec, table_index: call.table_index, args }
     }
 
-    /// Returns the call.
+    /// Borrows this owned call as an `Admitted` call, which can be run.
     pub fn get(&self) -> Admitted<'_> {
         Admitted(Resolved { spec: self.spec, table_index: self.table_index, args: &self.args })
     }
@@ -240,7 +240,7 @@ mod tests {
     use super::*;
     use crate::keyspace::{CLUSTER_VERSION, V1};
 
-    /// A node at this cluster version that does not allow DEBUG.
+    /// A fake node that does not allow DEBUG. The field is its cluster version.
     struct Node(u16);
 
     impl NodePolicy for Node {

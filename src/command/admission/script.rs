@@ -20,13 +20,13 @@ pub(super) const UNKNOWN: Reply =
 pub(in crate::command) const NOT_ALLOWED: Reply =
     Reply::Error(Cow::Borrowed("ERR This Redis command is not allowed from script"));
 
-/// The circumstances in which a script runs.
+/// The context of a running script, which determines the commands that it may call.
 #[derive(Clone, Copy)]
 pub struct ScriptMode<'a> {
-    /// Returns whether the state that the script sees has reached a cluster version.
+    /// Returns whether the cluster version, as the script sees it, is at least the argument.
     pub is_at_least: &'a dyn Fn(u16) -> bool,
-    /// Whether the script runs from the log. Every node then runs it, so it must not use commands
-    /// or options that some nodes may lack.
+    /// Whether the script is being applied from the replicated log. Every node then runs it, so it
+    /// must not use commands or options that some nodes may lack.
     pub is_from_log: bool,
 }
 
@@ -35,8 +35,8 @@ pub(super) fn check(spec: &Spec, args: &[Bytes], mode: ScriptMode) -> Result<(),
         check_version(spec, args, mode)?;
     }
     if !spec.more.subcommands.is_empty() && args.len() > 1 {
-        // The subcommand does not exist. If the session handles the parent command, the error is
-        // "not allowed" instead of "unknown".
+        // The subcommand does not exist. If the parent is a connection-level command, which scripts
+        // cannot call, the error is "not allowed" instead of "unknown".
         let is_session_command = matches!(spec.kind, Kind::Connection(_));
         return Err((Reason::Malformed, if is_session_command { NOT_ALLOWED } else { UNKNOWN }));
     }

@@ -146,7 +146,8 @@ fn push(keyspace: &mut Keyspace, call: Push) -> Outcome {
 struct Pop<'a> {
     key: &'a Bytes,
     end: End,
-    /// `None` pops one element and returns it without an enclosing array.
+    /// The number of elements to pop. With `None`, one element is popped and returned without an
+    /// enclosing array.
     count: Option<u64>,
 }
 

@@ -227,7 +227,8 @@ fn scard(view: &View, args: &[Bytes]) -> Outcome {
     Ok(Reply::Integer(set.map_or(0, |set| set.count() as i64)))
 }
 
-/// Parses SPOP. Without a count, it returns one member without an enclosing array.
+/// Parses the key and the optional count of SPOP. Without a count, SPOP replies with a single
+/// member instead of an array.
 fn key_and_count(args: &[Bytes]) -> Result<(&Bytes, Option<u64>), Reply> {
     match &args[2..] {
         [] => Ok((&args[1], None)),
@@ -247,7 +248,8 @@ fn spop(keyspace: &mut Keyspace, (key, count): (&Bytes, Option<u64>)) -> Outcome
     if set.count() > 0 {
         let ranks = Sample::Distinct(count.unwrap_or(1)).ranks(set.count(), &mut random);
         let ranks: Vec<u64> = ranks.collect();
-        // Remove the highest rank first, so that the other ranks stay valid.
+        // Remove the members in descending order of position, so that a removal does not shift the
+        // remaining positions.
         for rank in ranks.into_iter().rev() {
             let member = set.remove_at(rank)?.name;
             popped.add(&set, member.len())?;

@@ -3,11 +3,12 @@
 
 use bytes::Bytes;
 
-/// The factors that can make the data that a command writes or returns larger than its arguments.
-/// [`super::super::size_estimate`] turns them into a number of bytes.
+/// Describes how a command can write or return more data than its arguments contain.
+/// [`super::super::size_estimate`] uses it to estimate that size in bytes.
 #[derive(Clone, Copy)]
 pub struct Cost {
-    /// Returns the size that the arguments request, as in `SETRANGE key 1000000 x`.
+    /// Returns the result size in bytes that the arguments explicitly ask for, such as about a
+    /// million for `SETRANGE key 1000000 x`.
     pub asked: fn(&[Bytes]) -> usize,
     /// Returns which stored values are part of the result.
     pub values: fn(&[Bytes]) -> Values,
@@ -16,16 +17,16 @@ pub struct Cost {
 /// The stored values that are part of a command's result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Values {
-    /// No stored value, or only a few bytes of one.
+    /// The command's result contains no stored value, or only a few bytes of one.
     Nothing,
-    /// The first key's value is returned or rewritten.
+    /// The command returns or rewrites the value of its first key.
     First,
-    /// The first key's value is copied.
+    /// The command copies the value of its first key.
     Copied,
-    /// The first key's value is both returned and rewritten.
+    /// The command both returns and rewrites the value of its first key.
     FirstTwice,
-    /// The result is as long as the longest value of the keys at this argument position and after
-    /// it.
+    /// The result is as long as the longest value among the command's keys, starting with the key
+    /// at this argument index.
     LongestFrom(usize),
     /// The values of many keys or elements are returned. Only reads may use this variant, because
     /// the result size of a write must be bounded when the write is applied.
@@ -42,7 +43,8 @@ impl Cost {
     /// The command may return many values; see [`Values::Many`].
     pub const MANY: Cost = Cost { values: |_| Values::Many, ..Cost::ARGUMENTS };
 
-    /// Returns whether the values at a call's keys can make its result large.
+    /// Returns whether the size estimate for the call `args` depends on the values stored at its
+    /// keys. It is false for reads that return many values.
     pub fn depends_on_values(&self, args: &[Bytes]) -> bool {
         !matches!((self.values)(args), Values::Nothing | Values::Many)
     }

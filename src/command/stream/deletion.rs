@@ -88,7 +88,7 @@ struct Delete<'a> {
 /// group.
 const NOT_FOUND: Reply = Reply::Integer(-1);
 const DELETED: Reply = Reply::Integer(1);
-/// The result for an id whose stream entry was kept, because a consumer group still needs it.
+/// The reply for an id whose stream entry was not deleted, because a consumer group still needs it.
 const KEPT: Reply = Reply::Integer(2);
 
 impl<'a> Delete<'a> {

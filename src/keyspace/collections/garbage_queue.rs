@@ -33,7 +33,7 @@ pub struct GarbageQueue {
 
 /// A task in the garbage collection queue.
 pub(super) enum Task {
-    /// Deletes these nodes and their subtrees.
+    /// Deletes the listed nodes of a collection's tree, and their subtrees.
     Delete(Location, NodeList),
     /// Purges the entries of removed members from the member-to-score index of the sorted set at
     /// this key.
@@ -41,7 +41,7 @@ pub(super) enum Task {
 }
 
 impl Task {
-    /// Stores the task under this number.
+    /// Stores the task in the garbage queue's row for task `number`.
     pub(super) fn write(&self, rows: &mut dyn RowsMut, number: u64) {
         let mut value = BytesMut::new();
         match self {
@@ -126,7 +126,8 @@ impl GarbageQueue {
         Ok(all)
     }
 
-    /// Returns whether the task with this number purges the index of the sorted set at `key`.
+    /// Returns whether task `number` purges stale entries from the member-to-score index of the
+    /// sorted set at `key`.
     pub(in crate::keyspace) fn purges(
         &self,
         rows: &dyn Rows,

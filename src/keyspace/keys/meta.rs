@@ -1,8 +1,8 @@
-//! The meta row, which holds the replicated clock, and each database's row key prefix and key
-//! counts.
+//! The keyspace's metadata row, which holds the replicated clock, and each database's row key
+//! prefix and key counts.
 //!
-//! They share one row because every log entry advances the clock anyway, and a read then needs only
-//! one row in addition to the key's own.
+//! These values share one row because every log entry rewrites it anyway to advance the clock.
+//! Reading a key then takes only this row and the key's own row.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
@@ -17,14 +17,16 @@ const ROW: [u8; 5] = [0, 0, 0, 0, b'M'];
 /// The base format of the keyspace's metadata row, written while there are no background range
 /// deletions. Every release can read it.
 const FORMAT: u8 = 1;
-/// The metadata row's format that extends the base format with the number of range deletions and
-/// the time when their next work is due. It is written only while such deletions exist.
+/// The format of the keyspace's metadata row while background range deletions exist. It extends the
+/// base format with the number of these deletions and the time when they are next due to continue.
 const FORMAT_REMOVALS: u8 = 2;
 const REMOVALS_BYTES: usize = 4 + 8;
-/// The metadata row's format that extends `FORMAT_REMOVALS` with the version (log position) of each
-/// background range deletion. It is written only while a deletion of record format 2
-/// (`removal_record.rs`) exists. Reads can then fetch the deletion records with point lookups,
-/// whereas a scan would go to the storage engine each time and wait for any running flush.
+/// A format of the keyspace's metadata row. It extends `FORMAT_REMOVALS` with the version (log
+/// position) of each background range deletion. It is written only while some deletion is stored in
+/// record format 2 (see `removal_record.rs`).
+///
+/// The list lets reads fetch the deletion records with point lookups. A scan for them would go to
+/// the storage engine each time and wait for any running flush.
 const FORMAT_LISTED: u8 = 3;
 const VERSION_BYTES: usize = 8 + 4;
 /// The metadata row's format that extends `FORMAT_LISTED` with the offset of the replicated clock
@@ -62,7 +64,8 @@ impl Database {
         Database { space, keys, keys_with_deadline, earliest_ms: u64::MAX, expiring_hashes }
     }
 
-    /// Resets `earliest_ms` if nothing expires any more. Call this after removing an expiry time.
+    /// Resets `earliest_ms`, the earliest expiry time, if no key or hash field has a TTL any more.
+    /// Call this after removing a TTL.
     pub(in crate::keyspace) fn reset_earliest(&mut self) {
         if self.keys_with_deadline == 0 && self.expiring_hashes == 0 {
             self.earliest_ms = u64::MAX;
@@ -80,12 +83,13 @@ impl Database {
     }
 }
 
-/// The replicated clock: the time that log entries advance.
+/// The replicated clock, by which keys expire. It advances with the timestamps of applied log
+/// entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReplicatedClock {
     /// The time in ms since the epoch. It never goes back, and expiry times refer to it.
     pub now_ms: u64,
-    /// The offset by which the replicated clock is ahead of real time.
+    /// How many milliseconds the replicated clock, by which keys expire, is ahead of real time.
     pub ahead_ms: i64,
 }
 
@@ -111,8 +115,8 @@ pub struct Meta {
     pub next_space: u32,
     /// The databases.
     pub databases: [Database; DATABASES],
-    /// The number of background range deletions, including finished ones whose record still holds
-    /// the number of deleted keys for the client.
+    /// The number of background range deletions. A finished deletion still counts while its record
+    /// is kept to tell the client how many keys were deleted.
     pub removals: u32,
     /// When the next background work on a range deletion is due, in ms since the epoch. It is
     /// unused if `removals` is 0.
@@ -180,9 +184,9 @@ impl Meta {
         Bytes::from_static(&ROW)
     }
 
-    /// Encodes the metadata row. `listed` holds the versions (log positions) of all range deletions
-    /// if the row should list them. The list is required while the replicated clock has an offset
-    /// from real time.
+    /// Encodes the keyspace's metadata row. If `listed` is set, the row includes it as the list of
+    /// all background range deletions, each identified by its log position. The list is required
+    /// while the replicated clock has an offset from real time.
     pub(in crate::keyspace) fn encode(&self, listed: Option<&[Version]>) -> Bytes {
         let is_ahead = self.ahead_ms != 0;
         let with_hashes = self.databases.iter().any(|database| database.expiring_hashes > 0);
@@ -318,7 +322,7 @@ impl<'a> Checked<'a> {
     }
 }
 
-/// How to find the rows that record range deletions.
+/// How to find the rows that store the state of background range deletions.
 #[derive(Debug, PartialEq, Eq)]
 pub(in crate::keyspace) enum RemovalRows {
     None,

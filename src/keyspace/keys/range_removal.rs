@@ -18,8 +18,8 @@ pub enum Removed {
     BoundTooLong,
     /// This many keys were deleted at once.
     Now(u64),
-    /// The keys are now invisible. A background range deletion, identified by this log position,
-    /// will delete and count their rows.
+    /// The keys are already invisible to clients, but their rows will be deleted and counted in the
+    /// background. The value is the log position that identifies this range deletion.
     Later(Version),
     /// Nothing was deleted, because [`REMOVALS_MAX`] range deletions are already in progress.
     Refused,
@@ -35,9 +35,9 @@ struct FoundRows {
 /// The most bytes that one scan reads for a range deletion of record format 2
 /// (`removal_record.rs`). Changing the value would change how old log entries replay.
 const BYTES_AT_ONCE_MAX: usize = 4 << 20;
-/// The ratio of rows examined to rows deleted that one background round of a range deletion (record
-/// format 2) is allowed. It lets the deletion skip newly written keys faster than clients add them.
-/// Changing the value would change how old log entries replay.
+/// How many rows one round of a background range deletion may examine for each row that it may
+/// delete. This applies to deletions in record format 2. The ratio lets a deletion skip newly
+/// written keys faster than clients add them. Changing it would change how old log entries replay.
 const EXAMINED_PER_DELETED: usize = 10;
 
 /// The limits of one scan.
@@ -88,9 +88,9 @@ impl Keyspace<'_> {
         if self.unfinished().count() >= REMOVALS_MAX {
             return Ok(Removed::Refused);
         }
-        // Start a new version (log position) for the range deletion. It hides only older keys, so
-        // keys that this transaction or script sets afterwards, which get the same version, stay
-        // visible.
+        // Give the range deletion a new version (log position). The deletion hides only keys with
+        // an older version. Keys that this transaction or script sets afterwards get the new
+        // version, so they stay visible.
         self.version.place += 1;
         self.changes += 1;
         let (version, clock_ms) = (self.version, self.meta.clock_ms);
@@ -103,8 +103,8 @@ impl Keyspace<'_> {
         Ok(Removed::Later(version))
     }
 
-    /// Records that the current command must wait for this range deletion to finish, and then reply
-    /// with the number of deleted keys.
+    /// Defers the current command's reply until the background range deletion `removal` has
+    /// finished. The reply is then the number of deleted keys.
     pub fn reply_later(&mut self, removal: Version) {
         self.replies_later = Some(removal);
     }
@@ -161,9 +161,9 @@ impl Keyspace<'_> {
             self.removals.remove(position);
             self.rows.delete(&Removal::row(removal.version));
             put_finished(&mut self.rows, &removal)?;
-            // Waiting clients detect progress by the latest `stepped_ms` (the time of the last work
-            // done) among the unfinished range deletions. This deletion has finished, so update the
-            // next one to keep that time from going back.
+            // Waiting clients detect progress by watching the highest `stepped_ms` (time of the
+            // latest work) of all unfinished range deletions. This deletion has just finished, so
+            // set `stepped_ms` on the next unfinished one to keep that maximum from decreasing.
             let next = self.removals.iter().position(|removal| removal.finished_ms == 0);
             if let Some(next) = next.filter(|_| self.is_at_least(V2)) {
                 self.removals[next].stepped_ms = clock_ms;
@@ -186,16 +186,18 @@ impl Keyspace<'_> {
         finished.chain(self.unfinished().next()).map(Removal::due_ms).min()
     }
 
-    /// Lets the store drop all rows of a flushed database, which have the prefix `space`. If a
-    /// range deletion still has to count keys there, the rows are dropped when it finishes.
+    /// Lets the store drop all rows of a flushed database. `space` is their row key prefix. If a
+    /// background range deletion is still counting the keys that it deletes in that database, the
+    /// rows are dropped only when it finishes.
     pub(in crate::keyspace) fn retire_unless_counted(&mut self, space: u32) {
         if !self.unfinished().any(|removal| removal.space == space) {
             self.rows.retire_space(space);
         }
     }
 
-    /// If a range deletion covers this key, whose row is about to be deleted, adds the key to that
-    /// deletion's count of deleted keys.
+    /// Call this before deleting the row of `key`. If a background range deletion has already
+    /// hidden the key, adds the key to that deletion's count of deleted keys, unless it had expired
+    /// before the deletion began.
     pub(in crate::keyspace) fn count_hidden(&mut self, space: u32, key: &[u8], header: &Header) {
         let Some(position) = hiding_removal(&self.removals, space, key, header) else { return };
         if !header.gone_at(self.removals[position].clock_ms) {
@@ -230,8 +232,8 @@ impl Keyspace<'_> {
         Ok(KeyRange { first: range.first, end })
     }
 
-    /// Returns the first rows of a range that `wanted` accepts, including the rows of expired and
-    /// range-deleted keys.
+    /// Scans `range` from its start, within `limits`, and returns the rows that `wanted` accepts.
+    /// Rows of keys that have expired or that a range deletion has hidden are not skipped.
     fn scan_portion(
         &self,
         space: u32,

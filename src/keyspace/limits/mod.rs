@@ -1,5 +1,5 @@
-//! Limits on work and memory: the budget of a logged command or transaction, and the quota of a
-//! read.
+//! Limits on work and memory. A "budget" limits a command or transaction that is applied from the
+//! log, and a "quota" limits a read.
 
 pub(super) mod budget;
 pub(super) mod metered_rows;

@@ -1,4 +1,4 @@
-//! Takes slices of stored values without keeping large values in memory.
+//! Extracts parts of stored values, copying where a small slice would keep a large value in memory.
 
 use std::ops::Range;
 
@@ -8,8 +8,8 @@ use bytes::Bytes;
 /// value in memory.
 const SHARED_BYTES_MAX: usize = 4 << 10;
 
-/// Returns a part of a value. A small part of a large value is copied: a slice would keep the whole
-/// value in memory, while budgets count only the part.
+/// Returns the bytes of `value` in `range`. A small part of a large value is copied, because a
+/// slice would keep the whole value in memory while memory limits count only the part.
 pub fn part_of(value: &Bytes, range: Range<usize>) -> Bytes {
     match value.len() > SHARED_BYTES_MAX && range.len() < value.len() / 2 {
         true => Bytes::copy_from_slice(&value[range]),

@@ -12,17 +12,19 @@ use crate::keyspace::{Collection, V2};
 use crate::planted::{Bug, plants};
 use crate::store::StoreError;
 
-/// If at least one in this many of a group's pending entries is removed, the removal makes one pass
-/// over the whole list instead of looking up each entry.
+/// When at least `1 / PASS_RATIO` of a group's pending entries are removed, one pass over the whole
+/// list is used instead of a lookup for each entry.
 const PASS_RATIO: u64 = 32;
-/// Up to this many pending entries are written one by one.
+/// The largest number of pending entries that are added one by one. Larger batches can be added in
+/// bulk.
 const ONE_BY_ONE_MAX: usize = 16;
 /// When many pending entries are added, they are merged into the tree in batches of about this many
 /// bytes.
 const MERGED_BYTES: usize = 256 << 10;
 
 impl Collection<'_, '_> {
-    /// Sets an element in one of the trees, and returns whether it is new.
+    /// Sets an element in one of the stream's trees, selected by the index `tree`. Returns whether
+    /// the element is new.
     fn put_element(&mut self, tree: usize, name: &[u8], value: &[u8]) -> Result<bool, StoreError> {
         while self.trees.len() <= tree {
             self.trees.push(Root::default());
@@ -184,13 +186,15 @@ impl Collection<'_, '_> {
         self.put_element(GROUPS, &group.pending_name(*id), &pending.encode()).map(drop)
     }
 
-    /// Returns whether to add this many pending entries with [`Collection::add_all_pending`]: the
-    /// cluster version must allow it, and it must be faster than adding them one by one.
+    /// Returns whether a batch of `entries` pending entries should be added with
+    /// [`Collection::add_all_pending`]. That requires cluster version 2, and a batch large enough
+    /// for this to be faster than adding entries one by one.
     pub fn adds_pending_in_bulk(&self, entries: usize) -> bool {
         self.is_at_least(V2) && entries > ONE_BY_ONE_MAX
     }
 
-    /// Adds pending entries. They must be new, and belong to one consumer of an existing group.
+    /// Adds entries to the pending entries list of `group`, which must exist. The entries must not
+    /// be pending yet, and must all belong to the same consumer.
     pub fn add_all_pending(
         &mut self,
         group: StreamGroup,

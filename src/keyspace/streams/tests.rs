@@ -65,7 +65,8 @@ fn in_version<R>(
     result.expect("the closure ran")
 }
 
-/// Creates the given groups, and the entries with ids 1 to `count` that are not multiples of `gap`.
+/// Creates a stream with the consumer groups `groups` and entries with the ids 1 to `count`,
+/// skipping multiples of `gap`. Returns the ids of the entries.
 fn fill(rows: &mut Map, count: u64, gap: u64, groups: &[Reads]) -> BTreeSet<u64> {
     let there: BTreeSet<u64> = (1..=count).filter(|ms| ms % gap != 0).collect();
     with_stream(rows, 1, |stream| {

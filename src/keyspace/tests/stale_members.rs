@@ -12,7 +12,7 @@ use crate::keyspace::{
     Changed, Collection, Keyspace, Meta, Stored, Type, V2, View, score_of, verify,
 };
 
-/// A database and a key of one byte.
+/// A database number and a one-byte key name.
 type Key = (u8, u8);
 type Members = BTreeMap<Vec<u8>, f64>;
 type Model = BTreeMap<Key, Members>;
@@ -112,8 +112,9 @@ fn operate(
         0..6 => edit(keyspace, key, |set| {
             let members = model.entry(key).or_default();
             for _ in 0..if count < 600 { 2000 } else { random.u64(1..600) } {
-                // Most removed members are added again with their old score, which matches the
-                // stale entry that their removal left in the member-to-score index.
+                // Usually give a member the same score each time. If the member was removed
+                // earlier, that score then matches the stale entry that the removal left in the
+                // member-to-score index.
                 let number = random.u64(..NAMES);
                 let score = ((number + random.u64(..4) / 3) % scores) as f64;
                 let old = set.set_score(&name(number), score).unwrap();

@@ -12,9 +12,9 @@ use super::order::Layout;
 use crate::store::{Rows, StoreError};
 
 impl Root {
-    /// Removes the elements at these ranks, in a time that depends only on the tree's height.
-    /// Subtrees that are cut out are added to `gone`, and the caller must delete them. The cache
-    /// must not hold modified nodes.
+    /// Removes the elements at the positions `ranks`. The time taken depends only on the tree's
+    /// height. Detached subtrees are added to `gone`, and the caller must delete them. The tree's
+    /// node cache must not hold modified nodes.
     pub fn remove_range(
         &mut self,
         layout: Layout,

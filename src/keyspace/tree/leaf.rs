@@ -57,15 +57,17 @@ pub fn entries(leaf: &[u8], layout: Layout) -> Result<Vec<Entry>, StoreError> {
 
 /// Returns the entry with this name. The leaf need not be sorted.
 pub fn find(leaf: &[u8], name: &[u8], layout: Layout) -> Result<Option<Entry>, StoreError> {
-    // Most inserted names are new, and a substring search rules them out quickly. An oversized leaf
-    // skips that search, because it has only one entry to compare.
+    // Most lookups are for a new name that is about to be inserted, and a substring search quickly
+    // shows that it is absent. Skip that search in an oversized leaf, which has only one entry to
+    // compare.
     if leaf.len() <= NODE_BYTES_MAX && memchr::memmem::find(leaf, name).is_none() {
         return Ok(None);
     }
     let (last, mut at) = (name.last(), 0);
     while let Some(entry) = entry_at(leaf, at, layout)? {
         let found = &leaf[entry.name.clone()];
-        // Names of equal length most often differ in their last byte.
+        // Compare the last byte before the whole name, because names of equal length most often
+        // differ there.
         if found.len() == name.len() && found.last() == last && found == name {
             return Ok(Some(entry));
         }
@@ -74,7 +76,8 @@ pub fn find(leaf: &[u8], name: &[u8], layout: Layout) -> Result<Option<Entry>, S
     Ok(None)
 }
 
-/// Appends an entry. `value` is ignored unless elements are pairs.
+/// Appends an entry to `leaf`. `value` is stored only if `layout` says that the elements are
+/// name-value pairs, as in a hash.
 pub fn put(leaf: &mut Vec<u8>, name: &[u8], value: &[u8], layout: Layout) {
     put_string(leaf, name);
     if layout.pairs {

@@ -1,16 +1,18 @@
-//! Hands chosen entries to the applier, in log order and with a bound on the bytes outstanding.
+//! Sends chosen (committed) log entries to the apply thread in log order, and limits the bytes that
+//! are waiting to be applied.
 
 use super::Driver;
 use crate::node::environment::{ApplyJob, Environment, ReadPurpose};
 use crate::paxos::Entry;
 use crate::planted::{Bug, plants};
 
-/// The most bytes of entries that may have been handed to the apply thread and not be applied yet.
+/// The limit on the total size of the log entries that have been sent to the apply thread but not
+/// yet applied.
 const APPLY_BYTES_MAX: usize = 8 << 20;
 /// The target size of one apply job, in bytes.
 const APPLY_JOB_BYTES: usize = 1 << 20;
 impl Driver {
-    /// Hands chosen entries to the applier.
+    /// Sends chosen (committed) log entries to the apply thread.
     pub(super) fn dispatch(&mut self, environment: &mut dyn Environment) {
         let early = plants(Bug::AppliesBeforeChosen) && self.lead.is_some();
         while (self.dispatched < self.replica.chosen()
@@ -27,8 +29,8 @@ impl Driver {
                 Some(entries) => self.dispatch_entries(entries, environment),
                 None if from <= self.replica.base().index => return, // A snapshot will cover it.
                 None => {
-                    // Beyond the durable index, the log file may still hold entries that are being
-                    // replaced.
+                    // Read only up to the last index that is synced on this node. Beyond it, the
+                    // log file may still hold old entries that are about to be replaced.
                     let to = self.replica.chosen().min(self.replica.durable());
                     if to < from {
                         return;

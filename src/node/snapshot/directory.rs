@@ -35,7 +35,8 @@ pub struct FrozenState {
     pub position: Position,
     /// The replicated clock at the last included entry, in ms since the epoch.
     pub stamp_ms: u64,
-    /// The number of changes to keys between the start of the process and the last included entry.
+    /// The number of changes to keys from the start of the process up to the last log entry in the
+    /// snapshot.
     pub changes: u64,
     /// An immutable view of all rows.
     pub view: FrozenView,

@@ -48,7 +48,7 @@ pub enum SnapshotFileError {
     Foreign {
         /// The file.
         path: PathBuf,
-        /// The cluster that the file names.
+        /// The cluster id that is stored in the snapshot file.
         cluster_id: String,
     },
 }

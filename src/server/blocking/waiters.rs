@@ -1,5 +1,5 @@
-//! The connections that wait for an event of the node. The event wakes all of them, and each
-//! session checks its own condition.
+//! Tracks the connections that are waiting for an event on this node. An event wakes all
+//! connections that wait for it, and each one then checks whether it can continue.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -53,8 +53,9 @@ impl Waiting {
 }
 
 impl Waiters {
-    /// Registers a connection. The caller must check its condition afterwards, because the event
-    /// may just have happened.
+    /// Registers `client` to be woken by the event `awaited`. Afterwards, the caller must check
+    /// again whether it still needs to wait, because the event may have happened just before the
+    /// registration.
     pub fn add(&self, awaited: Awaited, client: &Arc<Client>) {
         self.awaited[awaited.number()].change(|all| drop(all.insert(client.id(), client.clone())));
     }
@@ -64,7 +65,7 @@ impl Waiters {
         self.awaited[awaited.number()].change(|all| drop(all.remove(&client.id())));
     }
 
-    /// Returns the number of registrations for all events.
+    /// Returns the number of waiting clients, summed over all events.
     #[cfg(test)]
     pub fn count(&self) -> usize {
         self.awaited.iter().map(|waiting| waiting.clients.lock().len()).sum()
@@ -78,7 +79,7 @@ impl Waiters {
             && !waiting.is_scheduled.swap(true, Ordering::SeqCst)
     }
 
-    /// Wakes all connections that wait for this event.
+    /// Wakes all connections that wait for the event `awaited`.
     pub fn wake(&self, awaited: Awaited) {
         let waiting = &self.awaited[awaited.number()];
         waiting.is_scheduled.store(false, Ordering::SeqCst);

@@ -17,12 +17,14 @@ pub(in crate::server) struct Pause {
     /// A copy of the pause mode in `state`, or 0 if there is no pause. It lets commands skip the
     /// lock while nothing is paused.
     hint: AtomicU8,
-    /// The mode, and when the pause ends, in milliseconds by the clock that timestamps log entries.
+    /// Which commands are paused, and when the pause ends. The time is in milliseconds on the clock
+    /// that timestamps log entries.
     state: Mutex<Option<(Paused, u64)>>,
 }
 
 impl Pause {
-    /// Starts a pause. It never shortens or weakens one that is in force.
+    /// Starts a CLIENT PAUSE. If a pause is already in force, the later end time and the stricter
+    /// mode apply.
     pub(in crate::server) fn begin(&self, paused: Paused, now_ms: u64, timeout_ms: u64) {
         let mut state = self.state.lock();
         let (mut paused, mut until_ms) = (paused, now_ms.saturating_add(timeout_ms));
@@ -39,7 +41,8 @@ impl Pause {
         self.hint.store(0, Ordering::SeqCst);
     }
 
-    /// Returns how many milliseconds a command must wait; `None` if it may run.
+    /// Returns how many milliseconds a command must still wait because of CLIENT PAUSE, or `None`
+    /// if it may run now.
     pub(in crate::server) fn left_ms(
         &self,
         is_write: bool,

@@ -20,7 +20,7 @@ pub struct Member<'a> {
     pub own: bool,
     /// Whether the local node can reach this node.
     pub reachable: bool,
-    /// The replication offset: the index of the last log entry that this node is known to have.
+    /// The member's replication offset: the index of the last log entry that it is known to have.
     pub offset: u64,
     /// The time since the last message from this node, in ms. It is also 0 if that time is unknown.
     pub silent_ms: u64,
@@ -40,7 +40,8 @@ pub struct Topology<'a> {
     pub members: Vec<Member<'a>>,
     /// The index of the current master in `members`, if there is one.
     pub master: Option<usize>,
-    /// The index of the current master, or else of the last known one.
+    /// The position in `members` of the current master or, if there is none, of the last known
+    /// master.
     pub last_master: Option<usize>,
 }
 

@@ -29,11 +29,11 @@ use crate::server::pubsub::subscriptions::Subscriptions;
 
 /// How long a publisher waits for acknowledgements, in microseconds.
 const REPLY_TIMEOUT_US: u64 = 1_000_000;
-/// The acknowledgement timeout grows by one microsecond for this many unacknowledged bytes, which
-/// assumes links of at least 4 MB/s.
+/// The assumed minimum speed of the links between nodes (4 MB/s). The acknowledgement timeout is
+/// extended by the time needed to send the unacknowledged bytes at this speed.
 const BYTES_PER_US: u64 = 4;
-/// No message is sent while this many bytes are unacknowledged. The window plus one message of the
-/// largest size fits into a peer's send queue.
+/// No pub/sub message is sent to other nodes while this many bytes are unacknowledged. A peer's
+/// send queue can hold this many bytes plus one message of the maximum size.
 const WINDOW_BYTES: usize = 8 << 20;
 
 /// Sends a frame to another node, and returns false if that node is unreachable. It must not block.
@@ -53,7 +53,8 @@ pub struct Broker {
     sent: Mutex<Sent>,
 }
 
-/// The messages whose publishers wait for the number of receivers.
+/// The state of the messages sent to other nodes, including the subscriber counts that their
+/// publishers are waiting for.
 #[derive(Default)]
 struct Sent {
     next: u64,
@@ -71,7 +72,8 @@ struct Sent {
 #[derive(Clone, Copy, Debug)]
 pub(in crate::server) struct InFlight {
     pub number: u64,
-    /// The deadline for acknowledgements, by the sessions' monotonic clock.
+    /// The deadline for other nodes to acknowledge the message, in microseconds on the monotonic
+    /// clock that client sessions use.
     pub until_us: u64,
     bytes: usize,
 }
@@ -112,11 +114,12 @@ impl Receipt {
 /// The delivery status of a published message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::server) enum Received {
-    /// The message was delivered this many times.
+    /// Delivery is complete. The value is the number of subscribers that received the message.
     By(u64),
     /// More acknowledgements may arrive.
     Pending,
-    /// The message did not reach a majority of the nodes in time. This many deliveries are known.
+    /// The message did not reach a majority of the nodes in time. The value is the number of
+    /// subscribers that are known to have received it.
     Unconfirmed(u64),
 }
 
@@ -222,7 +225,8 @@ impl Broker {
         reached.copied().collect()
     }
 
-    /// Returns the delivery status of a message. `is_over` means that its deadline has passed.
+    /// Returns the delivery status of the published message `number`. `is_over` is true if the
+    /// deadline for other nodes to acknowledge it has passed.
     pub(in crate::server) fn received(&self, number: u64, is_over: bool) -> Received {
         let sent = &mut *self.sent.lock();
         let Some(receipt) = sent.receipts.get(&number) else { return Received::Unconfirmed(0) };
@@ -252,8 +256,8 @@ impl Broker {
                 let message = ChannelMessage { sharded, channel, payload };
                 let receivers = self.subscriptions.deliver(&message);
                 if let (Some(number), Some(others)) = (number, self.others.get()) {
-                    // If the acknowledgement cannot be sent, the publisher's wait times out, so the
-                    // failure is ignored.
+                    // Ignore a failure to send the acknowledgement. The publisher then waits until
+                    // its timeout.
                     (others.send)(from, NodeMessage::Received { number, receivers }.encode());
                 }
             }

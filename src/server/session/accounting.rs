@@ -1,12 +1,12 @@
 //! Counts and times a session's commands for INFO, SLOWLOG and LATENCY.
 //!
 //! Reading the clock and updating shared counters for every command would be costly. So consecutive
-//! calls of the same command are counted as one run, if the command has Redis' `fast` flag and few
+//! calls of the same command are timed together, if the command has Redis' `fast` flag and few
 //! arguments. All other commands are timed one by one, and so is every command while the SLOWLOG
 //! threshold is low.
 //!
-//! A write is timed until its outcome arrives, which includes the disks and the other nodes. The
-//! time of a transaction is counted for EXEC; its commands count only as calls.
+//! A write is timed until its result arrives, so its duration includes disk syncs and replication.
+//! A transaction's duration is attributed to EXEC, and its commands only add to their call counts.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -24,7 +24,8 @@ use crate::server::{ClientSubmission, Shared};
 /// A command with Redis' `fast` flag is still timed individually if it has more arguments than
 /// this.
 const ARGUMENTS_MAX: usize = 16;
-/// With a SLOWLOG threshold below this, every command is timed on its own.
+/// If the SLOWLOG threshold is below this many microseconds, every command is timed individually
+/// instead of in groups.
 const EXACT_BELOW_US: i64 = 1000;
 
 /// How the current request is counted.
@@ -51,7 +52,7 @@ enum Status {
 #[derive(Default)]
 pub struct Accounting {
     status: Status,
-    /// The statistics index of the current request's command.
+    /// The index of the current request's command in the table of command statistics.
     index: usize,
     /// Whether the current request is timed individually, not together with consecutive calls of
     /// the same command.
@@ -60,11 +61,11 @@ pub struct Accounting {
     /// far.
     run_index: usize,
     run_count: u64,
-    /// The start time of the commands that are being timed; 0 if the clock has not been read since
-    /// the connection last passed control to the session.
+    /// The start time of the commands that are being timed. It is 0 if the clock has not been read
+    /// yet for the current batch of requests from the connection.
     since_us: u64,
-    /// Whether `since_us` is also the start of the current request, which saves reading the clock
-    /// again.
+    /// Whether `since_us` was read at the start of the current request. If so, it can serve as that
+    /// request's start time without another clock read.
     is_fresh: bool,
     /// When the first write was added to the current batch for the log; 0 if the batch has no
     /// write.
@@ -76,7 +77,8 @@ impl Accounting {
         self.is_timed_alone
     }
 
-    /// Returns whether the current request has run or has been batched for the log.
+    /// Returns whether the current request has run, or has been added to a batch of writes for the
+    /// replicated log.
     pub fn was_run(&self) -> bool {
         matches!(self.status, Status::Ran | Status::Failed | Status::Batched)
     }
@@ -240,7 +242,8 @@ fn reached_thresholds(shared: &Shared, us: u64) -> (bool, bool) {
     (slowlog_us >= 0 && us >= slowlog_us as u64, latency_ms > 0 && us / 1000 >= latency_ms as u64)
 }
 
-/// Records a command that took `us` in SLOWLOG and in the latency monitor, if it was slow enough.
+/// Records a command in SLOWLOG and in the latency monitor if its duration, `us` microseconds,
+/// reaches their thresholds.
 fn record_if_slow(shared: &Shared, client: &ClientState, us: u64, index: usize, args: &[Bytes]) {
     let (for_slowlog, for_latency) = reached_thresholds(shared, us);
     if for_slowlog {

@@ -91,13 +91,14 @@ impl Session {
         self.client.is_listener()
     }
 
-    /// Returns whether the client is blocked on keys.
+    /// Returns whether the client is waiting in a blocking command such as BLPOP.
     pub fn is_blocked(&self) -> bool {
         self.state.parking.is_blocked()
     }
 
-    /// Returns whether the client is blocked on keys and its command has not been proposed to the
-    /// log. Such a client is disconnected as soon as it closes its half of the connection.
+    /// Returns whether the client is waiting in a command such as BLPOP, and the pop has not been
+    /// proposed to the log yet. Such a client is disconnected as soon as it closes its half of the
+    /// connection.
     pub fn is_blocked_and_unserved(&self) -> bool {
         self.state.parking.blocked_status(&self.shared.blocked) == Some(Found::Nothing)
     }
@@ -108,9 +109,10 @@ impl Session {
         self.state.parking.blocked_status(&self.shared.blocked) == Some(Found::Proposed)
     }
 
-    /// Returns whether the writes in flight may add or remove elements of keys that other clients
-    /// are blocked on. If the result is `Some`, the writes must be scheduled by
-    /// [`crate::server::blocking::phases`].
+    /// Returns how the submitted writes may affect keys that other clients are blocked on, as in
+    /// BLPOP: by adding or by removing elements. If the result is `Some`,
+    /// [`crate::server::blocking::phases`] must schedule the writes so that they do not overtake
+    /// those clients.
     pub fn access(&self) -> Option<Access> {
         self.state.pipeline.access()
     }
@@ -126,8 +128,8 @@ impl Session {
         self.run_turn(requests, out, backend, false)
     }
 
-    /// Like [`Session::handle`], but may block the thread for a long time. Call it after
-    /// [`Step::Long`].
+    /// Like [`Session::handle`], but may block the thread for a long time. Call it when the session
+    /// has returned [`Step::Long`].
     pub fn handle_blocking(
         &mut self,
         requests: &mut VecDeque<Request>,

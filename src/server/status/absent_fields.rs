@@ -72,7 +72,8 @@ const MEMORY: &[Field] = &[
     ("lazyfreed_objects", "0"),
 ];
 
-/// The duration of a snapshot is not measured. Redis uses -1 for an unknown duration.
+/// Constant values for fields of INFO's persistence section. Snapshot durations are not measured,
+/// so they are -1, which means "unknown" in Redis.
 const PERSISTENCE: &[Field] = &[
     ("async_loading", "0"),
     ("current_cow_peak", "0"),

@@ -13,9 +13,9 @@ use std::time::Duration;
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::Notify;
 
-/// The most blocking threads per I/O thread. They run the requests that would block the I/O thread,
-/// such as expensive reads. Further such requests wait, because many runnable threads would starve
-/// the consensus thread.
+/// The maximum number of Tokio blocking threads per I/O thread. They run requests that would block
+/// the I/O thread, such as expensive reads. When all are busy, further such requests wait, because
+/// too many runnable threads would starve the consensus thread.
 pub(in crate::server) const LONG_STEP_THREADS_MAX: usize = 8;
 /// The upper bound of the default thread count. The value has not been benchmarked on more than two
 /// processors.
@@ -58,7 +58,8 @@ impl IoThreads {
         Ok(threads)
     }
 
-    /// Uses the caller's runtime for everything. It is meant for tests.
+    /// Creates an instance for tests that starts no threads and runs all tasks on the caller's
+    /// Tokio runtime.
     pub fn here() -> IoThreads {
         IoThreads {
             driver: Handle::current(),
@@ -78,7 +79,8 @@ impl IoThreads {
         &self.clients
     }
 
-    /// Returns the number of the thread for the next client.
+    /// Returns the index of the thread that should serve the next new client. Threads are chosen
+    /// round-robin.
     pub fn next_for_client(&self) -> usize {
         self.next.fetch_add(1, Ordering::Relaxed) % self.clients.len()
     }
@@ -91,8 +93,8 @@ fn spawn(name: String, builder: &mut Builder) -> io::Result<(Handle, Arc<Notify>
     let ended = stop.clone();
     thread::Builder::new().name(name).spawn(move || {
         runtime.block_on(ended.notified());
-        // Dropping the runtime would wait for long reads, which can take minutes although their
-        // clients are gone.
+        // Shut down with a timeout. Simply dropping the runtime would wait for running read
+        // commands, which can take minutes even though their clients are gone.
         runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     })?;
     Ok((handle, stop))

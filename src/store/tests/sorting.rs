@@ -13,7 +13,8 @@ fn scan(rows: &dyn Rows) -> Result<Vec<Bytes>, StoreError> {
     Ok(found)
 }
 
-/// Scans with a short-lived view, which must not sort many rows.
+/// Scans while holding the store's lock. The scan fails if it would have to sort many memtable
+/// rows.
 fn scan_under_lock(store: &Store) -> Result<Vec<Bytes>, StoreError> {
     let view = store.read();
     view.disallow_sorting();
@@ -37,7 +38,8 @@ fn a_locked_scan_refuses_a_large_sort_and_the_next_memtable_is_presorted() {
     // The scan requested sorting, so the following rows are sorted on insertion.
     put(&store, 2, 100..10_000);
     assert_eq!(scan_under_lock(&store).expect("already sorted").len(), 10_000);
-    // After enough memtables without a scan, sorting on insertion stops.
+    // Once enough memtables have been frozen without any scan, the store stops sorting rows as they
+    // are inserted.
     let mut index = 3;
     for _ in 0..70 {
         store.freeze_for_flush();

@@ -1,4 +1,5 @@
-//! A node waits when its own address does not exist yet, as happens while a machine boots.
+//! Tests that a node waits if the IP address that it should listen on is not assigned to the
+//! machine yet, as happens during boot.
 
 use std::fs::File;
 use std::process::{Child, Command, Stdio};

@@ -1,4 +1,5 @@
-//! Values that monitoring tools check on a new cluster, and TCP keepalive for load balancers.
+//! Tests the values that monitoring tools read from a new cluster, and the TCP keepalive that load
+//! balancers need.
 
 use std::net::TcpStream;
 use std::path::Path;
@@ -52,7 +53,8 @@ fn idle_connections_use_tcp_keepalive_as_in_redis() {
     expect(290..=300);
     assert_eq!(cluster.redis_cli(0, &["config", "set", "tcp-keepalive", "60"]), "OK");
     expect(50..=60);
-    // The node still serves with a value above the kernel's maximum, and with keepalive off.
+    // The node keeps serving when `tcp-keepalive` is above the kernel's maximum, and when it is 0
+    // (off).
     for seconds in ["100000", "0"] {
         assert_eq!(cluster.redis_cli(0, &["config", "set", "tcp-keepalive", seconds]), "OK");
         assert_eq!(cluster.redis_cli(0, &["ping"]), "PONG");

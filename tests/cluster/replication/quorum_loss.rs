@@ -1,5 +1,5 @@
-//! The replies that redis-cli gets from the last of three nodes, and their latency, when the other
-//! two are killed or stalled. `--nocapture` prints every reply with its latency.
+//! Tests the replies that redis-cli gets from the one remaining node of three, and their latency,
+//! after the other two are killed or stalled. `--nocapture` prints every reply with its latency.
 
 use std::io::Write;
 use std::process::{Command, Stdio};
@@ -7,14 +7,16 @@ use std::time::{Duration, Instant};
 
 use test_support::{Cluster, eventually};
 
-/// The time within which an error must arrive: two leases but at least 1 s, plus a margin for a
-/// busy machine.
+/// The time within which an error reply must arrive: two lease periods or 1 s, whichever is longer,
+/// plus a margin for a busy machine.
 const BOUND: Duration = Duration::from_millis(1500);
-/// A node closes a peer connection after 5 s of silence.
+/// The deadline for a node to report that it has no quorum. It allows for the 5 s of silence after
+/// which a node closes a peer connection.
 const NO_QUORUM_WITHIN: Duration = Duration::from_secs(8);
 /// After this time, every lease that was granted before the fault has expired.
 const LEASES_END: Duration = Duration::from_secs(1);
-/// The bound for replies that need no other node. It includes the startup of redis-cli.
+/// The maximum latency of a reply that a node can give without contacting other nodes. It includes
+/// the startup of redis-cli.
 const AT_ONCE: Duration = Duration::from_millis(500);
 
 const TRANSACTION: &str = "MULTI\nSET a 3\nGET a\nEXEC\n";
@@ -45,7 +47,8 @@ fn query_last_node(master_is_left: bool, fault: fn(&mut Cluster, usize)) {
     }
 
     let left_at = Instant::now();
-    // Right after the fault, the lease may still be valid and the master may still seem to be up.
+    // Right after the quorum is lost, the master's lease may still be valid, and the master may
+    // still seem to be up.
     let commands = ["GET a\n", "SET a 2\n", "INCR n\n", TRANSACTION];
     let asked = commands.map(|command| {
         let port = port.clone();

@@ -22,7 +22,8 @@ fn memory_mib(pid: u32) -> u64 {
 
 #[test]
 fn too_large_a_value_is_refused_with_its_size_and_the_limit() {
-    // Three nodes share one disk, and each must sync 16 MiB within two leases.
+    // Use a long lease, because the three nodes share one disk and each must sync 16 MiB within two
+    // lease periods.
     let cluster = Cluster::start_with("lease = \"2s\"");
     let master = cluster.master();
     let mut client =
@@ -52,7 +53,7 @@ fn too_large_a_value_is_refused_with_its_size_and_the_limit() {
     assert_eq!(cluster.master_now(), Some(master), "the master is unchanged");
 }
 
-/// These keys are larger than one shard of any cache that they pass through.
+/// Each key in this test is larger than one shard of any of the node's caches.
 #[test]
 fn keys_of_megabytes_are_written_flushed_and_read_again() {
     let cluster = Cluster::start_with("lease = \"2s\"");
@@ -101,7 +102,7 @@ fn a_header_alone_takes_no_memory() {
         stream.read_to_string(&mut answer).expect("read the reply until the connection closes");
         assert!(answer.contains("1073741824 bytes are more than"), "{answer}");
     }
-    // These lengths are allowed, but the values are never sent.
+    // Each connection announces a 16 MiB value, which the protocol allows, but never sends it.
     let waiting: Vec<TcpStream> = (0..100)
         .map(|_| {
             let mut stream = TcpStream::connect(cluster.address(0)).expect("connect to the node");

@@ -6,7 +6,8 @@ use test_support::{Cluster, eventually};
 
 const POISON: [(&str, &str); 1] = [("ARAKOON_PLANTED_PANIC", "poison")];
 
-/// Returns a cluster in which commands with the argument `poison` panic on these nodes.
+/// Returns a cluster in which a command with the argument `poison` panics on the nodes whose ids
+/// are listed in `member_count`.
 fn cluster_that_panics_on(member_count: &[usize]) -> Cluster {
     let mut cluster = Cluster::start();
     write(&cluster, "before");
@@ -32,7 +33,9 @@ fn make_master(cluster: &Cluster, member_id: usize) {
     });
 }
 
-/// Checks that the other keys are intact, and that all nodes write a snapshot with the same hash.
+/// Checks that the cluster has recovered from a command that panicked: no other key is lost, and
+/// all nodes write a snapshot with the same hash. `is_applied` says whether that command should
+/// have taken effect.
 fn assert_recovered(cluster: &Cluster, is_applied: bool) {
     write(cluster, "after");
     let master = cluster.master();

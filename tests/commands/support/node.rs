@@ -20,7 +20,7 @@ use super::map::MapRows;
 /// The node's state, the failures that a test injects, and counters that a test inspects.
 #[derive(Default)]
 pub struct Node {
-    /// The applied state.
+    /// The rows of the store, with all writes so far applied.
     pub rows: MapRows,
     /// The index of the last applied entry.
     pub index: u64,
@@ -36,7 +36,7 @@ pub struct Node {
     pub hand_over: Option<FailoverRequest>,
     /// The number of times that sessions have submitted writes.
     pub submissions: usize,
-    /// The number of views opened so far.
+    /// The number of read views of the store that have been opened so far.
     pub views: usize,
     /// The number of reads so far that were too expensive to run inline.
     pub long_reads: usize,
@@ -50,7 +50,8 @@ pub struct Node {
     pub told_to_stop: bool,
     /// Which clients may use DEBUG.
     pub debug_command: Allowed,
-    /// Keys that received elements. The test takes them to wake blocked clients.
+    /// The keys that writes have added elements to. A test drains this list to wake the clients
+    /// that are blocked on those keys.
     pub filled: Vec<ReadyKey>,
     /// Whether SWAPDB has run since the test last cleared this flag.
     pub swapped: bool,
@@ -61,7 +62,7 @@ pub struct Node {
     pub changed: Vec<(Changed, TrackingClients)>,
 }
 
-/// The backend that sessions use.
+/// A fake single-node backend for client sessions in tests.
 #[derive(Default)]
 pub struct OneNode(pub parking_lot::Mutex<Node>);
 

@@ -130,7 +130,7 @@ impl Restore {
     }
 }
 
-/// Returns the total size of the libraries in a payload after decompression.
+/// Returns the total decompressed size of the libraries in the payload of a FUNCTION RESTORE call.
 pub(super) fn bytes_of_dump(args: &[Bytes]) -> usize {
     let codes = args.get(2).and_then(|dump| rdb::decode_libraries(dump).ok());
     codes.iter().flatten().map(Bytes::len).sum()

@@ -77,7 +77,7 @@ fn list(clients: &Clients, own: &ClientState, options: &[Bytes]) -> Result<Reply
 }
 
 fn kill(clients: &Clients, own: &ClientState, options: &[Bytes]) -> Result<Reply, Reply> {
-    // Clients that had been killed before are not counted.
+    // The count of killed clients leaves out those that an earlier command has already killed.
     let kill_matching = |matches: &dyn Fn(&ClientState) -> bool| {
         clients.all().iter().filter(|client| matches(client) && client.kill(own.id())).count()
     };
@@ -208,7 +208,8 @@ impl<'a> KillFilter<'a> {
 enum ClientKind {
     Normal,
     Subscriber,
-    /// Matches no client, because nodes do not replicate over client connections.
+    /// The Redis client types for replication links. This variant matches no client, because nodes
+    /// do not replicate over client connections.
     Replication,
 }
 
@@ -235,8 +236,8 @@ impl ClientKind {
     }
 }
 
-/// The size limit for a name. SLOWLOG stores the name with each entry, and CLIENT LIST shows all
-/// names.
+/// The size limit for a name set with CLIENT SETNAME. It is needed because SLOWLOG stores the name
+/// with each entry, and CLIENT LIST shows all names.
 const NAME_BYTES_MAX: usize = 4096;
 
 /// Checks that a client name is empty or one word of printable ASCII.

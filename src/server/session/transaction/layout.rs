@@ -1,5 +1,5 @@
-//! Assembles the reply of an EXEC that went through the log. Some of its parts come from the log,
-//! and the session computes the others.
+//! Assembles the EXEC reply of a replicated transaction. Some commands get their replies when the
+//! log entry is applied, and the client's session answers the others itself.
 
 use std::borrow::Cow;
 
@@ -29,8 +29,8 @@ pub struct Layout {
     sources: Vec<Source>,
     /// The database that was selected before the transaction.
     db_before: u8,
-    /// The indexes into the command statistics of the commands that are written to the log, in
-    /// order.
+    /// For each command that is written to the log, in order, its index in the table of command
+    /// statistics.
     logged: Vec<usize>,
     /// The timestamp of the transaction's log entry, in milliseconds since the epoch; 0 until it is
     /// applied.
@@ -39,16 +39,16 @@ pub struct Layout {
 
 enum Source {
     Log,
-    /// A SCAN that runs from the log. The position in its reply still has to be converted to a
-    /// numeric cursor.
+    /// A SCAN that runs as part of the transaction's log entry. Its reply holds a position in the
+    /// keyspace, which must still be converted to a numeric cursor for the client.
     LogScan,
     /// A PUBLISH that runs as part of the transaction's log entry. Its reply is the number of this
     /// node's subscribers to the channel.
     Publish(ChannelMessage),
     /// A change of subscriptions, which takes effect only if the transaction is applied.
     Subscription(OwnedCall),
-    /// TIME returns the log entry's timestamp, so that it agrees with the stream ids and scripts in
-    /// the same transaction.
+    /// A TIME command. It replies with the timestamp of the transaction's log entry, so that it
+    /// agrees with the stream ids and scripts in the same transaction.
     Time,
     Known(Reply),
 }
@@ -60,7 +60,8 @@ impl Source {
 }
 
 impl Layout {
-    /// Returns the layout of a transaction that has only writes.
+    /// Returns the layout of the EXEC reply for a transaction that has only writes. All of its
+    /// replies come from applying the log entry.
     pub(super) fn of_writes(db: u8, transaction: &Transaction) -> Layout {
         let logged = transaction.calls().map(|call| call.stats_index()).collect();
         Layout { sources: Vec::new(), db_before: db, logged, time_ms: 0 }
@@ -123,7 +124,7 @@ impl Layout {
         Ok((layout, calls))
     }
 
-    /// Sets the time of the entry that has applied the transaction.
+    /// Sets the timestamp of the log entry in which the transaction was applied.
     pub fn applied_at(self, time_ms: u64) -> Layout {
         Layout { time_ms, ..self }
     }
@@ -149,13 +150,16 @@ impl Layout {
         }
     }
 
-    /// Returns EXEC's reply, given the reply from the log.
+    /// Builds the client's EXEC reply from `reply`, the result of applying the transaction's log
+    /// entry.
     pub fn finish(self, shared: &Shared, client: &ClientState, reply: Reply) -> Reply {
         let Reply::Array(applied) = reply else {
-            // Nothing ran, because a watched key had changed or the transaction was rolled back.
+            // The transaction had no effect, because a watched key had changed or it was rolled
+            // back. Undo its SELECT commands too.
             self.restore_db(client);
-            // An error names a command by its position among the logged commands. The client needs
-            // the position among all queued commands.
+            // A rollback error gives the position of the failed command, counting only the commands
+            // that were written to the log. Convert it to the position among all commands that the
+            // client queued.
             let mut logged =
                 self.sources.iter().enumerate().filter(|(_, source)| source.is_logged());
             return reposition(reply, |position| logged.nth(position).map(|(queued, _)| queued));
