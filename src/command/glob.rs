@@ -5,8 +5,8 @@
 /// depth. Adjacent stars count once, and trailing ones do not count.
 const STARS_MAX: usize = 1000;
 
-/// Returns an upper bound on the work that [`matches()`] does, in steps, the unit of a command's
-/// work budget.
+/// Returns an upper bound on the work that [`matches()`] does. The result is in steps, the unit in
+/// which a command's work is limited.
 pub fn steps(pattern: &[u8], text: &[u8]) -> u64 {
     const COMPARISONS_PER_STEP: u64 = 1024;
     (pattern.len() as u64).saturating_mul(text.len() as u64) / COMPARISONS_PER_STEP

@@ -11,7 +11,7 @@ use crate::store::StoreError;
 pub type Read = fn(&View, &[Bytes]) -> Result<Reply, StoreError>;
 /// Validates the arguments of a write before it enters the log.
 pub type Check = fn(&[Bytes]) -> Result<(), Reply>;
-/// The handler of a write command, which every node runs when it applies the log entry.
+/// The handler of a write command. Every node runs it when applying the command's log entry.
 pub type Apply = fn(&mut Keyspace, &[Bytes]) -> Result<Reply, StoreError>;
 
 /// Tries a write command on a read-only view of the keyspace. Returns the reply if the command
@@ -85,8 +85,8 @@ pub fn run_read(read: Read, view: &View, args: &[Bytes]) -> Result<Reply, StoreE
     within_quota(read(view, args)?, view, before)
 }
 
-/// Subtracts the size of a reply from `before`, the quota that the view had left before the read.
-/// Returns the reply, or a limit error if the reply is too large.
+/// Charges the actual size of `reply` against `before`, the quota that `view` had left before the
+/// read. Returns the reply, or a limit error if the reply is too large.
 pub fn within_quota(reply: Reply, view: &View, before: ReadQuota) -> Result<Reply, StoreError> {
     match view.settle(before.reply_bytes, reply.memory_bytes()) {
         Err(ReadError::Exceeded(what)) => Ok(read_exceeded(what)),

@@ -82,8 +82,8 @@ impl Lookalike {
         text.chars().filter_map(Lookalike::of).find(is_invisible)
     }
 
-    /// Returns the lookalike character, such as a curly quote, that probably made a line invalid
-    /// TOML. It must be outside quotes or inside an unterminated string.
+    /// Returns the lookalike character, such as a curly quote, that probably made `line` invalid
+    /// TOML. Only characters outside quotes or inside an unterminated string are considered.
     pub(super) fn causing_syntax_error(line: &str) -> Option<Lookalike> {
         let mut quote = None;
         let mut quoted = None;

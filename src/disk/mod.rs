@@ -38,7 +38,8 @@ static ZEROS: Zeros = Zeros([0; ZEROS_BYTES]);
 pub trait Disk: Send + Sync {
     /// Opens a file.
     fn open(&self, path: &Path, how: Open) -> io::Result<Arc<dyn DiskFile>>;
-    /// Renames `from` to `to`, replacing it. Durable only after [`Disk::sync_directory`].
+    /// Renames `from` to `to`, replacing any existing file at `to`. Durable only after
+    /// [`Disk::sync_directory`].
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
     /// Removes a file. Durable only after [`Disk::sync_directory`].
     fn remove(&self, path: &Path) -> io::Result<()>;

@@ -134,9 +134,9 @@ impl SimulatedDisk {
         self.state.lock().changes
     }
 
-    /// Makes every write, sync and directory change fail with EIO, from operation number `changes`
-    /// on and until [`SimulatedDisk::crash`]. Operations are counted as in
-    /// [`SimulatedDisk::changes`]. Tests use this to crash a program at each of its disk
+    /// Makes writes, syncs and directory changes fail with EIO once the count in
+    /// [`SimulatedDisk::changes`] has reached `changes`. The failures last until
+    /// [`SimulatedDisk::crash`] is called. Tests use this to crash a program at each of its disk
     /// operations.
     pub fn fail_from_change(&self, changes: u64) {
         self.state.lock().fail_from_change = Some(changes);
@@ -287,7 +287,8 @@ impl Content {
     }
 }
 
-/// Returns the durable contents of a sector that was not written since the last sync.
+/// Copies a sector's durable contents from the file's current `bytes`, or returns `None` if they
+/// are all zeros. The sector must not have been written since the last sync.
 fn durable_sector(bytes: &[u8], sector: usize, durable_length: usize) -> Option<Box<Sector>> {
     let start = sector * SECTOR_BYTES;
     let end = durable_length.min(start + SECTOR_BYTES);

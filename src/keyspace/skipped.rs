@@ -39,15 +39,17 @@ impl Skipped {
         Ok(Some(Skipped { first_index, digest }))
     }
 
-    /// Deletes the record of commands that were skipped after a panic, so that a new cluster that
-    /// starts from this data accepts the skips without confirming them.
+    /// Deletes the record of commands that were skipped after a panic. A new cluster that starts
+    /// from this data then does not have to confirm those skips.
     pub fn forget(rows: &mut (impl RowsMut + ?Sized)) {
         rows.delete(&ROW);
     }
 
-    /// Returns the record of skipped commands `before`, with `event` hashed into its digest. The
-    /// event is either a command that was skipped after a panic, or a confirmation from the cluster
-    /// that did not match this node's digest.
+    /// Returns a new record of the commands that were skipped after a panic. Its digest is the hash
+    /// of `event` and the digest in `before`.
+    ///
+    /// `event` identifies either a newly skipped command, or a cluster decision to skip commands
+    /// that differ from the ones this node skipped.
     fn extended(before: Option<Skipped>, first_index: u64, event: [u64; 2]) -> Skipped {
         let numbers = [before.map_or(0, |it| it.digest), event[0], event[1]];
         Skipped { first_index, digest: xxh3_64(&numbers.map(u64::to_be_bytes).concat()) }
@@ -64,8 +66,8 @@ impl Keyspace<'_> {
         Ok(())
     }
 
-    /// Applies the cluster's decision to skip the panicking commands that this digest identifies. A
-    /// node that skipped other commands, or none, is marked as diverged.
+    /// Applies the cluster's decision to skip a set of commands that panic. `digest` identifies
+    /// that set. If this node skipped other commands, or none, it is marked as diverged.
     pub fn confirm_skips(&mut self, digest: u64) -> Result<(), StoreError> {
         match Skipped::read(&self.rows)? {
             Some(own) if own.digest == digest => self.rows.delete(&ROW),

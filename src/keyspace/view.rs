@@ -37,7 +37,7 @@ pub struct View<'a> {
     ahead_ms: i64,
     now_ms: u64,
     seed: Cell<u64>,
-    /// A fixed result for [`View::latest`], or `None` if it has to be read from the store.
+    /// If set, [`View::latest`] returns this value instead of reading it from the store.
     latest: Option<Option<Version>>,
     /// The cluster version whose rules reads follow. See [`View::is_at_least`].
     cluster_version: u16,
@@ -48,7 +48,8 @@ pub struct View<'a> {
     removals: Vec<Removal>,
     due: Cell<bool>,
     left: Cell<ReadQuota>,
-    /// While a log entry is applied, the work and memory budget that reads are charged to.
+    /// The work and memory budget that reads are charged to. It is used only while a log entry is
+    /// applied.
     budget: Option<&'a Budget>,
     /// A cancellation flag. Reads fail once it is true.
     stop: Option<&'a AtomicBool>,
@@ -62,11 +63,11 @@ pub struct View<'a> {
     pub(super) script: ScriptState,
 }
 
-/// The state of the script that is running on a view.
+/// The state of the Lua script that is reading the keyspace through a `View`.
 #[derive(Default)]
 pub(super) struct ScriptState {
-    /// Counts the commands that the script calls, starting at 1. It is 0 while no such command is
-    /// running.
+    /// The sequence number, starting at 1, of the Redis command that the script is currently
+    /// calling. It is 0 between calls.
     pub command: Cell<u64>,
     pub killed: RefCell<Option<Arc<AtomicBool>>>,
     /// Whether the script tried a write command on this read-only view. See [`View::note_write`].
@@ -127,9 +128,9 @@ impl<'a> View<'a> {
         }
     }
 
-    /// Calls `read` with a view of another database at the same log position. The work of `read` is
-    /// charged to this view. If `read` finds a key that may have just expired, this view is also
-    /// flagged for the read to be repeated.
+    /// Calls `read` with a view of `database` at the same log position as `self`, and charges the
+    /// work to `self`. If `read` finds a key that may have just expired, `self` is flagged so that
+    /// the whole read is repeated.
     pub fn in_database<T>(
         &self,
         database: u8,
@@ -158,7 +159,7 @@ impl<'a> View<'a> {
         ReplicatedClock { now_ms: self.clock_ms, ahead_ms: self.ahead_ms }
     }
 
-    /// Returns the view with this quota.
+    /// Returns the view with its remaining read quota set to `quota`.
     pub fn with_quota(self, quota: ReadQuota) -> View<'a> {
         self.allow(quota);
         self
@@ -170,23 +171,24 @@ impl<'a> View<'a> {
         View { stop: Some(stop), ..self }
     }
 
-    /// Replaces the remaining quota.
+    /// Sets how much more this view may read and return, replacing its remaining quota.
     pub fn allow(&self, quota: ReadQuota) {
         self.left.set(quota);
     }
 
-    /// Returns the remaining quota.
+    /// Returns how much more this view may read and return.
     pub fn left(&self) -> ReadQuota {
         self.left.get()
     }
 
-    /// Returns which limit of the quota a read exceeded, if any. The reply of that read must not be
-    /// used.
+    /// Returns which read limit (work or reply size) a read exceeded, if any. The reply of that
+    /// read must not be used.
     pub fn exceeded(&self) -> Option<Exceeded> {
         self.exceeded.get()
     }
 
-    /// Like [`View::exceeded`], but clears the result so that it does not affect the next read.
+    /// Returns which read limit was exceeded, like [`View::exceeded`], and resets that state so
+    /// that it does not affect the next read.
     pub fn take_exceeded(&self) -> Option<Exceeded> {
         self.exceeded.take()
     }
@@ -207,19 +209,20 @@ impl<'a> View<'a> {
         Ok(())
     }
 
-    /// Like [`View::spend`], for work that cluster version 1 does not count.
+    /// Charges `steps` of work like [`View::spend`], but only from cluster version 2 on.
     pub fn spend_from_v2(&self, steps: u64) -> Result<(), ReadError> {
         if self.is_at_least(V2) { self.spend(steps) } else { Ok(()) }
     }
 
-    /// Returns the work and memory budget of the write command or transaction that uses this view,
-    /// from cluster version 2 on. Exceeding the budget rolls the command back, so its reads must be
-    /// charged identically on every node.
+    /// Returns the work and memory budget of the write command or transaction that uses this view.
+    /// Returns `None` before cluster version 2. Exceeding the budget rolls the command back, so
+    /// every node must charge the command's reads identically.
     pub fn item_budget(&self) -> Option<&'a Budget> {
         self.budget.filter(|_| self.is_at_least(V2))
     }
 
-    /// Charges a reply element with this many bytes to the quota.
+    /// Charges one reply element of size `bytes` against the limit on the reply's size. Fails if
+    /// the limit is exceeded.
     pub fn answer(&self, bytes: usize) -> Result<(), ReadError> {
         // The memory that a reply element takes in addition to its bytes.
         const PART_BYTES: u64 = 64;
@@ -244,26 +247,28 @@ impl<'a> View<'a> {
         ReadError::Exceeded(what)
     }
 
-    /// Returns the view with a fixed result for [`View::latest`], for use while a log entry is
-    /// applied.
+    /// Returns the view set to report `latest` from [`View::latest`], as the upper bound on key
+    /// versions. It is used while a log entry is applied.
     pub(super) fn with_latest(self, latest: Option<Version>) -> View<'a> {
         View { latest: Some(latest), ..self }
     }
 
-    /// Returns the view for an entry that is applied at this cluster version.
+    /// Returns the view set to follow the rules of `cluster_version`, for use while a log entry is
+    /// applied.
     pub(super) fn in_cluster_version(self, cluster_version: u16) -> View<'a> {
         View { cluster_version, ..self }
     }
 
-    /// Returns whether reads follow the rules of this cluster version or a later one. A read inside
-    /// a log entry can decide what a script writes, so it follows the entry's version. A read
-    /// outside the log follows the newest rules.
+    /// Returns whether reads follow the rules of cluster version `version` or later. While a log
+    /// entry is applied, a read can affect what a script writes, so it follows that entry's cluster
+    /// version. All other reads follow the newest rules.
     pub fn is_at_least(&self, version: u16) -> bool {
         self.cluster_version >= version
     }
 
-    /// Returns the view with the in-memory metadata of the log entry being applied, which
-    /// [`View::in_database`] then uses.
+    /// Returns the view set to use `meta` and `removals`, the in-memory metadata and range
+    /// deletions of the log entry being applied. [`View::in_database`] needs them, because the
+    /// stored metadata is outdated.
     pub(super) fn with_entry_meta(self, meta: &'a Meta, removals: &'a [Removal]) -> View<'a> {
         View { entry: Some((meta, removals)), ..self }
     }
@@ -397,8 +402,8 @@ impl<'a> View<'a> {
         Ok(more.then(|| last.into()))
     }
 
-    /// Returns an upper bound on the keys in a range, or `None` if it has no rows. The bound may be
-    /// a key that no longer exists, so only one row has to be read.
+    /// Returns an upper bound on the keys in `range`, or `None` if the range has no rows. To read
+    /// only one row, it returns the last row's key even if that key has expired or been deleted.
     pub fn last_key(&self, range: &KeyRange) -> Result<Option<Bytes>, ReadError> {
         let mut last = None;
         self.scan_rows(range, true, &mut |key, _| {
@@ -447,8 +452,8 @@ impl<'a> View<'a> {
         !hidden && !self.has_expired(header.gone_ms())
     }
 
-    /// Returns whether the replicated clock has reached an expiry time. If only the current time
-    /// ([`View::now_ms`]) has reached it, the read is flagged to be repeated.
+    /// Returns whether the replicated clock has reached the expiry time `deadline_ms`. If only the
+    /// current time ([`View::now_ms`]) has reached it, marks the read as one that must be repeated.
     pub(super) fn has_expired(&self, deadline_ms: u64) -> bool {
         if is_past(deadline_ms, self.clock_ms) {
             return true;
@@ -462,8 +467,9 @@ impl<'a> View<'a> {
         false
     }
 
-    /// Flags the read to be repeated, because a key or field has expired by the current time but
-    /// not yet by the replicated clock. See [`View::saw_due_key`].
+    /// Marks the current read as one that must be repeated, because it found a key or field that
+    /// has expired by the current time but not yet by the replicated clock. See
+    /// [`View::saw_due_key`].
     pub(super) fn note_due(&self) {
         self.due.set(true);
     }

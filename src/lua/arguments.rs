@@ -7,8 +7,8 @@ use super::numbers::to_i64;
 /// The maximum number of values that a library function may hold, which is Lua's limit for a C
 /// function.
 pub const VALUES_MAX: usize = 8000;
-/// The Lua stack level of the library function that the script called. That function is a C
-/// wrapper; level 0 is the Rust function that it wraps.
+/// The Lua call stack level of the library function that the script called. Level 0 is the Rust
+/// implementation, and level 1 is its C wrapper, which the script sees.
 const LEVEL: usize = 1;
 
 /// The arguments of one call. Positions start at 1.
@@ -36,7 +36,8 @@ impl<'a> Arguments<'a> {
         value.map_or(Value::Nil, std::mem::take)
     }
 
-    /// Appends a nil, to match C functions that push one after their arguments.
+    /// Appends a nil to the arguments. Some of Redis' C functions do the same, so their error for a
+    /// missing argument reports nil.
     pub fn end_with_nil(&mut self) {
         self.values.push_back(Value::Nil);
     }

@@ -20,8 +20,8 @@ const LOG_LEVELS: [&str; 4] = ["LOG_DEBUG", "LOG_VERBOSE", "LOG_NOTICE", "LOG_WA
 const LOG_WARNING: i32 = 3;
 const REPLICATION: [(&str, i32); 5] =
     [("REPL_NONE", 0), ("REPL_AOF", 1), ("REPL_SLAVE", 2), ("REPL_REPLICA", 2), ("REPL_ALL", 3)];
-/// The values that tell `command` whether the script called `redis.call`, `redis.pcall` or
-/// `redis.acl_check_cmd`.
+/// Codes passed to the `command` function to say whether the script called `redis.call`,
+/// `redis.pcall` or `redis.acl_check_cmd`.
 const CALL: i64 = 0;
 const PCALL: i64 = 1;
 const ACL_CHECK_CMD: i64 = 2;
@@ -36,7 +36,7 @@ pub fn common_table(lua: &Lua) -> Result<Table> {
     Ok(table)
 }
 
-/// Creates the library's table.
+/// Creates the `redis` table that scripts use.
 pub fn table(lua: &Lua, resp3: Rc<Cell<bool>>) -> Result<Table> {
     let table = common_table(lua)?;
     for (name, flags) in REPLICATION {
@@ -104,8 +104,8 @@ pub fn command(
     }
 }
 
-/// Converts strings and numbers to command arguments. The inner error becomes the command's error
-/// reply.
+/// Converts the Lua strings and numbers passed to `redis.call` into command arguments. For invalid
+/// arguments, returns `Ok(Err(text))`, where `text` is the error reply.
 fn arguments_of(
     values: MultiValue,
     budget: &mut MemoryBudget,

@@ -12,7 +12,7 @@ const INTEGER_MAX: usize = 32;
 /// The default alignment of the `!` option.
 const ALIGNMENT: usize = 8;
 
-/// Creates the library's table.
+/// Creates the table of the Lua `struct` library.
 pub fn table(lua: &Lua) -> Result<Table> {
     let table = lua.create_table()?;
     table.set("pack", function(lua, pack)?)?;
@@ -36,7 +36,8 @@ impl<'a> Format<'a> {
         Ok(Format { text: &text[..end], big_endian: false, align_max: 1 })
     }
 
-    /// Returns the next option and its size, which is 0 if it has no fixed size.
+    /// Returns the next option letter of the format string, and the size in bytes of the value it
+    /// describes. The size is 0 if it is not fixed.
     fn next(&mut self, arguments: &Arguments) -> Result<Option<(u8, usize)>> {
         let Some((option, rest)) = self.text.split_first() else { return Ok(None) };
         self.text = rest;
@@ -150,7 +151,7 @@ fn pack(lua: &Lua, values: MultiValue) -> Result<LuaString> {
                 let string = arguments.string(position)?;
                 let string = string.as_bytes();
                 let size = if size == 0 { string.len() } else { size };
-                // As in Redis, the error names the next argument.
+                // As in Redis, the error blames the argument after the string that is too short.
                 let part = string.get(..size);
                 output
                     .push(part.ok_or_else(|| arguments.bad(position + 1, "string too short"))?)?;
@@ -242,7 +243,7 @@ fn size(lua: &Lua, values: MultiValue) -> Result<f64> {
         match option {
             b's' => return Err(arguments.bad(1, "option 's' has no fixed size")),
             b'c' if size == 0 => return Err(arguments.bad(1, "option 'c0' has no fixed size")),
-            // As in Redis, `size` ignores unknown letters and digits.
+            // As in Redis, `struct.size` ignores unknown letters and digits in the format.
             _ if option.is_ascii_alphanumeric() => {}
             _ => format.control(&arguments, option)?,
         }
@@ -258,7 +259,7 @@ fn array<const N: usize>(data: &[u8]) -> [u8; N] {
     array
 }
 
-/// Decodes an integer of any size from its lowest 64 bits.
+/// Decodes an integer of any byte length, keeping only its lowest 64 bits.
 fn integer(bytes: &[u8], big_endian: bool, is_signed: bool) -> f64 {
     let add = |number: u64, byte: &u8| number << 8 | u64::from(*byte);
     let number =

@@ -56,7 +56,8 @@ impl Replica {
         }
     }
 
-    /// Campaigns immediately, unless this node follows a live leader or may not promise yet.
+    /// Starts an election immediately, unless this node follows a live leader or is not yet allowed
+    /// to vote (to make a Paxos promise).
     pub fn campaign(&mut self) {
         if self.leader().is_none() && self.willing() && !self.state.members.is_empty() {
             self.pre_vote();

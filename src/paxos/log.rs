@@ -10,13 +10,13 @@ use std::collections::VecDeque;
 
 use super::types::{Ballot, Entry, Incarnation, Index, NodeId, Position, Value};
 
-/// Whether a log holds a position.
+/// Whether a log contains the entry at a position, which is an index and a ballot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Holds {
-    /// The log holds that entry and therefore all earlier ones, or the position is in the compacted
-    /// prefix.
+    /// The log holds the entry at the position, and therefore all earlier entries, or the position
+    /// is in the compacted prefix.
     Yes,
-    /// The log has a different entry at that index, or none.
+    /// The log has a different entry at the position's index, or no entry there.
     No,
 }
 
@@ -29,8 +29,8 @@ pub(super) struct Log {
     runs: Vec<(Index, Ballot)>,
     cache: VecDeque<Entry>,
     cache_bytes: usize,
-    /// The `Admit` entries after `base`, in log order. Each makes a member's new incarnation (disk
-    /// lifetime) a voter.
+    /// The `Admit` entries after `base`, in log order. Each gives voting rights to a new
+    /// incarnation of a member, that is, to a member that started with an empty disk.
     admissions: Vec<(Index, NodeId, Incarnation)>,
 }
 

@@ -68,7 +68,7 @@ impl Packed {
         Packed { bytes: element, unpack: |only, visit| visit(only.rest), count: 1 }
     }
 
-    /// Returns the elements of all these nodes, in order.
+    /// Unpacks the elements of all `nodes` into one list, in order.
     pub fn elements(nodes: &[Packed]) -> Result<Vec<Bytes>, DecodeError> {
         let mut all = Vec::with_capacity(nodes.iter().map(|node| node.count).sum());
         for node in nodes {
@@ -279,7 +279,7 @@ mod tests {
 
     #[test]
     fn strings_match_redis_2_6() {
-        // The dump of the value 10.
+        // The DUMP payload of the string "10".
         let ten = b"\x00\xc0\n\x06\x00\xf8r?\xc5\xfb\xfb_(";
         assert_eq!(encode(&Value::String("10".into())), &ten[..]);
         assert_eq!(decode(&Bytes::from_static(ten)), Ok(Value::String("10".into())));

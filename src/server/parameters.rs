@@ -219,7 +219,7 @@ fn zero(_: &Sources) -> String {
     "0".to_owned()
 }
 
-/// Returns how many other nodes have a write on disk before it is acknowledged.
+/// Returns how many other nodes must have a write on disk before the write is acknowledged.
 fn replicas_to_write(sources: &Sources) -> String {
     sources.node.peers.len().div_ceil(2).to_string()
 }

@@ -51,7 +51,7 @@ pub enum SnapshotError {
 pub struct SnapshotBallot {
     /// The ballot's round number, comparable to a Raft term.
     pub round: u64,
-    /// The node's member id.
+    /// The member id of the node that owns the ballot.
     pub node: u8,
     /// The node's incarnation, which changes when the node restarts with an empty disk.
     pub incarnation: u64,
@@ -66,8 +66,8 @@ pub struct SnapshotMeta {
     pub index: u64,
     /// The ballot of the last log entry that the snapshot includes.
     pub ballot: SnapshotBallot,
-    /// The incarnation of each cluster member as of the snapshot, indexed by member id; at most 255
-    /// members.
+    /// The incarnation of each cluster member as of the snapshot, indexed by member id. A member
+    /// gets a new incarnation when it loses its disk. There are at most 255 members.
     pub members: Vec<u64>,
     /// The number of keys in the state, as clients count them.
     pub keys: u64,

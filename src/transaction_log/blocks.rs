@@ -21,7 +21,8 @@ pub(super) struct BlockBuffer {
     first: usize,
     /// The number of bytes in use.
     length: usize,
-    /// The id and end offset of the segment whose last partial block is buffered, if any.
+    /// The id and end offset of the log segment whose partly filled last block is in the buffer, if
+    /// any.
     tail_of: Option<(u64, u64)>,
 }
 

@@ -20,10 +20,10 @@ use super::segment::{PREPARING_NAME, segment_path, spare_path};
 use crate::disk::{BLOCK_BYTES, Disk, DiskFile, Open};
 
 const SLICE_BYTES: u64 = 256 << 10;
-/// How fast the next segment is filled with zeros when no file is ready, as a ratio to the bytes
-/// appended to the log. Filling starts once 1/[`START_DIVISOR`] of the active segment is used. The
-/// ratio is just high enough to finish in time, because a burst of writes would delay the log's
-/// syncs.
+/// How many zero bytes are written to the next segment file per byte appended to the log, as a
+/// fraction. It applies when no prepared file is available, once 1/[`START_DIVISOR`] of the active
+/// segment is used. The rate is just high enough to finish in time, because faster filling would
+/// delay the log's syncs.
 const FILLED_PER_APPENDED: (u64, u64) = (5, 4);
 /// The number of segment files to preallocate while the log is idle. It applies once the log has
 /// rolled over and segments have reached their full size; before that, only one file is
@@ -32,8 +32,8 @@ const IDLE_FILES: usize = 2;
 /// Preparation of the next segment starts when more than `1 / START_DIVISOR` of the active segment
 /// is used. A log that stays smaller may never need another segment.
 const START_DIVISOR: u64 = 8;
-/// The maximum number of segment files kept for reuse. Compaction after two snapshots frees about
-/// this many.
+/// The maximum number of segment files kept for reuse. It is about the number that log compaction
+/// frees after two snapshots.
 const SPARES_MAX: usize = 8;
 
 /// Preallocates segments concurrently with the log writer. Clones share the same state.
@@ -47,7 +47,8 @@ struct Shared {
     directory: PathBuf,
     path: PathBuf,
     segment_bytes: u64,
-    /// The file that is being zero-filled. The lock is held for writing one chunk at a time.
+    /// The next segment file, while it is being filled with zeros. The lock is held only while one
+    /// chunk is written.
     next: Mutex<Option<Preparing>>,
     /// The files that are ready for use as segments. Lock order: acquire this lock after `next`.
     spares: Mutex<Spares>,
@@ -60,7 +61,8 @@ struct Shared {
     found_full: AtomicBool,
 }
 
-/// A file whose first `filled_bytes` are allocated and synced.
+/// A future segment file that is being preallocated. Its first `filled_bytes` are allocated and
+/// synced.
 pub(super) struct Preparing {
     pub file: Arc<dyn DiskFile>,
     pub path: PathBuf,
@@ -158,7 +160,8 @@ impl SegmentPreparer {
         active_end.load(Ordering::Relaxed) > active_bytes.load(Ordering::Relaxed) / 2
     }
 
-    /// Returns the size of the next segment, unless a single record needs more. See
+    /// Returns the size of the next segment. A segment is made larger than this only if a single
+    /// record needs more space. See
     /// [`Options::first_segment_bytes`](super::Options::first_segment_bytes).
     pub(super) fn next_bytes(&self) -> u64 {
         let Shared { active_bytes, segment_bytes, .. } = &*self.shared;
@@ -287,8 +290,8 @@ impl SegmentPreparer {
         self.fill(next, bytes, SLICE_BYTES)
     }
 
-    /// Writes and syncs at most `count_max` more zeros to a file that is to hold `bytes`. Returns
-    /// whether the file is still incomplete.
+    /// Writes and syncs up to `count_max` more zero bytes to the next segment file, whose final
+    /// size is `bytes`. Returns whether the file is still incomplete.
     fn fill(
         &self,
         next: &mut Option<Preparing>,

@@ -63,8 +63,8 @@ impl Graph {
         self.written.contains_key(&(op, object))
     }
 
-    /// Returns how many versions of an object have no known writer, up to the latest version that
-    /// was read or written.
+    /// Counts the versions of `object` that have no known writer. Only versions up to the latest
+    /// one that was read or written are considered.
     pub fn unaccounted(&self, object: Object) -> u64 {
         let Some(Versions { writers, readers }) = self.objects.get(&object) else { return 0 };
         let seen = readers.iter().map(|(version, _)| *version).max().unwrap_or(0);
@@ -226,7 +226,7 @@ fn a_stale_read_after_an_acknowledged_write_is_a_cycle() {
     };
     assert_eq!(check(Access::Read(2), 4), Ok(()));
     assert_eq!(check(Access::Read(1), 4), Err("strict serializability"));
-    // A read that was invoked before the newer write completed may be ordered before it.
+    // A read that was invoked before the write of version 2 completed may still see version 1.
     assert_eq!(check(Access::Read(1), 3), Ok(()));
 }
 

@@ -8,8 +8,9 @@ use resp::Reply;
 use super::operation::Kind;
 use super::{Checked, violation};
 
-/// A pop with an unknown outcome can take at most one element, which must have been pushed no later
-/// than this long after the client gave up. By then the pop has been either committed or discarded.
+/// How long after its client gave up a pop with an unknown outcome may still take effect. By then
+/// the pop has been either committed or discarded, so the one element that it may take must have
+/// been pushed earlier.
 const LATE_US: u64 = 2_000_000;
 
 #[derive(Clone, Debug, Default)]
@@ -52,8 +53,8 @@ fn popped(reply: &Reply) -> Option<Option<usize>> {
     match reply {
         Reply::Null | Reply::NullArray => Some(None),
         Reply::Array(parts) if parts.is_empty() => Some(None),
-        // The reply may also hold the queue's name and a score. Neither parses as eight digits, so
-        // neither is mistaken for the element.
+        // The reply may also hold the queue's name and a score. Elements start with eight digits
+        // and those two do not, so they are not mistaken for the element.
         Reply::Array(parts) => parts.iter().find_map(number).map(Some),
         reply => number(reply).map(Some),
     }

@@ -17,8 +17,8 @@ fn dump(client: &mut Client, key: &str) -> Bytes {
     }
 }
 
-/// Returns a dump of a quicklist of zeros as Redis compresses it, with 3,961 elements in each node
-/// of 109 bytes.
+/// Returns the DUMP payload of a list of zeros, compressed as Redis does it. Each quicklist node
+/// holds 3,961 elements in 109 bytes.
 fn zeros(elements: u32) -> Vec<u8> {
     const COUNT: u16 = 1 + 30 * 132;
     let length = |number: u32| [&[0x80][..], &number.to_be_bytes()].concat();

@@ -172,7 +172,8 @@ fn refusal(name: &str) -> Result<Option<ClientRefusal>, Box<dyn Error>> {
     }))
 }
 
-/// Converts a word of a script to the bytes that are sent.
+/// Converts one word of a golden test script to the bytes to send. A word such as `hex=00ff` is
+/// decoded from hexadecimal.
 pub fn bytes_of(word: String) -> Bytes {
     let Some(digits) = word.strip_prefix("hex=") else { return Bytes::from(word) };
     let byte = |pair: &[u8]| {

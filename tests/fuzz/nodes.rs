@@ -127,7 +127,8 @@ impl Nodes {
             let master = reports.iter().position(|report| report.is_master())?;
             let index = reports[master].number("head_index")?;
             if index < wanted {
-                // The master ignores the request while a snapshot is in progress.
+                // Send BGSAVE on every poll, because the master ignores it while a snapshot is in
+                // progress.
                 let _ = cluster.call(master, &["bgsave"]);
                 return None;
             }

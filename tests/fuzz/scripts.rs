@@ -1,4 +1,4 @@
-//! Lua for the fuzzer: wrappers around random calls, and scripts that strain the interpreter.
+//! Lua scripts for the fuzzer: some wrap random Redis commands, and others stress the interpreter.
 
 use bytes::Bytes;
 use sha1::{Digest, Sha1};
@@ -13,8 +13,8 @@ pub const LOADED: &str = "return {redis.pcall('append', KEYS[1] or 'string:0', A
 /// The body of the function that is loaded before the run, for FCALL.
 pub const LOADED_FUNCTION: &str = "return redis.call('lpush', 'list:3', 'm1')";
 
-/// Runs a call several times and stores the last reply, so that a reply that differs between nodes
-/// changes the state.
+/// A script that runs a command several times and stores the last reply in a key. If the reply
+/// differs between nodes, their data then differs too, which the fuzzer detects.
 const RECORDING: &str = "local reply
     for i = 1, tonumber(ARGV[1]) do reply = redis.pcall(unpack(ARGV, 2)) end
     redis.call('set', KEYS[1], cmsgpack.pack(reply))
@@ -51,7 +51,8 @@ const SCRIPTS: &[&str] = &[
     "return {redis.call('type', K), redis.pcall('lrange', K, 0, N), redis.pcall('hrandfield', K, -(N))}",
 ];
 
-/// Returns a script that uses an ordinary or an extreme number.
+/// Returns a random Lua script from the templates, filled in with either an ordinary or an extreme
+/// number.
 pub fn script(values: &mut Values) -> Bytes {
     // With an extreme number most of these scripts run until they reach a limit, which is slow.
     let is_heavy = values.is_heavy;
@@ -65,7 +66,7 @@ pub fn script(values: &mut Values) -> Bytes {
     text(script.replace('N', &String::from_utf8_lossy(&number)))
 }
 
-/// Returns a library whose function has this body.
+/// Returns the source of a Redis function library with one function, whose body is `body`.
 pub fn library(body: &str) -> String {
     format!("#!lua name={FUNCTION}\nredis.register_function('{FUNCTION}', function() {body} end)")
 }
@@ -86,7 +87,8 @@ pub fn wrap(values: &mut Values, call: Call) -> Call {
     [text("eval"), text(RECORDING), text(1), record, text(times)].into_iter().chain(call).collect()
 }
 
-/// Returns an EVAL that runs the calls with one oversized argument each, which is often the key.
+/// Returns an EVAL command that runs `calls`, with one argument of each call made oversized. That
+/// argument is often the key.
 pub fn inflate(values: &mut Values, calls: Vec<Call>) -> Call {
     let mut eval = vec![text("eval"), text(INFLATING), text(0)];
     for call in calls.into_iter().filter(|call| call.len() > 1) {

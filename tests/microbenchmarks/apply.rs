@@ -9,7 +9,7 @@ use super::{BATCH_SETS, KEYS, apply_and_commit, filled_store, set_batch};
 /// The number of distinct batches, so that the rows do not all stay in the processor's cache.
 const BATCHES: usize = 4096;
 
-/// Applies SETs of random existing keys.
+/// Benchmarks applying log entries that SET random existing keys.
 pub fn run(criterion: &mut Criterion) {
     let store = filled_store(EngineChoice::Memory(MemoryEngine::new()));
     let mut group = criterion.benchmark_group("apply");

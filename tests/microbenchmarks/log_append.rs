@@ -19,7 +19,7 @@ use super::{BATCH_SETS, set_batch};
 /// The log is compacted after this many appends, as it is after a snapshot in a node.
 const COMPACT_EVERY: u64 = 4096;
 
-/// Appends one batch at a time.
+/// Benchmarks appending to the transaction log, one batch of SET commands at a time.
 pub fn run(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("log append");
     group.throughput(Throughput::Elements(u64::from(BATCH_SETS)));

@@ -14,7 +14,7 @@ use super::{KEYS, filled_store, key_name};
 
 const RANGE_KEYS: u64 = 100;
 
-/// Reads from the memtable, and from sled.
+/// Benchmarks range reads, both from the memtable and from the sled engine.
 pub fn run(criterion: &mut Criterion) {
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("create a directory");
     let in_memtable = filled_store(EngineChoice::Memory(MemoryEngine::new()));

@@ -1,5 +1,5 @@
-//! The safety invariants: one value is chosen at each index, at most one node serves at a time, and
-//! that node has every acknowledged entry.
+//! Checks the safety invariants: only one value is chosen at each log index, at most one node
+//! serves clients at a time, and that node has every acknowledged entry.
 
 use arakoon::paxos::{Ballot, Index};
 

@@ -26,8 +26,8 @@ const BUGS: [(Bug, &[&str]); 9] = [
     (Bug::StuckLeaderStays, &["liveness"]),
 ];
 
-/// Returns the simulation parameters of a seed, adjusted so that the conditions which trigger this
-/// bug are frequent.
+/// Returns the simulation parameters for `seed`, adjusted so that the conditions that trigger `bug`
+/// occur often.
 fn plan(seed: u64, bug: Bug) -> Plan {
     let mut plan = Plan::new(seed);
     plan.ends_with_stuck_leader = bug == Bug::StuckLeaderStays;
@@ -40,8 +40,9 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             plan.inject_often(&[Fault::CutNode, Fault::Crash]);
         }
         Bug::PromiseBeforeDisk => return plan.with_forgetful_voter(),
-        // This bug needs delayed replies that were meant for a candidate before it restarted. They
-        // reach the new process, and report no higher ballot.
+        // This bug shows only if election replies are delayed until after the candidate has
+        // restarted. The restarted candidate then receives old replies that report no higher
+        // ballot.
         Bug::BallotReused => {
             plan = Plan { sequence: Vec::new(), ..plan.with_fewer_faults(3, 500_000) };
             (plan.repeated, plan.late, plan.late_us_max) = (0.3, 0.3, 50_000);

@@ -84,8 +84,8 @@ impl World {
                     true => self.rng.i64(-3_600_000..3_600_000),
                     false => self.rng.i64(-1_500..1_500),
                 };
-                // The wall clock of a frozen machine is not changed, because that could hide the
-                // freeze from the node.
+                // Do not change the wall clock of a suspended (frozen) machine, because the node
+                // might then not notice that it was suspended.
                 if !self.machines[node].is_frozen {
                     self.machines[node].wall_offset_ms = jump_ms;
                 }
@@ -178,8 +178,8 @@ impl World {
         }
     }
 
-    /// Sends a forged message that ends the leader's ballot. The sender is a node that does not own
-    /// the ballot, or not a member at all.
+    /// Sends node `to` a forged message that asks to end the current leader's term. The claimed
+    /// sender is a member other than the leader, or not a member at all.
     fn forge(&mut self, to: usize) {
         let Some(process) = self.process(to) else { return };
         let ballot = process.driver.replica().state().promised;
@@ -223,8 +223,9 @@ impl World {
         self.machines.iter().find(leads).map(|machine| machine.node)
     }
 
-    /// Returns whether a node may lose its disk. The other nodes whose disks record them as voters
-    /// must form a majority, because readmitting the node requires committing a log entry.
+    /// Returns whether a fault may destroy the disk of `node`. Readmitting the node requires
+    /// committing a log entry, so the other nodes that are durably recorded as voters must form a
+    /// majority.
     pub fn may_lose(&self, node: usize) -> bool {
         let votes = |member_id: usize| {
             let machine = &self.machines[member_id];
@@ -238,15 +239,17 @@ impl World {
         others.len() > self.plan.member_count / 2
     }
 
-    /// Returns whether a node may lose its store: either its snapshots can rebuild it, or the node
-    /// may lose its whole disk.
+    /// Returns whether a fault may destroy the store of `node`. That is allowed if the node still
+    /// has snapshots to rebuild from, or if the cluster could survive the loss of the node's whole
+    /// disk.
     fn may_lose_store(&self, node: usize) -> bool {
         !self.machines[node].lost_snapshots || self.may_lose(node)
     }
 
     /// Corrupts the synced part of the log, by flipping a bit or truncating a segment.
     fn corrupt_log(&mut self, node: usize) {
-        // A corrupt log is left alone, because a second flip of the same bit would repair it.
+        // Do not corrupt a log that is already corrupt, because flipping the same bit again would
+        // repair it.
         if self.machines[node].damaged || !self.may_lose(node) {
             return;
         }
@@ -263,8 +266,8 @@ impl World {
         let chosen = self.rng.usize(..=at);
         let Some(bytes) = disk.contents(&segments[chosen]) else { return };
         let (records_end, stated_synced) = records_of(&bytes);
-        // In the last segment, recovery can only detect corruption below an offset that a later
-        // record marks as synced.
+        // In the last log segment, recovery detects corruption only in data that a later record
+        // declares synced, so corrupt only that part.
         let (first, end) = (4096, if chosen == at { stated_synced } else { records_end });
         if end <= first {
             return;
@@ -284,8 +287,8 @@ impl World {
         let member_count = self.plan.member_count;
         let other = self.rng.usize(..member_count);
         let kind = self.rng.u8(..6);
-        // Which of the two connections between each pair of nodes stays up, or `None` if both are
-        // cut.
+        // The index of the connection that stays up on each link that is cut, or `None` if no
+        // connection stays up.
         let whole = self.rng.u8(..3).checked_sub(1).map(usize::from);
         for from in 0..member_count {
             for to in 0..member_count {
@@ -299,7 +302,8 @@ impl World {
                     2 => from == node,
                     // Drop all messages to one node.
                     3 => to == node,
-                    // The nodes on either side of `node` still reach it, but not the other side.
+                    // Split the nodes into those numbered below `node` and those above it. Both
+                    // groups still reach `node`, but not each other.
                     4 => (from < node && node < to) || (to < node && node < from),
                     // Split the nodes into two groups.
                     _ => (from <= node) != (to <= node),
@@ -429,8 +433,8 @@ impl World {
         }
     }
 
-    /// Restarts a node with a higher incarnation number (which identifies one lifetime of its disk)
-    /// if the cluster already knows a number above the node's own.
+    /// Restarts `node` with a higher incarnation number if the cluster knows a higher one than the
+    /// node's own. An incarnation number identifies one lifetime of a node's disk.
     pub fn restart_if_superseded(&mut self, node: usize) {
         let outlived = self.process(node).and_then(|process| process.driver.outlived());
         if let Some(incarnation_floor) = outlived {
@@ -491,8 +495,8 @@ impl World {
 }
 
 /// Returns the offset at which the records of a log segment end, and the highest offset that any
-/// record marks as synced; see `docs/formats.md`. In a reused file, records of an older segment
-/// follow.
+/// record marks as synced; see `docs/formats.md`. In a recycled file, stale records of an older
+/// segment may follow that end.
 fn records_of(segment: &[u8]) -> (u64, u64) {
     let number = |at: usize, length: usize| {
         let bytes = segment.get(at..at + length)?;

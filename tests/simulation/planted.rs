@@ -88,8 +88,8 @@ const BUGS: &[Bug] = &[
     Bug::SkipNotConfirmed,
 ];
 
-/// Returns the simulation parameters of a seed, adjusted so that the run is likely to trigger the
-/// bug.
+/// Returns the simulation parameters for `seed`, adjusted so that the run is likely to trigger
+/// `bug`.
 fn plan(seed: u64, bug: Bug) -> Plan {
     let mut plan = Plan::new(seed);
     // Three nodes expose the most bugs. A single node has no peers, and a five-node cluster
@@ -100,8 +100,8 @@ fn plan(seed: u64, bug: Bug) -> Plan {
     plan.disaster = false;
     // Do not queue log writes: with queueing, the log rarely holds entries that are not synced.
     plan.saves_wait = false;
-    // Only `IndexBehindRows` needs bulk ingestion. Enabling it for the other bugs would change
-    // which seeds find the rarest of them.
+    // Only `IndexBehindRows` needs bulk ingestion. Enabling it for the other bugs would change the
+    // seeds that expose the hardest-to-find bugs.
     plan.ingests = bug == Bug::IndexBehindRows;
     plan.upgrades = false;
     plan.panics = crate::panics::Panics::Nowhere;
@@ -304,14 +304,15 @@ fn plan(seed: u64, bug: Bug) -> Plan {
     plan
 }
 
-/// Returns the simulation parameters of a seed for the injected bug with this name.
+/// Returns the simulation parameters for `seed`, tuned to expose the injected bug called `name`.
 pub fn of(seed: u64, name: &str) -> Plan {
     let bug = BUGS.iter().copied().find(|bug| format!("{bug:?}") == name);
     plan(seed, bug.unwrap_or_else(|| panic!("no planted bug is named {name}")))
 }
 
-/// Returns the seed at which the search starts. Rare bugs start near a seed that is known to find
-/// them, to save time. If the simulator changes, the search continues from there.
+/// Returns the first seed to try for `bug`. To save time, the search for a rare bug starts near a
+/// seed that is known to expose it. If a change to the simulator invalidates that seed, the search
+/// goes on to later seeds.
 fn first_seed(bug: Bug) -> u64 {
     match bug {
         Bug::AcceptsLowerBallot => 427,
@@ -321,8 +322,8 @@ fn first_seed(bug: Bug) -> u64 {
     }
 }
 
-/// Searches for a seed that finds the bug. Returns that seed plus one, and the violation. A
-/// liveness failure can have many causes, so it only counts for bugs that have no other effect.
+/// Searches for a seed that exposes `bug`. Returns that seed plus one, and the violation. A
+/// liveness failure can have many causes, so it counts only if `bug` has no other symptom.
 fn search(bug: Bug) -> Option<(u64, Violation)> {
     let seeds = std::env::var("ARAKOON_BUG_SEEDS").ok().and_then(|text| text.parse().ok());
     let first = first_seed(bug);

@@ -130,7 +130,7 @@ impl World {
         self.input(node, Input::Submission(submission));
     }
 
-    /// Returns the version of every node as this node knows it, by member id.
+    /// Returns the version that `node` believes each member runs, indexed by member id.
     pub fn peer_versions(&self, node: usize) -> Vec<Option<u16>> {
         let version = |other| match &self.upgrade {
             Some(upgrade) => upgrade.peers[node].of(NodeId(other)),
@@ -139,12 +139,13 @@ impl World {
         (0..self.plan.member_count as u8).map(version).collect()
     }
 
-    /// Returns whether a message can be delivered. The message opens the connection, unless one of
-    /// the two nodes refuses the other.
+    /// Returns whether a message from node `from` can be delivered to node `to`. Opens their
+    /// connection if needed, unless either node refuses the other's version.
     pub fn connects(&mut self, from: usize, to: usize) -> bool {
         let Some(upgrade) = &mut self.upgrade else { return true };
         let Some(sender) = self.machines.get(from).filter(|it| it.process.is_some()) else {
-            // The message was in flight when its sender ended, or it is forged.
+            // The sender is not running, so the message was already in flight when the sender
+            // stopped, or it is forged. Deliver it.
             return true;
         };
         let refuses = |here: usize, other: usize| {
@@ -170,13 +171,15 @@ impl World {
         upgrade.peers[node] = PeerVersions::new(self.plan.member_count);
     }
 
-    /// Returns the error with which the old binary stops if the entry raises the cluster version.
+    /// If `node` runs the old binary and `entry` raises the cluster version, returns the error with
+    /// which the node stops.
     pub fn too_old_for(&self, node: usize, entry: &Entry) -> Option<String> {
         (self.machines[node].version == OLD && raise_in(entry).is_some())
             .then(|| TOO_OLD.to_owned())
     }
 
-    /// Upgrades the machine if the error says that its binary is too old. Returns whether it did.
+    /// Upgrades the binary of `node` if `error` says that the binary is too old. Returns whether it
+    /// was upgraded.
     pub fn upgrades_after(&mut self, node: usize, error: &str) -> bool {
         let machine = &mut self.machines[node];
         let is_too_old = machine.version == OLD && error.contains(TOO_OLD);
@@ -199,8 +202,8 @@ impl World {
         }
     }
 
-    /// Checks that a node's binary supports the cluster version of its data, and that no script was
-    /// able to call a command of the new version while the cluster was still at the old one.
+    /// Checks that the binary of `node` supports the cluster version of its data. Also checks that
+    /// no script could call a command of the new cluster version before the upgrade.
     pub fn check_version_of_state(&mut self, node: usize) {
         let machine = &self.machines[node];
         let (Some(_), Some(process)) = (&self.upgrade, &machine.process) else { return };

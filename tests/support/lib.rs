@@ -83,7 +83,7 @@ fn report(label: &str, reason: &str) {
     // The test runner names each thread after its test.
     let thread = std::thread::current();
     let line = format!("{label}: {}: {reason}\n", thread.name().unwrap_or("unnamed test"));
-    // The runner captures `eprintln!` and hides it when the test passes. A direct write stays
-    // visible.
+    // Write to stderr directly, because the test harness captures `eprintln!` output and hides it
+    // when the test passes.
     std::io::stderr().write_all(line.as_bytes()).expect("write to stderr");
 }

@@ -401,8 +401,8 @@ fn a_malformed_assertion_rolls_back_only_from_level_3_on() {
     }
 }
 
-/// Garbage in a reused Lua state makes a script hit its memory limit early. The script then runs
-/// again in a new state.
+/// A script can hit its memory limit early because a reused Lua state still holds garbage. The
+/// script is then retried in a new Lua state, and must write the same rows.
 #[test]
 fn a_script_writes_the_same_rows_however_often_it_is_attempted() {
     let script = "for i = 1, 50 do

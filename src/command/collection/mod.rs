@@ -56,9 +56,9 @@ pub fn check_elements<'a>(elements: impl IntoIterator<Item = &'a Bytes>) -> Resu
 /// bytes that it may change or return.
 pub const V1_WRITE_BUDGET: ReadQuota = ReadQuota { steps: 500_000, reply_bytes: 64 << 20 };
 
-/// Returns the view from which a command such as SINTERSTORE computes what it stores. From cluster
-/// version 2 on, the view has no limit of its own; only the budget of the command or transaction
-/// applies.
+/// Returns the read view through which a command such as SINTERSTORE reads its source keys. Before
+/// cluster version 2, the view has its own read quota. From version 2 on, only the budget of the
+/// whole command or transaction applies.
 pub fn source_view<'k>(keyspace: &'k Keyspace) -> View<'k> {
     let view = keyspace.view();
     if keyspace.is_at_least(V2) { view } else { view.with_quota(V1_WRITE_BUDGET) }
@@ -83,7 +83,8 @@ impl WorkLimit {
         WorkLimit(V1_WRITE_BUDGET)
     }
 
-    /// Counts a changed or returned element of this size, and fails if that exceeds the limit.
+    /// Charges one changed or returned element of size `bytes` against the command's byte limit.
+    /// Fails if the limit is exceeded.
     pub fn count(&mut self, bytes: usize) -> Result<(), Reply> {
         let left = self.0.reply_bytes.checked_sub(bytes as u64 + ELEMENT_BYTES);
         self.0.reply_bytes = left.ok_or_else(|| Reply::error(v1_texts::TOO_MUCH_WORK))?;
@@ -99,8 +100,8 @@ pub struct Popped {
 }
 
 impl Popped {
-    /// Counts an element, and fails once the reply exceeds the command's budget, or 64 MiB in
-    /// cluster version 1.
+    /// Adds a popped element of size `bytes` to the reply's total. Fails once the total exceeds the
+    /// command's memory budget, or 64 MiB at cluster version 1.
     pub fn add(&mut self, collection: &Collection, bytes: usize) -> Result<(), Failure> {
         if !collection.is_at_least(V2) {
             return Ok(self.in_version_1.count(bytes)?);

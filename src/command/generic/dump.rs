@@ -142,8 +142,8 @@ fn decode_error_reply(error: DecodeError) -> Reply {
     Reply::error(format!("ERR Bad data format: {reason}"))
 }
 
-/// Returns an upper bound on the decompressed length of the string in a RESTORE payload, for the
-/// size estimate. Returns 0 if the string is not compressed.
+/// Returns an upper bound on the decompressed length of the string in a RESTORE payload, or 0 if
+/// the string is not compressed. It is used to estimate how many bytes the command writes.
 fn bytes_of_dump(args: &[Bytes]) -> usize {
     rdb::string_bytes_max(&args[3])
 }
@@ -196,8 +196,8 @@ impl<'a> RestoreCall<'a> {
         Ok(match time_ms {
             0 => 0,
             time_ms if self.absolute => clock.at_real_ms(time_ms).max(1),
-            // If the TTL plus the current time overflows, Redis gets a time in the past. Return a
-            // past time too.
+            // In Redis, if the TTL plus the current time overflows, the resulting expiry time is in
+            // the past. Return a past time here too.
             time_ms => match time_ms.checked_add(clock.now_ms) {
                 Some(deadline_ms) if deadline_ms <= i64::MAX as u64 => deadline_ms,
                 _ => 1,
@@ -275,7 +275,7 @@ mod tests {
 
     use super::*;
 
-    /// Returns a payload with this body and a valid footer.
+    /// Returns a DUMP payload made of `body` and a valid footer for RDB version `version`.
     fn sealed(body: &[u8], version: u16) -> Bytes {
         rdb::sealed(BytesMut::from(body), version)
     }

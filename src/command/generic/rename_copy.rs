@@ -133,9 +133,9 @@ fn move_value(
     Ok(true)
 }
 
-/// The size in bytes of the largest collection that cluster version 1 copies. Later versions count
-/// the copied bytes against the budget instead, because a collection's stored size is only an
-/// estimate after many elements were deleted at once.
+/// The size in bytes of the largest collection that can be copied at cluster version 1. Later
+/// versions charge the bytes actually copied to the command's budget instead. They do so because a
+/// collection's recorded size is only an estimate after a bulk deletion.
 const COPIED_BYTES_MAX: u64 = 256 << 20;
 
 /// Returns an error if the value is too large to copy to this key.

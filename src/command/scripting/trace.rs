@@ -18,24 +18,25 @@ pub type Calls = Vec<(u8, Vec<Bytes>)>;
 
 #[derive(Default)]
 struct Trace {
-    /// The database in which a script that runs as a read starts. It applies until the script calls
-    /// SELECT.
+    /// The database that MONITOR shows for a script's calls until the script calls SELECT. It
+    /// applies to scripts that run on the read path, outside the replicated log.
     db: u8,
     calls: Calls,
     bytes: usize,
 }
 
 thread_local! {
-    /// `None` while recording is off.
+    /// The script calls recorded on this thread for MONITOR, or `None` while recording is off.
     static TRACE: RefCell<Option<Trace>> = const { RefCell::new(None) };
 }
 
-/// Starts recording.
+/// Starts recording, for MONITOR, the commands that scripts call on this thread.
 pub fn begin() {
     TRACE.set(Some(Trace::default()));
 }
 
-/// Sets the initial database that is recorded for subsequent scripts that run as reads.
+/// Sets the database that MONITOR shows for the calls of subsequent scripts, until they call
+/// SELECT. It applies to scripts that run on the read path, outside the replicated log.
 pub fn select(db: u8) {
     TRACE.with_borrow_mut(|trace| trace.iter_mut().for_each(|trace| trace.db = db));
 }
@@ -50,7 +51,8 @@ pub(super) fn restart() {
     TRACE.with_borrow_mut(|trace| trace.iter_mut().for_each(|trace| *trace = Trace::default()));
 }
 
-/// Records a call if recording is on. `db` is `None` for the database that [`select`] set.
+/// Records a script's command for MONITOR, if recording is on. If `db` is `None`, the database last
+/// passed to [`select`] is used.
 pub(super) fn record(db: Option<u8>, args: &[Bytes]) {
     TRACE.with_borrow_mut(|trace| {
         if let Some(trace) = trace.as_mut().filter(|trace| trace.bytes < BYTES_MAX) {

@@ -313,9 +313,9 @@ impl<'a> Bounds<'a> {
     }
 }
 
-/// Returns the number of members that sort before `member` by their bytes, including itself if
-/// `or_equal` is true. The binary search assumes that all scores are equal; otherwise the result is
-/// unspecified, as in Redis.
+/// Returns the number of members that sort bytewise before `member`. If `or_equal` is true,
+/// `member` itself is counted too. The binary search assumes that all scores are equal; otherwise
+/// the result is unspecified, as in Redis.
 fn members_before(set: &Elements, member: &[u8], or_equal: bool) -> Result<u64, ReadError> {
     let (mut start, mut end) = (0, set.count());
     while start < end {

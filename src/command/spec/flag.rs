@@ -49,7 +49,8 @@ named! {
 /// A property that makes the server treat a command specially.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Behaviour {
-    /// The command may scan many keys in order, even when it runs from the log.
+    /// The command may scan many keys in key order, even when it is applied from the replicated
+    /// log.
     Scans,
     /// The first argument is a numeric cursor, which the session replaces with the encoded scan
     /// position.
@@ -63,13 +64,14 @@ pub enum Behaviour {
     RunsNamedScript,
     /// The first argument is the name of a function.
     RunsFunction,
-    /// The command reports which scripts exist. The session also reports the scripts that are
-    /// cached only on this node.
+    /// The command reports which scripts exist, as SCRIPT EXISTS does. Scripts that are only in
+    /// this node's local cache count as existing too.
     ChecksScriptsExist,
-    /// The session fills the first field of the reply with the function that is running on this
-    /// node.
+    /// The connection's session sets the first field of the command's reply to the Lua function
+    /// that is currently running on this node.
     ShowsRunningFunction,
-    /// The command loads libraries, so a function name may then refer to different code.
+    /// The command loads Lua function libraries, so a function name may refer to different code
+    /// afterwards.
     LoadsFunctions,
     /// The command compiles its last argument as a Lua script.
     LoadsScript,
@@ -77,7 +79,8 @@ pub enum Behaviour {
     Deletes,
     /// The command empties the script cache.
     FlushesScripts,
-    /// The command needs cluster version 1, although other commands of its group do not.
+    /// The command needs cluster version 1 or later, unlike the other commands in its command
+    /// group.
     NeedsV1,
     /// The command lets one transaction write the same key name in two databases.
     ChangesDatabase,

@@ -12,9 +12,9 @@ use num_bigint::BigUint;
 
 /// The width of the mantissa.
 const MANTISSA_BITS: u64 = 64;
-/// The exponent of the largest finite numbers.
+/// The binary exponent of the largest finite `long double`, with the mantissa read as an integer.
 const EXPONENT_MAX: i64 = 16_383 - 63;
-/// The exponent of the smallest nonzero numbers.
+/// The binary exponent of the smallest nonzero `long double`, with the mantissa read as an integer.
 const EXPONENT_MIN: i64 = -16_382 - 63;
 /// The number of decimal places that are printed, before trailing zeros are removed.
 const DECIMAL_PLACES: usize = 17;

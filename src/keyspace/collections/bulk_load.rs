@@ -27,8 +27,8 @@ pub struct HashField<'a> {
     pub deadline_ms: u64,
 }
 
-/// Up to this many elements are inserted one by one. A larger number never fits in one leaf,
-/// because every element except the empty string takes at least two bytes.
+/// The largest number of elements that a bulk load inserts one by one. More elements never fit in
+/// one B+ tree leaf, because every element except the empty string takes at least two bytes.
 const ONE_BY_ONE_MAX: usize = NODE_BYTES_MAX / 2;
 
 impl Collection<'_, '_> {
@@ -141,8 +141,8 @@ impl Collection<'_, '_> {
         Ok(())
     }
 
-    /// Builds the member index, which maps each member of a sorted set to its score. `order` lists
-    /// the members in hash order.
+    /// Builds the member index, which maps each member of a sorted set to its score. `order` holds
+    /// indexes into `members`, sorted by the members' hashes.
     pub(super) fn build_member_index(&mut self, members: &[(Bytes, f64)], order: &[usize]) {
         self.build(1, HASHED_PAIRS, |tree| {
             for (member, score) in order.iter().map(|at| &members[*at]) {

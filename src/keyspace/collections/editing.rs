@@ -1,4 +1,4 @@
-//! Edits a collection within a log entry, and writes it back.
+//! Edits a collection while a log entry is applied, and writes the result back to the store.
 
 use bytes::Bytes;
 
@@ -98,8 +98,8 @@ impl<'k, 'a> Collection<'k, 'a> {
         self.count
     }
 
-    /// Returns whether the current log entry is being applied under this cluster version or a later
-    /// one.
+    /// Returns whether the current log entry is being applied under cluster version `version` or
+    /// later.
     pub fn is_at_least(&self, version: u16) -> bool {
         self.keyspace.is_at_least(version)
     }
@@ -275,8 +275,9 @@ impl<'k, 'a> Collection<'k, 'a> {
             let value = score_bytes(score);
             let replaced = self.change(1, HASHED_PAIRS, Seek::Name(member), Action::Set(&value))?;
             if old.is_none() && replaced.is_some() {
-                // The replaced index entry was left over from a removed member, so the size
-                // estimate did not include it.
+                // The replaced entry of the member-to-score index was left over from a removed
+                // member. The collection's size estimate did not include it, so add the new entry's
+                // size.
                 self.bytes += entry_bytes(member, &value, HASHED_PAIRS) as u64;
                 self.reduce_stale(1);
             } else if old.is_none() {
@@ -349,7 +350,8 @@ impl<'k, 'a> Collection<'k, 'a> {
         self.events.push(event);
     }
 
-    /// Calls [`Collection::note`] and then [`Collection::finish`].
+    /// Writes the changes like [`Collection::finish`], after adding the keyspace notification
+    /// `event` with [`Collection::note`].
     pub fn finish_as(mut self, event: &'static str) -> Result<(), StoreError> {
         self.note(event);
         self.finish()

@@ -8,13 +8,17 @@ use crate::store::StoreError;
 
 /// Strings ordered by position: the elements of a list.
 pub(super) const SEQUENCE: Layout = Layout { order: Order::Position, pairs: false };
-/// Strings in hash order: the members of a set.
+/// The layout of a B+ tree of strings that are ordered by their hash. It is used for the members of
+/// a set.
 pub(in crate::keyspace) const HASHED_NAMES: Layout = Layout { order: Order::Hash, pairs: false };
-/// Pairs in hash order: the fields of a hash, or the member-to-score index of a sorted set.
+/// The layout of a B+ tree of name-value pairs that are ordered by the hash of the name. It is used
+/// for the fields of a Redis hash and for the member-to-score index of a sorted set.
 pub(super) const HASHED_PAIRS: Layout = Layout { order: Order::Hash, pairs: true };
-/// Strings in byte order, such as the score tree of a sorted set.
+/// The layout of a B+ tree of strings that are sorted bytewise, such as the score tree of a sorted
+/// set.
 pub(super) const SORTED_NAMES: Layout = Layout { order: Order::Bytes, pairs: false };
-/// Pairs in byte order: all trees of a stream.
+/// The layout of a B+ tree of name-value pairs that are sorted bytewise. All trees of a stream use
+/// it.
 pub(in crate::keyspace) const SORTED_PAIRS: Layout = Layout { order: Order::Bytes, pairs: true };
 /// The length of an encoded score.
 pub(super) const SCORE_BYTES: usize = 8;
@@ -31,7 +35,8 @@ pub(super) fn layout_of(kind: Type) -> Layout {
     }
 }
 
-/// Returns the layout of each tree of a collection that has this many trees.
+/// Returns the layout of each B+ tree of a collection that has type `kind` and consists of `trees`
+/// trees.
 pub(in crate::keyspace) fn layouts_of(kind: Type, trees: usize) -> Vec<Layout> {
     let more = if kind == Type::Stream {
         [SORTED_PAIRS, SORTED_PAIRS]

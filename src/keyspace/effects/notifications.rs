@@ -11,7 +11,8 @@ use crate::keyspace::{Header, Keyspace, Type};
 use crate::store::RowsMut;
 
 impl Keyspace<'_> {
-    /// Sets the enabled event classes for this entry, without writing the replicated setting.
+    /// Sets which classes of keyspace notifications are enabled for the current log entry only. The
+    /// replicated setting is not changed.
     pub fn use_event_classes(&mut self, classes: EventClasses) {
         self.events = classes;
     }
@@ -21,7 +22,8 @@ impl Keyspace<'_> {
         self.events
     }
 
-    /// Writes the replicated setting, which enables these event classes on all nodes.
+    /// Stores `classes` as the replicated `notify-keyspace-events` setting, which applies to all
+    /// nodes.
     pub fn store_event_classes(&mut self, classes: EventClasses) {
         self.rows.put(&ROW, classes.to_string().into());
         self.events = classes;
@@ -62,7 +64,7 @@ impl Keyspace<'_> {
         }
     }
 
-    /// Records several events about a key of this type.
+    /// Records several keyspace notifications for `key`, whose value has the type `kind`.
     pub(in crate::keyspace) fn notify_all(
         &mut self,
         kind: Type,

@@ -80,22 +80,23 @@ pub struct FieldDeadlines {
     pub first_ms: u64,
     /// The time at which the last field expires, or 0 if some field never expires.
     pub last_ms: u64,
-    /// Each field that expires counts as a change to the key's version. The stored version includes
-    /// the fields that expired up to this time; a read advances it by those that expired later.
+    /// The time up to which field expirations are included in the key's stored version. Each field
+    /// that expires counts as a change to the key, so a read advances the version for the fields
+    /// that expired after this time.
     pub counted_ms: u64,
 }
 
 /// The length of an encoded [`Header`] without its optional parts.
 pub const HEADER_BYTES: usize = 1 + 8 + 4 + 8 + 8;
-/// A flag in the type byte of an overwritten key. The key's creation version follows the fixed part
-/// of the header.
+/// A flag in the header's type byte, set if the key has been overwritten since its creation. In
+/// that case, the version at which the key was created follows the fixed part of the header.
 const OVERWRITTEN: u8 = 0x80;
 const CREATED_BYTES: usize = 8 + 4;
 /// A flag in the type byte of a hash with expiring fields. The header then ends with
 /// [`FieldDeadlines`].
 const FIELDS_EXPIRE: u8 = 0x40;
 const FIELD_DEADLINES_BYTES: usize = 8 + 8 + 8;
-/// The size of the buffer that short encoded values share.
+/// The size of the shared buffer into which short rows are encoded next to each other.
 const BUFFER_BYTES: usize = 4 << 10;
 
 /// The metadata at the start of a key's row, for every type.
@@ -103,7 +104,7 @@ const BUFFER_BYTES: usize = 4 << 10;
 pub struct Header {
     /// The type of the value.
     pub kind: Type,
-    /// The version of the last change.
+    /// The key's version, which identifies the last change to the key.
     pub version: Version,
     /// The version at which the key was created. Overwriting the key keeps it, so it is never after
     /// `version`. In rows written under cluster version 0, it equals `version`.

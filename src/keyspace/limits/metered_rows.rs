@@ -36,11 +36,12 @@ impl ScriptWrites {
 
 /// Row access for one log entry, which charges each read and write to a work and memory budget.
 pub(in crate::keyspace) struct MeteredRows<'a> {
-    /// Direct row access that bypasses the budget. A `View` uses it, because a view charges its own
-    /// reads.
+    /// Access to the rows without charging `budget`. A `View` reads through this field, because it
+    /// accounts for its reads itself.
     pub unmetered: &'a mut dyn RowsMut,
     pub budget: Budget,
-    /// `None` unless a script is running.
+    /// Tracks the size of the values that the running script has written. It is `None` if no script
+    /// is running.
     pub script_writes: Option<ScriptWrites>,
 }
 
@@ -61,8 +62,9 @@ impl Rows for MeteredRows<'_> {
         self.count(&[]);
         self.budget.check()?;
         self.unmetered.peek(row, &mut |value| {
-            // Only part of the value is used, but all of it may be read from disk, so its size is
-            // charged. Cluster version 1 charges only for the row.
+            // Charge for the whole value even though only part of it is used, because all of it may
+            // be read from disk. Cluster version 1 charges a fixed amount per row, regardless of
+            // its size.
             if self.budget.is_enforced() {
                 self.budget.spend(steps_of(value) - 1);
             }

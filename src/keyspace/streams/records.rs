@@ -39,7 +39,7 @@ impl StreamId {
         u128::from(self.ms) << 64 | u128::from(self.sequence)
     }
 
-    /// Returns the id that has this [`StreamId::number`].
+    /// Converts a number returned by [`StreamId::number`] back to a stream id.
     pub fn of_number(number: u128) -> StreamId {
         StreamId { ms: (number >> 64) as u64, sequence: number as u64 }
     }
@@ -169,7 +169,7 @@ impl StreamGroup {
         }
     }
 
-    /// Returns the common prefix of the group's records with this tag.
+    /// Returns the name prefix shared by this consumer group's records of the kind `tag`.
     pub(super) fn prefix(self, tag: u8) -> Vec<u8> {
         let mut name = vec![tag];
         name.put_u32(self.number);
@@ -220,7 +220,7 @@ impl Pending {
         out
     }
 
-    /// Returns the consumer's name within an encoded record.
+    /// Returns the consumer's name from the encoded record of a pending entry.
     pub(super) fn consumer_in(bytes: &[u8]) -> &[u8] {
         bytes.get(16..).unwrap_or_default()
     }
@@ -234,7 +234,8 @@ impl Pending {
     }
 }
 
-/// Returns the smallest name that is greater than all names with this prefix.
+/// Returns the exclusive upper bound for a scan of the stream records whose names start with
+/// `prefix`.
 pub(super) fn after_all(prefix: &[u8]) -> Vec<u8> {
     after_prefix(prefix).expect("a record starts with a tag below 0xff")
 }

@@ -67,7 +67,7 @@ enum Action {
     Clock,
 }
 
-/// A database and a key of one byte.
+/// A database number and a one-byte key.
 type Key = (u8, u8);
 /// The number of the first field, and the number of fields.
 type Fields = (u64, u64);
@@ -416,8 +416,8 @@ fn compare(seed: u64, steps: u64, checks_every: u64, fields_max: u64, deleted_at
     finish(&mut lazy, steps + 1, clock_ms, deleted_at_once);
 }
 
-/// Runs background work until no range deletion, garbage or expiring data is left, and checks the
-/// rows.
+/// Runs background cleanup until all range deletions have finished and no garbage or data with a
+/// TTL is left. Then checks the stored rows.
 fn finish(rows: &mut Map, index: u64, clock_ms: u64, deleted_at_once: usize) {
     for round in 0..3000 {
         let meta = change(rows, index + round, clock_ms + 10 * round, |keyspace| {

@@ -1,4 +1,4 @@
-//! Encodes and searches branch nodes.
+//! Encodes and searches the branch (internal) nodes of a B+ tree.
 
 use std::cmp::Ordering;
 use std::ops::Range;
@@ -46,7 +46,7 @@ pub fn child_at(branch: &[u8], at: usize, number: usize) -> Result<Option<Child>
     child().map(Some).ok_or_else(|| damaged("malformed branch"))
 }
 
-/// A search by key in one branch.
+/// The state needed to search one B+ tree branch node for the child that holds a key.
 pub struct Search<'a, N> {
     /// The source of the tree nodes below the branch. They are read only if a child's lower bound
     /// is stored truncated.
@@ -64,7 +64,8 @@ impl<N: Nodes> Search<'_, N> {
         self.find_child(key, |_| ())
     }
 
-    /// Returns the child for the key, and the total number of elements in the children before it.
+    /// Returns the child that would hold `key`, and the total number of elements in the children
+    /// before that child.
     pub fn child_with_rank(&self, key: &SortKey) -> Result<(Child, u64), N::Error> {
         let mut count = 0;
         let add = |at: usize| count += read_u48(&self.branch[at + U48_BYTES..]).unwrap_or(0);
@@ -92,9 +93,9 @@ impl<N: Nodes> Search<'_, N> {
         Ok(child_at(branch, found_at, number)?.ok_or_else(|| damaged("branch without children"))?)
     }
 
-    /// Returns whether `key` sorts before the first element of the child at this offset. This needs
-    /// the element itself if the child's separator key (its lower bound) is truncated and is a
-    /// prefix of `key`.
+    /// Returns whether `key` sorts before the first element of the child at offset `at`. That
+    /// element has to be read only if the child's separator key (its lower bound) is truncated and
+    /// is a prefix of `key`.
     #[cold]
     fn is_before_truncated(&self, key: &SortKey, at: usize) -> Result<bool, N::Error> {
         let child = child_at(self.branch, at, 0)?.ok_or_else(|| damaged("malformed branch"))?;
@@ -105,8 +106,7 @@ impl<N: Nodes> Search<'_, N> {
         Ok(key.compare(&first, 0..first.len()).is_lt())
     }
 
-    /// Returns a lower bound on this child's elements, such that a search for the bound finds this
-    /// child.
+    /// Returns a lower bound on the elements of `child`. A search for that bound finds `child`.
     pub fn lower_bound(&self, child: &Child) -> Result<Vec<u8>, N::Error> {
         if !child.is_truncated {
             return Ok(self.branch[child.separator.clone()].to_vec());
@@ -124,8 +124,9 @@ impl<N: Nodes> Search<'_, N> {
     }
 }
 
-/// Returns the child that holds the element at this rank, and the rank within that child. With
-/// `after`, the position right after a child's last element belongs to that child.
+/// Returns the child that holds the element at `rank`, and the element's rank within that child. If
+/// `after` is true, a rank on the boundary between two children selects the end of the earlier
+/// child.
 pub fn by_rank(branch: &[u8], rank: u64, after: bool) -> Result<(Child, u64), StoreError> {
     let (mut at, mut left) = skip_without_separator(branch, rank);
     let mut number = at / LIST_CHILD_BYTES;
@@ -144,9 +145,9 @@ pub fn by_rank(branch: &[u8], rank: u64, after: bool) -> Result<(Child, u64), St
 /// all their child pointers have this length.
 const LIST_CHILD_BYTES: usize = 2 * U48_BYTES + 1;
 
-/// Skips the leading children that have no separator key (as in a list) and end before this rank.
-/// Returns the offset after them and the remaining rank. These children have a fixed encoded
-/// length, so the processor can load them in parallel.
+/// Skips the leading children of `branch` that have no separator key (as in a list) and whose
+/// elements all come before `rank`. Returns the offset after them and the remaining rank. These
+/// children have a fixed encoded length, so the processor can load them in parallel.
 pub fn skip_without_separator(branch: &[u8], mut rank: u64) -> (usize, u64) {
     let mut at = 0;
     for child in branch.as_chunks::<LIST_CHILD_BYTES>().0 {

@@ -79,23 +79,23 @@ const MERGED_NODE_BYTES_MAX: usize = NODE_BYTES_MAX / 4 * 3;
 /// branch holds at most two keys of this length, so it stays far below the row size limit.
 pub const SEPARATOR_BYTES_MAX: usize = 64 << 10;
 
-/// The tag of the rows that hold tree nodes.
+/// The type byte in the keys of the storage rows that hold B+ tree nodes.
 pub const NODE_TAG: u8 = crate::store::UNSCANNED_TAG;
 
-/// The length of a node number or an element count.
+/// The encoded size, in bytes, of a tree node number or an element count.
 const U48_BYTES: usize = 6;
 
 /// Identifies the collection that a tree node belongs to. A collection gets an id once it is too
 /// large to be stored inline in its key's row. Ids are never reused.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Id {
-    /// The index of the log entry that allocated this collection id.
+    /// The index of the log entry that allocated the collection's id.
     pub index: u64,
     /// The sequence number among the ids allocated by the same log entry, starting at 1.
     pub number: u32,
 }
 
-/// The common prefix of the rows that hold a collection's nodes.
+/// The key prefix shared by the storage rows that hold the B+ tree nodes of one collection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Location {
     /// The row key prefix of the collection's database.

@@ -1,9 +1,9 @@
-//! Re-proposes the commands that were not executed because their log entry reached its work limit
-//! (see `command/apply/mod.rs`).
+//! Re-proposes the commands that were not executed because their log entry reached the limit on
+//! work per entry (see `command/apply/mod.rs`).
 //!
-//! The deferred commands are always the last ones of a submission, and a connection has one
-//! submission at a time, so its commands stay in order. The client gets all replies together, once
-//! the last command has an outcome.
+//! These deferred commands are always the last ones of a submission (a batch of writes from one
+//! connection). A connection has one submission at a time, so its commands stay in order. The
+//! client gets all replies together, once the last command has an outcome.
 //!
 //! The deferred commands are proposed in parts. Each part has at most twice as many commands as the
 //! previous entry executed. The log therefore grows linearly, even if every command uses up the
@@ -22,9 +22,9 @@ use crate::node::refusal::Refusal;
 use crate::node::submission::{Outcome, Remainder, Respond, Submission, SubmissionReplies, Waiter};
 use crate::planted::{Bug, plants};
 
-/// The most reply bytes that a submission may buffer while its remaining commands are proposed
-/// again. Replies are sent together, so a short pipeline of commands with large replies could
-/// otherwise use unlimited memory.
+/// The most reply bytes that are buffered for one client's batch of writes while the rest of the
+/// batch is proposed in later log entries. The replies are sent together, so a short pipeline of
+/// commands with large replies could otherwise use unlimited memory.
 const HELD_BYTES_MAX: usize = 512 << 20;
 
 /// Returns the next commands to propose for a client's batch that is split across log entries.
@@ -57,8 +57,8 @@ pub(super) fn next_piece(waiter: Waiter, done: SubmissionReplies) -> Option<Subm
     if plants(Bug::DeferredAndRefused) {
         std::mem::replace(&mut respond, Box::new(drop))(Err(Refusal::TryAgain("deferred")));
     }
-    // If none of these commands ran, other clients used up the entry's work limit, so retry with
-    // the same number of commands.
+    // If none of this client's commands ran, other clients used up the work allowed for one log
+    // entry. In that case, propose the same number of commands again.
     let count = if applied == 0 { count } else { rest.count.min(2 * applied) };
     let length = rest.items.len() - after(&rest.items, rest.count, count).len();
     let (items, tracking_clients) =
@@ -86,8 +86,8 @@ fn append(answers: &mut SubmissionReplies, more: SubmissionReplies) {
     answers.time_ms = answers.time_ms.max(more.time_ms);
 }
 
-/// Returns the callback for the final part of a submission that is split across entries. It adds
-/// that part's outcome to `answers`, so that there are `count` replies, and passes them to
+/// Returns the callback for the last part of a client's batch that is split across log entries. The
+/// callback adds that part's outcome to `answers`, and then passes all `count` replies to
 /// `respond`.
 fn collecting(answers: Arc<Mutex<SubmissionReplies>>, count: usize, respond: Respond) -> Respond {
     Box::new(move |last: Outcome| {
@@ -120,7 +120,8 @@ mod tests {
     use crate::command::batch::encode_command;
     use crate::node::TrackingClients;
 
-    /// Returns a pending batch of the commands `0`, `1` and so on, and the receiver of its outcome.
+    /// Returns a pending batch of `count` dummy commands named `0`, `1` and so on, and the channel
+    /// that receives the batch's outcome.
     fn waiter(count: u32) -> (Waiter, Receiver<Outcome>) {
         let (mut items, (sender, outcome)) = (BytesMut::new(), channel());
         (0..count).for_each(|number| encode_command(&mut items, 0, &[number.to_string().into()]));
@@ -137,8 +138,8 @@ mod tests {
         Waiter { count, items, tracking_clients, remainder, respond: Some(respond) }
     }
 
-    /// Simulates applying the first command of a proposed batch. The reply is the command's own
-    /// encoding.
+    /// Simulates applying the first command of a proposed batch. The simulated reply holds the
+    /// command's encoded bytes, so that tests can tell the replies apart.
     fn first_reply(waiter: &Waiter) -> SubmissionReplies {
         let length = waiter.items.len() - after(&waiter.items, waiter.count, 1).len();
         SubmissionReplies {

@@ -77,10 +77,10 @@ pub struct NodeDependencies {
     pub master_changed: Arc<dyn Fn(Option<NodeId>) + Send + Sync>,
     /// The bytes of log that compaction keeps for lagging followers.
     pub log_keep_bytes: u64,
-    /// The bytes that must stay free on the disk in addition to the unflushed memtables. Writes are
-    /// refused below that.
+    /// The disk space that must stay free, on top of the space needed to flush the memtables.
+    /// Writes are refused when less is free.
     pub disk_reserve_bytes: u64,
-    /// Receives the events that sessions may be waiting for.
+    /// The callback for node events that client sessions may be waiting for.
     pub on_node_event: EventListener,
     /// The keyspace notification classes that apply until a replicated CONFIG SET overrides them.
     pub default_event_classes: EventClasses,
@@ -88,13 +88,13 @@ pub struct NodeDependencies {
     pub fatal: Fatal,
 }
 
-/// Why the driver ended.
+/// Why the driver task, which runs the node's event loop, ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ended {
     /// A graceful stop is complete.
     Stopped,
-    /// The cluster knows a later incarnation of this member. The node must restart with an
-    /// incarnation higher than the one given here.
+    /// The cluster knows a later incarnation (lifetime of the data directory) of this member. The
+    /// node must restart with an incarnation number higher than this value.
     Superseded(Incarnation),
 }
 
@@ -242,8 +242,8 @@ impl Node {
 async fn run_driver(driver: Driver, environment: &mut ThreadEnvironment) -> Ended {
     let mut inputs = Vec::new();
     let ended = drive(driver, &mut inputs, environment).await;
-    // Refuse the submissions that the driver has not taken, since they were not proposed. Later
-    // submissions are dropped by the closed inbox.
+    // Refuse the client writes that are still in the inbox, which is safe because they were never
+    // proposed. The closed inbox drops any that arrive later.
     environment.context.inbox.close();
     inputs.clear();
     environment.context.inbox.take(&mut inputs);

@@ -1,4 +1,4 @@
-//! Sends the driver's messages over the peer connections.
+//! Sends the messages of the node's consensus loop (the driver) over the peer connections.
 
 use std::sync::{Arc, OnceLock};
 
@@ -14,7 +14,8 @@ use crate::peers::{Channel, Peers};
 pub trait Outbox: Send {
     /// Sends a message, which may be lost. Never blocks.
     fn send(&self, to: NodeId, message: &NodeMessage);
-    /// See [`crate::node::Environment::peer_version`].
+    /// Returns the highest cluster version that `node` supports, if known. See
+    /// [`crate::node::Environment::peer_version`].
     fn peer_version(&self, node: NodeId) -> Option<u16>;
 }
 

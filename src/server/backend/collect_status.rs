@@ -62,7 +62,8 @@ impl NodeBackend {
             events: counts.events(),
             ..self.topology_status(status.as_deref())
         };
-        // Each read view of the store is dropped before the next call that locks the store.
+        // Do not hold a read view of the store across statements, because the next call locks the
+        // store again.
         let script_limits = ScriptLimits::read(&store.read()).unwrap_or_default();
         let memtables_bytes = store.unflushed().memory_bytes as u64;
         let base = NodeInfo { script_limits, memtables_bytes, ..base };
@@ -252,8 +253,8 @@ impl NodeBackend {
         format!("version {CLUSTER_VERSION} {state}")
     }
 
-    /// Describes which members block an upgrade to this cluster version, or returns `None` if none
-    /// does.
+    /// Describes which members block an upgrade to cluster version `version`, or returns `None` if
+    /// none does.
     pub(super) fn upgrade_obstacles(&self, status: &Status, version: u16) -> Option<String> {
         let names = self.membership.iter().map(|(_, member)| member.name.as_str());
         status.versions.obstacles(version, names)

@@ -8,7 +8,7 @@ pub enum Target {
     Any,
     /// The replica with this id, see [`crate::server::discovery::topology::node_id`].
     Node(String),
-    /// The node that received the request.
+    /// The node that received the failover request.
     Own,
 }
 

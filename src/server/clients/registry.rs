@@ -32,7 +32,7 @@ pub struct Client {
     /// Whether the connection stays open ([`STAY`]), closes gracefully ([`FINISH`]) or closes at
     /// once ([`KILL`]). The value never decreases.
     leaving: AtomicU8,
-    /// Another thread has woken the connection, for a message or an event.
+    /// Whether another thread has woken the connection's task to handle a message or an event.
     called: AtomicBool,
     /// The bytes that were received but not handled yet.
     received_bytes: AtomicUsize,
@@ -65,12 +65,13 @@ impl Client {
     /// Returns the time since the last request.
     pub fn idle(&self) -> Duration {
         let last_used_ms = self.last_used_ms.load(Ordering::Relaxed);
-        // The coarse clock lags slightly behind the precise one.
+        // Cap the idle time at the connection's age, because the coarse clock lags slightly behind
+        // the precise clock that measures the age.
         Duration::from_millis(coarse_ms().saturating_sub(last_used_ms)).min(self.age())
     }
 
-    /// Closes the connection after the replies to the requests in progress. Other requests are
-    /// dropped.
+    /// Asks the connection to close once it has replied to the requests in progress. Requests that
+    /// have not started are dropped.
     pub fn finish(&self) {
         self.leave(FINISH);
     }
@@ -198,7 +199,7 @@ pub struct ClientRegistry {
 }
 
 impl ClientRegistry {
-    /// Creates a registry for at most this many connections.
+    /// Creates a registry for at most `clients_max` connections.
     pub fn new(clients_max: usize) -> ClientRegistry {
         ClientRegistry {
             clients_max: AtomicUsize::new(clients_max),

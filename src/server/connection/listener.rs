@@ -107,7 +107,7 @@ impl<H: ConnectionHandler, F: Fn(Arc<Client>, usize) -> H> AcceptLoop<F> {
         let thread = self.threads.next_for_client();
         let handler = (self.make_handler)(Arc::clone(registration.client()), thread);
         if let Some(idle) = handler.keepalive() {
-            // The connection also works without keepalive probes.
+            // Ignore a failure, because the connection works without keepalive probes.
             let _ = enable_keepalive(&stream, idle);
         }
         let (stream, limits) = (stream.into_std()?, self.limits);
@@ -116,7 +116,7 @@ impl<H: ConnectionHandler, F: Fn(Arc<Client>, usize) -> H> AcceptLoop<F> {
             // the I/O thread.
             match TcpStream::from_std(stream) {
                 Ok(socket) => {
-                    // An error means that the client has already disconnected.
+                    // Ignore an error here, which means that the client has already disconnected.
                     let Ok(stream) = Stream::accept(socket) else { return };
                     Connection::new(stream, handler, registration, limits).run().await;
                 }

@@ -24,7 +24,7 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 /// The state that a test shares with its handlers.
 #[derive(Default)]
 struct Shared {
-    /// Each WAIT adds the sender for its result here.
+    /// One channel sender per WAIT command, through which the test supplies that command's result.
     waiting: Mutex<Vec<oneshot::Sender<i64>>>,
     handled: AtomicUsize,
     dropped_handlers: AtomicUsize,
@@ -384,7 +384,8 @@ async fn idle_clients_hold_no_buffer_and_announced_arguments_are_preallocated() 
     client.send(&[b"ECHO", b"x"]).await;
     assert_eq!(client.next().await, Some(Reply::bulk("x")));
     let registered = server.listener.registry().list().remove(0);
-    // Short requests are read through the thread's shared buffer.
+    // Short requests are read into the I/O thread's shared buffer, so the connection has no input
+    // buffer of its own yet.
     wait_for(|| registered.input_bytes() == (0, 0)).await;
     client.stream.write_all(b"*2\r\n").await.expect("sent");
     wait_for(|| matches!(registered.input_bytes(), (4, 16_384..32_768))).await;

@@ -1,5 +1,5 @@
-//! The scripts that have written recently. They will probably write again, so they go straight to
-//! the log without a read-only dry run.
+//! Tracks which Lua scripts have recently run write commands. Those scripts will probably write
+//! again, so they go straight to the replicated log without first being tried as read-only.
 
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hasher};
@@ -7,11 +7,13 @@ use std::hash::{DefaultHasher, Hasher};
 use parking_lot::Mutex;
 
 const WRITES_AGAIN_WITHIN_US: u64 = 100_000;
-/// The table of scripts that have written recently is cleared when it holds this many.
+/// The maximum number of scripts that are remembered as having recently run a write command. The
+/// table is cleared when it reaches this size.
 const REMEMBERED_MAX: usize = 10_000;
 
-/// When each script last wrote, by the hash of its text or name. A hash collision only sends a
-/// read-only script through the log unnecessarily.
+/// The time at which each script last ran a write command, keyed by the hash of the script's text
+/// or name. A hash collision is harmless: it only makes a read-only script run through the
+/// replicated log.
 #[derive(Default)]
 pub struct Writers(Mutex<HashMap<u64, u64>>);
 

@@ -1,8 +1,8 @@
-//! Validates the first request of the queue and calls its handler.
+//! Validates a connection's next queued request and calls the command's handler.
 //!
 //! If several errors apply, the client gets the first of these: unknown command, wrong arity, not
-//! allowed for a subscriber, forbidden, BUSY, cluster version too low. A command waits for CLIENT
-//! PAUSE to end before it gets one of the last three.
+//! allowed for a subscriber, forbidden, BUSY, cluster version too low. During CLIENT PAUSE, the
+//! last three errors are returned only after the pause ends.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -28,8 +28,8 @@ use crate::server::blocking::phases::Access;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::clients::state::ClientFlag;
 
-/// How often a command that waits for a cluster version upgrade checks for it. The upgrade takes
-/// one log entry.
+/// How often a waiting command checks whether the cluster version has been raised. The wait is
+/// short, because raising the version takes one log entry.
 const VERSION_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Request>) -> Handled {
@@ -193,8 +193,8 @@ fn reject(state: &mut SessionState, call: Resolved, error: Reply) -> Response {
     state.transaction.abort(Some(call.spec()), error).into()
 }
 
-/// Asks the master to upgrade the cluster version to the one that a command needs, and makes the
-/// command wait. Returns the error for the client if the upgrade is not possible now.
+/// Asks the master to raise the cluster version to `version`, which `call` needs, and makes the
+/// command wait. If the version cannot be raised now, returns the error reply for the client.
 fn raise_version(
     cx: Context,
     state: &SessionState,
@@ -208,7 +208,8 @@ fn raise_version(
             return Err(Wait::Park(None, Some(VERSION_POLL_INTERVAL)));
         }
         Err(ClientRefusal::TryAgain(reason)) => reason,
-        // Clients expect any node to accept PUBLISH, so they would not follow a redirect.
+        // Reply with TRYAGAIN instead of a redirect. Clients expect any node to accept PUBLISH, so
+        // they would not follow a redirect.
         Err(_) if spec.publishes() => "the master has not raised it yet".into(),
         Err(refusal) => {
             return Ok(cx.refuse(&refusal, spec.keys_of(call.args()).next().map(|key| &key[..])));

@@ -15,8 +15,8 @@ pub enum ReplyMode {
     SkipNext,
     /// The reply to the current request is suppressed.
     Skip,
-    /// The request whose reply is skipped has been handled, but if it is a write, it may still be
-    /// in flight.
+    /// The request after CLIENT REPLY SKIP has been handled. If that request is a write, it may
+    /// still be in flight.
     Skipped,
 }
 

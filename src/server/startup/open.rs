@@ -53,19 +53,20 @@ pub fn open_offline(options: &ServerOptions, disk: &Arc<dyn Disk>) -> anyhow::Re
     }
 }
 
-/// Prepares the directory for a restart, by recording an incarnation number (the number that
-/// identifies one lifetime of the node's data) higher than `above`.
+/// Prepares the data directory for a restart by recording an incarnation number higher than
+/// `above`. An incarnation number identifies one lifetime of the node's data.
 ///
-/// A node restarts in two cases: the cluster knows a higher incarnation number for it, which
-/// happens if the node's clock was set back; or the cluster orders the members differently than the
-/// node does.
+/// A node restarts in two cases:
+/// - The cluster knows a higher incarnation number for the node, because the node's clock was set
+///   back.
+/// - The cluster lists the members in a different order than the node does.
 pub fn prepare_restart(options: &ServerOptions, above: Incarnation) -> anyhow::Result<()> {
     let stored = ClusterIdentity::read(&options.node().dir)?;
     open(&in_member_order(options, stored.as_ref())?, above, &EarlyStop::default()).map(drop)
 }
 
-/// Returns the options with the nodes in the member order stored in the data directory, if one is
-/// stored.
+/// Returns a copy of `options` whose nodes are in the member order that the data directory records,
+/// if it records one.
 pub(super) fn in_member_order(
     options: &ServerOptions,
     stored: Option<&ClusterIdentity>,

@@ -15,7 +15,7 @@ use crate::server::status::hello;
 use crate::server::{NodeInfo, Shared};
 use crate::store::{Rows, StoreError};
 
-/// The sources from which the sections are built.
+/// The data from which the INFO sections are built.
 struct Facts<'a> {
     node: &'a NodeInfo,
     shared: &'a Shared,
@@ -124,7 +124,8 @@ pub(in crate::server) fn text(
 }
 
 fn line(text: &mut String, line: &str) {
-    // A line break inside a value could forge another field.
+    // Remove line breaks, because one inside a value would make the rest look like another INFO
+    // field.
     text.extend(line.chars().filter(|character| !matches!(character, '\r' | '\n')));
     text.push_str("\r\n");
 }

@@ -12,7 +12,7 @@ use super::{FollowerInfo, MemberInfo, NodeInfo, NodeRole, NodeState, SnapshotTra
 use crate::keyspace::{EventClasses, V1};
 use crate::paxos::Rank;
 
-/// The fields of a section by name, as a node sent them.
+/// The unparsed values of an INFO section, by field name.
 pub type RawFields = BTreeMap<String, String>;
 
 struct Field {
@@ -83,7 +83,7 @@ const FIELDS: &[Field] = &[
     field!("cluster_upgrade", versions.upgrade),
 ];
 
-/// The fields of a node that has not opened its log yet.
+/// The INFO fields that a node reports before it has opened its transaction log.
 const LOADING_FIELDS: &[Field] = &[
     field!("cluster_id", cluster_id),
     field!("node", name),
@@ -92,7 +92,7 @@ const LOADING_FIELDS: &[Field] = &[
     field!("quorum", has_quorum),
 ];
 
-/// Returns the names and values of the section, in order.
+/// Returns the field names and values of the `arakoon` section of INFO, in order.
 pub fn encode(node: &NodeInfo) -> Vec<(String, String)> {
     let table = if node.has_opened_log() { FIELDS } else { LOADING_FIELDS };
     let fields = table.iter().map(|field| (field.name.to_owned(), (field.encode)(node)));
@@ -116,11 +116,12 @@ pub fn split(text: &str) -> RawFields {
     pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
-/// Returns the status that these fields describe. Its followers are ordered by name.
+/// Decodes a node's status from the fields of its INFO reply. The followers in the result are
+/// sorted by name.
 pub fn decode(fields: &RawFields) -> NodeInfo {
     let mut node = NodeInfo::default();
-    // The releases with cluster versions 0 and 1 do not report the highest version that they
-    // support. Of the two, only the version 1 release reports `cluster_identity`.
+    // Releases that support at most cluster version 0 or 1 do not report their highest supported
+    // version. Infer it from `cluster_identity`, which only the version 1 release reports.
     if fields.contains_key("cluster_identity") {
         node.versions.supported = V1;
     }
@@ -169,7 +170,7 @@ pub(super) fn serialize_as_text<S: Serializer>(
 pub(super) trait InfoValue: Sized {
     fn to_text(&self) -> String;
 
-    /// Returns `None` if the text is malformed.
+    /// Parses the value of an INFO field. Returns `None` if `text` is malformed.
     fn from_text(text: &str) -> Option<Self>;
 }
 

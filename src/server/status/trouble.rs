@@ -4,8 +4,8 @@
 use crate::node::{Refusal, Role, Status, write_timeout_us};
 use crate::paxos::{Membership, NodeId};
 
-/// Returns whether the node has had no leader for longer than an election takes. Its data may then
-/// be very old, or belong to another cluster.
+/// Returns whether the node has had no leader for longer than an election takes. The node's data
+/// may then be very old, or belong to another cluster.
 pub(in crate::server) fn is_leaderless(status: &Status, now_us: u64, lease_us: u64) -> bool {
     status.role != Role::Joining
         && (status.followed_until_us == 0

@@ -35,7 +35,8 @@ const HASH_BYTES: usize = blake3::OUT_LEN;
 pub struct FjallEngine {
     directory: PathBuf,
     cache_capacity_bytes: u64,
-    /// `None` after closing, or if reopening after a wipe failed.
+    /// The open database. It is `None` after the engine is closed, or if reopening it after a wipe
+    /// failed.
     files: RwLock<Option<Files>>,
     /// The number of compaction rounds that `reclaim_space` may still trigger to free disk space.
     reclaim_rounds: AtomicU8,
@@ -43,7 +44,8 @@ pub struct FjallEngine {
 
 #[derive(Clone)]
 struct Files {
-    // Declared first so that it is dropped first: the database waits for users of its keyspaces.
+    // This field is declared first so that it is dropped first, because dropping `database` waits
+    // until its keyspaces are unused.
     rows: Keyspace,
     database: Database,
 }
@@ -108,7 +110,8 @@ impl FjallEngine {
         })
     }
 
-    /// Returns clones of the handles, so that no lock is held while visitors run.
+    /// Returns clones of fjall's database and keyspace handles, so that no lock is held while scan
+    /// callbacks run.
     fn files(&self) -> Result<Files, StoreError> {
         self.files.read().clone().ok_or_else(|| StoreError::Engine("fjall is closed".into()))
     }
@@ -158,8 +161,9 @@ impl FjallEngine {
     }
 }
 
-/// Returns whether the disk is nearly full, which may be why a background thread failed. The check
-/// allows some free space, because the thread's partial output has already been deleted.
+/// Returns whether the disk is nearly full, which may be why one of fjall's background threads
+/// failed. A disk with a little free space also counts as full, because the failed thread's partial
+/// output has already been deleted.
 fn is_full(directory: &Path) -> bool {
     statvfs(directory).is_ok_and(|stat| stat.f_bavail * stat.f_frsize < FREE_BYTES_MIN)
 }
@@ -175,12 +179,14 @@ fn stored(row: &[u8]) -> (Bytes, &[u8]) {
     }
 }
 
-/// Encodes the suffix of a long key together with the value.
+/// Builds the stored value of a row with a long key, from the key's suffix `rest` and the row's
+/// actual value.
 fn join(rest: &[u8], value: &[u8]) -> Vec<u8> {
     [&(rest.len() as u32).to_le_bytes(), rest, value].concat()
 }
 
-/// Decodes the suffix of a long key and the value.
+/// Splits the stored value of a row with a long key into the key's suffix and the row's actual
+/// value.
 fn split(encoded: &[u8]) -> Result<(&[u8], &[u8]), StoreError> {
     let cut = || StoreError::Damaged("fjall: a row with a long key is truncated".into());
     let (length, encoded) = encoded.split_first_chunk::<4>().ok_or_else(cut)?;
@@ -207,8 +213,9 @@ impl Ingest for FjallEngine {
                 }
             }
             // After a crash, fjall replays the journal entries that are newer than all its tables.
-            // If compaction dropped the ingested tables entirely, older writes would be replayed.
-            // That cannot happen, because the row that holds the applied index is never deleted.
+            // If compaction removed every row of the ingested tables, fjall would therefore replay
+            // stale writes. That cannot happen, because the row that holds the applied log index is
+            // never deleted.
             ingestion.finish()?;
             self.reclaim_rounds.store(RECLAIM_ROUNDS, Ordering::Relaxed);
             let journal_grows = database.journal_disk_space()? > JOURNAL_BYTES_MAX;
@@ -292,7 +299,8 @@ impl Engine for FjallEngine {
                 long.reverse();
             }
             for row in long.drain(..) {
-                // A row may be removed concurrently, as in any scan.
+                // Skip a row that has been removed since its key was collected. Any scan may see
+                // concurrent changes.
                 if let Some(value) = self.get(&row)?
                     && !visit(&row, value)
                 {
@@ -301,7 +309,8 @@ impl Engine for FjallEngine {
             }
             Ok(true)
         };
-        // Only the calls into fjall are guarded, because a panic in the visitor is not corruption.
+        // Catch panics only around the calls into fjall, because a panic in the `visit` callback
+        // does not indicate corruption.
         while let Some((key, encoded)) = self.guarded(|| {
             let next = if reverse { found.next_back() } else { found.next() };
             next.map(|row| row.into_inner()).transpose()
@@ -340,7 +349,8 @@ impl Engine for FjallEngine {
 
     fn check(&self) -> Result<(), StoreError> {
         match &*self.files.read() {
-            // This is the only fjall call that reports a failed thread without changing any data.
+            // Use `persist` as a health check. It is the only fjall call that reports a failed
+            // background thread without changing any data.
             Some(files) => self.guarded(|| files.database.persist(PersistMode::Buffer)),
             None => Ok(()),
         }

@@ -1,8 +1,8 @@
-//! Detects calls into the engine that never return.
+//! Detects calls into the storage engine that never return.
 //!
-//! Both engines write, compact and sync on background threads, and a call can block forever if one
-//! of those fails. [`WatchedEngine`] counts the progress of calls that modify the engine, so that
-//! another thread can detect a stuck call.
+//! Both sled and fjall write, compact and sync on background threads, and a call can block forever
+//! if one of those threads fails. [`WatchedEngine`] counts the progress of calls that modify the
+//! engine, so that another thread can detect a stuck call.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
@@ -15,8 +15,8 @@ use super::{Engine, Ingest};
 use crate::store::change::Change;
 use crate::store::rows::StoreError;
 
-/// The most time that one interval between checks can add to a call's time without progress. A
-/// longer interval means that the whole process was paused, not that the call is stuck.
+/// The most that one interval between watchdog checks can add to an engine call's measured stall
+/// time. A longer interval means that the whole process was paused, not that the call is stuck.
 const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(2);
 
 /// Progress counters for the calls that modify an engine.
@@ -28,7 +28,8 @@ pub(in crate::store) struct Calls {
     last_sample: Mutex<Sample>,
 }
 
-/// The result of the previous check, and how long the counters have been unchanged.
+/// The engine's progress counter at the watchdog's previous check, and how long the counter has
+/// been unchanged.
 struct Sample {
     at: Instant,
     steps: u64,
@@ -50,7 +51,8 @@ impl Calls {
     }
 }
 
-/// Wraps an engine and records the progress of its calls.
+/// Wraps a storage engine and records the progress of calls into it, so that a stuck call can be
+/// detected.
 pub(in crate::store) struct WatchedEngine {
     engine: Box<dyn Engine>,
     calls: Arc<Calls>,

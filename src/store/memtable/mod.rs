@@ -112,9 +112,9 @@ impl FrozenMemtable {
 #[derive(Clone, Copy)]
 pub(in crate::store) enum MemtableRef<'a> {
     Memory(&'a Changes),
-    /// A sorted slice, for a reader that makes a single pass.
+    /// A sorted slice of changes, for a reader that makes a single pass over them.
     Sorted(&'a [ChangeRef<'a>]),
-    /// The uncommitted changes of one entry.
+    /// The changes that one log entry has made but not yet committed to the active memtable.
     Entry(&'a EntryChanges),
     Spilled(&'a SpilledMemtable),
 }
@@ -176,7 +176,8 @@ pub(in crate::store) struct Memtables {
     pub flushed: u64,
     active: Changes,
     active_bytes: usize,
-    /// The number of upcoming memtables that will be sorted on insertion.
+    /// How many of the next active memtables will keep their rows sorted as they are inserted,
+    /// because scans are expected.
     presorted_memtables: usize,
     pub frozen: VecDeque<Arc<FrozenMemtable>>,
     frozen_bytes: usize,
@@ -308,8 +309,8 @@ impl Memtables {
         self.publish_usage();
     }
 
-    /// Replaces the frozen memtable that has the same `end` with its spilled form, if it still
-    /// exists.
+    /// Replaces a frozen memtable with `memtable`, its copy that was spilled to a file. The
+    /// original is found by its `end` index. Does nothing if the original no longer exists.
     pub fn replace(&mut self, memtable: FrozenMemtable) {
         if let Some(old) = self.frozen.iter_mut().find(|old| old.end == memtable.end) {
             self.frozen_bytes = self.frozen_bytes - old.bytes + memtable.bytes;
@@ -344,8 +345,8 @@ impl Memtables {
         Ok(None)
     }
 
-    /// Requests sorted order for a scan of `first <= row < end`. Returns whether the rows are
-    /// already sorted or can be sorted quickly.
+    /// Asks the memtables to sort their rows in preparation for a scan of `first <= row < end`.
+    /// Returns whether the rows are already sorted or can be sorted quickly.
     pub fn request_sort(&self, first: &[u8], end: Option<&[u8]>) -> bool {
         if !may_be_bulk(first, end) {
             return true;

@@ -1,8 +1,8 @@
-//! Opens a store, and decides whether its engine is reused or rebuilt.
+//! Opens a store, and decides whether its storage engine is reused or rebuilt.
 //!
-//! The control file is checked first. Then [`validate`] opens the engine and completes an
-//! interrupted flush. If either finds a problem, the engine is wiped, and the caller reloads it
-//! from a snapshot through [`rebuild`].
+//! The control file, which records the store's state outside the engine, is checked first. Then
+//! [`validate`] opens the engine and completes an interrupted flush. If either step finds a
+//! problem, the engine is wiped, and the caller reloads it from a snapshot through [`rebuild`].
 
 pub(super) mod rebuild;
 mod validate;
@@ -58,7 +58,8 @@ impl StoreLocation {
 /// The result of opening a store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Opened {
-    /// The last index in the store. Log replay starts with the next entry.
+    /// The index of the last log entry that the store has applied. Log replay starts with the next
+    /// entry.
     pub applied: u64,
     /// The reason why the engine was discarded, if it was. In that case `applied` is 0, and the
     /// caller must first load the newest snapshot, if any, with [`Store::rebuild`]. Until that
@@ -102,12 +103,14 @@ impl Store {
         }
         let mut opened = None;
         if reason_to_rebuild.is_none() {
-            // Update the control file before touching the engine, so that only `close` records a
-            // clean stop. While the engine opens, the file says that a rebuild is needed: a corrupt
-            // length field can make the engine abort the process on allocation, which would
-            // otherwise recur at every start. A missing control file is not created until the
-            // engine is found to be empty, because a crash here would then hide that the file was
-            // missing.
+            // Update the control file, which records whether the engine can be reused, before
+            // touching the engine. That way only `close` records a clean stop.
+            //
+            // While the engine opens, the file says that a rebuild is needed. Otherwise a corrupt
+            // length field that makes the engine abort on allocation would crash every start.
+            //
+            // If the control file is missing, do not create it until the engine is found to be
+            // empty. Otherwise a crash here would hide that it was missing.
             if !missing {
                 let mark = RebuildReason::OpenInterrupted.to_string();
                 ControlState { mark, ..running.clone() }.write(&*control_file)?;

@@ -99,7 +99,8 @@ fn finish_flushing(
                 "the journal is missing or incomplete".into(),
             )));
         }
-        // The journal was either fully applied, or torn before any row reached the engine.
+        // There is nothing to replay: the flush journal was either fully applied, or only partly
+        // written before any row reached the engine.
         _ => {}
     }
     journal_file.remove()?;

@@ -1,5 +1,5 @@
-//! Tests of flushing, frozen views and the deletion of discarded key prefixes, including kills
-//! between flush steps.
+//! Tests of memtable flushes, frozen read views, and the deletion of the rows under a discarded key
+//! prefix. Some tests kill the store between flush steps.
 
 use std::fs;
 
@@ -85,8 +85,8 @@ fn a_kill_at_any_step_of_flushing_leaves_an_entry_boundary() {
     let batches: fn() -> Persistent = Persistent::default;
     let (one_by_one, together) = (steps(batches, false), steps(batches, true));
     assert!(together >= 7 && one_by_one >= 12, "only {together} and {one_by_one} steps");
-    // With bulk ingestion, each flush takes a single step. The only other steps delete discarded
-    // rows.
+    // With bulk ingestion, each flush takes a single step. Any further steps only delete rows that
+    // the store has discarded.
     let ingested = (steps(Persistent::ingesting, false), steps(Persistent::ingesting, true));
     assert!(ingested.0 < one_by_one && ingested.1 < together, "{ingested:?} steps");
     let kills =
@@ -241,8 +241,9 @@ fn batches_shrink_while_the_engine_is_slow_and_grow_again() {
     assert_eq!(steps_for_a_memtable(), 1 + 2);
 }
 
-/// A log entry can be replaced until it is durable, and a memtable can be added at any time. The
-/// durable index must therefore be read under the memtable lock.
+/// A flush must write only log entries that are durable, because other entries can still be
+/// replaced. A memtable can be added at any time, so the flush must read the durable log index
+/// under the memtable lock.
 #[test]
 fn the_durable_index_is_read_under_the_memtable_lock() {
     let (store, _) = Persistent::default().open();
@@ -302,7 +303,7 @@ fn a_large_ingestion_pauses_between_chunks() {
     store.freeze_for_flush();
     let pauses = std::cell::Cell::new(0);
     let pause = |_| {
-        // Reads and writes continue during the pause and see all rows.
+        // While the flush is paused, reads and writes still work and see all rows.
         assert_eq!(store.read().get(&row(1, "00007")).expect("reads"), Some("v".into()));
         apply(&store, &["meanwhile"]);
         pauses.set(pauses.get() + 1);

@@ -10,7 +10,8 @@ fn popped(key: &'static str, element: &'static str) -> Reply {
     Reply::Array(vec![Reply::bulk(key), Reply::bulk(element)])
 }
 
-/// Opens a connection that is blocked in this command, as the `number`th blocked client.
+/// Sends the blocking `command` on a new connection, and waits until the server reports `number`
+/// blocked clients.
 fn block(cluster: &Cluster, wire: &mut Wire, command: &str, number: usize) -> Wire {
     let mut waiter = wire.another(cluster);
     waiter.send(command);
@@ -76,8 +77,8 @@ fn a_waiter_is_served_before_the_write_that_follows_a_push() {
         wire.ask(&format!("{push}; {thief}"));
         assert_eq!(waiter.reply(), popped("jobs", "job"), "{push}; {thief}");
     }
-    // A transaction always goes through the log, so it often shares an entry with the push of
-    // another connection.
+    // A transaction is always written to the replicated log, so it often lands in the same log
+    // entry as another connection's RPUSH.
     let mut other = wire.another(&cluster);
     for _ in 0..30 {
         let mut waiter = block(&cluster, &mut wire, "BLPOP jobs 5", 1);

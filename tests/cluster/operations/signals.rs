@@ -18,8 +18,8 @@ fn a_node_survives_sighup_sigusr_and_sigpipe() {
     cluster.call(0, &["PING"]).expect("the node still replies");
 }
 
-/// The node's wall clock is correct, and until there is a master it has no replicated clock to
-/// compare its wall clock with.
+/// The node must not report a clock offset. Its wall clock is correct, and without a master there
+/// is no replicated clock to compare it with.
 #[test]
 fn a_node_that_waits_for_its_first_master_reports_no_wrong_clock() {
     let mut cluster = Cluster::start();

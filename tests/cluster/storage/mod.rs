@@ -1,4 +1,5 @@
-//! Corrupt, full and old data directories, and commands that panic during apply.
+//! Tests of corrupt data directories, full disks, data from older releases, and commands that panic
+//! while they are applied.
 
 mod corruption;
 mod full_disk;

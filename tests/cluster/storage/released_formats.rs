@@ -28,7 +28,7 @@ fn start(dir: TempDir, engine: &'static str, settings: &str) -> Cluster {
     Cluster::start_custom(dir, 1, settings, |_| engine, "fixture")
 }
 
-/// Returns a directory that has the fixture as the data of `n1`.
+/// Unpacks `fixture` into a new temporary directory, as the data directory of node `n1`.
 fn unpack(fixture: &str) -> TempDir {
     let dir = TempDir::new().expect("create a directory");
     let node = dir.path().join("n1");
@@ -44,7 +44,8 @@ fn unpack(fixture: &str) -> TempDir {
 fn data_of_every_earlier_format_opens_without_loss() {
     for (fixture, engine) in [("version-0.1.0-sled", "sled"), ("version-0.1.0-fjall", "fjall")] {
         let mut cluster = open(fixture, engine);
-        // The second pass checks that the new version also reads what it wrote itself.
+        // The second pass checks that the current release can also read the data that it wrote in
+        // the first pass.
         for _ in 0..2 {
             let ask = |arguments: &[&str]| cluster.redis_cli(cluster.master(), arguments);
             wait_for_version(&cluster, 0, 1);
@@ -88,8 +89,9 @@ fn collections_in_their_first_format_open_without_loss() {
     }
 }
 
-/// The log has commands whose effect differs at cluster version 2. Its last entry asks for a
-/// snapshot, so the replay writes one at the same index as the old release did.
+/// The fixture's log has commands that would behave differently at cluster version 2. Its last
+/// entry requests a snapshot, so replaying it writes a snapshot at the same index as the old
+/// release did.
 #[test]
 fn a_log_of_cluster_version_1_replays_to_the_same_state() {
     // Replay once from the first snapshot, and once from the start of the log.

@@ -14,12 +14,12 @@ enum Rule {
     Exactly,
     /// Ignores the order of elements.
     Unordered,
-    /// Ignores the order of elements in the page that follows the cursor.
+    /// Compares SCAN-style replies, ignoring the order of the returned elements.
     Scan,
-    /// Compares a remaining TTL within the tolerance.
+    /// Compares remaining TTLs, allowing a difference of up to `TOLERANCE_MS`.
     Ttl,
-    /// Ignores the number of consumers. Redis 7.2 creates a consumer on every read or claim, but
-    /// 7.0 only when it delivers an entry.
+    /// Compares XINFO GROUPS replies, ignoring the number of consumers. Redis 7.2 creates a
+    /// consumer on every read or claim, but 7.0 only when it delivers an entry.
     Groups,
 }
 
@@ -29,7 +29,8 @@ impl Rule {
             b"keys" | b"hgetall" | b"hkeys" | b"hvals" | b"hrandfield" | b"smembers" | b"spop"
             | b"srandmember" | b"sinter" | b"sunion" | b"sdiff" | b"zrandmember" => Rule::Unordered,
             b"scan" | b"hscan" | b"sscan" | b"zscan" => Rule::Scan,
-            // A script without keys runs its arguments as a command.
+            // In these tests, an EVAL without keys runs its arguments as a command, so use that
+            // command's comparison rule.
             b"eval" if args.len() > 3 && args[2] == "0" => Rule::of(&args[3..]),
             b"ttl" | b"pttl" => Rule::Ttl,
             b"xinfo" if args.len() > 2 && args[1].eq_ignore_ascii_case(b"groups") => Rule::Groups,
@@ -57,8 +58,8 @@ impl Rule {
                 let ([cursor, page], [our_cursor, our_page]) = (&theirs[..], &ours[..]) else {
                     return false;
                 };
-                // A partial page cannot be compared, because the order of Redis' hash table differs
-                // with each start.
+                // A SCAN reply with a nonzero cursor cannot be compared, because the order of
+                // Redis' hash table differs each time Redis starts.
                 *cursor != Reply::bulk("0")
                     || cursor == our_cursor && Rule::Unordered.same(page, our_page)
             }

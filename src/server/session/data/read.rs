@@ -65,8 +65,8 @@ pub fn run(
         }
         Ok((reply, observed))
     });
-    // If the read failed, the lease was not confirmed, so the replies that were computed for later
-    // reads are dropped too.
+    // A failed read has not confirmed the master's lease, so also drop `ahead`, the replies
+    // precomputed for the next reads in the pipeline.
     let reply = match result {
         Ok(reply) => reply,
         Err(no_result) => return no_result.handle(cx, call.first_key()),

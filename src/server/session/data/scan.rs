@@ -6,7 +6,8 @@ use resp::Reply;
 use crate::command::parse::integer;
 use crate::server::Shared;
 
-/// Returns SCAN's arguments with the cursor replaced by its position.
+/// Returns SCAN's arguments with the client's numeric cursor replaced by the internal scan position
+/// that it stands for.
 pub fn resolve_cursor(shared: &Shared, args: &[Bytes]) -> Result<Vec<Bytes>, Reply> {
     const UNKNOWN: &str =
         "ERR unknown cursor: it has expired or belongs to another node; restart the scan at 0";
@@ -20,7 +21,8 @@ pub fn resolve_cursor(shared: &Shared, args: &[Bytes]) -> Result<Vec<Bytes>, Rep
     Ok(args)
 }
 
-/// Returns SCAN's reply with the position replaced by a new cursor.
+/// Returns SCAN's reply with its internal scan position replaced by a new numeric cursor for the
+/// client.
 pub fn assign_cursor(shared: &Shared, reply: Reply) -> Reply {
     let Reply::Array(mut parts) = reply else { return reply };
     if let Some(first) = parts.first_mut() {

@@ -101,11 +101,11 @@ fn run_queued(
     })
 }
 
-/// Returns the version of the entry format (the batch level) that a node must support to apply the
-/// transaction.
+/// Returns the version of the log entry format that a node must support to apply `transaction`.
 fn level(transaction: &Transaction) -> u8 {
-    // Assertions need the newer entry format. So do commands that change databases, because the
-    // transaction may then write the same key in two databases.
+    // Assertion commands such as AK.ASSERT need the newer log entry format. So do commands that
+    // reach another database, such as SELECT and MOVE, because the transaction may then write the
+    // same key in two databases.
     if transaction.any(|spec| spec.is_assertion() || spec.does(Behaviour::ChangesDatabase)) {
         return batch::LEVEL_BOUNDED;
     }
