@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex, MutexGuard};
 
-/// The most bytes that may be queued, which is about 40,000 log lines.
+/// The maximum number of queued bytes, which is enough for about 40,000 log lines.
 const WAITING_BYTES_MAX: usize = 4 << 20;
 /// The delay before a failed write is retried. A newly queued line triggers the retry earlier.
 const RETRY_AFTER: Duration = Duration::from_millis(250);
@@ -51,7 +51,7 @@ struct State {
 
 enum Item {
     Line(Vec<u8>),
-    /// The number of lines that were dropped at this position.
+    /// Stands in for consecutive log lines that were dropped, and holds their number.
     Gap(u64),
 }
 

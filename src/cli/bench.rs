@@ -62,7 +62,7 @@ pub struct BenchArgs {
     /// How long to run the load before measuring.
     #[arg(long, value_name = "SECONDS", default_value_t = 1)]
     pub warmup: u64,
-    /// Do not write every key first, so GET may find keys missing.
+    /// Skip writing all keys before the benchmark starts. GET may then find keys missing.
     #[arg(long)]
     pub no_fill: bool,
     /// The random seed. The same seed produces the same sequence of keys.

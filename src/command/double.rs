@@ -7,12 +7,12 @@
 const MANTISSA_BITS: i64 = 53;
 /// The binary exponent of the smallest normal number.
 const NORMAL_EXPONENT_MIN: i64 = -1022;
-/// An exponent beyond this magnitude always overflows or underflows, however many digits a command
-/// contains.
+/// A number whose exponent exceeds this magnitude always overflows or underflows, no matter how
+/// many digits its mantissa has.
 const EXPONENT_LIMIT: i64 = 1 << 40;
 
 /// Parses decimal notation, hexadecimal notation or infinity, as C's `strtod` does. Returns `None`
-/// for leading or trailing characters, and for a number that overflows or underflows to zero.
+/// if other characters surround the number, if the number overflows, or if it underflows to zero.
 pub fn parse(text: &[u8]) -> Option<f64> {
     let (negative, unsigned) = match text {
         [b'-', rest @ ..] => (true, rest),

@@ -11,7 +11,7 @@ const TO_INTEGER: f64 = 6_755_399_441_055_744.0;
 type Unary = fn(u32) -> u32;
 type Binary = fn(u32, u32) -> u32;
 
-/// Creates the library's table.
+/// Creates the Lua table that scripts see as `bit`.
 pub fn table(lua: &Lua) -> Result<Table> {
     let table = lua.create_table()?;
     let unary: [(&str, Unary); 3] =
@@ -61,7 +61,8 @@ fn bits(arguments: &mut Arguments, position: usize) -> Result<u32> {
     Ok(if number.is_finite() { (number + TO_INTEGER).to_bits() as u32 } else { 0 })
 }
 
-/// Formats the requested number of low hexadecimal digits. A negative count selects upper case.
+/// Implements `bit.tohex(x, n)`, which formats the lowest `n` hexadecimal digits of `x`. A negative
+/// `n` selects upper case.
 fn to_hex(lua: &Lua, values: MultiValue) -> Result<Value> {
     let mut arguments = Arguments::new(lua, values);
     let number = bits(&mut arguments, 1)?;

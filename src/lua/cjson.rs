@@ -58,7 +58,7 @@ impl Default for Settings {
     }
 }
 
-/// Creates the library's table.
+/// Creates the Lua table that scripts see as `cjson`.
 pub fn table(lua: &Lua, settings: Rc<Cell<Settings>>) -> Result<Table> {
     library(lua, Rc::new(lua.globals().get("next")?), settings)
 }
@@ -111,7 +111,7 @@ fn library(lua: &Lua, next: Rc<Function>, settings: Rc<Cell<Settings>>) -> Resul
             if arguments.count() > arguments_max {
                 return Err(arguments.bad(arguments_max + 1, "found too many arguments"));
             }
-            // Settings changed before an invalid argument stay changed.
+            // If an argument is invalid, the changes made for earlier arguments still take effect.
             let mut changed = shared.get();
             let results = set(&mut arguments, &mut changed);
             shared.set(changed);
@@ -160,8 +160,8 @@ fn boolean(arguments: &mut Arguments, position: usize, setting: &mut bool) -> Re
     Ok(MultiValue::from_iter([Value::Boolean(*setting)]))
 }
 
-/// Returns the index of the argument in `words`, or `None` if it is nil. `false` and `true` select
-/// the first two words.
+/// Looks up the Lua argument at `position` in `words`, and returns its index there, or `None` if
+/// the argument is nil. `false` and `true` select the first and the second word.
 fn option(arguments: &mut Arguments, position: usize, words: &[&str]) -> Result<Option<usize>> {
     match arguments.get(position) {
         None | Some(Value::Nil) => return Ok(None),

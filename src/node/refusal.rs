@@ -11,21 +11,22 @@ pub enum Refusal {
     },
     /// Not applied: no master is known, or the master has lost its quorum.
     ClusterDown(&'static str),
-    /// Not applied: a temporary condition, such as a handover or a timeout in the queue.
+    /// The request was not applied because of a temporary condition, such as a leadership transfer
+    /// or a timeout while it was queued.
     TryAgain(&'static str),
     /// Not applied: this node is not ready yet.
     Loading(&'static str),
     /// Not applied: writes are refused because the disk is nearly full.
     Misconf(&'static str),
-    /// Not applied: nodes that every write needs are unresponsive.
+    /// The write was not applied, because nodes that must acknowledge every write are unresponsive.
     NoReplicas(String),
     /// The write was proposed, and it is unknown whether it will be chosen.
     Uncertain,
 }
 
 impl Refusal {
-    /// The node skipped a command that panicked, and does not know yet whether the other nodes
-    /// skipped it too.
+    /// The error for requests while this node has skipped a command that panicked, and does not
+    /// know yet whether the other nodes skipped it too.
     pub const UNCONFIRMED: Refusal =
         Refusal::TryAgain("this node is recovering from an internal error in a command");
 }

@@ -1,4 +1,5 @@
-//! The status that the driver publishes for sessions, `INFO`, `ROLE` and `arakoon status`.
+//! The node status that the consensus driver publishes for client sessions, `INFO`, `ROLE` and
+//! `arakoon status`.
 
 use super::clock::StampFloor;
 use super::message::SnapshotId;
@@ -10,7 +11,7 @@ use crate::paxos::{Ballot, FollowerStatus, Incarnation, Index, NodeId, Rank};
 /// A node's role, as `docs/paxos.md` defines it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// The leader, while its lease holds. It serves clients.
+    /// The node is the Paxos leader and holds a valid lease, so it serves clients.
     Master,
     /// The node has won the election, but does not serve clients: it is not ready yet, or its lease
     /// has expired.
@@ -46,7 +47,7 @@ pub enum HandOverState {
     None,
     /// The node that is to become the master is catching up, and clients are still served.
     Waiting,
-    /// Writes are paused.
+    /// The master has paused writes in order to hand leadership over to another node.
     Holding,
 }
 
@@ -64,14 +65,14 @@ impl HandOverState {
 /// The progress of a snapshot transfer to this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CatchUp {
-    /// The bytes received and stored.
+    /// The number of bytes of the snapshot that have been received and stored so far.
     pub kept_bytes: u64,
-    /// The size of the file; 0 if it is not known yet.
+    /// The size of the snapshot file being fetched; 0 if it is not known yet.
     pub size_bytes: u64,
 }
 
-/// The state of a node after one iteration of the driver's loop. It is immutable, and replaced as a
-/// whole.
+/// A node's status after one iteration of the consensus driver's event loop. It is immutable, and
+/// replaced as a whole.
 #[derive(Clone, Debug)]
 pub struct Status {
     /// The node's role.
@@ -79,13 +80,13 @@ pub struct Status {
     /// Reads and writes are served while the boot clock is below this time; 0 if the node does not
     /// serve.
     pub serving_until_us: u64,
-    /// The index of this master's first entry. A read may only use a view that includes this entry:
-    /// an older view may lack writes that earlier masters acknowledged, even if the lease is valid
-    /// now.
+    /// The index of the first log entry of this master's term. A read may only use a view of the
+    /// store that includes that entry. An older view may lack writes that earlier masters
+    /// acknowledged, even if the lease is valid now.
     pub serving_from: Index,
-    /// The error for requests that arrive while the node does not serve.
+    /// The error that clients get while this node cannot serve requests.
     pub refusal: Refusal,
-    /// The error for writes, if they are refused although reads are served.
+    /// The error that writes get while this node serves reads but refuses writes.
     pub write_refusal: Option<Refusal>,
     /// A lower bound on the replicated clock, which clients use as the current time until the next
     /// status is published.
@@ -96,7 +97,7 @@ pub struct Status {
     /// The microseconds since the last message from the leader; 0 if this node leads or knows no
     /// leader.
     pub leader_silent_us: u64,
-    /// The state of a planned handover.
+    /// The progress of a planned leadership transfer, such as FAILOVER.
     pub handover: HandOverState,
     /// The highest ballot that this node has promised.
     pub ballot: Ballot,
@@ -125,7 +126,7 @@ pub struct Status {
     pub queued: usize,
     /// This node's newest snapshot.
     pub snapshot: Option<SnapshotId>,
-    /// An index at which two nodes' snapshots differ, and one of these nodes.
+    /// A log index at which the snapshots of two nodes differ, and the id of one of the two nodes.
     pub snapshot_mismatch: Option<(Index, NodeId)>,
     /// The index, if any, at which the leader's log contradicts an entry that this node knows to be
     /// chosen.
@@ -140,8 +141,8 @@ pub struct Status {
     pub bootstrap_missing: Vec<NodeId>,
     /// The unresponsive nodes that keep writes from being acknowledged, according to the master.
     pub updates_lack: Vec<NodeId>,
-    /// The boot clock time at which this node last led or knew a leader; 0 if it has not since it
-    /// started.
+    /// When this node last was the leader or knew of one, on the boot clock; 0 if neither has
+    /// happened since it started.
     pub followed_until_us: u64,
     /// The known offset of the replicated clock from real time, in ms; positive if the replicated
     /// clock is ahead.

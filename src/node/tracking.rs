@@ -21,12 +21,13 @@ pub struct TrackingClient {
 pub struct TrackingClients(Vec<(Range<u32>, TrackingClient)>);
 
 impl TrackingClients {
-    /// Records that a client sent the `count` commands starting at index `before`.
+    /// Records that `tracking_client` sent `count` consecutive commands of a batch, starting at
+    /// position `before`.
     pub fn push(&mut self, before: u32, count: u32, tracking_client: TrackingClient) {
         self.0.push((before..before + count, tracking_client));
     }
 
-    /// Appends the ranges of `others`, adding `before` to their indexes.
+    /// Appends the command ranges of `others`, shifting their indexes up by `before`.
     pub fn append(&mut self, before: u32, others: &TrackingClients) {
         let moved = |(items, tracking_client): &(Range<u32>, TrackingClient)| {
             (before + items.start..before + items.end, *tracking_client)
@@ -34,7 +35,8 @@ impl TrackingClients {
         self.0.extend(others.0.iter().map(moved));
     }
 
-    /// Returns the mapping for the commands in `range`, renumbered from 0.
+    /// Returns the tracking clients of the commands in `range`, with the command indexes shifted to
+    /// start at 0.
     pub fn slice(&self, range: Range<u32>) -> TrackingClients {
         let clipped = |(items, tracking_client): &(Range<u32>, TrackingClient)| {
             let (start, end) = (items.start.max(range.start), items.end.min(range.end));
@@ -43,8 +45,8 @@ impl TrackingClients {
         TrackingClients(self.0.iter().filter_map(clipped).collect())
     }
 
-    /// Returns the client that sent the command at this index, if that client has CLIENT TRACKING
-    /// enabled.
+    /// Returns the client that sent the command at index `item` of the batch, if that client has
+    /// CLIENT TRACKING enabled.
     pub fn of(&self, item: u32) -> Option<TrackingClient> {
         let at = self.0.partition_point(|(items, _)| items.end <= item);
         self.0
@@ -53,7 +55,8 @@ impl TrackingClients {
             .map(|(_, tracking_client)| *tracking_client)
     }
 
-    /// Returns whether any of the clients has its reads tracked.
+    /// Returns whether any of the clients wants invalidation messages for the keys that its
+    /// commands read.
     pub fn tracks_any_reads(&self) -> bool {
         self.0.iter().any(|(_, tracking_client)| tracking_client.reads)
     }

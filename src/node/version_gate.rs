@@ -19,11 +19,11 @@ pub struct VersionSettings {
     pub raise_after_us: Option<u64>,
 }
 
-/// The members' versions as one node sees them.
+/// The cluster versions that the members support, as known to one node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MemberVersions {
-    /// The highest version that each member supports, by member id. `None`: the member is not
-    /// connected.
+    /// The highest cluster version that each member supports, by member id. It is `None` for a
+    /// member that is not connected.
     pub highest: Vec<Option<u16>>,
     /// The time until the version that all members support is adopted automatically. `None`:
     /// automatic upgrades are disabled.
@@ -36,8 +36,8 @@ impl MemberVersions {
         self.highest.iter().map(|version| version.unwrap_or(0)).min().unwrap_or(0)
     }
 
-    /// Describes the members that keep the cluster from reaching a version, if any. `names` are in
-    /// member id order.
+    /// Describes the members, if any, that prevent an upgrade to cluster version `wanted`. `names`
+    /// lists the members' names in id order.
     pub fn obstacles<'a>(
         &self,
         wanted: u16,
@@ -58,7 +58,7 @@ pub(super) struct VersionGate {
     members: MemberVersions,
     /// The time since which [`MemberVersions::agreed`] has had its current value.
     agreed_since_us: u64,
-    /// The version that a client has asked for.
+    /// The highest cluster version that a client has asked for.
     requested: u16,
     /// Whether the cluster is new, and may therefore upgrade without waiting. It is new if this
     /// node has led it while it had no data, and no member is limited to cluster version 0.
@@ -79,8 +79,9 @@ impl VersionGate {
         &self.members
     }
 
-    /// Records the highest version of every member, in member id order. `leads_empty_cluster` means
-    /// that this node is the master and no entry that carries commands has ever been applied.
+    /// Records the highest cluster version that each member supports. `highest` is in member id
+    /// order. `leads_empty_cluster` means that this node is the master and has never applied a log
+    /// entry that carries commands.
     pub fn observe(
         &mut self,
         highest: impl Iterator<Item = Option<u16>>,
@@ -104,12 +105,12 @@ impl VersionGate {
             self.settings.raise_after_us.map(|us| us.saturating_sub(waited_us));
     }
 
-    /// Records that a client needs this version now.
+    /// Records that a client needs cluster version `version` now.
     pub fn request(&mut self, version: u16) {
         self.requested = self.requested.max(version);
     }
 
-    /// Returns the version to propose in a cluster that is at `current`, if an upgrade is due.
+    /// Returns the cluster version to upgrade to, if an upgrade from version `current` is due.
     pub fn due(&self, current: u16) -> Option<u16> {
         let agreed = self.members.agreed();
         let has_waited = self.members.raise_in_us == Some(0);

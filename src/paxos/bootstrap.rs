@@ -36,8 +36,8 @@ pub(super) struct Bootstrap {
     discover_at_us: u64,
 }
 
-/// Returns whether `members` belong to the cluster that existed before `arakoon recover` started a
-/// new log at `origin`.
+/// Returns whether the member incarnations (disk lifetime ids) in `members` are those of the old
+/// cluster, from before `arakoon recover` started a new log at `origin`.
 fn predate_recovery(members: &[Incarnation], origin: Position) -> bool {
     let Ballot { node, incarnation, .. } = origin.ballot;
     members.get(usize::from(node.0)).is_some_and(|member| *member < incarnation)
@@ -68,10 +68,12 @@ impl Replica {
         }
     }
 
-    /// Requests a restart with a higher incarnation (the number that identifies one lifetime of a
-    /// node's disk) if the ballot of `origin` names a later incarnation of this member. `origin` is
-    /// the position where a recovered cluster's log starts. The case can arise if the recovered
-    /// node loses its disk and its wall clock goes back. Returns whether a restart was requested.
+    /// Requests a restart with a higher incarnation (the id of one lifetime of a node's disk) if
+    /// this node's incarnation is below the one that its ballot in `origin` records. Returns
+    /// whether a restart was requested.
+    ///
+    /// `origin` is the position at which the log starts after disaster recovery. The incarnation
+    /// can be too low if the recovered node loses its disk and its wall clock goes back.
     fn restart_if_below(&mut self, origin: Position) -> bool {
         let Ballot { node, incarnation, .. } = origin.ballot;
         let below = node == self.settings.node && incarnation > self.settings.incarnation;
@@ -93,7 +95,8 @@ impl Replica {
 
     pub(super) fn begin_bootstrap(&mut self) {
         self.bootstrap.discover_at_us = self.now_us;
-        // An earlier release may have saved the old cluster's members on a recovered node.
+        // After `arakoon recover`, an earlier release may have saved the old cluster's member list
+        // on this node. Discard that list.
         let base = self.log.base();
         self.leave_cluster_before(base);
         if self.state.members.is_empty() && !self.restart_if_below(base) {
@@ -146,8 +149,8 @@ impl Replica {
             self.leave_cluster_before(base);
         }
         if !self.state.members.is_empty() {
-            // The peer that let this node join may not have known of a later incarnation (disk
-            // lifetime) of this member, so check every reply for one.
+            // The cluster may know a later incarnation (disk lifetime id) of this member, even if
+            // the peer that let this node join did not. Therefore check every reply for one.
             let own_index = usize::from(self.settings.node.0);
             let known = members.get(own_index).copied().unwrap_or_default().max(newest);
             if !self.state.voting && known > self.settings.incarnation {

@@ -1,9 +1,9 @@
 //! The leader: replicates entries, counts votes, and renews the lease.
 //!
 //! This is phase 2 of "Paxos Made Simple", section 2.2, for a whole log. Each entry is sent to all
-//! followers as soon as it is proposed, as far as their windows allow. A silent follower gets only
-//! heartbeats. A follower that has missed entries is probed with one chunk at a time. A follower
-//! whose next entry has been compacted is told to fetch a snapshot.
+//! followers as soon as it is proposed, within each follower's limit on data in flight. An
+//! unresponsive follower gets only heartbeats. A follower that has missed entries is probed with
+//! one chunk at a time. A follower whose next entry has been compacted is told to fetch a snapshot.
 
 use super::message::Message;
 use super::progress::{Flow, Progress};
@@ -15,9 +15,9 @@ use crate::planted::{Bug, plants};
 /// A leader steps down if a quorum replies to its heartbeats but no entry is chosen for this long,
 /// or for four leases if that is longer.
 const STUCK_US_MIN: u64 = 2_000_000;
-/// A leader that gets no entry chosen steps down after a timeout. That timeout doubles each time it
-/// fires, at most this many times, so that elections do not interrupt reads every few seconds when
-/// no leader can get entries chosen.
+/// The maximum number of times that the step-down timeout doubles. A leader steps down if it gets
+/// no entry chosen within that timeout, which then doubles. The backoff keeps elections from
+/// interrupting reads every few seconds when no leader can make progress.
 const STUCK_DOUBLINGS_MAX: u32 = 5;
 
 /// A learner is admitted as a voter once it lags at most this many chosen entries behind. The lag
@@ -48,15 +48,14 @@ pub(super) struct LeaderState {
     elected_at_us: u64,
     /// The last time at which an entry was chosen, or at which no entry was pending.
     chosen_at_us: u64,
-    /// The most bytes that were in flight to one follower since `chosen_at_us`. The peak is used
-    /// because the bytes currently in flight drop whenever entries are resent, and so understate
-    /// the followers' work.
+    /// The peak number of bytes in flight to any one follower since `chosen_at_us`. The current
+    /// number would understate the followers' work, because it drops whenever entries are resent.
     pending_bytes: usize,
     /// The index up to which the leader's own log is durable. The leader's own vote counts up to
     /// here.
     own: Index,
-    /// The total size of the values proposed under this ballot. Its growth determines how fast
-    /// lagging followers are sent entries.
+    /// The total size of the values proposed under this ballot. The leader uses its growth to pace
+    /// the entries that it sends to lagging followers.
     pub proposed_bytes: u64,
 }
 
@@ -77,7 +76,8 @@ impl LeaderState {
         }
     }
 
-    /// Returns the best successor: the recently heard voter with the longest matching log.
+    /// Returns the best node to take over as leader. Of the voters that have replied within the
+    /// last second, it is the one with the longest matching log.
     pub fn successor(&self, now_us: u64) -> Option<NodeId> {
         self.progress
             .iter()
@@ -158,7 +158,8 @@ impl Replica {
         self.tick_leader();
     }
 
-    /// Counts this node's own vote once all entries appended so far are durable.
+    /// Arranges for the leader's own vote to be counted as soon as all entries appended so far are
+    /// durable.
     pub(super) fn own_vote(&mut self) {
         let Role::Leader(leading) = &self.role else { return };
         let (ballot, end) = (leading.ballot, self.log.last().index);
@@ -193,8 +194,8 @@ impl Replica {
             return None;
         }
         if incarnation > progress.incarnation {
-            // The follower has lost its disk, so the previous incarnation's progress no longer
-            // counts.
+            // The follower has lost its disk, so reset the replication progress that was recorded
+            // for it.
             progress.incarnation = incarnation;
             progress.matched = Index(0);
             progress.votes = false;
@@ -235,14 +236,16 @@ impl Replica {
         base_us << self.stuck_count.min(STUCK_DOUBLINGS_MAX)
     }
 
-    /// Returns whether entries have waited too long for votes although enough followers reply and
-    /// have healthy disks. Another leader may do better then. This happens when the network drops
-    /// large packets, because heartbeats are small and use their own connection.
+    /// Returns whether entries have waited too long for votes, although enough followers reply and
+    /// have healthy disks. Another leader may then do better. For example, a network that drops
+    /// large packets blocks entries but not heartbeats, which are small and use their own
+    /// connection.
     fn is_stuck(&mut self) -> bool {
         let (now_us, lease_us) = (self.now_us, self.settings.lease_us);
         let has_pending = self.log.last().index > self.chosen;
-        // Time spent waiting for a slow local disk does not count, because `tick_leader` handles
-        // that case. The timeout grows by one second for each MB in flight.
+        // Time spent waiting for a slow local disk does not count toward the leader's step-down
+        // timeout, because `tick_leader` handles that case. The timeout grows by one second for
+        // each MB in flight.
         let own_disk_is_healthy = self.disk_stall_us() <= lease_us;
         let timeout_us = self.stuck_timeout_us();
         let Role::Leader(leading) = &mut self.role else { return false };
@@ -274,8 +277,8 @@ impl Replica {
         }
     }
 
-    /// Returns whether this leader and the followers that satisfy `is_included` form an accept
-    /// quorum.
+    /// Returns whether this leader and the followers that satisfy `is_included` form a quorum that
+    /// could choose (commit) an entry.
     fn could_choose(&self, is_included: impl Fn(&Progress) -> bool) -> bool {
         let Role::Leader(leading) = &self.role else { return false };
         let mut voting = NodeSet::from_iter([self.settings.node]);
@@ -299,9 +302,9 @@ impl Replica {
         self.renew_lease();
     }
 
-    /// Resends entries that were not acknowledged in time, starting with the oldest, one message at
-    /// a time. This includes the single Accepts that probe a follower's log, because an idle leader
-    /// sends nothing else that would make up for a lost probe.
+    /// Resends entries that were not acknowledged in time, oldest first and one message at a time.
+    /// An Accept message that probes where a follower's log matches is resent too, because an idle
+    /// leader sends nothing else that could replace it.
     fn resend(&mut self) {
         let now_us = self.now_us;
         let Role::Leader(leading) = &mut self.role else { return };
@@ -370,8 +373,8 @@ impl Replica {
         self.send(to, Message::Accept { ballot, previous, entries, chosen, adopted });
     }
 
-    /// Returns the newest incarnation of a member that this node has heard from or that is recorded
-    /// in its log.
+    /// Returns the highest incarnation (disk lifetime id) of the member `node` that this node has
+    /// seen, in a message or in its log.
     pub(super) fn newest_heard(&self, node: NodeId) -> Incarnation {
         let known = self.latest_incarnation(node);
         let Role::Leader(leading) = &self.role else { return known };
@@ -393,8 +396,8 @@ impl Replica {
         progress.votes && self.is_member(progress.node, progress.incarnation)
     }
 
-    /// Extends the lease. It runs from the send time of the newest heartbeat that a quorum has
-    /// granted, and is shortened to allow for clock drift.
+    /// Extends the lease. The lease starts at the send time of the newest heartbeat for which a
+    /// quorum has granted it, and is shortened to allow for clock drift.
     fn renew_lease(&mut self) {
         let me = self.settings.node;
         let span_us = self.settings.shortened(self.settings.lease_us);
@@ -415,8 +418,9 @@ impl Replica {
         }
     }
 
-    /// Drops the lease and asks for a new one. Call this when the clock may have stopped, as in a
-    /// paused virtual machine: the grants may then have expired although the clock says otherwise.
+    /// Drops the leader's lease and asks the followers for a new one. Call this when the clock may
+    /// have stopped, as in a paused virtual machine, because the lease may then have expired
+    /// without the clock showing it.
     pub fn distrust_lease(&mut self, now_us: u64) {
         // Advance the time past the send time of every heartbeat so far, so that late replies to
         // those heartbeats are ignored.
@@ -488,9 +492,9 @@ impl Replica {
         }
     }
 
-    /// Advances the chosen index. An entry is chosen once a quorum holds it in logs whose accepted
-    /// ballot is this leader's. Unlike in Raft, this also applies to entries of earlier leaders,
-    /// because elections rank logs by accepted ballot and not by their last entry.
+    /// Advances the chosen (committed) index. An entry is chosen once a quorum of nodes holds it
+    /// and has accepted this leader's ballot. Unlike in Raft, this also applies to entries of
+    /// earlier leaders, because elections rank logs by accepted ballot and not by their last entry.
     fn count_votes(&mut self) {
         let me = self.settings.node;
         let chosen = self.chosen;
@@ -520,7 +524,7 @@ impl Replica {
         }
     }
 
-    /// Sends each follower the entries it lacks, as far as its window allows.
+    /// Sends each follower the entries that it lacks, up to its limit on bytes in flight.
     pub(super) fn replicate(&mut self) {
         if !self.is_leader() {
             return;
@@ -577,8 +581,8 @@ impl Replica {
         self.send(progress.node, accept);
     }
 
-    /// Delivers the result of a [`ReadRequest`]. `entries` is empty if the transaction log no
-    /// longer holds them.
+    /// Handles the entries that were read from the transaction log for a [`ReadRequest`]. `entries`
+    /// is empty if the log no longer holds them.
     pub fn entries_read(&mut self, now_us: u64, request: ReadRequest, entries: Vec<Entry>) {
         self.tick(now_us);
         let fits = entries.first().is_none_or(|entry| entry.index == request.from)
@@ -602,7 +606,7 @@ impl Replica {
         if let Some(progress) = leading.progress.iter_mut().find(|progress| progress.node == node)
             && let Flow::Reading { streams } = progress.flow
         {
-            // If the read returned nothing, retry after a pause.
+            // If no entries could be read from the log for the follower, retry after a pause.
             progress.flow = match (entries.is_empty(), streams) {
                 (true, _) => Flow::Probe { waiting_until_us: self.now_us + resend_us },
                 (false, true) => Flow::Stream,

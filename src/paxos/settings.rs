@@ -15,7 +15,8 @@ pub const LEASE_US_MAX: u64 = 60_000_000;
 pub struct Settings {
     /// This node's member id.
     pub node: NodeId,
-    /// This node's incarnation.
+    /// This node's incarnation: the id of the current lifetime of its disk, which rises whenever
+    /// the node loses its data.
     pub incarnation: Incarnation,
     /// The number of members in the cluster.
     pub member_count: usize,
@@ -99,9 +100,9 @@ impl Settings {
     }
 }
 
-/// Returns the extra time to add to timeouts while this many bytes are being written and synced: a
-/// quarter of a second for each whole MiB. A busy or throttled disk is then not mistaken for a
-/// failed one.
+/// Returns the extra time to add to timeouts while `bytes` bytes are being written and synced: a
+/// quarter of a second for each whole MiB. This keeps a busy or throttled disk from being mistaken
+/// for a failed one.
 pub fn large_write_us(bytes: usize) -> u64 {
     (bytes >> 20) as u64 * 250_000
 }

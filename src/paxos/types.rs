@@ -53,16 +53,16 @@ impl fmt::Display for Index {
     }
 }
 
-/// Identifies one attempt by one incarnation of a node to become the leader. Ballots are ordered by
-/// round first and are never reused ("Paxos Made Simple", 2.5: "different proposers choose their
-/// numbers from disjoint sets").
+/// Identifies one attempt by a node to become the leader. It includes the node's incarnation (the
+/// id of one lifetime of its disk). Ballots are ordered by round first and are never reused ("Paxos
+/// Made Simple", 2.5: "different proposers choose their numbers from disjoint sets").
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Ballot {
-    /// A counter that grows with each attempt. It is 0 only in [`Ballot::ZERO`].
+    /// A counter that grows with each election attempt. It is 0 only in [`Ballot::ZERO`].
     pub round: u64,
     /// The node that owns the ballot.
     pub node: NodeId,
-    /// The incarnation of the node that owns the ballot.
+    /// The incarnation (disk lifetime id) of the node that owns the ballot.
     pub incarnation: Incarnation,
 }
 
@@ -98,17 +98,18 @@ pub struct Position {
 /// because a deposed leader's log may end in entries that were never chosen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rank {
-    /// The ballot of the latest leader that this log has caught up with, meaning that it contains
-    /// every entry that the leader had when it was elected.
+    /// The ballot of the latest leader that this log has caught up with. A log has caught up once
+    /// it contains every entry that the leader had when it was elected.
     pub ballot: Ballot,
     /// The index of the last entry.
     pub index: Index,
 }
 
 impl Rank {
-    /// Returns the rank of a log that ends at `last`. A node that is still catching up keeps its
-    /// old `accepted` ballot. If its last entry has a later ballot, that ballot is used instead,
-    /// because the log then holds everything that the later leader started with.
+    /// Returns the rank of a log that ends at `last`, which says how up to date the log is. The
+    /// rank uses the later of `accepted` and the last entry's ballot. A node that is still catching
+    /// up keeps its old `accepted` ballot, but a log with an entry from a later leader holds
+    /// everything that this leader started with.
     pub fn new(accepted: Ballot, last: Position) -> Rank {
         Rank { ballot: accepted.max(last.ballot), index: last.index }
     }
@@ -133,7 +134,8 @@ impl Rank {
 pub enum Value {
     /// A new leader's first entry. Once it is chosen, so are all entries before it.
     Establish {
-        /// The incarnation of each member, as known to the leader. Later Admit entries override it.
+        /// The incarnation (disk lifetime id) of each member, as known to the leader. Later `Admit`
+        /// entries override these values.
         members: Vec<Incarnation>,
     },
     /// Client commands in the encoding of `command::batch`. The protocol does not interpret them.
@@ -143,7 +145,8 @@ pub enum Value {
     Admit {
         /// The member's id.
         node: NodeId,
-        /// The incarnation that may vote once this entry is chosen.
+        /// The member's new incarnation (the id of one lifetime of its disk), which may vote once
+        /// this entry is chosen.
         incarnation: Incarnation,
     },
 }
@@ -182,18 +185,19 @@ impl Entry {
 pub struct DurableState {
     /// Messages with a lower ballot than this are rejected.
     pub promised: Ballot,
-    /// The ballot of the latest leader that this node has caught up with, meaning that it holds
-    /// every entry that the leader had when it was elected. Elections compare logs by this ballot
-    /// first.
+    /// The ballot of the latest leader that this node has caught up with. A node has caught up once
+    /// it holds every entry that the leader had when it was elected. Elections compare logs by this
+    /// ballot first.
     pub accepted: Ballot,
-    /// The longest lease ever granted, in microseconds. A restarted node waits this long before it
-    /// promises, because it does not know when it last granted a lease.
+    /// The longest lease that this node has ever granted, in microseconds. After a restart, the
+    /// node waits this long before it promises a ballot, because it does not know when it last
+    /// granted a lease.
     pub lease_bound_us: u64,
     /// The incarnation of each member that may vote, ordered by id. The list is empty until this
     /// node has joined or bootstrapped a cluster.
     pub members: Vec<Incarnation>,
-    /// Whether this node may vote: it took part in the bootstrap, or its log holds a chosen Admit
-    /// entry for its current incarnation.
+    /// Whether this node may vote. It may if it took part in the cluster's bootstrap, or if its log
+    /// holds a chosen `Admit` entry for its current incarnation (disk lifetime).
     pub voting: bool,
 }
 

@@ -11,9 +11,8 @@ use super::config::PeersConfig;
 use super::versions::PeerVersions;
 use crate::paxos::{Incarnation, Membership, NodeId};
 
-/// If neither node knew its cluster's identity during the handshake, this node reconnects this long
-/// after it learns the identity, so that the two nodes can check that they belong to the same
-/// cluster.
+/// The delay between learning the cluster's identity and repeating a handshake in which neither
+/// node knew it. The new handshake lets the two nodes check that they belong to the same cluster.
 const REPEAT_HANDSHAKE_AFTER: Duration = Duration::from_secs(10);
 
 /// A node's description of its cluster, sent in the handshake. Nodes of cluster version 0 send
@@ -29,8 +28,8 @@ pub struct ClusterDescription {
     pub members: Vec<String>,
 }
 
-/// Returns the highest cluster version that a peer supports. A peer that sends no description
-/// supports only version 0.
+/// Returns the highest cluster version that a peer supports. A peer whose handshake has no
+/// `ClusterDescription` supports only version 0.
 pub(super) fn version_of(description: Option<&ClusterDescription>) -> u16 {
     description.map_or(0, |description| description.version)
 }
@@ -72,7 +71,7 @@ impl HandshakeState {
     /// cluster's identity only afterwards, the peer may turn out to belong to another cluster.
     pub(super) async fn handshake_outdated(&self, ours: Option<u128>, theirs: Option<u128>) {
         let mut identity = self.identity.subscribe();
-        // This cannot fail, because `self` holds the sender.
+        // `wait_for` cannot fail, because `self` keeps the watch channel's sender alive.
         let known = identity.wait_for(|known| *known != ours).await.map_or(ours, |known| *known);
         match theirs {
             Some(_) if theirs == known => std::future::pending().await,
@@ -92,8 +91,8 @@ impl HandshakeState {
         }
     }
 
-    /// Records a peer's incarnation number, and returns the highest number seen from that peer so
-    /// far.
+    /// Records a peer's incarnation, a number that rises whenever the peer loses its disk. Returns
+    /// the highest incarnation seen from that peer so far.
     pub(super) fn note_incarnation(&self, from: NodeId, incarnation: Incarnation) -> Incarnation {
         let Some(peer) = self.peer(from) else { return incarnation };
         let mut newest = peer.newest_incarnation.lock();

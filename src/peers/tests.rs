@@ -79,7 +79,7 @@ async fn listeners(count: usize) -> (Vec<TcpListener>, PeersConfig) {
     (listeners, config)
 }
 
-/// Returns `config` as the member with this id sees it.
+/// Returns a copy of `config` for the member whose id is `node`.
 fn config_of(config: &PeersConfig, node: u8) -> PeersConfig {
     let members = config.membership.iter().map(|(_, member)| member.clone()).collect();
     let membership = Arc::new(Membership::new("test".to_owned(), members, NodeId(node)));
@@ -390,8 +390,8 @@ async fn an_empty_node_learns_the_member_order() {
     drop(peers);
 }
 
-/// A second process uses the name n2 with another disk. Its incarnation number is higher, so it
-/// replaces the first process.
+/// A second process uses the node name n2 with another disk. Its incarnation (disk lifetime id) is
+/// higher, so it replaces the first process.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_older_of_two_nodes_with_one_name_is_refused() {
     let (mut nodes, config) = start_all(2).await;

@@ -23,7 +23,7 @@ use super::DecodeError::{Format, Invalid};
 use super::strings::{Reader, put_length, put_string};
 use super::{DecodeError, Field, listpack};
 
-/// Redis rejects fields with a later expiry time.
+/// The latest expiry time of a hash field that Redis accepts, as Unix time in milliseconds.
 const DEADLINE_MS_MAX: u64 = (1 << 48) - 1;
 
 const NAMES_PACKED: u64 = 0;
@@ -70,7 +70,8 @@ pub(super) fn from_valkey(rest: &mut Reader) -> Fields {
         let field = field(rest, 0)?;
         let deadline_ms = match i64::from_le_bytes(rest.array()?) {
             -1 => 0,
-            // Valkey's 0 is a time in the past, whereas 0 in [`Field`] means no expiry.
+            // In a Valkey dump, an expiry time of 0 is in the past, but in [`Field`] 0 means no
+            // expiry. Use 1 instead.
             0 => 1,
             deadline_ms => u64::try_from(deadline_ms).map_err(|_| Format)?,
         };

@@ -103,7 +103,7 @@ pub enum DecodeError {
     /// A compressed string exceeds the maximum length of a value.
     #[error("the payload has a string of more than 16 MiB")]
     TooLong,
-    /// No supported server writes this type.
+    /// The value's RDB type code is not one that any supported server writes.
     #[error("type {0} is unknown")]
     UnknownType(u8),
     /// The total decompressed size exceeds the limit.
@@ -135,7 +135,7 @@ impl Rules {
 pub enum Checksum {
     /// The checksum matches.
     Right,
-    /// The checksum field is 0 and does not match.
+    /// The payload's checksum field is 0, although the computed checksum is not.
     Zero,
     /// The checksum does not match.
     Wrong,
@@ -146,7 +146,7 @@ pub enum Checksum {
 pub struct Dump {
     /// The type byte and the value.
     body: Bytes,
-    /// The RDB version in the footer.
+    /// The RDB version in the DUMP payload's footer.
     pub version: u16,
     /// The result of verifying the checksum.
     pub checksum: Checksum,

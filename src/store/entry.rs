@@ -184,10 +184,10 @@ impl Rows for EntryRows {
     ) -> Result<(), StoreError> {
         let mut memtables = self.memtables();
         if !memtables.request_sort(first, end) {
-            // Sorting the memtables needs the write lock, so it would deadlock if this scan were
-            // nested in another. That cannot happen. Only scans of user keys or collection nodes
-            // need a sort; if the outer scan is of that kind, it has already sorted, and no caller
-            // nests such a scan in a scan of other rows.
+            // Sorting the memtables takes the write lock, which would deadlock inside another scan.
+            // That cannot happen, because only scans of user keys or of collections' tree nodes
+            // need a sort. An outer scan of those rows has already sorted the memtables, and no
+            // caller starts such a scan inside a scan of other rows.
             drop(memtables);
             self.shared.sort_memtables();
             memtables = self.memtables();
@@ -256,8 +256,8 @@ impl RowsMut for EntryRows {
         };
         let outer = self.savepoints.last().map(|outer| outer.number);
         let undo_log = self.undo_log.drain(begin..);
-        // The enclosing savepoint takes over the undo records, except for rows that it wrote
-        // itself, because it already has older undo records for those rows.
+        // Move the undo records to the enclosing savepoint. Skip the rows that the enclosing
+        // savepoint wrote itself, because it already has older undo records for them.
         if let Some(outer) = outer {
             let new: Vec<_> = undo_log.filter(|(_, before)| is_before(before, outer)).collect();
             self.undo_log.extend(new);

@@ -48,7 +48,7 @@ pub(super) fn space_range(space: u32) -> ([u8; 4], Option<[u8; 4]>) {
     (space.to_be_bytes(), space.checked_add(1).map(u32::to_be_bytes))
 }
 
-/// Decodes the index in a value of [`MARKER`] or [`FLUSHING`].
+/// Decodes the log index that is stored in the metadata row [`MARKER`] or [`FLUSHING`].
 pub(super) fn index_of(value: &[u8]) -> Option<u64> {
     Some(u64::from_le_bytes(value.try_into().ok()?))
 }

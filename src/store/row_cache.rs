@@ -16,12 +16,12 @@ use parking_lot::RwLock;
 
 use super::memtable::changes::{COPIED_BYTES_MAX, HashedKey, prefetch_value};
 
-/// Larger values are not cached.
+/// The size of the largest value that the row cache stores.
 pub(super) const CACHED_VALUE_BYTES_MAX: usize = 64 << 10;
-/// Rows with longer keys are not cached.
+/// The maximum length of a row key that the cache stores.
 const CACHED_ROW_BYTES_MAX: usize = u16::MAX as usize;
-/// The approximate overhead per row: its slot, spare capacity, its index entry and allocator
-/// padding.
+/// The approximate memory overhead per cached row: its slot, spare capacity, its hash table bucket
+/// and allocator padding.
 const OVERHEAD_BYTES: usize = 64;
 /// The value at which a row's use count, which drives CLOCK eviction, saturates.
 const USES_MAX: u8 = 3;
@@ -129,7 +129,8 @@ impl Shard {
         let position = u32::try_from(self.slots.len()).expect("a shard holds only a few MiB");
         let hash = widened(slot.hash);
         if self.slots.len() == self.slots.capacity() {
-            // Grow by less than double, because slots are a large part of a row's overhead.
+            // Grow by less than double, because the `slots` vector accounts for much of the memory
+            // overhead per cached row.
             self.slots.reserve_exact((self.slots.len() / GROWTH_DIVISOR).max(CAPACITY_MIN));
         }
         self.slots.push(slot);
@@ -204,16 +205,17 @@ impl RowCache {
         Some(look(slot))
     }
 
-    /// Prefetches the rows with these hashes, and up to `value_bytes` of each value, into the CPU
-    /// cache. It loads all index entries, then all slots, then all values, so that the loads in
-    /// each pass are independent and their cache misses overlap.
+    /// Prefetches the rows whose key hashes are in `hashes`, and up to `value_bytes` of each value,
+    /// into the CPU cache. It loads all hash table buckets first, then the rows' slots, then their
+    /// values. The loads within each pass are thus independent, and their cache misses overlap.
     pub fn touch(&self, hashes: &[u64], value_bytes: usize) {
         // Skip shards whose lock is not available: blocking on one shard while holding another
         // could deadlock with writers.
         let shard_of = |hash: &u64| Some((*hash, self.shard(*hash).try_read_recursive()?));
         let shards: Vec<_> = hashes.iter().filter_map(shard_of).collect();
         let positions = shards.iter().filter_map(|(hash, shard)| {
-            // Take the first candidate without comparing keys; it is almost always the right one.
+            // Take the first row whose hash matches, without comparing keys. It is almost always
+            // the right one, which is good enough for a prefetch.
             shard.index.find(widened(*hash as u32), |_| true).map(|at| (&shard.slots, *at as usize))
         });
         let positions: Vec<_> = positions.collect();

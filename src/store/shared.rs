@@ -27,7 +27,8 @@ pub(super) struct Shared {
     pub control_file: Box<dyn SmallFile>,
     pub control: Mutex<ControlState>,
     pub boot_clock_ms: fn() -> u64,
-    /// The progress of a stopped rebuild that can be resumed.
+    /// How far an interrupted rebuild of the storage engine from a snapshot got, so that it can be
+    /// resumed.
     pub rebuild_progress: Mutex<Option<RebuildProgress>>,
     /// The row cache. It agrees with the engine, except for rows that a memtable holds, which are
     /// updated when that memtable is flushed. The cache is modified only while `memtables` is
@@ -59,7 +60,8 @@ impl Shared {
         }
     }
 
-    /// Returns the current value of a row, or [`StoreError::NotInMemory`] if that needs the engine.
+    /// Returns the current value of a row, or [`StoreError::NotInMemory`] if the row would have to
+    /// be read from the storage engine.
     pub fn get_from_memory(
         &self,
         memtables: &Memtables,
@@ -115,9 +117,9 @@ impl Shared {
     }
 
     /// Passes a row's current value to `look`, for a caller that is about to modify the row. The
-    /// value is not cached: the new value in the memtable will soon hide it, so caching would only
-    /// evict another row. If the row is not in memory, `fetch` reads the engine (see
-    /// [`Shared::get_from_engine`]).
+    /// value is not added to the row cache, because it is about to be superseded and would only
+    /// evict another row. If the row is not in memory, `fetch` reads it from the storage engine
+    /// (see [`Shared::get_from_engine`]).
     pub fn peek_for_write<R>(
         &self,
         memtables: &Memtables,
@@ -180,8 +182,8 @@ impl Shared {
         }
     }
 
-    /// Returns `result` unchanged. If it is a corruption error, first records that in the control
-    /// file, so that the next start rebuilds the engine.
+    /// Returns `result` unchanged. If it is a corruption error, first records the corruption in the
+    /// store's metadata file, so that the next start rebuilds the storage engine.
     pub fn record_corruption<T>(&self, result: Result<T, StoreError>) -> Result<T, StoreError> {
         if let Err(StoreError::Damaged(what)) = &result {
             self.update_control_file(|control| {
@@ -191,7 +193,8 @@ impl Shared {
         result
     }
 
-    /// Updates the control file durably.
+    /// Applies `change` to the control file, and makes the update durable. That file holds the
+    /// store's metadata, such as the log index up to which the engine is synced.
     pub fn update_control_file(
         &self,
         change: impl FnOnce(&mut ControlState),
@@ -275,8 +278,9 @@ impl Store {
         self.shared.memtables.write().freeze();
     }
 
-    /// Syncs the engine, records the synced index in the control file, and returns it. If the disk
-    /// is too full to record it, the previous index is returned.
+    /// Syncs the storage engine, and returns the log index up to which it is now durable. The index
+    /// is also recorded in the store's metadata file. If the disk is too full for that, the
+    /// previously recorded index is returned.
     pub fn sync(&self) -> Result<u64, StoreError> {
         // The lock prevents a rebuild from replacing the engine's files.
         let _drainer = self.shared.flusher.lock();
@@ -286,8 +290,8 @@ impl Store {
             .shared
             .update_control_file(|control| control.synced_index = control.synced_index.max(flushed))
         {
-            // The old control file is intact. The only cost is that old log entries are kept until
-            // the next sync.
+            // The disk is full, so the store's metadata file keeps its previous synced index. The
+            // only cost is that old log entries are kept until the next sync.
             Err(StoreError::Io(error)) if is_full_disk(&error) => {}
             changed => changed?,
         }

@@ -117,7 +117,7 @@ impl LogIndex {
             self.reset(position);
         }
         match change.truncate_from {
-            // The record truncated entries in segments that have since been compacted away.
+            // The record truncates the log at an index whose segment has since been compacted away.
             Some(from) if from <= self.base.index => self.reset(change.after),
             Some(from) => self.truncate(from),
             None => {}

@@ -23,8 +23,8 @@ use crate::planted::{Bug, plants};
 
 const SEGMENT_BYTES_MIN: u64 = 16 << 10;
 const SEGMENT_BYTES_MAX: u64 = 1 << 30;
-/// The size of the segment that is started by a cluster version upgrade. It is small because writes
-/// wait while the new file is filled with zeros.
+/// The size of the log segment that a cluster version upgrade starts. It is small, because client
+/// writes must wait while the new file is filled with zeros.
 const RAISE_SEGMENT_BYTES: u64 = 2 << 20;
 /// A write buffer larger than this is freed after use.
 const BUFFER_BYTES_KEPT: usize = 4 << 20;

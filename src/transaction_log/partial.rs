@@ -35,7 +35,8 @@ impl PartialLog {
         Some(PartialLog { cut, ..PartialLog::of(disk, file, ..=name)? })
     }
 
-    /// Returns views of the last segment in `directory`, of the last two, and so on.
+    /// Returns partial views of the log in `directory`: one with only the last segment, one with
+    /// the last two segments, and so on.
     pub fn suffixes(disk: &Arc<dyn Disk>, directory: &Path) -> Vec<PartialLog> {
         let names = disk.list(directory).unwrap_or_default().into_iter().rev();
         let segments = names.filter(|name| name.ends_with(".log"));
@@ -105,7 +106,8 @@ impl Disk for PartialLog {
 /// and must leave the files unchanged.
 struct PartialSegment {
     file: Arc<dyn DiskFile>,
-    /// If set, all reads from this offset on return zeros, even past the end of the file.
+    /// If set, the segment appears to contain only zeros from this offset on, even past the end of
+    /// the file.
     end: Option<u64>,
 }
 

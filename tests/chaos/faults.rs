@@ -138,7 +138,7 @@ pub struct Script {
     pub reserved: Vec<usize>,
     /// The nodes that the fault impairs. They are a minority, unless the fault affects all nodes.
     pub disturbed: Vec<usize>,
-    /// The nodes on which the HTML page shows the fault.
+    /// The nodes on whose timelines the HTML report shows the fault.
     pub shown_on: Vec<usize>,
     pub steps: VecDeque<Step>,
 }
@@ -157,7 +157,7 @@ pub struct Situation {
 /// How long to wait after freeing a full disk. By then, a node that exits because of the full disk
 /// has exited, and its earlier status reports have expired.
 const DISK_SETTLES: Duration = Duration::from_secs(3);
-/// One in this many faults may impair more than a minority of the nodes.
+/// On average, one fault in this many is allowed to impair a majority of the nodes.
 const BEYOND_A_MINORITY_IN: u8 = 10;
 
 fn seconds(rng: &mut Rng, from: f64, to: f64) -> Duration {
@@ -168,7 +168,8 @@ fn name(member_id: usize) -> String {
     format!("n{}", member_id + 1)
 }
 
-/// Returns a script for a fault of this kind, or `None` if it cannot be injected now.
+/// Returns the steps that inject and then undo a fault of type `kind`, or `None` if such a fault
+/// cannot be injected now.
 pub fn script(kind: Kind, now: &Situation, rng: &mut Rng) -> Option<Script> {
     let beyond = rng.u8(..BEYOND_A_MINORITY_IN) == 0;
     let victims: Vec<usize> = match kind {

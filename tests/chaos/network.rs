@@ -61,7 +61,7 @@ fn namespace(member_id: usize) -> String {
 
 /// The bridge and the nodes' network namespaces. They disappear with the run's own namespaces.
 pub struct Network {
-    /// The number of active faults that cut each direction.
+    /// The number of active faults that cut each one-way link.
     cut: BTreeMap<Link, usize>,
 }
 
@@ -102,7 +102,8 @@ impl Network {
         self.apply(links)
     }
 
-    /// Undoes one fault's cut. A direction is restored once no fault cuts it.
+    /// Undoes one fault's cut of the one-way `links`. A link is restored once no other fault cuts
+    /// it.
     pub fn restore(&mut self, links: &[Link]) -> anyhow::Result<()> {
         for link in links {
             let faults = self.cut.get_mut(link).expect("only a cut link is restored");
@@ -120,7 +121,8 @@ impl Network {
         ends.dedup();
         for end in ends {
             let Endpoint::Node(member_id) = end else { continue };
-            // Replace the rules in one transaction, so that existing cuts are never briefly open.
+            // Replace the rules in one transaction, so that no packet can slip through a link that
+            // is already cut.
             let mut rules =
                 "flush chain ip chaos arrives\nflush chain ip chaos leaves\n".to_string();
             for (from, _) in self.cut.keys().filter(|(_, to)| *to == end) {

@@ -33,8 +33,8 @@ pub enum Role {
 #[derive(Clone, Debug)]
 pub struct WorkloadState {
     pub role: Role,
-    /// The key that is watched on the current connection and the value read. The next operation is
-    /// a compare-and-swap of that key.
+    /// The key that is watched on the current connection, and the value that was read from it. The
+    /// next operation is a compare-and-swap of that key.
     watched: Option<(u32, u64)>,
     scan: Option<usize>,
     /// The client's identity in the stream's consumer group.
@@ -159,7 +159,8 @@ impl Workload {
             34..37 => Kind::Push { queue: self.queue(rng) },
             37..40 => {
                 let waits_ms = rng.bool().then(|| rng.u32(1..300));
-                // Pops are rarer than pushes, so that queues grow.
+                // Turn some pops into pushes. Together with the previous arm, this makes pushes
+                // more frequent than pops, so that queues grow.
                 match rng.u8(..5) {
                     0 => Kind::Push { queue: self.queue(rng) },
                     _ => Kind::Pop { queue: rng.u32(..QUEUES), waits_ms },

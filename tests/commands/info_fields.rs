@@ -8,7 +8,7 @@ use resp::Reply;
 use crate::differential::Redis;
 use crate::support::client::Client;
 
-/// The names of Redis' fields, by section. The file has no text from Redis.
+/// The names of Redis' INFO fields, by section. The file contains no other text from Redis.
 const FIELDS: &str = include_str!("redis_info_fields.txt");
 
 type Sections = BTreeMap<String, BTreeSet<String>>;

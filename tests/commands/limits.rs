@@ -274,7 +274,7 @@ fn bitop_does_not_pad_each_source() {
 
 #[test]
 fn the_distance_to_the_antipode_is_a_number() {
-    // Version 1 finds the member although it is outside the radius.
+    // Under cluster version 1, GEOSEARCH finds the member although it is outside the radius.
     for (version, radius_km) in [(V1, 20_000), (V2, 20_100)] {
         let mut client = Client::new();
         client.node.set_version(version);

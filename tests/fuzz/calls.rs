@@ -38,7 +38,7 @@ pub fn commands() -> Vec<&'static Spec> {
     table::all_with_subcommands().filter(is_sent).collect()
 }
 
-/// Returns a random call of this command.
+/// Returns a call with random arguments of the command that `spec` describes.
 pub fn call(values: &mut Values, spec: &'static Spec) -> Call {
     loop {
         let mut call = Builder::new(values, spec).build();
@@ -72,10 +72,11 @@ struct Builder<'a> {
     spec: &'static Spec,
     /// The Redis data type of the keys that the generated command uses.
     kind: &'static str,
-    /// How often every repeatable argument appears. One number serves the whole call, so that
-    /// `numkeys`, the keys and their weights agree.
+    /// How many times each repeatable argument appears. The whole command uses the same count, so
+    /// that `numkeys`, the keys and their weights agree.
     repeats: usize,
-    /// Whether a count such as `numkeys` has announced the next repeatable argument.
+    /// Whether an earlier count argument, such as `numkeys`, has already stated how many times the
+    /// next repeatable argument appears.
     is_announced: bool,
     call: Call,
     bytes: usize,
@@ -135,8 +136,8 @@ impl Builder<'_> {
         }
     }
 
-    /// Chooses a value for an argument, based on its name where that is more specific than its
-    /// type.
+    /// Chooses a value for a command argument. The choice depends on `name` if the name says more
+    /// than the argument's type, `kind`.
     fn value(&mut self, name: &str, kind: &str, token: Option<&str>) -> Bytes {
         if let Some(value) = self.range_bound(name) {
             return value;
@@ -185,14 +186,15 @@ impl Builder<'_> {
             }
             (_, "integer") => values.integer(),
             (_, "double") => values.float(),
-            // With many repeats, keep the arguments short. Otherwise the call would reach its size
-            // limit after a few of them.
+            // If an argument is repeated many times, keep its values short. Otherwise the command
+            // would reach its size limit after a few of them.
             _ if self.repeats > 100 => text(format!("m{}", self.call.len())),
             _ => values.element(),
         }
     }
 
-    /// Returns a bound of a range in a stream or sorted set, if the argument is one.
+    /// If `name` is the name of a range bound, such as `start` or `max`, returns a random bound for
+    /// a stream or sorted set.
     fn range_bound(&mut self, name: &str) -> Option<Bytes> {
         let is_lower = matches!(name, "start" | "min");
         if !is_lower && !matches!(name, "end" | "stop" | "max") {
@@ -215,7 +217,8 @@ impl Builder<'_> {
     }
 }
 
-/// Returns calls that replace a key with a fresh value of the type that it is named after.
+/// Returns commands that replace a random key with a fresh value. The value has the type that
+/// appears in the key's name, as in `list:2`.
 pub fn populate(values: &mut Values) -> Vec<Call> {
     let kind = values.pick(&TYPES);
     let key = values.key(kind);
@@ -233,8 +236,8 @@ pub fn pick_data_command(values: &mut Values, commands: &[&'static Spec]) -> &'s
     loop {
         let spec = values.pick(commands);
         // A command without keys may scan or remove all data, so it is chosen rarely. With
-        // `Inputs::Moderate`, such writes are never chosen, because they would erase the
-        // differences between nodes that the test looks for.
+        // `Inputs::Moderate`, write commands without keys (other than scripting commands) are never
+        // chosen. They could erase the differences between nodes that the test looks for.
         let is_sweeping = spec.is_write() && spec.keys.is_empty();
         let is_wanted = match values.inputs {
             Inputs::Moderate if is_sweeping && spec.group != Group::Scripting => false,

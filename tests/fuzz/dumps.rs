@@ -12,7 +12,7 @@ const FOOTER_BYTES: usize = 2 + 8;
 const LISTPACK_TYPES: [u8; 3] = [16, 17, 20];
 const QUICKLIST_TYPE: u8 = 18;
 
-/// Returns a RESTORE payload for a key of this type. The payload is often damaged.
+/// Returns a RESTORE payload for a key of type `kind`. The payload is often damaged.
 pub fn payload(values: &mut Values, kind: &str) -> Bytes {
     let mut body = match values.extreme(4) {
         true => compressed_listpack(values),
@@ -111,7 +111,8 @@ fn compressed_listpack(values: &mut Values) -> Vec<u8> {
 }
 
 fn damage(values: &mut Values, body: &mut Vec<u8>) {
-    // Lengths and counts are near the start, and a stream's groups are near the end.
+    // Prefer to corrupt the payload near its start, which holds lengths and counts, or near its
+    // end, which holds a stream's consumer groups.
     let near = values.rng.usize(..body.len().min(40));
     let anywhere = values.rng.usize(..body.len());
     let at = values.pick(&[near, body.len() - 1 - near, anywhere]);

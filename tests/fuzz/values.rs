@@ -7,7 +7,8 @@ use fastrand::Rng;
 /// The key types that the fuzzer keeps populated. A key is named after its type, such as `list:2`.
 pub const TYPES: [&str; 8] = ["string", "hash", "list", "set", "zset", "geo", "hll", "stream"];
 const KEYS_PER_TYPE: usize = 5;
-/// Large enough for a collection to become a tree of several levels.
+/// An element count that is large enough for a collection to be stored as a B-tree of several
+/// levels.
 pub const LARGE_COLLECTION: usize = 3000;
 
 const EXTREME_INTEGERS: &str = "0 -1 255 256 65535 65536 2147483647 2147483648 -2147483648 -2147483649 4294967295 4294967296 \
@@ -26,7 +27,7 @@ const EXTREME_IDS: &str = "0 0-0 0-1 - + $ > * 5-* 0-* (0-0 (5-1 184467440737095
 const EXTREME_PATTERNS: &str = "[ [^ [a- \\ *\\ [z-a]* *->* ->* *-> \
     *?*?*?*?*?*?*?*?*?*?*?*?*?*?*?*?*?*?*?*?b *x*x*x*x*x*x*x*x*x*x*x*x*x*x*x*x*x*x*x*x*y";
 
-/// The range of inputs that a run uses.
+/// Which kinds of argument values a fuzzing run generates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Inputs {
     /// Only inputs that do not crash earlier releases of the server.
@@ -39,8 +40,8 @@ pub enum Inputs {
 pub struct Values {
     pub rng: Rng,
     pub inputs: Inputs,
-    /// Whether the current request may take megabytes and seconds. Few do, because they delay all
-    /// others.
+    /// Whether the current request may be megabytes in size and take seconds to run. Such requests
+    /// are rare, because they delay all others.
     pub is_heavy: bool,
 }
 
@@ -79,7 +80,7 @@ impl Values {
         text(self.pick(&choices))
     }
 
-    /// Returns the name of a key that usually holds this type.
+    /// Returns the name of a key that usually holds a value of type `kind`.
     pub fn key(&mut self, kind: &str) -> Bytes {
         if self.extreme(400) || self.heavy(10) {
             return self.long_string();
@@ -140,7 +141,8 @@ impl Values {
         if self.one_in(4) { text(-1 - self.position() as i64) } else { self.natural() }
     }
 
-    /// Returns a float. Most are not exact in binary, so the order of a sum matters.
+    /// Returns a random float as text. Most values have no exact binary representation, so their
+    /// sum depends on the order of addition.
     pub fn float(&mut self) -> Bytes {
         match self.extreme(6) {
             true => self.word(EXTREME_FLOATS),
@@ -148,7 +150,8 @@ impl Values {
         }
     }
 
-    /// Returns a longitude or latitude. The extreme ones are the limits and pairs of antipodes.
+    /// Returns a random longitude or latitude. Edge cases include the limits of the valid range and
+    /// points on opposite sides of the globe.
     pub fn coordinate(&mut self, limit: f64) -> Bytes {
         if self.extreme(30) {
             return self.word(EXTREME_FLOATS);
@@ -177,7 +180,8 @@ impl Values {
         }
     }
 
-    /// Returns a TTL in units of `unit_ms`, added to `base`. A few expire during the run.
+    /// Returns `base` plus a random TTL in units of `unit_ms` milliseconds. Some TTLs are short
+    /// enough to expire during the run.
     pub fn ttl(&mut self, base: u64, unit_ms: u64) -> Bytes {
         match self.extreme(6) {
             true => self.extreme_integer(),

@@ -46,12 +46,13 @@ pub struct Plan {
     pub window_messages: usize,
     pub window_bytes: usize,
     pub cache_bytes: usize,
-    /// Whether one node is always far behind in applying, and never campaigns.
+    /// Whether one node always lags far behind in applying log entries, and never starts an
+    /// election.
     pub one_catches_up: bool,
     /// A fixed sequence of faults, in addition to the random ones.
     pub sequence: FaultSequence,
-    /// Whether only heartbeats pass between the leader and the other nodes once all other faults
-    /// have ended.
+    /// Whether the run ends with a network that passes only heartbeats between the leader and the
+    /// other nodes. This starts after all other faults have ended.
     pub ends_with_stuck_leader: bool,
 }
 

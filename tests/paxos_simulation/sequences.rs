@@ -5,10 +5,12 @@ use fastrand::Rng;
 
 use crate::steps::{Act, FaultSequence, When};
 
-/// Returns a fault sequence for five nodes. A candidate has entries that no other node has, and is
-/// one promise short of a majority. Another node is elected under a higher ballot, and its entries
-/// reach a lagging voter only through a snapshot. That voter may still promise the candidate's
-/// ballot, although the entries that it reports as chosen differ from the candidate's.
+/// Returns a fault sequence for five nodes in which a Prepare arrives after a snapshot.
+///
+/// A candidate has entries that no other node has, and is one promise short of a majority. Another
+/// node is elected under a higher ballot, and its entries reach a lagging node only through a
+/// snapshot. The lagging node may then still promise the candidate's ballot, although its chosen
+/// entries differ from the candidate's entries.
 pub fn late_prepare_after_a_snapshot(rng: &mut Rng) -> FaultSequence {
     let (mut others, behind) = ([0, 1, 2, 3], 4);
     rng.shuffle(&mut others);
@@ -29,7 +31,8 @@ pub fn late_prepare_after_a_snapshot(rng: &mut Rng) -> FaultSequence {
         // From now on, the candidate's proposals reach only its own log.
         (When::Serves(candidate), vec![Act::Partition(candidate, vec![voter, elected, source])]),
         // All nodes grant the pre-vote. The candidate's slow disk then delays its `Prepare` until
-        // after the next step of this sequence, which leaves only one voter reachable.
+        // the next step has partitioned the network, so the `Prepare` reaches only the node
+        // `voter`.
         (
             When::After(80),
             vec![
@@ -73,8 +76,8 @@ pub fn wiped_voter_hears_an_old_leader(rng: &mut Rng) -> FaultSequence {
                 Act::Reconnect(old, vec![wiped]),
             ],
         ),
-        // Restart the wiped node. When it finds a ballot on its disk, it may assume that its last
-        // lease was granted to that ballot's leader.
+        // Restart the node whose disk was wiped. It then finds a ballot on its disk, and could
+        // assume that it granted its last lease to that ballot's leader.
         (When::Follows { node: wiped, leader: old }, vec![Act::Crash(wiped)]),
         // Keep heartbeats blocked, because the new leader's heartbeats would ask both nodes for a
         // lease.

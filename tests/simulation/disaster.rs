@@ -102,8 +102,8 @@ impl World {
             || identity(from).zip(identity(to)).is_some_and(|(from, to)| from != to)
     }
 
-    /// Isolates every leader for long enough to be deposed, while its clients keep extending its
-    /// log.
+    /// Isolates every leader from the other nodes for long enough that it is deposed. Its clients
+    /// keep appending to its log meanwhile.
     fn isolate_leaders(&mut self) {
         let until_us = self.now_us + 4 * self.plan.lease_us;
         for node in 0..self.plan.member_count {

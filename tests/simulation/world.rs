@@ -71,13 +71,13 @@ pub enum Event {
         generation: u64,
     },
     Fault(Fault),
-    /// The next step of a rolling upgrade.
+    /// The simulated operator performs the next step of a rolling upgrade.
     Operator,
     /// A full disk has free space again.
     DiskFreed {
         node: usize,
     },
-    /// A pause ends, unless a later pause has extended it.
+    /// A paused node resumes, unless another fault has extended its pause in the meantime.
     PauseEnds {
         node: usize,
     },
@@ -101,8 +101,8 @@ pub enum Event {
         node: usize,
         connection: usize,
     },
-    /// A session processes its requests. With `earlier`, it reads from that older view of the
-    /// store.
+    /// A client session processes its requests. If `earlier` is set, the session reads from that
+    /// older view of the store.
     Serve {
         node: usize,
         generation: u64,
@@ -169,13 +169,15 @@ pub struct World {
     /// The number of times that a node's event loop ran while a simulated write stall kept writes
     /// waiting.
     pub stalled_steps: u64,
-    /// Whether a process is being ended, in which case it may drop callbacks without calling them.
+    /// Whether the simulator is terminating a node's process. The process may then drop callbacks
+    /// without calling them.
     pub ending: bool,
     pub healed: bool,
     pub upgrade: Option<Upgrade>,
-    /// The last index at which a panic may be injected.
+    /// The highest log index at which the simulator may make a command panic.
     pub panics_until: arakoon::paxos::Index,
-    /// Whether commands have panicked on all nodes, so that the operator will allow skipping them.
+    /// Whether the simulated operator will allow commands that panic to be skipped. It is set once
+    /// commands have panicked on all nodes.
     pub operator_skips: bool,
     pub trace: Trace,
     pub violation: Option<Violation>,
@@ -183,22 +185,24 @@ pub struct World {
     pub applied: Vec<(Ballot, u64)>,
     /// The highest value of the replicated clock that any node has applied.
     pub clock_ms: u64,
-    /// The furthest that the replicated clock has been ahead of real time when a master was allowed
-    /// to reset it, and the real time of the latest such reset. Both are in milliseconds.
+    /// The largest lead that the replicated clock had over real time at any moment when a master
+    /// was allowed to reset it, and the real time of the latest such moment. Both are in
+    /// milliseconds.
     pub clock_base: Option<(i64, i64)>,
     /// The current master's ballot, with the master's replicated clock and boot clock in
     /// milliseconds when that ballot was first seen.
     pub leadership_clock: Option<(Ballot, i64, i64)>,
-    /// The ballots whose leader may set the replicated clock from its own wall clock, because no
-    /// node that voted for it knew the replicated clock. The value is true once that leader has
-    /// applied its first entry.
+    /// The ballots whose leader may set the replicated clock from its own wall clock, because none
+    /// of its voters knew the replicated time. Each ballot maps to whether its leader has applied
+    /// its first entry.
     pub clock_setters: std::collections::BTreeMap<Ballot, bool>,
     /// The ballot of each entry that has been synced and not truncated since, by member id and
     /// index.
     pub durable: Vec<std::collections::BTreeMap<u64, Ballot>>,
     pub incarnations: std::collections::BTreeSet<u64>,
     pub acknowledged_since_heal: u64,
-    /// The number of writes proposed on behalf of the blocked clients in `blocked_clients.rs`.
+    /// The number of writes that were proposed to serve clients waiting in blocking commands (see
+    /// `blocked_clients.rs`).
     pub proposed_for_idle: usize,
     /// The size of the largest entry that any node has logged.
     pub entry_bytes_max: usize,
@@ -371,8 +375,8 @@ impl World {
         self.now_us = self.now_us.max(end_us);
     }
 
-    /// Returns the node whose process handles an event and, if the event is for one particular
-    /// process, that process's generation.
+    /// Returns the node that handles `event`. If the event is meant for one particular run of that
+    /// node's process, also returns the run's generation number.
     fn target(event: &Event) -> Option<(usize, Option<u64>)> {
         match event {
             Event::Deliver { to, .. } => Some((*to, None)),
@@ -610,14 +614,14 @@ impl World {
         self.end_if_stopped(node);
     }
 
-    /// Checks that a leader which set the replicated clock from its own wall clock was allowed to.
-    /// It was not if so many other nodes track the replicated clock that every election quorum
-    /// includes one of them.
+    /// Checks that a leader which set the replicated clock from its own wall clock was allowed to
+    /// do so. It is not allowed if every election quorum includes another node that knows the
+    /// replicated time.
     ///
-    /// The check runs once the leader has applied its first entry. Before that, it may be a
+    /// The check runs once the leader has applied its first entry. Before that, the node may be a
     /// candidate that was paused after sending Prepare and has lost its followers. Nodes that have
-    /// promised a later ballot are not counted: they may have the replicated clock from a later
-    /// leader, elected before this leader applied its first entry.
+    /// promised a later ballot are not counted, because they may have learned the time from a later
+    /// leader.
     fn check_clock_setter(&mut self, node: usize, ballot: Ballot) {
         let keeps = |machine: &&Machine| {
             let keeps = machine.process.as_ref().is_some_and(|it| {
@@ -632,10 +636,13 @@ impl World {
         }
     }
 
-    /// Checks the replicated clock on the master. It must advance at the rate of the boot clock
-    /// `clock_us`, except that it may run 10% faster or slower to approach the wall clock, which
-    /// may be an hour off. It must also not have gained more than 10% on real time since a master
-    /// was last allowed to reset it. The check allows 12.5% in both cases, plus a fixed margin.
+    /// Checks two bounds on the master's replicated clock:
+    ///
+    /// - It advances within 10% of the rate of the boot clock `clock_us`. The leeway lets it
+    ///   approach the wall clock, which may be an hour off.
+    /// - It has gained at most 10% on real time since a master was last allowed to reset it.
+    ///
+    /// The check allows 12.5% in both cases, plus a fixed margin.
     fn check_clock(&mut self, ballot: Ballot, stamp_ms: i64, clock_us: u64) {
         let now_ms = (self.now_us / 1000) as i64;
         let ahead_ms = stamp_ms - now_ms;

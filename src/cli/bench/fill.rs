@@ -12,9 +12,9 @@ use super::load::{CONNECT_WITHIN, PAUSE_AFTER_ERROR, REPLY_TIMEOUT, Refusal, Sha
 use super::{BenchArgs, mix, replies};
 use crate::net::Stream;
 
-/// The most keys per MSET.
+/// The maximum number of keys in one MSET.
 const KEYS_MAX: u64 = 50;
-/// The most bytes of values per MSET, unless a single value is larger.
+/// The maximum total size of the values in one MSET, unless a single value is larger.
 const BYTES_MAX: u64 = 1024 * 1024;
 /// Writing the initial keys fails after this long without progress. The timeout is longer than an
 /// election or a restart takes.

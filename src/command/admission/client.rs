@@ -1,4 +1,4 @@
-//! The checks for a request from a client.
+//! The checks that a client's command must pass before it may run.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -27,7 +27,7 @@ pub trait NodePolicy {
     /// Returns whether the configuration lets this client use DEBUG.
     fn allows_debug(&self) -> bool;
 
-    /// Returns whether the cluster has reached this version.
+    /// Returns whether the cluster version is at least `version`.
     fn has_cluster_version(&self, version: u16) -> bool;
 }
 

@@ -29,8 +29,8 @@ use crate::keyspace::{
 };
 use crate::store::{RowList, Rows, RowsMut, StoreError};
 
-/// Large key ranges are deleted in the background, and each clock operation in the log
-/// (`Item::Clock`) examines this many of their rows. This is about a millisecond of work. All nodes
+/// The maximum number of rows that background range deletions examine for each `Item::Clock`, the
+/// log operation that advances the replicated clock. This is about a millisecond of work. All nodes
 /// must use the same value.
 pub const REMOVED_PER_CLOCK_MAX: usize = 250;
 
@@ -45,8 +45,8 @@ pub struct Effects {
     /// later entry have no reply. A transaction's reply is an array, `NullArray` if a watched key
     /// changed, or the error that rolled it back. Internal operations reply OK.
     pub replies: Vec<Reply>,
-    /// The range deletions that continue in later log entries, and whose replies (the number of
-    /// deleted keys) are therefore not known yet. They are in the order of this entry's commands.
+    /// The range deletions that continue in later log entries, in the order of this entry's
+    /// commands. Their replies (the number of deleted keys) are not known yet.
     pub pending_counts: Vec<PendingCount>,
     /// Whether the deletion of a large key range finished, so that its client can now get the
     /// number of deleted keys.
@@ -80,8 +80,8 @@ pub struct Effects {
     pub published: Vec<Published>,
     /// The classes of keyspace events that are enabled after the entry.
     pub events: EventClasses,
-    /// The keys whose values may have changed and, with [`Mode::notes_reads`], the keys that were
-    /// read.
+    /// The keys whose values may have changed. If [`Mode::notes_reads`] is set, the keys that were
+    /// read are included too.
     pub changed: Changed,
 }
 
@@ -93,7 +93,8 @@ pub struct PendingCount {
     pub item: usize,
     /// The position of the command in its transaction, or 0 outside of one.
     pub part: usize,
-    /// The id of the range deletion whose number of deleted keys becomes the reply.
+    /// The id of the background range deletion that the client waits for. The reply is the number
+    /// of keys that it deletes.
     pub removal: Version,
 }
 
@@ -124,7 +125,8 @@ pub enum ApplyError {
     Panicked(u64),
 }
 
-/// Whether any client waits for the replies. The resulting state never depends on it.
+/// Whether any client waits for the replies to a log entry's commands. This never affects the data
+/// that the entry writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Replies {
     /// Replies are built, because the master needs them for its clients.
@@ -144,14 +146,15 @@ pub struct Mode {
     pub events: EventClasses,
     /// Whether to record which keys are read, for client tracking.
     pub notes_reads: bool,
-    /// Set for the retry after [`ApplyError::FailedAfterChange`]. A command that fails after a
-    /// change is then rolled back together with its transaction, and its client gets an error that
-    /// says so.
+    /// Whether each command can be rolled back. It is set when a log entry is retried after
+    /// [`ApplyError::FailedAfterChange`]. A command that fails after it has modified data is then
+    /// rolled back, together with its transaction, and its client gets an error that says so.
     pub undo_each_command: bool,
 }
 
 impl Mode {
-    /// Reads the replicated settings from the rows as they are before the entry.
+    /// Builds the `Mode` for a log entry from the replicated settings in `rows`, which must hold
+    /// the state before that entry.
     pub fn read(rows: &dyn Rows, replies: Replies) -> Result<Mode, StoreError> {
         let cluster_version = ClusterRecord::read_version(rows)?;
         let events = EventClasses::read(rows)?.unwrap_or_default();
@@ -181,8 +184,8 @@ pub fn apply_batch_as(
     apply_batch_observed(index, batch, rows, mode, &|_| (), &Progress::default())
 }
 
-/// Lets the caller find the command or transaction that panicked, and apply the log entry again
-/// while skipping that command or transaction.
+/// Tracks which command or transaction of a log entry is running. After a panic, the caller uses it
+/// to apply the entry again without the one that panicked.
 #[derive(Debug, Default)]
 pub struct Progress {
     /// The position in the entry of the command or transaction that is running.
@@ -392,8 +395,9 @@ struct Applying<'a> {
     /// The position of the running command in its transaction.
     part: usize,
     pending_counts: Vec<PendingCount>,
-    /// The total bytes of changes and replies of the entry's finished commands and transactions,
-    /// including those that were rolled back. It counts against the entry's memory limit.
+    /// The total size of the changes and replies that this log entry has produced so far, in bytes.
+    /// It covers all finished commands and transactions, even those that were rolled back, and
+    /// counts against the entry's memory limit.
     held_bytes: u64,
     /// The limits that all commands of the entry share. Used only below cluster version 2.
     shared: SharedBudget,
@@ -416,7 +420,8 @@ impl Applying<'_> {
         Ok(true)
     }
 
-    /// Returns the reply if a client waits for it, and otherwise frees it and returns null.
+    /// Returns `reply` if a client is waiting for it. Otherwise drops it to save memory, and
+    /// returns `Reply::Null`.
     fn if_wanted(&self, reply: Reply) -> Reply {
         if self.wanted == Replies::Wanted { reply } else { Reply::Null }
     }

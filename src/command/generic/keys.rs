@@ -226,8 +226,8 @@ fn first_key(view: &View, greatest: bool) -> Result<Option<Bytes>, ReadError> {
     Ok(found)
 }
 
-/// Returns a byte string that starts with the common prefix of both keys, continues randomly, and
-/// is not above `greatest`.
+/// Returns a random byte string that starts with the common prefix of `least` and `greatest`, and
+/// does not sort after `greatest`.
 fn between(least: &[u8], greatest: &[u8], random: &mut Random) -> Vec<u8> {
     let common = least.iter().zip(greatest).take_while(|(one, other)| one == other).count();
     let low = least.get(common).copied().unwrap_or(0);

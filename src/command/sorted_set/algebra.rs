@@ -333,8 +333,8 @@ fn combine(
     Ok((members, options.with_scores))
 }
 
-/// Calls `visit` with each member of the intersection and its scores in input order, until it
-/// returns false.
+/// Calls `visit` with each member of the intersection and that member's score in each input, in the
+/// order of `inputs`. Stops when `visit` returns false.
 fn intersect(
     inputs: Vec<Option<Input>>,
     mut visit: impl FnMut(Bytes, &[f64]) -> Result<bool, ReadError>,

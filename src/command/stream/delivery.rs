@@ -9,8 +9,9 @@ use crate::keyspace::{ITEM_BYTES_MAX, Keyspace, Limit, V2};
 /// A command returns no further stream entries once those in its reply add up to this many bytes.
 /// All nodes must use the same value.
 const DELIVERY_BYTES: usize = 64 << 20;
-/// Until an XREADGROUP has delivered this many bytes in total, each of its remaining streams still
-/// delivers one entry, so that a backlog in the first stream does not starve the others.
+/// While an XREADGROUP has delivered fewer bytes than this in total, it delivers at least one
+/// available entry from each remaining stream. A backlog in the first stream therefore does not
+/// starve the others.
 const FIRST_ENTRIES_BYTES: usize = 2 * DELIVERY_BYTES;
 /// The estimated overhead of each part of a reply, in bytes.
 const PART_BYTES: usize = 64;
@@ -20,8 +21,8 @@ const PART_BYTES: usize = 64;
 pub(super) enum Delivery {
     /// In cluster version 1, a command that exceeds the size limit fails.
     Refusing(WorkLimit),
-    /// From cluster version 2 on, the command stops at the size limit and returns the entries it
-    /// has so far. The next command can read the remaining ones.
+    /// The command stops when its reply reaches the size limit, and returns the stream entries
+    /// collected so far. A later command can read the rest. Used from cluster version 2 on.
     Stopping { bytes: usize },
     /// Inside a transaction or script, the command must not truncate its reply, because a later
     /// command may delete the stream entries that were left out. The command either returns all
@@ -41,7 +42,8 @@ impl Delivery {
         }
     }
 
-    /// Adds `size` bytes to the total, for a part of the reply or for a pending entry.
+    /// Counts `size` bytes against the command's size limit. The bytes belong to a part of the
+    /// reply or to a record in the pending entries list.
     pub fn add(&mut self, size: usize) -> Result<(), Reply> {
         match self {
             Delivery::Refusing(work) => return work.count(size),

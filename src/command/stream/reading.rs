@@ -62,9 +62,9 @@ const fn stream_keys(start: usize) -> KeySpec {
 /// An XREADGROUP that finds no entries must still update the time at which its consumer was last
 /// seen. That update is a write to the log, so it is done at most once in this interval.
 const SEEN_EVERY_MS: u64 = 50;
-/// The minimum interval between updates of a consumer's last-seen time by an XREADGROUP with BLOCK
-/// that finds no entries. It is longer than `SEEN_EVERY_MS`, because idle consumers repeat that
-/// call indefinitely.
+/// The minimum interval at which a blocking XREADGROUP updates its consumer's last-seen time while
+/// it finds no entries. The interval is longer than `SEEN_EVERY_MS`, because idle consumers repeat
+/// that call indefinitely.
 const BLOCKED_SEEN_EVERY_MS: u64 = 10_000;
 
 /// When a consumer rereads its pending entries, they are fetched in batches of this size instead of
@@ -207,8 +207,8 @@ fn waits(args: &[Bytes]) -> Option<Waits<'_>> {
     Some(Waits { keys: call.keys, timeout: call.timeout?, timeout_ms, sharing })
 }
 
-/// Returns whether cluster version 1 rejects this call in a script because it would block. Later
-/// versions run it without blocking.
+/// Returns whether the call is a blocking stream read that cluster version 1 rejects inside a
+/// script. Later versions run such a call without blocking.
 pub fn blocks_in_v1(spec: &Spec, args: &[Bytes]) -> bool {
     spec.group == Group::Stream
         && spec.waits(args).is_some()
@@ -271,9 +271,9 @@ fn no_group_to_read(key: &[u8], group: &[u8]) -> Reply {
     Reply::error(format!("{text} in XREADGROUP with GROUP option"))
 }
 
-/// Checks whether XREADGROUP would change nothing. Returns the null reply if no stream has new
-/// entries and the consumer's last-seen time is recent, in which case the call need not enter the
-/// log.
+/// Checks whether XREADGROUP would change nothing, so that it does not need a log entry. That is
+/// the case if no stream has new entries and the consumer's last-seen time is recent. Returns the
+/// null reply in that case.
 fn nothing_new(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
     let call = Call::parse_for_group(args)?;
     let (group_name, consumer) = call.group.expect("the parser requires GROUP");
@@ -387,8 +387,8 @@ impl Reader<'_, '_, '_, '_> {
         Ok(entry_reply(entry))
     }
 
-    /// Returns whether any entry at or above this id is pending, which can happen after XGROUP
-    /// SETID or XCLAIM FORCE.
+    /// Returns whether the group has a pending entry whose id is at least `id`. An entry beyond
+    /// the last delivered id can be pending after XGROUP SETID or XCLAIM FORCE.
     fn has_pending_from(&self, id: StreamId) -> Result<bool, Failure> {
         let mut found = false;
         self.stream.all_pending(self.group, None, id, &mut |_| {

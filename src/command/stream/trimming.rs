@@ -35,8 +35,9 @@ const ENTRIES_PER_NODE: u64 = 100;
 /// approximate trimming (`~`) deletes in one call without LIMIT.
 const NODES_MAX: u64 = 100;
 
-/// With ACKED, trimming skips the entries that a group still needs. XADD and approximate trimming
-/// stop after skipping this many, so that a stuck consumer does not slow down every call.
+/// With the ACKED option, trimming skips entries that a consumer group has not yet acknowledged.
+/// XADD and approximate trimming stop after skipping this many, so that a stuck consumer does not
+/// slow down every call.
 pub(super) const SKIPPED_MAX: usize = 10_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -105,9 +106,9 @@ impl Trimming {
         }
     }
 
-    /// Returns how many entries approximate trimming (`~`) deletes in cluster version 1. Unlike
-    /// `in_nodes`, it assumes a fixed number of entries in each radix tree node, whatever their
-    /// size.
+    /// Returns how many entries approximate trimming (`~`) deletes in cluster version 1. Redis
+    /// deletes only whole radix tree nodes. Unlike `in_nodes`, this function assumes that each node
+    /// holds a fixed number of entries, regardless of their size.
     fn in_nodes_v1(self, count: u64, limit: u64, added: u64, entries: u64) -> u64 {
         if count == entries && count <= limit {
             return count;

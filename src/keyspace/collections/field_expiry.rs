@@ -60,9 +60,11 @@ impl Elements<'_, '_> {
         Ok(Expired { gone, due: tree.rank(&after(self.view().now_ms()))? > gone })
     }
 
-    /// Returns the number of stored fields that have expired. Call this only if the reply depends
-    /// on all fields: if a field has expired by the current time but not yet by the replicated
-    /// clock, the call forces the read to be repeated.
+    /// Returns the number of hash fields that have expired but are still stored.
+    ///
+    /// Call this only if the reply depends on all fields, because it can force the read to be
+    /// repeated. That happens if a field's expiry time has passed, but the replicated clock has not
+    /// reached that time yet.
     pub(in crate::keyspace) fn gone(&self) -> u64 {
         if self.expired.due {
             self.view().note_due();
@@ -113,7 +115,7 @@ impl Elements<'_, '_> {
         self.count() + self.expired.gone
     }
 
-    /// Returns the stored field at this rank, or `None` if it has expired.
+    /// Returns the stored hash field whose rank is `place`, or `None` if it has expired.
     pub fn stored_at(&self, place: u64) -> Result<Option<Found>, ReadError> {
         self.view().spend(1)?;
         let mut at = None;
@@ -129,7 +131,8 @@ impl Elements<'_, '_> {
 }
 
 impl View<'_> {
-    /// Returns the version of an existing key, counting each expired field as a change.
+    /// Returns the version of the existing key `stored`. Each hash field that has expired counts as
+    /// a change to the key.
     pub fn version_of(&self, stored: &Stored) -> Result<Version, ReadError> {
         let version = stored.header.version;
         let FieldDeadlines { first_ms, counted_ms, .. } = stored.header.fields;
@@ -142,9 +145,9 @@ impl View<'_> {
     }
 }
 
-/// Returns the version that a hash has after `expired` of its fields have expired. It cannot
-/// collide with the version of a write, because any write after their expiry belongs to a later log
-/// entry.
+/// Returns the version of a hash, as WATCH sees it, after `expired` of its fields have expired. The
+/// result cannot equal a version that a write assigns, because any write after the expiry belongs
+/// to a later log entry.
 fn later(version: Version, expired: u64) -> Version {
     let expired = u32::try_from(expired).unwrap_or(u32::MAX);
     Version { place: version.place.saturating_add(expired), ..version }
@@ -242,9 +245,9 @@ impl Collection<'_, '_> {
         Ok(found)
     }
 
-    /// Deletes at most `limit` expired fields and writes the hash like [`Collection::finish`]. The
-    /// key gets the version that reads already report, so WATCH does not notice the deletion. The
-    /// hash must have at least one unexpired field.
+    /// Deletes at most `limit` expired fields and writes the hash like [`Collection::finish`].
+    /// Reads already count expired fields in the key's version, and that same version is stored, so
+    /// WATCH does not notice the deletion. The hash must have at least one unexpired field.
     pub(in crate::keyspace) fn delete_expired(mut self, limit: usize) -> Result<usize, StoreError> {
         let clock_ms = self.keyspace.clock_ms();
         if let Some(Header { version, fields, .. }) = self.old {

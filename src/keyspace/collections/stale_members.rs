@@ -22,18 +22,20 @@ use crate::keyspace::tree::{Content, StaleMembers};
 use crate::keyspace::{Keyspace, Stored, Type};
 use crate::store::{Rows, RowsMut, StoreError};
 
-/// The work of purging a sorted set's index is measured in entries examined. Every `BYTES_PER_WORK`
-/// bytes of an entry count as one additional entry.
+/// The work of purging removed members from a sorted set's member-to-score index is measured in
+/// entries examined. Every `BYTES_PER_WORK` bytes of an entry count as one additional entry.
 const BYTES_PER_WORK: usize = 32;
-/// The cost of one lookup in a sorted set's score tree, measured in index entries examined.
+/// The cost of one lookup in a sorted set's score tree. The unit is the cost of examining one entry
+/// of the member-to-score index.
 const LOOKUP_WORK: usize = 32;
-/// Examining this many index entries takes about as long as deleting one tree node.
+/// Examining this many entries of a sorted set's member-to-score index takes about as long as
+/// deleting one tree node.
 const WORK_PER_NODE: usize = 16;
-/// The number of index entries that each insertion checks for removed members, while such stale
-/// entries are more than half of the index.
+/// How many entries of a sorted set's member-to-score index each insertion checks for removed
+/// members. This applies while removed members make up more than half of the index.
 const ENTRIES_PER_INSERTION: usize = 4;
-/// The most work that one insertion spends on purging stale index entries, measured in entries
-/// examined.
+/// The maximum work that one insertion into a sorted set spends on purging removed members from the
+/// member-to-score index, measured in entries examined.
 const WORK_PER_INSERTION_MAX: usize = 1 << 16;
 
 impl Collection<'_, '_> {
@@ -54,8 +56,8 @@ impl Collection<'_, '_> {
         Ok(())
     }
 
-    /// Records that this many stale index entries (left over from removed members) were deleted or
-    /// overwritten.
+    /// Records that `entries` stale entries of a sorted set's member-to-score index were deleted or
+    /// overwritten. An entry is stale if its member has been removed from the set.
     pub(super) fn reduce_stale(&mut self, entries: u64) {
         self.stale = self
             .stale
@@ -63,8 +65,8 @@ impl Collection<'_, '_> {
             .map(|stale| StaleMembers { count: stale.count - entries, ..stale });
     }
 
-    /// After an insertion into a sorted set, deletes a few of the index entries that removed
-    /// members left behind, if such entries are more than half of the index.
+    /// Called after an insertion into a sorted set. If removed members make up more than half of
+    /// the set's member-to-score index, purges a few of them.
     pub(super) fn limit_stale(&mut self) -> Result<(), StoreError> {
         if self.stale.is_some_and(|stale| stale.count > self.count) {
             self.purge(ENTRIES_PER_INSERTION, WORK_PER_INSERTION_MAX)?;
@@ -99,11 +101,12 @@ impl Collection<'_, '_> {
         let mut valid = valid.into_iter();
         let removed =
             self.retain(1, HASHED_PAIRS, ranks.clone(), &mut |_, _| valid.next() != Some(false))?;
-        // The collection's size estimate does not include the stale index entries of removed
-        // members, so purging them must not change it.
+        // The sorted set's size estimate already excludes removed members, so purging them from the
+        // member-to-score index must not change it.
         self.bytes = bytes;
-        // At the end of the index, the next pass starts at rank 0 right away. Otherwise insertions
-        // could keep extending the index, and this pass would never end.
+        // When the cleanup of stale members reaches the end of the member-to-score index, it
+        // restarts at rank 0 right away. Otherwise insertions could keep extending the index, and
+        // the current pass would never end.
         let next_rank = if ranks.end < entries { ranks.end - removed } else { 0 };
         self.stale = Some(StaleMembers { next_rank, ..stale });
         self.reduce_stale(removed);
@@ -122,9 +125,10 @@ impl Collection<'_, '_> {
 }
 
 impl Keyspace<'_> {
-    /// Returns the content to store at the destination `key` of a rename or copy. The background
-    /// task that purges stale index entries finds a sorted set by its key, so a set with such
-    /// entries needs a new task.
+    /// Returns the content to store at `key`, the destination of a rename or copy. If the value is
+    /// a sorted set whose member-to-score index still lists removed members, also queues a
+    /// background task to purge them. The existing task cannot do that, because it finds the set by
+    /// its old key.
     pub(in crate::keyspace) fn requeue_purge(
         &mut self,
         key: &[u8],
@@ -141,9 +145,10 @@ impl Keyspace<'_> {
         Ok(decoded.encode().into())
     }
 
-    /// Runs one bounded step of the queued task `queue_number`, which deletes the index entries
-    /// that a bulk removal left in a sorted set. Queues the key again if any remain. Does nothing
-    /// if the key no longer holds the sorted set that was queued.
+    /// Runs one bounded step of the background task `queue_number`. The task cleans up after a bulk
+    /// removal from a sorted set, by deleting the removed members from its member-to-score index.
+    /// Queues the key again if any remain. Does nothing if the key no longer holds the sorted set
+    /// that was queued.
     ///
     /// The call takes about as long as deleting `nodes_max` tree nodes. Returns its cost in that
     /// unit.

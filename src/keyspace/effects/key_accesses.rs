@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 
-/// The most memory used to record the keys that one log entry or read-only script reads. Beyond it,
-/// tracking clients must invalidate their whole cache.
+/// The memory limit for recording which keys one log entry or read-only script reads. If it is
+/// exceeded, clients with CLIENT TRACKING must invalidate their whole cache.
 const READ_BYTES_MAX: usize = 16 << 20;
 
 /// The memory used by the keys that have been recorded as read.
@@ -43,10 +43,10 @@ pub struct Changed {
 }
 
 impl Changed {
-    /// The value that invalidates all keys.
+    /// Marks every key as changed, so that all keys in client-side caches are invalidated.
     pub const ALL: Changed = Changed { keys: Vec::new(), all: true };
 
-    /// Returns whether no key was accessed or may have changed.
+    /// Returns whether there is nothing to report: no key is listed, and `all` is not set.
     pub fn is_empty(&self) -> bool {
         self.keys.is_empty() && !self.all
     }

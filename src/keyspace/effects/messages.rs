@@ -16,8 +16,8 @@ pub struct ChannelMessage {
 }
 
 impl ChannelMessage {
-    /// Creates a message from copies of the channel and payload, so that it does not keep their
-    /// buffer in memory.
+    /// Creates a message. `channel` and `payload` are copied, so that the message does not keep a
+    /// larger source buffer alive.
     pub fn new(sharded: bool, channel: &[u8], payload: &[u8]) -> ChannelMessage {
         let (channel, payload) = (Bytes::copy_from_slice(channel), Bytes::copy_from_slice(payload));
         ChannelMessage { sharded, channel, payload }

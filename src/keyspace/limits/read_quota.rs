@@ -53,8 +53,8 @@ pub enum ReadError {
 }
 
 impl ReadError {
-    /// Converts the error of a read inside a log entry, where an exceeded quota can only mean that
-    /// the command's budget has run out.
+    /// Converts the error of a read that ran while a log entry was being applied. Such a read can
+    /// exceed its quota only because the command has hit its resource limits.
     pub fn into_store_error(self) -> StoreError {
         match self {
             ReadError::Store(error) => error,

@@ -49,7 +49,8 @@ impl Function {
         out.freeze()
     }
 
-    /// Decodes a function's row into the library's name and the function.
+    /// Decodes the stored row of a Redis function. Returns the name of its library, and the
+    /// function.
     fn decode(row: &Bytes) -> Result<(Bytes, Function), StoreError> {
         let damaged = || StoreError::Damaged("a function's row is truncated".to_owned());
         let (flags, names) = row.split_first().ok_or_else(damaged)?;
@@ -76,7 +77,8 @@ impl View<'_> {
         Ok(self.rows.get(&row(LIBRARY, name))?)
     }
 
-    /// Returns the library name and the function for this function name, ignoring case.
+    /// Looks up the function called `name`, ignoring case. Returns the name of its library, and the
+    /// function.
     pub fn function(&self, name: &[u8]) -> Result<Option<(Bytes, Function)>, ReadError> {
         self.spend(1)?;
         let found = self.rows.get(&function_row(name))?;

@@ -1,6 +1,6 @@
-//! Handles the references of consumer groups to entries that are being deleted.
+//! Handles consumer groups' references to stream entries that are being deleted.
 //!
-//! A group *needs* an entry that has not been delivered to it yet, or that it has not acknowledged.
+//! A group *needs* an entry until it has both received and acknowledged the entry.
 
 use std::ops::Range;
 
@@ -10,10 +10,12 @@ use crate::keyspace::collections::layouts::SORTED_PAIRS;
 use crate::keyspace::{Collection, V2};
 use crate::store::StoreError;
 
-/// The most pending ids per group that trimming keeps in memory at a time.
+/// The maximum number of pending entry ids per consumer group that stream trimming holds in memory
+/// at once.
 const BATCH_MAX: usize = 16_384;
-/// If at least 1 in `PASS_RATIO` stream entries is unacknowledged and must be kept, one pass over
-/// the tree's leaves is faster than removing each range between the kept entries.
+/// Selects how to trim a stream around unacknowledged entries, which must be kept. If at least 1 in
+/// `PASS_RATIO` entries is kept, one pass over the leaves of the stream's tree is faster than
+/// removing each range between them.
 const PASS_RATIO: u64 = 256;
 /// Up to this many adjacent stream entries are deleted one by one, which is faster than removing
 /// them from the tree as a range.
@@ -66,7 +68,7 @@ impl Collection<'_, '_> {
         Ok(false)
     }
 
-    /// Removes this entry from the pending entries of all groups.
+    /// Removes the stream entry `id` from the pending entries lists of all consumer groups.
     pub fn release(&mut self, readers: &Readers, id: StreamId) -> Result<(), StoreError> {
         for group in &readers.busy {
             if let Some(pending) = self.pending(*group, id)? {
@@ -104,8 +106,9 @@ impl Collection<'_, '_> {
         let ranks = self.rank(GROUPS, &ends[0])?..self.rank(GROUPS, &ends[1])?;
         let count = ranks.end - ranks.start;
         if count > self.consumer_count(group)? {
-            // The group's pending entries sort before their per-consumer index in the same tree, so
-            // the outer `ranks` stays valid while this loop removes index records.
+            // One tree holds the group's pending entries, followed by their per-consumer index.
+            // This loop removes only index records, so the positions in the outer `ranks` stay
+            // valid.
             for (name, _) in self.consumers(group)? {
                 let ends = [ids.start, ids.end].map(|id| group.pending_of_name(&name, id));
                 let ranks = self.rank(GROUPS, &ends[0])?..self.rank(GROUPS, &ends[1])?;
@@ -138,8 +141,8 @@ impl Collection<'_, '_> {
             Some(undelivered) => before.min(undelivered),
             None => before,
         };
-        // The first batch of pending ids to load is small, because the oldest entries are usually
-        // acknowledged and can be deleted.
+        // Load only a few ids of pending (unacknowledged) entries at first, because the oldest
+        // entries are usually acknowledged and can be deleted.
         let (mut begin, mut batch) = (StreamId::MIN, 16);
         let (mut rank, mut left, mut passed_over) = (0, most, 0);
         while left > 0 && begin < end && passed_over < passed_over_max {
@@ -178,8 +181,8 @@ impl Collection<'_, '_> {
         Ok(most - left)
     }
 
-    /// Removes the first `most` entries at these ranks whose ids are not in `needed`, which is
-    /// sorted.
+    /// Removes up to `most` stream entries from the positions `ranks`, oldest first, but keeps
+    /// those whose ids are in the sorted list `needed`.
     fn remove_all_but(
         &mut self,
         ranks: Range<u64>,
@@ -196,8 +199,8 @@ impl Collection<'_, '_> {
         })
     }
 
-    /// Returns the sorted pending ids in a range, at most `most` per group, and the id below which
-    /// that list is complete.
+    /// Returns the sorted ids of the pending (unacknowledged) entries in `ids`, at most `most` per
+    /// consumer group. Also returns the id below which the list is complete.
     fn needed(
         &self,
         readers: &Readers,

@@ -34,9 +34,9 @@ pub enum Seek<'a> {
 pub enum Action<'a> {
     /// Sets the element's value, and adds the element if it is missing.
     Set(&'a [u8]),
-    /// Inserts this string before the element at the rank.
+    /// Inserts these bytes as a new element, before the element at the selected rank.
     Insert(&'a [u8]),
-    /// Replaces the element with this string.
+    /// Replaces the selected element with these bytes.
     Replace(&'a [u8]),
     /// Removes the element if it exists.
     Remove,
@@ -61,7 +61,8 @@ impl Delta {
 }
 
 impl Root {
-    /// Edits one element. A rank must be within the tree.
+    /// Applies `action` to the element that `seek` selects. If `seek` is a rank, that rank must
+    /// exist in the tree.
     pub fn change(
         &mut self,
         layout: Layout,
@@ -84,7 +85,8 @@ impl Root {
             Seek::Rank(rank) => Some(rank),
             Seek::Name(_) => None,
         };
-        // In hash order, insertions do not cluster at the ends of the tree.
+        // Splits at either end of the tree are uneven, so that appends leave full nodes. A tree in
+        // hash order does not need this, because its insertions do not cluster at the ends.
         let ordered = layout.order != Order::Hash;
         let edge = Edge { first: ordered, last: ordered };
         let before = std::mem::take(&mut self.node);
@@ -358,7 +360,7 @@ impl Edit<'_> {
         Ok((at, entry.filter(|_| !matches!(self.action, Action::Insert(_)))))
     }
 
-    /// Splits a leaf, with the new element replacing the bytes in `range`.
+    /// Replaces the bytes in `range` of `leaf` with the new element, and splits the leaf.
     fn split_leaf(&self, leaf: Data, range: Range<usize>, edge: Edge) -> Result<Parts, StoreError> {
         let mut pieces: Vec<Option<Entry>> =
             entries(&leaf, self.layout)?.into_iter().map(Some).collect();
@@ -384,8 +386,8 @@ impl Edit<'_> {
             last: grows && edge.last && pieces.last() == Some(&None),
         };
         let groups = cut(&sizes, 1, edge);
-        // Tests whether a group has exactly the old leaf's elements, so that the leaf can be
-        // reused. At most one group does.
+        // Tests whether a group of elements from the split is identical to the old leaf, so that
+        // the leaf can be reused. At most one group is.
         let same = |group: &Range<usize>| {
             range.is_empty()
                 && group.len() + 1 == pieces.len()
@@ -419,13 +421,15 @@ impl Edit<'_> {
     }
 }
 
-/// Encodes these children as one branch, or as several if they are too large.
+/// Encodes the child nodes in `members` as one branch node, or as several if they do not fit in
+/// one.
 pub(super) fn split_branch(mut members: Vec<OwnedChild>, edge: Edge, cache: &Cache) -> Parts {
     if cache.truncates_separators {
         members.iter_mut().for_each(|member| member.separator.truncate());
     }
     let sizes: Vec<usize> = members.iter().map(OwnedChild::bytes).collect();
-    // Each branch needs at least two children, or the level above would have just as many nodes.
+    // Each branch node needs at least two children. Otherwise each new level would have as many
+    // nodes as the one below, and the tree would never reach a single root.
     let groups = cut(&sizes, 2, edge);
     if groups.len() == 1 {
         return Parts::One(Data::Owned(encode(&members)));
@@ -439,10 +443,12 @@ pub(super) fn split_branch(mut members: Vec<OwnedChild>, edge: Edge, cache: &Cac
     Parts::Many(parts.collect())
 }
 
-/// Divides items (leaf elements or branch children) with these sizes into groups of at least
-/// `least` items, one group per node, by halving each group that is too large. If the node grew at
-/// either end of the tree (`edge`), the first split takes only `least` items from that end, so that
-/// appends leave full nodes.
+/// Divides the items of an oversized tree node (leaf elements or branch children) into groups, one
+/// for each new node. `sizes` holds the items' sizes. A group that is too large is halved, but each
+/// group keeps at least `least` items.
+///
+/// If the node grew at either end of the tree (`edge`), the first split takes only `least` items
+/// from that end, so that appends leave full nodes.
 fn cut(sizes: &[usize], least: usize, edge: Edge) -> Vec<Range<usize>> {
     let mut left: Vec<Range<usize>> = std::iter::once(0..sizes.len()).collect();
     let mut groups = Vec::new();

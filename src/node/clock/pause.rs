@@ -10,10 +10,12 @@
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 
-/// The device, if the kernel and the hypervisor provide it. On most systems only root can read it.
+/// The path of the `vmclock` device, through which a hypervisor reports pauses and migrations. It
+/// exists only if the kernel and the hypervisor support it, and on most systems only root can read
+/// it.
 const VMCLOCK: &str = "/dev/vmclock0";
-/// The offset in the device of the disruption marker, an 8-byte number that changes when the
-/// machine is paused or migrated.
+/// The offset of the disruption marker in the `vmclock` device. The marker is an 8-byte number that
+/// the hypervisor changes when it pauses or migrates the machine.
 const MARKER_OFFSET: u64 = 16;
 /// Time daemons may speed up the wall clock, so it may gain up to `elapsed / SLEW_DIVISOR` on the
 /// boot clock without that counting as a pause.
@@ -22,7 +24,7 @@ const SLEW_DIVISOR: u64 = 8;
 /// Detects pauses by comparing successive readings of the boot clock and the wall clock.
 #[derive(Debug)]
 pub struct PauseDetector {
-    /// Shorter pauses are ignored.
+    /// The minimum duration of a pause to report, in microseconds.
     pause_us_min: u64,
     /// The boot clock and the wall clock at the last check, in microseconds.
     last_us: Option<(u64, u64)>,
@@ -54,8 +56,8 @@ pub struct DisruptionMarker {
 }
 
 impl DisruptionMarker {
-    /// Opens the machine's `vmclock` device. If this process cannot read it, no change is ever
-    /// reported.
+    /// Opens the `vmclock` device, through which a hypervisor reports that it has disrupted the
+    /// machine's clocks. If this process cannot read the device, no disruption is ever reported.
     pub fn of_machine() -> DisruptionMarker {
         DisruptionMarker::open(VMCLOCK)
     }

@@ -15,9 +15,12 @@ pub const REPORTED_OFFSET_MS: u64 = 1000;
 /// A lower bound on the replicated clock. Client sessions use it as the current time between two
 /// status updates from the consensus driver.
 ///
-/// It advances at the slowest rate at which the clock can run while it is being adjusted. So on a
-/// master this time never goes back when the driver publishes a new bound, is never behind an entry
-/// that was applied, and is never ahead of an entry that is proposed later.
+/// The bound advances at the slowest rate at which the replicated clock can run while it is being
+/// adjusted. On a master, the resulting time therefore:
+///
+/// - never goes back when the driver publishes a new bound;
+/// - is never behind the timestamp of an applied entry;
+/// - is never ahead of the timestamp of an entry that is proposed later.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StampFloor(pub(in crate::node) i64);
 
@@ -88,9 +91,10 @@ impl StampClock {
         self.is_synchronized.then(|| self.stamp_ms(now_us))
     }
 
-    /// Sets the replicated clock on a new leader. `kept_ms` is the latest clock value that its
-    /// voters reported, or 0 if none of them is synchronized. If neither the voters nor this node
-    /// are synchronized, the clock jumps forward to the wall clock.
+    /// Sets the replicated clock on a new leader. `kept_ms` is the latest time reported by the
+    /// nodes that voted for it, or 0 if none of them is synchronized. A node is synchronized once
+    /// it has been the leader, or received the time from one, since it started. If neither the
+    /// voters nor this node are synchronized, the clock jumps forward to the wall clock.
     pub fn lead(&mut self, wall_ms: u64, kept_ms: u64, now_us: u64) {
         let none_synchronized =
             !self.is_synchronized && (kept_ms == 0 || plants(Bug::NewMasterJumpsToWallClock));
@@ -159,8 +163,9 @@ mod tests {
         }
     }
 
-    /// Without the voters' time, a node that is elected just after its start would set the
-    /// replicated clock from its own wall clock, even if that is wrong.
+    /// A newly elected master adopts the time reported by the nodes that voted for it. Otherwise a
+    /// node that is elected just after it starts would set the replicated clock from its own wall
+    /// clock, which may be wrong.
     #[test]
     fn an_unsynchronized_master_adopts_the_time_of_its_voters() {
         let mut clock = StampClock::new(1_000, 0);

@@ -31,7 +31,7 @@ use crate::transaction_log::{self, LogError, Reader, TransactionLog};
 
 pub use self::salvage::{Salvaged, salvage};
 
-/// The bytes of entries to read at a time.
+/// How many bytes of log entries to read at a time.
 const READ_BYTES: usize = 1 << 20;
 
 /// Why a recovery failed.
@@ -48,7 +48,8 @@ pub enum RecoverError {
         "the disk is full: the store cannot flush the replayed log; free some space and try again"
     )]
     DiskFull,
-    /// The replayed state lacks a command that may have been acknowledged.
+    /// A command panicked during the log replay and was skipped, although a client may have been
+    /// told that it succeeded.
     #[error(
         "a command in the log panics on this node; recover another survivor, or continue without that command \
          by passing --skip-failed-commands"
@@ -78,7 +79,7 @@ pub struct Survivor {
     pub member_count: usize,
 }
 
-/// The cluster that a recovery starts.
+/// The new cluster that disaster recovery creates from a surviving node's data.
 #[derive(Clone, Debug)]
 pub struct NewCluster {
     /// The new cluster's identity. It differs from the old cluster's, so that the old nodes are
@@ -104,7 +105,7 @@ pub struct NewCluster {
 pub enum Progress {
     /// The log has been replayed up to this entry.
     Replayed(Index),
-    /// This many bytes of rows are in the new snapshot.
+    /// The number of bytes of rows written to the new snapshot so far.
     Written(u64),
 }
 
@@ -164,8 +165,8 @@ fn last_update_ms(reader: &Reader) -> Result<Option<u64>, LogError> {
     Ok(None)
 }
 
-/// Returns whether the log of rank `other` may hold acknowledged writes that the log of rank `own`
-/// lacks.
+/// Returns whether the log described by `other` is more up to date than the one described by `own`,
+/// and so may hold acknowledged writes that the latter lacks.
 pub fn outranks(other: Rank, own: Rank) -> bool {
     match plants(Bug::RecoveryPrefersLongestLog) {
         true => other.index > own.index,
@@ -256,8 +257,8 @@ fn flush_full_memtables(store: &Store, last: Index) -> Result<(), RecoverError> 
     Ok(())
 }
 
-/// Returns the position at which the new cluster begins. The round and incarnation of its ballot
-/// are higher than any that the survivor has seen.
+/// Returns the position at which the new cluster's log begins. Its ballot has a higher round and a
+/// higher incarnation (disk lifetime id) than any that the surviving node has seen.
 fn origin(opened: &OpenedNode, cluster: &NewCluster) -> Position {
     let (state, last) = (opened.log.state(), opened.log.last());
     let known = state.members.iter().copied().fold(opened.log.identity().incarnation, Ord::max);

@@ -18,8 +18,8 @@ const PAUSE_FACTOR: u64 = 2;
 const PAUSE_US_MAX: u64 = 100_000;
 /// The target time for applying one entry that deletes expired keys.
 const APPLY_US: u64 = 4_000;
-/// The target time for applying one entry that deletes expired keys grows by [`APPLY_US`] each time
-/// expiry falls behind by this much, since freeing memory becomes more urgent.
+/// Each time key expiry falls behind by this many more milliseconds, a log entry may spend another
+/// [`APPLY_US`] deleting expired keys, because freeing memory becomes more urgent.
 const LATE_MS: u64 = 10_000;
 /// When key expiry falls behind, the target time for applying one entry that deletes expired keys
 /// grows by at most this factor.
@@ -95,13 +95,14 @@ impl ClockEntries {
         .clamp(EXPIRED_KEYS_MIN, EXPIRED_PER_CLOCK_MAX);
     }
 
-    /// Returns whether an entry is in flight.
+    /// Returns whether a log entry that advances the replicated clock has been proposed but not yet
+    /// applied.
     pub fn is_in_flight(&self) -> bool {
         self.in_flight.is_some()
     }
 
-    /// Returns whether the pause after the last log entry for background work, such as key expiry,
-    /// is still running.
+    /// Returns whether the master must still wait before it proposes the next log entry for
+    /// background work, such as key expiry.
     pub fn is_paused(&self, now_us: u64) -> bool {
         now_us < self.paused_until_us
     }
@@ -158,7 +159,8 @@ mod tests {
         assert_eq!(next_max(&mut entries, 4_001, 0), 500);
         assert_eq!(next_max(&mut entries, 2_000, 0), 500);
         assert_eq!(next_max(&mut entries, 100_000, 0), 250);
-        // The target time per entry grows when expiry is late, up to a bound.
+        // When key expiry falls behind, a log entry may spend more time deleting expired keys, up
+        // to a limit.
         assert_eq!(next_max(&mut entries, 15_000, 30_000), 250);
         assert_eq!(next_max(&mut entries, 17_000, 3_000_000), 125);
         for _ in 0..10 {

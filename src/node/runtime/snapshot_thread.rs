@@ -11,21 +11,22 @@ use crate::node::environment::Input;
 use crate::node::snapshot::SnapshotFileError;
 use crate::store::StoreError;
 
-/// The thread sleeps for at least [`SLEEP_MIN`] each time it has written this many bytes.
+/// The snapshot thread sleeps for at least [`SLEEP_MIN`] each time it has written this many bytes
+/// of a snapshot.
 const PIECE_BYTES: u64 = 1 << 20;
 
 const SLEEP_MIN: Duration = Duration::from_millis(1);
 
-/// While client writes arrive, each sleep is this many times as long as the work before it. The
-/// factor shrinks as memtables fill memory, because no memtable can be flushed until the snapshot
-/// is written.
+/// Throttles snapshot writing. While client writes arrive, the snapshot thread sleeps this many
+/// times as long as it has just worked. The factor shrinks as memtables fill memory, because no
+/// memtable can be flushed until the snapshot is written.
 const SLEEP_FACTOR: f64 = 4.0;
 
 pub(super) fn run(context: &ThreadContext) {
     let mut waiting = Vec::new();
     while context.frozen.take(&mut waiting) {
-        // Write a snapshot only of the newest frozen state. Holding on to the older ones would keep
-        // memtables from being flushed.
+        // If several point-in-time states are waiting to be written as snapshots, write only the
+        // newest. Holding on to the older ones would keep memtables from being flushed.
         let Some(frozen) = waiting.drain(..).next_back() else { continue };
         let mut next_sleep_bytes = PIECE_BYTES;
         let (mut began, mut applied) = (Instant::now(), context.store.applied());

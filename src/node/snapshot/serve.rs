@@ -1,8 +1,8 @@
 //! Serves snapshot files to other nodes.
 //!
-//! The file that a node fetches is held open, so a transfer survives the replacement of that
-//! snapshot. The receiver verifies the file, and starts over if it is damaged. Only then does the
-//! sender read the whole file to verify it.
+//! The sender keeps the file open, so a transfer can finish even if a newer snapshot replaces it.
+//! The receiver verifies the file, and starts over if it is damaged. The sender verifies its own
+//! copy only after such a restart.
 
 use std::io;
 use std::sync::Arc;
@@ -15,10 +15,11 @@ use crate::node::message::{SnapshotChunk, SnapshotId};
 use crate::paxos::NodeId;
 use crate::snapshot::{SnapshotError, SnapshotReader};
 
-/// The most bytes of a snapshot in one message.
+/// The maximum number of snapshot bytes in one message.
 pub(super) const CHUNK_BYTES: usize = 512 << 10;
 
-/// This snapshot cannot be read or fails its checks. It has been removed.
+/// Identifies a snapshot that was removed because it could not be read or failed its integrity
+/// checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DamagedSnapshot(pub SnapshotId);
 
@@ -84,7 +85,7 @@ impl SnapshotDirectory {
         }
     }
 
-    /// Closes the file that was held open for this node.
+    /// Closes the snapshot file that was kept open for the transfer to `node`.
     pub fn release(&self, node: NodeId) {
         self.served.lock().remove(&node);
     }

@@ -38,13 +38,14 @@ pub use self::switch::{CLUSTER_FILE, STAGING, finish_switch};
 pub struct NodeSettings {
     /// The members of the cluster.
     pub membership: Arc<Membership>,
-    /// The Paxos settings. Their incarnation is replaced by the one in the log.
+    /// The Paxos settings. Their `incarnation` field is overwritten with the value stored in the
+    /// log.
     pub paxos: Settings,
     /// The store's options.
     pub store: StoreOptions,
     /// The transaction log's options.
     pub log: transaction_log::Options,
-    /// The bytes of log between two snapshots.
+    /// How many bytes are appended to the log between two snapshots.
     pub snapshot_every_bytes: u64,
     /// The highest supported cluster version, and the delay before an automatic upgrade.
     pub versions: VersionSettings,
@@ -60,16 +61,18 @@ pub struct OpenedNode {
     pub snapshots: SnapshotDirectory,
     /// The store.
     pub store: Store,
-    /// The store's writer.
+    /// The component that applies chosen log entries to the store.
     pub applier: Applier,
     /// The cluster that the data belongs to, if the store records one.
     pub cluster: Option<ClusterRecord>,
-    /// The driver's initial state.
+    /// The initial state of the consensus driver, the node's main event loop.
     pub start: DriverSetup,
 }
 
-/// Opens the node in `directory`, which may be empty. `fresh` is the incarnation for a node that
-/// has no log yet. `above`, unless it is 0, is an incarnation of this member that the cluster
+/// Opens the node in `directory`, which may be empty.
+///
+/// An incarnation is the id of one lifetime of a node's disk. `fresh` is the incarnation for a node
+/// that has no log yet. `above`, unless it is 0, is an incarnation of this member that the cluster
 /// already knows. A node that is not a voter must use a higher incarnation than `above`.
 ///
 /// # Errors
@@ -96,8 +99,8 @@ pub fn open(
     )?;
     let snapshots = snapshots.supporting(settings.versions.highest);
     let newest = snapshots.newest();
-    // A node that lost its log but kept its snapshots needs a higher incarnation than the snapshots
-    // record for it.
+    // A node that lost its log but kept its snapshots needs a higher incarnation (disk lifetime id)
+    // than the one that the snapshots record for it.
     let member_id = usize::from(settings.paxos.node.0);
     let in_snapshot = newest.as_ref().and_then(|snapshot| snapshot.members.get(member_id).copied());
     let above_all = above.max(in_snapshot.unwrap_or_default());
@@ -189,10 +192,11 @@ pub fn open(
 /// without a log.
 struct IncarnationBounds {
     fresh: Incarnation,
-    /// A new incarnation must exceed this one.
+    /// An exclusive lower bound for the node's new incarnation (the id of one lifetime of its
+    /// disk).
     lowest: Incarnation,
-    /// An existing log is discarded if its incarnation is at most this value and the node has never
-    /// been a voter under that incarnation.
+    /// An existing log is discarded if its incarnation (the id of one lifetime of the node's disk)
+    /// is at most this value and the node never became a voter with that log.
     above: Incarnation,
     seed: u64,
 }
@@ -209,7 +213,8 @@ fn open_log(
     if let Some(identity) = known {
         let (log, found) =
             TransactionLog::open(disk.clone(), directory, &settings.log, cluster_id, node_name)?;
-        // An incarnation that never had a vote has made no promises, so its log can be discarded.
+        // A node that has never been a voter since this log was created has made no Paxos promises,
+        // so the log can be discarded.
         let outlived = identity.incarnation <= above && !found.state.voting;
         if !outlived {
             if let Some(tail) = &found.torn_tail {
@@ -240,10 +245,11 @@ fn open_log(
     Ok((log, found))
 }
 
-/// Returns an incarnation that this member has never had. Usually that is `fresh`, which comes from
-/// the wall clock and a random number. If the wall clock went back, it is `lowest` plus a random
-/// amount. `lowest + 1` would be unsafe: a machine that loses its disk again would choose the same
-/// number, and inherit the votes of its previous incarnation.
+/// Returns an incarnation (the id of one lifetime of a disk) that this member has never had.
+/// Usually that is `fresh`, which comes from the wall clock and a random number. If the wall clock
+/// went back, it is `lowest` plus a random amount. `lowest + 1` would be unsafe: a machine that
+/// loses its disk again would choose the same number, and inherit the votes of its previous
+/// incarnation.
 fn incarnation_above(lowest: Incarnation, fresh: Incarnation, seed: u64) -> Incarnation {
     let beyond = lowest.0.saturating_add(1).saturating_add(seed >> 32);
     if fresh > lowest { fresh } else { Incarnation(beyond) }
@@ -282,8 +288,9 @@ fn read_state(
     Ok((Meta::read(&rows)?, incarnations, ClusterRecord::read(&rows)?))
 }
 
-/// Merges the members' incarnations from a store or snapshot into the Paxos state. They may include
-/// new voters whose Admit entries the log has not recorded as chosen.
+/// Merges `incarnations`, the members' disk lifetime ids from the store or a snapshot, into the
+/// Paxos state. The list may include new voters whose `Admit` entries the log has not recorded as
+/// chosen.
 fn merge_members(
     state: &mut DurableState,
     incarnations: &[Incarnation],
@@ -302,7 +309,8 @@ fn merge_members(
     state.voting |= incarnations.get(usize::from(paxos.node.0)) == Some(&incarnation);
 }
 
-/// Returns whether the store is trusted, and at an index from which the log can be replayed.
+/// Returns whether the store needs no rebuild and the log can be replayed from the store's applied
+/// index.
 fn matches_log(opened: &Opened, found: &transaction_log::Recovered) -> bool {
     opened.rebuild_reason.is_none()
         && opened.applied >= found.base.index.0

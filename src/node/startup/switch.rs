@@ -1,10 +1,10 @@
-//! Atomically replaces a node's log and snapshots with those from a disaster recovery. It works
-//! within the node's directory, which may be a mount point.
+//! Atomically replaces a node's log and snapshots with those from a disaster recovery. All files
+//! stay within the node's directory, because it may be a mount point.
 //!
-//! The new files are written to [`STAGING`]. Renaming a marker file there commits the switch. From
-//! then on [`finish_switch`] completes it, at the node's next start if necessary. There are two
-//! phases, each of which can be repeated: the old files move out, then the new ones move in. The
-//! marker file's name says which phase is due.
+//! The new files are written to [`STAGING`]. Renaming a marker file there commits the replacement.
+//! [`finish_switch`] then completes it, at the node's next start if necessary. There are two
+//! idempotent phases: the old files move out, then the new ones move in. The marker file's name
+//! says which phase is next.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -16,12 +16,14 @@ use crate::disk::{Disk, Open};
 pub const CLUSTER_FILE: &str = "cluster";
 /// The subdirectory in which a recovery prepares the new files.
 pub const STAGING: &str = "recovering";
-/// The subdirectory that keeps the old files; later recoveries add a number.
+/// The subdirectory in which disaster recovery keeps the node's old files. Later recoveries append
+/// a number to this name.
 const KEPT: &str = "before-recovery";
 /// The subdirectories that a disaster recovery replaces: the log and the snapshots (`heads`).
 const PARTS: [&str; 2] = ["log", "heads"];
-/// The successive names of the marker file, whose name records the phase of replacing the node's
-/// files. It contains the name of the subdirectory for the old files.
+/// The successive names of the marker file. Its name records how far the replacement of the node's
+/// log and snapshots has progressed. Its content is the name of the subdirectory that receives the
+/// old files.
 const UNCOMMITTED: &str = "uncommitted";
 const MOVE_OUT: &str = "move-out";
 const MOVE_IN: &str = "move-in";
@@ -36,7 +38,8 @@ pub(in crate::node) fn begin(disk: &dyn Disk, directory: &Path) -> Result<PathBu
         }
         disk.sync_directory(&path).map_err(at(&path))?;
     }
-    // Try a rename now, so that a subdirectory on another file system fails before the commit.
+    // Test a rename into each subdirectory now. If one is on another file system, recovery then
+    // fails before it has committed to replacing the files.
     for part in PARTS {
         let (from, to) = (staging.join(UNCOMMITTED), directory.join(part).join(UNCOMMITTED));
         write(disk, &from, b"")?;
@@ -84,8 +87,8 @@ pub fn finish_switch(disk: &dyn Disk, directory: &Path) -> Result<(), StartError
     if !has(MOVE_OUT) && !has(MOVE_IN) {
         return Ok(());
     }
-    // The marker file's name records which phase is due. Each phase starts only once the rename to
-    // that name is durable.
+    // The marker file's name records the next phase: moving the old files out, or the new ones in.
+    // A phase starts only once the rename of the marker is durable.
     let sync_marker = || disk.sync_directory(&staging).map_err(at(&staging));
     if has(MOVE_OUT) {
         sync_marker()?;
@@ -101,7 +104,8 @@ pub fn finish_switch(disk: &dyn Disk, directory: &Path) -> Result<(), StartError
     sync_marker()
 }
 
-/// Moves the log, the snapshots and the cluster file, durably.
+/// Durably moves a node's log, snapshots and cluster identity file from the directory `from` to
+/// `to`.
 fn move_node(disk: &dyn Disk, from: &Path, to: &Path) -> Result<(), StartError> {
     for part in PARTS {
         move_files(disk, &from.join(part), &to.join(part), |_| true)?;

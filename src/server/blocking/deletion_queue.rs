@@ -1,10 +1,10 @@
 //! Back-pressure for AK.DELRANGE and AK.DELPREFIX.
 //!
-//! The rows of a large range deletion are removed in the background, and the keyspace refuses
-//! another while [`REMOVALS_MAX`] are in progress. So that a command's result does not depend on
-//! other clients, a session first reserves one slot for each range deletion that it is about to
-//! submit. The reservation holds the slot until the entry is applied; then the background deletion
-//! holds it until it finishes. Sessions get slots in order of arrival.
+//! Large range deletions run in the background, and the keyspace refuses a new one while
+//! [`REMOVALS_MAX`] are in progress. To avoid that refusal, which would depend on other clients, a
+//! session first reserves one slot for each range deletion that it is about to submit. The session
+//! holds the slot until its log entry is applied. The background deletion then holds the slot until
+//! it finishes. Sessions get slots in order of arrival.
 //!
 //! A session does not run while its client leaves replies unread. Its ticket (its position in the
 //! queue and its slots) is therefore ignored after [`TICKET_TIMEOUT_US`], so that it cannot hold up
@@ -30,7 +30,8 @@ pub struct DeletionQueue(Arc<Mutex<State>>);
 #[derive(Default)]
 struct State {
     next_ticket: u64,
-    /// How many times any ticket has been given slots.
+    /// How many times a session in the queue has been granted slots to run background range
+    /// deletions.
     grants: u64,
     /// The latest time at which any session tried to reserve slots.
     now_us: u64,
@@ -76,8 +77,9 @@ impl DeletionQueue {
     }
 }
 
-/// A session's position in the queue for range deletions, and later its reserved slots. Dropping
-/// the ticket releases both.
+/// A session's place in the queue of sessions that wait to start background range deletions. Once
+/// its turn comes, the ticket holds the slots reserved for those deletions. Dropping it releases
+/// the place and the slots.
 pub struct Ticket {
     state: Arc<Mutex<State>>,
     number: u64,
@@ -103,9 +105,9 @@ impl Ticket {
         if state.first_waiting().is_none_or(|(first, _)| *first != self.number) {
             return false;
         }
-        // Count the reservations before the deletions in the store, so that a reservation that
-        // turns into a running deletion meanwhile is counted at least once. Only the first session
-        // in the queue adds reservations.
+        // Count the reserved slots first and the running range deletions second. A reservation that
+        // turns into a running deletion in between is then counted at least once. Only the first
+        // session in the queue adds reservations.
         let (reserved, grants) = (state.reserved(), state.grants);
         drop(state);
         let slots = slots.min(REMOVALS_MAX);
@@ -153,8 +155,9 @@ mod tests {
         let queue = DeletionQueue::default();
         let [older, checking] = [(); 2].map(|()| queue.join(None));
         let is_granted = checking.reserve(REMOVALS_MAX, TICKET_TIMEOUT_US, || {
-            // Just after the store's range deletions were counted, the older ticket reserves all
-            // slots and hands them over to the store.
+            // This simulates a race. Just after the running range deletions were counted, the
+            // session with the `older` ticket reserves all slots, starts its deletions and drops
+            // its ticket.
             assert!(older.reserve(REMOVALS_MAX, TICKET_TIMEOUT_US, || 0));
             drop(older);
             0

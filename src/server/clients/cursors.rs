@@ -12,11 +12,11 @@ use bytes::Bytes;
 use crate::planted::{Bug, plants};
 
 const COUNTER_BITS: u32 = 32;
-/// The largest tag. The tag is the upper 21 bits of a cursor, which identify the node and process.
-/// Tags begin at 1.
+/// The largest tag. A tag occupies the upper 21 bits of a SCAN cursor, and identifies the node and
+/// process that issued the cursor. Tags begin at 1.
 const TAG_MAX: u64 = (1 << 21) - 1;
 
-/// The most cursors that are kept.
+/// The maximum number of SCAN cursors that the table keeps.
 const CURSORS_MAX: usize = 65_536;
 /// The maximum total size of the stored scan positions, in bytes. The newest cursor is kept even if
 /// it alone is larger.
@@ -39,7 +39,7 @@ impl Cursors {
         Cursors { tag: 1 + seed % TAG_MAX, positions: VecDeque::new(), first: 0, position_bytes: 0 }
     }
 
-    /// Returns a new cursor for this position.
+    /// Stores the encoded scan position `position`, and returns a new numeric SCAN cursor for it.
     pub fn insert(&mut self, position: Bytes) -> u64 {
         self.position_bytes += position.len();
         self.positions.push_back(position);

@@ -21,7 +21,7 @@ const MESSAGE_BYTES: usize = 64;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::server) enum Kind {
     Channel,
-    /// Matches the names of channels, but not those of shard channels.
+    /// A PSUBSCRIBE pattern. It matches ordinary channels, but not shard channels.
     Pattern,
     ShardChannel,
 }
@@ -55,9 +55,10 @@ struct Waiting {
     lost: bool,
 }
 
-/// The result of adding a message.
+/// The result of adding a Pub/Sub message to a subscriber's queue.
 pub(in crate::server) enum Posted {
-    /// The client has exceeded its limit and receives no more messages.
+    /// The message was dropped, because the client has exceeded its output buffer limit. The client
+    /// receives no more messages.
     Lost,
     /// The message was queued, and no further wake-up is needed.
     Queued,
@@ -86,7 +87,8 @@ impl Mailbox {
         self.names.lock().each_ref().map(BTreeSet::len)
     }
 
-    /// Returns the subscribed names of one kind.
+    /// Returns the names of the client's subscriptions of type `kind`, such as channels or
+    /// patterns.
     pub fn names(&self, kind: Kind) -> Vec<Bytes> {
         self.names.lock()[kind as usize].iter().cloned().collect()
     }
@@ -106,8 +108,8 @@ impl Mailbox {
         removed
     }
 
-    /// Queues a message of this size and wakes the connection. Returns false if the message was
-    /// dropped.
+    /// Queues the message `push`, whose size is `bytes`, and wakes the subscriber's connection.
+    /// Returns false if the message was dropped.
     pub fn post(&self, push: &Arc<Reply>, bytes: usize) -> bool {
         match self.put(push, bytes) {
             Posted::Lost => false,
@@ -119,7 +121,8 @@ impl Mailbox {
         }
     }
 
-    /// Queues a message of this size. The caller wakes the connection.
+    /// Queues the message `push`, whose size is `bytes`. The caller must wake the subscriber's
+    /// connection if the result says so.
     pub fn put(&self, push: &Arc<Reply>, bytes: usize) -> Posted {
         let mut waiting = self.waiting.lock();
         if waiting.lost {

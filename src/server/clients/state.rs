@@ -1,7 +1,8 @@
-//! The state of one client that both its session and other threads read.
+//! The state of one client that is shared between its session and other threads.
 //!
-//! This is the only copy. Only the session writes it, except for CLIENT KILL, CLIENT UNBLOCK and
-//! the mailbox. Everything that a command reads on the fast path is an atomic.
+//! The session keeps no separate copy. Other threads change it only for CLIENT KILL, CLIENT UNBLOCK
+//! and the delivery of Pub/Sub messages. Everything that a command reads on the fast path is an
+//! atomic.
 
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -65,7 +66,8 @@ pub(in crate::server) struct ClientState {
     /// Set by CLIENT KILL. The session closes the next time it runs, and a long-running read is
     /// aborted.
     killed: AtomicBool,
-    /// [`NOT_BLOCKED`], [`BLOCKED`] or an [`Unblock`].
+    /// Whether the client is waiting in a blocking command: [`NOT_BLOCKED`], [`BLOCKED`], or an
+    /// [`Unblock`] value after CLIENT UNBLOCK.
     blocked: AtomicU8,
     /// One more than the number of commands queued in MULTI; 0 outside of a transaction.
     queued: AtomicUsize,
@@ -141,7 +143,8 @@ impl ClientState {
         self.min_index.store(index, Ordering::Relaxed);
     }
 
-    /// Restores the settings of a new connection, for RESET. The library's name and version stay.
+    /// Implements RESET by restoring the settings of a new connection. The client library's name
+    /// and version (CLIENT SETINFO) are kept.
     pub fn reset(&self) {
         self.flags.store(0, Ordering::SeqCst);
         self.select(0);

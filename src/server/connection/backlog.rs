@@ -7,7 +7,8 @@ use bytes::{Buf, BytesMut};
 /// Queued buffers are merged up to this size, so that short replies do not each hold a buffer.
 const JOINED_BYTES_MAX: usize = 64 * 1024;
 
-/// A queue of bytes that never copies more than [`JOINED_BYTES_MAX`] at once.
+/// A queue of reply bytes that wait to be written to the socket. No operation on it copies more
+/// than [`JOINED_BYTES_MAX`] bytes.
 #[derive(Default)]
 pub(super) struct Backlog {
     pieces: VecDeque<BytesMut>,

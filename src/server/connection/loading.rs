@@ -56,8 +56,9 @@ impl NodePolicy for Loading {
     }
 }
 
-/// Handles a connection to a loading node. The connection is closed when loading ends, so that the
-/// client reconnects and repeats setup commands such as SELECT that were refused.
+/// Handles a connection while the node is still loading its data. The connection is closed when
+/// loading ends, so that the client reconnects and resends any refused setup commands, such as
+/// SELECT.
 pub struct LoadingHandler(Arc<Loading>);
 
 impl LoadingHandler {

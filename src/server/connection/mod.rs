@@ -160,8 +160,8 @@ impl<H: ConnectionHandler> Connection<H> {
                     // Blocking tasks are cancelled when the node stops.
                     let Ok((state, step)) = handled.await else { return };
                     self = Connection { stream, state };
-                    // Restart the write timeout, because the time on the blocking thread must not
-                    // count as a stall of the client.
+                    // Restart the write timeout. The time that the request spent on a blocking
+                    // thread must not count as time in which the client failed to read its replies.
                     self.state.progress_at = None;
                     pending_step = Some(step);
                 }
@@ -228,7 +228,8 @@ impl<H: ConnectionHandler> Connection<H> {
                 tokio::select! {
                     biased;
                     count = state.input.read(&mut self.stream) => state.record_read(count?),
-                    // The next call to `turn` checks why the connection was woken.
+                    // The next iteration of the connection's loop (`turn`) checks why the
+                    // connection was woken.
                     () = state.registration.client().signalled() => {}
                 }
                 Ok(Next::Turn)
@@ -458,8 +459,9 @@ impl<H: ConnectionHandler> State<H> {
         Ok(count)
     }
 
-    /// Returns the backlog size up to which further requests are handled. With an output limit, the
-    /// backlog grows until that limit closes the connection, as in Redis.
+    /// Returns how many bytes of unsent replies may be queued before the connection stops handling
+    /// requests. If an output buffer limit is set, the replies accumulate until that limit closes
+    /// the connection, as in Redis.
     fn backlog_bytes_max(&self) -> usize {
         let limit = self.handler.output_limit();
         match limit.hard_bytes.max(limit.soft_bytes) {

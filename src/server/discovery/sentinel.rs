@@ -74,12 +74,12 @@ fn named_master<'a, 'b>(topology: &'b Topology<'a>) -> &'b Member<'a> {
     topology.shown_master().or_else(first).expect("the replying node is a member")
 }
 
-/// SENTINEL MASTERS
+/// Implements SENTINEL MASTERS, which lists the master once under each of its names.
 pub(in crate::server) fn masters(node: &NodeInfo) -> Reply {
     Reply::Array(names(&node.cluster_id).map(|name| describe_master(node, name)).collect())
 }
 
-/// SENTINEL MASTER
+/// Implements SENTINEL MASTER, which describes the master called `name`.
 pub(in crate::server) fn master(node: &NodeInfo, name: &[u8]) -> Reply {
     match check_name(node, name) {
         Ok(()) => describe_master(node, &String::from_utf8_lossy(name)),
@@ -113,7 +113,7 @@ fn describe_master(node: &NodeInfo, name: &str) -> Reply {
     map(fields)
 }
 
-/// SENTINEL REPLICAS and SLAVES
+/// Implements SENTINEL REPLICAS and its alias SENTINEL SLAVES.
 pub(in crate::server) fn replicas(node: &NodeInfo, name: &[u8]) -> Reply {
     if let Err(unknown) = check_name(node, name) {
         return unknown;
@@ -184,7 +184,7 @@ fn common_fields(node: &NodeInfo, name: String, member: &Member, flags: &str) ->
     ]
 }
 
-/// SENTINEL CKQUORUM
+/// Implements SENTINEL CKQUORUM, which reports whether enough nodes are reachable for a failover.
 pub(in crate::server) fn check_quorum(node: &NodeInfo, name: &[u8]) -> Reply {
     if let Err(unknown) = check_name(node, name) {
         return unknown;
@@ -219,12 +219,13 @@ pub(in crate::server) fn is_master_down(node: &NodeInfo, args: &[bytes::Bytes]) 
     Reply::Array(vec![Reply::Integer(i64::from(down)), text("*"), Reply::Integer(0)])
 }
 
-/// SENTINEL MYID
+/// Implements SENTINEL MYID, which returns this node's id.
 pub(in crate::server) fn my_id(node: &NodeInfo) -> Reply {
     Reply::bulk(node_id(&node.cluster_id, &node.name))
 }
 
-/// SENTINEL RESET
+/// Implements SENTINEL RESET. It changes nothing, and returns how many of the master's names match
+/// `pattern`.
 pub(in crate::server) fn reset(node: &NodeInfo, pattern: &[u8]) -> Reply {
     let matching = names(&node.cluster_id).filter(|name| glob::matches_name(pattern, name)).count();
     Reply::Integer(matching as i64)

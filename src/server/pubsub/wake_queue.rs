@@ -1,5 +1,5 @@
-//! Wakes the subscribers of a large channel in batches, so that other clients on their threads do
-//! not wait behind thousands of them.
+//! Wakes the subscribers of a Pub/Sub channel in batches, so that other clients on the same I/O
+//! threads do not have to wait for thousands of subscribers.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -39,7 +39,7 @@ impl WakeQueue {
         }
     }
 
-    /// Wakes one batch. Returns false if the queue was empty.
+    /// Wakes the next batch of queued subscribers. Returns false if the queue was empty.
     fn wake_some(&self) -> bool {
         let mut waiting = self.waiting.lock();
         let count = waiting.len().min(AT_ONCE);

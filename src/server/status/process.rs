@@ -2,7 +2,8 @@
 
 use super::NodeInfo;
 
-/// Adds the process's usage to a status. Values that the kernel does not report are 0.
+/// Returns `node` with this process's resource usage filled in. Values that the kernel does not
+/// report are 0.
 pub(in crate::server) fn with_process(node: NodeInfo) -> NodeInfo {
     let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
     // In `/proc/self/stat`, the first field after the parenthesized process name is field 3.

@@ -36,7 +36,7 @@ pub enum EngineChoice {
 }
 
 impl EngineChoice {
-    /// Returns sled with the default settings.
+    /// Returns a choice of the sled engine in `directory`, with the default settings.
     pub fn sled(directory: impl Into<PathBuf>) -> Self {
         EngineChoice::Sled {
             directory: directory.into(),
@@ -45,7 +45,7 @@ impl EngineChoice {
         }
     }
 
-    /// Returns the engine's name, as recorded in the control file.
+    /// Returns the engine's name, which the store records on disk in its metadata.
     pub fn name(&self) -> &'static str {
         match self {
             EngineChoice::Sled { .. } => "sled",
@@ -87,7 +87,8 @@ impl EngineChoice {
 
     /// Returns whether a process was killed while opening the engine. sled writes its recovery
     /// state to `snap.<number>.generating` and would accept a torn file as valid. Such files are
-    /// deleted with the rest of the engine, after the control file records the need to rebuild.
+    /// deleted with the rest of the engine, once the store has durably recorded that the engine
+    /// must be rebuilt.
     pub(in crate::store) fn was_open_interrupted(&self) -> Result<bool, StoreError> {
         let EngineChoice::Sled { directory, .. } = self else { return Ok(false) };
         let entries = match fs::read_dir(directory) {

@@ -33,7 +33,8 @@ struct Inner {
 #[derive(Clone, Default)]
 pub struct MemoryEngine {
     inner: Arc<Mutex<Inner>>,
-    /// The longest row key that can be ingested, or 0 if ingestion is disabled.
+    /// The maximum length of a row key that bulk loading (ingestion) accepts, or 0 if bulk loading
+    /// is disabled.
     ingests: Arc<AtomicUsize>,
 }
 
@@ -71,8 +72,8 @@ impl MemoryEngine {
         inner.undo.clear();
     }
 
-    /// Flips one bit in a value. `position` selects the row and `bit` the bit, both modulo the
-    /// available number. Does nothing if the engine is empty.
+    /// Flips one bit in a stored value. `position` selects the row and `bit` the bit; both wrap
+    /// around if they are too large. Does nothing if the engine is empty.
     pub fn damage(&self, position: usize, bit: usize) {
         let mut inner = self.inner.lock();
         let count = inner.rows.len().max(1);

@@ -72,9 +72,9 @@ fn large_writes_of_many_clients_wait_instead_of_failing() {
     });
 }
 
-/// The release with cluster version 1 wrote this log and crashed on it at every start. The log
-/// holds an XADD of 21 MiB, which no snapshot could hold, and a GEOSEARCHSTORE that computes a NaN
-/// score.
+/// The fixture is a log written by the release with cluster version 1, which then crashed on that
+/// log at every start. It contains a 21 MiB XADD, too large for any snapshot, and a GEOSEARCHSTORE
+/// that computes a NaN score.
 #[test]
 fn a_node_that_version_1_left_in_a_crash_loop_serves_all_its_data() {
     let mut cluster = open("crash-loop-1-sled", "sled");

@@ -13,8 +13,8 @@ use crate::server::clients::state::ClientState;
 use crate::server::pubsub::broker::Broker;
 use crate::server::pubsub::subscriptions::Subscriptions;
 
-/// Subscribes or unsubscribes. Returns one reply for each channel or pattern, or a single reply if
-/// there are none.
+/// Implements SUBSCRIBE, UNSUBSCRIBE and their variants. Returns one reply for each channel or
+/// pattern, or a single reply if there are none.
 pub fn change(broker: &Broker, client: &ClientState, call: Admitted) -> Vec<Reply> {
     let (kind, subscribes) = match call.action() {
         Action::Connection(Connection::Subscribe) => (Kind::Channel, true),

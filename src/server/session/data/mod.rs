@@ -17,7 +17,7 @@ pub use self::tracking::ClientTracking;
 use super::context::{Context, Wait};
 use super::pipeline::Pipeline;
 
-/// The parts of a session that reads and writes need.
+/// The parts of a session's state that are needed to run read and write commands.
 pub struct DataContext<'a> {
     pub cx: Context<'a>,
     pub pipeline: &'a mut Pipeline,

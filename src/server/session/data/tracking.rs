@@ -17,7 +17,7 @@ use crate::server::session::context::Context;
 enum Tracked {
     /// All keys that the client reads.
     Read,
-    /// The keys of a command that follows CLIENT CACHING YES.
+    /// Tracks only the keys read by a command that follows CLIENT CACHING YES.
     OptIn,
     /// All keys that the client reads, except in a command that follows CLIENT CACHING NO.
     OptOut,
@@ -115,12 +115,13 @@ pub struct ScriptReads<'a> {
 }
 
 impl ScriptReads<'_> {
-    /// Tracks the keys that a script has read. A long-running script may have missed concurrent
-    /// writes, so its keys are invalidated instead. Call this before the view is released.
+    /// Registers the keys that a script has read from `view` for CLIENT TRACKING. If the script was
+    /// long-running, the keys may have changed in the meantime, so they are invalidated instead.
+    /// Call this before the view is released.
     pub fn track(&self, view: &View, quota: ReadQuota) {
         match view.take_read_by_script() {
-            // With the `BRIEF` budget the script holds the store's lock, so it cannot have missed a
-            // write.
+            // A script that runs with the small `BRIEF` read quota holds the store's lock
+            // throughout, so no write can have changed the keys that it read.
             Some(keys) if quota == BRIEF => self.tracking.note(self.client, keys.iter()),
             keys => self.tracking.invalidate_for(self.client, keys.as_deref()),
         }
@@ -212,8 +213,8 @@ impl ClientTracking {
         }
     }
 
-    /// Registers the client for invalidations of these keys, if tracking applies. Call this before
-    /// every attempt to read them.
+    /// Registers the client for invalidation messages about `keys`, if CLIENT TRACKING applies to
+    /// the current command. Call this before every attempt to read the keys.
     pub fn track<'c>(&self, cx: Context, keys: impl Iterator<Item = &'c Bytes>) {
         if self.tracks_reads() {
             cx.shared.tracking.note(cx.client.id(), keys);
@@ -230,8 +231,8 @@ impl ClientTracking {
         })
     }
 
-    /// Arranges to track the keys that the command being submitted will read when it is applied,
-    /// and ends the effect of CLIENT CACHING.
+    /// Enables CLIENT TRACKING for the command being submitted to the log: the keys that it reads
+    /// are tracked when its entry is applied. Also ends the effect of CLIENT CACHING.
     pub fn track_in_log(&mut self) {
         let tracks = self.tracks_reads();
         if let Some(mode) = &mut self.0 {
@@ -257,8 +258,8 @@ impl ClientTracking {
         })
     }
 
-    /// Returns the tracking settings for the batch of writes that is being submitted, and resets
-    /// them for the next batch.
+    /// Returns the CLIENT TRACKING settings for the batch of writes that is being submitted, and
+    /// resets the per-batch state.
     pub fn take_tracking_client(&mut self, client: &ClientState) -> Option<TrackingClient> {
         let tracking_client = self.tracking_client(client);
         if let Some(mode) = &mut self.0 {

@@ -26,8 +26,8 @@ pub fn unless_deleting(
     }
 }
 
-/// Runs a script that may write. It counts as a read until it writes, so it can succeed even while
-/// writes are refused.
+/// Runs a script that may write. The script is treated as read-only until its first write, so one
+/// that writes nothing can succeed even while the node refuses writes.
 pub fn run_script(data: &mut DataContext, call: Admitted, check: Check) -> Handled {
     let cx = data.cx;
     if scripts::should_try_on_view(cx, call) {
@@ -49,8 +49,8 @@ pub fn run(data: &mut DataContext, call: Admitted, check: Check) -> Handled {
     if let Err(error) = check_command(command_bytes(args)).and_then(check) {
         return Ok(error.into());
     }
-    // A dry run (executing a command without the log, to see whether it writes) is skipped for
-    // scripts, because `run_script` has already tried those that might be read-only.
+    // Try a dry run, which executes the command without the log to see whether it writes. Scripts
+    // are excluded, because `run_script` has already tried those that might be read-only.
     if data.pipeline.is_empty()
         && !spec.runs_lua()
         && let Some(handled) = dry_run::handle(data, call)

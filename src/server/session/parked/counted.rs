@@ -20,18 +20,20 @@ use crate::store::{Rows, StoreError};
 /// for example.
 pub(super) const STALLED_MS: u64 = 5_000;
 
-/// A reply that still lacks the key counts of its range deletions.
+/// A reply that cannot be sent yet, because background range deletions have not reported how many
+/// keys they deleted.
 pub struct IncompleteReply {
     reply: Reply,
     /// How to assemble EXEC's reply; `None` unless this is the reply to a transaction.
     layout: Option<Layout>,
     missing: Vec<PendingCount>,
-    /// When the wait began, by the clock that timestamps log entries.
+    /// When the client began to wait for the count of deleted keys, on the replicated clock.
     since_ms: Option<u64>,
 }
 
 pub enum CountProgress {
-    /// Poll again when a background range deletion has finished, or after this much time.
+    /// The reply still lacks a count of deleted keys. The caller polls again when a background
+    /// range deletion finishes, or after the `Duration` at the latest.
     Waiting(IncompleteReply, Duration),
     Complete(Reply, Option<Layout>),
 }

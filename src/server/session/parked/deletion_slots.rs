@@ -18,8 +18,8 @@ use crate::server::session::transaction::TransactionState;
 /// have stalled or the node has lost its leadership.
 const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The current request's position in the queue for starting range deletions, or the concurrency
-/// slots that it has reserved.
+/// The current request's claim on the limited slots for background range deletions: first its
+/// position in the queue, and then the slots that it has reserved.
 #[derive(Default)]
 pub struct DeletionSlots(Option<Ticket>);
 

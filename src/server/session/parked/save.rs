@@ -13,7 +13,7 @@ use crate::server::session::context::{Context, Wait};
 /// may have been dropped because the node briefly lost its leadership or lacked disk space. The
 /// interval also leaves ample time for a finished snapshot to be reported.
 const SAVE_ASKS_EVERY_US: u64 = 5_000_000;
-/// SAVE fails after this long without a new snapshot, unless one is in progress.
+/// SAVE fails if no new snapshot appears for this long, unless a snapshot is being written.
 const SAVE_PATIENCE_US: u64 = 60_000_000;
 /// SAVE fails after this many failed snapshots.
 const SAVE_FAILURES_MAX: u64 = 3;
@@ -51,7 +51,7 @@ pub fn run(cx: Context, parking: &mut Parking) -> Result<Reply, Wait> {
 /// The progress of a SAVE.
 #[derive(Debug)]
 pub(super) struct Saving {
-    /// The index that the snapshot must reach.
+    /// The log index that a snapshot must include for SAVE to complete.
     wanted: u64,
     /// The index of the newest snapshot at the last check.
     newest: u64,
@@ -91,7 +91,7 @@ impl Saving {
         let was_in_progress = std::mem::replace(&mut self.in_progress, info.snapshot_in_progress);
         if info.snapshot_index != self.newest {
             // The snapshot that just finished was requested before this SAVE, so it is too old. No
-            // other could be requested while it was pending, so request one now.
+            // other snapshot could be requested while it was pending, so request one now.
             self.newest = info.snapshot_index;
             (self.since_us, self.quiet_since_us) = (now_us, now_us);
             return SaveStep::Ask;

@@ -1,5 +1,5 @@
-//! Runs EXEC on a read-only view, without a log entry. This serves transactions that contain only
-//! reads and scripts that turn out to write nothing.
+//! Runs EXEC on a read-only view of the store, without a log entry. This works if each command of
+//! the transaction is either a read or a script that turns out to write nothing.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -43,8 +43,8 @@ enum Viewed<'a> {
     Parts(Vec<Part>),
     /// The transaction is aborted, and this is EXEC's reply.
     Aborted(Reply),
-    /// This script cannot finish on a read-only view, usually because it writes, so the transaction
-    /// must go through the log.
+    /// Holds a script that cannot finish on a read-only view of the store, usually because it
+    /// writes. The transaction must then go through the log.
     Writes(Admitted<'a>),
 }
 
@@ -57,7 +57,8 @@ pub(super) fn run(
 ) -> Option<Handled> {
     let cx = data.cx;
     data.tracking.track(cx, transaction.calls().flat_map(|call| call.keys()));
-    // The cursor table has its own lock, so it is read before the view is taken.
+    // Resolve SCAN cursors before opening the view of the store, because the cursor table has its
+    // own lock.
     let scan_args = |call: Admitted| {
         call.spec().does(Behaviour::HasCursor).then(|| scan::resolve_cursor(cx.shared, call.args()))
     };
@@ -96,8 +97,8 @@ fn check_may_publish<'a>(cx: Context, viewed: Viewed<'a>) -> Result<Viewed<'a>, 
     Ok(viewed)
 }
 
-/// Runs the transaction's connection-level commands, such as PING, and merges their replies with
-/// `parts` into EXEC's reply.
+/// Builds EXEC's reply. Runs the transaction's connection-level commands, such as PING, and merges
+/// their replies with `parts`, the results of its other commands.
 fn merge(data: &mut DataContext, transaction: &Transaction, parts: Vec<Part>) -> Response {
     let cx = data.cx;
     data.tracking.end_command();
@@ -129,7 +130,7 @@ fn merge(data: &mut DataContext, transaction: &Transaction, parts: Vec<Part>) ->
     }
 }
 
-/// A transaction with everything that is needed to run it on a view.
+/// A transaction with everything that is needed to run it on a read-only view of the store.
 struct Job<'a> {
     cx: Context<'a>,
     transaction: &'a Transaction,
@@ -201,7 +202,8 @@ impl<'a> Job<'a> {
         Ok(Viewed::Parts(parts))
     }
 
-    /// Returns what becomes of the whole transaction if one of its commands has hit a limit.
+    /// Checks whether a command of the transaction has hit a resource limit. Returns the resulting
+    /// outcome of the whole transaction, or `None` if no limit was hit.
     fn stop_at_limit(
         &self,
         parts: &[Part],
@@ -211,8 +213,9 @@ impl<'a> Job<'a> {
         let mut errors = replies.filter_map(|(position, (call, part))| {
             Some((position, call, part.reply.as_ref().filter(|it| matches!(it, Reply::Error(_)))?))
         });
-        // A script that may write could have returned the text of a limit error on purpose. Only
-        // running the transaction through the log can tell the two apart.
+        // An error that looks like a resource limit error may be real, or a script that may write
+        // could have returned that text on purpose. Only running the transaction through the log
+        // can tell the two cases apart.
         if let Some(script) = self.transaction.calls().find(|call| call.spec().is_write()) {
             let may_have_hit = errors.any(|(_, _, error)| may_be_limit_error(error));
             return Ok(may_have_hit.then_some(Viewed::Writes(script)));
@@ -235,7 +238,8 @@ impl<'a> Job<'a> {
     }
 }
 
-/// The views of the databases that an EXEC reads. They show one state and share one budget.
+/// The read-only views, one per database, that an EXEC reads from. They all show the same point in
+/// time and share one read quota.
 struct Views<'a> {
     rows: &'a dyn Rows,
     now_ms: u64,

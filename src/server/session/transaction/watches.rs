@@ -24,18 +24,18 @@ pub(super) const TOO_LARGE: Reply =
 #[derive(Default)]
 pub(super) struct Watches {
     versions: BTreeMap<(u8, Bytes), Version>,
-    /// The total size of the keys.
+    /// The total size of the watched keys' names.
     bytes: usize,
     /// A WATCH has failed, so changes to its keys would go unnoticed.
     failed: bool,
 }
 
 impl Watches {
-    /// Returns the keys that are not watched yet. A key that is watched again keeps its first
-    /// version.
+    /// Returns those of `keys` that are not watched yet. A key that is watched again keeps the
+    /// version from its first WATCH.
     ///
     /// # Errors
-    /// These keys would exceed a limit.
+    /// Watching the new keys would exceed a limit on watched keys.
     pub fn new_keys<'a>(&self, db: u8, keys: &'a [Bytes]) -> Result<BTreeSet<&'a Bytes>, Reply> {
         let (mut fresh, mut bytes) = (BTreeSet::new(), self.bytes);
         for key in keys {
@@ -56,7 +56,7 @@ impl Watches {
         Ok(fresh)
     }
 
-    /// Watches a new key at this version.
+    /// Starts watching `key` in database `db`. `version` is the key's current version.
     pub fn add(&mut self, db: u8, key: &[u8], version: Version) {
         self.bytes += key.len();
         // The copy avoids keeping the connection's input buffer alive.
@@ -68,7 +68,8 @@ impl Watches {
         self.versions.iter().map(|((db, key), version)| (*db, key, *version))
     }
 
-    /// Records that a WATCH has failed. The next EXEC must not run unguarded.
+    /// Records that a WATCH has failed, so that the next EXEC does not run without the check that
+    /// the client asked for.
     pub fn mark_failed(&mut self) {
         self.failed = true;
     }
