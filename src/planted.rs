@@ -9,8 +9,8 @@
 /// is enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bug {
-    /// A follower marks its log with the new leader's ballot before it has caught up with that
-    /// leader, so its log wins elections against longer logs.
+    /// A follower marks its log with the new leader's ballot before catching up with that leader.
+    /// The follower can then win elections against nodes with longer logs.
     HalfSyncedOutranks,
     /// A node that lost its disk votes immediately.
     WipedNodeVotes,
@@ -45,8 +45,8 @@ pub enum Bug {
     PromisesDuringLease,
     /// A leader releases its lease and continues to serve.
     ServesAfterRelease,
-    /// A leader nominates its successor, which counts as releasing the lease, and continues to
-    /// serve.
+    /// A leader keeps serving clients after it has nominated a successor, although the nomination
+    /// releases its lease.
     NominatesWhileServing,
     /// Writes that were paused during a leadership transfer get an error reply, but are still
     /// proposed when this node becomes leader again.
@@ -69,10 +69,11 @@ pub enum Bug {
     ServedTwice,
     /// A disconnected client stays in the queue of blocked clients, and is served.
     DisconnectedWaiterServed,
-    /// When a blocked XREADGROUP needs a log entry only to add its consumer to the group, the
-    /// command of an older, idle consumer is proposed repeatedly instead.
+    /// A blocked XREADGROUP needs a log entry only to add its consumer to the group. The server
+    /// repeatedly proposes the command of an older, idle consumer instead.
     IdleWaiterProposed,
-    /// A blocked client loses its timeout once its command has been proposed and applied.
+    /// A blocked client never times out once its command has been proposed and applied without
+    /// finding an element.
     WaiterTimeoutLost,
     /// A pop that follows a push takes the element that a blocked client was waiting for.
     WaiterOvertaken,
@@ -102,8 +103,8 @@ pub enum Bug {
     /// A new master sets the replicated clock, which timestamps entries, to its own wall clock,
     /// although the nodes that elected it know the replicated clock's current time.
     NewMasterJumpsToWallClock,
-    /// The replicated clock, which timestamps entries, jumps to the master's wall clock instead of
-    /// approaching it by running at most 10% faster or slower.
+    /// The replicated clock, which timestamps log entries, jumps to the master's wall clock time.
+    /// It should approach that time gradually, by running at most 10% faster or slower.
     ClockSlewsAtOnce,
     /// A read decides whether a key has expired by the node's local clock instead of the replicated
     /// clock.
@@ -134,7 +135,8 @@ pub enum Bug {
     WindowIgnored,
     /// A message that releases a lease is accepted from any node, not only from the lease holder.
     ReleaseFromAnyNode,
-    /// A snapshot found at startup counts as durable, although its rename may not be.
+    /// A snapshot found at startup is treated as durable, although the rename of its file may not
+    /// have been synced.
     SnapshotRenameNotSynced,
     /// A failed sync is retried, and the retry's success is trusted.
     FailedSyncRetried,
@@ -151,19 +153,19 @@ pub enum Bug {
     /// Each step in the background deletion of a large key range misses one row, which reappears
     /// when the deletion ends.
     RemovalSkipsRows,
-    /// A candidate adopts the chosen index that a promise reports, although its own log has
+    /// A candidate adopts the chosen (commit) index from a Paxos promise, although its own log has
     /// different entries up to that index.
     ChosenIndexAdoptedUnchecked,
-    /// A node that lost its disk stops waiting for old leases to end as soon as one leader releases
-    /// its lease, although it may have granted a lease to another leader before it lost the disk.
+    /// A node that lost its disk stops waiting for old leases to expire as soon as one leader
+    /// releases its lease. A lease that the node granted to another leader may still be valid.
     ReleaseEndsInheritedWait,
     /// A leader that cannot get entries chosen stays the leader as long as its heartbeats are
     /// acknowledged.
     StuckLeaderStays,
-    /// Leases are measured by a clock whose rate a time daemon adjusts.
+    /// Leases are timed with a clock that a time daemon, such as NTP, can speed up or slow down.
     LeasesUseSlewedClock,
-    /// A node on which `arakoon recover` started a new cluster adopts the members of the old
-    /// cluster from a node that still knows them.
+    /// After `arakoon recover` has started a new cluster on a node, that node adopts the old
+    /// cluster's member list from a peer that still has it.
     RecoveredNodeJoinsOldCluster,
     /// `arakoon recover` compares the surviving nodes by log length alone, ignoring ballots.
     RecoveryPrefersLongestLog,
@@ -178,8 +180,8 @@ pub enum Bug {
     /// A transaction that exceeds a resource limit fails, but its earlier writes are not rolled
     /// back.
     LimitKeepsWrites,
-    /// A command that is deferred because its log entry has used up its work budget gets an error
-    /// reply, but is still proposed again.
+    /// A command is deferred because its log entry has used up its work budget. The client gets an
+    /// error reply, but the command is still proposed again.
     DeferredAndRefused,
     /// After skipping a command that panicked, a node continues without confirming that the other
     /// nodes skipped the command too.
@@ -189,8 +191,8 @@ pub enum Bug {
     /// The cluster version is upgraded although a learner (a non-voting member) does not support
     /// the new version.
     GateIgnoresLearner,
-    /// The version that a node reported still counts towards a cluster upgrade after that node's
-    /// connections have closed.
+    /// A cluster upgrade trusts the version that a node last reported, even after that node has
+    /// disconnected.
     GateTrustsClosedLink,
     /// A script can call a command that is newer than the cluster version.
     ScriptBypassesVersionGate,
@@ -220,7 +222,7 @@ pub fn plant_panics(panics: bool) {
 
 /// Simulates a bug in a command by panicking after the command has run. It panics if `plant_panics`
 /// is enabled, or if an argument equals the environment variable `ARAKOON_PLANTED_PANIC`. Does
-/// nothing in a release.
+/// nothing without the feature `planted-bugs`.
 #[inline]
 pub fn panic_if_planted(args: &[bytes::Bytes]) {
     #[cfg(feature = "planted-bugs")]
@@ -230,7 +232,8 @@ pub fn panic_if_planted(args: &[bytes::Bytes]) {
         let is_named = ARGUMENT.as_ref().is_some_and(|it| args.iter().any(|arg| arg == it));
         assert!(!is_named, "a planted panic");
         if PANICS.get() {
-            // This skips the panic hook, which would print thousands of lines in a simulation.
+            // `resume_unwind` bypasses the panic hook, which would print thousands of lines in a
+            // simulation.
             std::panic::resume_unwind(Box::new("a planted panic"));
         }
     }
@@ -239,7 +242,8 @@ pub fn panic_if_planted(args: &[bytes::Bytes]) {
 }
 
 /// Sleeps for two seconds, as a slow disk would, if the row's key ends with the value of the
-/// environment variable `ARAKOON_PLANTED_SLOW_READ`. Does nothing in a release.
+/// environment variable `ARAKOON_PLANTED_SLOW_READ`. Does nothing without the feature
+/// `planted-bugs`.
 #[inline]
 pub fn delay_read_if_planted(row: &[u8]) {
     #[cfg(feature = "planted-bugs")]
@@ -254,8 +258,8 @@ pub fn delay_read_if_planted(row: &[u8]) {
     let _ = row;
 }
 
-/// Simulates a value that differs between machines. Each call returns another number, in a
-/// reproducible sequence. Returns 0 unless this fault is enabled.
+/// Simulates a value that differs between machines. Each call returns a different number, in a
+/// reproducible sequence. Returns 0 unless `bug` is enabled.
 #[inline]
 pub fn noise(bug: Bug) -> u64 {
     if plants(bug) {
@@ -265,7 +269,8 @@ pub fn noise(bug: Bug) -> u64 {
     0
 }
 
-/// Returns whether this fault is enabled. It is always false in a release.
+/// Returns whether the deliberate fault `bug` is enabled. Always returns false without the feature
+/// `planted-bugs`.
 #[inline]
 pub fn plants(bug: Bug) -> bool {
     #[cfg(feature = "planted-bugs")]

@@ -53,10 +53,11 @@ pub const EXPIRED_PER_CLOCK_MAX: u16 = 1000;
 /// a level with each command. Level 2 adds SET with IFEQ, IFNE, IFDEQ or IFDNE. Level 3 is
 /// [`LEVEL_BOUNDED`].
 pub const LEVEL_MAX: u8 = 3;
-/// The version of command semantics ("level") that adds these rules: the size of results is limited
-/// (`apply/version_1.rs`), large key ranges are deleted over several log entries, each command of a
-/// transaction writes its own key version, and any error of an assertion rolls back its
-/// transaction.
+/// A version of the command semantics, called a level. This level adds these rules:
+/// - The size of results is limited (`apply/version_1.rs`).
+/// - Large key ranges are deleted over several log entries.
+/// - Each command of a transaction gives the keys that it writes a new version.
+/// - Any error from an assertion command (a precondition check) rolls back its transaction.
 pub const LEVEL_BOUNDED: u8 = 3;
 
 /// A key and the version it must still have when the transaction is applied.
@@ -98,7 +99,7 @@ pub enum Item {
         /// The maximum number of keys to delete.
         expired_keys_max: u16,
     },
-    /// Requests a snapshot of the state after this entry.
+    /// Requests a snapshot of the data as of the end of the log entry that contains this request.
     Snapshot,
     /// Sets the cluster's identity, members and version.
     Cluster(ClusterRecord),
@@ -122,7 +123,7 @@ pub enum Item {
 /// would diverge from the others if it skipped the entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BatchError {
-    /// The entry has this format version, which only a newer release knows.
+    /// The log entry has a format version that only a newer release supports.
     #[error(
         "the log entry has format version {0}, but this node supports only {VERSION}; upgrade this node"
     )]
@@ -156,10 +157,11 @@ pub fn encode_level(out: &mut BytesMut, level: u8) {
     }
 }
 
-/// Appends the random seed for the scripts of the next command or transaction. The master first
-/// tries a script as a read. If the script writes, it runs again from the log, and must reuse that
-/// seed. Otherwise a script that writes with probability p would write with probability p squared,
-/// because both runs would have to decide to write.
+/// Appends the random seed for the scripts of the next command or transaction.
+///
+/// The master first runs a script read-only. If the script attempts a write, it is replicated and
+/// runs again, with the same seed. With a new seed, both runs would have to decide to write, so a
+/// script that should write with probability p would do so with probability p squared.
 pub fn encode_seed(out: &mut BytesMut, seed: u64) {
     out.put_u8(SEED);
     out.put_u64(seed);
@@ -218,7 +220,8 @@ pub fn encode_real_time(out: &mut BytesMut, ahead_ms: i64) {
     out.put_i64(ahead_ms);
 }
 
-/// Appends an [`Item::ConfirmSkips`], which confirms the commands that were skipped after a panic.
+/// Appends an [`Item::ConfirmSkips`], which confirms that a majority of nodes skipped the same
+/// commands after those commands panicked.
 pub fn encode_confirm_skips(out: &mut BytesMut, digest: u64) {
     out.put_u8(CONFIRM_SKIPS);
     out.put_u64(digest);
@@ -309,8 +312,8 @@ impl Batch {
     }
 }
 
-/// A decoder for a sequence of operations without the log entry's header, as a client session
-/// encodes them.
+/// A decoder for a sequence of encoded commands and transactions. Its input does not include the
+/// log entry's header.
 #[derive(Debug)]
 pub struct Items {
     rest: Bytes,

@@ -1,8 +1,9 @@
-//! The texts that cluster version 1 returns where later versions have clearer ones.
+//! The reply and error texts of cluster version 1 that later versions have reworded.
 //!
-//! A script can store any reply that it receives, and the size of its own reply counts against its
-//! entry's limits. These texts are therefore replicated state: an old log must replay with exactly
-//! these bytes. Never edit them. `tests/commands/replicated_results.rs` checks what scripts see.
+//! A script can store any reply that it receives, and the size of the script's own reply counts
+//! against the limits of its log entry. These texts are therefore replicated state: an old log must
+//! replay with exactly these bytes. Never edit them. `tests/commands/replicated_results.rs` checks
+//! what scripts see.
 
 pub const TOO_MANY_STEPS: &str =
     "ERR too much to look at; a transaction that writes may look at about 100000 keys";

@@ -213,7 +213,8 @@ impl<'a> Reader<'a> {
             None => self.address(table, "client", "127.0.0.1:4000")?,
             Some(_) => self.listening_address(table, "client", "0.0.0.0:4000")?,
         };
-        // Nodes on separate machines may all listen on 0.0.0.0:4000.
+        // Wildcard addresses need not be unique: nodes on separate machines may all listen on
+        // 0.0.0.0:4000.
         if !is_unspecified(&client) && advertise.as_ref() != Some(&client) {
             self.require_unique(seen, "address", &client, span)?;
         }
@@ -273,7 +274,8 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Returns whether an obsolete flag is present. Its value must still be a boolean.
+    /// Returns whether `table` sets the obsolete boolean option `key`. A value that is not a
+    /// boolean is still an error.
     fn has_flag(&self, table: &Table<'a>, key: &str) -> Checked<bool> {
         self.flag(table, key, false)?;
         Ok(table.get(key).is_some())

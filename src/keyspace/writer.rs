@@ -29,18 +29,18 @@ pub struct Keyspace<'a> {
     pub(super) database: usize,
     pub(super) version: Version,
     pub(super) changes: u64,
-    /// The background range deletions, oldest first. A finished deletion stays here as long as its
-    /// record holds the number of deleted keys for the client.
+    /// The background range deletions, oldest first. A finished deletion stays in the list for as
+    /// long as its count of deleted keys is kept for the client's reply.
     pub(super) removals: Vec<Removal>,
     /// The range deletion that the current command's reply waits for; see
     /// [`Keyspace::reply_later`].
     pub(super) replies_later: Option<Version>,
     /// The open savepoints, innermost last.
     parts: Vec<Savepoint>,
-    /// Whether new range deletions use record format 2, which limits the rows and bytes that each
-    /// background round reads (`keys/removal_record.rs`).
+    /// Whether new range deletions are recorded in format 2 (`keys/removal_record.rs`). That format
+    /// limits the rows and bytes that each step of the background deletion reads.
     pub(super) bounded: bool,
-    /// The cluster version before this entry.
+    /// The cluster version before the current log entry was applied.
     cluster_version: u16,
     /// The seed of all random choices in the entry.
     seed: u64,
@@ -51,9 +51,10 @@ pub struct Keyspace<'a> {
     pub(super) script_bytes: u64,
     /// The buffer in which short values are encoded.
     pub(super) buffer: BytesMut,
-    /// The number of collection ids that this entry has allocated.
+    /// The number of ids that the current log entry has allocated for new collections.
     pub(super) collections: u32,
-    /// The bounds of the queue of tree nodes awaiting deletion, as they were before this log entry.
+    /// The bounds of the garbage queue before the current log entry was applied. The queue holds
+    /// B-tree nodes that await deletion.
     garbage_before: GarbageQueue,
     /// The keys that blocked clients should check again; see [`Keyspace::take_ready_keys`].
     ready_keys: Vec<ReadyKey>,
@@ -86,10 +87,11 @@ pub struct ReadyKey {
     pub db: u8,
     /// The key.
     pub key: Bytes,
-    /// The type of key that the blocked clients to be woken wait for, or `None` for all types.
+    /// Only clients that are blocked waiting for this data type are woken. `None` wakes all of
+    /// them.
     pub kind: Option<Type>,
-    /// The number of elements available. For a stream, it is the number of new entries, or
-    /// `u64::MAX` to wake all clients.
+    /// The number of elements that blocked clients can take from the key. For a stream, it is the
+    /// number of new entries, or `u64::MAX` to wake all clients.
     pub elements: u64,
 }
 
@@ -170,9 +172,9 @@ impl<'a> Keyspace<'a> {
         ReplicatedClock { now_ms: self.meta.clock_ms, ahead_ms: self.meta.ahead_ms }
     }
 
-    /// Sets whether new range deletions use record format 2, which limits the rows and bytes that
-    /// each background round reads. This depends on the log format that the command was written in
-    /// (`command::batch`).
+    /// Sets whether new range deletions are recorded in format 2, which limits the rows and bytes
+    /// that each step of the background deletion reads. The choice depends on the format in which
+    /// the command was logged (`command::batch`).
     pub fn bound(&mut self, bounded: bool) {
         self.bounded = bounded;
     }
@@ -182,7 +184,8 @@ impl<'a> Keyspace<'a> {
         self.cluster_version = version;
     }
 
-    /// Returns whether the entry is applied under this cluster version or a later one.
+    /// Returns whether the current log entry is applied under cluster version `version` or a later
+    /// one.
     pub fn is_at_least(&self, version: u16) -> bool {
         self.cluster_version >= version
     }
@@ -244,8 +247,8 @@ impl<'a> Keyspace<'a> {
         self.meta.clock_ms
     }
 
-    /// Returns the number of changes to keys in this entry. Deleting an expired key is not a
-    /// change.
+    /// Returns the number of changes that the current log entry has made to keys. Deleting an
+    /// expired key is not a change.
     pub fn changes(&self) -> u64 {
         self.changes
     }
@@ -255,15 +258,15 @@ impl<'a> Keyspace<'a> {
         self.changes -= 1;
     }
 
-    /// Adds the row key of `key` in this database to a list that [`Keyspace::expect`] will
-    /// prefetch.
+    /// Adds the storage key for `key` in `database` to `rows`, a list that [`Keyspace::expect`]
+    /// will prefetch.
     pub fn add_to_prefetch(&self, rows: &mut RowList, database: u8, key: &[u8]) {
         let space = self.meta.databases[usize::from(database)].space;
         rows.add(&[&prefix(space, TAG_KEY), key]);
     }
 
-    /// Calls `change` for each item, whose key `key_of` returns. The keys are prefetched in
-    /// batches, because each lookup has several cache misses that the processor can then overlap.
+    /// Calls `change` for each of `items`. `key_of` returns an item's key. The keys are prefetched
+    /// in batches, so that the processor can overlap the cache misses of their lookups.
     pub fn change_many<T>(
         &mut self,
         items: impl IntoIterator<Item = T>,
@@ -293,7 +296,8 @@ impl<'a> Keyspace<'a> {
         self.rows.expect(rows);
     }
 
-    /// Returns a view of the selected database, including the entry's changes so far.
+    /// Returns a read view of the selected database, including the changes that the current log
+    /// entry has made so far.
     pub fn view(&self) -> View<'_> {
         let clock_ms = self.meta.clock_ms;
         let rows: &dyn Rows = &*self.rows.unmetered;
@@ -422,8 +426,8 @@ impl<'a> Keyspace<'a> {
         Ok(())
     }
 
-    /// Copies a value and its expiry time from the database `from` to a key of the selected
-    /// database. `old` is the current result of [`Keyspace::find`] for that key.
+    /// Copies `source`, a value in the database `from`, to `key` in the selected database, with its
+    /// expiry time. `old` is the current result of [`Keyspace::find`] for `key`.
     pub fn put_copy(
         &mut self,
         key: &[u8],
@@ -442,8 +446,8 @@ impl<'a> Keyspace<'a> {
         }
     }
 
-    /// Copies all tree nodes of a collection, and returns the encoded tree roots that refer to the
-    /// copies.
+    /// Copies all B-tree nodes of the collection `source` in database `from`. Returns the encoded
+    /// roots of the copied trees.
     fn copy_nodes(&mut self, from: u8, source: &Stored) -> Result<Bytes, StoreError> {
         let mut content = Content::decode(&source.content())?;
         let Some(allocation) = &mut content.allocation else { return Ok(source.content()) };
@@ -499,8 +503,8 @@ impl<'a> Keyspace<'a> {
         &mut self.meta.databases[self.database]
     }
 
-    /// Writes a key and frees the tree nodes of its `old` value. If there is no old value, the key
-    /// is recorded as created at the current log position, regardless of `header.created`.
+    /// Writes a key, and frees the B-tree nodes of its `old` value. If there is no old value,
+    /// `header.created` is ignored, and the key is recorded as created at the current log position.
     pub(super) fn put(
         &mut self,
         key: &[u8],
@@ -512,8 +516,8 @@ impl<'a> Keyspace<'a> {
             self.free_collection(self.database, key)?;
         }
         if header.kind == Type::Stream {
-            // Blocked readers must check the key again, because the new stream may have different
-            // consumer groups.
+            // Clients that are blocked on this key must check it again, because the new stream may
+            // have different consumer groups.
             self.signal_ready(key, Type::Stream, u64::MAX);
         }
         self.put_row(key, header, content, old);

@@ -16,7 +16,7 @@ use super::submission::Submission;
 use crate::planted::{Bug, plants};
 use crate::store::Store;
 
-/// Returns the boot clock (the node's monotonic clock, real or simulated) in microseconds.
+/// A function that reads the node's monotonic clock, real or simulated, in microseconds since boot.
 pub type Clock = Arc<dyn Fn() -> u64 + Send + Sync>;
 
 /// The status that the consensus loop publishes. The values that are checked on every client read
@@ -25,7 +25,7 @@ struct Published {
     serving_until_us: AtomicU64,
     serving_from: AtomicU64,
     stamp_floor: AtomicI64,
-    /// The boot clock time at which the node's status was last published; 0 if it has not been
+    /// When the node's status was last published, in microseconds since boot; 0 if it has not been
     /// published yet.
     stepped_us: AtomicU64,
     status: RwLock<Option<Arc<Status>>>,
@@ -42,11 +42,11 @@ impl Published {
         }
     }
 
-    /// Publishes a status, which is in effect when this returns.
+    /// Makes `status` the node's current status. Other threads see it as soon as this call returns.
     fn publish(&self, status: &Arc<Status>) {
-        // Store `serving_from`, the lowest log index that a read must see, before the lease, so
-        // that a thread that sees the lease also sees the index. The index never decreases, so a
-        // stale read view cannot become valid again when leadership ends.
+        // Store `serving_from`, the lowest log index that a read must see, before storing the
+        // lease's end. A thread that sees the lease then also sees the index. The index never
+        // decreases, so a stale read view cannot become valid again when leadership ends.
         self.serving_from.fetch_max(status.serving_from.0, Ordering::SeqCst);
         self.serving_until_us.store(status.serving_until_us, Ordering::SeqCst);
         self.stamp_floor.store(status.stamp_floor.0, Ordering::SeqCst);
@@ -65,18 +65,18 @@ pub struct Handle {
 }
 
 impl Handle {
-    /// Creates a handle for the driver that reads `inbox`.
+    /// Creates a handle that sends its requests to the consensus loop through `inbox`.
     pub fn new(inbox: Arc<Inbox>, store: Store, clock: Clock) -> Handle {
         let published = Arc::new(Published::new());
         Handle { published, inbox, store, clock, counts: Arc::default() }
     }
 
-    /// Attaches the counters of the node's applier.
+    /// Attaches the counters kept by the thread that applies log entries.
     pub fn with_counts(self, counts: Arc<AppliedCounts>) -> Handle {
         Handle { counts, ..self }
     }
 
-    /// Returns the applier's counters.
+    /// Returns the counters kept by the thread that applies log entries.
     pub fn counts(&self) -> &AppliedCounts {
         &self.counts
     }
@@ -96,7 +96,7 @@ impl Handle {
         }
     }
 
-    /// Returns the boot clock, in microseconds.
+    /// Reads the node's monotonic clock, in microseconds since boot.
     pub fn boot_us(&self) -> u64 {
         (self.clock)()
     }
@@ -106,8 +106,9 @@ impl Handle {
         &self.store
     }
 
-    /// Checks that this node is the master, that its lease is valid now, and that a read view at
-    /// `view_index` includes this leader's first entry. Call it after reading and before replying.
+    /// Checks that a read may be answered. This node must be the master with a valid lease, and the
+    /// data that was read (as of `view_index`) must include this leader's first log entry. Call it
+    /// after reading and before replying.
     pub fn serves(&self, view_index: u64) -> Result<(), Refusal> {
         if self.counts.is_unconfirmed() {
             return Err(Refusal::UNCONFIRMED);
@@ -143,8 +144,8 @@ impl Handle {
     /// Returns the master's estimate of the replicated clock, by which keys expire, in milliseconds
     /// since the epoch.
     pub fn stamp_ms(&self) -> u64 {
-        // Load the replicated clock's lower bound before reading the boot clock, because the bound
-        // is not valid for times before it was published.
+        // Load the replicated clock's lower bound before reading the time since boot. The bound is
+        // valid only for times after it was published.
         let floor = StampFloor(self.published.stamp_floor.load(Ordering::SeqCst));
         floor.stamp_ms(self.boot_us())
     }
@@ -175,7 +176,7 @@ impl Handle {
         self.inbox.push(Input::WriteSnapshot);
     }
 
-    /// Asks the master to upgrade the cluster to this version now.
+    /// Asks the master to raise the cluster version to `version` now.
     pub fn raise_version(&self, version: u16) {
         self.inbox.push(Input::RaiseVersion(version));
     }

@@ -5,13 +5,14 @@ use bytes::Buf;
 
 use crate::store::{Rows, RowsMut, StoreError};
 
-/// The row's key. It has the prefix of four zero bytes that the keyspace's metadata also uses. The
-/// value holds one big-endian u64 per member id. The row is part of the replicated state, so a
-/// snapshot records exactly which incarnations had been admitted as voters at its index.
+/// The key of the row that records the voting members. Like the keyspace's metadata, it starts with
+/// four zero bytes. The value holds one big-endian u64 per member id: the incarnation number, which
+/// identifies that member's disk. The row is replicated, so a snapshot records exactly which
+/// incarnations could vote at its index.
 const MEMBERS_ROW: [u8; 5] = [0, 0, 0, 0, b'L'];
 
 /// Returns each member's incarnation (a number that identifies one lifetime of its disk), by member
-/// id. The list is empty before the first leader's entry is applied.
+/// id. The list is empty until the first log entry of the cluster's first leader has been applied.
 pub fn members(rows: &dyn Rows) -> Result<Vec<u64>, StoreError> {
     let row = rows.get(&MEMBERS_ROW)?.unwrap_or_default();
     Ok(row.chunks_exact(8).map(|mut bytes| bytes.get_u64()).collect())

@@ -15,10 +15,11 @@ use crate::command::apply::PendingCount;
 pub struct SubmissionReplies {
     /// One reply per item (a command or a transaction).
     pub replies: Vec<Reply>,
-    /// The replies that are incomplete until a background range deletion has counted the elements
-    /// that it deletes. Each is identified by its index in the submission.
+    /// The replies that still lack the number of deleted elements, which a background range
+    /// deletion is counting. Each reply is identified by its position among the submitted commands.
     pub pending_counts: Vec<PendingCount>,
-    /// The real time at which the entry ran, in ms since the epoch.
+    /// The timestamp of the commands' log entry, converted from the replicated clock to real time,
+    /// in ms since the epoch.
     pub time_ms: u64,
 }
 
@@ -37,14 +38,14 @@ pub struct Submission {
     pub count: u32,
     /// The estimated size of the commands' results, in bytes; see `command::size_estimate`.
     pub charge: usize,
-    /// The boot clock time at which the request was completely read.
+    /// When the request was completely read, in microseconds since boot.
     pub read_at_us: u64,
     /// Present if these commands are only part of what the client submitted, because the whole
     /// exceeded the work limit of one log entry.
     pub remainder: Option<Box<Remainder>>,
     /// Which of the commands come from clients with CLIENT TRACKING.
     pub tracking_clients: TrackingClients,
-    /// Receives the outcome.
+    /// The callback that receives the outcome of the commands.
     pub respond: Respond,
 }
 
@@ -54,15 +55,16 @@ impl std::fmt::Debug for Submission {
     }
 }
 
-/// The unfinished commands of a submission that is split across several log entries. It is attached
-/// to the part that is currently being proposed.
+/// The unfinished commands of a client's batch that is split across several log entries. This
+/// struct is attached to the part of the batch that is currently being proposed.
 pub struct Remainder {
     /// The commands and transactions that have no reply yet, starting with those currently being
     /// proposed.
     pub(super) items: Bytes,
     pub(super) count: u32,
     pub(super) tracking_clients: TrackingClients,
-    /// The replies so far. The submission's callback appends the result of the final part.
+    /// The replies collected so far. The callback for the client's batch appends those of the
+    /// batch's last log entry.
     pub(super) answers: Arc<Mutex<SubmissionReplies>>,
     pub(super) held_bytes: usize,
 }
@@ -71,21 +73,22 @@ pub struct Remainder {
 pub struct Waiter {
     /// The number of this client's commands and transactions in the log entry.
     pub count: u32,
-    /// Present if the commands are part of a larger submission that did not fit in one log entry's
-    /// work limit; see [`Submission::remainder`].
+    /// Set if the commands are part of a client's larger batch, which exceeded the work limit of
+    /// one log entry; see [`Submission::remainder`].
     pub remainder: Option<Box<Remainder>>,
-    /// The encoded commands. They are kept so that they can be proposed again if the entry reaches
-    /// its work limit before executing them.
+    /// The encoded commands. They are kept so that they can be proposed again if their log entry
+    /// reaches its work limit before they run.
     pub items: Bytes,
     /// Which of the commands come from clients with CLIENT TRACKING.
     pub tracking_clients: TrackingClients,
-    /// Receives the outcome. `None` once an outcome has been delivered.
+    /// The callback that receives the outcome of the submitted commands. `None` once it has been
+    /// called.
     pub respond: Option<Respond>,
 }
 
 impl Waiter {
-    /// Returns whether all commands that the client submitted together are finished, if the log
-    /// entry produces `replies` replies for them.
+    /// Returns whether `replies` replies from the log entry complete all commands that the client
+    /// submitted together.
     pub(super) fn is_finished_by(&self, replies: usize) -> bool {
         replies == self.remainder.as_ref().map_or(self.count, |it| it.count) as usize
     }

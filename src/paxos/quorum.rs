@@ -97,15 +97,15 @@ impl Quorums {
         self.majority(set)
     }
 
-    /// Returns whether an entry is chosen, given that the nodes in `voting` voted for it and the
-    /// nodes in `holding` have it on disk. A learner's copy counts for its zone. Otherwise the only
-    /// node of a zone could never become a voter again after losing its disk.
+    /// Returns whether an entry is chosen. That requires votes (`voting`) from a majority, and a
+    /// copy on disk (`holding`) in every zone. A copy on a non-voting learner counts too. Otherwise
+    /// the only node of a zone could never become a voter again after losing its disk.
     pub fn accept(&self, voting: NodeSet, holding: NodeSet) -> bool {
         self.majority(voting)
             && (self.zones.iter().all(|zone| zone.intersects(holding)) || plants(Bug::ZoneIgnored))
     }
 
-    /// Returns whether grants from `set` establish a lease.
+    /// Returns whether a leader holds a lease once the members in `set` have granted it.
     pub fn lease(&self, set: NodeSet) -> bool {
         self.majority(set)
     }

@@ -40,16 +40,16 @@ pub struct Recovered {
     /// The ballots of the entries after `base`, run-length encoded: the first index and the ballot
     /// of each run.
     pub runs: Vec<(Index, Ballot)>,
-    /// The `Admit` entries after `base`. Each gives voting rights to a member's new incarnation
-    /// (one lifetime of its disk).
+    /// The `Admit` entries after the log's compaction point, `base`. Each lets a member vote with a
+    /// new disk, which is identified by an incarnation number.
     pub admissions: Vec<(Index, NodeId, Incarnation)>,
 }
 
 /// A change of the protocol state that the caller must act on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// This node was elected. It becomes the master once its first entry, at `establish`, is
-    /// applied and it holds the lease.
+    /// This node was elected leader. It starts to serve clients once it holds the lease and has
+    /// applied its first log entry, whose index is `establish`.
     Elected {
         /// The ballot under which this node leads.
         ballot: Ballot,
@@ -71,11 +71,12 @@ pub enum Event {
         /// The node to fetch the snapshot from.
         from: NodeId,
     },
-    /// The cluster knows a later incarnation (one lifetime of a disk) of this member. The node must
-    /// restart with an even higher incarnation number.
+    /// The cluster has recorded a higher incarnation number for this member than the node's own.
+    /// The number identifies one lifetime of the member's disk. The node must restart with a number
+    /// above the recorded one.
     Superseded {
-        /// The node must restart with an incarnation (the number that identifies one lifetime of
-        /// its disk) higher than this.
+        /// The node must restart with an incarnation number higher than this one. An incarnation is
+        /// one lifetime of the node's disk.
         above: Incarnation,
     },
     /// This node has bootstrapped the cluster or joined it.
@@ -111,11 +112,13 @@ pub struct ReadRequest {
 /// Events must be handled before the messages are sent.
 #[derive(Debug, Default)]
 pub struct Ready {
-    /// Records to make durable. Report each with [`Replica::saved`].
+    /// Records to write to the transaction log. Call [`Replica::saved`] for each one once it is
+    /// durable.
     pub saves: Vec<Save>,
     /// Messages to send, with their receivers. They may be sent before the log writes are durable.
     pub messages: Vec<(NodeId, Message)>,
-    /// Entries to read. Deliver each result with [`Replica::entries_read`].
+    /// Requests to read entries from the transaction log. Pass each result to
+    /// [`Replica::entries_read`].
     pub reads: Vec<ReadRequest>,
     /// Events to handle, in order.
     pub events: Vec<Event>,
@@ -136,9 +139,11 @@ pub(super) enum Role {
 #[derive(Debug)]
 pub(super) enum Deferred {
     Send(NodeId, Message),
-    /// Counts the leader's own vote up to this index.
+    /// Counts the leader's own vote for the entries up to the `Index`, now that they are on its
+    /// disk.
     OwnVote(Ballot, Index),
-    /// Counts the candidate's own promise. The ballot may be sent to other nodes from then on.
+    /// Counts the candidate's promise to itself, now that it is durable. Only then may the ballot
+    /// be sent to other nodes.
     OwnPromise(Ballot),
     /// Completes bootstrapping or joining the cluster.
     Bootstrapped {
@@ -161,7 +166,7 @@ struct PendingSave {
     /// The size of this record's entries, or 0 while entries can still be added to it.
     bytes: usize,
     opened_us: u64,
-    /// If this record is still not synced at this time, further waiting counts as a disk stall.
+    /// The deadline for syncing this log record. Any time beyond it counts as a disk stall.
     due_us: u64,
 }
 
@@ -188,16 +193,17 @@ pub struct Replica {
     /// This node makes no promise before this time, because a lease granted before the restart may
     /// still be valid.
     pub(super) restart_wait_until_us: u64,
-    /// The ballot promised before the restart. If its leader releases the lease, this node need not
-    /// wait until `restart_wait_until_us` to promise again. With [`Ballot::ZERO`], no release ends
-    /// that wait.
+    /// The ballot that this node promised before it restarted. If that ballot's leader releases its
+    /// lease, this node may promise new ballots before `restart_wait_until_us`. If the value is
+    /// [`Ballot::ZERO`], the node always waits the full time.
     restart_ballot: Ballot,
     /// The time at which this node campaigns, unless it hears from a leader first.
     pub(super) election_at_us: u64,
     pub(super) attempts: u64,
     /// How many times in a row this node stepped down because no entry was chosen.
     pub(super) stuck_count: u32,
-    /// Until this time, the node is a nominated successor and retries its pre-vote quickly.
+    /// The previous leader may nominate this node as its successor. This is the time until which
+    /// the nomination lasts, during which the node retries its pre-vote quickly.
     pub(super) nominated_until_us: u64,
 
     /// The transaction log record that collects changes until the next [`Ready`] is taken.
@@ -238,8 +244,9 @@ impl Replica {
             time_ms: 0,
             catching_up: false,
             restart_wait_until_us: now_us + wait_us,
-            // A node that lost its disk and cannot vote yet does not know to which leader it had
-            // granted a lease, so no `Release` message may end its wait for that lease early.
+            // A node that lost its disk, and cannot vote yet, does not know which leader it granted
+            // a lease to. So it must wait until that lease has expired, even if it receives a
+            // `Release` message.
             restart_ballot: match state.voting || plants(Bug::ReleaseEndsInheritedWait) {
                 true => state.promised,
                 false => Ballot::ZERO,
@@ -372,7 +379,8 @@ impl Replica {
         self.check_invariants();
     }
 
-    /// Reports that this transaction log record and all earlier records are durable.
+    /// Tells the replica that the transaction log record `id`, and all earlier records, are
+    /// durable.
     pub fn saved(&mut self, now_us: u64, id: SaveId) {
         self.advance(now_us);
         while let Some(save) = self.unsaved.pop_front_if(|save| save.id <= id) {
@@ -440,7 +448,8 @@ impl Replica {
         self.durable
     }
 
-    /// Returns the position at `index`, or `None` if it is below the base or past the end.
+    /// Returns the position (index and ballot) of the log entry at `index`. Returns `None` if
+    /// `index` is before the log's compaction point or after its last entry.
     pub fn position_at(&self, index: Index) -> Option<Position> {
         self.log.position_at(index)
     }
@@ -596,8 +605,8 @@ impl Replica {
         }
         self.log.truncate(from);
         self.cap_durable(from.previous());
-        // A log record applies its truncation before its appends, so the truncation would miss
-        // entries in the same record. Remove those entries from the record directly.
+        // Within one log record, the truncation is applied before the appends. It would therefore
+        // miss entries that are already in the pending record, so remove those directly.
         let save = self.save();
         save.entries.retain(|entry| entry.index < from);
         if save.entries.is_empty() {
@@ -725,8 +734,9 @@ impl Replica {
         self.save_state();
     }
 
-    /// Called when the leader of `ballot` has released its lease. If this node promised that ballot
-    /// before it restarted, it no longer needs to wait for that lease to expire.
+    /// Called when the leader of `ballot` has released its lease. A restarted node waits for any
+    /// lease that it may have granted to expire. If `ballot` is the one that it promised before the
+    /// restart, that wait ends now.
     pub(super) fn end_restart_wait(&mut self, ballot: Ballot) {
         if ballot == self.restart_ballot && self.now_us < self.restart_wait_until_us {
             self.restart_wait_until_us = self.now_us;

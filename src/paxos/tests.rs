@@ -85,8 +85,9 @@ fn a_wiped_node_waits_out_leases_of_its_previous_incarnation() {
     assert_eq!(willing(&mut replica, 1_000 + LEASE_US + 1_000, NodeId(1)), Some(true));
 }
 
-/// The node crashed after the entry that makes it a voter was applied, but before it saved the
-/// resulting state. No leader would propose that entry a second time.
+/// A node crashes after applying the log entry that gives it voting rights, but before saving that
+/// it may vote. It must still vote after the restart, because no leader would propose the entry
+/// again.
 #[test]
 fn a_chosen_admission_survives_a_restart() {
     let own_incarnation = Incarnation(3);
@@ -110,9 +111,9 @@ fn a_chosen_admission_survives_a_restart() {
 }
 
 /// A member loses its disk twice, and each new disk gets a new incarnation number. The leader has
-/// heard from the intermediate incarnation, which never became a voter. If the latest incarnation
-/// has a lower number than the intermediate one, the leader ignores it, so the member must be told
-/// to restart with a higher number.
+/// seen the first new number, although that incarnation never became a voter. If the second number
+/// is lower, the leader ignores the member's messages. So the member must be told to restart with a
+/// higher number.
 #[test]
 fn an_incarnation_below_an_unadmitted_one_must_restart() {
     let mut leader = voter(0);
@@ -185,8 +186,8 @@ fn a_node_that_is_catching_up_does_not_campaign() {
     assert!(campaigns(&mut replica, 20 * LEASE_US));
 }
 
-/// A candidate takes time to fetch a long log. The replicated clock's value, which it received in a
-/// promise, must advance by that time.
+/// A candidate receives the replicated clock's value in a promise, and then takes a while to fetch
+/// a long log. It must add that delay to the value.
 #[test]
 fn the_replicated_clock_advances_during_adoption() {
     let mut candidate = voter(0);
@@ -277,8 +278,8 @@ fn only_the_holder_releases_a_lease() {
     assert_eq!(willing(&mut replica, 3_000, NodeId(2)), Some(true));
 }
 
-/// A node installs a snapshot while it has promised its own ballot, so there is no leader to
-/// notify.
+/// A node installs a snapshot while it is a candidate that has promised its own ballot. It has no
+/// leader to send an acknowledgement to.
 #[test]
 fn a_snapshot_installed_without_a_leader_is_not_acknowledged() {
     let mut replica = voter(0);
@@ -310,8 +311,8 @@ fn a_snapshot_installed_without_a_leader_is_not_acknowledged() {
     assert_eq!(replica.chosen(), Index(9));
 }
 
-/// An earlier release let a recovered node save the old cluster's members, which prevented it from
-/// bootstrapping the new cluster.
+/// After disaster recovery, a node must not save the old cluster's members again. That would
+/// prevent it from bootstrapping the new cluster.
 #[test]
 fn a_recovered_node_leaves_the_old_cluster_and_does_not_join_it_again() {
     let (own_incarnation, members) = (Incarnation(3), vec![Incarnation(2); MEMBER_COUNT]);

@@ -202,9 +202,10 @@ pub struct SnapshotRows<'a, F> {
 
 /// The state for verifying a whole snapshot.
 struct Checks<'a> {
-    /// The index entries of the blocks that have not been read yet.
+    /// The unread part of the snapshot's block index, which has one entry per block.
     index: &'a [u8],
-    /// Hashes the uncompressed blocks, which consist of exactly the rows.
+    /// Computes the hash of the snapshot's rows. It is fed whole uncompressed blocks, which contain
+    /// nothing but rows.
     hasher: blake3::Hasher,
 }
 
@@ -292,7 +293,7 @@ impl<F: ReadAt> SnapshotRows<'_, F> {
     }
 }
 
-/// Checks a block against its index entry.
+/// Checks that a block of the snapshot matches its entry in the snapshot's block index.
 fn check_indexed(
     raw: &[u8],
     offset_fits: bool,

@@ -115,7 +115,7 @@ impl<W: Write> SnapshotWriter<W> {
         Ok(())
     }
 
-    /// Writes the index and the footer, and flushes the writer.
+    /// Writes the block index and the footer, and flushes the output.
     pub fn finish(mut self) -> Result<SnapshotSummary, SnapshotError> {
         if self.block_rows > 0 {
             self.end_block()?;

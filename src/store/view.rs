@@ -29,8 +29,8 @@ pub(super) fn skip_tombstones(
     |row, value| value.is_none_or(|value| visit(row, value))
 }
 
-/// A view of the current state. It blocks the next commit, so it must be dropped quickly. Taking a
-/// second view on the same thread can deadlock.
+/// A short-lived read view of the store. It keeps the next log entry from committing its changes,
+/// so it must be dropped quickly. Taking a second view on the same thread can deadlock.
 pub struct ReadView<'a> {
     shared: &'a Shared,
     memtables: RwLockReadGuard<'a, Memtables>,
@@ -99,8 +99,9 @@ impl Rows for ReadView<'_> {
     }
 }
 
-/// A long-lived view of the state at one index. Newer memtables cannot be flushed while it exists.
-/// It bypasses the row cache. Do not create or drop it on a thread that holds a [`ReadView`].
+/// A long-lived read view of the store as of one log index. Its reads bypass the row cache. While
+/// the view exists, memtables with later changes cannot be flushed. Do not create or drop it on a
+/// thread that holds a [`ReadView`].
 pub struct FrozenView {
     shared: Arc<Shared>,
     applied: u64,
@@ -225,8 +226,8 @@ impl FrozenView {
         let visit = &mut skip_tombstones(visit);
         let scanned =
             scan_merged(memtables, &*self.shared.engine, first, Some(end), reverse, visit);
-        // Check for a rebuild after the scan. If none has started by now, all visited rows belong
-        // to this view's state.
+        // Check whether the store is being rebuilt only after the scan. If no rebuild has started
+        // by now, all the scanned rows belong to this view.
         self.check()?;
         self.shared.record_corruption(scanned)
     }

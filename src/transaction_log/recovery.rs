@@ -1,10 +1,12 @@
-//! Recovers the log from disk: verifies every record, rebuilds the index and discards a torn tail.
+//! Recovers the log from disk: verifies every record, rebuilds the in-memory index and discards a
+//! torn tail.
 //!
-//! All segments except the last were fully synced, so any error in them is corruption. In the last
-//! segment, the boundary between corruption and a torn tail is the highest synced offset stored in
-//! any record. Records after the damage count too, because a power failure may keep unsynced
-//! sectors in any order. Files are read in bounded windows, and a length is used only after its
-//! checksum is verified.
+//! All segments except the last were fully synced, so any error in them is corruption. Each record
+//! stores the offset up to which its segment had been synced. In the last segment, damage before
+//! the highest such offset is corruption, and later damage is a torn tail. Records after the damage
+//! count too, because a power failure may keep unsynced sectors in any order.
+//!
+//! Files are read in bounded windows, and a length is used only after its checksum is verified.
 
 use std::path::Path;
 
@@ -77,9 +79,9 @@ pub(super) fn recover(
         let mut segment = Segment { file, path, seed, length_bytes, end: 0 };
         let mut scan = Scan::new(&segment, id);
         let end = scan.replay_records(&mut replay)?;
-        // A recycled file has stale data after its records, so non-zero bytes there are no sign of
-        // damage. A missing record is instead detected through the end offset that the next
-        // segment's first record stores.
+        // A file that was reused from an older segment has stale data after its records, so
+        // non-zero bytes there do not indicate damage. A missing record is detected later instead:
+        // the next segment's first record stores where this segment ended.
         let remainder = match is_last || header.is_zeroed {
             true => scan.examine_tail(end, header.is_zeroed)?,
             false => Tail::NONE,
@@ -139,10 +141,10 @@ fn check_header(
 /// Rewrites the possibly unsynced records, overwrites the rest of the segment with zeros, and
 /// syncs.
 ///
-/// A sync alone is not enough: after a sync that failed before the restart, the kernel may consider
-/// the pages clean and never write them. For the same reason, a range that already reads as zeros
-/// is overwritten too: those zeros may exist only in the page cache, left by an earlier recovery
-/// whose sync failed, while the disk still holds the old tail.
+/// A sync alone is not enough. If a sync failed before the restart, the kernel may consider the
+/// pages clean and never write them. For the same reason, a range that already reads as zeros is
+/// overwritten too. An earlier recovery whose sync failed may have left those zeros in the page
+/// cache, while the disk still holds the old tail.
 fn make_durable(
     segment: &Segment,
     synced: u64,
@@ -231,8 +233,8 @@ impl Replay {
 struct Tail {
     damaged: bool,
     reason: &'static str,
-    /// The end of the torn or damaged data: the offset after the last non-zero byte or, in a
-    /// recycled file, after the last record that belongs to this segment.
+    /// The offset at which the torn or damaged data ends: after the last non-zero byte. In a file
+    /// that was reused from an older segment, it ends after the last record of the current segment.
     damaged_to: Option<u64>,
 }
 
@@ -319,9 +321,9 @@ impl<'a> Scan<'a> {
         Ok(offset)
     }
 
-    /// Examines the region after the last valid record. Finds the extent of non-zero data, and
-    /// checks how far any records in the region say that the segment had been synced. In a recycled
-    /// file, the region also holds records of an older segment.
+    /// Examines the bytes after the last valid record, to tell a torn write from corruption. Finds
+    /// where the non-zero data ends, and checks the synced offset stored in any record found there.
+    /// A reused file also holds records of an older segment there.
     fn examine_tail(&mut self, end: u64, is_zeroed: bool) -> Result<Tail, LogError> {
         let length_bytes = self.segment.length_bytes;
         let mut damaged_to = None;

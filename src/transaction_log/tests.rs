@@ -305,7 +305,8 @@ fn old_segments_are_recycled() {
     let names = || disk.list(Path::new(DIRECTORY)).unwrap();
     let spares = || names().iter().filter(|name| name.ends_with(".spare")).count();
     assert_eq!((names().len(), spares()), (6, 2), "no new file was created");
-    // Stale records follow the last record, and must not be mistaken for a torn tail.
+    // The reused segment file still has old records after the last new one. They must not be
+    // mistaken for a torn write.
     let (mut log, recovered) = open(&disk);
     assert_eq!((recovered.last, recovered.torn_tail), (Index(next - 1), None));
     assert_eq!(spares(), 0);

@@ -11,7 +11,8 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, bail};
 use rustix::process::geteuid;
 
-/// The environment variable that marks the re-executed runner.
+/// The environment variable that is set when the test runner re-executes itself in private Linux
+/// namespaces.
 const INSIDE_VARIABLE: &str = "ARAKOON_CHAOS_INSIDE";
 /// The environment variable that skips tests which mount file systems, even for root.
 const NO_MOUNT_VARIABLE: &str = "ARAKOON_NO_MOUNT";

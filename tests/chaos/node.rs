@@ -16,7 +16,7 @@ use crate::network;
 
 /// The exit code of a node whose disk failed, as `arakoon serve` documents it.
 const EXIT_STORAGE_FAILED: i32 = 3;
-/// Texts in a node's log that are a violation under any fault.
+/// Strings that must never appear in a node's log output, whatever fault is injected.
 const FORBIDDEN_LOG_TEXTS: [&str; 2] = ["panicked at", "SNAPSHOT MISMATCH"];
 
 /// The state of a node's process, as the runner knows it.
@@ -27,7 +27,8 @@ pub enum ProcessState {
     Paused,
     /// The process got SIGTERM and is shutting down gracefully.
     Stopping,
-    /// The process got SIGTERM before it installed its handler, so the signal may kill it.
+    /// The process got SIGTERM before installing a signal handler, so it may die from the signal
+    /// instead of exiting cleanly.
     StoppingEarly,
 }
 
@@ -156,7 +157,7 @@ impl Node {
         let mut line = Vec::new();
         loop {
             line.clear();
-            // An incomplete line is read again on the next call.
+            // Stop at an incomplete line of the log file. The next call reads that line again.
             if reader.read_until(b'\n', &mut line).is_err() || line.last() != Some(&b'\n') {
                 return Ok(());
             }

@@ -10,8 +10,8 @@ use super::scripts;
 /// The number of keys in each group of keys that are set only once, with SET NX.
 pub const ONCE_MEMBERS: u32 = 8;
 
-/// The kind and arguments of an operation. The workload moves most kinds on to new keys over time,
-/// so that values do not keep growing.
+/// The kind and arguments of a test operation. For most kinds, the workload switches to new keys
+/// over time, so that values do not keep growing.
 #[derive(Clone, Debug)]
 pub enum Kind {
     /// APPEND of the operation's number.
@@ -22,7 +22,7 @@ pub enum Kind {
     AppendBoth {
         keys: (u32, u32),
     },
-    /// In one transaction: GET of one list, APPEND to another.
+    /// A transaction that reads one key with GET and extends another with APPEND.
     ReadAppend {
         keys: (u32, u32),
     },
@@ -41,7 +41,8 @@ pub enum Kind {
     GetBothInTransaction {
         keys: (u32, u32),
     },
-    /// MGET of two lists in READONLY mode. The result may be stale, but never torn.
+    /// MGET of two keys in READONLY mode. The result may be stale, but both values must be from the
+    /// same moment.
     Stale {
         keys: (u32, u32),
     },
@@ -64,11 +65,12 @@ pub enum Kind {
         queue: u32,
         waits_ms: Option<u32>,
     },
-    /// WATCH and GET.
+    /// WATCH of a key, followed by GET of the same key.
     Watch {
         key: u32,
     },
-    /// MULTI, SET and EXEC, after a `Watch` that read the value `seen`.
+    /// A compare-and-swap: MULTI, SET and EXEC, after a `Watch` operation has read the value
+    /// `seen`.
     Swap {
         key: u32,
         seen: u64,
@@ -84,7 +86,7 @@ pub enum Kind {
     Keys {
         group: u32,
     },
-    /// AK.RANGE over a group of keys that are set only once.
+    /// AK.RANGE, a query for a range of keys, over a group of keys that are each set only once.
     Range {
         group: u32,
     },
@@ -92,15 +94,15 @@ pub enum Kind {
     Put {
         key: u32,
     },
-    /// GET of a register.
+    /// A read of a register (a value that is repeatedly overwritten).
     Read {
         key: u32,
     },
-    /// GETSET of a register.
+    /// GETSET of a register (a value that is repeatedly overwritten).
     Exchange {
         key: u32,
     },
-    /// DEL of a register.
+    /// A deletion of a register (a value that is repeatedly overwritten).
     Delete {
         key: u32,
     },
@@ -109,7 +111,8 @@ pub enum Kind {
     FillRange {
         key: u32,
     },
-    /// MGET of a sample of a range's keys or, with `whole`, AK.PREFIX of all of them.
+    /// A read of a range of keys: MGET of a sample of them or, if `whole` is set, a prefix query
+    /// (AK.PREFIX) for all of them.
     ReadRange {
         key: u32,
         whole: bool,
@@ -119,12 +122,14 @@ pub enum Kind {
     StaleRange {
         key: u32,
     },
-    /// AK.DELPREFIX or AK.DELRANGE of a range.
+    /// A deletion of a range of keys, with AK.DELPREFIX if `by_prefix` is set and with AK.DELRANGE
+    /// otherwise.
     ClearRange {
         key: u32,
         by_prefix: bool,
     },
-    /// SET PX and AK.CLOCK in one transaction, which reveals the key's expiry time.
+    /// A transaction of SET PX and AK.CLOCK. AK.CLOCK returns the replicated clock, from which the
+    /// key's expiry time can be computed.
     SetExpiring {
         ttl_ms: u64,
     },
@@ -142,7 +147,8 @@ pub enum Kind {
         group: u32,
         member: u32,
     },
-    /// RENAME of a key by the client whose scan returned it. No other operation deletes the key.
+    /// RENAME of a key that the same client has just received from SCAN. No other operation deletes
+    /// the key.
     RenameScanned {
         group: u32,
         member: u32,
@@ -183,7 +189,8 @@ fn text(value: impl ToString) -> Bytes {
     Bytes::from(value.to_string())
 }
 
-/// Returns the list element for an operation, which is its number in eight digits.
+/// Returns the list element that identifies operation number `op`: the number, padded to eight
+/// digits.
 fn element(op: usize) -> Bytes {
     Bytes::from(format!("{op:08}"))
 }
@@ -195,7 +202,8 @@ pub fn elements(value: &[u8]) -> Option<Vec<usize>> {
     value.chunks(8).map(|chunk| std::str::from_utf8(chunk).ok()?.parse().ok()).collect()
 }
 
-/// Parses the list in a GET reply. A missing key is an empty list.
+/// Parses a GET reply whose string value is a list of appended operation numbers. A missing key is
+/// an empty list.
 pub fn list_of(reply: &Reply) -> Option<Vec<usize>> {
     match reply {
         Reply::Null => Some(Vec::new()),
@@ -258,7 +266,7 @@ pub enum Shape {
     String,
     /// A list so large that deleting its key leaves the elements to be removed in the background.
     List,
-    /// A field in a shared hash whose values vary in length.
+    /// A field of a hash that several test keys share. Its values vary in length.
     Field,
 }
 
@@ -385,10 +393,10 @@ fn transaction(calls: impl IntoIterator<Item = Vec<Bytes>>) -> Vec<Vec<Bytes>> {
     all
 }
 
-/// Returns commands that use up the work budget of their log entry, which defers the commands after
-/// their transaction to a later entry. They then exceed a limit, which rolls the transaction back.
-/// Below cluster version 2 the transaction is applied instead, and these commands leave no key
-/// behind.
+/// Returns commands that make a transaction exceed two limits. First they use up the log entry's
+/// work budget, which defers whatever follows the transaction to a later entry. Then they exceed a
+/// limit that rolls the transaction back. Below cluster version 2 the transaction is applied
+/// instead, and these commands leave no key behind.
 fn over_limits() -> [Vec<Bytes>; 4] {
     let key = || text("t");
     [
@@ -515,8 +523,8 @@ pub fn requests(op: usize, kind: &Kind) -> Vec<Vec<Bytes>> {
 
 /// Combines the replies to an operation's requests into one response.
 pub fn classify_replies(kind: &Kind, replies: Vec<Reply>) -> Response {
-    // A pipeline is not atomic. If XGROUP CREATE was refused or is uncertain, the read may find no
-    // group.
+    // A pipeline is not atomic. If XGROUP CREATE was refused or its outcome is unknown, the
+    // XREADGROUP after it may find no group.
     if let (Kind::StreamOp(StreamOp::ReadGroup { .. }), [made, read]) = (kind, &replies[..])
         && consumers::is_without_group(read)
         && !matches!(classify_replies(kind, vec![made.clone()]), Response::Reply(_))

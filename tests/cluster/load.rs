@@ -50,8 +50,8 @@ impl Load {
         Load::start_with(cluster, writers, REPLY_TIMEOUT)
     }
 
-    /// Starts writers that move to the next node after `timeout` without a reply. Such a timeout
-    /// fails the check only if it is [`REPLY_TIMEOUT`] or longer.
+    /// Starts writers that move to the next node after `timeout` without a reply. A timeout counts
+    /// as a test failure only if `timeout` is at least [`REPLY_TIMEOUT`].
     pub fn start_with_timeout(cluster: &Cluster, timeout: Duration) -> Load {
         Load::start_with(cluster, WRITERS, timeout)
     }
@@ -109,7 +109,8 @@ impl Drop for Load {
 }
 
 impl Written {
-    /// Returns the longest gap between two acknowledgements that ended in this interval.
+    /// Returns the longest gap between two consecutive acknowledgements. Only gaps that end between
+    /// `from` and `until` count.
     pub fn longest_gap(&self, from: Instant, until: Instant) -> Duration {
         self.times
             .windows(2)
@@ -119,9 +120,9 @@ impl Written {
             .expect("writes were acknowledged between these moments")
     }
 
-    /// Finds the longest gap between acknowledged writes after each of these moments, and returns
-    /// the median and the maximum of those gaps. Writes must have resumed after each moment and
-    /// before the next one.
+    /// For each time in `moments`, finds the longest gap between acknowledged writes that follows
+    /// it. Returns the median and the maximum of those gaps. Writes must have resumed after each
+    /// moment and before the next one.
     pub fn gaps_after(&self, moments: &[Instant]) -> (Duration, Duration) {
         let ends = moments[1..].iter().copied().chain([Instant::now()]);
         let mut gaps: Vec<Duration> =
@@ -130,13 +131,13 @@ impl Written {
         (gaps[gaps.len() / 2], gaps[gaps.len() - 1])
     }
 
-    /// Returns the rate of acknowledged writes in this interval.
+    /// Returns the acknowledged writes per second between `from` and `until`.
     pub fn per_second(&self, from: Instant, until: Instant) -> f64 {
         let count = self.times.iter().filter(|at| (from..until).contains(at)).count();
         count as f64 / (until - from).as_secs_f64()
     }
 
-    /// Counts the writes in this interval that were refused or whose outcome is unknown.
+    /// Counts the writes between `from` and `until` that were refused or whose outcome is unknown.
     pub fn not_acknowledged(&self, from: Instant, until: Instant) -> usize {
         let refused = self.refused.iter().map(|(at, _)| at);
         refused.chain(&self.unknown).filter(|at| (from..until).contains(at)).count()

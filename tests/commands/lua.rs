@@ -56,8 +56,9 @@ fn results_and_errors_match_redis() {
     assert!(differences.is_empty(), "{differences}");
 }
 
-/// A script is first tried on a read view, and runs again from the log if it writes. If the second
-/// run drew new random numbers, only a quarter of the scripts would write instead of half.
+/// A script is first tried read-only. If it attempts a write, it is replicated and runs again. If
+/// the second run drew new random numbers, only a quarter of the scripts would write instead of
+/// half.
 #[test]
 fn a_script_draws_the_same_random_numbers_when_it_reruns_from_the_log() {
     for draw in [
@@ -68,8 +69,8 @@ fn a_script_draws_the_same_random_numbers_when_it_reruns_from_the_log() {
             let mut client = Client::new();
             client.ask(&[b"sadd", b"coin", b"heads", b"tails"]);
             for number in 0..400 {
-                // Make each script's text unique, so that the node has not already learned that the
-                // script writes.
+                // Make each script's text unique. The node remembers which scripts write, and would
+                // otherwise skip the first, read-only attempt.
                 let script = format!("if {draw} then redis.call('sadd', 'written', {number}) end");
                 if in_transaction {
                     client.ask(&[b"multi"]);

@@ -21,7 +21,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(20);
 /// The minimum number of requests on each connection in a round, however slow the machine is.
 const REQUESTS_MIN: usize = 3;
 const REQUESTS_REMEMBERED: usize = 4;
-/// An error that contains one of these reports a bug in the server.
+/// An error reply that contains one of these strings indicates a bug in the server.
 const INTERNAL_FAULTS: [&str; 3] = ["a fault of this server", "internal error", "panic"];
 /// After an error with one of these codes the sender looks for the master again.
 const UNAVAILABLE: [&str; 4] = ["MOVED", "CLUSTERDOWN", "LOADING", "UNCERTAIN"];
@@ -100,7 +100,8 @@ impl Sender {
             4 => vec![self.scripted_call()],
             5 => self.transaction(),
             6 => vec![self.data_call()],
-            // A command with repeated arguments can exceed a limit that no single argument exceeds.
+            // Repeat a command's arguments many times, because together they can exceed a limit
+            // that no single argument exceeds.
             _ => {
                 let is_wanted = |spec: &&Spec| spec.is_write() && spec.syntax.contains("...");
                 let wanted: Vec<&Spec> = self.commands.iter().copied().filter(is_wanted).collect();
@@ -121,7 +122,8 @@ impl Sender {
         self.values.pick(&[1, 10, 30])
     }
 
-    /// Sends plain commands and counts how many succeed.
+    /// Sends a pipeline of random data commands, and counts the calls and successes of each
+    /// command.
     fn send_counted_commands(&mut self) -> Result<(), String> {
         let count = self.pipeline_length();
         let pick = |_| calls::pick_data_command(&mut self.values, &self.commands);
@@ -137,8 +139,8 @@ impl Sender {
         Ok(())
     }
 
-    /// Sends a session command. It may change the connection's mode, so the connection is closed
-    /// afterwards.
+    /// Sends a command that acts on the connection rather than on data. It may change the
+    /// connection's mode, so the connection is closed afterwards.
     fn send_session_command(&mut self) -> Result<(), String> {
         let of_session =
             self.commands.iter().copied().filter(|spec| calls::is_session_command(spec));

@@ -1,4 +1,4 @@
-//! A simulated cluster: Paxos replicas, each with a minimal driver.
+//! A simulated cluster of Paxos replicas, each run by a minimal event loop.
 
 use arakoon::paxos::{
     Event as PaxosEvent, Incarnation, Message, NodeId, Ready, Replica, Settings, Value,
@@ -13,7 +13,8 @@ use crate::node::{Clocks, Node};
 use crate::plan::Plan;
 use crate::steps::Progress;
 
-/// The maximum number of events in one run. Only a message loop exceeds it.
+/// The maximum number of events in one run. It is exceeded only if nodes exchange messages in an
+/// endless loop.
 const EVENTS_MAX: u64 = 200_000;
 /// The bytes of proposed values. The protocol looks only at their length.
 static VALUE: [u8; 60] = [0; 60];
@@ -88,8 +89,8 @@ impl Cluster {
         let held_us =
             self.nodes.iter().map(|node| node.stalled_until_us.max(node.disk_held_until_us));
         let healthy_at_us = held_us.fold(self.now_us, u64::max) + self.plan.late_us_max;
-        // The first election takes a little over two lease periods, and a leader that makes no
-        // progress steps down after ten lease periods.
+        // Allow 30 lease periods: the first election takes a little over two, and a leader that
+        // makes no progress steps down only after ten.
         let served_by_us = healthy_at_us + 30 * self.plan.lease_us;
         let logged = self.nodes.iter().filter_map(|node| Some(node.replica.as_ref()?.last().index));
         let logged = logged.max().unwrap_or_default();
@@ -226,7 +227,8 @@ impl Cluster {
         });
     }
 
-    /// Carries out a replica's `Ready` values until it has no more work, as the real driver does.
+    /// Performs the log writes, reads, messages and events that a replica requests, until none are
+    /// left. The real event loop does the same.
     pub fn flush(&mut self, node: usize) {
         self.install_snapshot(node);
         loop {

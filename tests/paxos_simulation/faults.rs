@@ -29,11 +29,11 @@ pub enum Fault {
     HoldDisk,
     /// The nodes write snapshots and compact their logs.
     Snapshot,
-    /// A node is far behind in applying, and does not campaign.
+    /// A node acts as if it had many log entries left to apply, so it starts no election.
     CatchUp,
     /// The leader transfers its leadership, or steps down.
     HandOver,
-    /// A node campaigns.
+    /// A node starts an election.
     Campaign,
 }
 
@@ -178,8 +178,8 @@ impl Cluster {
     }
 
     /// Erases a node's disk, starts the node, and restarts it `restarts` more times soon
-    /// afterwards. Does nothing unless the other durable voters are a majority, because readmitting
-    /// the node needs a chosen entry.
+    /// afterwards. Does nothing unless a majority of the members could still vote, because the node
+    /// regains its vote only through a chosen log entry.
     pub fn wipe(&mut self, node: usize, restarts: u64) {
         let votes =
             |member_id: &usize| *member_id != node && self.nodes[*member_id].disk.state.voting;
@@ -198,8 +198,8 @@ impl Cluster {
     }
 
     /// Gives a node an empty disk and an unused incarnation number, which identifies that disk. If
-    /// the cluster has told the node an earlier incarnation number, the new one is higher.
-    /// Otherwise it is random, and may be lower than earlier numbers.
+    /// the cluster has reported one of the node's earlier numbers, the new number is higher than
+    /// that one. Otherwise it is random, and may be lower than earlier numbers.
     pub fn new_incarnation(&mut self, node: usize) {
         let above = self.nodes[node].above.take();
         let incarnation = loop {

@@ -10,9 +10,10 @@ use crate::disk::{Disk, Snapshot};
 /// The clocks of a machine, as functions of true time.
 pub struct Clocks {
     offset_us: i64,
-    /// How much faster the oscillator runs than true time.
+    /// How much faster the node's hardware clock runs than true time, in parts per million.
     drift_ppm: i64,
-    /// How much faster a time daemon makes the adjusted clocks run than the oscillator.
+    /// How much a time daemon, such as NTP, speeds up the node's adjusted clocks relative to its
+    /// hardware clock, in parts per million.
     slew_ppm: i64,
     suspended_us: i64,
 }
@@ -22,7 +23,7 @@ impl Clocks {
         Clocks { offset_us, drift_ppm, slew_ppm, suspended_us: 0 }
     }
 
-    /// Returns the node's clock reading at this true time.
+    /// Returns what the node's clock reads at the simulation's true time `true_us`.
     pub fn now_us(&self, true_us: u64) -> u64 {
         let ran_us = true_us as i64 - self.suspended_us;
         let raw_us = self.offset_us + ran_us + ran_us * self.drift_ppm / 1_000_000;
@@ -30,7 +31,8 @@ impl Clocks {
         Reading { raw_us, monotonic_us, boot_us: monotonic_us + self.suspended_us }.elapsed_us()
     }
 
-    /// Records a suspension of this length, which only the boot clock counts.
+    /// Records that the machine was suspended for `us` microseconds. Only CLOCK_BOOTTIME counts
+    /// that time.
     pub fn suspended(&mut self, us: u64) {
         self.suspended_us += us as i64;
     }
@@ -40,8 +42,8 @@ pub struct Node {
     pub clocks: Clocks,
     pub disk: Disk,
     pub incarnation: Incarnation,
-    /// An earlier incarnation number of this member (each identifies one lifetime of its disk), as
-    /// reported by the cluster. The next incarnation number must be higher.
+    /// An earlier incarnation number of this member, as reported by the cluster. The next one must
+    /// be higher. An incarnation is one lifetime of the member's disk.
     pub above: Option<Incarnation>,
     /// The replica, or `None` while the process is down.
     pub replica: Option<Replica>,
@@ -52,7 +54,8 @@ pub struct Node {
     pub synced_us: u64,
     pub stalled_until_us: u64,
     pub disk_held_until_us: u64,
-    /// Until this time the node is far behind in applying, and does not campaign.
+    /// Until this time, the node acts as if it had many log entries left to apply, so it starts no
+    /// election.
     pub catches_up_until_us: u64,
     /// The peer from which this node is fetching a snapshot.
     pub snapshot_source: Option<NodeId>,

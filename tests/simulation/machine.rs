@@ -46,7 +46,7 @@ pub struct BootClock {
     /// The additional rate by which a time daemon slews the adjustable clocks, in parts per
     /// million.
     slew_ppm: i64,
-    /// The total duration of all freezes except the latest.
+    /// The total time for which the machine has been frozen, not counting the latest freeze.
     frozen_total_us: u64,
     /// The start and end of the latest freeze.
     freeze_us: (u64, u64),
@@ -110,8 +110,8 @@ pub struct Machine {
     /// The directory to which the store spills memtables.
     spill_directory: Option<PathBuf>,
     pub last_pause_end_us: u64,
-    /// The chosen and applied indexes, and the last time on the node's clock at which either index
-    /// advanced or the log had no unchosen entry.
+    /// The chosen and applied log indexes, and when the node last made progress, by its own clock.
+    /// Progress means that either index advanced, or that all entries in the log were chosen.
     pub progress: ((arakoon::paxos::Index, arakoon::paxos::Index), u64),
     pub incarnation_floor: Incarnation,
     /// The Paxos state that would survive a power cut.

@@ -44,8 +44,8 @@ impl World {
         let is_poisoned = index.0.is_multiple_of(ENTRIES_PER_PANIC) && index <= self.panics_until;
         set_panics(is_poisoned && (is_everywhere || node == 0));
         if is_poisoned && is_everywhere {
-            // If the master that proposed the entry is gone, the operator must allow the nodes to
-            // skip the commands that panicked.
+            // If the master that proposed a panicking command is gone, the nodes may skip that
+            // command only with the operator's permission.
             self.operator_skips = true;
         }
     }

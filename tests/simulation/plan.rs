@@ -36,8 +36,8 @@ pub enum Fault {
     Pause,
     /// A machine freezes together with its clocks, like a virtual machine during migration.
     Freeze,
-    /// The network is partitioned: a link or a node is cut off, or the cluster is split with or
-    /// without a bridge node.
+    /// The network is partitioned: a link or a node is cut off, or the cluster is split in two. In
+    /// a split, one node may still reach both sides.
     Partition,
     /// A wall clock jumps.
     WallJump,
@@ -53,8 +53,8 @@ pub enum Fault {
     HandOver,
     /// A client's connection breaks.
     DisconnectClient,
-    /// A node receives a message about a ballot that the sender does not own, or from a sender that
-    /// is not a member.
+    /// A node receives a forged message: its ballot belongs to a node other than the sender, or the
+    /// sender is not a member.
     Forgery,
 }
 
@@ -141,10 +141,10 @@ pub struct Plan {
     pub snapshot_interrupts: f64,
     /// The probability that a machine loses power just before its Paxos promise becomes durable.
     pub promise_interrupts: f64,
-    /// The probability that a session reads from a view of the store taken when the session was
-    /// scheduled, rather than when it runs.
+    /// The probability that a client connection reads from a stale view of the store, taken when
+    /// the connection was scheduled rather than when it runs.
     pub early_views: f64,
-    /// The longest delay between scheduling a session and running it.
+    /// The longest delay between a client connection becoming ready and the server processing it.
     pub turn_us_max: u64,
     /// Whether log writes stay queued until the sync in progress ends, as in the real log thread.
     /// Killing the process loses the queued writes.
@@ -155,7 +155,8 @@ pub struct Plan {
     pub spills: bool,
     /// Whether the cluster starts with an old binary and is upgraded during the run.
     pub upgrades: bool,
-    /// How long all nodes must support a higher cluster version before it is raised.
+    /// How long all nodes must have supported a higher cluster version before the cluster upgrades
+    /// to it.
     pub raise_after_us: u64,
     pub panics: Panics,
     /// Whether a majority is lost permanently and `recover` starts a new cluster.
@@ -220,8 +221,8 @@ impl Plan {
             spills: rng.u8(..4) == 0,
             upgrades: seed % 7 == 6,
             raise_after_us: if seed % 21 == 6 { 2_000_000 } else { 0 },
-            // The old binary does not survive a panicking command, and `recover` refuses to
-            // continue after such a panic. Upgrade and disaster runs therefore inject none.
+            // Inject no panics into runs that test an upgrade or disaster recovery. The old release
+            // crashes on a panicking command, and `arakoon recover` refuses to continue after one.
             panics: if matches!(seed % 7, 3 | 6) { Panics::Nowhere } else { Panics::of_seed(seed) },
             disaster: seed % 7 == 3,
             #[cfg(feature = "planted-bugs")]
@@ -264,7 +265,7 @@ impl Plan {
         }
     }
 
-    /// Replaces the plan's faults with these, and makes the network reliable.
+    /// Enables only the faults in `rates`, and makes the network reliable.
     #[cfg(feature = "planted-bugs")]
     pub fn only(mut self, rates: &[(Fault, f64)]) -> Plan {
         self.rates = rates.to_vec();
@@ -272,7 +273,7 @@ impl Plan {
         self
     }
 
-    /// Enables a fault with at least this rate.
+    /// Enables `fault`, and raises its rate to `rate` if it is lower.
     #[cfg(feature = "planted-bugs")]
     pub fn at_least(mut self, fault: Fault, rate: f64) -> Plan {
         match self.rates.iter_mut().find(|(known, _)| *known == fault) {
@@ -288,8 +289,8 @@ impl Plan {
         10 * self.lease_us + 5_000_000 + self.stall_us_max + self.network.late_us_max
     }
 
-    /// Returns the time within which a write must get a reply after it was received, on the node's
-    /// clock.
+    /// Returns the maximum time from a node receiving a write to replying to it, measured by that
+    /// node's clock.
     pub fn write_timeout_us(&self) -> u64 {
         (2 * self.lease_us).clamp(1_000_000, 5_000_000)
     }

@@ -19,10 +19,10 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// All kinds, in the order of [`Kind::position`].
+    /// All commands that the benchmark can send, in the order of [`Kind::position`].
     pub const ALL: [Kind; 4] = [Kind::Set, Kind::Get, Kind::Incr, Kind::Mset10];
 
-    /// Returns the name that `--mix` uses.
+    /// Returns the command's name in the `--mix` option.
     pub fn name(self) -> &'static str {
         match self {
             Kind::Set => "set",
@@ -43,7 +43,8 @@ impl Kind {
     }
 }
 
-/// Kinds of commands with their weights, of which at least one is positive.
+/// The commands that the benchmark sends, with their relative frequencies (weights). At least one
+/// weight is positive.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mix {
     weights: Vec<(Kind, u32)>,
@@ -51,7 +52,7 @@ pub struct Mix {
 }
 
 impl Mix {
-    /// Picks a kind at random, in proportion to its weight.
+    /// Picks a command at random, in proportion to its weight.
     pub fn choose(&self, random: &mut fastrand::Rng) -> Kind {
         let mut at = random.u32(0..self.total);
         for (kind, weight) in &self.weights {
@@ -63,7 +64,7 @@ impl Mix {
         unreachable!("{at} is past all weights of {self:?}")
     }
 
-    /// Returns whether the mix contains a write.
+    /// Returns whether any of the benchmark's commands is a write.
     pub fn writes(&self) -> bool {
         self.weights.iter().any(|(kind, _)| kind.writes())
     }

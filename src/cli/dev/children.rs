@@ -92,7 +92,7 @@ impl Children {
     /// Sends SIGTERM to every remaining process.
     pub fn terminate(&self) {
         for node in self.nodes.iter().filter(|node| node.exit.is_none()) {
-            // The process may have just exited.
+            // Ignore the error, because the process may have just exited.
             let _ = kill_process(Pid::from_child(&node.process), Signal::TERM);
         }
     }
@@ -113,7 +113,8 @@ impl Children {
 
 impl Drop for Children {
     fn drop(&mut self) {
-        // If this fails, the kernel kills the processes when the main thread ends.
+        // Ignore the error: if `kill` fails, the kernel kills the child processes when the main
+        // thread ends.
         let _ = self.kill();
     }
 }

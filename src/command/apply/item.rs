@@ -118,8 +118,8 @@ impl Applying<'_> {
         }
         panic_if_planted(&call.args);
         if let Some(removal) = keyspace.take_replies_later() {
-            // `item: 0` is a placeholder. `apply_batch_observed` replaces it with the position of
-            // this command or transaction in the log entry.
+            // `item: 0` is a placeholder. `apply_batch_observed` replaces it with the current
+            // command's or transaction's position in the log entry.
             self.pending_counts.push(PendingCount { item: 0, part: self.part, removal });
         }
         // As in Redis, a script keeps what it wrote before it raised an error.
@@ -134,8 +134,8 @@ impl Applying<'_> {
         })
     }
 
-    /// Counts a reply against the memory budget. Returns an inner `Err`, which causes a rollback,
-    /// if the command hit any limit.
+    /// Charges a command's reply to the memory budget. Returns `Ok(Err(_))`, which causes a
+    /// rollback, if the command hit any limit.
     fn enforce_limits(
         &self,
         result: Result<Reply, StoreError>,

@@ -2,8 +2,8 @@
 //! this code, and a cluster uses it until it is upgraded, so its effects on the stored rows must
 //! never change.
 //!
-//! Here all commands of a log entry share one budget, and a read that exceeds the budget does not
-//! roll its transaction back.
+//! In these versions, all commands of a log entry share one resource limit. A read that exceeds the
+//! limit does not roll back its transaction.
 
 use resp::Reply;
 
@@ -43,15 +43,15 @@ const TRY_LATER: &str = "TRYAGAIN the results of the commands that were committe
      too large; nothing was changed";
 const TOO_LARGE: &str = "ERR the results of the transaction exceed 512 MiB; nothing was changed";
 
-/// The budget that all commands and transactions of one entry share.
+/// The resource limits that all commands and transactions of one log entry share.
 pub(super) struct SharedBudget {
     /// Whether every command can be undone; see [`super::Mode::undo_each_command`].
     undo_each_command: bool,
-    /// The rows and reply bytes that the reads in this entry's transactions may still use. Only a
-    /// node that has to reply to clients tracks this quota.
+    /// The rows and reply bytes that remain for the reads in the current log entry's transactions.
+    /// Only a node that has to reply to clients tracks this quota.
     read_budget: ReadQuota,
-    /// The total size, in bytes, of the results so far of the commands logged with semantics
-    /// version [`LEVEL_BOUNDED`] or higher. It is the same on every node.
+    /// The total size of the log entry's results so far, in bytes. Only commands logged with
+    /// semantics version [`LEVEL_BOUNDED`] or higher count. The value is the same on every node.
     results: usize,
 }
 
@@ -197,9 +197,9 @@ impl Applying<'_> {
                     // size limit cannot refuse the script itself, only later commands.
                     self.shared.results +=
                         reply.memory_bytes() + keyspace.take_script_bytes() as usize;
-                    // Unlike other commands, a script may return an error after changing data, so
-                    // that case is not checked here. Each command that the script calls is checked
-                    // instead.
+                    // Unlike other commands, a script may return an error after changing data
+                    // without being rolled back. The rollback check is made for each command that
+                    // the script calls instead.
                     return Ok(CommandResult::Replied(reply));
                 }
                 let changes = keyspace.changes();
@@ -207,7 +207,7 @@ impl Applying<'_> {
                 panic_if_planted(&call.args);
                 if let Some(removal) = keyspace.take_replies_later() {
                     // `item: 0` is a placeholder. `apply_batch_observed` replaces it with the
-                    // position of this command or transaction in the log entry.
+                    // current command's or transaction's position in the log entry.
                     self.pending_counts.push(PendingCount { item: 0, part: self.part, removal });
                 }
                 match matches!(reply, Reply::Error(_)) && keyspace.changes() != changes {

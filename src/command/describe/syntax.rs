@@ -5,7 +5,7 @@
 //! preceding part. A value's type follows from its name, or is given after a colon, as in
 //! `timeout:double`.
 
-/// The names of values that are integers by default.
+/// The argument names whose type is integer unless the syntax string gives another type.
 const INTEGERS: &[&str] = &[
     "arity",
     "bit",
@@ -41,7 +41,7 @@ const INTEGERS: &[&str] = &[
 /// The form of an argument.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Form {
-    /// A value of this type.
+    /// A value that the client supplies. The string is the name of its type.
     Value(String),
     /// A token without a value.
     Token,
@@ -54,7 +54,7 @@ pub enum Form {
 /// One argument, as COMMAND DOCS describes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Argument {
-    /// The name in the syntax description.
+    /// The argument's name, as written in the command's syntax string.
     pub name: String,
     /// A value, a token or a group of arguments.
     pub form: Form,

@@ -178,8 +178,8 @@ pub fn encoding(view: &View, stored: &Stored) -> Result<&'static str, ReadError>
     }
     let (mut short, mut numbers) = (true, kind == Type::Set);
     if elements.count() <= LISTPACK_ELEMENTS_MAX && elements.has_stale_entries() {
-        // This sorted set's index by member name still has entries for deleted members, and a page
-        // of that index might contain no live member. Scan in score order instead.
+        // Scan the sorted set in score order. Its index by member name still has entries for
+        // deleted members, so a page of that index might contain no live member.
         elements.scan_scored(0, false, &mut |member, _| {
             short = member.len() <= LISTPACK_ELEMENT_BYTES_MAX;
             Ok(short)

@@ -86,7 +86,7 @@ struct Call<'a> {
     descending: bool,
     /// ALPHA: compare as byte strings instead of as numbers.
     by_bytes: bool,
-    /// The key of STORE.
+    /// The destination key of the STORE option.
     destination: Option<&'a Bytes>,
 }
 
@@ -147,7 +147,7 @@ enum Pattern<'a> {
     Element,
     /// A pattern without `*`, which finds no value.
     Constant,
-    /// The value of the key named by `prefix`, the element and `suffix`, concatenated.
+    /// Looks up the key whose name is the concatenation of `prefix`, the element and `suffix`.
     Key {
         prefix: &'a [u8],
         suffix: &'a [u8],
@@ -218,8 +218,8 @@ impl Weight {
     }
 }
 
-/// Compares two elements. Equal numbers are ordered by the elements' bytes, and equal ALPHA weights
-/// keep their order.
+/// Compares two elements by their sort weights. Ties between numeric weights are broken by the
+/// elements' bytes. With ALPHA, tied elements keep their order.
 fn compare((one, weight): &(Bytes, Weight), (other, other_weight): &(Bytes, Weight)) -> Ordering {
     match (weight, other_weight) {
         (Weight::Number(number), Weight::Number(other_number)) => {

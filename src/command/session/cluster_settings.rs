@@ -49,7 +49,8 @@ fn limit(
     number.map(|number| Change::ScriptLimit(field, number)).ok_or_else(wrong)
 }
 
-/// The spec for a CONFIG SET that names a cluster-wide setting, which is a write.
+/// The command spec for a CONFIG SET that changes a cluster-wide setting. Such a call is a
+/// replicated write.
 static SET_CLUSTER_SETTING: Spec = Spec {
     name: "config|set",
     arity: -4,
@@ -65,8 +66,8 @@ static SET_CLUSTER_SETTING: Spec = Spec {
     more: More { behaviours: &[Behaviour::NeedsV1], ..More::NONE },
 };
 
-/// Returns the spec that treats CONFIG SET as a replicated write, if the call names a cluster-wide
-/// setting; see [`More::variant`].
+/// If `args` names a cluster-wide setting, returns the command spec that runs CONFIG SET as a
+/// replicated write; see [`More::variant`].
 pub(super) fn cluster_setting_spec(args: &[Bytes]) -> Option<&'static Spec> {
     let mut names = args[2..].iter().step_by(2);
     names

@@ -1,5 +1,5 @@
-//! The specs of the commands that the session handles itself. Their handlers are in
-//! `server::session`.
+//! The specs of the commands that the client's connection handles itself, without the keyspace.
+//! Their handlers are in `server::session`.
 
 pub mod administration;
 pub mod arakoon;
@@ -22,8 +22,8 @@ const CONNECTION: &[Category] = &[Category::Connection];
 /// The time complexity that COMMAND DOCS reports for a command that returns a list.
 const LISTING: &str = "O(N) for N listed items";
 
-/// The properties that a command's subcommands share: their handler, their group and their default
-/// flags.
+/// The properties that all subcommands of a command share: the handler, the command group and the
+/// default flags.
 #[derive(Clone, Copy)]
 struct Container(Connection, Group, &'static [Flag]);
 

@@ -65,7 +65,7 @@ pub mod access {
     pub const EDIT: KeyFlags = &[ReadWrite, Update, Delete];
     /// Returns or copies data, and deletes it.
     pub const TAKE: KeyFlags = &[ReadWrite, Access, Delete];
-    /// The key flags of an argument that names a shard channel rather than a key.
+    /// The key flags of an argument that names a sharded pub/sub channel rather than a key.
     pub const SHARD_CHANNEL: KeyFlags = &[NotKey];
 }
 
@@ -74,7 +74,8 @@ pub mod access {
 pub struct KeySpec {
     /// How the keys are accessed.
     pub flags: KeyFlags,
-    /// Returns the flags of one call, if they depend on its options.
+    /// For a command whose key flags depend on its options, a function that computes the flags from
+    /// the arguments.
     pub flags_of_call: Option<fn(&[Bytes]) -> KeyFlags>,
     /// Where the keys start.
     pub begin: Begin,
@@ -91,7 +92,7 @@ pub enum Begin {
     Keyword {
         /// The keyword in upper case.
         word: &'static str,
-        /// The position at which the search starts.
+        /// The argument position at which the search for the keyword starts.
         start: usize,
     },
     /// The keys are not among the arguments; their names are derived from stored elements.
@@ -103,8 +104,8 @@ pub enum Begin {
         word: &'static str,
         /// The position of the first option.
         start: usize,
-        /// The other options whose values could be mistaken for `word`, each with the number of
-        /// values that it takes.
+        /// The command's other options, each with the number of values that it takes. Those values
+        /// are skipped, so that none is mistaken for the option `word`.
         others: &'static [(&'static str, usize)],
     },
 }
@@ -140,13 +141,13 @@ impl KeySpec {
         KeySpec { flags, flags_of_call: None, begin: Begin::Index(first), find }
     }
 
-    /// Describes keys that follow their count, which is at `index`.
+    /// Describes keys that are preceded by a `numkeys` argument, which is at position `index`.
     pub const fn counted(index: usize, flags: KeyFlags) -> KeySpec {
         let find = Find::Counted { step: 1 };
         KeySpec { flags, flags_of_call: None, begin: Begin::Index(index), find }
     }
 
-    /// Returns this key spec adapted for key-value pairs, in which every second argument is a key.
+    /// Adapts the key spec to arguments that alternate between keys and values, as in MSET.
     pub const fn with_values(self) -> KeySpec {
         let find = match self.find {
             Find::Range { last, limit, .. } => Find::Range { last, step: 2, limit },
@@ -155,7 +156,8 @@ impl KeySpec {
         KeySpec { find, ..self }
     }
 
-    /// Returns the positions of these keys in a call. The arity must be valid.
+    /// Returns the argument positions in `call` of the keys that the key spec describes. `call`
+    /// must have a valid number of arguments.
     pub fn positions(&self, call: &[Bytes]) -> StepBy<Range<usize>> {
         let begin = self.begin.position(call).filter(|begin| *begin < call.len());
         let (keys, step) = match (begin, self.find) {

@@ -89,8 +89,8 @@ fn consumer_of(
 
 /// Stores a stream at a key, replacing any existing value.
 pub fn put(keyspace: &mut Keyspace, key: &[u8], value: &rdb::Stream) -> Result<(), Failure> {
-    // Cluster version 1 has a lower size limit, which it checks as each entry, group, consumer or
-    // pending entry is added.
+    // Cluster version 1 has a lower limit on the size of a restored stream. That limit is checked
+    // as each entry, group, consumer or pending entry is added.
     let mut work = (!keyspace.is_at_least(V2)).then(WorkLimit::new);
     if work.is_none() && expanded_bytes(value) > EXPANDED_BYTES_MAX {
         return Err(too_large_to_restore(EXPANDED_LIMIT).into());

@@ -312,9 +312,8 @@ fn delete_consumer(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     Ok(Reply::Integer(deleted as i64))
 }
 
-/// Deletes a consumer's pending entries one at a time, and returns their number. This is the
-/// behaviour of cluster version 1, which fails if their total size exceeds its limit for one
-/// command.
+/// Deletes a consumer's pending entries one at a time, as cluster version 1 does, and returns their
+/// number. Fails if their total size exceeds that version's limit for one command.
 fn delete_pending_singly(
     stream: &mut Collection,
     group: StreamGroup,

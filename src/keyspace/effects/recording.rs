@@ -1,4 +1,5 @@
-//! Records the messages and key accesses of a log entry or of a read-only script.
+//! Records the pub/sub messages that a log entry or a read-only script publishes, and the keys that
+//! it accesses.
 
 use bytes::Bytes;
 
@@ -9,7 +10,8 @@ use crate::keyspace::{Keyspace, View};
 use crate::planted::{Bug, plants};
 
 impl Keyspace<'_> {
-    /// Buffers a message. It is published after the entry is applied, unless it is rolled back.
+    /// Buffers a pub/sub message until the log entry has been applied. The message is dropped if
+    /// its command is rolled back.
     pub fn publish(&mut self, message: ChannelMessage) {
         self.budget().hold(message.memory_bytes());
         self.published.push(Published::Message(message));

@@ -1,5 +1,5 @@
-//! Active expiry: log entries for background work each delete a bounded number of expired keys and
-//! hash fields.
+//! Active expiry: deletes expired keys and hash fields in the background. The work is driven by log
+//! entries, each of which deletes a bounded number.
 //!
 //! Two indexes avoid a scan of all keys. One orders keys by expiry time, and the other orders
 //! hashes by the earliest expiry time of a field.
@@ -15,8 +15,9 @@ use crate::keyspace::row_keys::{
 };
 use crate::store::{Rows, RowsMut, StoreError};
 
-/// Deleting a hash field counts as deleting this many keys, because it changes three trees. The
-/// value is an estimate, but changing it would change how old log entries replay.
+/// The cost of deleting one expired hash field, measured in key deletions. A field costs more
+/// because three B-trees change. The value is an estimate, but changing it would change how old log
+/// entries replay.
 const KEYS_PER_FIELD: usize = 4;
 
 /// The result of scanning an expiry index.
@@ -28,8 +29,9 @@ struct IndexScan {
 }
 
 impl Keyspace<'_> {
-    /// Deletes expired keys and hash fields, up to the work of deleting `limit` keys, and updates
-    /// each database's earliest expiry time. Returns the number of deleted keys.
+    /// Deletes expired keys and hash fields, and updates each database's earliest expiry time. It
+    /// does at most as much work as deleting `limit` keys would take. Returns the number of deleted
+    /// keys.
     pub fn delete_expired(&mut self, limit: usize) -> Result<usize, StoreError> {
         let clock_ms = self.meta.clock_ms;
         let (mut deleted, mut left) = (0, limit);
@@ -80,8 +82,8 @@ impl Keyspace<'_> {
             self.remove_gone(database, key, &header)?;
         }
         if let Some((deadline_ms, key)) = expired.last() {
-            // The expiry index stays empty up to this row: new expiry times are later than this log
-            // entry's timestamp, and timestamps never decrease.
+            // No row will be added to the expiry index at or before `last`: new expiry times are
+            // later than the current log entry's timestamp, and timestamps never decrease.
             let last = deadline_row(space, *deadline_ms, key);
             self.rows.declare_empty(Bytes::copy_from_slice(&prefix(space, TAG_DEADLINE)), last);
         }
@@ -118,8 +120,8 @@ impl Keyspace<'_> {
                 self.delete_fields_of(database, &key, &stored, left)?
             };
         }
-        // The limit may have left some expired fields in a hash. That hash is then still first in
-        // the index.
+        // If `limit` was reached, a hash may still have expired fields. That hash is then still
+        // first in the index of expiring fields.
         let next_ms = self.first_ms(space, TAG_FIELD_DEADLINE, from_ms)?;
         Ok((limit - left, next_ms))
     }
@@ -176,8 +178,8 @@ impl Keyspace<'_> {
         Ok(self.scan_index(space, tag, from_ms, 0)?.next_ms)
     }
 
-    /// Adds a hash of the selected database to the index of expiring fields. Does nothing if
-    /// `first_ms` is 0.
+    /// Adds the hash at `key` to the selected database's index of hashes with expiring fields.
+    /// `first_ms` is the earliest expiry time of its fields. Does nothing if `first_ms` is 0.
     pub(in crate::keyspace) fn index_fields(&mut self, first_ms: u64, key: &[u8]) {
         if first_ms == 0 {
             return;
@@ -189,7 +191,8 @@ impl Keyspace<'_> {
         self.rows.put(&row, Bytes::new());
     }
 
-    /// Removes a hash from the index of expiring fields. Does nothing if `first_ms` is 0.
+    /// Removes the hash at `key` from the index of hashes with expiring fields. `first_ms` is the
+    /// expiry time under which it is indexed. Does nothing if `first_ms` is 0.
     pub(in crate::keyspace) fn unindex_fields(
         &mut self,
         database: usize,

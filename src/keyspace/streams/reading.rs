@@ -21,15 +21,16 @@ type Go<E> = Result<bool, E>;
 /// A callback that receives a tree element's name, with the scanned prefix stripped, and its value.
 type VisitRest<'f, E> = dyn FnMut(&[u8], Bytes) -> Go<E> + 'f;
 
-/// Reads a stream, either through a view or while a log entry changes it.
+/// Read access to a stream, both for read-only commands and for write commands that are being
+/// applied.
 pub trait ReadStream {
     /// The error of a failed read.
     type Error: From<StoreError>;
 
-    /// Returns the value of an element in one of the trees.
+    /// Looks up `name` in the stream's B-tree number `tree`, and returns its value.
     fn element(&self, tree: usize, name: &[u8]) -> Result<Option<Bytes>, Self::Error>;
 
-    /// Returns how many elements of a tree sort before this name.
+    /// Returns how many elements of the stream's B-tree number `tree` sort before `name`.
     fn rank(&self, tree: usize, name: &[u8]) -> Result<u64, Self::Error>;
 
     /// Visits the elements of a tree in order, or in reverse order, after skipping the first
@@ -48,7 +49,7 @@ pub trait ReadStream {
     /// Returns whether the cluster version is at least `version`.
     fn follows(&self, version: u16) -> bool;
 
-    /// Returns the stream's state.
+    /// Returns the stream's metadata, such as its last id and the number of entries ever added.
     fn state(&self) -> Result<StreamState, Self::Error> {
         match self.element(STATE, b"")? {
             Some(state) => Ok(StreamState::decode(&state)?),
@@ -62,7 +63,7 @@ pub trait ReadStream {
         Ok(value.as_ref().map(strings_of).transpose()?)
     }
 
-    /// Returns how many entries have a lower id.
+    /// Returns how many stream entries have an id below `id`.
     fn entries_before(&self, id: StreamId) -> Result<u64, Self::Error> {
         self.rank(0, &id.bytes())
     }
@@ -263,7 +264,8 @@ pub trait ReadStream {
         Ok(self.edge(false)?.is_some_and(|(first, _)| state.deleted >= first))
     }
 
-    /// Returns how many entries were ever added up to this id, if that can be derived.
+    /// Returns how many entries were ever added to the stream up to `id`, or `None` if that cannot
+    /// be determined.
     fn read_up_to(&self, state: &StreamState, id: StreamId) -> Result<Option<u64>, Self::Error> {
         if state.added == 0 {
             return Ok(Some(0));

@@ -20,10 +20,10 @@ const NODE_BYTES_MAX: usize = 4096;
 const NODE_OVERHEAD_BYTES: usize = 7 + 2 + 2 + 2;
 
 impl Collection<'_, '_> {
-    /// Returns how many of the oldest entries, at most `most`, would fill whole listpack nodes in
-    /// Redis and can therefore be removed by approximate (`~`) trimming. `added` counts all entries
-    /// that the stream ever had. Only the entries of a few nodes are read, however long the stream
-    /// is.
+    /// Returns how many of the oldest entries approximate (`~`) trimming removes, up to `most`. As
+    /// in Redis, it removes only entries that would fill whole listpack nodes. `added` counts all
+    /// entries that the stream ever had. Only the entries of a few nodes are read, however long the
+    /// stream is.
     pub fn whole_nodes(&self, most: u64, added: u64) -> Result<u64, StoreError> {
         let trimmed = added.saturating_sub(self.entries()) % NODE_ENTRIES_MAX;
         let Some(mut end) = self.node_length(0, most, trimmed)? else { return Ok(0) };
@@ -38,10 +38,10 @@ impl Collection<'_, '_> {
         Ok(end)
     }
 
-    /// Returns the number of entries in the Redis stream node that would start at rank `start`, or
-    /// `None` if there are none or more than `most`. If the node is limited by its entry count
-    /// rather than its size, the `trimmed` entries that were already removed from it count towards
-    /// that limit.
+    /// Returns how many entries Redis would pack into the stream node (listpack) that starts at
+    /// rank `start`. Returns `None` if that is 0 or more than `most`. `trimmed` is the number of
+    /// entries already removed from the node. They count towards its entry limit, but not its size
+    /// limit.
     fn node_length(&self, start: u64, most: u64, trimmed: u64) -> Result<Option<u64>, StoreError> {
         if most == 0 {
             return Ok(None);
@@ -78,8 +78,8 @@ fn strings(fields: &[u8]) -> impl Iterator<Item = &[u8]> {
     ranges.map(|range| &fields[range])
 }
 
-/// Returns an entry's size in a listpack. Its field names are left out if they equal the field
-/// names of the node's first entry.
+/// Returns the size that a stream entry would have in a Redis listpack. The entry's field names are
+/// not counted if they equal `first_fields`' names, which are those of the listpack's first entry.
 fn entry_bytes(id: StreamId, fields: &[u8], first_id: StreamId, first_fields: &[u8]) -> usize {
     let names = |fields| strings(fields).step_by(2);
     let body: usize = match names(fields).eq(names(first_fields)) {

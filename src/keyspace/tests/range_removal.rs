@@ -227,7 +227,7 @@ enum Action {
         db: u8,
     },
     Swap,
-    /// Runs the action and rolls it back.
+    /// Runs the inner action and then rolls it back.
     Undo(Box<Action>),
     /// Advances the time, then deletes some expired keys and continues range deletions.
     Clock {

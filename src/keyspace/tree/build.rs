@@ -10,7 +10,7 @@ use super::leaf::{entry_bytes, length_bytes, put};
 use super::node::Data;
 use super::order::{Layout, Order, SortKey};
 
-/// A tree under construction. Its nodes go into the cache.
+/// Builds the B-tree of a collection, and puts the new nodes into `cache`.
 pub struct Builder<'c> {
     layout: Layout,
     cache: &'c mut Cache,
@@ -102,8 +102,9 @@ impl<'c> Builder<'c> {
     }
 }
 
-/// Returns how many of these children go into the next branch node. A branch takes at least two
-/// children if available, so that each level has fewer nodes than the level below.
+/// Returns how many children from the start of `members` go into the next branch node. A branch
+/// takes at least two children if available, so that each level has fewer nodes than the level
+/// below.
 fn branch_length(members: &[OwnedChild]) -> usize {
     let mut bytes = 0;
     let fitting = members.iter().take_while(|member| {

@@ -1,4 +1,5 @@
-//! The orders of elements, and the sort keys that implement them.
+//! The ways in which a collection's B-tree can order its elements, and the sort keys that implement
+//! them.
 
 use std::cmp::Ordering;
 use std::ops::Range;
@@ -58,9 +59,9 @@ impl<'a> SortKey<'a> {
         SortKey { first, hash: [0; HASH_BYTES], hash_bytes: 0, name: bytes }
     }
 
-    /// Compares this key with the separator key (a child's lower bound) at these offsets of a
-    /// branch node. A search makes many such comparisons, and the first eight bytes decide nearly
-    /// all of them.
+    /// Compares `self` with the separator key (a child's lower bound) stored in
+    /// `branch[separator]`. A search makes many such comparisons, and the first eight bytes decide
+    /// nearly all of them.
     #[inline]
     pub fn compare(&self, branch: &[u8], separator: Range<usize>) -> Ordering {
         let by_first = self.first.cmp(&first_bytes(branch, separator.clone()));

@@ -1,4 +1,4 @@
-//! Compares trees with plain vectors and maps.
+//! Tests the B-trees of collections by comparing them with plain vectors and maps.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::*;
 use crate::keyspace::tests::Map;
 
-/// One tree and its rows.
+/// A B-tree under test, and the map in which its nodes are stored.
 struct Tree {
     rows: Map,
     root: Root,
@@ -61,7 +61,8 @@ impl Tree {
         self.change_all([(seek, action)]).pop().expect("one change has one result")
     }
 
-    /// Applies all changes with one cache, as a single command does.
+    /// Applies all `changes` to the tree while sharing one cache of tree nodes, as a single command
+    /// does.
     fn change_all<'a>(
         &mut self,
         changes: impl IntoIterator<Item = (Seek<'a>, Action<'a>)>,
@@ -131,7 +132,8 @@ impl Tree {
 
 fn string(random: &mut fastrand::Rng, names: u64) -> Vec<u8> {
     let name = random.u64(..names);
-    // A name always gets the same length. A few are long, and some are longer than a node.
+    // The length depends only on `name`. A few lengths are large, and some exceed the size of a
+    // tree node.
     let bytes = match name % 97 {
         0 => 5000,
         1..4 => 700,
@@ -366,8 +368,8 @@ fn a_built_tree_survives_passes_and_single_changes() {
 fn long_common_prefixes_do_not_make_large_branches() {
     let mut random = fastrand::Rng::with_seed(8);
     let layout = Layout { order: Order::Bytes, pairs: false };
-    // The names first differ before, at, or far beyond the length at which branch nodes truncate
-    // their separator keys.
+    // Branch nodes truncate their separator keys to `SEPARATOR_BYTES_MAX`. Use names whose common
+    // prefix ends before, at, or far beyond that length.
     let name = |number: usize| {
         let shared = [10, SEPARATOR_BYTES_MAX - 1, SEPARATOR_BYTES_MAX, 3 * SEPARATOR_BYTES_MAX];
         [vec![b'5'; shared[number % 4]], number.to_string().into_bytes()].concat()

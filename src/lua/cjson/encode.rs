@@ -29,7 +29,7 @@ struct Open {
     at: At,
 }
 
-/// The position of the last written element in a table.
+/// How far the JSON encoder has got in a Lua table: the position of the last element that it wrote.
 enum At {
     Index {
         written: i32,
@@ -107,8 +107,8 @@ impl Encoder<'_> {
         Ok(())
     }
 
-    /// Returns the highest index if the table is an array, or `None` if it is an object. An empty
-    /// table is an object.
+    /// Returns the table's highest index if it is encoded as a JSON array, or `None` if it is
+    /// encoded as a JSON object. An empty table is encoded as an object.
     fn array_length(&self, table: &Table) -> Result<Option<i32>> {
         // Fast path: if the first key is not an array index, the table is an object and needs no
         // full traversal.

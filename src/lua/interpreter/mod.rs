@@ -20,8 +20,8 @@ use super::limits::{Limits, Stop};
 
 /// The cost of reading or creating one Lua value from Rust, in instructions.
 pub const VALUE_COST: usize = 8;
-/// Work done in Rust counts against the script's instruction limit. The charges are accumulated,
-/// and added to the interpreter's counter in C once they reach this many instructions.
+/// Work done in Rust counts against the script's instruction limit. Its cost is accumulated in
+/// Rust, and added to the C interpreter's counter whenever it reaches this many instructions.
 const UNPAID_MAX: usize = 4000;
 /// Mirrors `enum Stop` in `additions.h`.
 const STOPS: [Option<Stop>; 4] =
@@ -103,15 +103,16 @@ impl Interpreter {
         self.seal.call((permanent, power, is_killed))
     }
 
-    /// Sets a field of a read-only table.
+    /// Sets a field of a Lua table, bypassing the table's read-only protection.
     pub fn force(&self, table: &Table, key: &str, value: &Table) -> Result<()> {
         self.force.call((table, key, value))
     }
 
-    /// Returns a Lua function that scripts can call. If `inner` is a function, it must return its
-    /// result through [`to_lua_result`], and the returned function wraps it. Otherwise the returned
-    /// function calls the running script's [`RunContext::command`] with `inner` as the last
-    /// argument.
+    /// Returns a Lua function that scripts can call.
+    ///
+    /// If `inner` is a function, the returned function calls it, and `inner` must return its result
+    /// through [`to_lua_result`]. Otherwise the returned function calls the running script's
+    /// [`RunContext::command`] with `inner` as the last argument.
     pub fn wrap(&self, inner: impl IntoLua) -> Result<Function> {
         self.wrap.call(inner)
     }
@@ -133,8 +134,8 @@ impl Interpreter {
         let given =
             (instructions, bytes, !limits.is_conservative, is_killable, keys, arguments, command);
         self.begin.call::<()>(given).expect("the meter can be started");
-        // The instruction and memory accounting is thread-local, so it must also be stopped after a
-        // panic.
+        // Stop counting instructions and memory even if `run` panics, because the counters are
+        // thread-local and outlive the script.
         let result = catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|panic| {
             let _ = self.end.call::<()>(());
             resume_unwind(panic)
@@ -173,8 +174,8 @@ impl Interpreter {
         self.memory_bytes.get()
     }
 
-    /// Counts instructions against the running script's limit. Charges are batched, so this may
-    /// fail slightly after a limit is exceeded.
+    /// Counts `instructions` against the running script's limit. Charges are batched, so the error
+    /// may come a few calls after the limit was exceeded.
     pub fn pay(&self, instructions: usize) -> Result<()> {
         self.unpaid.set(self.unpaid.get() + instructions);
         if self.unpaid.get() < UNPAID_MAX { Ok(()) } else { self.settle(None) }

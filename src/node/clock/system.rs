@@ -18,7 +18,8 @@ use rustix::time::{ClockId, clock_gettime};
 
 use crate::planted::{Bug, plants};
 
-/// The environment variable that makes this process' boot clock drift.
+/// The environment variable with which tests make this process' monotonic clock drift, in parts per
+/// million.
 pub const TEST_DRIFT_VARIABLE: &str = "ARAKOON_TEST_CLOCK_PPM";
 
 /// An offset that keeps the boot clock positive. In a time namespace the sum of the system clocks
@@ -153,8 +154,8 @@ mod tests {
             last_us = now_us;
         }
         let (passed_us, by_us) = (began.elapsed().as_micros() as u64, boot_us() - first_us);
-        // The two rates may differ by 10%, and the thread may be preempted between the last two
-        // readings.
+        // Allow 20 %: the rates of the two clocks may differ by 10 %, and the thread may be
+        // preempted between the last two readings.
         assert!(by_us >= passed_us * 8 / 10, "{by_us} us in {passed_us} us");
     }
 

@@ -153,7 +153,7 @@ fn an_interruption_at_any_step_leaves_the_old_node_or_the_recovered_one() {
         }
         machine.disk.crash(power);
         if case % 4 > 1 {
-            // The next start is interrupted as well.
+            // Crash the machine again during its next startup.
             machine.disk.fail_from_change(machine.disk.changes() + step % 9);
             drop(machine.open());
             machine.disk.crash(true);

@@ -25,22 +25,23 @@ use crate::node::environment::Environment;
 use crate::node::message::{NodeMessage, SnapshotId};
 use crate::paxos::{Index, NodeId, Value};
 
-/// A leader that skipped commands after a panic, and cannot get the cluster to agree, resigns after
-/// this many lease periods without progress.
+/// How long a leader waits without progress before it resigns, in lease periods. This applies only
+/// if it has skipped commands that panicked and cannot get the cluster to agree to skip them.
 const RESIGN_AFTER_LEASES: u64 = 4;
-/// A node that skipped commands after a panic, without the cluster's agreement, stands for election
-/// only after this many lease periods without a leader.
+/// How long a node waits without a leader before it stands for election, in lease periods. This
+/// applies only if it has skipped commands that panicked and the cluster has not agreed to skip
+/// them.
 const STAND_AFTER_LEASES: u64 = 4;
 /// If a follower skipped commands after a panic and the leader did not, the follower stops applying
 /// entries for this many lease periods. That lets the leader write a snapshot that is ahead of the
 /// follower's state and can replace it.
 const HALT_LEASES: u64 = 4;
 
-/// The driver's state for reaching agreement on which commands to skip after a panic.
+/// The state with which this node and its peers agree on skipping commands that panicked.
 #[derive(Debug, Default)]
 pub(super) struct SkipState {
-    /// The operator allows this node, as leader, to make the cluster skip panicking commands even
-    /// in entries from earlier ballots.
+    /// Whether the operator allows this node, as leader, to make all nodes skip commands that
+    /// panic, even if the commands were proposed under an earlier ballot.
     pub confirms_any: bool,
     /// On a leader: each follower's last reported digest of the commands that it skipped after they
     /// panicked.
@@ -48,8 +49,8 @@ pub(super) struct SkipState {
     /// On a leader: the index of its latest entry that tells the cluster to skip commands that
     /// panicked.
     confirmation: Index,
-    /// Set on a leader that skipped commands after they panicked, without the cluster's agreement.
-    /// It holds the applied index and the time when that index last changed. The leader resigns if
+    /// The applied log index and the time at which it last changed. This is set only on a leader
+    /// that has skipped panicking commands without the cluster's agreement. The leader resigns if
     /// the index stays the same for too long.
     stuck_since: Option<(Index, u64)>,
     reported_at_us: u64,
@@ -57,8 +58,8 @@ pub(super) struct SkipState {
 }
 
 impl Driver {
-    /// Returns whether this node should stay out of elections because it skipped commands that
-    /// panicked here but that other nodes may have applied.
+    /// Returns whether this node should stay out of elections. It does so after skipping commands
+    /// that panicked, because other nodes may have applied those commands successfully.
     pub(super) fn yields_to_confirmed_nodes(&self) -> bool {
         let leaderless_us = self.now_us.saturating_sub(self.followed_until_us);
         self.applied.skipped.is_some()
@@ -66,13 +67,15 @@ impl Driver {
             && leaderless_us < STAND_AFTER_LEASES * self.settings.lease_us
     }
 
-    /// Returns whether applying is suspended until a snapshot replaces the state.
+    /// Returns whether this node has stopped applying log entries, because it skipped commands that
+    /// panicked and is waiting for a snapshot to replace its data.
     pub(super) fn awaits_replacement(&self) -> bool {
         self.applied.skipped.is_some() && self.now_us < self.skips.halted_until_us
     }
 
-    /// Runs while this node has skipped commands after a panic without the cluster's agreement. A
-    /// follower reports them to the leader. A leader proposes that all nodes skip them, or resigns.
+    /// Resolves the case where this node has skipped commands that panicked, but the cluster has
+    /// not agreed to skip them. A follower reports them to the leader. A leader proposes that all
+    /// nodes skip them, or resigns.
     pub(super) fn settle_skips(&mut self, environment: &mut dyn Environment) {
         if self.lead.is_none() {
             self.skips.reports.clear();
@@ -97,8 +100,8 @@ impl Driver {
         let is_own = self.lead.is_some_and(|lead| skipped.first_index > lead.establish.0);
         let agreeing = self.skips.reports.values().filter(|it| **it == skipped.digest).count();
         let is_agreed = 2 * (agreeing + 1) > self.membership.count();
-        // An entry that is not applied yet could panic too, and change the digest of the skipped
-        // commands.
+        // Wait until the whole log is applied. A command in a remaining entry could panic too,
+        // which would change the set of commands to skip.
         let is_settled = self.applied.index >= self.replica.last().index;
         if is_settled
             && is_agreed
@@ -148,8 +151,8 @@ impl Driver {
             return;
         }
         self.skips.reports.insert(from, digest);
-        // Do not reject a follower that has not yet reached the entry that tells the cluster to
-        // skip commands, because that entry may match the commands that the follower skipped.
+        // Reject the follower's skipped commands only if it has reached this leader's latest
+        // `ConfirmSkips` entry. That entry may tell all nodes to skip the same commands.
         if self.established() && self.skips.confirmation <= index && index <= self.applied.index {
             let snapshot = self.snapshots.newest().filter(|name| name.index > index);
             if snapshot.is_none() {
@@ -159,8 +162,8 @@ impl Driver {
         }
     }
 
-    /// Handles the leader's reply that this node skipped commands that the leader did not, so this
-    /// node's state must be replaced.
+    /// Handles a rejection from the leader: this node skipped commands after a panic, but the
+    /// leader did not skip the same ones. This node's data must be replaced by a snapshot.
     pub(super) fn on_skips_rejected(
         &mut self,
         from: NodeId,

@@ -44,8 +44,9 @@ fn apply(applier: &mut Applier, job: ApplyJob, context: &ThreadContext) -> Resul
             applier.note_expiry(began.elapsed().as_micros() as u64);
         }
         for frozen in applied.map_err(|error| error.to_string())? {
-            // Replace any older state that is still queued for the snapshot thread. It would keep
-            // its memtables in memory, and would never be written.
+            // Replace any older view of the data that is still queued for the snapshot thread. The
+            // older view would keep its memtables in memory, but would never be written as a
+            // snapshot.
             context.frozen.replace(frozen);
         }
         for submission in applier.take_deferred() {
@@ -63,9 +64,9 @@ fn apply(applier: &mut Applier, job: ApplyJob, context: &ThreadContext) -> Resul
     Ok(())
 }
 
-/// Waits until the store has flushed enough to apply the next entry. The consensus loop makes the
-/// same check, but it hands over many entries at once, and a few bytes of log can write hundreds of
-/// megabytes.
+/// Waits until the memtables have room for the next log entry. The consensus loop checks this too,
+/// but only before it passes a batch of entries to the apply thread. That is not enough, because a
+/// small entry can write hundreds of megabytes.
 fn wait_for_memory(context: &ThreadContext) {
     while context.store.unflushed().is_overfull() && !context.stopping.load(Ordering::SeqCst) {
         std::thread::sleep(Duration::from_millis(2));

@@ -1,6 +1,6 @@
-//! A watchdog thread that stops the node when the store's engine fails silently: one of the
-//! engine's threads has died, or a call into it never returns. It needs its own thread, because all
-//! others may be waiting for that call.
+//! A watchdog that stops the node when the storage engine fails silently: one of the engine's
+//! threads has died, or a call into the engine never returns. The watchdog has its own thread,
+//! because all other threads may be waiting for that call.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

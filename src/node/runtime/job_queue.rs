@@ -31,7 +31,7 @@ impl<T> JobQueue<T> {
         }
     }
 
-    /// Replaces all queued jobs with this one.
+    /// Replaces all queued jobs with `job`.
     pub fn replace(&self, job: T) {
         self.state.lock().queue.clear();
         self.push(job);

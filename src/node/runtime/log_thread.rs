@@ -1,6 +1,7 @@
-//! The log thread: appends and syncs the driver's saves in order, and compacts the log.
+//! The log thread: appends and syncs the consensus loop's writes to the transaction log in order,
+//! and compacts the log.
 //!
-//! All saves that arrive during one sync are written and synced together (group commit).
+//! All writes that arrive during one sync are written and synced together (group commit).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -23,13 +24,13 @@ enum Job {
 
 /// The transaction log of a running node, and its job queue.
 pub(super) struct LogWriter {
-    /// Only the log thread uses the log while that thread runs.
+    /// The lock is uncontended: while the log thread runs, no other thread uses the log.
     log: Mutex<TransactionLog>,
     jobs: JobQueue<Job>,
     inbox: Arc<Inbox>,
     fatal: Fatal,
     keep_bytes: u64,
-    /// The highest index below which the driver has requested compaction.
+    /// The highest log index for which compaction was requested. Entries below it may be dropped.
     below: AtomicU64,
 }
 
@@ -51,13 +52,15 @@ impl LogWriter {
         self.jobs.push(Job::Save(saves));
     }
 
-    /// Queues compaction of the log below this index, keeping the tail that lagging followers need.
+    /// Queues a compaction of the log entries before index `below`. A tail of the log is kept for
+    /// lagging followers.
     pub fn compact(&self, below: Index) {
         self.below.fetch_max(below.0, Ordering::SeqCst);
         self.jobs.push(Job::Compact(below));
     }
 
-    /// Queues [`TransactionLog::require_cluster_version`].
+    /// Queues a job that records the cluster version needed to read the log; see
+    /// [`TransactionLog::require_cluster_version`].
     pub fn mark(&self, cluster_version: u16) {
         self.jobs.push(Job::Mark(cluster_version));
     }
@@ -111,8 +114,8 @@ impl LogWriter {
         Ok(())
     }
 
-    /// Drops the entries below `below` that the store has synced, but keeps a tail for lagging
-    /// followers.
+    /// Compacts the log by dropping entries before index `below`. Keeps the entries that the store
+    /// has not synced yet, and at least `keep_bytes` for lagging followers.
     fn drop_below(
         &self,
         log: &mut TransactionLog,
@@ -176,7 +179,8 @@ mod tests {
         (1..=ENTRIES).for_each(|index| store.entry().commit(index));
         let fatal: Fatal = Arc::new(|error: &str| panic!("{error}"));
         let log_writer = LogWriter::new(log(), Arc::default(), fatal, 10 << 10);
-        // Runs the queued jobs and returns the index after which the log starts.
+        // This closure runs the queued jobs and returns the log's compaction point: the index
+        // before its first entry.
         let base = || {
             log_writer.save(Vec::new());
             let mut jobs = Vec::new();

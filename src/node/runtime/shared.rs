@@ -15,8 +15,9 @@ use crate::node::snapshot::{FrozenState, SnapshotDirectory, SnapshotSize};
 use crate::paxos::{NodeId, Position};
 use crate::store::Store;
 
-/// How long the housekeeping and flush threads sleep when idle. Free space is checked at this
-/// interval, which is much shorter than the time that a fast disk needs to fill the reserved space.
+/// How long the housekeeping and flush threads sleep when idle. Free disk space is checked at this
+/// interval, so it must be much shorter than the time in which a fast disk could fill the reserved
+/// space.
 pub(super) const IDLE_SLEEP: Duration = Duration::from_millis(20);
 
 /// The longest single sleep of a throttled thread.
@@ -48,10 +49,10 @@ pub(super) struct ThreadContext {
     /// Whether the consensus loop is waiting for the apply thread to make progress, and must be
     /// woken when it does.
     pub(super) applied_is_awaited: Arc<AtomicBool>,
-    /// The log on disk is durable and matches the Paxos replica's log up to this index, so the
-    /// store may flush up to here. The consensus loop updates this index before it hands entries to
-    /// the apply thread. When the end of the log is overwritten, the index therefore drops before
-    /// the new entries can be applied.
+    /// The index up to which the log on disk is durable and matches the Paxos replica's log. The
+    /// store may flush up to this index. The consensus loop updates it before passing entries to
+    /// the apply thread. So when the end of the log is overwritten, the index drops before the new
+    /// entries can be applied.
     pub(super) log_durable: Arc<AtomicU64>,
     pub(super) store: Store,
     pub(super) snapshots: SnapshotDirectory,

@@ -62,7 +62,7 @@ pub enum StartError {
     NoSnapshot {
         /// The node's directory.
         directory: PathBuf,
-        /// The log starts after this index.
+        /// The log's compaction point: the index before its first entry.
         base: Index,
     },
 }

@@ -63,8 +63,8 @@ impl ClientRefusal {
         Reply::Error(text)
     }
 
-    /// Adapts this refusal for a read-only command. Such a command changes nothing, so it gets
-    /// CLUSTERDOWN instead of UNCERTAIN.
+    /// Adapts the error for a read-only command. Such a command changes nothing, so it gets
+    /// CLUSTERDOWN instead of UNCERTAIN, which means that a write may have been applied.
     pub(in crate::server) fn for_read(self) -> ClientRefusal {
         match self {
             ClientRefusal::Uncertain => {

@@ -1,5 +1,5 @@
-//! Clients that wait: for elements of a key ([`queues`], [`phases`]), or for an event of the node
-//! (`waiters`).
+//! Blocked clients. They wait either for a key to get elements ([`queues`], [`phases`]) or for an
+//! event on this node, such as a finished snapshot (`waiters`).
 
 pub(super) mod deletion_queue;
 pub mod phases;

@@ -25,14 +25,13 @@ const ANNOUNCED_BYTES_MIN: usize = 64 * 1024;
 /// The largest read size, unless the length header of an argument calls for a larger read.
 const READ_BYTES_MAX: usize = 256 * 1024;
 /// The most input that is read into the main buffer while earlier requests are waiting. Further
-/// input is queued in separate chunks, because growing a buffer that requests still reference would
-/// copy it.
+/// input is queued in separate chunks, because those requests reference the buffer, so growing it
+/// would require a copy.
 pub(super) const READ_AHEAD_BYTES: usize = 64 * 1024;
-/// The most requests that are decoded for one turn, which is one round of decoding, handling and
-/// replying.
+/// The maximum number of requests that a connection decodes before it handles them and replies.
 const TURN_REQUESTS: usize = 1024;
-/// Decoding pauses, so that the decoded requests can be handled, once their arguments total this
-/// many bytes.
+/// Once the arguments of the decoded requests total this many bytes, decoding pauses so that those
+/// requests can be handled.
 const TURN_BYTES: usize = 1024 * 1024;
 
 /// The reason that no further input can be decoded.
@@ -56,8 +55,8 @@ pub(super) struct Input {
     read_bytes: usize,
     /// Whether `buffer` was enlarged in advance, based on the length header of an argument.
     has_announced: bool,
-    /// The reservation in the node-wide preallocation budget that was made to enlarge `buffer`. It
-    /// is held until more bytes arrive.
+    /// The share of the node-wide preallocation limit that was reserved to enlarge `buffer` for a
+    /// large argument. It is held until more bytes arrive.
     announced: Option<Announced>,
     /// Whether the client went idle in the middle of a request. If so, `buffer` keeps no spare
     /// capacity.

@@ -1,5 +1,6 @@
-//! Derives the events that a Redis Sentinel would publish from this node's view of the master and
-//! of which nodes are reachable. Channels, messages and their order match Sentinel's.
+//! Generates the events that a Redis Sentinel would publish. They are derived from this node's view
+//! of who is master and which nodes are reachable. Channels, messages and their order match
+//! Sentinel's.
 //!
 //! In Redis, one Sentinel leads a failover and the others observe it. Here the new master publishes
 //! the events of the leading Sentinel, and the events for all stages of a failover are published at
@@ -37,7 +38,8 @@ enum Subject<'a> {
     Epoch,
     Vote(&'a Member<'a>),
     Master(&'a Member<'a>),
-    /// The master, the number of nodes that consider it down, and the quorum.
+    /// The subject of an `+odown` event: the master, the number of nodes that consider it down, and
+    /// the quorum.
     MasterByQuorum(&'a Member<'a>, usize, usize),
     Switch(&'a Member<'a>, &'a Member<'a>),
     /// A replica and its master.
@@ -176,8 +178,8 @@ mod tests {
     use super::*;
     use crate::server::PeerInfo;
 
-    /// Returns the status as node `a` sees it. The cluster's id is `mymaster`, so the master has
-    /// only one name.
+    /// Builds the status that node `a` would report. The cluster id is `mymaster`, so Sentinel
+    /// clients know the master by only one name.
     fn seen(master: Option<&str>, last: &str, reachable: [bool; 2]) -> NodeInfo {
         let peer = |name: &str, reachable| PeerInfo {
             name: name.to_owned(),

@@ -6,9 +6,9 @@
 //! invalidation is already queued on the connection, after all older replies. An invalidation ends
 //! the registration until the client reads the key again.
 //!
-//! Reads that run in the log are registered when the entry is applied, before its changes are
-//! invalidated. Messages wait until the client has its reply, so an invalidation never overtakes
-//! the value that it refers to.
+//! If a read is part of a log entry, the client is registered when that entry is applied, before
+//! the keys that the entry changed are invalidated. Invalidations are held back until the client
+//! has its reply, so they never overtake the values that they refer to.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -32,8 +32,8 @@ const ITEMS_MAX: usize = 5_000_000;
 /// The number of keys that are evicted together. Eviction is batched because finding the first key
 /// of the hash table takes a scan.
 const EVICTED_AT_ONCE: usize = 100;
-/// When a client stops tracking, the lock is released after each group of this many keys is
-/// removed, so that writes can proceed.
+/// The number of a client's tracked keys that are removed per lock acquisition when it turns
+/// tracking off. Releasing the lock in between lets writes proceed.
 const FORGOTTEN_AT_ONCE: usize = 1000;
 /// The channel on which RESP2 clients receive invalidations, through a second connection.
 const CHANNEL: &[u8] = b"__redis__:invalidate";
@@ -45,7 +45,8 @@ struct Tracker {
     /// Set for CLIENT TRACKING with REDIRECT: the tracking client, and the id of the client that
     /// receives its invalidation messages.
     redirected: Option<(Weak<ClientState>, u64)>,
-    /// In BCAST mode, the prefixes of the keys to report, whether the client has read them or not.
+    /// In BCAST mode, the key prefixes that the client subscribed to. It gets invalidations for all
+    /// matching keys, even those that it has not read.
     prefixes: Option<Vec<Bytes>>,
 }
 
@@ -68,7 +69,8 @@ pub(in crate::server) struct Totals {
     pub prefixes: usize,
 }
 
-/// The tracking clients of a node and their keys.
+/// A node's CLIENT TRACKING state: the clients that have it enabled, and the keys that they have
+/// read.
 #[derive(Default)]
 pub(in crate::server) struct Tracking {
     clients: AtomicUsize,
@@ -135,8 +137,8 @@ impl Tracking {
         keys.for_each(|key| table.note(client, key));
     }
 
-    /// Invalidates keys for one client, which has read them from an older state and may have missed
-    /// changes. `None` means all keys. Call this before the client gets its reply.
+    /// Sends invalidations for `keys` to one client, which read those keys from an older state and
+    /// may have missed changes. `None` means all keys. Call this before the client gets its reply.
     pub fn invalidate_for(&self, client: u64, keys: Option<&[Bytes]>) {
         let table = self.table.lock();
         if let Some(tracker) = table.by_client.get(&client) {
@@ -147,8 +149,8 @@ impl Tracking {
         }
     }
 
-    /// Sends the invalidations for an applied entry. A NOLOOP client gets none for its own writes.
-    /// It must be called before the writers get their replies.
+    /// Sends the invalidations for the keys that a log entry changed. A NOLOOP client gets none for
+    /// its own writes. Call this before the writers get their replies.
     pub fn changed(&self, changed: &Changed, tracking_clients: &TrackingClients) {
         if self.count() == 0 {
             return;
@@ -161,7 +163,8 @@ impl Tracking {
             table.by_client.values().for_each(|tracker| tracker.post(None));
             return;
         }
-        // Each changed key, with the NOLOOP client that wrote it and must not be notified, if any.
+        // Collect each changed key together with its writer, if that client set NOLOOP and so must
+        // not be notified.
         let mut changes = Vec::with_capacity(changed.keys.len());
         let signalled = if plants(Bug::OnlyFirstKeyInvalidated) { 1 } else { usize::MAX };
         for KeyAccess { key, item, read } in changed.keys.iter().take(signalled) {
@@ -197,7 +200,7 @@ impl Tracking {
 
 impl Table {
     fn note(&mut self, client: u64, key: &Bytes) {
-        // The client may have disconnected before the entry that reads the key was applied.
+        // The client may have disconnected before the log entry that contains its read was applied.
         if self.keys_of.get(&client).is_none_or(|keys| keys.contains(key)) {
             return;
         }
@@ -224,7 +227,8 @@ impl Table {
         }
     }
 
-    /// Invalidates a key for all clients except `by`, which stays registered for the next change.
+    /// Invalidates `key` for all clients except the client `by`, which stays registered for the
+    /// next change.
     fn invalidate(&mut self, key: &Bytes, by: Option<u64>) {
         let Some((kept, mut clients)) = self.by_key.remove_entry(key) else { return };
         if let Some(by) = by.filter(|by| clients.remove(by)) {

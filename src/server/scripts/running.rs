@@ -1,8 +1,7 @@
 //! The scripts that are running on this node, for BUSY, SCRIPT KILL and FUNCTION STATS.
 //!
-//! There are at most two, because the log applies one script at a time and long reads run one at a
-//! time. A read-only script's first attempt is limited to a few milliseconds, and is not
-//! registered.
+//! There are at most two: one that is applied from the log, and one slow read-only script. A
+//! read-only script's first attempt is limited to a few milliseconds, and is not registered here.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -70,7 +69,8 @@ impl Drop for RunningGuard<'_> {
 pub struct Running {
     /// The script that is being applied from the log. Writes wait for it.
     pub in_log: Slot,
-    /// The long-running script that only reads, outside the log. Other long reads wait for it.
+    /// The slow read-only script that is running, if any. It runs on this node only, without a log
+    /// entry. Other slow reads wait for it.
     pub on_view: Slot,
 }
 
@@ -79,7 +79,8 @@ impl Running {
         self.in_log.set(call.map(|call| Run { call, began_us: now_us, killed: None }));
     }
 
-    /// Registers a script that is about to run on this view, so that it can be killed.
+    /// Registers a read-only script that is about to run on `view`, so that SCRIPT KILL can stop
+    /// it.
     pub fn begin_on_view(&self, call: LuaCall, view: &View, now_us: u64) -> RunningGuard<'_> {
         let killed = Arc::new(AtomicBool::new(false));
         view.set_kill_flag(killed.clone());
@@ -87,7 +88,8 @@ impl Running {
         RunningGuard(&self.on_view)
     }
 
-    /// Calls `answer` for each running script, the killable one first, and returns the first reply.
+    /// Calls `answer` for each running script until it returns a reply. The read-only script, which
+    /// SCRIPT KILL can stop, comes first.
     fn find(&self, answer: impl Fn(&Run) -> Option<Reply>) -> Option<Reply> {
         [&self.on_view, &self.in_log].iter().find_map(|slot| answer(slot.run.lock().as_ref()?))
     }

@@ -16,8 +16,8 @@ use crate::server::Shared;
 /// The most bytes that may be queued for one peer.
 const PEER_QUEUE_BYTES: usize = 64 << 20;
 
-/// Set when a handshake shows that the cluster orders its members differently than this node, which
-/// must then restart.
+/// A signal that the node must restart. It is set when a handshake shows that the cluster's order
+/// of members differs from this node's.
 #[derive(Default)]
 pub(super) struct MemberOrderChanged {
     is_set: AtomicBool,
@@ -48,7 +48,7 @@ pub(super) fn config(membership: Arc<Membership>, identity: Option<Identity>) ->
     }
 }
 
-/// Listens for peers and dials them. It must run on the consensus (driver) thread.
+/// Starts listening for peers and connecting to them. Must be called on the consensus thread.
 pub(super) async fn start(
     config: PeersConfig,
     incarnation: Incarnation,

@@ -1,11 +1,11 @@
-//! Checks for disaster recovery, after a majority of the nodes is lost. This module finds the other
-//! nodes that still have their data (the *survivors*), and decides whether the selected node is the
-//! right one to recover the cluster from.
+//! The safety checks of disaster recovery, which follows the loss of a majority of the nodes. This
+//! module finds the other nodes that still have their data (the *survivors*), and decides whether
+//! the selected node is the right one to recover the cluster from.
 //!
 //! Logs are compared by *rank*: first by ballot, then by last index. A running node reports the
 //! rank of its log in INFO. The directory of a stopped node is read if it is on this machine. An
-//! unreachable node on another machine may also be a survivor, unless the number of survivors found
-//! is already the most that can remain after a majority is lost.
+//! unreachable node on another machine may also be a survivor. That is ruled out only if the known
+//! survivors already form the largest possible minority.
 
 use std::sync::Arc;
 
@@ -23,7 +23,8 @@ use crate::transaction_log::{LogError, TransactionLog};
 /// What is known about another node of the old cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Found {
-    /// The node has a log with this rank (ballot and last index).
+    /// The node has a transaction log. The `Rank` (ballot and last index) says how up to date the
+    /// log is.
     Log(Rank),
     /// The node has no data to recover from. The string gives the reason.
     Nothing(String),
@@ -108,7 +109,7 @@ impl Others {
         Others { own: own.rank, member_count: own.member_count, nodes, voters }
     }
 
-    /// Returns one line for each node.
+    /// Describes what is known about the log of each other node, one line per node.
     pub fn describe(&self) -> String {
         let line = |(name, found): &(String, Found)| match found {
             Found::Log(rank) => format!("{name}: {}\n", rank_text(*rank)),
@@ -142,7 +143,8 @@ impl Others {
             ));
         }
         // Recovery assumes that a majority is lost, so at most half of the nodes still have data.
-        // An unreachable node can be among them only if fewer such nodes have been found so far.
+        // An unreachable node may have data only if the nodes known to have data are fewer than
+        // that.
         let may_be_more = survivors < self.member_count / 2;
         let unknown = self.nodes.iter().filter(|(_, found)| match found {
             Found::Unreachable => may_be_more,
@@ -243,8 +245,8 @@ mod tests {
         Found::Log(Rank { ballot: Ballot { round, ..Ballot::ZERO }, index: Index(index) })
     }
 
-    /// Returns the reason, if any, not to recover from n1, whose log ends at index 10 in ballot
-    /// round 2.
+    /// Returns the reason, if any, why disaster recovery must not start from node n1. In these
+    /// tests, n1's log ends at index 10 in ballot round 2.
     fn objection(others: &[Found]) -> Option<String> {
         let Found::Log(own) = log(2, 10) else { unreachable!("`log` returns a log") };
         let nodes = (2..).zip(others).map(|(number, found)| (format!("n{number}"), found.clone()));

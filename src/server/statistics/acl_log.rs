@@ -36,7 +36,7 @@ struct Entry {
     updated_ms: u64,
 }
 
-/// The entries, with the most recently updated one first.
+/// The ACL LOG of a node. The most recently updated entry comes first.
 #[derive(Debug, Default)]
 pub(in crate::server) struct AclLog {
     entries: Mutex<VecDeque<Entry>>,
@@ -72,12 +72,12 @@ impl AclLog {
         self.entries.lock().clear();
     }
 
-    /// Returns the number of failures.
+    /// Returns the number of failed authentication attempts.
     pub fn denied(&self) -> u64 {
         self.denied.load(Ordering::Relaxed)
     }
 
-    /// Resets the number of failures.
+    /// Resets the number of failed authentication attempts.
     pub fn reset_count(&self) {
         self.denied.store(0, Ordering::Relaxed);
     }

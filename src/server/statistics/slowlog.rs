@@ -15,7 +15,7 @@ const ARGUMENT_BYTES_MAX: usize = 128;
 #[derive(Debug)]
 struct Entry {
     id: i64,
-    /// Seconds since the epoch.
+    /// When the command ran, in seconds since the epoch.
     time_s: u64,
     us: u64,
     arguments: Vec<Bytes>,
@@ -23,7 +23,7 @@ struct Entry {
     name: String,
 }
 
-/// The entries, newest first, and the id of the next entry.
+/// The SLOWLOG of a node. It holds the entries, newest first, and the id of the next entry.
 #[derive(Debug, Default)]
 pub struct Slowlog {
     entries: Mutex<(VecDeque<Entry>, i64)>,

@@ -31,7 +31,8 @@ pub struct NodeInfo {
     pub name: String,
     /// The `host:port` that this node advertises to clients.
     pub address: String,
-    /// This node's incarnation number, which identifies one lifetime of its data, in hexadecimal.
+    /// This node's incarnation number, in hexadecimal. The node gets a new number whenever it
+    /// starts with an empty disk.
     pub incarnation: String,
     /// The role that Redis clients see.
     pub role: NodeRole,
@@ -52,9 +53,10 @@ pub struct NodeInfo {
     pub master_address: Option<String>,
     /// The client address of the master, or of the last known one if there is none now.
     pub last_master_address: Option<String>,
-    /// For how long no master has been known, in ms.
+    /// The time for which this node has not known of a master, in ms.
     pub master_lost_ms: u64,
-    /// The master is another node that still counts as alive, but the connection to it has closed.
+    /// Whether this node's connection to the master has closed, although the master still counts as
+    /// alive.
     pub master_disconnected: bool,
     /// The highest ballot that this node has promised. It is empty until the node has opened its
     /// log.
@@ -79,7 +81,7 @@ pub struct NodeInfo {
     /// The cluster version, and the versions that the members support.
     pub versions: Versions,
 
-    /// The index after which the log starts.
+    /// The log's compaction point: the index before its first entry.
     pub log_base_index: u64,
     /// The index of the last entry in the log.
     pub last_index: u64,
@@ -258,9 +260,10 @@ impl NodeState {
 pub struct Health {
     /// Why the node or its cluster cannot work normally, in one sentence.
     pub trouble: Option<String>,
-    /// Why writes are refused although reads are served.
+    /// If the node serves reads but refuses writes, the reason for that.
     pub writes_refused: Option<String>,
-    /// Says at which index this node's snapshot differs from another node's, and names that node.
+    /// Set if this node's snapshot differs from another node's. The message gives the snapshot's
+    /// log index and the other node's name.
     pub snapshot_mismatch: Option<String>,
     /// The index at which the master's log contradicts an entry that this node knows to be chosen.
     pub history_conflict: Option<u64>,
@@ -281,7 +284,7 @@ impl Health {
 pub struct Versions {
     /// The current cluster version. Releases before 0.2.0 do not report it.
     pub current: Option<u16>,
-    /// The highest version that this node supports.
+    /// The highest cluster version that this node supports.
     pub supported: u16,
     /// Each member's name and the highest cluster version that it supports. The version is `None`
     /// if the member is not connected.
@@ -294,7 +297,7 @@ pub struct Versions {
 /// The progress of a snapshot that a node is fetching.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct SnapshotTransfer {
-    /// The bytes received so far.
+    /// The number of bytes of the snapshot that have been received so far.
     pub received_bytes: u64,
     /// The size of the snapshot in bytes, or 0 if it is not known yet.
     pub total_bytes: u64,

@@ -45,9 +45,9 @@ pub(in crate::store) fn io_failed(engine: &str, error: io::Error) -> StoreError 
     }
 }
 
-/// Returns whether the error indicates corrupt or missing files. A flipped bit in a name, offset or
-/// length surfaces as such an error. Data lost by the device also counts, because the next start
-/// would read the same sectors or assume that unwritten pages were written.
+/// Returns whether `error` indicates corrupt or missing files, as a flipped bit in a name, offset
+/// or length would cause. Data loss in the device also counts: after a restart, the engine would
+/// read the same bad sectors, or assume that unwritten pages were written.
 fn indicates_corruption(error: &io::Error) -> bool {
     use io::ErrorKind::{
         AlreadyExists, InvalidData, InvalidInput, IsADirectory, NotADirectory, NotFound,

@@ -66,7 +66,7 @@ const SPILL_THRESHOLD: f64 = 0.5;
 pub enum FlushProgress {
     /// No work can be done now.
     Idle,
-    /// Part of a flush was done, and more may remain.
+    /// The call did part of a flush, and more work may remain.
     Worked,
     /// Work other than flushing was done: discarded rows were deleted from the engine, or a
     /// memtable was spilled to a file.
@@ -92,8 +92,9 @@ pub struct FlushLimits<'a> {
     /// The maximum total size of the memtables in one flush, and the maximum size of a spilled
     /// memtable.
     pub bytes_max: usize,
-    /// Called periodically during a long step with the time spent since the previous call. It may
-    /// sleep to leave CPU and disk to other work, unless [`Store::flush_is_awaited`] is true.
+    /// A callback that a long flush step calls periodically, passing the time since the previous
+    /// call. It may sleep to leave CPU and disk to other work, unless [`Store::flush_is_awaited`]
+    /// is true.
     pub pause: &'a dyn Fn(Duration),
 }
 
@@ -117,7 +118,8 @@ pub(in crate::store) fn index_changes(end: u64) -> [Change; 2] {
     [local_index(MARKER, end), (Bytes::from_static(FLUSHING), None)]
 }
 
-/// Replays a complete journal, which may already have been applied in part.
+/// Applies a fully written flush journal to the engine. Some of its changes may already have been
+/// applied.
 pub(in crate::store) fn apply_journal(
     engine: &dyn Engine,
     journal: &Journal,
@@ -242,8 +244,8 @@ impl Flusher {
     }
 
     /// Starts to flush the oldest eligible memtables together, so that a row present in several is
-    /// written once. A large flush is completed here by one bulk ingestion. Otherwise this writes
-    /// only the journal, and later steps apply the rows.
+    /// written once. A large flush is completed here by one bulk ingestion. For a smaller one, this
+    /// call writes only the redo journal, and later calls write the rows to the engine.
     fn start_memtables(
         &mut self,
         shared: &Shared,
@@ -305,9 +307,9 @@ impl Flusher {
         Ok(FlushProgress::Worked)
     }
 
-    /// Deletes one batch of rows under a discarded key prefix from the engine. This is safe while
-    /// read views exist: once the engine records the prefix as discarded, every view sees it as
-    /// discarded too.
+    /// Deletes from the engine one batch of rows whose key prefix has been discarded. This is safe
+    /// while read views exist: once the engine records the prefix as discarded, no view can see
+    /// those rows.
     fn purge(&mut self, shared: &Shared) -> Result<FlushProgress, StoreError> {
         let Some(&space) = self.retired.first() else { return Ok(FlushProgress::Idle) };
         let (first, end) = space_range(space);
@@ -351,8 +353,8 @@ impl ActiveFlush {
     }
 }
 
-/// Returns the engine's ingestion interface if it accepts these changes and there are enough of
-/// them to make it worthwhile.
+/// Returns the engine's interface for bulk ingestion, if the engine can ingest `changes` and there
+/// are enough of them to make it worthwhile.
 fn ingester_for<'a>(shared: &'a Shared, changes: &[ChangeRef]) -> Option<&'a dyn Ingest> {
     let engine = shared.engine.ingest()?;
     let longest = changes.iter().map(|change| change.row.len()).max()?;
@@ -367,8 +369,8 @@ fn report_progress(shared: &Shared, bytes: usize, rows: usize, all: usize) {
     shared.unflushed.written.store(written_bytes as usize, Ordering::Relaxed);
 }
 
-/// Ingests the changes and the new applied index `end` atomically. `memtables_bytes` is the size of
-/// the memtables that the changes come from.
+/// Writes `changes` and the new applied index `end` to the engine in one atomic bulk ingestion.
+/// `memtables_bytes` is the size of the memtables that the changes come from.
 fn ingest(
     shared: &Shared,
     engine: &dyn Ingest,
@@ -456,7 +458,7 @@ fn spill(shared: &Shared, limits: &FlushLimits) -> Result<FlushProgress, StoreEr
         return Ok(FlushProgress::DiskFull);
     }
     let spilled = match SpilledMemtable::write(directory, changes) {
-        // The file was already unlinked, so the partial data is freed.
+        // The spill file is already unlinked, so the partly written data needs no cleanup.
         Err(StoreError::Io(error)) if is_full_disk(&error) => return Ok(FlushProgress::DiskFull),
         written => written?,
     };

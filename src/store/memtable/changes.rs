@@ -62,7 +62,7 @@ impl<'a> HashedKey<'a> {
         self.row
     }
 
-    /// Returns whether `changed` has this key.
+    /// Returns whether the row key of `changed` equals `self`.
     pub fn is(&self, changed: &OwnedChange) -> bool {
         // Compare the hashes first, because reading a long key may cause a cache miss.
         changed.hash == self.hash && *changed.row == *self.row
@@ -249,8 +249,8 @@ pub(in crate::store) struct Changes {
     order: OnceLock<BTreeSet<SortKey>>,
     /// Whether a scan has requested the sorted order.
     sort_requested: AtomicBool,
-    /// The keys of all rows other than user keys and the tree nodes of collections. These rows are
-    /// scanned often, so their keys are always kept sorted.
+    /// The sorted keys of the rows that are scanned often, such as the expiry index. That is every
+    /// row except user keys and the B-tree nodes of collections.
     non_bulk: BTreeSet<SortKey>,
 }
 
@@ -270,8 +270,8 @@ impl Changes {
         self.order.get().is_some()
     }
 
-    /// Records that a scan is coming, so that the next memtables are sorted on insertion. Returns
-    /// the number of rows that the scan would have to sort.
+    /// Records that a scan is about to run, so that later memtables keep their rows sorted as they
+    /// are inserted. Returns the number of rows that the scan would have to sort.
     pub fn request_sort(&self) -> usize {
         self.sort_requested.store(true, atomic::Ordering::Relaxed);
         if self.is_sorted() { 0 } else { self.len() }
@@ -348,7 +348,8 @@ impl Changes {
         range_of(|key| self.get(key), order, first, end)
     }
 
-    /// Returns all rows in ascending order without building the sorted set.
+    /// Returns all rows in ascending order. Sorts a temporary list instead of building the
+    /// memtable's sorted index.
     pub fn sorted(&self) -> Vec<ChangeRef<'_>> {
         let all = self.table.shards.iter().flatten();
         let mut all: Vec<_> = all.map(|changed| (prefix_of(&changed.row), changed)).collect();

@@ -1,4 +1,5 @@
-//! Tests each reason to rebuild the engine, and the cases in which it is reused.
+//! Tests when opening the store rebuilds the storage engine's data, and when it reuses the existing
+//! data.
 
 use super::*;
 use crate::store::control_file::REBUILD_MARK;
@@ -162,8 +163,8 @@ fn a_stopped_rebuild_resumes_and_is_reused_once_finished() {
         Opened { applied: 0, rebuild_reason: Some(RebuildReason::Marked(REBUILD_MARK.into())) };
     assert_eq!(opened, interrupted);
     assert!(matches!(store.read().get(&row(1, "a")), Err(StoreError::Replaced)));
-    // If the process is killed after reopening the store, the saved progress of the rebuild is
-    // discarded.
+    // Simulate killing the process after the store was reopened. That discards the saved progress
+    // of the rebuild.
     let killed = persistent.fork();
     assert_wiped(&killed, "boot 2", &RebuildReason::Marked(REBUILD_MARK.into()));
     let mut rebuild = store.rebuild_from(b"snapshot 40").expect("resumes");
@@ -194,7 +195,8 @@ fn a_rebuild_from_other_rows_starts_with_an_empty_engine() {
     assert_eq!(all(&store.read()), Model::new());
 }
 
-/// Some machines have the same boot id after every boot.
+/// Some machines have the same boot id after every boot, so a reboot must also be detected from the
+/// time since boot going backwards.
 #[test]
 fn rebuilt_when_the_boot_clock_went_backwards() {
     let persistent = Persistent::default();
@@ -221,7 +223,7 @@ fn rebuilt_when_the_journal_starts_at_another_index() {
     store.freeze_for_flush();
     store.flush_step(&|| 2).expect("journals");
     drop(store);
-    // Nothing was synced, so only the journal reveals that the engine was emptied.
+    // Erase the engine. It was never synced, so only the flush journal shows that it has lost data.
     persistent.engine.wipe().expect("wipes");
     let rebuild_reason = RebuildReason::FlushInterrupted(
         "the journal starts at index 1, but the engine is at 0".into(),

@@ -1,4 +1,4 @@
-//! Blocking reads and pops while the master changes.
+//! Tests of blocking reads and pops during a change of master.
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;

@@ -4,7 +4,7 @@
 use resp::Reply;
 use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually};
 
-/// A connection to a replica, which then becomes the master.
+/// A client that is connected to a replica. The tests later make that replica the master.
 struct ReplicaClient {
     cluster: Cluster,
     replica: usize,
@@ -45,7 +45,8 @@ fn a_database_selected_at_a_replica_is_selected_once_it_is_master() {
     assert_eq!(it.ask(&["SELECT", "3"]), Reply::OK);
     for words in [&["SET", "order", "of database 3"][..], &["GET", "order"], &["FLUSHDB"]] {
         let refused = it.ask(words);
-        // The error must not be MOVED: a client that followed the redirect would be in database 0.
+        // The error must not be MOVED. A client that followed the redirect would open a new
+        // connection, and so use database 0 instead of 3.
         assert!(starts_with(&refused, "READONLY "), "{words:?}: {refused:?}");
     }
     it.becomes_master();

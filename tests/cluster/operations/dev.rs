@@ -1,4 +1,4 @@
-//! The nodes of `arakoon dev` exit with it, and their data survives a restart.
+//! Tests that the nodes exit when `arakoon dev` does, and that their data survives a restart.
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -104,7 +104,8 @@ fn dev_leaves_no_process_after_sigkill_and_keeps_its_data() {
     assert!(!again.pids.iter().any(|pid| runs(*pid)), "dev exited before its nodes");
 }
 
-/// Output blocks when the terminal is paused with Ctrl-S, or when it goes to a pager.
+/// Writing to stdout can block, for example when the terminal is paused with Ctrl-S or the output
+/// goes to a pager. `arakoon dev` must still be able to stop its nodes.
 #[test]
 fn dev_stops_its_nodes_while_its_output_is_blocked() {
     let _lock = lock_machine();

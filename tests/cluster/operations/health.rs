@@ -1,4 +1,4 @@
-//! A healthy cluster logs no warning, and `arakoon status` fails for a cluster whose nodes
+//! Tests that a healthy cluster logs no warnings, and that `arakoon status` fails if the nodes
 //! disagree.
 
 use std::process::Command;
@@ -15,15 +15,16 @@ fn a_healthy_start_logs_no_warning() {
     (0..3).for_each(|member_id| {
         std::fs::remove_dir_all(cluster.dir(member_id)).expect("remove the path")
     });
-    // First a bootstrap, then a restart. In each, n1 runs alone until it logs that it is waiting.
+    // Start the cluster twice: first as a new cluster, then as a restart. Each time, node n1 runs
+    // alone until it logs that it is waiting.
     for waits in ["waits for ", "follows no master"] {
         cluster.start_node(0);
         eventually("n1 logs that it is waiting", || cluster.log(0).contains(waits).then_some(()));
         cluster.start_node(1);
         cluster.start_node(2);
         cluster.wait_until_healthy();
-        // The nodes of a new cluster may repeat their handshake after ten seconds, so run for
-        // longer than that to catch any warning it causes.
+        // The nodes of a new cluster may repeat their handshake after ten seconds. Run for longer
+        // than that, to catch any warning that the repetition causes.
         let until =
             Instant::now() + Duration::from_secs(if waits == "waits for " { 11 } else { 0 });
         eventually("the cluster has run for a while", || {
@@ -33,7 +34,7 @@ fn a_healthy_start_logs_no_warning() {
         cluster.stop_all();
     }
     for log in (0..3).map(|member_id| cluster.log(member_id)) {
-        // The warning about the open file limit depends on the machine.
+        // Ignore the warning about the open file limit, because it depends on the machine.
         let warns = |line: &&str| {
             (line.contains("WARN") || line.contains("ERROR")) && !line.contains("ulimit")
         };
@@ -54,13 +55,14 @@ fn status_fails_when_a_nodes_history_contradicts_the_clusters() {
     (0..5).for_each(|_| set(&cluster, "forgotten"));
     cluster.kill(0);
     cluster.kill(1);
-    // n2 goes back to an old copy of its directory, which the manual forbids.
+    // Restore node n2's data directory from an old copy, which the manual forbids.
     std::fs::remove_dir_all(cluster.dir(1)).expect("remove the path");
     std::fs::rename(&copy, cluster.dir(1)).expect("rename the path");
     cluster.start_node(1);
     cluster.start_node(2);
-    // By going back to the old copy, n2 has also forgotten a ballot that it promised. Force
-    // elections until the current ballot exceeds that one, so that n1 cannot depose the new master.
+    // Restoring n2's data from the old copy also made it forget a ballot that it promised. Force
+    // elections until the current ballot exceeds the forgotten one, so that n1 cannot depose the
+    // new master.
     for member_id in [1, 2, 1, 2] {
         set(&cluster, "b");
         cluster.stop(member_id);

@@ -1,4 +1,5 @@
-//! A cluster's data determines its membership. Editing the config file does not change it.
+//! Tests that a cluster's membership comes from its stored data, and that editing the config file
+//! does not change it.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -93,7 +94,8 @@ fn a_node_with_data_of_another_cluster_serves_nothing_and_reports_why() {
     (0..3).for_each(|member_id| {
         std::fs::remove_dir_all(cluster.dir(member_id)).expect("remove the path")
     });
-    // This is a different cluster, although it has the same config, id and node names.
+    // Start a new cluster. It is distinct from the old one, although it has the same config, id and
+    // node names.
     cluster.start_all();
     cluster.wait_until_healthy();
     wait_until_known(&cluster);
@@ -193,7 +195,8 @@ fn recover_n3(cluster: &Cluster, arguments: &[&str]) -> (bool, String) {
     (output.status.success(), String::from_utf8_lossy(&text).into_owned())
 }
 
-/// The example from the manual: n1 and n2 are lost permanently, with their disks.
+/// Tests the manual's disaster recovery example, in which nodes n1 and n2 and their disks are lost
+/// permanently.
 #[test]
 fn the_last_surviving_node_seeds_a_new_cluster() {
     let mut cluster = Cluster::start();

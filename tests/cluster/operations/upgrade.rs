@@ -18,7 +18,7 @@ pub fn wait_for_version(cluster: &Cluster, member_id: usize, version: u16) {
     });
 }
 
-/// Waits until `arakoon status` prints this text.
+/// Waits until the output of `arakoon status` contains `text`.
 fn wait_for_status(cluster: &Cluster, text: &str) {
     eventually(text, || {
         let output = run(Command::new(program()).args(["status", "--config"]).arg(cluster.file()));
@@ -57,7 +57,8 @@ impl Upgrading {
         self.acknowledged = count;
     }
 
-    /// Switches the nodes to a program one after the other, with a write after each.
+    /// Restarts the nodes one at a time with the executable `program`, and makes a write after each
+    /// restart.
     fn roll(&mut self, member_count: std::ops::Range<usize>, program: PathBuf) {
         for member_id in member_count {
             self.cluster.switch_program(member_id, &program);
@@ -81,8 +82,8 @@ fn a_new_cluster_has_the_highest_version() {
 #[test]
 fn old_and_new_nodes_serve_together_and_take_over_from_each_other() {
     let Some(mut it) = Upgrading::start() else { return };
-    // Upgrade the master last, as the manual says. Kill the master in each iteration, so that each
-    // version takes over from the other.
+    // Upgrade the master last, as the manual says. Kill the master in each iteration, so that the
+    // old and new releases take over from each other.
     for _ in 0..3 {
         let old = |member_id: &usize| it.cluster.program(*member_id) == it.released;
         let master = it.cluster.master();
@@ -95,8 +96,8 @@ fn old_and_new_nodes_serve_together_and_take_over_from_each_other() {
         it.cluster.wait_until_healthy();
         it.write();
     }
-    // Even a cluster of version 0 reaches version 1 without waiting. The upgrade to version 2
-    // starts only after ten minutes.
+    // The cluster is at version 1 without any delay, even if it started at version 0. The upgrade
+    // to version 2 starts only after ten minutes.
     (0..3).for_each(|member_id| wait_for_version(&it.cluster, member_id, 1));
     wait_for_status(&it.cluster, "Upgrade: version 2 begins in 9m");
     assert_eq!(it.upgrade_command(), "2");
@@ -107,8 +108,8 @@ fn old_and_new_nodes_serve_together_and_take_over_from_each_other() {
 fn a_rollback_works_until_the_raise_and_is_refused_after_it() {
     let Some(mut it) = Upgrading::start() else { return };
     let report = eventually("a report", || it.cluster.report(0));
-    // A cluster of version 0 moves to version 1 as soon as its last node is upgraded. Leave one
-    // node on the old release, so that the others can still be rolled back.
+    // A cluster at version 0 moves to version 1 as soon as its last node is upgraded. In that case,
+    // leave one node on the old release, so that the others can still be rolled back.
     let is_version_0 = !report.has("cluster_identity");
     let upgraded = if is_version_0 { 0..2 } else { 0..3 };
     it.roll(upgraded.clone(), program());
@@ -117,7 +118,8 @@ fn a_rollback_works_until_the_raise_and_is_refused_after_it() {
     it.roll(0..2, program());
     let obstacle = format!("n3 supports only version {}", u8::from(!is_version_0));
     wait_for_status(&it.cluster, &format!("Upgrade: version 2 is blocked because {obstacle}."));
-    // A node that was upgraded but is down may come back with the old program.
+    // The cluster version must not be raised while a node is down. Even if that node was upgraded,
+    // it may restart with the old binary.
     if !is_version_0 {
         it.roll(2..3, program());
     }
@@ -136,7 +138,7 @@ fn a_rollback_works_until_the_raise_and_is_refused_after_it() {
     let (exit, output) = it.cluster.refuses_to_start(2);
     assert!(!exit.success() && output.contains("has format version 3"), "{exit}: {output}");
 
-    // Without data the old program starts, but the other nodes refuse to admit it.
+    // With an empty data directory the old release starts, but the other nodes refuse to admit it.
     std::fs::remove_dir_all(it.cluster.dir(2)).expect("the node has a directory");
     it.cluster.start_node(2);
     eventually("the old node is refused", || it.cluster.log(2).contains(&obstacle).then_some(()));

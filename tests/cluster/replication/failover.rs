@@ -1,4 +1,4 @@
-//! The master is killed, stopped or stalled while clients write.
+//! Tests in which the master is killed, stopped or stalled while clients write.
 
 use std::time::{Duration, Instant};
 
@@ -31,8 +31,9 @@ fn acknowledged_writes_survive_kills_of_the_master() {
     assert!(longest < Duration::from_secs(2), "longest gap {longest:?}");
 }
 
-/// With this many clients, the node's event loop hands disk writes to the log thread. It writes
-/// them itself again once most clients have left, so the test covers both modes.
+/// With many clients, a node's event loop delegates disk writes to the log thread. With few, it
+/// does the writes itself. The test starts with many clients and then stops most of them, so it
+/// covers both modes.
 #[test]
 fn acknowledged_writes_of_very_many_clients_survive_kills_of_the_master() {
     let mut cluster = Cluster::start();
@@ -68,8 +69,9 @@ fn a_graceful_stop_of_the_master_pauses_writes_only_briefly() {
     let written = load.stop();
     let gap = written.longest_gap(stopped_at, Instant::now());
     eprintln!("planned stop: longest gap {gap:?}");
-    // The documented pause in writes is 200 ms, and the rest is a margin for a busy machine. The
-    // bound is still below the lease duration, which shows that the lease was released.
+    // The documented pause in writes is 200 ms; the other 200 ms are a margin for a busy machine.
+    // The limit is shorter than a lease, so meeting it shows that the old master released its
+    // lease.
     assert!(gap < Duration::from_millis(400), "a planned stop cost {gap:?}");
     written.check(&cluster);
 }

@@ -92,8 +92,8 @@ fn proposed_writes_fail_with_uncertain_within_the_bound() {
     let master = loop {
         let master = cluster.master();
         let answers = answers_without_quorum(&cluster, master);
-        // At most two entries are proposed while the lease is valid. Writes that are still queued
-        // when it expires, or that arrive later, get CLUSTERDOWN.
+        // The master proposes at most two log entries before its lease expires, and their writes
+        // get UNCERTAIN. Writes that are still queued then, or that arrive later, get CLUSTERDOWN.
         for text in &answers {
             let expected = text.starts_with("UNCERTAIN ") || text.starts_with("CLUSTERDOWN ");
             assert!(expected, "{text}");

@@ -21,7 +21,7 @@ fn processor_time(pid: u32) -> Duration {
 #[test]
 fn an_idle_node_hardly_uses_the_processor() {
     let cluster = Cluster::start();
-    // Wait until the first snapshot, flush and log segment are done.
+    // Give the nodes time to finish their startup work: the first snapshot, flush and log segment.
     std::thread::sleep(Duration::from_secs(1));
     let used = || -> Vec<Duration> {
         (0..3).map(|member_id| processor_time(cluster.pid(member_id))).collect()
@@ -32,7 +32,8 @@ fn an_idle_node_hardly_uses_the_processor() {
     for (before, after) in before.into_iter().zip(after) {
         let share = (after - before).as_secs_f64() / elapsed.as_secs_f64();
         eprintln!("idle: {:.1} % of a processor", share * 100.0);
-        // The goal is 2 % for a release build on an idle machine.
+        // This limit is lenient. The real target is 2 %, for a release build on an otherwise idle
+        // machine.
         assert!(share < 0.06, "an idle node uses {:.1} % of a processor", share * 100.0);
     }
 }

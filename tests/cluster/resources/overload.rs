@@ -1,4 +1,5 @@
-//! Heavy commands are queued. They get no errors, and they do not cost the master its lease.
+//! Tests that expensive commands are queued rather than rejected, and that they do not make the
+//! master lose its lease.
 
 use std::time::Instant;
 
@@ -43,7 +44,8 @@ fn heavy_reads_on_one_processor_starve_neither_the_lease_nor_other_clients() {
     (1..1000).for_each(|_| sorted());
     assert!(until_pong < began.elapsed() / 2, "PING waited {until_pong:?} for the pipeline");
 
-    // Tracking clients, which read 900,000 different keys. Most reads miss every cache.
+    // Connect clients with CLIENT TRACKING, which together read 900,000 different keys. Most of
+    // those reads miss every cache.
     let mut clients: Vec<Wire> = (0..50).map(|_| wire.another(&cluster)).collect();
     for client in &mut clients {
         assert_eq!(client.ask("CLIENT TRACKING ON"), Reply::OK);
@@ -113,8 +115,8 @@ fn large_messages_and_writes_of_many_clients_are_queued() {
             }
         });
     }
-    // This message is larger than a peer frame. The master must survive, whether it refuses the
-    // message or not.
+    // The script publishes a message that exceeds the maximum frame size between nodes. The master
+    // must survive, whether it refuses the message or not.
     let script = "return redis.call('publish', 'news', string.rep(string.rep('x', 1048576), 81))";
     wire.send_words(&["EVAL", script, "0"]);
     wire.reply();

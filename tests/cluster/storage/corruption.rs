@@ -1,5 +1,5 @@
-//! A node refuses to start on a corrupt log and gives advice that works. It repairs a corrupt store
-//! by itself.
+//! Tests that a node with a corrupt log refuses to start and prints advice that works, and that a
+//! node repairs a corrupt store by itself.
 
 use std::path::{Path, PathBuf};
 
@@ -118,8 +118,8 @@ fn a_path_that_cannot_be_opened_is_reported_once_with_its_cause() {
     cluster.wait_until_healthy();
 }
 
-/// Only fjall's background compaction reads the damaged tables, and it would fail again after every
-/// restart.
+/// The damaged SSTables are read only by fjall's background compaction. Without a rebuild of the
+/// store, that compaction would fail again after every restart.
 #[test]
 fn corruption_found_by_a_compaction_triggers_a_store_rebuild() {
     let mut cluster = Cluster::start();
@@ -129,8 +129,8 @@ fn corruption_found_by_a_compaction_triggers_a_store_rebuild() {
     cluster.stop(fjall);
     let store = cluster.dir(fjall).join("store");
     let engine = FjallEngine::open(store.clone(), 1 << 20).expect("open the engine");
-    // Ingest rows that no client reads, into separate tables, until there are enough tables to
-    // compact.
+    // Bulk-load rows that no client reads, into separate SSTables, until there are enough SSTables
+    // to trigger a compaction.
     let row = |row: u32| {
         let row = [&[0, 0xff, 0xff, 0xff], &row.to_be_bytes()[..]].concat();
         (Bytes::from(row), Some(Bytes::from(vec![7; 100])))

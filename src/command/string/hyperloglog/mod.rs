@@ -124,7 +124,8 @@ fn put(
     Ok(())
 }
 
-/// Returns the destination key and the arguments that follow it.
+/// Parses the arguments of PFADD or PFMERGE into the destination key and the arguments that follow
+/// it.
 fn key_and_others(args: &[Bytes]) -> Result<(&Bytes, &[Bytes]), Reply> {
     check_pair(&args[1], dense::BYTES)?;
     Ok((&args[1], &args[2..]))

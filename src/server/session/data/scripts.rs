@@ -16,9 +16,9 @@ use crate::server::session::context::Context;
 /// A script of up to this size compiles within milliseconds, whatever it contains.
 const SHORT_TEXT_BYTES_MAX: usize = 16 << 10;
 
-/// Registers a script that is about to run as a long read, so that SCRIPT KILL can stop it. Does
-/// nothing for other commands, or during a read's first attempt, which has only a small work
-/// budget.
+/// Registers a script that is about to run read-only with the `LONG` work budget, so that SCRIPT
+/// KILL can stop it. Does nothing for other commands, or for a script's first attempt, whose budget
+/// is small.
 pub fn register_running<'a>(
     cx: Context<'a>,
     call: Admitted,
@@ -41,7 +41,8 @@ pub fn should_try_on_view(cx: Context, call: Admitted) -> bool {
     }
 }
 
-/// Records that a script has turned out to write, so that its next calls go straight to the log.
+/// Records that a script has attempted a write, so that later calls skip the read-only attempt and
+/// are replicated at once.
 pub fn remember_writer(cx: Context, call: Admitted) {
     cx.shared.scripts.writers.add(&call.args()[1], cx.now_us());
 }
@@ -56,7 +57,8 @@ pub fn is_slow_to_compile(cx: Context, call: Admitted) -> bool {
         || spec.does(Behaviour::RunsScript) && is_long(&args[1]) && is_new(&args[1])
 }
 
-/// Adds what only this node knows to the reply of SCRIPT EXISTS or FUNCTION STATS.
+/// Adds this node's unreplicated state, such as its cached scripts, to the reply of SCRIPT EXISTS
+/// or FUNCTION STATS.
 pub fn add_local_state(cx: Context, call: Admitted, mut reply: Reply) -> Reply {
     let (scripts, spec) = (&cx.shared.scripts, call.spec());
     match &mut reply {
@@ -75,8 +77,8 @@ pub fn add_local_state(cx: Context, call: Admitted, mut reply: Reply) -> Reply {
     reply
 }
 
-/// For EVAL, adds the script to this node's cache. For an EVALSHA whose script is in that cache but
-/// not in the replicated state, returns the arguments of the equivalent EVAL.
+/// For EVAL, adds the script to this node's cache. For EVALSHA, returns the arguments of the
+/// equivalent EVAL if the script is in this node's cache but has not been replicated.
 pub fn evalsha_as_eval(cx: Context, call: Admitted) -> Option<Vec<Bytes>> {
     let (spec, args) = (call.spec(), call.args());
     if spec.does(Behaviour::RunsScript) {

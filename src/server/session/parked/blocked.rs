@@ -1,8 +1,8 @@
-//! The per-session part of commands that block on keys. The node-wide wait queues are in
+//! The per-connection part of commands that block on keys. The node-wide wait queues are in
 //! `server/blocking/queues.rs`.
 //!
-//! The wait queues propose a blocked write, such as BLPOP, to the log when an element is available
-//! for it. A blocked read, such as XREAD, is woken and reads again.
+//! When an element becomes available for a blocked write, such as BLPOP, the wait queues propose
+//! that command to the log. A blocked read, such as XREAD, is woken and reads again.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,7 +32,7 @@ pub(super) struct BlockedCall {
     pub(super) id: u64,
     /// When the command times out, by the monotonic clock; `None` if it never does.
     until_us: Option<u64>,
-    /// Whether a dry run has shown that the keys have no elements for the command.
+    /// Whether a trial run of the command has shown that its keys hold nothing for it to pop.
     found_empty: bool,
     /// How many times the session has asked the wait queues to propose a blocked command for these
     /// keys.
@@ -125,15 +125,15 @@ impl BlockedCall {
         match result {
             Err(no_result) => return no_result.handle(cx, call.first_key()),
             Ok((Reply::NullArray, args)) => self.repeated_args = Some(args),
-            // The key has another type now, but may become a stream again.
+            // The key no longer holds a stream. Keep waiting, because it may hold one again later.
             Ok((Reply::Error(_), _)) if self.repeated_args.is_some() => {}
             Ok((reply, _)) => return Ok(reply.into()),
         }
         self.keep_waiting(cx, call)
     }
 
-    /// If the blocked command has been proposed to the log, returns its result or waits for it.
-    /// Returns `None` if the command is not in flight and has popped nothing.
+    /// Returns the blocked command's result if it has one, or waits if the command has been
+    /// proposed to the log. Returns `None` if the command is not in flight and has popped nothing.
     fn if_served(&self, cx: Context, found: Found, key: Option<&[u8]>) -> Option<Handled> {
         Some(match found {
             Found::Nothing => return None,

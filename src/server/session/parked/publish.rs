@@ -34,8 +34,8 @@ impl Publisher {
         self.in_flight.is_empty()
     }
 
-    /// Handles PUBLISH or SPUBLISH. The client's earlier writes must have completed, so that a
-    /// subscriber that receives the message can read them.
+    /// Handles PUBLISH or SPUBLISH. The client's earlier writes must have completed, so that their
+    /// results are visible to any subscriber that receives the message.
     pub fn publish(&mut self, cx: Context, call: Admitted, lookahead: Lookahead) -> Handled {
         let (broker, now_us) = (&cx.shared.pubsub, cx.now_us());
         let park = |until_us: u64| {

@@ -1,15 +1,14 @@
-//! Limits the replies that a session computes itself within one EXEC.
+//! Limits the total size of the replies in one EXEC to commands that read no keys. Commands that
+//! read keys have separate limits.
 //!
-//! Replies from the store have their own budgets. These replies read no key, but a short request
-//! such as COMMAND DOCS or INFO can return tens of kilobytes, and all replies of an EXEC are in
-//! memory together.
+//! A short request such as COMMAND DOCS or INFO can return tens of kilobytes, and all replies of an
+//! EXEC are in memory together.
 
 use std::borrow::Cow;
 
 use resp::Reply;
 
-/// The maximum memory for the replies that a session computes itself in one EXEC, such as those of
-/// INFO.
+/// The maximum memory, per EXEC, for the replies of commands that read no keys, such as INFO.
 const BYTES_MAX: usize = 64 << 20;
 
 pub(super) const TOO_LARGE: Reply = Reply::Error(Cow::Borrowed(

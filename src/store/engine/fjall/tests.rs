@@ -151,7 +151,8 @@ fn obsolete_files_are_deleted_after_ingestion() {
         }
     };
     until("old journals are deleted", &|| journal_bytes() <= JOURNAL_BYTES_MAX + (64 << 20));
-    // Reclaim only after the running flushes and compactions have ended.
+    // Wait for the running flushes and compactions to end before each attempt to reclaim disk
+    // space.
     let ends = || database.outstanding_flushes() == 0 && database.active_compactions() == 0;
     for _ in 0..RECLAIM_ROUNDS {
         until("background work ends", &ends);
@@ -196,7 +197,8 @@ fn corruption_found_by_a_compaction_is_reported() {
     ingest(L0_COMPACTION_TRIGGER / 2);
     fjall.check().expect("no corruption yet");
     damage_tables(&path);
-    // The first table may have moved directly to the last level.
+    // Ingest enough tables to trigger a compaction even if the first table was moved directly to
+    // the last level.
     ingest(L0_COMPACTION_TRIGGER / 2 + 1);
     let deadline = std::time::Instant::now() + Duration::from_secs(60);
     let error = loop {
