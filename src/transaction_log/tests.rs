@@ -381,9 +381,9 @@ fn a_segment_that_is_needed_at_once_is_not_synced_chunk_by_chunk() {
     let shared = Arc::new(disk.clone());
     let mut log =
         TransactionLog::create(shared, Path::new(DIRECTORY), &options, identity()).unwrap();
-    log.append(&save(1, 1, 1, 15 << 20)).unwrap();
+    log.append(&save(1, 2, 1, 15 << 20)).unwrap();
     let before = disk.changes();
-    log.append(&save(2, 2, 1, 2 << 20)).unwrap();
+    log.append(&save(3, 3, 1, 2 << 20)).unwrap();
     // Syncing chunk by chunk would take 128 operations: a write and a sync for each of the 64
     // chunks.
     let changes = disk.changes() - before;
