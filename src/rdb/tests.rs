@@ -408,7 +408,7 @@ fn node(live: u8, deleted: u8) -> Vec<u8> {
         b"\x00",
         b"\x81x",
         b"\x04",
-        // A deleted stream entry that uses the field names of its node's master entry.
+        // A deleted stream entry with the same field names as the first entry of its listpack.
         b"\x03",
         b"\x01",
         b"\x00",

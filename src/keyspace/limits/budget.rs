@@ -256,9 +256,9 @@ impl Budget {
         std::mem::take(&mut self.row_bytes)
     }
 
-    /// Restores `earlier`, the map of written row sizes that [`Budget::suspend_rows`] returned. If
-    /// `kept` is true, the writes made since then were not undone, and their sizes are merged into
-    /// it.
+    /// Ends the separate accounting of a script's writes that [`Budget::suspend_rows`] began.
+    /// `earlier` holds the bytes counted for each storage key before the script. The script's own
+    /// counts are added to it if `kept` is true, and dropped if its writes were undone.
     pub(in crate::keyspace) fn resume_rows(
         &mut self,
         earlier: foldhash::HashMap<u64, u64>,
