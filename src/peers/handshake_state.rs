@@ -76,8 +76,8 @@ impl HandshakeState {
         match theirs {
             Some(_) if theirs == known => std::future::pending().await,
             Some(_) => {}
-            // Most likely both nodes have just bootstrapped the cluster. Wait before reconnecting,
-            // to avoid disrupting its first election.
+            // The peer sent no cluster id, most likely because the cluster was only just created.
+            // Wait before reconnecting, to avoid disrupting its first election.
             None => tokio::time::sleep(REPEAT_HANDSHAKE_AFTER).await,
         }
     }

@@ -150,8 +150,8 @@ impl GarbageQueue {
         }
         let space = value.get_u32();
         let id = Id { index: value.get_u64(), number: value.get_u32() };
-        // The collection id 0 marks a task that purges a sorted set's index. Real collections are
-        // numbered from 1.
+        // The collection id 0 marks a task that deletes removed members from a sorted set's
+        // member-to-score lookup tree. Real collections are numbered from 1.
         if id == Id::default() {
             return Ok(Task::Purge { space, key: value });
         }

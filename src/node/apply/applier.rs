@@ -278,7 +278,7 @@ impl Applier {
                     tracing::error!(
                         index = %entry.index, position_in_entry = item,
                         "a command panicked and is skipped; this node serves no client until the cluster has \
-                         confirmed its state. Please report this bug"
+                         confirmed or replaced this node's data, which is automatic unless a later log line says otherwise. Please report this bug"
                     );
                     self.emit(NodeEvent::Script(None));
                     progress.skipped.push(item);

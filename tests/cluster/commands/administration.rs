@@ -149,7 +149,7 @@ fn a_monitor_receives_commands_and_is_disconnected_when_it_stops_reading() {
     eventually("the monitor is listed", || is_listed(listed()).then_some(()));
     let long = vec![0; 4 << 20];
     eventually("the monitor is disconnected", || {
-        // The write may fail on a busy machine, which does not matter here.
+        // SET may get an error reply on a busy machine, which does not matter here.
         let answer = send_on_new_connection(&cluster, master, &[b"SET", b"b", &long])
             .read_exact(&mut [0; 1]);
         answer.expect("a reply");
