@@ -72,6 +72,9 @@ impl World {
         let until_us = self.now_us + REPLY_TIMEOUT_US;
         while self.replies(connection).is_empty() {
             if self.now_us >= until_us {
+                // A power cut removes the server's end of a connection without closing it.
+                let node = self.connections[connection].node;
+                self.process(node)?.sessions.ends.get(&connection)?;
                 self.violate(check, format!("connection {connection} got no reply"));
             }
             if self.violation.is_some() || !self.connections[connection].open {
