@@ -33,7 +33,7 @@ const SEEDS: std::ops::Range<u64> = 0..300;
 
 /// Seeds that once failed, with the cause. A change to the simulator changes what a seed does, so
 /// each of these bugs is also covered in another way; see `docs/testing.md`.
-const REGRESSION_SEEDS: [(u64, &str); 18] = [
+const REGRESSION_SEEDS: [(u64, &str); 19] = [
     (8539, "an incarnation number was used twice"),
     (8577, "a node was not told of a higher incarnation that was never admitted"),
     (35, "a new master's wall clock, half an hour off, became the replicated clock"),
@@ -52,6 +52,7 @@ const REGRESSION_SEEDS: [(u64, &str); 18] = [
     (719, "the checker expected a group although XGROUP CREATE had not been acknowledged"),
     (353, "the simulated operator wiped a survivor that the recovered cluster needed"),
     (4695, "the check of blocked clients expected a reply from a node that had lost power"),
+    (9237, "stores were compared while a node awaited a snapshot after a panic"),
 ];
 
 #[test]

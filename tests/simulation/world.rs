@@ -727,7 +727,9 @@ impl World {
             if !done || status.applied != status.last || status.catch_up.is_some() {
                 return false;
             }
-            if !process.driver.replica().state().voting {
+            // A node that skipped a panicking command differs until a snapshot replaces its data.
+            let has_skipped = process.applier.applied().skipped.is_some();
+            if has_skipped || !process.driver.replica().state().voting {
                 return false;
             }
         }
