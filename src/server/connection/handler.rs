@@ -72,6 +72,16 @@ pub trait ConnectionHandler: Send + 'static {
         Parameters::default().keepalive()
     }
 
+    /// Returns whether the client has logged in, or does not need to. The result can change with
+    /// each call of `handle`, in both directions.
+    fn is_authenticated(&self) -> bool {
+        true
+    }
+
+    /// Logs the connection in as the user that its verified client certificate names, if that user
+    /// exists and is enabled. It is called at most once, before the first request.
+    fn on_certificate(&mut self, _user: &[u8]) {}
+
     /// Returns the limit on the client's pending replies.
     fn output_limit(&self) -> OutputLimit {
         OutputLimit::default()
