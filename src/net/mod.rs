@@ -2,13 +2,24 @@
 //!
 //! [`Stream::connect`] opens an outgoing connection, and [`Stream::accept`] wraps an incoming one.
 //! [`BlockingStream`] is the counterpart for code that runs without Tokio. No other module opens a
-//! connection or knows how its bytes are carried, so another transport such as TLS is added here.
+//! connection or knows how its bytes are carried.
 //!
-//! A transport may buffer written bytes, so callers must flush after writing. Plain TCP does not
-//! buffer, and flushing it costs nothing.
+//! Every stream begins as plain TCP, and [`tls`] secures it in a second step. An error of `connect`
+//! therefore means that no server was reached, and every later error means that one was.
+//!
+//! TLS buffers written bytes, so callers must flush after writing. Plain TCP does not buffer, and
+//! flushing it costs nothing.
 
 mod blocking;
 mod stream;
+pub mod tls;
 
 pub use blocking::BlockingStream;
 pub use stream::{ReadHalf, Stream, WriteHalf};
+pub use tls::{ClientTls, ClientTlsOptions};
+
+/// Returns the host of `host:port`, without the brackets of an IPv6 address.
+pub fn host_of(address: &str) -> &str {
+    let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+    host.trim_start_matches('[').trim_end_matches(']')
+}

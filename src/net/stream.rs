@@ -3,33 +3,77 @@
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
-use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
+use parking_lot::Mutex;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
+use tokio::task::yield_now;
+use tokio::time::timeout;
+
+use super::tls::session::Session;
+use super::tls::{ClientTls, HANDSHAKE_BYTE, RemoteCertificate};
+
+/// How long the other side gets to read the alert that explains a failed handshake.
+const ALERT_LINGER: Duration = Duration::from_millis(250);
+/// A large write lets the thread's other tasks run after encrypting this many bytes.
+const ENCRYPT_TURN_BYTES: usize = 512 * 1024;
 
 /// An established connection. Nagle's algorithm is off, because callers batch their own writes.
 #[derive(Debug)]
 pub struct Stream {
     socket: TcpStream,
+    /// Once this is set, all bytes pass through it.
+    tls: Option<Box<Session>>,
 }
 
 impl Stream {
-    /// Connects to `host:port`. The host name is resolved on every call.
+    /// Opens a TCP connection to `host:port`. The host name is resolved on every call.
     pub async fn connect(address: &str) -> io::Result<Stream> {
-        Stream::over(TcpStream::connect(address).await?)
+        Stream::accept(TcpStream::connect(address).await?)
     }
 
-    /// Wraps a socket that a listener has accepted. Call this on the task that serves the
-    /// connection, so that a transport's handshake (as in TLS) can never block the accept loop.
+    /// Wraps a socket that a listener has accepted.
     pub fn accept(socket: TcpStream) -> io::Result<Stream> {
-        Stream::over(socket)
+        socket.set_nodelay(true)?;
+        Ok(Stream { socket, tls: None })
     }
 
-    fn over(socket: TcpStream) -> io::Result<Stream> {
-        socket.set_nodelay(true)?;
-        Ok(Stream { socket })
+    /// Performs the TLS handshake on a new connection to `address`. With TLS 1.3, a server that
+    /// rejects the client's certificate does so afterwards, and the first read fails.
+    pub async fn start_tls(self, tls: &ClientTls, address: &str) -> io::Result<Stream> {
+        self.handshake(tls.connection_to(address)?.into()).await
+    }
+
+    pub(super) async fn handshake(self, connection: rustls::Connection) -> io::Result<Stream> {
+        let mut session = Box::new(Session::new(connection));
+        if let Err(error) = session.handshake(&self.socket).await {
+            self.linger(ALERT_LINGER).await;
+            return Err(error);
+        }
+        Ok(Stream { socket: self.socket, tls: Some(session) })
+    }
+
+    /// Waits for the first byte of a new connection without consuming it, and returns whether it
+    /// begins a TLS handshake. Cancel safe.
+    pub async fn begins_with_tls(&self) -> io::Result<bool> {
+        let mut first = [0];
+        match self.socket.peek(&mut first).await? {
+            0 => Err(io::ErrorKind::UnexpectedEof.into()),
+            _ => Ok(first == [HANDSHAKE_BYTE]),
+        }
+    }
+
+    /// Returns whether the connection is secured by TLS.
+    pub fn is_tls(&self) -> bool {
+        self.tls.is_some()
+    }
+
+    /// Returns the verified certificate of the other side, if it has presented one.
+    pub fn remote_certificate(&self) -> Option<RemoteCertificate<'_>> {
+        self.tls.as_ref()?.remote_certificate()
     }
 
     /// Writes all of `bytes` and flushes them.
@@ -38,45 +82,83 @@ impl Stream {
         self.flush().await
     }
 
-    /// Writes as much of `bytes` as is possible without waiting, and returns the count. The written
-    /// bytes need no flush. An error counts as 0 bytes; the next read or write detects the broken
-    /// connection.
-    pub fn try_send(&mut self, bytes: &[u8]) -> usize {
-        self.socket.try_write(bytes).unwrap_or(0)
+    /// Writes a keepalive byte unless that would have to wait. If the socket is full, the next call
+    /// flushes what TLS has buffered. An error is ignored, because the next read detects it.
+    pub fn try_send_keepalive(&mut self, byte: u8) {
+        let _ = match &mut self.tls {
+            None => self.socket.try_write(&[byte]),
+            Some(tls) => tls.try_write(&self.socket, &[byte]),
+        };
+    }
+
+    /// Ends the sending side, and discards input until the other side closes or `longest` has
+    /// passed. Closing with unread input would reset the connection, and destroy the bytes that the
+    /// other side has not read yet.
+    pub async fn linger(mut self, longest: Duration) {
+        let discard = async {
+            let mut ignored = vec![0; 16 * 1024];
+            if self.shutdown().await.is_ok() {
+                while let Ok(1..) = self.socket.read(&mut ignored).await {}
+            }
+        };
+        let _ = timeout(longest, discard).await;
+    }
+
+    /// Closes the connection without waiting. TLS announces the close if the socket has room.
+    pub fn close(mut self) {
+        if let Some(tls) = &mut self.tls {
+            tls.close();
+            let _ = tls.try_flush(&self.socket);
+        }
     }
 
     /// Splits the stream so that reading and writing can run concurrently.
     pub fn into_split(self) -> (ReadHalf, WriteHalf) {
         let (read, write) = self.socket.into_split();
-        (ReadHalf { socket: read }, WriteHalf { socket: Arc::new(write) })
+        let tls = self.tls.map(|tls| Arc::new(Mutex::new(*tls)));
+        (ReadHalf { socket: read, tls: tls.clone() }, WriteHalf { socket: Arc::new(write), tls })
     }
 }
 
 impl AsyncRead for Stream {
     fn poll_read(
-        mut self: Pin<&mut Self>,
+        self: Pin<&mut Self>,
         context: &mut Context<'_>,
         into: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.socket).poll_read(context, into)
+        let Stream { socket, tls } = self.get_mut();
+        match tls {
+            None => Pin::new(socket).poll_read(context, into),
+            Some(tls) => tls.poll_read(socket, context, into),
+        }
     }
 }
 
 impl AsyncWrite for Stream {
     fn poll_write(
-        mut self: Pin<&mut Self>,
+        self: Pin<&mut Self>,
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.socket).poll_write(context, bytes)
+        let Stream { socket, tls } = self.get_mut();
+        match tls {
+            None => Pin::new(socket).poll_write(context, bytes),
+            Some(tls) => tls.poll_write(socket, context, bytes),
+        }
     }
 
-    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.socket).poll_flush(context)
+    fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let Stream { socket, tls } = self.get_mut();
+        tls.as_mut().map_or(Poll::Ready(Ok(())), |tls| tls.poll_flush(socket, context))
     }
 
-    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.socket).poll_shutdown(context)
+    fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let Stream { socket, tls } = self.get_mut();
+        if let Some(tls) = tls {
+            tls.close();
+            ready!(tls.poll_flush(socket, context))?;
+        }
+        Pin::new(socket).poll_shutdown(context)
     }
 }
 
@@ -84,15 +166,20 @@ impl AsyncWrite for Stream {
 #[derive(Debug)]
 pub struct ReadHalf {
     socket: OwnedReadHalf,
+    tls: Option<Arc<Mutex<Session>>>,
 }
 
 impl AsyncRead for ReadHalf {
     fn poll_read(
-        mut self: Pin<&mut Self>,
+        self: Pin<&mut Self>,
         context: &mut Context<'_>,
         into: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.socket).poll_read(context, into)
+        let ReadHalf { socket, tls } = self.get_mut();
+        match tls {
+            None => Pin::new(socket).poll_read(context, into),
+            Some(tls) => tls.lock().poll_read(socket, context, into),
+        }
     }
 }
 
@@ -101,26 +188,47 @@ impl AsyncRead for ReadHalf {
 #[derive(Clone, Debug)]
 pub struct WriteHalf {
     socket: Arc<OwnedWriteHalf>,
+    tls: Option<Arc<Mutex<Session>>>,
 }
 
 impl WriteHalf {
-    /// Writes all of `bytes` and flushes them.
+    /// Writes all of `bytes`, and flushes them and all earlier bytes.
     pub async fn send(&self, mut bytes: &[u8]) -> io::Result<()> {
-        while !bytes.is_empty() {
+        let mut encrypted_bytes = 0;
+        while !bytes.is_empty() || self.needs_flush() {
             self.socket.writable().await?;
-            match self.socket.try_write(bytes) {
-                Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
-                Ok(count) => bytes = &bytes[count..],
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+            let count = match self.try_write(bytes) {
+                Ok(0) if !bytes.is_empty() => return Err(io::ErrorKind::WriteZero.into()),
+                Ok(count) => count,
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => continue,
                 Err(error) => return Err(error),
+            };
+            bytes = &bytes[count..];
+            encrypted_bytes += if self.tls.is_some() { count } else { 0 };
+            if encrypted_bytes >= ENCRYPT_TURN_BYTES {
+                encrypted_bytes = 0;
+                yield_now().await;
             }
         }
         Ok(())
     }
 
-    /// Like [`Stream::try_send`], but only an optimization: a transport may always return 0 here.
-    /// The caller must pass the remaining bytes to [`WriteHalf::send`].
+    /// Writes as much of `bytes` as is possible without waiting, and returns the count. The caller
+    /// must call [`WriteHalf::send`] with the remaining bytes if there are any, or if
+    /// [`WriteHalf::needs_flush`]. An error counts as 0 bytes, and that call reports it.
     pub fn try_send(&self, bytes: &[u8]) -> usize {
-        self.socket.try_write(bytes).unwrap_or(0)
+        self.try_write(bytes).unwrap_or(0)
+    }
+
+    /// Returns whether TLS holds written bytes that the socket has not accepted yet.
+    pub fn needs_flush(&self) -> bool {
+        self.tls.as_ref().is_some_and(|tls| tls.lock().needs_flush())
+    }
+
+    fn try_write(&self, bytes: &[u8]) -> io::Result<usize> {
+        match &self.tls {
+            None => self.socket.try_write(bytes),
+            Some(tls) => tls.lock().try_write((*self.socket).as_ref(), bytes),
+        }
     }
 }

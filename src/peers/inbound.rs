@@ -219,7 +219,7 @@ impl Inbound {
                 last_keepalive = Instant::now();
                 // If the socket is full, earlier keepalives are still unread, so this one can be
                 // skipped.
-                stream.try_send(&[0]);
+                stream.try_send_keepalive(0);
             }
         }
     }

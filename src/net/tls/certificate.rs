@@ -1,0 +1,108 @@
+//! Reads names and dates from X.509 certificates.
+
+use std::time::{Duration, UNIX_EPOCH};
+
+use rustls::CertificateError;
+use rustls::client::verify_server_name;
+use rustls::server::ParsedCertificate;
+use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
+use x509_parser::prelude::{FromDer, X509Certificate};
+
+use super::errors::certificate_problem;
+
+/// The most issuers that are followed from one certificate.
+const CHAIN_LENGTH_MAX: usize = 8;
+/// The last second of the year 9999, which is the latest time that a certificate can hold.
+const TIME_MAX_S: u64 = 253_402_300_799;
+
+/// The verified certificate of the other side of a connection.
+#[derive(Clone, Copy, Debug)]
+pub struct RemoteCertificate<'a>(pub(super) &'a CertificateDer<'a>);
+
+impl RemoteCertificate<'_> {
+    /// Returns the common name of the subject. A subject with several is ambiguous and has none.
+    pub fn common_name(self) -> Option<String> {
+        let certificate = parse(self.0)?;
+        let mut names = certificate.subject().iter_common_name();
+        let name = names.next()?.as_str().ok()?;
+        names.next().is_none().then(|| name.to_owned())
+    }
+
+    /// Checks that the certificate is valid for a host name or IP address. The error is the rest of
+    /// a sentence that begins with "the certificate".
+    pub fn check_name(self, name: &str) -> Result<(), String> {
+        let name = ServerName::try_from(name)
+            .map_err(|_| format!("cannot be valid for {name:?}, which is not a host name"))?;
+        let checked = ParsedCertificate::try_from(self.0)
+            .and_then(|certificate| verify_server_name(&certificate, &name));
+        checked.map_err(|error| match error {
+            rustls::Error::InvalidCertificate(problem) => certificate_problem(&problem),
+            error => format!("is invalid ({error})"),
+        })
+    }
+}
+
+/// The period in which a certificate is valid, in seconds since the epoch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Validity {
+    pub from_s: u64,
+    pub until_s: u64,
+}
+
+impl Validity {
+    fn of(certificate: &X509Certificate) -> Validity {
+        let seconds = |time: i64| u64::try_from(time).unwrap_or(0);
+        let validity = certificate.validity();
+        Validity {
+            from_s: seconds(validity.not_before.timestamp()),
+            until_s: seconds(validity.not_after.timestamp()),
+        }
+    }
+}
+
+fn parse<'a>(certificate: &'a CertificateDer) -> Option<X509Certificate<'a>> {
+    X509Certificate::from_der(certificate).ok().map(|(_, parsed)| parsed)
+}
+
+/// Checks that `certificate` is valid at `now`.
+pub(super) fn check_dates(
+    certificate: &CertificateDer,
+    now: UnixTime,
+) -> Result<(), CertificateError> {
+    let parsed = parse(certificate).ok_or(CertificateError::BadEncoding)?;
+    let Validity { from_s, until_s } = Validity::of(&parsed);
+    let time = |seconds| UnixTime::since_unix_epoch(Duration::from_secs(seconds));
+    if now.as_secs() < from_s {
+        Err(CertificateError::NotValidYetContext { time: now, not_before: time(from_s) })
+    } else if now.as_secs() > until_s {
+        Err(CertificateError::ExpiredContext { time: now, not_after: time(until_s) })
+    } else {
+        Ok(())
+    }
+}
+
+/// Returns the validity that ends first among `certificate` and its issuers in `others`. Of several
+/// certificates for one issuer, the one that lasts longest counts.
+pub(super) fn first_to_expire(
+    certificate: &CertificateDer,
+    others: &[CertificateDer],
+) -> Option<Validity> {
+    let others: Vec<X509Certificate> = others.iter().filter_map(parse).collect();
+    let first = parse(certificate)?;
+    let chain = std::iter::successors(Some(&first), |child| {
+        let issuers = others.iter().filter(|other| other.subject() == child.issuer());
+        issuers.max_by_key(|issuer| Validity::of(issuer).until_s)
+    });
+    chain.take(CHAIN_LENGTH_MAX).map(Validity::of).min_by_key(|validity| validity.until_s)
+}
+
+/// Returns the name of the authority that has issued `certificate`.
+pub(super) fn issuer(certificate: &CertificateDer) -> String {
+    parse(certificate).map(|parsed| parsed.issuer().to_string()).unwrap_or_default()
+}
+
+/// Formats seconds since the epoch as in RFC 3339.
+pub(super) fn format_time(seconds: u64) -> String {
+    let time = UNIX_EPOCH + Duration::from_secs(seconds.min(TIME_MAX_S));
+    humantime::format_rfc3339_seconds(time).to_string()
+}

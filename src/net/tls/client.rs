@@ -1,0 +1,172 @@
+//! The client side of TLS for the command line tools.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{Resumption, verify_server_cert_signed_by_trust_anchor, verify_server_name};
+use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
+use rustls::server::ParsedCertificate;
+use rustls::sign::SingleCertAndKey;
+use rustls::{
+    ClientConfig, ClientConnection, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
+};
+use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
+
+use super::certificate::check_dates;
+use super::errors::{certificate_problem, explain};
+use super::{CredentialError, PemFile, provider};
+use crate::net::host_of;
+
+/// How a client verifies servers and identifies itself.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ClientTlsOptions {
+    /// The authorities to trust. `None` trusts those of the operating system.
+    pub ca: Option<PathBuf>,
+    /// The client's certificate, followed by its intermediate certificates.
+    pub cert: Option<PathBuf>,
+    /// The key of the client's certificate. `None` looks for it in the file `cert`.
+    pub key: Option<PathBuf>,
+    /// The name that a server's certificate must carry. `None` uses the host that is dialed.
+    pub server_name: Option<String>,
+    /// Accepts any server certificate, so that the connection is encrypted but not authenticated.
+    pub insecure: bool,
+}
+
+/// The loaded TLS settings for outgoing connections. Clones are cheap.
+#[derive(Clone, Debug)]
+pub struct ClientTls {
+    config: Arc<ClientConfig>,
+    server_name: Option<String>,
+}
+
+impl ClientTls {
+    /// Reads and checks the files that `options` names.
+    pub fn load(options: &ClientTlsOptions) -> Result<ClientTls, CredentialError> {
+        let trust = match &options.ca {
+            _ if options.insecure => None,
+            Some(path) => Some(Trust::in_file(&PemFile::read(path)?)?),
+            None => Some(Trust::of_system()),
+        };
+        let algorithms = provider().signature_verification_algorithms;
+        let builder = ClientConfig::builder_with_provider(provider())
+            .with_safe_default_protocol_versions()
+            .expect("ring supports the default TLS versions")
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(Verifier { trust, algorithms }));
+        let mut config = match (&options.cert, &options.key) {
+            (None, None) => builder.with_no_client_auth(),
+            (None, Some(key)) => {
+                let key = key.display();
+                return Err(CredentialError(format!("{key}: the key needs its certificate too")));
+            }
+            (Some(cert), key) => {
+                let file = PemFile::read(cert)?;
+                let certified = file.with_key(&PemFile::read(key.as_ref().unwrap_or(cert))?)?;
+                check_dates(&certified.cert[0], UnixTime::now()).map_err(|problem| {
+                    file.error(format!("the certificate {}", certificate_problem(&problem)))
+                })?;
+                builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(certified)))
+            }
+        };
+        config.resumption = Resumption::disabled();
+        Ok(ClientTls { config: Arc::new(config), server_name: options.server_name.clone() })
+    }
+
+    /// Returns the state of a new connection to `host:port`.
+    pub(in crate::net) fn connection_to(&self, address: &str) -> io::Result<ClientConnection> {
+        connection(self.config.clone(), self.server_name.as_deref().unwrap_or(host_of(address)))
+    }
+}
+
+/// Returns the state of a new connection to a server whose certificate must carry `name`.
+pub(super) fn connection(config: Arc<ClientConfig>, name: &str) -> io::Result<ClientConnection> {
+    let name = ServerName::try_from(name.to_owned()).map_err(|_| {
+        let text = format!("TLS cannot verify {name:?}, which is not a host name or IP address");
+        io::Error::new(io::ErrorKind::InvalidInput, text)
+    })?;
+    ClientConnection::new(config, name).map_err(|error| explain(&error))
+}
+
+/// The certificates by which a client verifies servers.
+#[derive(Debug)]
+pub(super) struct Trust {
+    roots: Arc<RootCertStore>,
+    /// The certificates of the file. A server may present one of them itself: the self-signed
+    /// certificates that OpenSSL makes are marked as authorities, which rustls would reject.
+    listed: Vec<CertificateDer<'static>>,
+}
+
+impl Trust {
+    pub fn in_file(file: &PemFile) -> Result<Trust, CredentialError> {
+        Ok(Trust { roots: file.authorities()?, listed: file.certificates()? })
+    }
+
+    pub fn of_system() -> Trust {
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+        Trust { roots: Arc::new(roots), listed: Vec::new() }
+    }
+
+    /// Checks the dates, purpose and issuers of a server's certificate, but not its name.
+    pub fn verify(
+        &self,
+        certificate: &CertificateDer,
+        intermediates: &[CertificateDer],
+        now: UnixTime,
+    ) -> Result<(), Error> {
+        if self.listed.iter().any(|listed| listed.as_ref() == certificate.as_ref()) {
+            return Ok(check_dates(certificate, now)?);
+        }
+        let parsed = ParsedCertificate::try_from(certificate)?;
+        let all = provider().signature_verification_algorithms.all;
+        verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, intermediates, now, all)
+    }
+}
+
+#[derive(Debug)]
+struct Verifier {
+    /// `None` accepts every certificate.
+    trust: Option<Trust>,
+    algorithms: WebPkiSupportedAlgorithms,
+}
+
+impl ServerCertVerifier for Verifier {
+    fn verify_server_cert(
+        &self,
+        certificate: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        _ocsp_response: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        if let Some(trust) = &self.trust {
+            trust.verify(certificate, intermediates, now)?;
+            verify_server_name(&ParsedCertificate::try_from(certificate)?, name)?;
+        }
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        verify_tls12_signature(message, certificate, signature, &self.algorithms)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        verify_tls13_signature(message, certificate, signature, &self.algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.algorithms.supported_schemes()
+    }
+}

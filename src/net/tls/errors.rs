@@ -1,0 +1,109 @@
+//! Turns the errors of rustls into sentences that name the cause.
+
+use std::io;
+
+use rustls::{AlertDescription, CertificateError, Error, InvalidMessage};
+
+use super::certificate::format_time;
+
+/// Returns the error for a connection that ended in the middle of its handshake. That is all one
+/// can tell: the other side may have been stopped, or may not use TLS.
+pub(in crate::net) fn closed_in_handshake() -> io::Error {
+    io::Error::new(io::ErrorKind::UnexpectedEof, "the connection closed during the TLS handshake")
+}
+
+/// Explains `error` if it wraps an error of rustls, and returns any other error unchanged.
+pub(in crate::net) fn explain_io(error: io::Error) -> io::Error {
+    match error.get_ref().and_then(|inner| inner.downcast_ref()) {
+        Some(inner) => explain(inner),
+        None => error,
+    }
+}
+
+/// Returns an error of the kind `InvalidData` that explains why TLS failed.
+pub(super) fn explain(error: &Error) -> io::Error {
+    let cause = match error {
+        Error::InvalidCertificate(problem) => {
+            format!("the other side's certificate {}", certificate_problem(problem))
+        }
+        Error::NoCertificatesPresented => "the other side presented no certificate".to_owned(),
+        Error::InvalidMessage(InvalidMessage::InvalidContentType) => {
+            "the other side does not use TLS on this port".to_owned()
+        }
+        Error::AlertReceived(alert) => format!("the other side {}", alert_meaning(*alert)),
+        Error::PeerIncompatible(detail) => {
+            format!("the two sides have no TLS version or algorithm in common ({detail:?})")
+        }
+        // rustls has no variant for a resolver that withholds the certificate.
+        Error::General(text) if text.contains("no server certificate") => {
+            "the other side asked for another name than this node's; check the peer addresses and \
+             tls_name"
+                .to_owned()
+        }
+        error => error.to_string(),
+    };
+    io::Error::new(io::ErrorKind::InvalidData, format!("TLS failed: {cause}"))
+}
+
+fn alert_meaning(alert: AlertDescription) -> String {
+    let meaning = match alert {
+        AlertDescription::CertificateRequired => "requires a client certificate",
+        AlertDescription::UnknownCA => "does not trust the authority of this side's certificate",
+        AlertDescription::CertificateExpired => {
+            "says that this side's certificate has expired or is not valid yet"
+        }
+        AlertDescription::BadCertificate
+        | AlertDescription::CertificateUnknown
+        | AlertDescription::UnsupportedCertificate
+        | AlertDescription::DecryptError => "rejected this side's certificate",
+        AlertDescription::AccessDenied => "refused the connection or has another name; see its log",
+        _ => return format!("ended the connection with the alert {alert:?}"),
+    };
+    meaning.to_owned()
+}
+
+/// Returns what is wrong with a certificate, as the rest of a sentence that begins with "the
+/// certificate".
+pub(super) fn certificate_problem(problem: &CertificateError) -> String {
+    match problem {
+        CertificateError::ExpiredContext { not_after, .. } => {
+            format!("expired at {}", format_time(not_after.as_secs()))
+        }
+        CertificateError::NotValidYetContext { not_before, .. } => {
+            format!("is not valid before {}; check the clock", format_time(not_before.as_secs()))
+        }
+        CertificateError::UnknownIssuer | CertificateError::BadSignature => {
+            "is not signed by a trusted authority, or an intermediate certificate is missing"
+                .to_owned()
+        }
+        CertificateError::NotValidForNameContext { expected, presented } => {
+            let expected = expected.to_str();
+            match presented.is_empty() {
+                true => format!("is not valid for {expected}: it has no subject alternative name"),
+                false => {
+                    let names: Vec<String> = presented.iter().map(|it| bare_name(it)).collect();
+                    format!("is not valid for {expected}, but only for {}", names.join(", "))
+                }
+            }
+        }
+        CertificateError::InvalidPurposeContext { required, .. } => {
+            format!("has an extended key usage that does not allow {required}")
+        }
+        // rustls passes these errors of its verifier on without a variant of their own.
+        CertificateError::Other(other) => match other.to_string().as_str() {
+            "CaUsedAsEndEntity" => "is that of an authority; use one that it has issued".to_owned(),
+            "UnsupportedCertVersion" => {
+                "is not X.509 version 3; issue it again with a subject alternative name".to_owned()
+            }
+            other => format!("is invalid ({other})"),
+        },
+        problem => format!("is invalid ({problem})"),
+    }
+}
+
+/// Returns `a` for `DnsName("a")` or `IpAddress(a)`. The name comes from the other side, so control
+/// characters are escaped.
+fn bare_name(presented: &str) -> String {
+    let inner = presented.split_once('(').map_or(presented, |(_, inner)| inner);
+    inner.trim_end_matches(')').trim_matches('"').escape_debug().to_string()
+}
