@@ -16,12 +16,14 @@ use std::time::Duration;
 use crate::keyspace::EventClasses;
 use crate::paxos::{Member, Membership, NodeId};
 
+mod auth;
 mod output_limits;
 mod reader;
 #[cfg(test)]
 mod tests;
 mod text;
 
+pub use auth::{AuthConfig, PasswordSource, Secret, read_bounded};
 pub use output_limits::{OutputLimit, OutputLimits};
 pub use text::refuse_shell_expansion;
 
@@ -54,6 +56,8 @@ pub struct Config {
     /// The nodes in the order of the file. This need not be the order of their member ids; use a
     /// [`Membership`] to look up an id.
     pub nodes: Vec<NodeConfig>,
+    /// The users with which the cluster is seeded.
+    pub auth: AuthConfig,
 }
 
 /// The `[cluster]` table.
@@ -222,6 +226,7 @@ impl Config {
                 io_threads: None,
                 has_keep_awake: false,
             }],
+            auth: AuthConfig::default(),
         }
     }
 

@@ -3,6 +3,8 @@
 //! The tables are read by hand instead of through serde, so that every error has a line number and
 //! a suggested fix.
 
+mod auth;
+
 use std::collections::HashMap;
 use std::ops::Range;
 use std::path::Path;
@@ -20,7 +22,7 @@ use super::{
 };
 use crate::keyspace::EventClasses;
 
-const TOP_KEYS: &[&str] = &["cluster", "node"];
+const TOP_KEYS: &[&str] = &["cluster", "node", "auth"];
 const CLUSTER_KEYS: &[&str] = &[
     "id",
     "lease",
@@ -109,7 +111,7 @@ impl<'a> Reader<'a> {
             }
             Some(value) => self.nodes(value)?,
         };
-        Ok(Config { cluster, nodes })
+        Ok(Config { cluster, nodes, auth: self.auth(&top)? })
     }
 
     fn syntax_error(&self, error: &toml::de::Error) -> ConfigError {
@@ -118,6 +120,10 @@ impl<'a> Reader<'a> {
         };
         let line = self.text.lines().nth(self.line(&span) - 1);
         let why = match line.and_then(Lookalike::causing_syntax_error) {
+            // The character may be a part of the password, so it is not shown.
+            Some(_) if line.is_some_and(|line| line.trim_start().starts_with("password")) => {
+                "write the value between two straight quotes (\")".to_owned()
+            }
             Some(character) => character.to_string(),
             None => error.message().to_owned(),
         };

@@ -30,6 +30,8 @@
 //! | 0 | `X` | | [`ScriptLimits`] |
 //! | 0 | `B` | name | a library's code |
 //! | 0 | `U` | name in lower case | a [`Function`] |
+//! | 0 | `A` | name | a user's rules |
+//! | 0 | `V` | | [`UserSummary`]: the totals of the users |
 //! | 0 | `R` | version | [`Removal`]: a range of deleted keys whose rows still exist |
 //! | 0 | `F` | version | the key count of a finished range removal |
 //! | 1.. | `K` | key | [`Header`], then a string's bytes or a collection's roots |
@@ -64,6 +66,7 @@ mod scripting;
 mod skipped;
 mod streams;
 pub mod tree;
+mod users;
 mod verify;
 mod view;
 mod writer;
@@ -95,6 +98,7 @@ pub use streams::{
     COUNTER_MAX, Consumer, Counters, Entry, Pending, ReadStream, Readers, StreamGroup, StreamId,
     StreamState,
 };
+pub use users::{Seeded, UserRow, UserSummary, forget_users, read_users};
 pub use verify::verify;
 pub use view::View;
 pub use writer::{Keyspace, ReadyKey};

@@ -9,17 +9,18 @@ use super::keys::header::{Stored, Type};
 use super::keys::meta::{Database, Meta};
 use super::row_keys::{PREFIX_BYTES, TAG_KEY, prefix};
 use super::tree::{Content, Location, NODE_TAG, read_node, sum_of_elements};
+use super::users::verify_users;
 use crate::store::{Rows, StoreError};
 
-/// Checks the key counts, the element counts of all collections, and that no tree node is missing
-/// or leaked.
+/// Checks the key counts, the element counts of all collections, the totals of the users, and that
+/// no tree node is missing or leaked.
 pub fn verify(rows: &dyn Rows) -> Result<(), StoreError> {
     let meta = Meta::read(rows)?;
     let mut garbage = meta.garbage.nodes(rows)?;
     for database in &meta.databases {
         verify_database(rows, &meta, database, &mut garbage)?;
     }
-    Ok(())
+    verify_users(rows)
 }
 
 fn wrong(what: String) -> StoreError {

@@ -1,5 +1,6 @@
 //! Read access to one logical database.
 
+use std::any::Any;
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -61,6 +62,8 @@ pub struct View<'a> {
     /// The keys that scripts have read, and their total size. See [`View::note_read`].
     pub(super) read_by_script: RefCell<(Vec<Bytes>, ReadBytes)>,
     pub(super) script: ScriptState,
+    /// The caller of the scripts that run on this view. See [`View::with_caller`].
+    pub(super) caller: Option<&'a dyn Any>,
 }
 
 /// The state of the Lua script that is reading the keyspace through a `View`.
@@ -125,6 +128,7 @@ impl<'a> View<'a> {
             published: RefCell::default(),
             read_by_script: RefCell::default(),
             script: ScriptState::default(),
+            caller: None,
         }
     }
 
@@ -144,7 +148,7 @@ impl<'a> View<'a> {
             None => View::open(self.rows, database, self.now_ms, self.seed.get())?,
         };
         (other.latest, other.stop) = (self.latest, self.stop);
-        other.cluster_version = self.cluster_version;
+        (other.cluster_version, other.caller) = (self.cluster_version, self.caller);
         other.budget = self.item_budget();
         other.allow(self.left());
         let result = read(&other);

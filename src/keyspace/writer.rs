@@ -1,5 +1,8 @@
 //! Write access to the keyspace while one log entry is applied.
 
+use std::any::Any;
+use std::rc::Rc;
+
 use bytes::{Bytes, BytesMut};
 
 use super::cluster::{ClusterRecord, V1};
@@ -67,6 +70,10 @@ pub struct Keyspace<'a> {
     pub(super) accesses: AccessRecorder,
     /// The number of expired hash fields deleted in this entry; see [`Keyspace::expired_fields`].
     pub(super) expired_fields: usize,
+    /// The names of the written users; see [`Keyspace::take_written_users`].
+    pub(super) written_users: Vec<Bytes>,
+    /// The caller of the running script; see [`Keyspace::set_caller`].
+    pub(super) caller: Option<Rc<dyn Any>>,
 }
 
 /// The state that a rollback restores.
@@ -134,6 +141,8 @@ impl<'a> Keyspace<'a> {
             events: EventClasses::NONE,
             accesses: AccessRecorder::default(),
             expired_fields: 0,
+            written_users: Vec::new(),
+            caller: None,
         })
     }
 
@@ -309,6 +318,7 @@ impl<'a> Keyspace<'a> {
             .in_cluster_version(self.cluster_version)
             .with_entry_meta(&self.meta, &self.removals)
             .with_budget(&self.rows.budget)
+            .with_caller(self.caller.as_deref())
     }
 
     /// Returns the work and memory budget that all reads and writes of the log entry are charged

@@ -1,0 +1,193 @@
+//! Stores the users. The keyspace does not interpret their rules; `command::users` does.
+//!
+//! ```text
+//! row:    space 0, tag `A`, user name
+//! value:  the user's rules, as ACL LIST shows them
+//!
+//! row:    space 0, tag `V`; absent until a user is stored
+//! value:  [`Seeded`] u8, the number of users u32, the bytes of their names and rules u64
+//! ```
+
+use std::any::Any;
+use std::rc::Rc;
+
+use bytes::{Buf, BufMut, Bytes, BytesMut};
+
+use super::{Keyspace, View};
+use crate::store::{Rows, RowsMut, StoreError};
+
+const PREFIX: [u8; 5] = [0, 0, 0, 0, b'A'];
+const PREFIX_END: [u8; 5] = [0, 0, 0, 0, b'A' + 1];
+const SUMMARY_ROW: [u8; 5] = [0, 0, 0, 0, b'V'];
+
+/// A user's name and rules.
+pub type UserRow = (Bytes, Bytes);
+
+/// The parts of the config file's users that have been copied into the rows. Each part is copied
+/// once, so that a user that was deleted or changed later does not return.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Seeded {
+    /// The user `default`.
+    pub default: bool,
+    /// All other users.
+    pub others: bool,
+}
+
+impl Seeded {
+    /// Returns whether every part in `other` is also in `self`.
+    pub fn covers(self, other: Seeded) -> bool {
+        self.with(other) == self
+    }
+
+    /// Returns the parts that are in `self` or in `other`.
+    pub fn with(self, other: Seeded) -> Seeded {
+        Seeded { default: self.default || other.default, others: self.others || other.others }
+    }
+}
+
+/// The totals of the stored users.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct UserSummary {
+    /// What has been copied from the config file.
+    pub seeded: Seeded,
+    /// The number of stored users.
+    pub count: u32,
+    /// The total length of their names and rules.
+    pub bytes: u64,
+}
+
+impl UserSummary {
+    /// Reads the totals, which are zero if no user was ever stored.
+    pub fn read(rows: &(impl Rows + ?Sized)) -> Result<UserSummary, StoreError> {
+        let Some(row) = rows.get(&SUMMARY_ROW)? else { return Ok(UserSummary::default()) };
+        let (mut value, damaged) = (&row[..], "invalid summary row of the users");
+        if value.len() != 1 + 4 + 8 {
+            return Err(StoreError::Damaged(damaged.to_owned()));
+        }
+        let flags = value.get_u8();
+        let seeded = Seeded { default: flags & 1 != 0, others: flags & 2 != 0 };
+        Ok(UserSummary { seeded, count: value.get_u32(), bytes: value.get_u64() })
+    }
+
+    fn write(self, rows: &mut (impl RowsMut + ?Sized)) {
+        let mut value = BytesMut::new();
+        value.put_u8(u8::from(self.seeded.default) | u8::from(self.seeded.others) << 1);
+        value.put_u32(self.count);
+        value.put_u64(self.bytes);
+        rows.put(&SUMMARY_ROW, value.freeze());
+    }
+}
+
+fn row(name: &[u8]) -> Vec<u8> {
+    [&PREFIX, name].concat()
+}
+
+/// Reads all users, ordered by name.
+pub fn read_users(rows: &(impl Rows + ?Sized)) -> Result<Vec<UserRow>, StoreError> {
+    let mut users = Vec::new();
+    // A scan sorts the memtables, which a cluster without users must not pay for.
+    if UserSummary::read(rows)?.count > 0 {
+        rows.scan(&PREFIX, Some(&PREFIX_END), false, &mut |row, rules| {
+            users.push((Bytes::copy_from_slice(&row[PREFIX.len()..]), rules.clone()));
+            true
+        })?;
+    }
+    Ok(users)
+}
+
+/// Deletes all users and the record of what was seeded, as if the cluster had never had users.
+pub fn forget_users(rows: &mut dyn RowsMut) -> Result<(), StoreError> {
+    read_users(&*rows)?.iter().for_each(|(name, _)| rows.delete(&row(name)));
+    rows.delete(&SUMMARY_ROW);
+    Ok(())
+}
+
+/// Checks that the summary row agrees with the users' rows.
+pub(super) fn verify_users(rows: &dyn Rows) -> Result<(), StoreError> {
+    let (mut count, mut bytes) = (0, 0);
+    rows.scan(&PREFIX, Some(&PREFIX_END), false, &mut |row, rules| {
+        count += 1;
+        bytes += (row.len() - PREFIX.len() + rules.len()) as u64;
+        true
+    })?;
+    match UserSummary::read(rows)? {
+        summary if (summary.count, summary.bytes) == (count, bytes) => Ok(()),
+        summary => Err(StoreError::Damaged(format!(
+            "{count} users of {bytes} bytes are stored, but counted as {summary:?}"
+        ))),
+    }
+}
+
+impl Keyspace<'_> {
+    /// Returns the rules of a user. The read is not charged to the budget.
+    pub fn user(&self, name: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        self.rows.unmetered.get(&row(name))
+    }
+
+    /// Returns all users, ordered by name.
+    pub fn users(&self) -> Result<Vec<UserRow>, StoreError> {
+        read_users(&self.rows)
+    }
+
+    /// Returns the totals of the stored users. The read is not charged to the budget.
+    pub fn user_summary(&self) -> Result<UserSummary, StoreError> {
+        UserSummary::read(&*self.rows.unmetered)
+    }
+
+    /// Stores a user's rules, or deletes the user if `rules` is `None`. Returns whether the user
+    /// existed.
+    pub fn put_user(&mut self, name: &[u8], rules: Option<Bytes>) -> Result<bool, StoreError> {
+        let old = self.user(name)?;
+        if old == rules {
+            return Ok(old.is_some());
+        }
+        let size = |it: &Option<Bytes>| it.as_ref().map_or(0, |it| (name.len() + it.len()) as u64);
+        let mut summary = self.user_summary()?;
+        summary.count = summary.count + u32::from(rules.is_some()) - u32::from(old.is_some());
+        summary.bytes = summary.bytes + size(&rules) - size(&old);
+        summary.write(&mut self.rows);
+        match rules {
+            Some(rules) => self.rows.put(&row(name), rules),
+            None => self.rows.delete(&row(name)),
+        }
+        self.written_users.push(Bytes::copy_from_slice(name));
+        Ok(old.is_some())
+    }
+
+    /// Records that these parts of the config file's users have been copied.
+    pub fn mark_seeded(&mut self, seeded: Seeded) -> Result<(), StoreError> {
+        let summary = self.user_summary()?;
+        UserSummary { seeded: summary.seeded.with(seeded), ..summary }.write(&mut self.rows);
+        Ok(())
+    }
+
+    /// Returns the names of the users that were written since the last call, even if the writes
+    /// were rolled back.
+    pub fn take_written_users(&mut self) -> Vec<Bytes> {
+        std::mem::take(&mut self.written_users)
+    }
+
+    /// Sets the caller of the next scripts; see [`View::with_caller`].
+    pub fn set_caller(&mut self, caller: Option<Rc<dyn Any>>) {
+        self.caller = caller;
+    }
+
+    /// Returns the value that [`Keyspace::set_caller`] set.
+    pub fn caller(&self) -> Option<Rc<dyn Any>> {
+        self.caller.clone()
+    }
+}
+
+impl<'a> View<'a> {
+    /// Returns the view with the caller whose rights limit the scripts that run on it. The caller
+    /// is a `command::users::Caller`, a type that the keyspace may not import.
+    pub fn with_caller(mut self, caller: Option<&'a dyn Any>) -> View<'a> {
+        self.caller = caller;
+        self
+    }
+
+    /// Returns the value that [`View::with_caller`] set.
+    pub fn caller(&self) -> Option<&'a dyn Any> {
+        self.caller
+    }
+}
