@@ -16,13 +16,31 @@ pub fn steps(pattern: &[u8], text: &[u8]) -> u64 {
 ///
 /// Only the most recent `*` is backtracked, so the time is O(pattern length * text length).
 pub fn matches(pattern: &[u8], text: &[u8]) -> bool {
+    matches_while(pattern, text, |_| true)
+}
+
+/// Works like [`matches()`], and subtracts the number of pattern bytes that it reads from `budget`.
+/// Returns false as soon as the budget is zero.
+pub fn matches_within(pattern: &[u8], text: &[u8], budget: &mut u64) -> bool {
+    matches_while(pattern, text, |bytes| {
+        *budget = budget.saturating_sub(bytes as u64);
+        *budget > 0
+    })
+}
+
+/// Matches for as long as `spend`, which gets the number of pattern bytes just read, returns true.
+fn matches_while(pattern: &[u8], text: &[u8], mut spend: impl FnMut(usize) -> bool) -> bool {
     let (mut pattern_at, mut text_at) = (0, 0);
     // The pattern and text offsets to backtrack to, after the most recent star.
     let mut retry: Option<(usize, usize)> = None;
     let mut stars = 0;
     loop {
         if pattern.get(pattern_at) == Some(&b'*') {
-            pattern_at += pattern[pattern_at..].iter().take_while(|it| **it == b'*').count();
+            let length = pattern[pattern_at..].iter().take_while(|it| **it == b'*').count();
+            if !spend(length) {
+                return false;
+            }
+            pattern_at += length;
             if pattern_at == pattern.len() {
                 return true;
             }
@@ -38,6 +56,9 @@ pub fn matches(pattern: &[u8], text: &[u8]) -> bool {
         }
         if pattern_at < pattern.len() && text_at < text.len() {
             let (matched, length) = match_element(&pattern[pattern_at..], text[text_at]);
+            if !spend(length) {
+                return false;
+            }
             if matched {
                 pattern_at += length;
                 text_at += 1;

@@ -14,6 +14,7 @@
 //! [`outcome`]. The one cycle is [`scripting`], because a script is a command that calls other
 //! commands.
 
+pub mod acl;
 pub mod admission;
 pub mod apply;
 pub mod arakoon;

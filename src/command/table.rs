@@ -140,6 +140,14 @@ pub fn index_of_call(index: usize, spec: &Spec, args: &[Bytes]) -> usize {
     at.map_or(index, |at| SLOTS + at)
 }
 
+/// Returns the index of a command or subcommand.
+pub fn index_of(spec: &Spec) -> Option<usize> {
+    let subcommands = &LOOKUP.get_or_init(build_lookup).subcommands;
+    let as_subcommand = || subcommands.iter().position(|it| it.name == spec.name);
+    let as_command = find_with_index(spec.name.as_bytes()).map(|(index, _)| index);
+    as_command.or_else(|| as_subcommand().map(|at| SLOTS + at))
+}
+
 /// Returns the command spec at `index` in the command table.
 pub fn at(index: usize) -> Option<&'static Spec> {
     let lookup = LOOKUP.get_or_init(build_lookup);

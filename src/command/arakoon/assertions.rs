@@ -49,6 +49,7 @@ pub static COMMANDS: &[Spec] = &[
         more: More {
             behaviours: &[Behaviour::Scans],
             assertion: Some(check_assert_range),
+            reach: Some(|args| super::ranges::reach_of_bounds(args, READ)),
             ..More::NONE
         },
     },

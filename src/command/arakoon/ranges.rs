@@ -9,7 +9,10 @@ use resp::Reply;
 use crate::command::limits::limit_error;
 use crate::command::outcome::Outcome;
 use crate::command::parse::{SYNTAX, integer_argument, is};
-use crate::command::spec::{Behaviour, Category, Cost, Group, More, Spec, read_kind, write_kind};
+use crate::command::spec::access::{READ, REMOVE};
+use crate::command::spec::{
+    Behaviour, Category, Cost, Group, KeyFlags, More, Reach, Spec, read_kind, write_kind,
+};
 use crate::keyspace::{
     BOUND_BYTES_MAX, KeyRange, Keyspace, REMOVALS_MAX, Removed, Type, V2, View, next_key,
 };
@@ -28,7 +31,11 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "first last [REV] [LIMIT count] [WITHVALUES]",
         summary: "Returns the keys between two bounds in byte order, optionally with their values.",
         complexity: "O(N) for N returned keys",
-        more: More { behaviours: &[Behaviour::Scans], ..More::NONE },
+        more: More {
+            behaviours: &[Behaviour::Scans],
+            reach: Some(|args| reach_of_bounds(args, READ)),
+            ..More::NONE
+        },
     },
     Spec {
         name: "ak.prefix",
@@ -42,7 +49,11 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "prefix [REV] [LIMIT count] [WITHVALUES]",
         summary: "Returns the keys with a given prefix in byte order, optionally with their values.",
         complexity: "O(N) for N returned keys",
-        more: More { behaviours: &[Behaviour::Scans], ..More::NONE },
+        more: More {
+            behaviours: &[Behaviour::Scans],
+            reach: Some(|args| reach_of_prefix(args, READ)),
+            ..More::NONE
+        },
     },
     Spec {
         name: "ak.delrange",
@@ -59,6 +70,7 @@ pub static COMMANDS: &[Spec] = &[
         more: More {
             behaviours: &[Behaviour::Deletes, Behaviour::Scans, Behaviour::RepliesLater],
             categories: &[Category::Keyspace, Category::Dangerous],
+            reach: Some(|args| reach_of_bounds(args, REMOVE)),
             ..More::NONE
         },
     },
@@ -77,6 +89,7 @@ pub static COMMANDS: &[Spec] = &[
         more: More {
             behaviours: &[Behaviour::Deletes, Behaviour::Scans, Behaviour::RepliesLater],
             categories: &[Category::Keyspace, Category::Dangerous],
+            reach: Some(|args| reach_of_prefix(args, REMOVE)),
             ..More::NONE
         },
     },
@@ -101,6 +114,30 @@ pub(super) fn bounds(first: &[u8], last: &[u8]) -> Result<KeyRange, Reply> {
         _ => return Err(invalid()),
     };
     Ok(first.map_or(nothing, |first| KeyRange { first, end }))
+}
+
+/// Returns a prefix of all keys between the bounds in the first two arguments.
+///
+/// A key between two bounds begins with their common prefix. If the upper bound is exclusive and
+/// ends with the successor of the lower bound's next byte, as in `[app: (app;`, then the key also
+/// has that byte.
+pub(super) fn reach_of_bounds(args: &[Bytes], flags: KeyFlags) -> Option<Reach<'_>> {
+    let prefix = match (&args[1][..], &args[2][..]) {
+        ([b'[' | b'(', first @ ..], [kind @ (b'[' | b'('), last @ ..]) => {
+            let common = first.iter().zip(last).take_while(|(one, other)| one == other).count();
+            let shares_next = match (kind, first.get(common), &last[common..]) {
+                (b'(', Some(next), [end]) => next.checked_add(1) == Some(*end),
+                _ => false,
+            };
+            &first[..common + usize::from(shares_next)]
+        }
+        _ => &[],
+    };
+    Some(Reach { prefix, flags, option: None })
+}
+
+fn reach_of_prefix(args: &[Bytes], flags: KeyFlags) -> Option<Reach<'_>> {
+    Some(Reach { prefix: &args[1], flags, option: None })
 }
 
 fn range(view: &View, args: &[Bytes]) -> Outcome {

@@ -113,7 +113,7 @@ fn getkeys(call: &[Bytes], describe: impl Fn(&Bytes, KeyFlags) -> Reply) -> Repl
     }
     let mut found = Vec::new();
     for keys in spec.keys {
-        let flags = keys.flags_of_call.map_or(keys.flags, |flags| flags(call));
+        let flags = keys.flags_for(call);
         found.extend(keys.positions(call).map(|position| describe(&call[position], flags)));
     }
     // Only scripts and functions may declare zero keys.

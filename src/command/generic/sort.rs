@@ -13,7 +13,8 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, WRONG_TYPE, integer_argument, is};
 use crate::command::spec::access::{OVERWRITE, READ};
 use crate::command::spec::{
-    Begin, Behaviour, Category, Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind,
+    Begin, Behaviour, Category, Cost, Flag, Group, KeySpec, More, Reach, Spec, read_kind,
+    write_kind,
 };
 use crate::keyspace::{Elements, Keyspace, ReadError, Type, View};
 
@@ -59,6 +60,7 @@ const SORT_RO: Spec = Spec {
     more: More {
         categories: &[Category::Set, Category::SortedSet, Category::List, Category::Dangerous],
         behaviours: &[Behaviour::NeedsV1],
+        reach: Some(reach),
         ..More::NONE
     },
 };
@@ -69,6 +71,23 @@ static SORT_READING: Spec = Spec { name: "sort", kind: read_kind!(sort), ..SORT_
 fn reading(args: &[Bytes]) -> Option<&'static Spec> {
     let stores = Call::parse(args, true).is_ok_and(|call| call.destination.is_some());
     (!stores).then_some(&SORT_READING)
+}
+
+/// Returns the first option that needs read permission on all keys. As in Redis, these are BY with
+/// a `*` and every GET.
+fn reach(args: &[Bytes]) -> Option<Reach<'_>> {
+    let mut rest = &args[2..];
+    let option = loop {
+        rest = match rest {
+            [option, _, ..] if is(option, "GET") => break "GET",
+            [option, pattern, ..] if is(option, "BY") && pattern.contains(&b'*') => break "BY",
+            [option, _, rest @ ..] if is(option, "BY") || is(option, "STORE") => rest,
+            [option, _, _, rest @ ..] if is(option, "LIMIT") => rest,
+            [_, rest @ ..] => rest,
+            [] => return None,
+        };
+    };
+    Some(Reach { prefix: b"", flags: READ, option: Some(option) })
 }
 
 struct Call<'a> {

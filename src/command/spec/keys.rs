@@ -83,6 +83,18 @@ pub struct KeySpec {
     pub find: Find,
 }
 
+/// The keys that a call can access although they are not among its arguments. A user needs
+/// permission on all of them.
+#[derive(Clone, Copy, Debug)]
+pub struct Reach<'a> {
+    /// All of these keys begin with this prefix, which may be empty.
+    pub prefix: &'a [u8],
+    /// How the keys are accessed.
+    pub flags: KeyFlags,
+    /// For SORT, the option that looks up the keys.
+    pub option: Option<&'static str>,
+}
+
 /// Where the keys start. The command name is at position 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Begin {
@@ -154,6 +166,11 @@ impl KeySpec {
             Find::Counted { .. } => Find::Counted { step: 2 },
         };
         KeySpec { find, ..self }
+    }
+
+    /// Returns how `call` accesses the keys. It must have a valid number of arguments.
+    pub fn flags_for(&self, call: &[Bytes]) -> KeyFlags {
+        self.flags_of_call.map_or(self.flags, |flags| flags(call))
     }
 
     /// Returns the argument positions in `call` of the keys that the key spec describes. `call`

@@ -14,7 +14,7 @@ use resp::Reply;
 pub use self::category::{Category, Group};
 pub use self::cost::{Cost, Values};
 pub use self::flag::{Behaviour, Flag, Tip};
-pub use self::keys::{Begin, Find, KeyFlag, KeyFlags, KeySpec, access};
+pub use self::keys::{Begin, Find, KeyFlag, KeyFlags, KeySpec, Reach, access};
 use super::admission::sealed::Sealed;
 use super::batch;
 use super::connection::Connection;
@@ -75,6 +75,9 @@ pub type SelectVariant = fn(&[Bytes]) -> Option<&'static Spec>;
 /// not block.
 pub type WaitsOf = fn(&[Bytes]) -> Option<Waits>;
 
+/// A function that returns the keys that a call can access beyond those among its arguments.
+pub type ReachOf = fn(&[Bytes]) -> Option<Reach>;
+
 /// The optional properties of a command. Most commands use [`More::NONE`].
 #[derive(Clone, Copy)]
 pub struct More {
@@ -90,6 +93,8 @@ pub struct More {
     /// an alternative spec from the arguments. That spec has the same name and arity, and differs
     /// in its keys only by those that are written.
     pub variant: Option<SelectVariant>,
+    /// Set for a command that can read or change keys that its key specs do not describe.
+    pub reach: Option<ReachOf>,
     /// Hints for cluster clients.
     pub tips: &'static [Tip],
     /// Set if the command is deprecated.
@@ -144,6 +149,7 @@ impl More {
         behaviours: &[],
         categories: &[],
         variant: None,
+        reach: None,
         tips: &[],
         deprecated: None,
         level: |_| 1,

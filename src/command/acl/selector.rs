@@ -1,0 +1,197 @@
+//! A selector: a set of commands, keys and channels that are allowed together.
+
+use bytes::Bytes;
+use resp::Reply;
+
+use super::commands::Commands;
+use super::denial::{DenialReason, Detail};
+use super::password::is_space;
+use super::patterns::{Budget, Patterns, Permission};
+use super::rules::Cause;
+use crate::command::connection::Connection;
+use crate::command::parse::is;
+use crate::command::spec::{Flag, KeyFlag, Kind, Spec};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Selector {
+    commands: Commands,
+    pub(super) keys: Patterns,
+    pub(super) channels: Patterns,
+}
+
+/// Why one selector denies a call. Of several selectors, the one that came furthest is reported.
+#[derive(Clone, Copy)]
+pub(super) struct Refusal<'a> {
+    pub(super) reason: DenialReason,
+    /// The position of the argument that was refused, or the number of arguments for keys that are
+    /// not among them.
+    pub(super) position: usize,
+    pub(super) object: &'a [u8],
+    pub(super) detail: Option<Detail>,
+}
+
+impl Selector {
+    /// Returns a selector that allows nothing.
+    pub(super) fn new() -> Selector {
+        let (keys, channels) = Default::default();
+        Selector { commands: Commands::all(false), keys, channels }
+    }
+
+    /// Returns a selector that allows everything.
+    pub(super) fn unrestricted() -> Selector {
+        Selector { commands: Commands::all(true), keys: Patterns::all(), channels: Patterns::all() }
+    }
+
+    pub(super) fn is_unrestricted(&self) -> bool {
+        self.keys.is_all() && self.channels.is_all() && self.commands.allows_all()
+    }
+
+    /// Applies a rule about commands, keys or channels.
+    pub(super) fn apply(&mut self, rule: &[u8]) -> Result<(), Cause> {
+        match rule {
+            _ if is(rule, "allkeys") || rule == b"~*" => self.keys = Patterns::all(),
+            _ if is(rule, "resetkeys") => self.keys = Patterns::default(),
+            _ if is(rule, "allchannels") || rule == b"&*" => self.channels = Patterns::all(),
+            _ if is(rule, "resetchannels") => self.channels = Patterns::default(),
+            _ if is(rule, "allcommands") => self.commands = Commands::all(true),
+            _ if is(rule, "nocommands") => self.commands = Commands::all(false),
+            [b'~' | b'%', ..] if self.keys.is_all() => return Err(Cause::AfterAllKeys),
+            [b'~', pattern @ ..] => self.keys.add(without_spaces(pattern)?, Permission::BOTH),
+            [b'%', rest @ ..] => {
+                let mut parts = rest.splitn(2, |byte| *byte == b'~');
+                let permission = match parts.next().unwrap_or_default() {
+                    letters if is(letters, "R") => Permission::READ,
+                    letters if is(letters, "W") => Permission { write: true, ..Permission::NONE },
+                    letters if is(letters, "RW") || is(letters, "WR") => Permission::BOTH,
+                    _ => return Err(Cause::Syntax),
+                };
+                self.keys.add(without_spaces(parts.next().unwrap_or_default())?, permission);
+            }
+            [b'&', ..] if self.channels.is_all() => return Err(Cause::AfterAllChannels),
+            [b'&', pattern @ ..] => self.channels.add(without_spaces(pattern)?, Permission::BOTH),
+            [b'+' | b'-', ..] => self.commands.apply(rule)?,
+            _ => return Err(Cause::Syntax),
+        }
+        Ok(())
+    }
+
+    /// Checks the call `args` of the command or subcommand `spec`, whose table index is `index`.
+    pub(super) fn check<'a>(
+        &self,
+        index: usize,
+        spec: &'static Spec,
+        args: &'a [Bytes],
+        budget: &mut Budget,
+    ) -> Result<(), Refusal<'a>> {
+        if !self.commands.allows(index, args) && !spec.has(Flag::NoAuth) {
+            let object = spec.name.as_bytes();
+            return Err(Refusal {
+                reason: DenialReason::Command,
+                position: 0,
+                object,
+                detail: None,
+            });
+        }
+        if !self.keys.is_all() {
+            self.check_keys(spec, args, budget)?;
+        }
+        let Kind::Connection(command) = spec.kind else { return Ok(()) };
+        let (end, is_pattern) = match command {
+            Connection::Publish | Connection::SPublish => (args.len().min(2), false),
+            Connection::Subscribe | Connection::SSubscribe => (args.len(), false),
+            Connection::PSubscribe => (args.len(), true),
+            _ => return Ok(()),
+        };
+        let denied = (1..end).find(|at| !self.allows_channel(&args[*at], is_pattern, budget));
+        denied.map_or(Ok(()), |position| Err(refusal(DenialReason::Channel, args, position)))
+    }
+
+    fn check_keys<'a>(
+        &self,
+        spec: &Spec,
+        args: &'a [Bytes],
+        budget: &mut Budget,
+    ) -> Result<(), Refusal<'a>> {
+        for keys in spec.keys.iter().filter(|keys| !matches!(keys.flags, [KeyFlag::NotKey])) {
+            let needed = Permission::needed_for(keys.flags_for(args));
+            for position in keys.positions(args) {
+                if !self.keys.allow(&args[position], needed, budget) {
+                    return Err(refusal(DenialReason::Key, args, position));
+                }
+            }
+        }
+        let Some(reach) = spec.more.reach.and_then(|reach| reach(args)) else { return Ok(()) };
+        if self.keys.allow_prefix(reach.prefix, Permission::needed_for(reach.flags), budget) {
+            return Ok(());
+        }
+        Err(Refusal {
+            reason: DenialReason::Key,
+            position: args.len(),
+            object: reach.prefix,
+            detail: Some(reach.option.map_or(Detail::Range, Detail::SortOption)),
+        })
+    }
+
+    pub(super) fn allows_channel(
+        &self,
+        name: &[u8],
+        is_pattern: bool,
+        budget: &mut Budget,
+    ) -> bool {
+        match is_pattern {
+            true => self.channels.contains(name, budget),
+            false => self.channels.allow(name, Permission::NONE, budget),
+        }
+    }
+
+    /// Returns the rules that produce this selector from one that allows nothing. A pattern `*`
+    /// that was added with a `%` rule does not forbid further patterns, as `~*` does. If `exact` is
+    /// set, it is written in a form that keeps this difference.
+    pub(super) fn rules(&self, exact: bool) -> Vec<Bytes> {
+        let mut rules = self.key_rules(exact);
+        if !self.channels.is_all() {
+            rules.push(Bytes::from_static(b"resetchannels"));
+        }
+        rules.extend(self.channel_rules());
+        rules.extend(self.commands.rules());
+        rules
+    }
+
+    /// Returns the fields that ACL GETUSER shows for a selector.
+    pub(super) fn fields(&self) -> Vec<(Reply, Reply)> {
+        let fields = [
+            ("commands", self.commands.rules().collect()),
+            ("keys", self.key_rules(false)),
+            ("channels", self.channel_rules()),
+        ];
+        fields.map(|(name, rules)| (Reply::bulk(name), Reply::bulk(rules.join(&b' ')))).to_vec()
+    }
+
+    fn key_rules(&self, exact: bool) -> Vec<Bytes> {
+        let rule = |(text, permission): (&[u8], Permission)| {
+            let prefix: &[u8] = match (permission.read, permission.write) {
+                (true, true) if exact && text == b"*" => b"%RW~",
+                (true, true) => b"~",
+                (true, false) => b"%R~",
+                (false, _) => b"%W~",
+            };
+            Bytes::from([prefix, text].concat())
+        };
+        let all = self.keys.is_all().then(|| Bytes::from_static(b"~*"));
+        all.into_iter().chain(self.keys.iter().map(rule)).collect()
+    }
+
+    fn channel_rules(&self) -> Vec<Bytes> {
+        let all = self.channels.is_all().then(|| Bytes::from_static(b"&*"));
+        let listed = self.channels.iter().map(|(text, _)| Bytes::from([b"&", text].concat()));
+        all.into_iter().chain(listed).collect()
+    }
+}
+
+fn refusal(reason: DenialReason, args: &[Bytes], position: usize) -> Refusal<'_> {
+    Refusal { reason, position, object: &args[position], detail: None }
+}
+
+fn without_spaces(pattern: &[u8]) -> Result<&[u8], Cause> {
+    if pattern.iter().copied().any(is_space) { Err(Cause::Syntax) } else { Ok(pattern) }
+}

@@ -1,0 +1,278 @@
+//! A user: its flags, passwords and selectors, how rules change it, and what it may do.
+
+use bytes::Bytes;
+use resp::Reply;
+
+use super::denial::{Denial, DenialReason, Detail};
+use super::limits::{PASSWORDS_MAX, RULES_MAX, SELECTORS_MAX, USER_BYTES_MAX};
+use super::password::PasswordHash;
+use super::patterns::{Budget, Permission};
+use super::rules::{Cause, RuleError, check_name, join_selectors};
+use super::selector::{Refusal, Selector};
+use crate::command::admission::Resolved;
+use crate::command::parse::{is, shown, wrong_arity};
+
+/// The name of the user that a new connection has.
+pub const DEFAULT_USER: &[u8] = b"default";
+
+/// A user and its permissions.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct User {
+    pub(super) name: Bytes,
+    pub(super) is_enabled: bool,
+    pub(super) is_nopass: bool,
+    /// Only shown, for compatibility: RESTORE always validates its payload.
+    pub(super) skips_sanitizing: bool,
+    /// In the order in which they were added. Empty if `is_nopass` is set.
+    pub(super) passwords: Vec<PasswordHash>,
+    /// The rules outside of parentheses.
+    pub(super) root: Selector,
+    pub(super) selectors: Vec<Selector>,
+}
+
+impl User {
+    /// Returns a user as ACL SETUSER creates it: disabled, without passwords or permissions.
+    pub fn new(name: &[u8]) -> User {
+        User {
+            name: Bytes::copy_from_slice(name),
+            is_enabled: false,
+            is_nopass: false,
+            skips_sanitizing: false,
+            passwords: Vec::new(),
+            root: Selector::new(),
+            selectors: Vec::new(),
+        }
+    }
+
+    /// Returns the user `default` of a cluster without users. It needs no password and may do
+    /// everything.
+    pub fn open_default() -> User {
+        let root = Selector::unrestricted();
+        User { is_enabled: true, is_nopass: true, root, ..User::new(DEFAULT_USER) }
+    }
+
+    /// Returns the user after all `rules`, or the error of ACL SETUSER if a rule or the user's name
+    /// is invalid. The result shares no memory with `rules`.
+    pub fn with_rules(&self, rules: &[Bytes]) -> Result<User, Reply> {
+        check_name(&self.name)?;
+        self.changed_by(rules).map_err(|error| error.reply())
+    }
+
+    pub(super) fn changed_by(&self, arguments: &[Bytes]) -> Result<User, RuleError> {
+        let error_at = |position: usize, cause| {
+            let rule = arguments.get(position).cloned().unwrap_or_default();
+            RuleError { position, rule, cause }
+        };
+        let too_large = Cause::Limit(USER_BYTES_MAX, "bytes for a user");
+        if arguments.len() > RULES_MAX {
+            return Err(error_at(RULES_MAX, TOO_MANY_RULES));
+        }
+        // The rules may be longer than the user that they produce, since they can replace each
+        // other.
+        let mut bytes = 0;
+        for (position, argument) in arguments.iter().enumerate() {
+            bytes += argument.len();
+            if bytes > 2 * USER_BYTES_MAX {
+                return Err(error_at(position, too_large));
+            }
+        }
+        let mut user = self.clone();
+        let mut rules_left = RULES_MAX;
+        for (position, rule) in join_selectors(arguments)? {
+            if let Err(cause) = user.apply(&rule, &mut rules_left) {
+                return Err(RuleError { position, rule, cause });
+            }
+        }
+        match user.to_stored().len() > USER_BYTES_MAX {
+            true => Err(error_at(arguments.len().saturating_sub(1), too_large)),
+            false => Ok(user),
+        }
+    }
+
+    fn apply(&mut self, rule: &[u8], rules_left: &mut usize) -> Result<(), Cause> {
+        let parse_hash = |text| PasswordHash::from_hex(text).ok_or(Cause::BadHash);
+        *rules_left = rules_left.checked_sub(1).ok_or(TOO_MANY_RULES)?;
+        match rule {
+            [] => {}
+            _ if is(rule, "on") => self.is_enabled = true,
+            _ if is(rule, "off") => self.is_enabled = false,
+            _ if is(rule, "skip-sanitize-payload") => self.skips_sanitizing = true,
+            _ if is(rule, "sanitize-payload") => self.skips_sanitizing = false,
+            _ if is(rule, "nopass") || is(rule, "resetpass") => {
+                self.is_nopass = is(rule, "nopass");
+                self.passwords.clear();
+            }
+            _ if is(rule, "clearselectors") => self.selectors.clear(),
+            _ if is(rule, "reset") => *self = User::new(&self.name),
+            [b'>', password @ ..] => self.add_password(PasswordHash::of(password))?,
+            [b'#', hash @ ..] => self.add_password(parse_hash(hash)?)?,
+            [b'<', password @ ..] => self.remove_password(PasswordHash::of(password))?,
+            [b'!', hash @ ..] => self.remove_password(parse_hash(hash)?)?,
+            [b'(', inside @ .., b')'] => {
+                if self.selectors.len() >= SELECTORS_MAX {
+                    return Err(Cause::Limit(SELECTORS_MAX, "selectors for a user"));
+                }
+                let rules = resp::split_words(inside).map_err(|_| Cause::Syntax)?;
+                *rules_left = rules_left.checked_sub(rules.len()).ok_or(TOO_MANY_RULES)?;
+                let mut selector = Selector::new();
+                rules.iter().try_for_each(|rule| selector.apply(rule))?;
+                self.selectors.push(selector);
+            }
+            _ => self.root.apply(rule)?,
+        }
+        Ok(())
+    }
+
+    fn add_password(&mut self, hash: PasswordHash) -> Result<(), Cause> {
+        self.is_nopass = false;
+        if !self.passwords.iter().any(|it| it.is_same(&hash)) {
+            self.passwords.push(hash);
+        }
+        match self.passwords.len() > PASSWORDS_MAX {
+            true => Err(Cause::Limit(PASSWORDS_MAX, "passwords for a user")),
+            false => Ok(()),
+        }
+    }
+
+    fn remove_password(&mut self, hash: PasswordHash) -> Result<(), Cause> {
+        let position = self.passwords.iter().position(|it| it.is_same(&hash));
+        self.passwords.remove(position.ok_or(Cause::NoSuchPassword)?);
+        Ok(())
+    }
+
+    /// Returns the user's name.
+    pub fn name(&self) -> &Bytes {
+        &self.name
+    }
+
+    /// Returns whether connections can authenticate as this user. As in Redis, disabling a user
+    /// does not affect the connections that have authenticated already.
+    pub fn is_enabled(&self) -> bool {
+        self.is_enabled
+    }
+
+    /// Returns whether every password is accepted.
+    pub fn is_nopass(&self) -> bool {
+        self.is_nopass
+    }
+
+    /// Returns whether the rules outside of parentheses allow every command, key and channel, so
+    /// that no check can fail.
+    pub fn is_unrestricted(&self) -> bool {
+        self.root.is_unrestricted()
+    }
+
+    /// Returns whether AUTH with this password succeeds: the user is enabled, and has the password
+    /// or needs none. The time does not depend on the hash.
+    pub fn accepts(&self, password: &PasswordHash) -> bool {
+        (password.is_among(&self.passwords) | self.is_nopass) & self.is_enabled
+    }
+
+    /// Checks the command, keys and channels of a call, whose arity must be valid. It allocates
+    /// nothing for a call that is allowed.
+    pub fn check(&self, call: &Resolved) -> Result<(), Denial> {
+        let (index, spec, args) = (call.stats_index(), call.spec(), call.args());
+        let mut budget = Budget::new();
+        let Err(mut furthest) = self.root.check(index, spec, args, &mut budget) else {
+            return Ok(());
+        };
+        for selector in &self.selectors {
+            if budget.is_spent() {
+                break;
+            }
+            let Err(refusal) = selector.check(index, spec, args, &mut budget) else {
+                return Ok(());
+            };
+            if (refusal.reason, refusal.position) > (furthest.reason, furthest.position) {
+                furthest = refusal;
+            }
+        }
+        Err(self.denial(furthest, &budget))
+    }
+
+    #[cold]
+    fn denial(&self, refusal: Refusal, budget: &Budget) -> Denial {
+        let Refusal { reason, object, detail, .. } = refusal;
+        let star: &[u8] = if detail.is_some() { b"*" } else { b"" };
+        let ran_out = budget.is_spent() && reason != DenialReason::Command;
+        Denial {
+            reason,
+            object: [object, star].concat().into(),
+            user: self.name.clone(),
+            detail: if ran_out { Some(Detail::TooManySteps) } else { detail },
+        }
+    }
+
+    /// Returns the reply of ACL DRYRUN for `args`, which begin with the command's name.
+    pub fn dry_run(&self, args: &[Bytes]) -> Reply {
+        let is_known = |call: &Resolved| call.spec().more.subcommands.is_empty() || args.len() == 1;
+        let Some(call) = Resolved::find(args).filter(is_known) else {
+            let name = args.first().map(|name| shown(name)).unwrap_or_default();
+            return Reply::error(format!("ERR Command '{name}' not found"));
+        };
+        if call.spec().check_arity(args).is_err() {
+            return wrong_arity(call.spec().name);
+        }
+        self.check(&call).map_or_else(|denial| denial.dry_run_reply(), |()| Reply::OK)
+    }
+
+    /// Returns whether some selector allows a channel, or a pattern as PSUBSCRIBE takes it.
+    pub fn may_use_channel(&self, channel: &[u8], is_pattern: bool) -> bool {
+        let mut budget = Budget::new();
+        self.all_selectors().any(|it| it.allows_channel(channel, is_pattern, &mut budget))
+    }
+
+    /// Returns whether some selector grants read permission on a key.
+    pub fn may_read_key(&self, key: &[u8]) -> bool {
+        let mut budget = Budget::new();
+        self.all_selectors().any(|it| it.keys.allow(key, Permission::READ, &mut budget))
+    }
+
+    /// Returns whether some selector grants read permission on all keys.
+    pub fn may_read_all_keys(&self) -> bool {
+        let mut budget = Budget::new();
+        self.all_selectors().any(|it| it.keys.allow_prefix(b"", Permission::READ, &mut budget))
+    }
+
+    pub(super) fn all_selectors(&self) -> impl Iterator<Item = &Selector> {
+        std::iter::once(&self.root).chain(&self.selectors)
+    }
+
+    /// Returns the user's rules as ACL LIST shows them after `user NAME `.
+    pub fn describe(&self) -> Bytes {
+        let mut words: Vec<Bytes> = self.flags().map(Bytes::from).collect();
+        words.extend(self.passwords.iter().map(|hash| Bytes::from(format!("#{hash}"))));
+        words.extend(self.root.rules(false));
+        for selector in &self.selectors {
+            words.push([b"(", &selector.rules(false).join(&b' ')[..], b")"].concat().into());
+        }
+        words.join(&b' ').into()
+    }
+
+    /// Returns the user's whole line in ACL LIST.
+    pub fn list_line(&self) -> Bytes {
+        [b"user ", &self.name[..], b" ", &self.describe()].concat().into()
+    }
+
+    /// Returns the reply of ACL GETUSER.
+    pub fn getuser_reply(&self) -> Reply {
+        let passwords = self.passwords.iter().map(|hash| Reply::bulk(hash.to_string()));
+        let mut fields = vec![
+            (Reply::bulk("flags"), Reply::Set(self.flags().map(Reply::bulk).collect())),
+            (Reply::bulk("passwords"), Reply::Array(passwords.collect())),
+        ];
+        fields.extend(self.root.fields());
+        let selectors = self.selectors.iter().map(|selector| Reply::Map(selector.fields()));
+        fields.push((Reply::bulk("selectors"), Reply::Array(selectors.collect())));
+        Reply::Map(fields)
+    }
+
+    fn flags(&self) -> impl Iterator<Item = &'static str> + use<> {
+        let state = if self.is_enabled { "on" } else { "off" };
+        let payload =
+            if self.skips_sanitizing { "skip-sanitize-payload" } else { "sanitize-payload" };
+        [Some(state), self.is_nopass.then_some("nopass"), Some(payload)].into_iter().flatten()
+    }
+}
+
+const TOO_MANY_RULES: Cause = Cause::Limit(RULES_MAX, "rules in one call");
