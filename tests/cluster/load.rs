@@ -133,14 +133,14 @@ impl Written {
 
     /// Returns the acknowledged writes per second between `from` and `until`.
     pub fn per_second(&self, from: Instant, until: Instant) -> f64 {
-        let count = self.times.iter().filter(|at| (from..until).contains(at)).count();
+        let count = self.times.iter().filter(|&at| (from..until).contains(at)).count();
         count as f64 / (until - from).as_secs_f64()
     }
 
     /// Counts the writes between `from` and `until` that were refused or whose outcome is unknown.
     pub fn not_acknowledged(&self, from: Instant, until: Instant) -> usize {
         let refused = self.refused.iter().map(|(at, _)| at);
-        refused.chain(&self.unknown).filter(|at| (from..until).contains(at)).count()
+        refused.chain(&self.unknown).filter(|&at| (from..until).contains(at)).count()
     }
 
     /// Checks that every acknowledged write has its value, that no refused write was applied, and
