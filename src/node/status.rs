@@ -97,6 +97,9 @@ pub struct Status {
     /// The microseconds since the last message from the leader; 0 if this node leads or knows no
     /// leader.
     pub leader_silent_us: u64,
+    /// Whether this node follows a leader and has applied the entries that were chosen while it was
+    /// stopped or cut off.
+    pub has_caught_up: bool,
     /// The progress of a planned leadership transfer, such as FAILOVER.
     pub handover: HandOverState,
     /// The highest ballot that this node has promised.

@@ -27,6 +27,8 @@ pub(super) struct FollowerState {
     granted_to: Ballot,
     /// The leader is considered alive until this time.
     heard_until_us: u64,
+    /// The chosen index in the leader's first heartbeat since this node last had no leader.
+    pub chosen_at_contact: Option<Index>,
     snapshot_asked_until_us: u64,
     /// A ballot whose leader has released its lease. Late messages under it are ignored.
     released: Ballot,
@@ -78,6 +80,9 @@ impl Replica {
         self.role = Role::Follower;
         if self.following.ballot != ballot {
             self.following.start(ballot);
+        }
+        if self.following.leader(self.now_us).is_none() {
+            self.following.chosen_at_contact = None;
         }
         let lease_us = self.settings.lease_us;
         self.following.heard_until_us = self.now_us + lease_us;
@@ -223,6 +228,7 @@ impl Replica {
         if !self.follow(from, ballot) {
             return;
         }
+        self.following.chosen_at_contact.get_or_insert(chosen);
         self.advance_chosen(chosen.min(self.following.matched));
         // Every leader's log holds all chosen entries, so a shorter log is a conflict. The
         // exception is a delayed heartbeat that was sent before the leader's own entries were

@@ -474,6 +474,14 @@ impl Replica {
         }
     }
 
+    /// Returns the index up to which entries were chosen when this node's present contact with the
+    /// leader began, or `None` if it follows no live leader.
+    pub fn chosen_at_contact(&self) -> Option<Index> {
+        let follows =
+            matches!(self.role, Role::Follower) && self.following.leader(self.now_us).is_some();
+        self.following.chosen_at_contact.filter(|_| follows)
+    }
+
     /// Returns the microseconds since the leader's last message, or 0 if this node follows no live
     /// leader.
     pub fn leader_silent_us(&self) -> u64 {

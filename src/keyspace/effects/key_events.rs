@@ -145,6 +145,11 @@ pub struct KeyEvent {
 }
 
 impl KeyEvent {
+    /// Returns the key's name.
+    pub fn key(&self) -> &[u8] {
+        &self.key
+    }
+
     /// Returns the messages for this node's subscribers, in order.
     pub fn messages(&self) -> impl Iterator<Item = ChannelMessage> {
         let KeyEvent { db, event, key, classes } = self;

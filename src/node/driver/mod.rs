@@ -170,6 +170,7 @@ impl Driver {
             stamp_floor: Default::default(),
             master: None,
             leader_silent_us: 0,
+            has_caught_up: false,
             handover: HandOverState::None,
             ballot: Ballot::ZERO,
             incarnation: settings.incarnation,

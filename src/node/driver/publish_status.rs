@@ -163,6 +163,8 @@ impl Driver {
             stamp_floor: self.clock.floor(self.now_us),
             master: self.master(),
             leader_silent_us: self.replica.leader_silent_us(),
+            has_caught_up: (self.replica.chosen_at_contact())
+                .is_some_and(|chosen| self.applied.index >= chosen),
             handover: self.hand_over_state(),
             ballot: self.replica.state().promised,
             incarnation: self.settings.incarnation,

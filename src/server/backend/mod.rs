@@ -48,6 +48,12 @@ pub trait Backend: Send + Sync {
     /// very recently.
     fn follows(&self) -> Result<(), ClientRefusal>;
 
+    /// Returns whether this node is the master, or follows a leader and has applied the entries
+    /// that were chosen while it was stopped or cut off.
+    fn is_up_to_date(&self) -> bool {
+        self.follows().is_ok()
+    }
+
     /// Checks cheaply whether a write can succeed. The proposal may still be refused.
     fn may_write(&self) -> Result<(), ClientRefusal>;
 

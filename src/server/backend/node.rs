@@ -183,6 +183,10 @@ impl Backend for NodeBackend {
         }
     }
 
+    fn is_up_to_date(&self) -> bool {
+        self.lease(u64::MAX).is_ok() || self.handle.status().is_some_and(|it| it.has_caught_up)
+    }
+
     fn may_write(&self) -> Result<(), ClientRefusal> {
         self.handle.may_write().map_err(ClientRefusal::from)
     }
