@@ -16,7 +16,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail};
 use clap::Args;
 
+use super::client::{ClientArgs, ClientError, Connector, ServerUrl};
 use super::status::query::Report;
+use crate::server::NodeInfo;
 
 mod fill;
 mod load;
@@ -33,8 +35,9 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(5);
 /// Arguments of `arakoon bench`.
 #[derive(Args, Debug, Clone)]
 pub struct BenchArgs {
-    /// The address of any node of the cluster, or of a Redis server.
-    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:4000")]
+    /// Any node of the cluster, or a Redis server: HOST:PORT, or a redis:// or rediss:// URL. The
+    /// URL may end in the number of a database.
+    #[arg(long, short_alias = 'u', value_name = "SERVER", default_value = "127.0.0.1:4000")]
     pub connect: String,
     /// The number of concurrent connections.
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=10_000))]
@@ -74,6 +77,9 @@ pub struct BenchArgs {
     /// Print the result as one JSON object.
     #[arg(long)]
     pub json: bool,
+    /// The credentials and TLS settings.
+    #[command(flatten)]
+    pub client: ClientArgs,
 }
 
 /// The results of one run.
@@ -85,7 +91,7 @@ pub struct Outcome {
     /// The longest time without an acknowledged write, or `None` if the workload has no writes.
     pub write_gap_max: Option<Duration>,
     /// The number of failed commands by the first word of the error. Lost connections count as
-    /// `closed` or `timeout`.
+    /// `closed` or `timeout`, and connections whose login or TLS handshake failed as `refused`.
     pub errors: BTreeMap<String, u64>,
 }
 
@@ -94,7 +100,10 @@ pub fn run(args: &BenchArgs) -> anyhow::Result<ExitCode> {
     if args.value_size > 16 * 1024 * 1024 {
         bail!("--value-size {}: the maximum is 16 MiB", args.value_size);
     }
-    let addresses = find_addresses(&args.connect)?;
+    let url = ServerUrl::parse(&args.connect).context("--connect")?;
+    let connector = args.client.for_url(&url)?;
+    let addresses = find_addresses(&connector, &url.address)?;
+    let shared = Shared::new(connector.in_database(url.database), addresses, args.threads.into());
     let mut runtime = if args.threads == 1 {
         tokio::runtime::Builder::new_current_thread()
     } else {
@@ -105,7 +114,7 @@ pub fn run(args: &BenchArgs) -> anyhow::Result<ExitCode> {
         .enable_all()
         .build()
         .context("cannot start the load generator")?;
-    let outcome = runtime.block_on(measure(args, addresses))?;
+    let outcome = runtime.block_on(measure(args, Arc::new(shared)))?;
     super::print(&if args.json {
         format!("{:#}\n", summary::json(args, &outcome))
     } else {
@@ -117,9 +126,14 @@ pub fn run(args: &BenchArgs) -> anyhow::Result<ExitCode> {
 
 /// Returns the addresses to connect to, with the master first. For a server other than Arakoon this
 /// is only `connect`.
-fn find_addresses(connect: &str) -> anyhow::Result<Vec<String>> {
-    let Report { status, .. } = Report::fetch(connect, REPLY_TIMEOUT)
-        .with_context(|| format!("cannot reach {connect}; check that the server is running"))?;
+fn find_addresses(connector: &Connector, connect: &str) -> anyhow::Result<Vec<String>> {
+    let status = match Report::fetch(connector, connect, REPLY_TIMEOUT) {
+        Ok(report) => report.status,
+        // A user that may not run INFO finds the master through redirects.
+        Err(ClientError::Refused(why)) if why.starts_with("NOPERM") => NodeInfo::default(),
+        Err(error @ ClientError::Refused(_)) => bail!("cannot use {connect}: {error}"),
+        Err(error) => bail!("cannot reach {connect}; check that the server is running: {error}"),
+    };
     let master = status.master_address.clone().filter(|_| !status.is_master());
     let mut addresses: Vec<String> = master.into_iter().chain([connect.to_owned()]).collect();
     addresses.extend(status.members.into_iter().map(|member| member.client));
@@ -128,8 +142,7 @@ fn find_addresses(connect: &str) -> anyhow::Result<Vec<String>> {
     Ok(addresses)
 }
 
-async fn measure(args: &BenchArgs, addresses: Vec<String>) -> anyhow::Result<Outcome> {
-    let shared = Arc::new(Shared::new(addresses, usize::from(args.threads)));
+async fn measure(args: &BenchArgs, shared: Arc<Shared>) -> anyhow::Result<Outcome> {
     if args.mix.reads() && !args.no_fill {
         print_progress(&format!("filling {} keys ...", args.keys));
         fill::fill(&shared, args).await?;
@@ -142,6 +155,9 @@ async fn measure(args: &BenchArgs, addresses: Vec<String>) -> anyhow::Result<Out
     show_progress(&plan, &shared).await;
     for client in clients {
         client.await.context("a client failed")?;
+    }
+    if let Some(refusal) = shared.first_refusal() {
+        print_progress(refusal);
     }
     let writes = args.mix.writes();
     Ok(Outcome {

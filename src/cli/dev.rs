@@ -16,6 +16,7 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 
 use super::background_writer::BackgroundWriter;
+use super::client::{ClientArgs, ClientError, Connector};
 use super::status::query::{self, Report};
 use super::{DevArgs, table};
 use crate::server::status::{MemberInfo, NodeState};
@@ -41,8 +42,8 @@ enum Event {
     /// A node wrote a line.
     Line { index: usize, line: String },
     /// The status of each node. It is sent once, when all nodes reply and one of them is the
-    /// master, or when the wait for a master times out.
-    Roles(Vec<Result<Report, String>>),
+    /// master, when all refuse the query, or when the wait for a master times out.
+    Roles(Vec<Result<Report, ClientError>>),
     /// Ctrl-C, SIGTERM or SIGHUP.
     Stop,
 }
@@ -52,6 +53,7 @@ pub fn run(args: &DevArgs, log: Option<&str>) -> anyhow::Result<ExitCode> {
     let (mut config, file) = layout::prepare(args)?;
     config.cluster.redis_cluster &= !args.no_redis_cluster;
     let members = query::config_members(&config);
+    let connector = ClientArgs::default().for_config(&config)?;
     let (sender, events) = mpsc::channel();
     watch_signals(sender.clone())?;
 
@@ -59,7 +61,7 @@ pub fn run(args: &DevArgs, log: Option<&str>) -> anyhow::Result<ExitCode> {
     for (index, output) in children.take_outputs() {
         forward_lines(index, output, sender.clone());
     }
-    watch_roles(members.clone(), sender);
+    watch_roles(connector, members.clone(), sender);
     let directories = config.nodes.iter().map(|node| node.dir.display().to_string()).collect();
     // A paused terminal or a pager must not block signal handling.
     let stdout =
@@ -164,11 +166,12 @@ impl Dev {
         }
     }
 
-    fn show_table(&mut self, roles: &[Result<Report, String>], children: &Children) {
+    fn show_table(&mut self, roles: &[Result<Report, ClientError>], children: &Children) {
         let mut rows = Vec::new();
         for (index, member) in self.members.iter().enumerate() {
             let role = match &roles[index] {
                 Ok(report) => report.status.state.as_ref().map_or("", NodeState::name).to_string(),
+                Err(ClientError::Refused(_)) => "refused".to_string(),
                 Err(_) => "unreachable".to_string(),
             };
             rows.push(vec![
@@ -184,7 +187,9 @@ impl Dev {
             .iter()
             .position(|role| role.as_ref().is_ok_and(|report| report.status.is_master()))
             .map(|index| self.members[index].client.clone());
-        if master.is_none() {
+        if let Some(Err(why)) = roles.iter().find(|role| is_refused(role)) {
+            self.print_line(&format!("The nodes refuse to report their roles: {why}"));
+        } else if master.is_none() {
             self.print_line(&format!(
                 "No master after {}s; see the log lines.",
                 MASTER_WITHIN.as_secs()
@@ -232,6 +237,10 @@ impl Dev {
     }
 }
 
+fn is_refused(role: &Result<Report, ClientError>) -> bool {
+    matches!(role, Err(ClientError::Refused(_)))
+}
+
 fn port_of(address: &str) -> &str {
     address.rsplit_once(':').map_or(address, |(_, port)| port)
 }
@@ -251,14 +260,17 @@ fn forward_lines(index: usize, output: Box<dyn Read + Send>, events: Sender<Even
 }
 
 /// Polls for a master on another thread, so that signals and exits are handled meanwhile.
-fn watch_roles(members: Vec<MemberInfo>, events: Sender<Event>) {
+fn watch_roles(connector: Connector, members: Vec<MemberInfo>, events: Sender<Event>) {
     std::thread::spawn(move || {
         let deadline = Instant::now() + MASTER_WITHIN;
         loop {
-            let roles = query::fetch_all(&members);
+            let roles = query::fetch_all(&connector, &members, query::REPLY_TIMEOUT);
             let has_master = roles.iter().flatten().any(|role| role.status.is_master());
             let all_reply = roles.iter().all(Result::is_ok);
-            if (has_master && all_reply) || Instant::now() >= deadline {
+            if (has_master && all_reply)
+                || roles.iter().all(is_refused)
+                || Instant::now() >= deadline
+            {
                 // The receiver is gone if the cluster was stopped meanwhile.
                 let _ = events.send(Event::Roles(roles));
                 return;

@@ -12,6 +12,7 @@ use anyhow::Context;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand};
 
+use self::client::{ClientArgs, mask_credentials};
 use crate::config::refuse_shell_expansion;
 
 mod allocator;
@@ -42,6 +43,7 @@ Examples:
   Check the cluster (exits with 0 only if it has a master and a quorum):
     arakoon status --config cluster.toml
     arakoon status --connect 127.0.0.1:4000 --json
+    arakoon status --connect rediss://db1:4000 --cacert ca.crt --user ops --pass-file ops.txt
 
   Measure throughput and latency:
     arakoon bench --connect 127.0.0.1:4000 --clients 50 --mix set=50,get=50
@@ -141,6 +143,9 @@ pub struct RecoverArgs {
     /// Perform the recovery. Without this flag, only report what would be lost.
     #[arg(long)]
     pub yes: bool,
+    /// How to query the other nodes.
+    #[command(flatten)]
+    pub client: ClientArgs,
 }
 
 /// Arguments of `arakoon dev`.
@@ -166,11 +171,12 @@ pub struct DevArgs {
 #[derive(Args, Debug)]
 #[group(required = true, multiple = false, id = "target")]
 pub struct StatusTarget {
-    /// The cluster's config file.
+    /// The cluster's config file. Its TLS settings and its password are used too.
     #[arg(long, value_name = "FILE", value_parser = path_parser())]
     pub config: Option<PathBuf>,
-    /// The client address of any node. The other nodes are discovered from it.
-    #[arg(long, value_name = "HOST:PORT")]
+    /// Any node, as HOST:PORT or as a redis:// or rediss:// URL. The other nodes are discovered
+    /// from it.
+    #[arg(long, short_alias = 'u', value_name = "SERVER")]
     pub connect: Option<String>,
 }
 
@@ -183,11 +189,14 @@ pub struct StatusArgs {
     /// Print the status as one JSON object.
     #[arg(long)]
     pub json: bool,
+    /// The credentials and TLS settings.
+    #[command(flatten)]
+    pub client: ClientArgs,
 }
 
 /// Runs the program.
 pub fn main() -> ExitCode {
-    let program = Program::parse();
+    let program = Program::try_parse().unwrap_or_else(|error| exit_with_usage(&error));
     if matches!(program.command, Command::Serve(_)) {
         allocator::keep_freed_memory();
     }
@@ -203,11 +212,28 @@ pub fn main() -> ExitCode {
         Command::Bench(args) => bench::run(&args),
     };
     let code = result.unwrap_or_else(|error| {
-        logging::write_final_message(&format!("arakoon: {}", one_line(&error)));
+        logging::write_final_message(&format!("arakoon: {}", masked(&one_line(&error))));
         ExitCode::FAILURE
     });
     logging::finish();
     code
+}
+
+/// Prints an error in the arguments, or the help text, and exits.
+fn exit_with_usage(error: &clap::Error) -> ! {
+    let text = error.to_string();
+    let masked = masked(&text);
+    if masked == text {
+        error.exit();
+    }
+    // The process exits anyway if stderr is closed.
+    let _ = std::io::stderr().write_all(masked.as_bytes());
+    std::process::exit(error.exit_code())
+}
+
+/// Masks the credentials in a message that quotes a URL which was passed in the wrong place.
+fn masked(message: &str) -> String {
+    mask_credentials(message, std::env::args_os().map(|it| it.to_string_lossy().into_owned()))
 }
 
 /// Formats an error with its causes. A cause that an outer message already includes is not

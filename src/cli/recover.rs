@@ -10,6 +10,7 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use anyhow::{Context, bail};
 
+use super::client::{ClientError, Connector};
 use super::status::query;
 use super::{RecoverArgs, print};
 use crate::config::Config;
@@ -23,6 +24,9 @@ use crate::server::startup::survivors::{self, Others};
 use crate::server::startup::{ClusterIdentity, ServerOptions, data_directory, open};
 use crate::transaction_log;
 
+/// How long a node may take to accept the connection and reply. It is long, so that a busy node is
+/// not taken for a lost one.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often progress is logged.
 const PROGRESS_EVERY: Duration = Duration::from_secs(2);
 /// The last second that RFC 3339 can express, in ms since the epoch.
@@ -41,8 +45,8 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
             args.config.display()
         );
     }
-    let reports = query_all(config);
-    let no_master = survivors::refuse_master(config, &reports);
+    let (reports, all_known) = query_all(&args.client.for_config(config)?, config, args);
+    let no_master = survivors::refuse_master(config, &reports).and(all_known);
     let dir = &options.node().dir;
     let disk: Arc<dyn Disk> = Arc::new(RealDisk);
     let no_data = || format!("{}: this directory has no data to recover", dir.display());
@@ -54,8 +58,8 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
         Ok(((lock, usable), own.with_context(no_data)?))
     });
     if let (Err(_), Ok((_, own))) = (&no_master, &surveyed) {
-        // A master is running, so recovery is refused. Still show where this node's log ends, so
-        // that the operator can assess an old node that has reappeared after a recovery.
+        // A master may be running, so recovery is refused. Still show where this node's log ends,
+        // so that the operator can assess an old node that has reappeared after a recovery.
         print(&describe(name, own))?;
     }
     no_master?;
@@ -107,10 +111,37 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Queries every node of the config. The result is `None` for an unreachable node.
-fn query_all(config: &Config) -> Vec<Option<NodeInfo>> {
-    let reports = query::fetch_all(&query::config_members(config));
-    reports.into_iter().map(|report| report.ok().map(|report| report.status)).collect()
+/// Queries every node of the config. Returns each node's status, or `None` if it gave none, and an
+/// error if such a node may be running.
+fn query_all(
+    connector: &Connector,
+    config: &Config,
+    args: &RecoverArgs,
+) -> (Vec<Option<NodeInfo>>, anyhow::Result<()>) {
+    let reports = query::fetch_all(connector, &query::config_members(config), REPLY_TIMEOUT);
+    let all_known = config.nodes.iter().zip(&reports).try_for_each(|(node, report)| {
+        let (name, address) = (&node.name, node.advertised());
+        // The lock on its directory shows whether the node to recover is running.
+        let is_given_up = *name == args.node || args.without.contains(name);
+        let Err(cause) = report else { return Ok(()) };
+        let advice = match cause {
+            ClientError::Unreachable(_) => return Ok(()),
+            ClientError::Closed if is_given_up => return Ok(()),
+            ClientError::Closed => {
+                format!(". If that is a proxy and {name} is lost, add --without {name}")
+            }
+            ClientError::Silent(_) => {
+                ". Try again, or stop the process that listens there".to_owned()
+            }
+            _ => String::new(),
+        };
+        bail!(
+            "{name} accepts connections at {address}, so its cluster may still be running, but it \
+             cannot be queried: {cause}{advice}. Nothing was changed"
+        )
+    });
+    let statuses = reports.into_iter().map(|report| Some(report.ok()?.status));
+    (statuses.collect(), all_known)
 }
 
 fn describe(name: &str, own: &Survivor) -> String {

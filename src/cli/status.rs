@@ -12,6 +12,7 @@ use anyhow::{Context, bail};
 use serde_json::{Map, Value, json};
 
 use self::query::Report;
+use super::client::{ClientError, Connector, ServerUrl};
 use super::{StatusArgs, table};
 use crate::config::Config;
 use crate::server::status::{MemberInfo, NodeInfo, NodeState};
@@ -27,10 +28,10 @@ last log entries that it has stored, knows to be committed, and has applied. LAG
 entries that it has yet to apply. LEASE is the time left until the master must renew its lease.
 ";
 
-/// A member with the status that it reported, or with the reason why it is unreachable.
+/// A member with the status that it reported, or with the reason why it gave none.
 struct QueriedNode {
     member: MemberInfo,
-    report: Result<Report, String>,
+    report: Result<Report, ClientError>,
 }
 
 impl QueriedNode {
@@ -47,12 +48,19 @@ struct ClusterStatus {
 /// Prints the status. The exit code indicates success only if there is a master with a quorum and
 /// no node reports that its data differs from another node's.
 pub fn run(args: &StatusArgs) -> anyhow::Result<ExitCode> {
-    let members = match (&args.target.config, &args.target.connect) {
-        (Some(file), _) => query::config_members(&Config::load(file)?),
-        (None, Some(address)) => members_from(address)?,
+    let (members, connector) = match (&args.target.config, &args.target.connect) {
+        (Some(file), _) => {
+            let config = Config::load(file)?;
+            (query::config_members(&config), args.client.for_config(&config)?)
+        }
+        (None, Some(server)) => {
+            let url = ServerUrl::parse(server).context("--connect")?;
+            let connector = args.client.for_url(&url)?;
+            (members_from(&connector, &url.address)?, connector)
+        }
         (None, None) => bail!("pass --config FILE or --connect HOST:PORT"),
     };
-    let reports = query::fetch_all(&members);
+    let reports = query::fetch_all(&connector, &members, query::REPLY_TIMEOUT);
     let nodes = members.into_iter().zip(reports);
     let nodes = nodes.map(|(member, report)| QueriedNode { member, report }).collect();
     let status = ClusterStatus { nodes };
@@ -65,8 +73,8 @@ pub fn run(args: &StatusArgs) -> anyhow::Result<ExitCode> {
 }
 
 /// Asks one node for the members of its cluster.
-fn members_from(address: &str) -> anyhow::Result<Vec<MemberInfo>> {
-    let report = Report::fetch(address, query::REPLY_TIMEOUT)
+fn members_from(connector: &Connector, address: &str) -> anyhow::Result<Vec<MemberInfo>> {
+    let report = Report::fetch(connector, address, query::REPLY_TIMEOUT)
         .with_context(|| format!("cannot get the cluster's members from {address}"))?;
     let NodeInfo { state, name, members, .. } = report.status;
     if state.is_none() {
@@ -112,7 +120,12 @@ impl ClusterStatus {
     fn to_text(&self) -> String {
         let rows: Vec<Vec<String>> = self.nodes.iter().map(|node| self.row(node)).collect();
         let mut text = table::render(&HEADING, &rows);
+        let is_refused = |node: &QueriedNode| matches!(node.report, Err(ClientError::Refused(_)));
         text += &match self.master() {
+            None if self.nodes.iter().any(is_refused) => {
+                "\nThe master is unknown, because nodes refused the query; see their notes.\n"
+                    .to_owned()
+            }
             None => {
                 "\nNo master: clients get CLUSTERDOWN until a majority of the nodes elects one.\n"
                     .to_owned()
@@ -134,7 +147,8 @@ impl ClusterStatus {
     fn row(&self, node: &QueriedNode) -> Vec<String> {
         let unknown = || "-".to_owned();
         let (role, note) = match &node.report {
-            Err(error) => ("unreachable", error.clone()),
+            Err(error @ ClientError::Refused(_)) => ("refused", error.to_string()),
+            Err(error) => ("unreachable", error.to_string()),
             Ok(Report { status, .. }) => {
                 (status.state.as_ref().map_or("-", NodeState::name), note(status))
             }
@@ -162,6 +176,7 @@ impl ClusterStatus {
             let MemberInfo { name, client, .. } = &node.member;
             match &node.report {
                 Err(error) => {
+                    let error = error.to_string();
                     json!({ "name": name, "client": client, "reachable": false, "error": error })
                 }
                 Ok(report) => json!({
@@ -234,7 +249,7 @@ mod tests {
                 client: format!("{name}:4000"),
                 peer: String::new(),
             },
-            report: report.map(Report::parse).map_err(str::to_owned),
+            report: report.map(Report::parse).map_err(|text| ClientError::Other(text.to_owned())),
         };
         let master = format!(
             "part:master\nballot:2.n1\nlast_index:12\nchosen_index:11\napplied_index:11\n\

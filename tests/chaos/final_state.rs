@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
-use arakoon::cli::client::Client;
 use resp::Reply;
+use test_support::Client;
 
 use crate::checker::consumers::{FinalStream, GROUP, STREAM, entries_of, id_of};
 use crate::checker::operation::{QueueShape, queue_key, queue_shape};

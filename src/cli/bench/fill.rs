@@ -8,8 +8,9 @@ use resp::encode_request;
 use tokio::io::AsyncReadExt;
 use tokio::time::timeout;
 
-use super::load::{CONNECT_WITHIN, PAUSE_AFTER_ERROR, REPLY_TIMEOUT, Refusal, Shared};
+use super::load::{PAUSE_AFTER_ERROR, REPLY_TIMEOUT, Refusal, Shared};
 use super::{BenchArgs, mix, replies};
+use crate::cli::client::ClientError;
 use crate::net::Stream;
 
 /// The maximum number of keys in one MSET.
@@ -62,7 +63,7 @@ async fn write(
     request: &[u8],
 ) -> Result<(), Failure> {
     let (position, address) = shared.address();
-    let answer = timeout(REPLY_TIMEOUT, send(stream, &address, request)).await;
+    let answer = timeout(REPLY_TIMEOUT, send(shared, stream, &address, request)).await;
     let text = match answer.unwrap_or_else(|_| Err(Failure::Retryable("timed out".into()))) {
         Ok(None) => return Ok(()),
         Ok(Some(text)) => text,
@@ -71,7 +72,7 @@ async fn write(
             return Err(failure);
         }
     };
-    let message = format!("{address} replied {text}");
+    let message = format!("{address} replied {}", ClientError::from_reply(&text));
     match Refusal::of(&text) {
         Some(Refusal::Moved(master)) => shared.moved_to(&master),
         Some(Refusal::Retryable) => shared.switch_from(position),
@@ -82,6 +83,7 @@ async fn write(
 
 /// Sends a request. Returns the text of the reply if it is an error.
 async fn send(
+    shared: &Shared,
     stream: &mut Option<Stream>,
     address: &str,
     request: &[u8],
@@ -89,11 +91,10 @@ async fn send(
     let lost = |error: std::io::Error| Failure::Retryable(format!("{address}: {error}"));
     let stream = match stream {
         Some(stream) => stream,
-        None => {
-            let opened = timeout(CONNECT_WITHIN, Stream::connect(address)).await;
-            let opened = opened.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()));
-            stream.insert(opened.map_err(lost)?)
-        }
+        None => stream.insert(shared.connect(address).await.map_err(|error| match error {
+            ClientError::Refused(why) => Failure::Final(format!("{address}: {why}")),
+            error => Failure::Retryable(format!("{address}: {error}")),
+        })?),
     };
     stream.send(request).await.map_err(lost)?;
     let mut buffer = BytesMut::new();
@@ -121,6 +122,7 @@ mod tests {
 
     use super::super::load::tests::server;
     use super::*;
+    use crate::cli::client::Connector;
 
     #[derive(Parser)]
     struct Command {
@@ -130,7 +132,7 @@ mod tests {
 
     async fn fill_from(answer: String) -> anyhow::Result<()> {
         let args = Command::parse_from(["bench", "--keys", "120"]).args;
-        fill(&Shared::new(vec![server(answer).await], 1), &args).await
+        fill(&Shared::new(Connector::default(), vec![server(answer).await], 1), &args).await
     }
 
     #[tokio::test]
@@ -139,7 +141,9 @@ mod tests {
         fill_from(format!("-MOVED 1 {master}\r\n")).await.expect("the master accepts all keys");
         let args = Command::parse_from(["bench", "--keys", "120"]).args;
         let lost = server("-UNCERTAIN the master was lost\r\n".into()).await;
-        fill(&Shared::new(vec![lost, master], 1), &args).await.expect("the write is retried");
+        fill(&Shared::new(Connector::default(), vec![lost, master], 1), &args)
+            .await
+            .expect("the write is retried");
     }
 
     #[tokio::test]

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::pin::Pin;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
@@ -14,12 +15,13 @@ use tokio::time::Sleep;
 
 use super::mix::{self, Kind, Mix};
 use super::{BenchArgs, replies};
+use crate::cli::client::{ClientError, Connector};
 use crate::net::Stream;
 
 /// How long a client waits for the replies to a pipeline. It is longer than any timeout of the
 /// server.
 pub(super) const REPLY_TIMEOUT: Duration = Duration::from_secs(10);
-pub(super) const CONNECT_WITHIN: Duration = Duration::from_secs(1);
+const CONNECT_WITHIN: Duration = Duration::from_secs(1);
 /// The pause after a retryable error, so that errors do not dominate the load.
 pub(super) const PAUSE_AFTER_ERROR: Duration = Duration::from_millis(5);
 /// The size of the read buffer.
@@ -105,12 +107,15 @@ impl Totals {
 
 /// The state that the clients share with each other and with the progress display.
 pub struct Shared {
+    connector: Connector,
     addresses: Mutex<Vec<String>>,
     /// The index of the address to connect to.
     current: AtomicUsize,
     /// The number of commands that succeeded, including the warm-up.
     pub answered: AtomicU64,
     errors: Mutex<BTreeMap<String, u64>>,
+    /// The first error that concerned credentials, permissions or TLS, with advice.
+    first_refusal: OnceLock<String>,
     /// One set of histograms per thread. A set per client would cost a megabyte for each client.
     totals: Vec<Mutex<Totals>>,
     started: Instant,
@@ -121,10 +126,12 @@ pub struct Shared {
 impl Shared {
     /// Creates the state that the benchmark clients share. `addresses` lists the servers, with the
     /// likely master first.
-    pub fn new(addresses: Vec<String>, threads: usize) -> Shared {
+    pub fn new(connector: Connector, addresses: Vec<String>, threads: usize) -> Shared {
         assert!(!addresses.is_empty(), "a load needs a server");
         assert!(threads > 0, "a load needs a thread");
         Shared {
+            connector,
+            first_refusal: OnceLock::new(),
             addresses: Mutex::new(addresses),
             current: AtomicUsize::new(0),
             answered: AtomicU64::new(0),
@@ -139,6 +146,11 @@ impl Shared {
     /// Returns the number of errors so far, grouped by the first word of the error message.
     pub fn errors(&self) -> BTreeMap<String, u64> {
         self.errors.lock().clone()
+    }
+
+    /// Returns the first error that concerned credentials, permissions or TLS.
+    pub fn first_refusal(&self) -> Option<&str> {
+        self.first_refusal.get().map(String::as_str)
     }
 
     /// Returns the latencies of all clients.
@@ -163,6 +175,11 @@ impl Shared {
         let now_ns = ns(now);
         let last_ns = self.write_last_ns.swap(now_ns, Ordering::Relaxed).max(ns(plan.begin));
         self.write_gap_max_ns.fetch_max(now_ns.saturating_sub(last_ns), Ordering::Relaxed);
+    }
+
+    /// Opens a connection that is logged in and has the database selected.
+    pub(super) async fn connect(&self, address: &str) -> Result<Stream, ClientError> {
+        self.connector.connect_async(address, CONNECT_WITHIN, REPLY_TIMEOUT).await
     }
 
     pub(super) fn address(&self) -> (usize, String) {
@@ -286,14 +303,17 @@ struct Connection {
 impl Connection {
     async fn open(shared: &Shared) -> Option<Connection> {
         let (position, address) = shared.address();
-        let connect = tokio::time::timeout(CONNECT_WITHIN, Stream::connect(&address)).await;
-        match connect {
-            Ok(Ok(stream)) => {
+        match shared.connect(&address).await {
+            Ok(stream) => {
                 let buffer = BytesMut::with_capacity(READ_BYTES);
                 let overdue = Box::pin(tokio::time::sleep(REPLY_TIMEOUT));
                 Some(Connection { stream, position, buffer, overdue })
             }
-            _ => {
+            Err(error) => {
+                if let ClientError::Refused(why) | ClientError::Other(why) = error {
+                    shared.count_errors("refused", 1);
+                    shared.first_refusal.get_or_init(|| format!("{address}: {why}"));
+                }
                 shared.switch_from(position);
                 tokio::time::sleep(PAUSE_AFTER_ERROR).await;
                 None
@@ -376,6 +396,12 @@ async fn read_replies(
             let text = String::from_utf8_lossy(text);
             let word = text.split(' ').next().unwrap_or_default();
             round.shared.count_errors(word, 1);
+            if matches!(word, "NOAUTH" | "NOPERM") {
+                round
+                    .shared
+                    .first_refusal
+                    .get_or_init(|| ClientError::from_reply(&text).to_string());
+            }
             *refusal = Refusal::of(&text).or(refusal.take());
         }
         offset += reply.length;
@@ -445,7 +471,7 @@ pub(super) mod tests {
             begin,
             end: begin + Duration::from_millis(200),
         };
-        let shared = Arc::new(Shared::new(addresses, 1));
+        let shared = Arc::new(Shared::new(Connector::default(), addresses, 1));
         client(Arc::new(plan), shared.clone(), 0).await;
         Arc::into_inner(shared).expect("the only client is done")
     }

@@ -1,11 +1,10 @@
 //! Fetches the status of nodes with `INFO arakoon`, which every release supports.
 
-use std::io;
 use std::time::Duration;
 
 use resp::Reply;
 
-use crate::cli::client::Client;
+use crate::cli::client::{ClientError, Connector};
 use crate::config::{Config, NodeConfig};
 use crate::server::status::info_fields::{self, RawFields};
 use crate::server::status::{MemberInfo, NodeInfo};
@@ -24,14 +23,24 @@ pub struct Report {
 }
 
 impl Report {
-    /// Queries the node at `address`. The timeout covers both connecting and the reply.
-    pub fn fetch(address: &str, timeout: Duration) -> io::Result<Report> {
-        match Client::connect(address, timeout)?.call(&["INFO", "arakoon"])? {
+    /// Queries the node at `address`. The timeout covers connecting, logging in and the reply.
+    pub fn fetch(
+        connector: &Connector,
+        address: &str,
+        timeout: Duration,
+    ) -> Result<Report, ClientError> {
+        let mut client = connector.open(address, timeout)?;
+        // A node that does not know the users yet cannot check a login, but still replies to INFO.
+        let loading = match connector.log_in(&mut client) {
+            Err(loading @ ClientError::Loading(_)) => Some(loading),
+            result => result.map(|()| None)?,
+        };
+        match client.call(&["INFO", "arakoon"])? {
             Reply::Bulk(text) | Reply::Verbatim(_, text) => {
                 Ok(Report::parse(&String::from_utf8_lossy(&text)))
             }
-            Reply::Error(text) => Err(io::Error::other(text)),
-            other => Err(io::Error::other(format!("unexpected reply to INFO: {other:?}"))),
+            Reply::Error(text) => Err(loading.unwrap_or_else(|| connector.explain(&text))),
+            other => Err(ClientError::Other(format!("unexpected reply to INFO: {other:?}"))),
         }
     }
 
@@ -52,17 +61,13 @@ pub fn config_members(config: &Config) -> Vec<MemberInfo> {
     config.nodes.iter().map(member).collect()
 }
 
-/// Queries all members in parallel. Returns each one's report or error message, in the order of
-/// `members`.
-pub fn fetch_all(members: &[MemberInfo]) -> Vec<Result<Report, String>> {
-    let fetch = |member: &MemberInfo| {
-        Report::fetch(&member.client, REPLY_TIMEOUT).map_err(|error| match error.kind() {
-            io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut => {
-                format!("no answer within {}", humantime::format_duration(REPLY_TIMEOUT))
-            }
-            _ => error.to_string(),
-        })
-    };
+/// Queries all members in parallel. Returns each one's report or error, in the order of `members`.
+pub fn fetch_all(
+    connector: &Connector,
+    members: &[MemberInfo],
+    timeout: Duration,
+) -> Vec<Result<Report, ClientError>> {
+    let fetch = |member: &MemberInfo| Report::fetch(connector, &member.client, timeout);
     std::thread::scope(|scope| {
         let threads: Vec<_> = members.iter().map(|it| scope.spawn(move || fetch(it))).collect();
         let results = threads.into_iter().map(|thread| thread.join());

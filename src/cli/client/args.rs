@@ -1,0 +1,151 @@
+//! The options for credentials and TLS, and how they combine with a URL, the environment and a
+//! config file.
+
+use std::os::unix::ffi::OsStringExt;
+use std::path::PathBuf;
+
+use anyhow::{anyhow, bail};
+use clap::Args;
+
+use super::login::Login;
+use super::{Connector, Password, ServerUrl};
+use crate::cli::path_parser;
+use crate::config::{AuthConfig, Config, PasswordSource};
+use crate::net::{ClientTls, ClientTlsOptions};
+
+/// The environment variable from which redis-cli takes its password. It is not declared to clap,
+/// which would show its value in `--help`.
+const PASSWORD_VARIABLE: &str = "REDISCLI_AUTH";
+
+/// The options of every subcommand that connects to a server. They are named as in redis-cli.
+#[derive(Args, Clone, Debug, Default)]
+#[command(next_help_heading = "Credentials and TLS")]
+pub struct ClientArgs {
+    /// The user to log in as. Without it, a password logs in the user `default`.
+    #[arg(long, value_name = "NAME")]
+    pub user: Option<String>,
+    /// The password. Other users of this machine can see it in the process list, so prefer
+    /// --pass-file or the environment variable REDISCLI_AUTH.
+    #[arg(
+        long,
+        short = 'a',
+        alias = "password",
+        value_name = "PASSWORD",
+        allow_hyphen_values = true
+    )]
+    pub pass: Option<Password>,
+    /// A file that holds the password.
+    #[arg(
+        long,
+        alias = "password-file",
+        value_name = "FILE",
+        conflicts_with = "pass",
+        value_parser = path_parser()
+    )]
+    pub pass_file: Option<PathBuf>,
+    /// Connect with TLS. A rediss:// URL and each of the following options imply it.
+    #[arg(long)]
+    pub tls: bool,
+    /// The authority that signed the servers' certificates. Defaults to the one in --config, or
+    /// else to those that the system trusts.
+    #[arg(long, value_name = "FILE", value_parser = path_parser())]
+    pub cacert: Option<PathBuf>,
+    /// A client certificate to present.
+    #[arg(long, value_name = "FILE", value_parser = path_parser())]
+    pub cert: Option<PathBuf>,
+    /// The private key of --cert, if that file does not hold it.
+    #[arg(long, value_name = "FILE", requires = "cert", value_parser = path_parser())]
+    pub key: Option<PathBuf>,
+    /// The name that every server's certificate must have. Defaults to the server's host.
+    #[arg(long, value_name = "NAME")]
+    pub sni: Option<String>,
+    /// Accept any server certificate. Whoever intercepts the connection then gets the password.
+    #[arg(long, conflicts_with = "cacert")]
+    pub insecure: bool,
+}
+
+impl ClientArgs {
+    /// Returns the connector for the server at `url`, and for the other nodes of its cluster. It
+    /// selects no database.
+    pub fn for_url(&self, url: &ServerUrl) -> anyhow::Result<Connector> {
+        if self.user.is_some() && url.user.is_some() && self.user != url.user {
+            bail!("--user and the URL name different users; keep one of them");
+        }
+        if url.password.is_some() && (self.pass.is_some() || self.pass_file.is_some()) {
+            bail!(
+                "both the URL and an option give a password; keep one of them. In a URL, a user \
+                 without a password needs a colon, as in redis://USER:@HOST"
+            );
+        }
+        let in_url = url.password.clone().map(|it| (it, "the password in the URL".to_owned()));
+        let password = self.password_option()?.or(in_url).or_else(password_in_environment);
+        let uses_tls = self.asks_for_tls() || url.tls;
+        Ok(Connector {
+            tls: uses_tls.then(|| ClientTls::load(&self.tls_options())).transpose()?,
+            login: login(self.user.clone().or(url.user.clone()), password),
+            ..Connector::default()
+        })
+    }
+
+    /// Returns the connector for the nodes of `config`. The config supplies the settings that the
+    /// options and the environment leave open.
+    pub fn for_config(&self, config: &Config) -> anyhow::Result<Connector> {
+        let mut password = self.password_option()?.or_else(password_in_environment);
+        let mut password_problem = None;
+        // The config's password is that of `default`.
+        if password.is_none() && self.user.as_ref().is_none_or(|user| user == "default") {
+            match read_password(&config.auth) {
+                Ok(found) => password = found.map(|it| (it, "the password of [auth]".to_owned())),
+                Err(problem) => password_problem = Some(problem),
+            }
+        }
+        Ok(Connector {
+            tls: self.asks_for_tls().then(|| ClientTls::load(&self.tls_options())).transpose()?,
+            login: login(self.user.clone(), password),
+            password_problem,
+            database: 0,
+        })
+    }
+
+    fn password_option(&self) -> anyhow::Result<Option<(Password, String)>> {
+        let Some(file) = &self.pass_file else {
+            return Ok(self.pass.clone().map(|it| (it, "the password of --pass".to_owned())));
+        };
+        let source =
+            AuthConfig { password: Some(PasswordSource::File(file.clone())), users_file: None };
+        let password = read_password(&source)
+            .map_err(|why| anyhow!(why.replacen("password_file", "--pass-file", 1)))?;
+        Ok(password.map(|it| (it, format!("the password in {}", file.display()))))
+    }
+
+    fn asks_for_tls(&self) -> bool {
+        self.tls || self.tls_options() != ClientTlsOptions::default()
+    }
+
+    fn tls_options(&self) -> ClientTlsOptions {
+        ClientTlsOptions {
+            ca: self.cacert.clone(),
+            cert: self.cert.clone(),
+            key: self.key.clone(),
+            server_name: self.sni.clone(),
+            insecure: self.insecure,
+        }
+    }
+}
+
+fn read_password(auth: &AuthConfig) -> Result<Option<Password>, String> {
+    Ok(auth.read_password()?.map(|secret| Password::new(secret.expose())))
+}
+
+fn password_in_environment() -> Option<(Password, String)> {
+    let password = std::env::var_os(PASSWORD_VARIABLE).filter(|it| !it.is_empty())?;
+    Some((Password::new(password.into_vec()), format!("the password in {PASSWORD_VARIABLE}")))
+}
+
+/// Combines a user with a password and its source. A user without a password logs in with an empty
+/// one, which a `nopass` user accepts.
+fn login(user: Option<String>, password: Option<(Password, String)>) -> Option<Login> {
+    let empty = || user.is_some().then(|| (Password::default(), "an empty password".to_owned()));
+    let (password, source) = password.or_else(empty)?;
+    Some(Login { user, password, source })
+}

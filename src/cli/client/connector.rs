@@ -1,0 +1,125 @@
+//! Opens connections that are secured, logged in and in the right database.
+
+use std::io;
+use std::time::Duration;
+
+use bytes::BytesMut;
+use resp::{Reply, encode_request};
+use tokio::io::AsyncReadExt;
+use tokio::time::timeout;
+
+use super::connection::Replies;
+use super::login::Login;
+use super::{Client, ClientError};
+use crate::net::{ClientTls, Stream};
+
+/// How to connect to any node of one cluster. The default uses plain TCP and does not log in.
+#[derive(Clone, Debug, Default)]
+pub struct Connector {
+    pub(super) tls: Option<ClientTls>,
+    pub(super) login: Option<Login>,
+    /// Why the config's password could not be read. It matters only if a server demands a login.
+    pub(super) password_problem: Option<String>,
+    pub(super) database: u32,
+}
+
+/// A request that prepares a new connection.
+enum Step<'a> {
+    LogIn(&'a Login),
+    Select(String),
+}
+
+impl Step<'_> {
+    fn request(&self) -> Vec<&[u8]> {
+        match self {
+            Step::LogIn(login) => login.request(),
+            Step::Select(database) => vec![b"SELECT", database.as_bytes()],
+        }
+    }
+}
+
+impl Connector {
+    /// Returns a connector whose connections select `database`.
+    pub fn in_database(self, database: u32) -> Connector {
+        Connector { database, ..self }
+    }
+
+    /// Opens a connection to `host:port` that still needs [`Connector::log_in`]. Connecting and all
+    /// later commands must together finish within `timeout`.
+    pub fn open(&self, address: &str, timeout: Duration) -> Result<Client, ClientError> {
+        Client::open(address, self.tls.as_ref(), timeout)
+    }
+
+    /// Logs a new connection in, and selects the database. The connection remains usable after
+    /// [`ClientError::Loading`].
+    pub fn log_in(&self, client: &mut Client) -> Result<(), ClientError> {
+        self.steps().try_for_each(|step| self.check(&step, &client.call(&step.request())?))
+    }
+
+    /// Opens an asynchronous connection to `host:port`, logs it in and selects the database. The
+    /// TCP connect may take `connect_timeout`, and all the rest `reply_timeout`.
+    pub async fn connect_async(
+        &self,
+        address: &str,
+        connect_timeout: Duration,
+        reply_timeout: Duration,
+    ) -> Result<Stream, ClientError> {
+        let connected = timeout(connect_timeout, Stream::connect(address)).await;
+        let mut stream = connected
+            .unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
+            .map_err(|error| ClientError::from_connect(error, connect_timeout))?;
+        let failed = |error: io::Error| ClientError::from_io(&error, reply_timeout);
+        let prepared = timeout(reply_timeout, async {
+            if let Some(tls) = &self.tls {
+                stream = stream.start_tls(tls, address).await.map_err(failed)?;
+            }
+            let mut replies = Replies::new();
+            for step in self.steps() {
+                let mut bytes = BytesMut::new();
+                encode_request(&step.request(), &mut bytes);
+                stream.send(&bytes).await.map_err(failed)?;
+                let reply = loop {
+                    if let Some(reply) = replies.take()? {
+                        break reply;
+                    }
+                    bytes.clear();
+                    match stream.read_buf(&mut bytes).await.map_err(failed)? {
+                        0 => return Err(ClientError::Closed),
+                        _ => replies.push(&bytes),
+                    }
+                };
+                self.check(&step, &reply)?;
+            }
+            Ok(stream)
+        });
+        prepared.await.unwrap_or(Err(ClientError::Silent(reply_timeout)))
+    }
+
+    /// Interprets an error reply on one of this connector's connections.
+    pub fn explain(&self, reply: &str) -> ClientError {
+        match (ClientError::from_reply(reply), &self.password_problem) {
+            (ClientError::Refused(text), Some(problem)) if reply.starts_with("NOAUTH") => {
+                ClientError::Refused(format!("{text} (the config gave no password: {problem})"))
+            }
+            (error, _) => error,
+        }
+    }
+
+    fn steps(&self) -> impl Iterator<Item = Step<'_>> {
+        let select = (self.database != 0).then(|| Step::Select(self.database.to_string()));
+        self.login.as_ref().map(Step::LogIn).into_iter().chain(select)
+    }
+
+    fn check(&self, step: &Step, reply: &Reply) -> Result<(), ClientError> {
+        match (step, reply) {
+            (Step::LogIn(login), _) => login.check(reply),
+            (Step::Select(database), Reply::Error(text)) => Err(match self.explain(text) {
+                ClientError::Other(text) => ClientError::Refused(format!(
+                    "cannot select database {database}: {text}; correct the number in the URL"
+                )),
+                error => error,
+            }),
+            (Step::Select(_), _) => Ok(()),
+        }
+    }
+}

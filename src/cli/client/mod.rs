@@ -1,0 +1,23 @@
+//! How the subcommands connect to Arakoon nodes and Redis servers.
+//!
+//! A subcommand flattens [`ClientArgs`] into its arguments, parses its target as a [`ServerUrl`],
+//! and builds one [`Connector`]. The connector holds the credentials and TLS settings but no
+//! address, so the same settings apply to every node that a redirect or a member list names. It
+//! opens a blocking [`Client`] or an asynchronous stream, which is logged in either way.
+//!
+//! A [`ClientError`] tells a failed TCP connect from every later failure, and says what to do next.
+//! Passwords are kept in [`Password`], which cannot be printed.
+
+mod args;
+mod connection;
+mod connector;
+mod error;
+mod login;
+mod url;
+
+pub use args::ClientArgs;
+pub use connection::Client;
+pub use connector::Connector;
+pub use error::ClientError;
+pub use login::Password;
+pub use url::{ServerUrl, mask_credentials};
