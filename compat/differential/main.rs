@@ -9,6 +9,9 @@
 //! The comparison ignores only the differences that `docs/compatibility.md` lists, the order of
 //! KEYS and SCAN, and a few seconds in remaining TTLs.
 
+mod acl;
+
+use std::ffi::OsStr;
 use std::io;
 use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
@@ -37,10 +40,10 @@ struct Redis {
 }
 
 impl Redis {
-    fn start() -> Redis {
+    fn start(program: &OsStr) -> Redis {
         let directory = tempfile::tempdir().expect("create a directory");
         let port = free_ports(1);
-        let child = Command::new("redis-server")
+        let child = Command::new(program)
             .args(["--bind", "127.0.0.1", "--save", "", "--port", &port.to_string()])
             .current_dir(directory.path())
             .stdout(Stdio::null())
@@ -210,7 +213,7 @@ fn replies_of_a_cluster_match_redis() {
     };
     let commands = number("DIFFERENTIAL_COMMANDS", 10_000);
     let first_seed = number("DIFFERENTIAL_SEED", 0);
-    let redis = Redis::start();
+    let redis = Redis::start("redis-server".as_ref());
     let cluster = Cluster::start();
     let (started, mut sent, mut seed) = (Instant::now(), 0, first_seed);
     while sent < commands {

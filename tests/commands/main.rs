@@ -1,5 +1,6 @@
 //! Tests of commands and sessions against a single in-memory node, without a log or sockets.
 
+mod access_rules;
 mod bulk_removal;
 mod compatibility;
 mod differential;

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::limits::MATCH_STEPS_MAX;
 use crate::command::glob;
-use crate::command::spec::{KeyFlag, KeyFlags};
+use crate::command::spec::KeyFlag;
 
 /// What a key pattern grants, or what a command needs on a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,7 +24,7 @@ impl Permission {
 
     /// Returns what a command needs on a key with these flags. A command that only inspects a key,
     /// such as EXISTS, needs neither permission, but some pattern must still match the key.
-    pub fn needed_for(flags: KeyFlags) -> Permission {
+    pub fn needed_for(flags: &[KeyFlag]) -> Permission {
         use KeyFlag::{Access, Delete, Insert, Update};
         Permission {
             read: flags.iter().any(|it| matches!(it, Access)),

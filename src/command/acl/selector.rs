@@ -23,8 +23,8 @@ pub(super) struct Selector {
 #[derive(Clone, Copy)]
 pub(super) struct Refusal<'a> {
     pub(super) reason: DenialReason,
-    /// The position of the argument that was refused, or the number of arguments for keys that are
-    /// not among them.
+    /// The position of the argument that was refused, or the number of arguments for keys that no
+    /// key spec finds.
     pub(super) position: usize,
     pub(super) object: &'a [u8],
     pub(super) detail: Option<Detail>,
@@ -118,6 +118,13 @@ impl Selector {
                 if !self.keys.allow(&args[position], needed, budget) {
                     return Err(refusal(DenialReason::Key, args, position));
                 }
+            }
+        }
+        if let Some((keys, flags)) = spec.more.parsed_keys.and_then(|parse| parse(args)) {
+            let needed = Permission::needed_for(flags);
+            if let Some(key) = keys.iter().find(|key| !self.keys.allow(key, needed, budget)) {
+                let (reason, position) = (DenialReason::Key, args.len());
+                return Err(Refusal { reason, position, object: key, detail: None });
             }
         }
         let Some(reach) = spec.more.reach.and_then(|reach| reach(args)) else { return Ok(()) };

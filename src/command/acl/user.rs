@@ -11,6 +11,7 @@ use super::rules::{Cause, RuleError, check_name, join_selectors};
 use super::selector::{Refusal, Selector};
 use crate::command::admission::Resolved;
 use crate::command::parse::{is, shown, wrong_arity};
+use crate::command::table;
 
 /// The name of the user that a new connection has.
 pub const DEFAULT_USER: &[u8] = b"default";
@@ -169,9 +170,11 @@ impl User {
     }
 
     /// Checks the command, keys and channels of a call, whose arity must be valid. It allocates
-    /// nothing for a call that is allowed.
+    /// nothing for a call that is allowed, unless the command has `parsed_keys`.
     pub fn check(&self, call: &Resolved) -> Result<(), Denial> {
-        let (index, spec, args) = (call.stats_index(), call.spec(), call.args());
+        let (index, args) = (call.stats_index(), call.args());
+        // The spec in the table has all key specs, whereas an alternative spec may lack some.
+        let spec = table::at(index).unwrap_or(call.spec());
         let mut budget = Budget::new();
         let Err(mut furthest) = self.root.check(index, spec, args, &mut budget) else {
             return Ok(());

@@ -10,7 +10,7 @@ use resp::Reply;
 use super::ranges::bounds;
 use crate::command::outcome::{ASSERT_FAILED, Failure, Outcome};
 use crate::command::parse::{SYNTAX, check_pair, integer_argument, is, shown};
-use crate::command::spec::access::{INSPECT, OVERWRITE, READ};
+use crate::command::spec::access::{CHANGE, INSPECT, READ};
 use crate::command::spec::{
     Behaviour, Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind,
 };
@@ -58,7 +58,8 @@ pub static COMMANDS: &[Spec] = &[
         arity: 3,
         kind: write_kind!(key_and_value, confirm),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::at(1, OVERWRITE)],
+        // The key's version shows whether the value was equal, so the command reads the value.
+        keys: &[KeySpec::at(1, CHANGE)],
         flags: &[Flag::DenyOom, Flag::Fast],
         group: Group::Arakoon,
         since: "0.1.0",

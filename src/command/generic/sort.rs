@@ -39,7 +39,14 @@ pub static COMMANDS: &[Spec] = &[
         since: "1.0.0",
         syntax: "key [BY by-pattern:pattern] [LIMIT offset count] [GET get-pattern:pattern ...] [ASC | DESC] [ALPHA] [STORE destination:key]",
         summary: "Sorts the elements of a list, set or sorted set, and returns or stores them.",
-        more: More { variant: Some(reading), behaviours: &[Behaviour::NeedsV1], ..SORT_RO.more },
+        more: More {
+            variant: Some(reading),
+            parsed_keys: Some(|args| {
+                Some((std::slice::from_ref(Call::parse(args, true).ok()?.destination?), OVERWRITE))
+            }),
+            behaviours: &[Behaviour::NeedsV1],
+            ..SORT_RO.more
+        },
         ..SORT_RO
     },
     SORT_RO,

@@ -12,7 +12,7 @@ use crate::command::parse::{SYNTAX, integer_argument, is, shown};
 use crate::command::sorted_set::ranges::store;
 use crate::command::spec::access::{OVERWRITE, READ};
 use crate::command::spec::{
-    Begin, Cost, Deprecated, Flag, Group, KeySpec, More, Spec, read_kind, write_kind,
+    Begin, Cost, Deprecated, Flag, Group, KeyFlags, KeySpec, More, Spec, read_kind, write_kind,
 };
 use crate::keyspace::{Elements, Keyspace, ReadError, Type, View};
 
@@ -33,6 +33,7 @@ pub static COMMANDS: &[Spec] = &[
                 instead: "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` argument",
             }),
             variant: Some(|args| reading(georadius_storing(args), &GEORADIUS_READING)),
+            parsed_keys: Some(|args| parsed_destination(georadius_storing(args))),
             ..More::NONE
         },
         ..GEORADIUS_RO
@@ -55,6 +56,7 @@ pub static COMMANDS: &[Spec] = &[
             variant: Some(|args| {
                 reading(georadiusbymember_storing(args), &GEORADIUSBYMEMBER_READING)
             }),
+            parsed_keys: Some(|args| parsed_destination(georadiusbymember_storing(args))),
             ..More::NONE
         },
         ..GEORADIUSBYMEMBER_RO
@@ -138,6 +140,10 @@ static GEORADIUSBYMEMBER_READING: Spec =
 
 const fn destination(word: &'static str, start: usize) -> KeySpec {
     KeySpec { begin: Begin::Keyword { word, start }, ..KeySpec::at(0, OVERWRITE) }
+}
+
+fn parsed_destination(call: Result<Search<'_>, Reply>) -> Option<(&[Bytes], KeyFlags)> {
+    Some((std::slice::from_ref(call.ok()?.destination?), OVERWRITE))
 }
 
 fn reading(call: Result<Search, Reply>, spec: &'static Spec) -> Option<&'static Spec> {

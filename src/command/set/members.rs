@@ -62,7 +62,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: 3,
         kind: read_kind!(sismember),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::at(1, READ)],
+        keys: &[KeySpec::at(1, INSPECT)],
         flags: &[Flag::Fast],
         group: Group::Set,
         since: "1.0.0",

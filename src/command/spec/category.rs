@@ -1,6 +1,6 @@
 //! Documentation groups and ACL categories of commands.
 
-use super::{Flag, Kind, Spec, named};
+use super::{Behaviour, Flag, Kind, Spec, named};
 
 named! {
     /// A section of the command documentation.
@@ -84,8 +84,9 @@ impl Spec {
         let stated = |category| self.more.categories.contains(&category);
         let admin = self.has(Flag::Admin) || stated(Category::Admin);
         match category {
-            Category::Read => matches!(self.kind, Kind::Read(_)) || self.has(Flag::ReadOnly),
-            Category::Write => self.is_write(),
+            Category::Read => self.reads_data() || self.has(Flag::ReadOnly),
+            Category::Write => self.writes_data(),
+            Category::Blocking => self.has(Flag::Blocking) || stated(Category::Blocking),
             Category::PubSub => self.has(Flag::PubSub),
             Category::Admin => admin,
             Category::Dangerous => admin || stated(Category::Dangerous),
@@ -96,5 +97,24 @@ impl Spec {
             // subcommands, only the subcommands are in that category.
             category => self.more.subcommands.is_empty() && self.group.category() == Some(category),
         }
+    }
+
+    /// Returns whether the command is a read of keys. Other commands also run on a view of the
+    /// keyspace: scripts, self-tests, HELP, and the parents of subcommands.
+    fn reads_data(&self) -> bool {
+        let is_other = self.group == Group::Scripting
+            || self.has(Flag::Admin)
+            || self.short_name() == "help"
+            || !self.more.subcommands.is_empty();
+        matches!(self.kind, Kind::Read(_)) && !is_other
+    }
+
+    /// Returns whether the command is a write of keys or functions. A script is not, because each
+    /// command that it calls is checked separately.
+    fn writes_data(&self) -> bool {
+        let is_about_scripts = self.runs_lua()
+            || self.does(Behaviour::LoadsScript)
+            || self.does(Behaviour::FlushesScripts);
+        self.is_write() && !is_about_scripts
     }
 }

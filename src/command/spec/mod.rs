@@ -78,6 +78,9 @@ pub type WaitsOf = fn(&[Bytes]) -> Option<Waits>;
 /// A function that returns the keys that a call can access beyond those among its arguments.
 pub type ReachOf = fn(&[Bytes]) -> Option<Reach>;
 
+/// A function that returns keys of a call as the command's own parser finds them, and their flags.
+pub type ParsedKeysOf = fn(&[Bytes]) -> Option<(&[Bytes], KeyFlags)>;
+
 /// The optional properties of a command. Most commands use [`More::NONE`].
 #[derive(Clone, Copy)]
 pub struct More {
@@ -95,6 +98,9 @@ pub struct More {
     pub variant: Option<SelectVariant>,
     /// Set for a command that can read or change keys that its key specs do not describe.
     pub reach: Option<ReachOf>,
+    /// Set for a command whose key specs search for a keyword. A repeated keyword, or a value that
+    /// looks like one, can mislead that search, so access control checks these keys as well.
+    pub parsed_keys: Option<ParsedKeysOf>,
     /// Hints for cluster clients.
     pub tips: &'static [Tip],
     /// Set if the command is deprecated.
@@ -150,6 +156,7 @@ impl More {
         categories: &[],
         variant: None,
         reach: None,
+        parsed_keys: None,
         tips: &[],
         deprecated: None,
         level: |_| 1,

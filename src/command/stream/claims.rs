@@ -11,7 +11,7 @@ use super::{
 use crate::command::collection::check_elements;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer, is};
-use crate::command::spec::access::CHANGE;
+use crate::command::spec::access::UPDATE;
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, write_kind};
 use crate::keyspace::{Collection, Consumer, Keyspace, Pending, ReadStream, StreamGroup, StreamId};
 
@@ -22,7 +22,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: -6,
         kind: write_kind!(Claim::parse, claim),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::at(1, CHANGE)],
+        keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::Fast],
         group: Group::Stream,
         since: "5.0.0",
@@ -36,7 +36,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: -6,
         kind: write_kind!(AutoClaim::parse, auto_claim),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::at(1, CHANGE)],
+        keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::Fast],
         group: Group::Stream,
         since: "6.2.0",

@@ -8,7 +8,7 @@ use super::{bytes_of, entry_reply, id_reply, now_ms_of, wrong_options};
 use crate::command::collection::elements;
 use crate::command::outcome::{Failure, Outcome, help_reply};
 use crate::command::parse::{integer_argument, is};
-use crate::command::spec::access::INSPECT;
+use crate::command::spec::access::READ;
 use crate::command::spec::{Cost, Group, KeySpec, More, Spec, Tip, read_kind};
 use crate::command::v1_texts;
 use crate::keyspace::{
@@ -39,7 +39,7 @@ static SUBCOMMANDS: &[Spec] = &[
         arity: 4,
         kind: read_kind!(consumers),
         cost: Cost::MANY,
-        keys: &[KeySpec::at(2, INSPECT)],
+        keys: &[KeySpec::at(2, READ)],
         flags: &[],
         group: Group::Stream,
         since: "5.0.0",
@@ -53,7 +53,7 @@ static SUBCOMMANDS: &[Spec] = &[
         arity: 3,
         kind: read_kind!(groups),
         cost: Cost::MANY,
-        keys: &[KeySpec::at(2, INSPECT)],
+        keys: &[KeySpec::at(2, READ)],
         flags: &[],
         group: Group::Stream,
         since: "5.0.0",
@@ -81,7 +81,7 @@ static SUBCOMMANDS: &[Spec] = &[
         arity: -3,
         kind: read_kind!(stream),
         cost: Cost::MANY,
-        keys: &[KeySpec::at(2, INSPECT)],
+        keys: &[KeySpec::at(2, READ)],
         flags: &[],
         group: Group::Stream,
         since: "5.0.0",

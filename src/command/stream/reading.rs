@@ -49,7 +49,12 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key ... id ...",
         summary: "Delivers new or pending entries to a consumer of a group, optionally blocking.",
         complexity: "O(N log M) for N returned entries in a stream of M",
-        more: More { dry_run: Some(nothing_new), waits: Some(waits), ..More::NONE },
+        more: More {
+            dry_run: Some(nothing_new),
+            waits: Some(waits),
+            parsed_keys: Some(|args| Some((Call::parse_for_group(args).ok()?.keys, READ))),
+            ..More::NONE
+        },
     },
 ];
 

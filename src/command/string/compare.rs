@@ -9,8 +9,10 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::values::string_of;
 use crate::command::outcome::Outcome;
 use crate::command::parse::{is, wrong_arity};
-use crate::command::spec::access::{READ, REMOVE};
-use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
+use crate::command::spec::access::{READ, REMOVE, TAKE};
+use crate::command::spec::{
+    Cost, Flag, Group, KeyFlags, KeySpec, More, Spec, read_kind, write_kind,
+};
 use crate::keyspace::{Keyspace, Type, View};
 
 /// The specs of the commands in this module.
@@ -20,7 +22,7 @@ pub static COMMANDS: &[Spec] = &[
         arity: 3,
         kind: write_kind!(key_and_value, delifeq),
         cost: Cost::ARGUMENTS,
-        keys: &[KeySpec::at(1, REMOVE)],
+        keys: &[KeySpec { flags_of_call: Some(access_of_delex), ..KeySpec::at(1, REMOVE) }],
         flags: &[Flag::Fast],
         group: Group::String,
         since: "9.0.0",
@@ -157,6 +159,11 @@ impl<'a> DelexCall<'a> {
             _ => Err(wrong_arity("delex")),
         }
     }
+}
+
+/// A condition reveals something about the value, so it needs read permission too.
+fn access_of_delex(args: &[Bytes]) -> KeyFlags {
+    if args.len() > 2 { TAKE } else { REMOVE }
 }
 
 fn delex(keyspace: &mut Keyspace, call: DelexCall) -> Outcome {
