@@ -22,10 +22,15 @@ mod reader;
 #[cfg(test)]
 mod tests;
 mod text;
+mod tls;
 
 pub use auth::{AuthConfig, PasswordSource, Secret, read_bounded};
 pub use output_limits::{OutputLimit, OutputLimits};
 pub use text::refuse_shell_expansion;
+pub use tls::{
+    Choice, ClientCertificates, ClientTlsMode, KeyPairFiles, NodeTlsConfig, PeerTlsMode,
+    TLS_DIR_DEFAULT, TlsConfig, TlsDirectory,
+};
 
 /// The default for [`ClusterConfig::lease`].
 pub const LEASE_DEFAULT: Duration = Duration::from_millis(500);
@@ -58,6 +63,8 @@ pub struct Config {
     pub nodes: Vec<NodeConfig>,
     /// The users with which the cluster is seeded.
     pub auth: AuthConfig,
+    /// How clients and nodes use TLS.
+    pub tls: TlsConfig,
 }
 
 /// The `[cluster]` table.
@@ -118,6 +125,8 @@ pub struct NodeConfig {
     pub io_threads: Option<u8>,
     /// Whether the obsolete key `keep_awake` is present. It has no effect.
     pub has_keep_awake: bool,
+    /// The node's certificates, from the `[tls]` table, and its `tls_name`.
+    pub tls: NodeTlsConfig,
 }
 
 /// Which clients may use a dangerous command.
@@ -200,6 +209,7 @@ impl Config {
 
     /// Returns the config of a single node that runs without a config file.
     pub fn single(bind: IpAddr, port: u16, dir: &Path) -> Config {
+        let tls = TlsConfig::off(Path::new(TLS_DIR_DEFAULT));
         Config {
             cluster: ClusterConfig {
                 id: "single".to_string(),
@@ -225,8 +235,10 @@ impl Config {
                 engine: EngineKind::Sled,
                 io_threads: None,
                 has_keep_awake: false,
+                tls: NodeTlsConfig::in_directory(&tls.dir, "n1"),
             }],
             auth: AuthConfig::default(),
+            tls,
         }
     }
 
@@ -274,6 +286,7 @@ impl Config {
                 "keep_awake is obsolete and has no effect; remove it from the config".to_owned(),
             );
         }
+        warnings.extend(self.tls.warning());
         warnings
     }
 }

@@ -16,6 +16,10 @@ use crate::reply::Reply;
 
 /// The longest inline command or header line in bytes, as in Redis.
 const LINE_BYTES_MAX: usize = 64 * 1024;
+/// The most arguments in a request of a client that has not logged in, as in Redis.
+const UNAUTHENTICATED_ARGUMENTS_MAX: usize = 10;
+/// The longest argument of a client that has not logged in, in bytes, as in Redis.
+const UNAUTHENTICATED_ARGUMENT_BYTES_MAX: usize = 16 * 1024;
 
 /// A command's name and arguments. They are slices of the connection's buffer, so copy any that are
 /// kept for long; otherwise the whole buffer stays in memory.
@@ -97,6 +101,12 @@ pub enum DecodeError {
         /// The limit in bytes.
         max: usize,
     },
+    /// A client that has not logged in announced more than a few arguments.
+    #[error("Protocol error: unauthenticated multibulk length")]
+    UnauthenticatedCount,
+    /// A client that has not logged in announced a long argument.
+    #[error("Protocol error: unauthenticated bulk length")]
+    UnauthenticatedLength,
     /// The request's total size exceeds the limit. This is detected from an announced length,
     /// before the data arrives.
     #[error("Protocol error: request too big, more than {max} bytes")]
@@ -133,6 +143,7 @@ enum Expect {
 #[derive(Debug)]
 pub struct RequestDecoder {
     limits: RequestLimits,
+    is_authenticated: bool,
     expect: Expect,
     /// The bytes before this offset are the decoded part of the current request.
     position: usize,
@@ -153,11 +164,18 @@ impl RequestDecoder {
     pub fn new(limits: RequestLimits) -> RequestDecoder {
         RequestDecoder {
             limits,
+            is_authenticated: true,
             expect: Expect::Start,
             position: 0,
             scanned: 0,
             arguments: Vec::new(),
         }
+    }
+
+    /// Sets whether the client has logged in, which a new decoder assumes. If not, a request may
+    /// have only 10 arguments of 16 KiB each.
+    pub fn set_authenticated(&mut self, is_authenticated: bool) {
+        self.is_authenticated = is_authenticated;
     }
 
     /// Removes the next complete request from the front of `buffer`, or returns `None` if more
@@ -230,6 +248,9 @@ impl RequestDecoder {
             Ok(count) if count > self.limits.arguments_max => {
                 return Err(DecodeError::InvalidCount);
             }
+            Ok(count) if count > UNAUTHENTICATED_ARGUMENTS_MAX && !self.is_authenticated => {
+                return Err(DecodeError::UnauthenticatedCount);
+            }
             Ok(count) => {
                 self.advance_to(end + 2);
                 self.expect = Expect::Length { remaining: count };
@@ -257,6 +278,9 @@ impl RequestDecoder {
             .ok()
             .filter(|length| *length <= max)
             .ok_or(DecodeError::ArgumentTooBig { length, max })?;
+        if length > UNAUTHENTICATED_ARGUMENT_BYTES_MAX && !self.is_authenticated {
+            return Err(DecodeError::UnauthenticatedLength);
+        }
         self.advance_to(end + 2);
         if self.position + length + 2 > self.limits.request_bytes_max {
             return Err(DecodeError::RequestTooBig { max: self.limits.request_bytes_max });

@@ -19,6 +19,7 @@ use super::background_writer::BackgroundWriter;
 use super::client::{ClientArgs, ClientError, Connector};
 use super::status::query::{self, Report};
 use super::{DevArgs, table};
+use crate::config::{ClientTlsMode, Config};
 use crate::server::status::{MemberInfo, NodeState};
 
 mod children;
@@ -71,6 +72,7 @@ pub fn run(args: &DevArgs, log: Option<&str>) -> anyhow::Result<ExitCode> {
     let dev = Dev {
         members,
         directories,
+        tls_options: tls_options(&config),
         buffered: Some(VecDeque::new()),
         colours: io::stdout().is_terminal(),
         output: output.clone(),
@@ -83,6 +85,8 @@ pub fn run(args: &DevArgs, log: Option<&str>) -> anyhow::Result<ExitCode> {
 struct Dev {
     members: Vec<MemberInfo>,
     directories: Vec<String>,
+    /// The options with which redis-cli and `status` connect, each after a space.
+    tls_options: String,
     /// Log lines that are held back until the table of nodes has been printed. `None` afterwards.
     buffered: Option<VecDeque<String>>,
     colours: bool,
@@ -195,12 +199,13 @@ impl Dev {
                 MASTER_WITHIN.as_secs()
             ));
         }
+        let tls = &self.tls_options;
         let any = port_of(&self.members[0].client).to_string();
         let direct = master.as_deref().map_or(any.as_str(), port_of);
         self.print_line(&format!(
-            "{text}\nConnect to the master:  redis-cli -p {direct}\n\
-             or through any node:    redis-cli -c -p {any}      (-c follows MOVED)\n\
-             Check the cluster:      arakoon status --connect {}\n\
+            "{text}\nConnect to the master:  redis-cli{tls} -p {direct}\n\
+             or through any node:    redis-cli{tls} -c -p {any}      (-c follows MOVED)\n\
+             Check the cluster:      arakoon status{tls} --connect {}\n\
              Stop:                   Ctrl-C\n",
             self.members[0].client
         ));
@@ -234,6 +239,17 @@ impl Dev {
 
     fn print_line(&self, text: &str) {
         self.output.push(format!("{text}\n").into_bytes());
+    }
+}
+
+fn tls_options(config: &Config) -> String {
+    let is_plain = |character: char| character.is_alphanumeric() || "/._-".contains(character);
+    match config.tls.ca.as_ref().map(|ca| ca.display().to_string()) {
+        _ if config.tls.clients == ClientTlsMode::Off => String::new(),
+        None => " --tls".to_owned(),
+        Some(ca) if ca.chars().all(is_plain) => format!(" --tls --cacert {ca}"),
+        // The user pastes the line into a shell.
+        Some(ca) => format!(" --tls --cacert '{}'", ca.replace('\'', "'\\''")),
     }
 }
 

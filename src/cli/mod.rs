@@ -26,6 +26,7 @@ mod recover;
 pub mod serve;
 pub mod status;
 mod table;
+mod tls;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -44,6 +45,9 @@ Examples:
     arakoon status --config cluster.toml
     arakoon status --connect 127.0.0.1:4000 --json
     arakoon status --connect rediss://db1:4000 --cacert ca.crt --user ops --pass-file ops.txt
+
+  Create the certificates for TLS, and print the lines to add to the config file:
+    arakoon tls init --config cluster.toml
 
   Measure throughput and latency:
     arakoon bench --connect 127.0.0.1:4000 --clients 50 --mix set=50,get=50
@@ -85,6 +89,9 @@ enum Command {
     Recover(RecoverArgs),
     /// Run a load against a server, and measure throughput and latency.
     Bench(bench::BenchArgs),
+    /// Create certificates for TLS.
+    #[command(subcommand)]
+    Tls(tls::TlsCommand),
 }
 
 /// Arguments of `arakoon serve`.
@@ -165,6 +172,10 @@ pub struct DevArgs {
     /// file.
     #[arg(long)]
     pub no_redis_cluster: bool,
+    /// Require TLS from clients and between the nodes. Clients must trust DIR/tls/ca.crt. The
+    /// setting is written to the config file, so it also holds for later starts.
+    #[arg(long)]
+    pub tls: bool,
 }
 
 /// The two ways to name the cluster for `arakoon status`.
@@ -210,6 +221,7 @@ pub fn main() -> ExitCode {
             logging::start(program.log.as_deref()).and_then(|()| recover::run(&args))
         }
         Command::Bench(args) => bench::run(&args),
+        Command::Tls(command) => tls::run(&command),
     };
     let code = result.unwrap_or_else(|error| {
         logging::write_final_message(&format!("arakoon: {}", masked(&one_line(&error))));

@@ -4,6 +4,7 @@
 //! a suggested fix.
 
 mod auth;
+mod tls;
 
 use std::collections::HashMap;
 use std::ops::Range;
@@ -13,6 +14,7 @@ use std::time::Duration;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
+use self::tls::TlsTable;
 use super::OutputLimits;
 use super::text::{Lookalike, refuse_shell_expansion};
 use super::{
@@ -22,7 +24,7 @@ use super::{
 };
 use crate::keyspace::EventClasses;
 
-const TOP_KEYS: &[&str] = &["cluster", "node", "auth"];
+const TOP_KEYS: &[&str] = &["cluster", "node", "auth", "tls"];
 const CLUSTER_KEYS: &[&str] = &[
     "id",
     "lease",
@@ -47,6 +49,7 @@ const NODE_KEYS: &[&str] = &[
     "engine",
     "io_threads",
     "keep_awake",
+    "tls_name",
 ];
 
 /// Config keys that have two names, as pairs of the preferred name and an older name that is still
@@ -102,6 +105,7 @@ impl<'a> Reader<'a> {
             }
             Some(value) => self.cluster(&self.table("[cluster]", value)?)?,
         };
+        let tls = self.tls(&top)?;
         let nodes = match top.get("node") {
             None => {
                 return Err(self.file_error(
@@ -109,9 +113,9 @@ impl<'a> Reader<'a> {
                         .to_string(),
                 ));
             }
-            Some(value) => self.nodes(value)?,
+            Some(value) => self.nodes(value, &tls)?,
         };
-        Ok(Config { cluster, nodes, auth: self.auth(&top)? })
+        Ok(Config { cluster, nodes, auth: self.auth(&top)?, tls: tls.config })
     }
 
     fn syntax_error(&self, error: &toml::de::Error) -> ConfigError {
@@ -163,7 +167,11 @@ impl<'a> Reader<'a> {
         })
     }
 
-    fn nodes(&self, value: &'a Spanned<DeValue<'a>>) -> Checked<Vec<NodeConfig>> {
+    fn nodes(
+        &self,
+        value: &'a Spanned<DeValue<'a>>,
+        tls: &TlsTable<'a>,
+    ) -> Checked<Vec<NodeConfig>> {
         let Some(tables) = value.get_ref().as_array() else {
             return Err(self.error(
                 value.span(),
@@ -184,7 +192,7 @@ impl<'a> Reader<'a> {
         let mut zones = Vec::new();
         for value in tables.iter() {
             let table = self.table("[[node]]", value)?;
-            let node = self.node(&table, &mut seen)?;
+            let node = self.node(&table, tls, &mut seen)?;
             zones.push((table.span.clone(), node.zone.is_some()));
             nodes.push(node);
         }
@@ -203,7 +211,7 @@ impl<'a> Reader<'a> {
         Ok(nodes)
     }
 
-    fn node(&self, table: &Table<'a>, seen: &mut Seen) -> Checked<NodeConfig> {
+    fn node(&self, table: &Table<'a>, tls: &TlsTable<'a>, seen: &mut Seen) -> Checked<NodeConfig> {
         self.refuse_unknown(table, NODE_KEYS)?;
         let (name, span) = self.name(table, "name", "n1")?;
         self.require_unique(seen, "name", &name, span)?;
@@ -251,6 +259,7 @@ impl<'a> Reader<'a> {
             },
         };
         Ok(NodeConfig {
+            tls: self.node_tls(tls, table, &name, seen)?,
             name,
             client,
             advertise,

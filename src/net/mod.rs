@@ -11,10 +11,12 @@
 //! flushing it costs nothing.
 
 mod blocking;
+mod log_limit;
 mod stream;
 pub mod tls;
 
 pub use blocking::BlockingStream;
+pub use log_limit::LogLimit;
 pub use stream::{ReadHalf, Stream, WriteHalf};
 pub use tls::{ClientTls, ClientTlsOptions};
 
@@ -22,4 +24,10 @@ pub use tls::{ClientTls, ClientTlsOptions};
 pub fn host_of(address: &str) -> &str {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
     host.trim_start_matches('[').trim_end_matches(']')
+}
+
+/// Returns whether an error means only that the other side has closed the connection.
+pub fn is_closed(error: &std::io::Error) -> bool {
+    use std::io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
+    matches!(error.kind(), UnexpectedEof | ConnectionReset | BrokenPipe)
 }

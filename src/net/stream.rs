@@ -1,6 +1,7 @@
 //! An asynchronous connection and its two halves.
 
 use std::io;
+use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -64,6 +65,11 @@ impl Stream {
             0 => Err(io::ErrorKind::UnexpectedEof.into()),
             _ => Ok(first == [HANDSHAKE_BYTE]),
         }
+    }
+
+    /// Returns the IP address of the other side.
+    pub fn remote_ip(&self) -> io::Result<IpAddr> {
+        Ok(self.socket.peer_addr()?.ip())
     }
 
     /// Returns whether the connection is secured by TLS.

@@ -8,6 +8,7 @@ use crate::paxos::{Incarnation, Membership, NodeId};
 
 use super::handshake::Channel;
 use super::handshake_state::ClusterDescription;
+use super::tls::PeerTls;
 
 /// Called for each received frame with the sender's member id and incarnation, the channel, and the
 /// payload. It runs on the connection's task, which reads nothing meanwhile. It may block briefly
@@ -19,7 +20,7 @@ pub type OnFrame = Arc<dyn Fn(NodeId, Incarnation, Channel, Bytes) + Send + Sync
 pub type OnMemberOrderMismatch = Arc<dyn Fn(ClusterDescription) + Send + Sync>;
 
 /// The settings of the peer transport.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct PeersConfig {
     /// The members to connect to. Handshakes from all other nodes are refused.
     pub membership: Arc<Membership>,
@@ -30,4 +31,6 @@ pub struct PeersConfig {
     /// The limit on unwritten bytes for each peer and channel. A frame that would exceed it is
     /// dropped, unless the queue is empty.
     pub queue_bytes_max: usize,
+    /// How connections are secured, or `None` for plain TCP only.
+    pub tls: Option<Arc<PeerTls>>,
 }

@@ -11,6 +11,7 @@ use bytes::{BufMut, BytesMut};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 
+use crate::net::tls::HANDSHAKE_BYTE;
 use crate::paxos::{Incarnation, Membership, NodeId};
 
 use super::decode::decode;
@@ -176,6 +177,13 @@ pub(super) async fn receive_hello(
     buffer: &mut BytesMut,
 ) -> io::Result<Hello> {
     loop {
+        if buffer.first() == Some(&HANDSHAKE_BYTE) {
+            return Err(invalid(
+                "it uses TLS, which is off for this node's peers; if it is a node of this cluster, \
+                 set peers in [tls] to \"accept\" on all nodes before any of them dials TLS"
+                    .to_owned(),
+            ));
+        }
         let known = buffer.len().min(MAGIC.len());
         if buffer[..known] != MAGIC[..known] {
             return Err(invalid(

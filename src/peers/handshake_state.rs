@@ -8,12 +8,13 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use super::config::PeersConfig;
+use super::handshake_slots::MemberAddresses;
 use super::versions::PeerVersions;
 use crate::paxos::{Incarnation, Membership, NodeId};
 
 /// The delay between learning the cluster's identity and repeating a handshake in which neither
 /// node knew it. The new handshake lets the two nodes check that they belong to the same cluster.
-const REPEAT_HANDSHAKE_AFTER: Duration = Duration::from_secs(10);
+pub(super) const REPEAT_HANDSHAKE_AFTER: Duration = Duration::from_secs(10);
 
 /// A node's description of its cluster, sent in the handshake. Nodes of cluster version 0 send
 /// none.
@@ -40,6 +41,7 @@ pub(super) struct HandshakeState {
     identity: watch::Sender<Option<u128>>,
     peers: Vec<PeerState>,
     pub(super) versions: PeerVersions,
+    pub(super) addresses: MemberAddresses,
 }
 
 #[derive(Debug, Default)]
@@ -55,6 +57,7 @@ impl HandshakeState {
             identity: watch::Sender::new(config.identity),
             peers: config.membership.ids().map(|_| PeerState::default()).collect(),
             versions: PeerVersions::new(config.membership.count()),
+            addresses: MemberAddresses::new(&config.membership),
         }
     }
 
@@ -69,7 +72,13 @@ impl HandshakeState {
     /// Completes when a connection must repeat its handshake. `ours` and `theirs` are the cluster
     /// identities that the two nodes sent in the previous handshake. If this node learns its
     /// cluster's identity only afterwards, the peer may turn out to belong to another cluster.
-    pub(super) async fn handshake_outdated(&self, ours: Option<u128>, theirs: Option<u128>) {
+    /// If the peer sent no identity, the handshake is outdated only after `delay`.
+    pub(super) async fn handshake_outdated(
+        &self,
+        ours: Option<u128>,
+        theirs: Option<u128>,
+        delay: Duration,
+    ) {
         let mut identity = self.identity.subscribe();
         // `wait_for` cannot fail, because `self` keeps the watch channel's sender alive.
         let known = identity.wait_for(|known| *known != ours).await.map_or(ours, |known| *known);
@@ -78,7 +87,7 @@ impl HandshakeState {
             Some(_) => {}
             // The peer sent no cluster id, most likely because the cluster was only just created.
             // Wait before reconnecting, to avoid disrupting its first election.
-            None => tokio::time::sleep(REPEAT_HANDSHAKE_AFTER).await,
+            None => tokio::time::sleep(delay).await,
         }
     }
 

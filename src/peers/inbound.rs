@@ -4,26 +4,29 @@
 //! only after abandoning its old connection, although late bytes may still arrive on it.
 
 use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
 use parking_lot::Mutex;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Notify, Semaphore, watch};
+use tokio::sync::{Notify, watch};
+use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::config::{OnFrame, PeersConfig};
 use super::frame::{FRAME_BYTES_MAX, read_more, take_frame};
 use super::handshake::{Channel, Hello, Reply, Verdict, receive_hello, reply};
-use super::handshake_state::{HandshakeState, version_of};
-use super::log_limit::LogLimit;
-use crate::net::Stream;
+use super::handshake_slots::{HandshakeSlots, Slot};
+use super::handshake_state::{HandshakeState, REPEAT_HANDSHAKE_AFTER, version_of};
+use crate::net::{LogLimit, Stream, is_closed};
 
 /// How long a new connection may take to complete its handshake.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(3);
-/// The limit on concurrent handshakes. Further connections wait to be accepted.
-const HANDSHAKES_MAX: usize = 64;
+/// When an outdated handshake has not been repeated after this long, the acceptor closes the
+/// connection. The dialer's turn comes first, because it can replace the connection without a gap.
+const CLOSE_OUTDATED_AFTER: Duration = REPEAT_HANDSHAKE_AFTER.saturating_mul(2);
 /// The connection is closed after this long without input. The dialer sends a keepalive every
 /// second.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
@@ -80,14 +83,14 @@ pub(super) struct Inbound {
 impl Inbound {
     /// Accepts connections until the node stops.
     pub(super) async fn run(self: Arc<Self>, listener: TcpListener) {
-        let handshakes = Arc::new(Semaphore::new(HANDSHAKES_MAX));
+        let mut slots = HandshakeSlots::default();
         let mut stopping = self.stopping.clone();
         loop {
             let accepted = tokio::select! {
-                accepted = accept(&listener, &handshakes) => accepted,
+                accepted = listener.accept() => accepted,
                 _ = stopping.wait_for(|stopping| *stopping) => return,
             };
-            let (stream, permit) = match accepted {
+            let (socket, address) = match accepted {
                 Ok(accepted) => accepted,
                 Err(error) => {
                     // The likely cause is a lack of file descriptors. Keep retrying, because it may
@@ -101,43 +104,40 @@ impl Inbound {
                     continue;
                 }
             };
+            let is_member = self.handshake_state.addresses.contains(address.ip());
+            let slot = slots.take(address.ip(), is_member);
             let inbound = Arc::clone(&self);
             tokio::spawn(async move {
                 let mut stopping = inbound.stopping.clone();
-                let address = stream.peer_addr();
                 let result = tokio::select! {
-                    result = inbound.serve(stream, permit) => result,
+                    result = inbound.serve(socket, address, slot) => result,
                     _ = stopping.wait_for(|stopping| *stopping) => return,
                 };
                 let Err(error) = result else { return };
-                match error.kind() {
-                    io::ErrorKind::UnexpectedEof
-                    | io::ErrorKind::ConnectionReset
-                    | io::ErrorKind::BrokenPipe => {
-                        tracing::debug!("incoming peer connection closed: {error}");
-                    }
-                    _ if inbound.log_limit.permits() => {
-                        let address = address.map_or("?".to_owned(), |address| address.to_string());
-                        tracing::warn!("closed the peer connection from {address}: {error}");
-                    }
-                    _ => {}
+                if is_closed(&error) {
+                    tracing::debug!("incoming peer connection closed: {error}");
+                } else if inbound.log_limit.permits() {
+                    tracing::warn!("closed the peer connection from {address}: {error}");
                 }
             });
+            // Let heartbeats and the handshakes in progress run between two accepted connections,
+            // and let an evicted connection close.
+            yield_now().await;
         }
     }
 
-    async fn serve(
-        &self,
-        socket: TcpStream,
-        permit: tokio::sync::OwnedSemaphorePermit,
-    ) -> io::Result<()> {
-        let mut stream = Stream::accept(socket)?;
+    async fn serve(&self, socket: TcpStream, address: SocketAddr, slot: Slot) -> io::Result<()> {
         let mut buffer = BytesMut::new();
         let ours = self.handshake_state.identity();
-        let hello = timeout(HELLO_TIMEOUT, self.handshake(&mut stream, &mut buffer))
-            .await
-            .map_err(|_| io::Error::new(io::ErrorKind::TimedOut, "handshake timed out"))??;
-        drop(permit);
+        let (mut stream, hello) = tokio::select! {
+            biased;
+            opened = timeout(HELLO_TIMEOUT, self.handshake(socket, &mut buffer)) => {
+                opened.map_err(|_| io::Error::new(io::ErrorKind::TimedOut, "handshake timed out"))??
+            }
+            _ = slot => return Err(io::Error::other("too many handshakes are in progress")),
+        };
+        self.handshake_state.addresses.note_seen(hello.from, address.ip());
+        let _listed = self.config.tls.as_ref().map(|tls| tls.endpoint.count(&stream));
         let theirs = hello.description.as_ref().and_then(|description| description.identity);
 
         let version = version_of(hello.description.as_ref());
@@ -152,15 +152,28 @@ impl Inbound {
         let result = tokio::select! {
             result = self.receive(&mut stream, &mut buffer, &hello, slot, number) => result,
             () = wait_until_replaced(slot, number) => Ok(()),
-            () = self.handshake_state.handshake_outdated(ours, theirs) => Ok(()),
+            () = self.handshake_state.handshake_outdated(ours, theirs, CLOSE_OUTDATED_AFTER) => Ok(()),
             () = self.handshake_state.versions.exceeded(version) => Ok(()),
         };
         slot.end(number);
         result
     }
 
-    async fn handshake(&self, stream: &mut Stream, buffer: &mut BytesMut) -> io::Result<Hello> {
-        let hello = receive_hello(stream, buffer).await?;
+    async fn handshake(
+        &self,
+        socket: TcpStream,
+        buffer: &mut BytesMut,
+    ) -> io::Result<(Stream, Hello)> {
+        let mut stream = Stream::accept(socket)?;
+        if let Some(tls) = &self.config.tls {
+            stream = tls.accept(stream).await?;
+        }
+        let hello = receive_hello(&mut stream, buffer).await?;
+        // The checks below record the dialer's incarnation, and their reasons describe the cluster.
+        // The dialer must therefore prove its name first.
+        if let Some(tls) = &self.config.tls {
+            tls.check_identity(&stream, &hello.from_name)?;
+        }
         let version = version_of(hello.description.as_ref());
         let reason = hello
             .reason_to_refuse(&self.config.membership, self.handshake_state.identity())
@@ -169,11 +182,11 @@ impl Inbound {
         let description = Some(self.handshake_state.description(&self.config));
         if let Some(reason) = reason {
             let verdict = Verdict::Refused(reason.clone());
-            reply(stream, &Reply { verdict, description }).await?;
+            reply(&mut stream, &Reply { verdict, description }).await?;
             return Err(io::Error::new(io::ErrorKind::PermissionDenied, reason));
         }
-        reply(stream, &Reply { verdict: Verdict::Accepted, description }).await?;
-        Ok(hello)
+        reply(&mut stream, &Reply { verdict: Verdict::Accepted, description }).await?;
+        Ok((stream, hello))
     }
 
     /// Detects two processes that use the same node name, and returns the reason to refuse the
@@ -223,15 +236,6 @@ impl Inbound {
             }
         }
     }
-}
-
-async fn accept(
-    listener: &TcpListener,
-    handshakes: &Arc<Semaphore>,
-) -> io::Result<(TcpStream, tokio::sync::OwnedSemaphorePermit)> {
-    let permit = Arc::clone(handshakes).acquire_owned().await.map_err(io::Error::other)?;
-    let (stream, _) = listener.accept().await?;
-    Ok((stream, permit))
 }
 
 async fn wait_until_replaced(slot: &ConnectionSlot, number: u64) {

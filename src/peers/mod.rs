@@ -4,7 +4,7 @@
 //! receives them. A connection begins with a handshake that identifies the cluster, both nodes, the
 //! dialer's incarnation and the members. A node that does not match is refused, and the reason is
 //! logged. After the handshake, the connection carries opaque frames, each with a length and a
-//! checksum.
+//! checksum. With [`PeerTls`], all of that happens inside TLS.
 //!
 //! Invariants:
 //! - The frames of one channel may be lost, but are never reordered.
@@ -12,6 +12,8 @@
 //!   newer connection.
 //! - Memory for each peer and channel is bounded, and a peer that does not read delays no other
 //!   peer.
+//! - If TLS is required, a dialer changes no state and gets no reply until its certificate has
+//!   proved that it is the member it claims to be.
 //!
 //! This module never retransmits. The protocol resends what it still needs.
 
@@ -19,11 +21,12 @@ mod config;
 mod decode;
 mod frame;
 mod handshake;
+mod handshake_slots;
 mod handshake_state;
 mod inbound;
-mod log_limit;
 mod outbound;
 mod queue;
+mod tls;
 mod transport;
 mod versions;
 
@@ -35,5 +38,6 @@ pub use decode::decode;
 pub use frame::FRAME_BYTES_MAX;
 pub use handshake::Channel;
 pub use handshake_state::ClusterDescription;
+pub use tls::PeerTls;
 pub use transport::{PeerStatus, Peers};
 pub use versions::{CountedVersion, PeerVersions};

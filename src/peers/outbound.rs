@@ -6,6 +6,7 @@
 //! minutes to detect a peer that has lost power.
 
 use std::io;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,16 +18,20 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use super::config::{OnMemberOrderMismatch, PeersConfig};
 use super::frame::{put_frame, put_header};
 use super::handshake::{Channel, Hello, Reply, Verdict, send_hello};
-use super::handshake_state::{ClusterDescription, HandshakeState, version_of};
-use super::log_limit::LogLimit;
+use super::handshake_state::{
+    ClusterDescription, HandshakeState, REPEAT_HANDSHAKE_AFTER, version_of,
+};
 use super::queue::{Piece, Queue};
-use crate::net::{ReadHalf, Stream, WriteHalf};
+use crate::net::{LogLimit, ReadHalf, Stream, WriteHalf, is_closed};
 use crate::paxos::{Incarnation, NodeId};
 
 const BACKOFF_MIN: Duration = Duration::from_millis(20);
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
 /// The time limit for connecting and completing the handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// A peer that is killed ends one handshake without a reply. If it ends this many in a row, it is
+/// running and rejects this node.
+const UNANSWERED_HANDSHAKES_MAX: u32 = 8;
 /// How often the dialer sends a keepalive while it has nothing else to send.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
 /// An outgoing connection is closed after this long without a keepalive from the peer.
@@ -53,55 +58,55 @@ pub(super) struct Outbound {
     pub(super) on_member_order_mismatch: OnMemberOrderMismatch,
 }
 
+/// A connection whose handshake is complete.
+struct Link {
+    stream: Stream,
+    /// The incarnation that this node sent.
+    incarnation: Incarnation,
+    /// The cluster identity that this node sent.
+    identity: Option<u128>,
+    /// The peer's description of its cluster.
+    description: Option<ClusterDescription>,
+}
+
 /// Why a connection ended without an error.
 enum Ended {
     Stopping,
-    NewIncarnation,
-    NewIdentity,
-    NewClusterVersion,
+    /// The incarnation, the cluster's identity or the cluster version has changed since the
+    /// handshake.
+    Outdated,
+    /// A new connection takes over.
+    Replaced(Box<Link>),
 }
 
 impl Outbound {
     /// Connects and reconnects until the node stops.
-    pub(super) async fn run(mut self) {
+    pub(super) async fn run(self) {
         let log_limit = LogLimit::default();
-        let mut backoff = BACKOFF_MIN;
-        while !*self.stopping.borrow() {
-            let mut stopping = self.stopping.clone();
-            let ours = self.handshake_state.identity();
+        let mut stopping = self.stopping.clone();
+        let (mut backoff, mut unanswered) = (BACKOFF_MIN, 0);
+        while !*stopping.borrow() {
             let connected = tokio::select! {
-                connected = timeout(CONNECT_TIMEOUT, self.connect()) => connected,
-                _ = stopping.wait_for(|stopping| *stopping) => return,
+                connected = self.connect() => connected,
+                () = stop_requested(&mut stopping) => return,
             };
             let error = match connected {
-                Ok(Ok((stream, theirs))) => {
-                    backoff = BACKOFF_MIN;
-                    let ended = self.serve(stream, ours, theirs).await;
-                    self.queue.close();
-                    match ended {
-                        Ok(Ended::Stopping) => return,
-                        Ok(
-                            Ended::NewIncarnation | Ended::NewIdentity | Ended::NewClusterVersion,
-                        ) => continue,
+                Ok(link) => {
+                    (backoff, unanswered) = (BACKOFF_MIN, 0);
+                    match self.serve_and_replace(link).await {
+                        Ok(()) => continue,
                         Err(error) => error,
                     }
                 }
-                Ok(Err(error)) => error,
-                Err(_) => io::Error::new(io::ErrorKind::TimedOut, "connecting timed out"),
+                Err(error) => self.diagnose(error, &mut unanswered),
             };
-            if log_limit.permits() {
-                let name = self.config.membership.name(self.to);
-                match error.kind() {
-                    // These errors are routine: the peer is down, or has closed the connection to
-                    // repeat the handshake.
-                    io::ErrorKind::ConnectionRefused
-                    | io::ErrorKind::UnexpectedEof
-                    | io::ErrorKind::ConnectionReset
-                    | io::ErrorKind::BrokenPipe => {
-                        tracing::debug!("no connection to peer {name}: {error}");
-                    }
-                    _ => tracing::warn!("no connection to peer {name}: {error}"),
-                }
+            let name = self.config.membership.name(self.to);
+            // These errors are routine: the peer is down, or has closed the connection to repeat
+            // the handshake.
+            if error.kind() == io::ErrorKind::ConnectionRefused || is_closed(&error) {
+                tracing::debug!("no connection to peer {name}: {error}");
+            } else if log_limit.permits() {
+                tracing::warn!("no connection to peer {name}: {error}");
             }
             // Add jitter, so that nodes do not dial in lockstep.
             let pause = backoff.mul_f64(0.5 + fastrand::f64() / 2.0);
@@ -109,20 +114,56 @@ impl Outbound {
             tokio::select! {
                 () = sleep(pause) => {}
                 () = self.peer_seen.notified() => backoff = BACKOFF_MIN,
-                _ = stopping.wait_for(|stopping| *stopping) => return,
+                () = stop_requested(&mut stopping) => return,
             }
         }
     }
 
-    /// Connects and completes the handshake. Returns the stream and the peer's description of its
-    /// cluster.
-    async fn connect(&mut self) -> io::Result<(Stream, Option<ClusterDescription>)> {
-        let incarnation = *self.incarnation.borrow_and_update();
+    /// Returns the error to report for a failed attempt to connect, and records a failure of TLS
+    /// for the node's status. `unanswered` counts the handshakes in a row that got no reply.
+    fn diagnose(&self, error: io::Error, unanswered: &mut u32) -> io::Error {
+        if self.config.tls.is_none() {
+            return error;
+        }
+        *unanswered = if is_closed(&error) { unanswered.saturating_add(1) } else { 0 };
+        let name = self.config.membership.name(self.to);
+        let (error, reason) = match error.kind() {
+            _ if *unanswered >= UNANSWERED_HANDSHAKES_MAX => {
+                let reason = format!(
+                    "{name} closes every connection during the handshake; if it is running, see \
+                     its log, and compare peers in [tls] on both nodes"
+                );
+                (io::Error::other(reason.clone()), reason)
+            }
+            io::ErrorKind::InvalidData => {
+                let reason = format!("no connection to {name}: {error}");
+                (error, reason)
+            }
+            _ => return error,
+        };
+        self.handshake_state.set_refusal(self.to, Some(reason));
+        error
+    }
+
+    /// Connects and completes the handshake in limited time.
+    async fn connect(&self) -> io::Result<Link> {
+        let timed_out = |_| io::Error::new(io::ErrorKind::TimedOut, "connecting timed out");
+        timeout(CONNECT_TIMEOUT, self.dial()).await.map_err(timed_out)?
+    }
+
+    async fn dial(&self) -> io::Result<Link> {
         let member = self.config.membership.get(self.to).expect("only members are dialed");
         let mut stream = Stream::connect(&member.peer_address).await?;
-        let description = self.handshake_state.description(&self.config);
-        let hello =
-            Hello::ours(&self.config.membership, incarnation, self.to, self.channel, description);
+        if let Ok(address) = stream.remote_ip() {
+            self.handshake_state.addresses.note_dialed(self.to, address);
+        }
+        if let Some(tls) = &self.config.tls {
+            stream = tls.dial(stream, &member.name).await?;
+        }
+        let incarnation = *self.incarnation.borrow();
+        let ours = self.handshake_state.description(&self.config);
+        let identity = ours.identity;
+        let hello = Hello::ours(&self.config.membership, incarnation, self.to, self.channel, ours);
         let Reply { verdict, description } = send_hello(&mut stream, &hello).await?;
         // A peer that runs an old release accepts the connection even if it does not support the
         // cluster version. So this node, which opened the connection, must check the version too.
@@ -136,7 +177,7 @@ impl Outbound {
         match verdict {
             Verdict::Accepted => {
                 self.handshake_state.set_refusal(self.to, None);
-                Ok((stream, description))
+                Ok(Link { stream, incarnation, identity, description })
             }
             Verdict::Refused(reason) => {
                 self.record_refusal(&reason, description);
@@ -164,26 +205,59 @@ impl Outbound {
         self.handshake_state.set_refusal(self.to, Some(reason.to_owned()));
     }
 
-    async fn serve(
-        &mut self,
-        stream: Stream,
-        ours: Option<u128>,
-        description: Option<ClusterDescription>,
-    ) -> io::Result<Ended> {
-        let version = version_of(description.as_ref());
+    /// Serves `link` and the connections that replace it, until one ends without a successor.
+    async fn serve_and_replace(&self, mut link: Link) -> io::Result<()> {
+        loop {
+            let ended = self.serve(link).await;
+            self.queue.close();
+            match ended? {
+                Ended::Replaced(next) => link = *next,
+                Ended::Stopping | Ended::Outdated => return Ok(()),
+            }
+        }
+    }
+
+    /// Sends frames on `link`, and repeats its handshake once the cluster's identity is known.
+    async fn serve(&self, link: Link) -> io::Result<Ended> {
+        let (ours, theirs) = (link.identity, link.description.as_ref().and_then(|it| it.identity));
+        let mut sending = pin!(self.send_frames(link));
+        tokio::select! {
+            biased;
+            ended = &mut sending => return ended,
+            () = self.handshake_state.handshake_outdated(ours, theirs, REPEAT_HANDSHAKE_AFTER) => {}
+        }
+        if theirs.is_some() {
+            // The peer belongs to another cluster.
+            return Ok(Ended::Outdated);
+        }
+        // All connections of a new cluster get here at the same moment. Each keeps carrying frames
+        // until its successor is ready, because the handshakes together can outlast a lease.
+        let mut next = pin!(self.connect());
+        let next = tokio::select! {
+            next = &mut next => next,
+            ended = sending => match ended {
+                // The peer closes the old connection as soon as it has accepted the new one.
+                Err(_) => next.await,
+                ended => return ended,
+            },
+        };
+        Ok(Ended::Replaced(Box::new(next?)))
+    }
+
+    async fn send_frames(&self, link: Link) -> io::Result<Ended> {
+        let version = version_of(link.description.as_ref());
         let _counted = self.handshake_state.versions.count(self.to, version);
-        let theirs = description.and_then(|description| description.identity);
-        let (read_half, writer) = stream.into_split();
+        let _listed = self.config.tls.as_ref().map(|tls| tls.endpoint.count(&link.stream));
+        let (read_half, writer) = link.stream.into_split();
         self.queue.open(writer.clone());
-        let incarnation = &mut self.incarnation;
+        let (mut incarnation, mut stopping) = (self.incarnation.clone(), self.stopping.clone());
         tokio::select! {
             error = read_keepalives(read_half) => Err(error),
-            result = write_queue(&self.queue, &writer, &mut self.stopping) => {
+            result = write_queue(&self.queue, &writer, &mut stopping) => {
                 result.map(|()| Ended::Stopping)
             }
-            _ = incarnation.changed() => Ok(Ended::NewIncarnation),
-            () = self.handshake_state.handshake_outdated(ours, theirs) => Ok(Ended::NewIdentity),
-            () = self.handshake_state.versions.exceeded(version) => Ok(Ended::NewClusterVersion),
+            _ = incarnation.wait_for(|current| *current != link.incarnation) => Ok(Ended::Outdated),
+            () = self.handshake_state.versions.exceeded(version) => Ok(Ended::Outdated),
         }
     }
 }

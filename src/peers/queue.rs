@@ -29,7 +29,8 @@ const DIRECT_WRITE_BYTES_MAX: usize = 1024;
 pub(super) enum Piece {
     /// A frame's payload, without the header.
     Frame(Bytes),
-    /// The unwritten rest of a frame that `push` wrote only partly to the socket.
+    /// The unwritten rest of a frame that `push` wrote only partly to the socket. It is empty if
+    /// TLS has buffered the whole frame, which then needs only a flush.
     Remainder(Bytes),
 }
 
@@ -63,7 +64,7 @@ impl State {
         self.frame_buffer.clear();
         put_frame(&payload, &mut self.frame_buffer);
         match writer.try_send(&self.frame_buffer) {
-            count if count == self.frame_buffer.len() => None,
+            count if count == self.frame_buffer.len() && !writer.needs_flush() => None,
             count @ 1.. => {
                 Some(Piece::Remainder(Bytes::copy_from_slice(&self.frame_buffer[count..])))
             }

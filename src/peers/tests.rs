@@ -75,6 +75,7 @@ async fn listeners(count: usize) -> (Vec<TcpListener>, PeersConfig) {
         version: 1,
         identity: None,
         queue_bytes_max: 4 * 1024 * 1024,
+        tls: None,
     };
     (listeners, config)
 }

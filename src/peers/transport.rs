@@ -15,10 +15,10 @@ use super::frame::FRAME_BYTES_MAX;
 use super::handshake::Channel;
 use super::handshake_state::HandshakeState;
 use super::inbound::Inbound;
-use super::log_limit::LogLimit;
 use super::outbound::Outbound;
 use super::queue::Queue;
 use super::versions::PeerVersions;
+use crate::net::LogLimit;
 use crate::paxos::{Incarnation, NodeId};
 
 /// How long a graceful shutdown may take to write the queued frames.

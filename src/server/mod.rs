@@ -21,6 +21,7 @@ pub mod startup;
 pub mod statistics;
 pub mod status;
 pub mod threads;
+pub mod tls;
 
 pub use backend::handover::{FailoverRefused, FailoverRequest, Target};
 pub use backend::refusal::ClientRefusal;

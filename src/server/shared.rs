@@ -18,6 +18,7 @@ use super::pubsub::broker::Broker;
 use super::pubsub::tracking::Tracking;
 use super::scripts::Scripts;
 use super::statistics::Statistics;
+use super::tls::NodeTls;
 use crate::keyspace::ClusterRecord;
 use crate::server::threads::relay::Relay;
 
@@ -36,6 +37,8 @@ pub struct Shared {
     /// The thread that does client-related work on behalf of the consensus thread, so that
     /// heartbeats are not delayed.
     pub relay: Relay,
+    /// The certificates and TLS modes of the node's ports.
+    pub tls: NodeTls,
     pub(super) tracking: Tracking,
     pub(super) waiters: Waiters,
     pub(super) deletions: DeletionQueue,
@@ -59,6 +62,7 @@ impl Shared {
             blocked: Arc::default(),
             parameters: Parameters::default(),
             relay: Relay::default(),
+            tls: NodeTls::default(),
             tracking: Tracking::default(),
             waiters: Waiters::default(),
             deletions: DeletionQueue::default(),
@@ -87,6 +91,12 @@ impl Shared {
     /// lines.
     pub fn with_log(mut self, unwritten: fn() -> UnwrittenLog) -> Shared {
         self.unwritten_log = unwritten;
+        self
+    }
+
+    /// Sets the node's TLS. Without this call, the node has none.
+    pub fn with_tls(mut self, tls: NodeTls) -> Shared {
+        self.tls = tls;
         self
     }
 

@@ -11,4 +11,5 @@ mod operations;
 mod replication;
 mod resources;
 mod storage;
+mod tls;
 mod wire;

@@ -2,30 +2,58 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, Read, Write};
-use std::net::TcpStream;
+use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
 use resp::{Reply, ReplyDecoder, encode_request};
+use rustls::{ClientConnection, StreamOwned};
+
+use crate::Access;
 
 /// A connection to one server. After an error it must not be used again, because a late reply would
 /// be mistaken for the reply to the next command.
 pub struct Client {
-    stream: TcpStream,
+    stream: Transport,
     decoder: ReplyDecoder,
     input: BytesMut,
     deadline: Instant,
 }
 
+enum Transport {
+    Plain(TcpStream),
+    Tls(Box<StreamOwned<ClientConnection, TcpStream>>),
+}
+
 impl Client {
     /// Connects to `ip:port`. The timeout covers connecting and all later calls together.
     pub fn connect(address: &str, timeout: Duration) -> io::Result<Client> {
+        Client::connect_with(address, timeout, &Access::default())
+    }
+
+    /// Like [`Client::connect`], with TLS and a login as `access` says. The TLS handshake is part
+    /// of the first command. A refused login is an error, except on a node that is still loading.
+    pub fn connect_with(address: &str, timeout: Duration, access: &Access) -> io::Result<Client> {
         let deadline = Instant::now() + timeout;
-        let address = address.parse().map_err(io::Error::other)?;
-        let stream = TcpStream::connect_timeout(&address, timeout)?;
-        stream.set_nodelay(true)?;
+        let address: SocketAddr = address.parse().map_err(io::Error::other)?;
+        let socket = TcpStream::connect_timeout(&address, timeout)?;
+        socket.set_nodelay(true)?;
+        let stream = match access.tls_config() {
+            None => Transport::Plain(socket),
+            Some(config) => {
+                let tls = ClientConnection::new(config, address.ip().into());
+                Transport::Tls(Box::new(StreamOwned::new(tls.map_err(io::Error::other)?, socket)))
+            }
+        };
         let decoder = ReplyDecoder::new(64 << 20, 1 << 20);
-        Ok(Client { stream, decoder, input: BytesMut::new(), deadline })
+        let mut client = Client { stream, decoder, input: BytesMut::new(), deadline };
+        if let Some((user, password)) = &access.login
+            && let Reply::Error(error) = client.call(&["AUTH", user, password])?
+            && !error.starts_with("LOADING")
+        {
+            return Err(io::Error::new(ErrorKind::PermissionDenied, error.to_string()));
+        }
+        Ok(client)
     }
 
     /// Moves the deadline of all later calls to `timeout` from now.
@@ -56,8 +84,11 @@ impl Client {
             if let Some(reply) = self.decoder.decode(&mut self.input).map_err(io::Error::other)? {
                 return Ok(reply);
             }
-            self.stream.set_read_timeout(Some(self.time_left()?))?;
-            let count = self.stream.read(&mut chunk)?;
+            self.apply_deadline()?;
+            let count = match &mut self.stream {
+                Transport::Plain(stream) => stream.read(&mut chunk)?,
+                Transport::Tls(stream) => stream.read(&mut chunk)?,
+            };
             if count == 0 {
                 return Err(ErrorKind::UnexpectedEof.into());
             }
@@ -71,8 +102,25 @@ impl Client {
     ) -> io::Result<()> {
         let mut output = BytesMut::new();
         commands.for_each(|command| encode_request(command, &mut output));
-        self.stream.set_write_timeout(Some(self.time_left()?))?;
-        self.stream.write_all(&output)
+        self.send_bytes(&output)
+    }
+
+    /// Sends bytes that need not be a valid request.
+    pub fn send_bytes(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.apply_deadline()?;
+        match &mut self.stream {
+            Transport::Plain(stream) => stream.write_all(bytes),
+            Transport::Tls(stream) => stream.write_all(bytes).and_then(|()| stream.flush()),
+        }
+    }
+
+    fn apply_deadline(&self) -> io::Result<()> {
+        let socket = match &self.stream {
+            Transport::Plain(socket) => socket,
+            Transport::Tls(stream) => &stream.sock,
+        };
+        let left = Some(self.time_left()?);
+        socket.set_read_timeout(left).and_then(|()| socket.set_write_timeout(left))
     }
 
     fn time_left(&self) -> io::Result<Duration> {
@@ -88,7 +136,12 @@ pub struct Report(BTreeMap<String, String>);
 impl Report {
     /// Fetches the status report (`INFO arakoon`) of the node at `address` within `timeout`.
     pub fn fetch(address: &str, timeout: Duration) -> io::Result<Report> {
-        let reply = Client::connect(address, timeout)?.call(&["INFO", "arakoon"])?;
+        Report::fetch_with(address, timeout, &Access::default())
+    }
+
+    /// Like [`Report::fetch`], with TLS and a login as `access` says.
+    pub fn fetch_with(address: &str, timeout: Duration, access: &Access) -> io::Result<Report> {
+        let reply = Client::connect_with(address, timeout, access)?.call(&["INFO", "arakoon"])?;
         let Reply::Bulk(text) = reply else {
             return Err(io::Error::other(format!("unexpected reply to INFO: {reply:?}")));
         };

@@ -3,7 +3,7 @@
 //! Methods identify a node by its member id, counted from 0.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus, Output, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -12,12 +12,15 @@ use rustix::process::Signal;
 use tempfile::TempDir;
 
 use crate::{
-    Client, ClusterConfig, NodeConfig, NodeProcess, PEER_PORT_OFFSET, POLL_INTERVAL, REPLY_TIMEOUT,
-    Report, WAIT_TIMEOUT, eventually, free_ports, redis_cli,
+    Access, Client, ClusterConfig, NodeConfig, NodeProcess, PEER_PORT_OFFSET, POLL_INTERVAL,
+    REPLY_TIMEOUT, Report, WAIT_TIMEOUT, eventually, free_ports, program, redis_cli, run,
 };
 
 /// How many lines from the end of each node's log a failed test prints.
 const LOG_LINES_SHOWN: usize = 60;
+
+/// The table that makes clients and peers use TLS. It goes at the end of a cluster's settings.
+pub const TLS_REQUIRED: &str = "[tls]\nclients = \"require\"\npeers = \"require\"\n";
 
 static MACHINE: Mutex<()> = Mutex::new(());
 
@@ -32,6 +35,9 @@ pub struct Cluster {
     // Fields are dropped in order, so the processes are gone before their directory is removed.
     nodes: Vec<Node>,
     file: PathBuf,
+    config: ClusterConfig,
+    /// How the methods of the cluster connect to its nodes.
+    access: Access,
     /// Variables that are added to the environment of each node when it starts.
     environment: Vec<(String, String)>,
     _dir: TempDir,
@@ -88,6 +94,24 @@ impl Cluster {
         cluster
     }
 
+    /// Starts `count` nodes with the certificates of `arakoon tls init`, and connects to them by
+    /// TLS. `settings` ends with a `[tls]` table, such as [`TLS_REQUIRED`].
+    pub fn start_tls(count: u16, settings: &str) -> Cluster {
+        let mut cluster = Cluster::stopped(count, settings);
+        cluster.tls_init(&[]);
+        cluster.set_access(cluster.tls_access());
+        cluster.start_all();
+        cluster.wait_until_healthy();
+        cluster
+    }
+
+    /// Writes the config of `count` nodes, but starts none. `settings` has further lines for the
+    /// `[cluster]` table, and may end with other tables.
+    pub fn stopped(count: u16, settings: &str) -> Cluster {
+        let dir = TempDir::new().expect("create a directory");
+        Cluster::prepare(dir, count, settings, NodeConfig::engine_of, "test")
+    }
+
     fn prepare(
         dir: TempDir,
         count: u16,
@@ -109,13 +133,53 @@ impl Cluster {
         };
         let file = dir.path().join("cluster.toml");
         config.write(&file).expect("write the config");
-        let node = |config: NodeConfig| Node {
+        let node = |config: &NodeConfig| Node {
             process: NodeProcess::new(&config.name, &file),
-            address: config.client,
-            dir: dir.path().join(config.dir),
+            address: config.client.clone(),
+            dir: dir.path().join(&config.dir),
         };
-        let nodes = config.nodes.into_iter().map(node).collect();
-        Cluster { nodes, file, environment: Vec::new(), _dir: dir, _lock: lock }
+        let nodes = config.nodes.iter().map(node).collect();
+        let (access, environment) = (Access::default(), Vec::new());
+        Cluster { nodes, file, config, access, environment, _dir: dir, _lock: lock }
+    }
+
+    /// Rewrites the config file with other settings. A node reads them at its next start.
+    pub fn set_settings(&mut self, settings: &str) {
+        self.config.settings = settings.to_owned();
+        self.config.write(&self.file).expect("write the config");
+    }
+
+    /// Sets how the methods of the cluster connect to its nodes from now on.
+    pub fn set_access(&mut self, access: Access) {
+        self.access = access;
+    }
+
+    /// Returns how the methods of the cluster connect to its nodes.
+    pub fn access(&self) -> &Access {
+        &self.access
+    }
+
+    /// Runs `arakoon tls init` for the config with further arguments. It must succeed.
+    pub fn tls_init(&self, arguments: &[&str]) -> Output {
+        let mut command = Command::new(program());
+        let output = run(command.args(["tls", "init", "--config"]).arg(&self.file).args(arguments));
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        output
+    }
+
+    /// Returns the path of a file that [`Cluster::tls_init`] writes, such as `ca.crt`.
+    pub fn tls_file(&self, name: &str) -> PathBuf {
+        self.file.with_file_name("tls").join(name)
+    }
+
+    /// Returns access by TLS with the authority of [`Cluster::tls_init`], without a login.
+    pub fn tls_access(&self) -> Access {
+        Access::tls(&self.tls_file("ca.crt"))
+    }
+
+    /// Returns a node's address for the other nodes.
+    pub fn peer_address(&self, member: usize) -> &str {
+        &self.config.nodes[member].peer
     }
 
     /// Sets environment variables for all nodes that are started from now on.
@@ -281,7 +345,7 @@ impl Cluster {
     /// Returns a node's `INFO arakoon`, or `None` if it is stopped or does not reply.
     pub fn report(&self, member: usize) -> Option<Report> {
         self.nodes[member].process.pid()?;
-        Report::fetch(self.address(member), Duration::from_secs(2)).ok()
+        Report::fetch_with(self.address(member), Duration::from_secs(2), &self.access).ok()
     }
 
     /// Returns the node that is master and has a quorum right now, if any.
@@ -334,14 +398,21 @@ impl Cluster {
         }
     }
 
+    /// Opens a connection to a node. Its calls must together finish within [`REPLY_TIMEOUT`].
+    pub fn connect(&self, member: usize) -> std::io::Result<Client> {
+        Client::connect_with(self.address(member), REPLY_TIMEOUT, &self.access)
+    }
+
     /// Sends one command to a node on a new connection, and returns the reply.
     pub fn call(&self, member: usize, arguments: &[&str]) -> std::io::Result<Reply> {
-        Client::connect(self.address(member), REPLY_TIMEOUT)?.call(arguments)
+        self.connect(member)?.call(arguments)
     }
 
     /// Sends one command to a node with redis-cli, and returns what it prints.
     pub fn redis_cli(&self, member: usize, arguments: &[&str]) -> String {
-        redis_cli(self.port(member), arguments)
+        let options = self.access.redis_cli_options();
+        let options = options.iter().map(String::as_str).chain(arguments.iter().copied());
+        redis_cli(self.port(member), &options.collect::<Vec<_>>())
     }
 }
 

@@ -7,6 +7,7 @@
 //! This crate sees nodes only from the outside, through their command line and sockets. It
 //! therefore works with the programs of earlier releases too.
 
+mod access;
 mod client;
 mod cluster;
 mod config;
@@ -18,8 +19,9 @@ use std::io::Write;
 use std::net::TcpListener;
 use std::time::{Duration, Instant};
 
+pub use access::Access;
 pub use client::{Client, Report};
-pub use cluster::{Cluster, lock_machine};
+pub use cluster::{Cluster, TLS_REQUIRED, lock_machine};
 pub use config::{ClusterConfig, NodeConfig};
 pub use process::{NodeProcess, program, redis_cli, released_program, run};
 

@@ -1,13 +1,14 @@
 //! Writes the config file of a `dev` cluster, or reuses an existing one.
 
+use std::io::Write;
 use std::net::TcpListener;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 
-use crate::cli::DevArgs;
-use crate::config::Config;
+use crate::cli::{DevArgs, tls};
+use crate::config::{ClientTlsMode, Config, PeerTlsMode};
 
 /// Distance between a node's client port and its peer port.
 const PEER_PORT_OFFSET: u16 = 500;
@@ -15,10 +16,40 @@ const PEER_PORT_OFFSET: u16 = 500;
 /// killed may still hold them.
 const PORTS_FREE_WITHIN: Duration = Duration::from_secs(1);
 const FILE_NAME: &str = "cluster.toml";
+const TLS_TABLE: &str = "\n[tls]\nclients = \"require\"\npeers = \"require\"\n";
 
 /// Ensures that the directory holds the config that the arguments describe, and that its ports are
 /// free. An existing config may add settings that `dev` has no flag for, such as the lease.
 pub fn prepare(args: &DevArgs) -> anyhow::Result<(Config, PathBuf)> {
+    let (config, file) = prepare_config(args)?;
+    Ok((if args.tls { require_tls(config, &file)? } else { config }, file))
+}
+
+/// Creates the missing certificates, and adds a `[tls]` table unless the config has one.
+fn require_tls(config: Config, file: &Path) -> anyhow::Result<Config> {
+    let has_table =
+        (config.tls.clients, config.tls.peers) == (ClientTlsMode::Require, PeerTlsMode::Require);
+    if !has_table {
+        let text = std::fs::read_to_string(file).map(|text| text + TLS_TABLE);
+        if !text.is_ok_and(|text| Config::parse(file, &text).is_ok()) {
+            bail!(
+                "{} has its own TLS settings; leave out --tls, or write clients = \"require\" and \
+                 peers = \"require\" in its [tls] table",
+                file.display()
+            );
+        }
+    }
+    tls::ensure_certificates(&config)?;
+    if !has_table {
+        let opened = std::fs::File::options().append(true).open(file);
+        opened
+            .and_then(|mut opened| opened.write_all(TLS_TABLE.as_bytes()))
+            .with_context(|| format!("cannot write {}", file.display()))?;
+    }
+    Ok(Config::load(file)?)
+}
+
+fn prepare_config(args: &DevArgs) -> anyhow::Result<(Config, PathBuf)> {
     let text = text(args)?;
     let file = args.dir.join(FILE_NAME);
     let wanted = Config::parse(&file, &text).expect("the config that dev writes is valid");
@@ -90,7 +121,7 @@ mod tests {
     use super::*;
 
     fn args(dir: &std::path::Path, nodes: u16, port: u16) -> DevArgs {
-        DevArgs { nodes, port, dir: dir.to_path_buf(), no_redis_cluster: false }
+        DevArgs { nodes, port, dir: dir.to_path_buf(), no_redis_cluster: false, tls: false }
     }
 
     /// Returns the first of three consecutive free ports whose peer ports are also free. The ports

@@ -15,7 +15,7 @@ use rustls::{
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
 use super::certificate::check_dates;
-use super::errors::{certificate_problem, explain};
+use super::errors::explain;
 use super::{CredentialError, PemFile, provider};
 use crate::net::host_of;
 
@@ -64,9 +64,7 @@ impl ClientTls {
             (Some(cert), key) => {
                 let file = PemFile::read(cert)?;
                 let certified = file.with_key(&PemFile::read(key.as_ref().unwrap_or(cert))?)?;
-                check_dates(&certified.cert[0], UnixTime::now()).map_err(|problem| {
-                    file.error(format!("the certificate {}", certificate_problem(&problem)))
-                })?;
+                file.check(&[])?;
                 builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(certified)))
             }
         };

@@ -7,9 +7,10 @@ use std::sync::Arc;
 use rustls::sign::CertifiedKey;
 use rustls::{Error, RootCertStore};
 use rustls_pki_types::pem::PemObject;
-use rustls_pki_types::{CertificateDer, PrivateKeyDer};
+use rustls_pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 
-use super::{errors, provider};
+use super::certificate::check_dates;
+use super::{RemoteCertificate, errors, provider};
 
 /// The largest file that is read. A bundle of all public authorities has about 250 KiB.
 const FILE_BYTES_MAX: u64 = 4 << 20;
@@ -84,6 +85,15 @@ impl PemFile {
             }
             None => Err(self.error("holds no private key in the format PKCS#1, PKCS#8 or SEC1")),
         }
+    }
+
+    /// Checks that the first certificate is valid now, and for each of `hosts`.
+    pub fn check(&self, hosts: &[String]) -> Result<(), CredentialError> {
+        let first = &self.certificates()?[0];
+        check_dates(first, UnixTime::now())
+            .map_err(|problem| errors::certificate_problem(&problem))
+            .and_then(|()| hosts.iter().try_for_each(|it| RemoteCertificate(first).check_name(it)))
+            .map_err(|problem| self.error(format!("the certificate {problem}")))
     }
 
     /// Returns the file's certificates as trusted authorities.

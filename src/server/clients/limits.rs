@@ -27,6 +27,8 @@ pub struct ConnectionLimits {
     /// How long the server waits for a pending reply after EOF from the client, which may have
     /// closed only its sending half.
     pub half_closed_timeout: Duration,
+    /// How long a client may take to log in, if it has to.
+    pub login_timeout: Duration,
 }
 
 impl Default for ConnectionLimits {
@@ -37,6 +39,7 @@ impl Default for ConnectionLimits {
             input_bytes_max: 1 << 30,
             flush_timeout: Duration::from_secs(60),
             half_closed_timeout: Duration::from_secs(6),
+            login_timeout: Duration::from_secs(10),
         }
     }
 }

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::task::{Poll, Waker};
 use std::time::{Duration, Instant};
 
@@ -26,6 +26,7 @@ pub struct Client {
     id: u64,
     address: SocketAddr,
     created: Instant,
+    is_tls: OnceLock<bool>,
     /// When the last request arrived, by [`coarse_ms`].
     last_used_ms: AtomicU64,
 
@@ -55,6 +56,16 @@ impl Client {
     /// Returns the client's address.
     pub fn address(&self) -> SocketAddr {
         self.address
+    }
+
+    /// Returns whether the connection uses TLS. It is `None` on a port without TLS, and until the
+    /// client's first bytes have settled the question.
+    pub fn is_tls(&self) -> Option<bool> {
+        self.is_tls.get().copied()
+    }
+
+    pub(in crate::server) fn set_tls(&self, is_tls: bool) {
+        self.is_tls.get_or_init(|| is_tls);
     }
 
     /// Returns how long the connection has been open.
@@ -160,6 +171,11 @@ impl Client {
         self.until(|| self.is_signalled()).await;
     }
 
+    /// Waits until the connection has to close. Only the connection's task calls it.
+    pub(in crate::server) async fn finished(&self) {
+        self.until(|| self.must_finish()).await;
+    }
+
     /// Waits for [`Client::kill`]. Only the connection's task calls it.
     pub(in crate::server) async fn killed(&self) {
         self.until(|| self.is_killed()).await;
@@ -224,6 +240,7 @@ impl ClientRegistry {
             id,
             address,
             created: Instant::now(),
+            is_tls: OnceLock::new(),
             last_used_ms: AtomicU64::new(coarse_ms()),
 
             leaving: AtomicU8::new(STAY),

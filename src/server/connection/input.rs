@@ -65,6 +65,8 @@ pub(super) struct Input {
     pub decoded_bytes: usize,
     /// True until the connection's first bytes have been checked for a TLS handshake.
     is_new: bool,
+    /// Whether the client has logged in or need not. Until then, reads stay small.
+    is_authenticated: bool,
     pub undecodable: Option<Undecodable>,
 }
 
@@ -83,12 +85,19 @@ impl Input {
             is_idle: false,
             decoded_bytes: 0,
             is_new: true,
+            is_authenticated: true,
             undecodable: None,
         }
     }
 
+    /// Lifts or applies the small limits that hold before login.
+    pub fn set_authenticated(&mut self, is_authenticated: bool) {
+        self.is_authenticated = is_authenticated;
+        self.decoder.set_authenticated(is_authenticated);
+    }
+
     /// Decodes complete requests from the buffer into the queue, until `TURN_REQUESTS` or
-    /// `TURN_BYTES` is reached.
+    /// `TURN_BYTES` is reached. Before login it decodes one, which may be the login.
     pub fn decode(&mut self) {
         if self.buffer.len() >= 2
             && std::mem::take(&mut self.is_new)
@@ -98,10 +107,9 @@ impl Input {
             return;
         }
         let mut bytes = 0;
+        let requests_max = if self.is_authenticated { TURN_REQUESTS } else { 1 };
         let before = self.undecoded_bytes();
-        while self.undecodable.is_none()
-            && self.requests.len() < TURN_REQUESTS
-            && bytes < TURN_BYTES
+        while self.undecodable.is_none() && self.requests.len() < requests_max && bytes < TURN_BYTES
         {
             match self.decoder.decode(&mut self.buffer) {
                 Ok(Some(request)) => match WrongProtocol::from_request(&request) {
@@ -200,7 +208,7 @@ impl Input {
     /// Records a read of `count` bytes.
     pub fn record_read(&mut self, count: usize) {
         (self.announced, self.is_idle) = (None, false);
-        if count >= self.read_bytes {
+        if count >= self.read_bytes && self.is_authenticated {
             // The read filled the buffer, so more input is probably waiting.
             self.read_bytes = (self.read_bytes * 4).min(READ_BYTES_MAX);
         }

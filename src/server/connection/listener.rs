@@ -8,14 +8,21 @@ use rustix::net::sockopt::{
     set_socket_keepalive, set_tcp_keepcnt, set_tcp_keepidle, set_tcp_keepintvl,
 };
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
+use super::opening::ClientPortTls;
 use super::{Connection, ConnectionHandler};
 use crate::net::Stream;
 use crate::server::limits::ConnectionLimits;
-use crate::server::registry::{Client, ClientRegistry};
+use crate::server::registry::{Client, ClientRegistry, Registration};
 use crate::server::threads::io_threads::IoThreads;
+
+/// The most clients beyond the limit that get their TLS handshake at once, so that they can read
+/// the error. Each holds a file descriptor meanwhile.
+const REFUSALS_MAX: usize = 32;
+const TOO_MANY_CLIENTS: &[u8] = b"-ERR max number of clients reached\r\n";
 
 /// Accepts clients on one port. Dropping it stops accepting, but existing connections continue.
 #[derive(Debug)]
@@ -33,6 +40,7 @@ impl ClientListener {
     pub fn start<H: ConnectionHandler>(
         listener: std::net::TcpListener,
         limits: ConnectionLimits,
+        tls: Option<Arc<ClientPortTls>>,
         threads: Arc<IoThreads>,
         make_handler: impl Fn(Arc<Client>, usize) -> H + Send + Sync + 'static,
     ) -> io::Result<ClientListener> {
@@ -40,8 +48,15 @@ impl ClientListener {
         let runtime = threads.clients()[threads.next_for_client()].clone();
         let _entered = runtime.enter();
         let listener = TcpListener::from_std(listener)?;
-        let accept_loop =
-            AcceptLoop { listener, registry: registry.clone(), limits, threads, make_handler };
+        let accept_loop = AcceptLoop {
+            listener,
+            registry: registry.clone(),
+            limits,
+            tls,
+            refusals: Arc::new(Semaphore::new(REFUSALS_MAX)),
+            threads,
+            make_handler,
+        };
         Ok(ClientListener { registry, accepting: runtime.spawn(accept_loop.run()) })
     }
 
@@ -74,6 +89,8 @@ struct AcceptLoop<F> {
     listener: TcpListener,
     registry: Arc<ClientRegistry>,
     limits: ConnectionLimits,
+    tls: Option<Arc<ClientPortTls>>,
+    refusals: Arc<Semaphore>,
     threads: Arc<IoThreads>,
     make_handler: F,
 }
@@ -100,7 +117,7 @@ impl<H: ConnectionHandler, F: Fn(Arc<Client>, usize) -> H> AcceptLoop<F> {
     async fn accept_one(&self) -> io::Result<()> {
         let (stream, address) = self.listener.accept().await?;
         let Some(registration) = self.registry.register(address) else {
-            refuse(&stream);
+            self.refuse(stream).await;
             return Ok(());
         };
 
@@ -110,16 +127,12 @@ impl<H: ConnectionHandler, F: Fn(Arc<Client>, usize) -> H> AcceptLoop<F> {
             // Ignore a failure, because the connection works without keepalive probes.
             let _ = enable_keepalive(&stream, idle);
         }
-        let (stream, limits) = (stream.into_std()?, self.limits);
+        let (stream, limits, tls) = (stream.into_std()?, self.limits, self.tls.clone());
         self.threads.clients()[thread].spawn(async move {
             // A socket's readiness events go to the runtime that registers it, so register it on
             // the I/O thread.
             match TcpStream::from_std(stream) {
-                Ok(socket) => {
-                    // Ignore an error here, which means that the client has already disconnected.
-                    let Ok(stream) = Stream::accept(socket) else { return };
-                    Connection::new(stream, handler, registration, limits).run().await;
-                }
+                Ok(socket) => serve(socket, tls, handler, registration, limits).await,
                 Err(error) => {
                     tracing::warn!(%error, "cannot register a client's socket; closing it")
                 }
@@ -127,6 +140,46 @@ impl<H: ConnectionHandler, F: Fn(Arc<Client>, usize) -> H> AcceptLoop<F> {
         });
         Ok(())
     }
+
+    /// Tells a client that there are too many. This is best effort: if it fails, the client sees
+    /// only that the connection was closed.
+    async fn refuse(&self, socket: TcpStream) {
+        let Some(tls) = self.tls.clone() else {
+            let _ = socket.try_write(TOO_MANY_CLIENTS);
+            return;
+        };
+        // Further clients stay in the kernel's queue until a refusal has ended.
+        let Ok(permit) = self.refusals.clone().acquire_owned().await else { return };
+        let Ok(stream) = Stream::accept(socket) else { return };
+        tokio::spawn(async move {
+            tls.refuse(stream, TOO_MANY_CLIENTS).await;
+            drop(permit);
+        });
+    }
+}
+
+/// Serves one client until its connection ends.
+async fn serve(
+    socket: TcpStream,
+    tls: Option<Arc<ClientPortTls>>,
+    mut handler: impl ConnectionHandler,
+    registration: Registration,
+    limits: ConnectionLimits,
+) {
+    // Ignore an error here, which means that the client has already disconnected.
+    let Ok(mut stream) = Stream::accept(socket) else { return };
+    let _counted;
+    if let Some(tls) = tls {
+        let client = registration.client();
+        // The future is boxed, so that it does not enlarge every connection's task for good.
+        let opened = tokio::select! {
+            opened = Box::pin(tls.open(stream, client, &mut handler, limits.login_timeout)) => opened,
+            () = client.finished() => None,
+        };
+        let Some(opened) = opened else { return };
+        (stream, _counted) = opened;
+    }
+    Connection::new(stream, handler, registration, limits).run().await;
 }
 
 /// The longest keepalive time that Linux accepts.
@@ -140,9 +193,4 @@ fn enable_keepalive(stream: &TcpStream, idle: Duration) -> io::Result<()> {
     set_tcp_keepidle(stream, idle)?;
     set_tcp_keepintvl(stream, Duration::from_secs((idle.as_secs() / 3).max(1)))?;
     Ok(set_tcp_keepcnt(stream, 3)?)
-}
-
-fn refuse(stream: &TcpStream) {
-    // This is best effort. If the write fails, the client sees only that the connection was closed.
-    let _ = stream.try_write(b"-ERR max number of clients reached\r\n");
 }

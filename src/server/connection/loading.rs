@@ -17,6 +17,7 @@ use crate::paxos::Membership;
 use crate::server::backend::refusal::ClientRefusal;
 use crate::server::status::info;
 use crate::server::status::process::with_process;
+use crate::server::tls::NodeTls;
 use crate::server::{NodeInfo, Shared};
 
 /// The state that a loading node reports in `INFO`.
@@ -28,13 +29,13 @@ pub struct Loading {
 
 impl Loading {
     /// Creates the state for a node that starts loading now.
-    pub fn new(cluster: &ClusterConfig, membership: &Membership) -> Loading {
+    pub fn new(cluster: &ClusterConfig, membership: &Membership, tls: NodeTls) -> Loading {
         let node = NodeInfo {
             loading: true,
             started_ms: clock::wall_ms(),
             ..NodeInfo::before_start(membership)
         };
-        let shared = Shared::new(0).with_clocks(clock::boot_us, clock::wall_ms);
+        let shared = Shared::new(0).with_clocks(clock::boot_us, clock::wall_ms).with_tls(tls);
         shared.parameters.set_cluster_enabled(cluster.redis_cluster);
         Loading { node, shared, started_us: clock::boot_us() }
     }
@@ -97,7 +98,11 @@ mod tests {
     fn all_commands_except_info_fail_with_loading() {
         let config = Config::single("127.0.0.1".parse().expect("an address"), 4000, "d".as_ref());
         let membership = config.membership("n1").expect("n1 is listed");
-        let mut handler = LoadingHandler::new(Arc::new(Loading::new(&config.cluster, &membership)));
+        let mut handler = LoadingHandler::new(Arc::new(Loading::new(
+            &config.cluster,
+            &membership,
+            NodeTls::default(),
+        )));
         let request = |name: &'static str| Request { arguments: vec![Bytes::from(name)] };
         let mut requests = VecDeque::from([request("GET"), request("info")]);
         let mut out = BytesMut::new();

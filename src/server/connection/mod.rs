@@ -14,7 +14,11 @@
 //! the pending requests. Unless an output limit allows more, a client that does not read costs at
 //! most one turn's output plus twice what it has sent.
 //!
-//! [`listener`] accepts the connections, and [`loading`] handles them while the node starts.
+//! A client that still has to log in gets small buffers and little time. Its requests are decoded
+//! one at a time, so that the usual limits apply to whatever follows its AUTH in a pipeline.
+//!
+//! [`listener`] accepts the connections, [`opening`] adds TLS to them, and [`loading`] handles them
+//! while the node starts.
 
 pub mod announced;
 mod backlog;
@@ -22,6 +26,7 @@ mod handler;
 mod input;
 pub mod listener;
 pub mod loading;
+pub mod opening;
 #[cfg(test)]
 mod tests;
 mod thread_buffers;
@@ -36,10 +41,10 @@ use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
 use resp::Protocol;
-use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::io::AsyncWrite;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::{consume_budget, spawn_blocking, yield_now};
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep_until};
 
 use self::backlog::Backlog;
 pub use self::handler::{ConnectionHandler, Step};
@@ -52,6 +57,8 @@ use crate::server::threads::io_threads::LONG_STEP_THREADS_MAX;
 /// How long input is read and discarded before closing. Closing with unread input would reset the
 /// connection and destroy replies that the client has not read yet.
 const LINGER: Duration = Duration::from_secs(1);
+/// The most input that is read ahead, and the most replies that are queued, before login.
+const BEFORE_LOGIN_BYTES_MAX: usize = 16 * 1024;
 
 /// How a connection ends.
 enum End {
@@ -113,6 +120,9 @@ struct State<H: ConnectionHandler> {
     progress_at: Option<Instant>,
     watch: OutputWatch,
     sending: Sending,
+    /// When the connection is closed unless the client has logged in. It is `None` if the client
+    /// has logged in or need not.
+    login_deadline: Option<Instant>,
 }
 
 impl<H: ConnectionHandler> Connection<H> {
@@ -134,6 +144,7 @@ impl<H: ConnectionHandler> Connection<H> {
             progress_at: None,
             watch: OutputWatch::default(),
             sending: Sending::Open,
+            login_deadline: None,
         };
         Connection { stream, state: Box::new(state) }
     }
@@ -166,7 +177,7 @@ impl<H: ConnectionHandler> Connection<H> {
                     pending_step = Some(step);
                 }
                 Err(End::Graceful) => return self.linger().await,
-                Err(End::Immediate) => return,
+                Err(End::Immediate) => return self.stream.close(),
             }
             // Yield now and then, so that a client that always has input cannot monopolize the
             // thread.
@@ -189,6 +200,7 @@ impl<H: ConnectionHandler> Connection<H> {
         if state.registration.client().must_finish() {
             return Err(End::Graceful);
         }
+        state.check_login()?;
         state.input.decode();
         if !state.input.requests.is_empty() {
             state.registration.client().touch();
@@ -231,6 +243,7 @@ impl<H: ConnectionHandler> Connection<H> {
                     // The next iteration of the connection's loop (`turn`) checks why the
                     // connection was woken.
                     () = state.registration.client().signalled() => {}
+                    () = until(state.login_deadline) => {}
                 }
                 Ok(Next::Turn)
             }
@@ -314,6 +327,7 @@ impl<H: ConnectionHandler> Connection<H> {
     /// the backlog is small enough to handle further requests.
     async fn write(&mut self) -> Result<(), End> {
         let state = &mut *self.state;
+        state.check_login()?;
         state.check_output()?;
         while state.backlog.bytes() == 0 && !state.out.is_empty() {
             let written = poll_fn(|context| {
@@ -344,9 +358,9 @@ impl<H: ConnectionHandler> Connection<H> {
     async fn transfer(&mut self, read_bytes: usize) -> Result<(), End> {
         let Connection { stream, state } = self;
         state.check_output()?;
-        let deadline = state.output_deadline();
+        let (deadline, login_deadline) = (state.output_deadline(), state.login_deadline);
         let reads = state.sending == Sending::Open
-            && state.input.undecoded_bytes() < read_bytes.min(state.limits.input_bytes_max);
+            && state.input.undecoded_bytes() < read_bytes.min(state.read_ahead_bytes_max());
         let client = state.registration.client().clone();
         let transferred = poll_fn(|context| {
             if let Poll::Ready(written) = state.poll_write(stream, context) {
@@ -367,6 +381,7 @@ impl<H: ConnectionHandler> Connection<H> {
             () = client.killed() => Err(End::Immediate),
             transferred = transferred => transferred,
             () = until(deadline) => Err(state.close("it has stopped reading its replies")),
+            () = until(login_deadline) => state.check_login(),
         }
     }
 
@@ -378,17 +393,12 @@ impl<H: ConnectionHandler> Connection<H> {
                 return;
             }
         }
-        let Connection { mut stream, state } = self;
+        let Connection { stream, state } = self;
         let State { handler, registration, .. } = *state;
         // Drop the session now, so that other clients see this one as disconnected.
         drop(handler);
-        if stream.shutdown().await.is_err() {
-            return;
-        }
-        let mut ignored = vec![0; 16 * 1024];
-        let discard = async { while let Ok(1..) = stream.read(&mut ignored).await {} };
         tokio::select! {
-            _ = timeout(LINGER, discard) => {}
+            () = stream.linger(LINGER) => {}
             () = registration.client().killed() => {}
         }
     }
@@ -398,6 +408,31 @@ impl<H: ConnectionHandler> State<H> {
     fn handle(&mut self) -> Step<H::Ticket> {
         thread_buffers::borrow(&mut self.out);
         self.handler.handle(&mut self.input.requests, &mut self.out)
+    }
+
+    /// Applies or lifts the limits before login, and ends the connection if its time has run out.
+    fn check_login(&mut self) -> Result<(), End> {
+        match (self.handler.is_authenticated(), self.login_deadline) {
+            (true, None) => return Ok(()),
+            (true, Some(_)) => self.login_deadline = None,
+            (false, None) => self.login_deadline = Some(Instant::now() + self.limits.login_timeout),
+            (false, Some(deadline)) if Instant::now() < deadline => return Ok(()),
+            (false, Some(_)) => {
+                let address = self.registration.client().address();
+                tracing::debug!("closed the connection from {address}: it did not log in in time");
+                return Err(End::Immediate);
+            }
+        }
+        self.input.set_authenticated(self.login_deadline.is_none());
+        Ok(())
+    }
+
+    /// Returns how many bytes may be read while earlier requests or their replies are waiting.
+    fn read_ahead_bytes_max(&self) -> usize {
+        match self.login_deadline {
+            None => self.limits.input_bytes_max,
+            Some(_) => BEFORE_LOGIN_BYTES_MAX,
+        }
     }
 
     /// Publishes the input buffer's size and free space for CLIENT LIST.
@@ -463,6 +498,9 @@ impl<H: ConnectionHandler> State<H> {
     /// requests. If an output buffer limit is set, the replies accumulate until that limit closes
     /// the connection, as in Redis.
     fn backlog_bytes_max(&self) -> usize {
+        if self.login_deadline.is_some() {
+            return BEFORE_LOGIN_BYTES_MAX;
+        }
         let limit = self.handler.output_limit();
         match limit.hard_bytes.max(limit.soft_bytes) {
             0 => self.input.undecoded_bytes(),

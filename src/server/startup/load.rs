@@ -17,6 +17,7 @@ use crate::paxos::Incarnation;
 use crate::server::connection::listener::ClientListener;
 use crate::server::connection::loading::{Loading, LoadingHandler};
 use crate::server::threads::io_threads::{self, IoThreads};
+use crate::server::tls::NodeTls;
 
 /// The result of [`super::Server::load`].
 pub enum LoadOutcome {
@@ -38,11 +39,13 @@ pub struct LoadedNode {
     /// The cluster that the data belongs to, if that is known.
     pub(super) identity: Option<Identity>,
     pub(super) clients: TcpListener,
+    pub(super) tls: NodeTls,
     pub(super) threads: Arc<IoThreads>,
     pub(super) lock: File,
 }
 
 pub(super) async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result<LoadOutcome> {
+    let tls = NodeTls::start(&options.config, options.node())?;
     let directory = &options.node().dir;
     data_directory::create(&RealDisk, directory)?;
     let lock = data_directory::lock(directory)?;
@@ -59,7 +62,7 @@ pub(super) async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result
     let clients = addresses::listen_for_clients(&node.client, host.limits.clients_max).await?;
     let count = node.io_threads.map_or_else(io_threads::default_count, usize::from);
     let threads = Arc::new(IoThreads::start(count).context("cannot start the I/O threads")?);
-    let opened = match open_while_loading(&options, host, &clients, &threads).await {
+    let opened = match open_while_loading(&options, host, &clients, &tls, &threads).await {
         Err(error) if matches!(error.downcast_ref(), Some(StartError::Stopped)) => {
             return Ok(LoadOutcome::Stopped);
         }
@@ -86,7 +89,7 @@ pub(super) async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result
     );
     let applied = opened.start.applied.cluster.map(|(identity, _)| identity);
     let identity = applied.or(stored.map(|stored| stored.identity));
-    let loaded = LoadedNode { options, opened, identity, clients, threads, lock };
+    let loaded = LoadedNode { options, opened, identity, clients, tls, threads, lock };
     Ok(LoadOutcome::Ready(Box::new(loaded)))
 }
 
@@ -95,13 +98,18 @@ async fn open_while_loading(
     options: &ServerOptions,
     host: &Host,
     clients: &TcpListener,
+    tls: &NodeTls,
     threads: &Arc<IoThreads>,
 ) -> anyhow::Result<OpenedNode> {
     let clients = clients.try_clone().context("cannot listen for clients")?;
-    let loading = Arc::new(Loading::new(&options.config.cluster, &options.membership));
-    let listener = ClientListener::start(clients, host.limits, threads.clone(), move |_, _| {
-        LoadingHandler::new(loading.clone())
-    });
+    let loading = Arc::new(Loading::new(&options.config.cluster, &options.membership, tls.clone()));
+    let listener = ClientListener::start(
+        clients,
+        host.limits,
+        tls.clients.clone(),
+        threads.clone(),
+        move |_, _| LoadingHandler::new(loading.clone()),
+    );
     let listener = listener.context("cannot listen for clients")?;
     let (options, early_stop) = (options.clone(), host.early_stop.clone());
     // Open the data directory on another thread, because this one must stay free to receive

@@ -42,6 +42,7 @@ use crate::server::shared::UnwrittenLog;
 use crate::server::status::trouble_log;
 use crate::server::threads::io_threads::IoThreads;
 use crate::server::threads::{relay, ticker};
+use crate::server::tls::NodeTls;
 
 /// How long clients may take to read their last replies when a listener shuts down.
 const CLIENT_SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(200);
@@ -128,10 +129,10 @@ impl Server {
     /// Starts the node's threads, connects to its peers and accepts clients. Periodic tasks are
     /// spawned on the caller's runtime.
     pub async fn start(loaded: LoadedNode, host: &Host) -> anyhow::Result<Server> {
-        let LoadedNode { options, opened, identity, clients, threads, lock } = loaded;
+        let LoadedNode { options, opened, identity, clients, tls, threads, lock } = loaded;
         let (incarnation, snapshots) =
             (opened.start.settings.incarnation, opened.snapshots.clone());
-        let shared = start_shared(&options.config, incarnation, host)?;
+        let shared = start_shared(&options.config, incarnation, tls, host)?;
         let peers = Arc::new(PeerOutbox::default());
         if let Some(record) = &opened.cluster {
             peers.set_cluster(record.identity, record.version);
@@ -147,7 +148,8 @@ impl Server {
             peer_links::connect_publishing(&options.membership, &shared, &peers);
             let on_frame = peer_links::frame_handler(node.inbox(), shared.clone());
             let on_order_mismatch = peer_links::order_handler(&options, member_order.clone());
-            let config = peer_links::config(options.membership.clone(), identity);
+            let config =
+                peer_links::config(options.membership.clone(), identity, shared.tls.peers.clone());
             let started = peer_links::start(config, incarnation, on_frame, on_order_mismatch);
             peers.set(threads.driver().spawn(started).await.context("cannot connect to peers")??);
         }
@@ -205,10 +207,12 @@ impl Server {
 fn start_shared(
     config: &Config,
     incarnation: Incarnation,
+    tls: NodeTls,
     host: &Host,
 ) -> anyhow::Result<Arc<Shared>> {
     let shared = Shared::new(incarnation.0 ^ clock::boot_us())
         .with_clocks(clock::boot_us, clock::wall_ms)
+        .with_tls(tls)
         .with_log(host.unwritten_log);
     shared.relay.start().context("cannot start the relay thread")?;
     shared.parameters.set_cluster_enabled(config.cluster.redis_cluster);
@@ -247,7 +251,8 @@ fn accept_clients(
             backend.propose(submission, relay::refusals(shared.clone(), respond));
         })
     });
-    let listener = ClientListener::start(socket, host.limits, threads.clone(), {
+    let tls = shared.tls.clients.clone();
+    let listener = ClientListener::start(socket, host.limits, tls, threads.clone(), {
         let (shared, backend) = (shared.clone(), backend.clone());
         move |client, thread| SessionHandler::new(shared.clone(), client, backend.clone(), thread)
     });

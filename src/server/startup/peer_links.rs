@@ -10,7 +10,9 @@ use super::{ClusterIdentity, ServerOptions, addresses};
 use crate::keyspace::{CLUSTER_VERSION, Identity};
 use crate::node::{Inbox, Input, NodeMessage, PeerOutbox};
 use crate::paxos::{Incarnation, Membership};
-use crate::peers::{ClusterDescription, OnFrame, OnMemberOrderMismatch, Peers, PeersConfig};
+use crate::peers::{
+    ClusterDescription, OnFrame, OnMemberOrderMismatch, PeerTls, Peers, PeersConfig,
+};
 use crate::server::Shared;
 
 /// The most bytes that may be queued for one peer.
@@ -39,12 +41,17 @@ impl MemberOrderChanged {
     }
 }
 
-pub(super) fn config(membership: Arc<Membership>, identity: Option<Identity>) -> PeersConfig {
+pub(super) fn config(
+    membership: Arc<Membership>,
+    identity: Option<Identity>,
+    tls: Option<Arc<PeerTls>>,
+) -> PeersConfig {
     PeersConfig {
         membership,
         version: CLUSTER_VERSION,
         identity: identity.map(|identity| identity.0),
         queue_bytes_max: PEER_QUEUE_BYTES,
+        tls,
     }
 }
 

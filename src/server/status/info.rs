@@ -335,7 +335,8 @@ fn keyspace(facts: &Facts, add: Add) {
 fn arakoon(facts: &Facts, add: Add) {
     let log = facts.shared.unwritten_log();
     let (log_lines_waiting, log_lines_dropped) = (log.waiting, log.dropped);
-    let node = NodeInfo { log_lines_waiting, log_lines_dropped, ..facts.node.clone() };
+    let tls = facts.shared.tls.info();
+    let node = NodeInfo { log_lines_waiting, log_lines_dropped, tls, ..facts.node.clone() };
     info_fields::encode(&node).iter().for_each(|(name, value)| add(name, value));
 }
 

@@ -92,10 +92,26 @@ const LOADING_FIELDS: &[Field] = &[
     field!("quorum", has_quorum),
 ];
 
+/// The INFO fields that a node adds if either of its ports can use TLS.
+const TLS_FIELDS: &[Field] = &[
+    field!("tls_clients", tls.clients),
+    field!("tls_client_certificates", tls.client_certificates),
+    field!("tls_client_connections", tls.client_port.tls_connections),
+    field!("plain_client_connections", tls.client_port.plain_connections),
+    field!("tls_cert_expires", tls.client_port.expires_s),
+    field!("tls_cert_warning", tls.client_port.warning),
+    field!("tls_peers", tls.peers),
+    field!("tls_peer_connections", tls.peer_port.tls_connections),
+    field!("plain_peer_connections", tls.peer_port.plain_connections),
+    field!("tls_peer_cert_expires", tls.peer_port.expires_s),
+    field!("tls_peer_cert_warning", tls.peer_port.warning),
+];
+
 /// Returns the field names and values of the `arakoon` section of INFO, in order.
 pub fn encode(node: &NodeInfo) -> Vec<(String, String)> {
     let table = if node.has_opened_log() { FIELDS } else { LOADING_FIELDS };
-    let fields = table.iter().map(|field| (field.name.to_owned(), (field.encode)(node)));
+    let table = table.iter().chain(if node.tls.is_on() { TLS_FIELDS } else { &[] });
+    let fields = table.map(|field| (field.name.to_owned(), (field.encode)(node)));
     let members = (1..).zip(&node.members).map(|(number, MemberInfo { name, client, peer })| {
         (format!("member{number}"), format!("name={name},client={client},peer={peer}"))
     });
@@ -125,7 +141,7 @@ pub fn decode(fields: &RawFields) -> NodeInfo {
     if fields.contains_key("cluster_identity") {
         node.versions.supported = V1;
     }
-    for field in FIELDS.iter().chain(LOADING_FIELDS) {
+    for field in FIELDS.iter().chain(LOADING_FIELDS).chain(TLS_FIELDS) {
         if let Some(text) = fields.get(field.name) {
             (field.decode)(&mut node, text);
         }

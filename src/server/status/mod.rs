@@ -10,12 +10,14 @@ pub mod hello;
 pub(super) mod info;
 pub mod info_fields;
 pub(super) mod process;
+pub mod tls;
 pub(super) mod trouble;
 pub(super) mod trouble_log;
 
 use serde::Serialize;
 
 use self::info_fields::serialize_as_text;
+use self::tls::TlsInfo;
 use crate::config::Allowed;
 use crate::keyspace::{EventClasses, ScriptLimits};
 use crate::paxos::{Membership, Rank};
@@ -148,6 +150,8 @@ pub struct NodeInfo {
     /// The number of diagnostic log lines that were dropped because the log buffer was full.
     pub log_lines_dropped: u64,
 
+    /// How the node uses TLS.
+    pub tls: TlsInfo,
     /// The most client connections that the node accepts.
     pub clients_max: u64,
     /// The enabled classes of keyspace notifications.

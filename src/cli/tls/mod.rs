@@ -1,0 +1,245 @@
+//! `arakoon tls init`: creates the authorities and certificates that a config file needs.
+//!
+//! There are two authorities. Clients trust the first, which also issues their certificates. The
+//! second issues the certificates of nodes to each other, so no client can pose as a node. Existing
+//! files are kept, so a second run adds only what is missing.
+
+mod authority;
+mod output;
+
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use anyhow::{Context, bail};
+use clap::{Args, Subcommand};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use rustls_pki_types::ServerName;
+
+use self::authority::{Authority, Request, Role};
+use super::{path_parser, print, table};
+use crate::config::{
+    ClientCertificates, ClientTlsMode, Config, KeyPairFiles, NodeConfig, NodeTlsConfig,
+    PeerTlsMode, TlsDirectory,
+};
+use crate::net::host_of;
+use crate::net::tls::PemFile;
+
+/// The default lifetime of a certificate. Apple's systems reject longer ones.
+const DAYS_DEFAULT: u16 = 820;
+/// The characters of a user's name that are escaped in the name of a file.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'@');
+
+/// The subcommands of `arakoon tls`.
+#[derive(Subcommand, Debug)]
+pub enum TlsCommand {
+    /// Create the authorities and certificates for a config file. Existing files are kept.
+    Init(InitArgs),
+}
+
+/// Arguments of `arakoon tls init`.
+#[derive(Args, Debug)]
+pub struct InitArgs {
+    /// The cluster's config file.
+    #[arg(long, value_name = "FILE", value_parser = path_parser())]
+    config: PathBuf,
+    /// The directory to write to. Defaults to `dir` in [tls], or else `tls` beside the config file.
+    #[arg(long, value_parser = path_parser())]
+    dir: Option<PathBuf>,
+    /// Issue the certificates of this node only. May be repeated.
+    #[arg(long, value_name = "NAME")]
+    node: Vec<String>,
+    /// Issue a client certificate that logs in as this user. May be repeated.
+    #[arg(long, value_name = "NAME")]
+    user: Vec<String>,
+    /// A further host name or IP address by which clients reach the nodes. May be repeated.
+    #[arg(long, value_name = "HOST")]
+    host: Vec<String>,
+    /// Replace existing certificates and their keys. The authorities and the host names are kept.
+    #[arg(long)]
+    renew: bool,
+    /// How many days the certificates are valid.
+    #[arg(long, default_value_t = DAYS_DEFAULT, value_parser = clap::value_parser!(u16).range(1..=3650))]
+    days: u16,
+}
+
+/// Runs a subcommand of `arakoon tls`.
+pub fn run(command: &TlsCommand) -> anyhow::Result<ExitCode> {
+    let TlsCommand::Init(args) = command;
+    let config = Config::load(&args.config)?;
+    let dir = args.dir.clone().map_or_else(|| config.tls.dir.clone(), TlsDirectory);
+    let mut requests = Vec::new();
+    for node in selected_nodes(args, &config, &dir)? {
+        requests.extend(node_requests(node, &dir, &args.host)?);
+    }
+    for user in &args.user {
+        requests.push(user_request(user, &dir)?);
+    }
+    let rows = issue(&dir, requests, args.days, |_| args.renew)?;
+    let files = table::render(&["FILE", "STATE", "PURPOSE"], &rows);
+    print(&format!("{files}\n{}", advice(args, &config, &dir)?))?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Creates the missing certificates of all nodes, and replaces those that are no longer valid.
+pub(super) fn ensure_certificates(config: &Config) -> anyhow::Result<()> {
+    let dir = &config.tls.dir;
+    let mut requests = Vec::new();
+    for node in &config.nodes {
+        requests.extend(node_requests(node, dir, &[])?);
+    }
+    issue(dir, requests, DAYS_DEFAULT, |request| problem(request).is_some()).map(drop)
+}
+
+fn selected_nodes<'a>(
+    args: &InitArgs,
+    config: &'a Config,
+    dir: &TlsDirectory,
+) -> anyhow::Result<Vec<&'a NodeConfig>> {
+    if args.node.is_empty() {
+        let is_for_users = !args.user.is_empty() && dir.authority().cert.exists();
+        return Ok(config.nodes.iter().filter(|_| !is_for_users).collect());
+    }
+    let find = |name: &String| {
+        let file = args.config.display();
+        config.node(name).with_context(|| format!("--node {name}: no such node in {file}"))
+    };
+    args.node.iter().map(find).collect()
+}
+
+/// Returns the requests for the certificates that a node presents to clients and to peers.
+fn node_requests(
+    node: &NodeConfig,
+    dir: &TlsDirectory,
+    further_hosts: &[String],
+) -> anyhow::Result<[Request; 2]> {
+    let mut hosts = Vec::new();
+    for host in [node.advertised(), &node.client].map(host_of) {
+        let address = host.parse::<IpAddr>().ok();
+        if !address.is_some_and(|it| it.is_unspecified()) {
+            hosts.push(host);
+        }
+        if host == "localhost" || address.is_some_and(|it| it.is_loopback() || it.is_unspecified())
+        {
+            hosts.extend(["localhost", "127.0.0.1", "::1"]);
+        }
+    }
+    hosts.extend(further_hosts.iter().map(|host| host.trim_matches(['[', ']'])));
+    for host in &hosts {
+        if ServerName::try_from(host.strip_prefix("*.").unwrap_or(host)).is_err() {
+            bail!("{host:?} is not a host name or IP address; write it without a port or scheme");
+        }
+    }
+    let NodeConfig { name, tls, .. } = node;
+    if ServerName::try_from(tls.name.as_str()).is_err() {
+        bail!("no certificate can carry the name {name:?}; give that node a tls_name");
+    }
+    let hosts = hosts.into_iter().map(str::to_owned).collect();
+    let request = |role, files, hosts| Request { role, files, subject: name.clone(), hosts };
+    Ok([
+        request(Role::Node, dir.node(name), hosts),
+        request(Role::Peer, dir.peer(name), vec![tls.name.clone()]),
+    ])
+}
+
+fn user_request(user: &str, dir: &TlsDirectory) -> anyhow::Result<Request> {
+    let is_fit = |character: char| !character.is_whitespace() && !character.is_control();
+    if !(1..=64).contains(&user.len()) || !user.chars().all(is_fit) {
+        bail!("--user {user:?}: a certificate holds a name of 1 to 64 bytes without spaces");
+    }
+    let files = dir.user(&utf8_percent_encode(user, ESCAPED).to_string());
+    Ok(Request { role: Role::User, files, subject: user.to_owned(), hosts: Vec::new() })
+}
+
+/// Issues the certificates that do not exist or that `renews` selects, and returns one table row
+/// for each file. Everything is checked and signed before the first file is written.
+fn issue(
+    dir: &TlsDirectory,
+    mut requests: Vec<Request>,
+    days: u16,
+    renews: impl Fn(&Request) -> bool,
+) -> anyhow::Result<Vec<Vec<String>>> {
+    let mut seen = std::collections::HashSet::new();
+    requests.retain(|request| seen.insert(request.files.cert.clone()));
+    let row = |files: &KeyPairFiles, state: &str, purpose: String| {
+        vec![files.cert.display().to_string(), state.to_owned(), purpose]
+    };
+    let (mut rows, mut issued) = (Vec::new(), Vec::new());
+    for (files, is_for_peers, purpose) in [
+        (dir.authority(), false, "the authority that clients trust"),
+        (dir.peer_authority(), true, "the authority that nodes trust"),
+    ] {
+        let own = requests.iter().filter(|request| (request.role == Role::Peer) == is_for_peers);
+        let (kept, wanted): (Vec<_>, Vec<_>) = own.partition(|it| it.exists() && !renews(it));
+        if let Some(request) = kept.first().filter(|_| !files.cert.exists()) {
+            bail!(
+                "{} exists, but its authority {} does not; restore the authority, or replace all \
+                 certificates with --renew",
+                request.files.cert.display(),
+                files.cert.display()
+            );
+        }
+        if !wanted.is_empty() {
+            let (authority, created) = Authority::open_or_create(&files, is_for_peers)?;
+            rows.extend(created.iter().map(|_| row(&files, "created", purpose.to_owned())));
+            issued.extend(created);
+            for request in wanted {
+                let request = request.with_earlier_hosts();
+                let state = if request.exists() { "renewed" } else { "created" };
+                rows.push(row(&request.files, state, request.purpose()));
+                issued.push(authority.issue(&request, days)?);
+            }
+        }
+        for request in kept {
+            let problem = problem(request).map(|problem| format!("{problem}; use --renew"));
+            let purpose = problem.unwrap_or_else(|| request.with_earlier_hosts().purpose());
+            rows.push(row(&request.files, "kept", purpose));
+        }
+    }
+    issued.iter().try_for_each(output::write)?;
+    Ok(rows)
+}
+
+/// Returns why the existing certificate does not meet the request, if it does not.
+fn problem(request: &Request) -> Option<String> {
+    // A wildcard stands for many names, so one of them is checked.
+    let hosts: Vec<String> = request.hosts.iter().map(|host| host.replace('*', "any")).collect();
+    let checked = PemFile::read(&request.files.cert).and_then(|file| file.check(&hosts));
+    checked.err().map(|error| error.to_string())
+}
+
+/// Returns the lines that the config still lacks, and where the files go.
+fn advice(args: &InitArgs, config: &Config, dir: &TlsDirectory) -> anyhow::Result<String> {
+    let (tls, file) = (&config.tls, args.config.display());
+    let is_off = tls.clients == ClientTlsMode::Off && tls.peers == PeerTlsMode::Off;
+    let mut lines = String::new();
+    if *dir != tls.dir {
+        let path = std::path::absolute(&dir.0)?.display().to_string();
+        lines += &format!("    dir = {}\n", toml::Value::String(path));
+    }
+    if is_off {
+        lines += "    clients = \"require\"\n    peers = \"require\"\n";
+    }
+    if !args.user.is_empty() && tls.client_certificates == ClientCertificates::Off {
+        lines += "    client_certificates = \"optional\"\n";
+    }
+    let mut text = String::new();
+    if !lines.is_empty() {
+        text += &format!("Add to {file}:\n\n    [tls]\n{lines}\n");
+    }
+    if is_off {
+        text += "For a running cluster, begin with \"accept\" instead of \"require\"; \
+                 docs/security.md has the steps.\n";
+    }
+    let has_own_files = |node: &NodeConfig| {
+        let defaults = NodeTlsConfig::in_directory(&tls.dir, &node.name);
+        node.tls.for_clients != defaults.for_clients || node.tls.for_peers != defaults.for_peers
+    };
+    if config.nodes.iter().any(has_own_files) {
+        text += &format!("{file} names other certificates, which the nodes use instead.\n");
+    }
+    text += "Each node needs ca.crt, ca-peer.crt and its own node-* and peer-* files. Clients need \
+             ca.crt.\nOnly this command needs ca.key and ca-peer.key; keep them secret and off \
+             the nodes.\n";
+    Ok(text)
+}

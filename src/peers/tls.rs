@@ -1,0 +1,73 @@
+//! TLS between nodes. Both sides present a certificate of the peer authority, which must carry the
+//! name of the node that presents it.
+
+use std::future::pending;
+use std::io;
+
+use crate::net::Stream;
+use crate::net::tls::Endpoint;
+
+/// How a node uses TLS with its peers. It always accepts TLS.
+#[derive(Debug)]
+pub struct PeerTls {
+    /// The certificates, and the thread for handshakes.
+    pub endpoint: Endpoint,
+    /// Whether this node dials with TLS.
+    pub dials: bool,
+    /// Whether this node closes incoming connections that do not use TLS.
+    pub is_required: bool,
+    /// Each member's name, with the name that its certificate must carry.
+    pub names: Vec<(String, String)>,
+}
+
+impl PeerTls {
+    /// Secures a new connection to the member `name`, if this node dials with TLS.
+    pub(super) async fn dial(&self, stream: Stream, name: &str) -> io::Result<Stream> {
+        match self.dials {
+            true => self.endpoint.dial(stream, self.certificate_name(name)?).await,
+            false => Ok(stream),
+        }
+    }
+
+    /// Secures an incoming connection if it begins with TLS, and checks that the dialer is some
+    /// member. Nothing but TLS' own messages is sent before that.
+    pub(super) async fn accept(&self, stream: Stream) -> io::Result<Stream> {
+        if !stream.begins_with_tls().await? {
+            return match self.is_required {
+                true => Err(denied(
+                    "it does not use TLS, which this node requires; if it is a node of this \
+                     cluster, set its peers in [tls] to \"dial\" or \"require\"",
+                )),
+                false => Ok(stream),
+            };
+        }
+        // The caller limits the time of the whole handshake.
+        let stream = self.endpoint.accept(stream, pending()).await?;
+        match self.names.iter().any(|(name, _)| self.check_identity(&stream, name).is_ok()) {
+            true => Ok(stream),
+            false => Err(denied("its certificate carries the name of no member")),
+        }
+    }
+
+    /// Checks that the dialer of a TLS connection is the member `name`.
+    pub(super) fn check_identity(&self, stream: &Stream, name: &str) -> io::Result<()> {
+        if !stream.is_tls() {
+            return Ok(());
+        }
+        let certificate =
+            stream.remote_certificate().ok_or_else(|| denied("it presented no certificate"))?;
+        certificate.check_name(self.certificate_name(name)?).map_err(|problem| {
+            denied(&format!("it claims to be {name}, but its certificate {problem}"))
+        })
+    }
+
+    fn certificate_name(&self, name: &str) -> io::Result<&str> {
+        let found = self.names.iter().find(|(member, _)| member == name);
+        let unknown = || denied(&format!("it claims to be {name:?}, which is not a member"));
+        found.map(|(_, certificate_name)| certificate_name.as_str()).ok_or_else(unknown)
+    }
+}
+
+fn denied(reason: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::PermissionDenied, reason)
+}

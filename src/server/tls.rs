@@ -1,0 +1,100 @@
+//! A node's TLS: the endpoints that its config asks for, and their state for INFO.
+
+use std::sync::Arc;
+
+use anyhow::Context;
+
+use super::connection::opening::ClientPortTls;
+use super::status::tls::{PortTlsInfo, TlsInfo};
+use crate::config::{
+    ClientCertificates, ClientTlsMode, Config, NodeConfig, PeerTlsMode, TlsConfig,
+};
+use crate::net::host_of;
+use crate::net::tls::{ClientAuthority, CredentialFiles, Endpoint, Purpose};
+use crate::peers::PeerTls;
+
+/// Clients' handshakes get one thread for this many processors, so that they can never take most of
+/// the machine.
+const PROCESSORS_PER_HANDSHAKE_THREAD: usize = 4;
+const HANDSHAKE_THREADS_MAX: usize = 4;
+
+/// The TLS of a node's two ports. The default has none.
+#[derive(Clone, Debug, Default)]
+pub struct NodeTls {
+    /// The TLS of the client port, unless it is off.
+    pub clients: Option<Arc<ClientPortTls>>,
+    /// The TLS of the peer port, unless it is off.
+    pub peers: Option<Arc<PeerTls>>,
+    /// The modes, without the state of the ports.
+    modes: TlsInfo,
+}
+
+impl NodeTls {
+    /// Loads and checks the files of `node`, and starts to follow their changes.
+    pub fn start(config: &Config, node: &NodeConfig) -> anyhow::Result<NodeTls> {
+        let TlsConfig { clients, peers, client_certificates, .. } = config.tls;
+        let start_clients = || start_clients(&config.tls, node).map(Arc::new);
+        let start_peers = || start_peers(config, node).map(Arc::new);
+        Ok(NodeTls {
+            clients: (clients != ClientTlsMode::Off).then(start_clients).transpose()?,
+            peers: (peers != PeerTlsMode::Off).then(start_peers).transpose()?,
+            modes: TlsInfo { clients, peers, client_certificates, ..TlsInfo::default() },
+        })
+    }
+
+    /// Returns the modes and the current state of both ports.
+    pub fn info(&self) -> TlsInfo {
+        let port = |endpoint: Option<&Endpoint>| {
+            let status = endpoint.map(Endpoint::status).unwrap_or_default();
+            PortTlsInfo {
+                expires_s: status.expires_s,
+                warning: status.warning,
+                tls_connections: status.tls_connections,
+                plain_connections: status.plain_connections,
+            }
+        };
+        TlsInfo {
+            client_port: port(self.clients.as_ref().map(|tls| &tls.endpoint)),
+            peer_port: port(self.peers.as_ref().map(|tls| &tls.endpoint)),
+            ..self.modes.clone()
+        }
+    }
+}
+
+fn start_clients(tls: &TlsConfig, node: &NodeConfig) -> anyhow::Result<ClientPortTls> {
+    let clients = (tls.client_certificates != ClientCertificates::Off).then(|| ClientAuthority {
+        ca: tls.client_ca.clone(),
+        is_required: tls.client_certificates == ClientCertificates::Required,
+    });
+    let files = CredentialFiles {
+        cert: node.tls.for_clients.cert.clone(),
+        key: node.tls.for_clients.key.clone(),
+        name: host_of(node.advertised()).to_owned(),
+        purpose: Purpose::Clients { ca: tls.ca.clone(), clients },
+    };
+    let processors = std::thread::available_parallelism().map_or(1, usize::from);
+    let threads = (processors / PROCESSORS_PER_HANDSHAKE_THREAD).clamp(1, HANDSHAKE_THREADS_MAX);
+    let endpoint = start_endpoint(files, threads, "clients")?;
+    Ok(ClientPortTls::new(endpoint, tls.clients == ClientTlsMode::Require, tls.certificate_users))
+}
+
+fn start_peers(config: &Config, node: &NodeConfig) -> anyhow::Result<PeerTls> {
+    let files = CredentialFiles {
+        cert: node.tls.for_peers.cert.clone(),
+        key: node.tls.for_peers.key.clone(),
+        name: node.tls.name.clone(),
+        purpose: Purpose::Peers { ca: config.tls.peer_ca.clone() },
+    };
+    let names = config.nodes.iter().map(|node| (node.name.clone(), node.tls.name.clone()));
+    Ok(PeerTls {
+        endpoint: start_endpoint(files, 1, "the other nodes")?,
+        dials: config.tls.peers >= PeerTlsMode::Dial,
+        is_required: config.tls.peers == PeerTlsMode::Require,
+        names: names.collect(),
+    })
+}
+
+fn start_endpoint(files: CredentialFiles, threads: usize, whom: &str) -> anyhow::Result<Endpoint> {
+    let hint = if files.cert.exists() { "" } else { " (`arakoon tls init` creates the files)" };
+    Endpoint::start(files, threads).with_context(|| format!("cannot use TLS with {whom}{hint}"))
+}

@@ -1,0 +1,3 @@
+//! TLS for clients and between nodes, its files, and the limits before login.
+
+mod clients;
