@@ -198,6 +198,18 @@ pub enum Bug {
     ScriptBypassesVersionGate,
     /// A node is admitted, and loads a snapshot, although it does not support the cluster version.
     OldNodeLoadsNewSnapshot,
+    /// A user's rights are checked when a write arrives, but not when it is applied.
+    RightsOnlyInSession,
+    /// A node keeps its parsed users when it installs a snapshot.
+    UsersCachedPastSnapshot,
+    /// The commands that a logged script calls are checked against the rights of `default`.
+    ScriptRunsAsDefault,
+    /// A blocked client is served after its user has lost the right to its command.
+    RevokedWaiterServed,
+    /// A node that has not applied the users yet serves clients as if the cluster had none.
+    EmptyNodeIsOpen,
+    /// ACL SETUSER writes its passwords to the log instead of their hashes.
+    PasswordInLog,
 }
 
 #[cfg(feature = "planted-bugs")]

@@ -147,6 +147,10 @@ pub struct RecoverArgs {
     /// acknowledged.
     #[arg(long)]
     pub skip_failed_commands: bool,
+    /// Remove all users and passwords, as the way out of a lock-out. The config's `[auth]` table then
+    /// seeds them again.
+    #[arg(long)]
+    pub reset_users: bool,
     /// Perform the recovery. Without this flag, only report what would be lost.
     #[arg(long)]
     pub yes: bool,

@@ -76,7 +76,9 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
         "Next, start {name}, and start the other nodes with empty directories. They copy the data from {name}, \
          and the cluster serves clients once all of them are running.\n"
     );
-    if own.member_count == 0 && stored.as_ref().is_some_and(|it| it.members == members) {
+    let is_recovered =
+        own.member_count == 0 && stored.as_ref().is_some_and(|it| it.members == members);
+    if is_recovered && !args.reset_users {
         print(&format!("{name} is already the first node of a new cluster of {names}.\n{next}"))?;
         return Ok(ExitCode::SUCCESS);
     }
@@ -89,6 +91,11 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
         "Recovery loses every write that the other nodes acknowledged and {name} had not received. If {name} \
          was up to date, nothing is lost.\n"
     ))?;
+    if args.reset_users {
+        print(
+            "Recovery removes all users. Only an [auth] table in the config protects the new cluster.\n",
+        )?;
+    }
     if !args.yes {
         print(&format!(
             "Nothing was changed. Add --yes to make {name} the first node of a new cluster of {names}. Nodes of \
@@ -97,7 +104,7 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
         return Ok(ExitCode::FAILURE);
     }
     let opened = open::open_offline(&options, &usable.disk)?;
-    let cluster = new_cluster(&options, members, args.skip_failed_commands);
+    let cluster = new_cluster(&options, members, args);
     let kept =
         disaster_recovery::recover(&disk, dir, opened, &cluster, &mut log_progress(own.rank.index))
             .context("the recovery failed, but no data was lost; fix the cause and run it again")?;
@@ -157,18 +164,15 @@ fn describe(name: &str, own: &Survivor) -> String {
     )
 }
 
-fn new_cluster(
-    options: &ServerOptions,
-    members: Vec<String>,
-    skips_failed_commands: bool,
-) -> NewCluster {
+fn new_cluster(options: &ServerOptions, members: Vec<String>, args: &RecoverArgs) -> NewCluster {
     let identity = Identity(fastrand::u128(..));
     NewCluster {
         identity,
         cluster_file: ClusterIdentity { identity, members: members.clone() }.encode(),
         members,
         member_id: options.membership.own_id(),
-        skips_failed_commands,
+        skips_failed_commands: args.skip_failed_commands,
+        resets_users: args.reset_users,
         incarnation: open::new_incarnation(),
         log: transaction_log::Options::with_segment_bytes(options.config.cluster.log_segment_bytes),
     }

@@ -15,6 +15,9 @@
 //!   8 real time:     i64, the milliseconds by which the replicated clock is ahead of real time
 //!   9 seed:          u64 for scripts, then an item of kind 1 or 2; follows the level, if any
 //!  10 confirm skips: digest u64; from cluster version 2 on
+//!  11 user:          name string, then an item of kind 1 or 2; follows the seed, if any; from
+//!                    cluster version 2 on. An item without it belongs to `default`.
+//!  12 seed users:    number of users, each {name string, rules string}; from cluster version 2 on
 //! arguments:   number, then that many strings; the first is the command name
 //! string:      number of bytes, then the bytes
 //! ```
@@ -30,7 +33,7 @@
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
-use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, DATABASES, Version};
+use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, DATABASES, UserRow, Version};
 
 const VERSION: u8 = 1;
 const HEADER_BYTES: usize = 1 + 8 + 8 + 4;
@@ -45,6 +48,8 @@ const CLUSTER: u8 = 7;
 const REAL_TIME: u8 = 8;
 const SEED: u8 = 9;
 const CONFIRM_SKIPS: u8 = 10;
+const USER: u8 = 11;
+const SEED_USERS: u8 = 12;
 
 /// The maximum number of expired keys that one clock operation in the log (`Item::Clock`) deletes.
 pub const EXPIRED_PER_CLOCK_MAX: u16 = 1000;
@@ -117,6 +122,8 @@ pub enum Item {
         /// [`crate::keyspace::Skipped::digest`].
         digest: u64,
     },
+    /// Copies the users of the master's config file into the rows; see [`super::users::Seed`].
+    SeedUsers(Vec<UserRow>),
 }
 
 /// The payload of a log entry is corrupt or too new for this node. The node must stop, because it
@@ -165,6 +172,13 @@ pub fn encode_level(out: &mut BytesMut, level: u8) {
 pub fn encode_seed(out: &mut BytesMut, seed: u64) {
     out.put_u8(SEED);
     out.put_u64(seed);
+}
+
+/// Appends the name of the user whose rights apply to the next command or transaction. It follows
+/// the level and the seed, and needs cluster version 2.
+pub fn encode_user(out: &mut BytesMut, name: &[u8]) {
+    out.put_u8(USER);
+    put_string(out, name);
 }
 
 /// Appends a command.
@@ -225,6 +239,16 @@ pub fn encode_real_time(out: &mut BytesMut, ahead_ms: i64) {
 pub fn encode_confirm_skips(out: &mut BytesMut, digest: u64) {
     out.put_u8(CONFIRM_SKIPS);
     out.put_u64(digest);
+}
+
+/// Appends an [`Item::SeedUsers`].
+pub fn encode_seed_users(out: &mut BytesMut, users: &[UserRow]) {
+    out.put_u8(SEED_USERS);
+    put_number(out, users.len());
+    for (name, rules) in users {
+        put_string(out, name);
+        put_string(out, rules);
+    }
 }
 
 /// Builds the payload of a log entry from `count` operations, whose encodings are concatenated in
@@ -310,6 +334,12 @@ impl Batch {
     pub fn script_seed(&self) -> Option<u64> {
         self.items.script_seed
     }
+
+    /// Takes the name of the user that the most recently decoded operation names; see
+    /// [`encode_user`].
+    pub fn take_user(&mut self) -> Option<Bytes> {
+        self.items.user.take()
+    }
 }
 
 /// A decoder for a sequence of encoded commands and transactions. Its input does not include the
@@ -320,12 +350,13 @@ pub struct Items {
     left: u32,
     level: u8,
     script_seed: Option<u64>,
+    user: Option<Bytes>,
 }
 
 impl Items {
     /// Starts decoding `count` operations.
     pub fn new(items: Bytes, count: u32) -> Items {
-        Items { rest: items, left: count, level: 1, script_seed: None }
+        Items { rest: items, left: count, level: 1, script_seed: None, user: None }
     }
 
     /// Decodes the next command, transaction or internal operation, or returns `None` after the
@@ -351,6 +382,11 @@ impl Items {
         if kind == SEED {
             let seed = self.rest.try_get_u64();
             self.script_seed = Some(seed.map_err(|_| BatchError::Damaged("truncated seed"))?);
+            kind = self.u8()?;
+        }
+        self.user = None;
+        if kind == USER {
+            self.user = Some(self.string()?);
             kind = self.u8()?;
         }
         let item = match kind {
@@ -383,6 +419,7 @@ impl Items {
                 let cut = |_| BatchError::Damaged("truncated digest");
                 Item::ConfirmSkips { digest: self.rest.try_get_u64().map_err(cut)? }
             }
+            SEED_USERS => Item::SeedUsers(self.many(|it| Ok((it.string()?, it.string()?)))?),
             other => return Err(BatchError::UnknownKind(other)),
         };
         Ok(Some(item))
@@ -500,6 +537,7 @@ mod tests {
                 Item::Cluster(record) => encode_cluster(&mut out, record),
                 Item::RealTime { ahead_ms } => encode_real_time(&mut out, *ahead_ms),
                 Item::ConfirmSkips { digest } => encode_confirm_skips(&mut out, *digest),
+                Item::SeedUsers(users) => encode_seed_users(&mut out, users),
             }
         }
         seal(7, 9, items.len() as u32, &[out])
@@ -524,6 +562,7 @@ mod tests {
             Just(Item::Clock { expired_keys_max: EXPIRED_PER_CLOCK_MAX }),
             (0..EXPIRED_PER_CLOCK_MAX).prop_map(|max| Item::Clock { expired_keys_max: max }),
             Just(Item::Snapshot),
+            vec((any_bytes(), any_bytes()), 0..3).prop_map(Item::SeedUsers),
             any::<u64>().prop_map(|digest| Item::ConfirmSkips { digest }),
             any::<i64>().prop_map(|ahead_ms| Item::RealTime { ahead_ms }),
             (0..=CLUSTER_VERSION, any::<u128>(), vec(any::<String>(), 0..7)).prop_map(

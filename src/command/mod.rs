@@ -41,6 +41,7 @@ pub mod spec;
 pub mod stream;
 pub mod string;
 pub mod table;
+pub mod users;
 mod v1_texts;
 
 pub use apply::{ApplyError, Effects, Replies, apply_batch};

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! row:    space 0, tag `A`, user name
-//! value:  the user's rules, as ACL LIST shows them
+//! value:  the user's rules, in the stored form of `command::acl`
 //!
 //! row:    space 0, tag `V`; absent until a user is stored
 //! value:  [`Seeded`] u8, the number of users u32, the bytes of their names and rules u64
@@ -173,8 +173,8 @@ impl Keyspace<'_> {
     }
 
     /// Returns the value that [`Keyspace::set_caller`] set.
-    pub fn caller(&self) -> Option<Rc<dyn Any>> {
-        self.caller.clone()
+    pub fn caller(&self) -> Option<&dyn Any> {
+        self.caller.as_deref()
     }
 }
 

@@ -47,8 +47,9 @@ pub trait Host {
         0
     }
 
-    /// Returns whether `args` names an existing Redis command.
-    fn knows(&self, args: &[Bytes]) -> bool;
+    /// Returns whether the script's user has the rights for `args`, or the error for a call that
+    /// cannot be checked.
+    fn permits(&self, args: &[Bytes]) -> Result<bool, Reply>;
 
     /// Returns the seed for `math.random`. It must differ between runs and be the same on all
     /// nodes.

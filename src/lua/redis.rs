@@ -95,8 +95,10 @@ pub fn command(
             interpreter.pay(host.take_instructions())?;
             reply
         }
-        Ok(args) if host.knows(&args) => return Ok(Value::Boolean(true)),
-        Ok(_) => Reply::error("ERR Invalid command passed to redis.acl_check_cmd()"),
+        Ok(args) => match host.permits(&args) {
+            Ok(permits) => return Ok(Value::Boolean(permits)),
+            Err(error) => error,
+        },
     };
     match reply {
         Reply::Error(text) if which != Some(PCALL) => Err(Error::external(ErrorReply(text.into()))),

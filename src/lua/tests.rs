@@ -8,8 +8,9 @@ mod limits;
 struct Echo;
 
 impl Host for Echo {
-    fn knows(&self, args: &[Bytes]) -> bool {
-        args[0] != "unknown"
+    fn permits(&self, args: &[Bytes]) -> Result<bool, Reply> {
+        let invalid = Reply::error("ERR Invalid command passed to redis.acl_check_cmd()");
+        (args[0] != "unknown").then_some(true).ok_or(invalid)
     }
 
     fn seed(&self) -> u64 {

@@ -11,7 +11,7 @@ use super::message::{NodeMessage, SnapshotChunk, SnapshotId};
 use super::snapshot::{SnapshotInfo, SnapshotSize};
 use super::status::Status;
 use super::submission::{Submission, Waiter};
-use crate::keyspace::{Identity, Skipped};
+use crate::keyspace::{Identity, Seeded, Skipped};
 use crate::paxos::{Entry, Incarnation, Index, NodeId, Position, ReadRequest, Save, SaveId};
 
 /// A batch of committed (in Paxos terms, chosen) log entries to apply to the store.
@@ -179,6 +179,10 @@ pub struct Applied {
     /// Present if this node skipped commands that panicked, and does not know yet whether the other
     /// nodes skipped them too (`driver/skips.rs`).
     pub skipped: Option<Skipped>,
+    /// Whether the cluster has users.
+    pub has_users: bool,
+    /// What has been copied from a config file into the users.
+    pub seeded: Seeded,
 }
 
 /// The disk, network and store as the consensus loop uses them. No method blocks.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::apply::AppliedUsers;
 use super::tracking::TrackingClients;
 use crate::command::scripting::LuaCall;
 use crate::keyspace::{Changed, Published, ReadyKey};
@@ -31,6 +32,9 @@ pub enum NodeEvent {
     /// A script that is being applied from the log starts to run (`Some`), or has finished
     /// (`None`).
     Script(Option<LuaCall>),
+    /// The users have changed or become complete. The replies, messages and notifications of the
+    /// entry that caused this are sent only after the event listener returns.
+    Users(AppliedUsers),
 }
 
 /// A callback that must be called exactly once.

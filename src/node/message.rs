@@ -80,6 +80,9 @@ pub enum NodeMessage {
         /// The leader's newest snapshot, if it is ahead of the receiver.
         snapshot: Option<SnapshotId>,
     },
+    /// Tells a node without data that the cluster has users, so that it serves no client until it
+    /// has applied them. Users need cluster version 2, so no older node gets this message.
+    HasUsers,
 }
 
 /// Identifies a snapshot. Snapshots of the same index have the same hash on all nodes.

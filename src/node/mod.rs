@@ -36,7 +36,7 @@ mod submission;
 mod tracking;
 mod version_gate;
 
-pub use apply::Applier;
+pub use apply::{AppliedUsers, Applier, UsersNeeded};
 pub use clock::{StampClock, StampFloor};
 pub use driver::{Driver, DriverSetup, write_timeout_us};
 pub use environment::{Environment, HandOverRequest, Input};

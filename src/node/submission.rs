@@ -9,6 +9,7 @@ use resp::Reply;
 use super::refusal::Refusal;
 use super::tracking::TrackingClients;
 use crate::command::apply::PendingCount;
+use crate::command::users::Denied;
 
 /// The result of applying the commands that one client submitted together.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -21,6 +22,8 @@ pub struct SubmissionReplies {
     /// The timestamp of the commands' log entry, converted from the replicated clock to real time,
     /// in ms since the epoch.
     pub time_ms: u64,
+    /// The commands that were denied when they were applied, for ACL LOG.
+    pub denials: Vec<Denied>,
 }
 
 /// The replies to the writes that a client submitted, or the reason why there are none.

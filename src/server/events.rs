@@ -25,12 +25,18 @@ pub fn route(shared: &Arc<Shared>, event: NodeEvent) {
             }
             shared.scripts.running.set_in_log(call, shared.clock.now_us());
         }
+        NodeEvent::Users(applied) => shared.users.set_applied(applied),
         NodeEvent::Swapped => shared.blocked.swapped(),
         NodeEvent::Published(published) => shared.pubsub.publish_applied(&published),
         NodeEvent::Changed(changed, tracking_clients) => {
             shared.tracking.changed(&changed, &tracking_clients)
         }
     }
+}
+
+/// Records that the cluster has users, which this node may not have applied yet.
+pub fn expect_users(shared: &Arc<Shared>) {
+    shared.users.expect_users();
 }
 
 /// Wakes waiting clients on a helper thread (the relay), so that this work does not delay the

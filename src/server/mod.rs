@@ -22,6 +22,7 @@ pub mod statistics;
 pub mod status;
 pub mod threads;
 pub mod tls;
+pub mod users;
 
 pub use backend::handover::{FailoverRefused, FailoverRequest, Target};
 pub use backend::refusal::ClientRefusal;

@@ -19,6 +19,7 @@ use super::pubsub::tracking::Tracking;
 use super::scripts::Scripts;
 use super::statistics::Statistics;
 use super::tls::NodeTls;
+use super::users::Users;
 use crate::keyspace::ClusterRecord;
 use crate::server::threads::relay::Relay;
 
@@ -26,6 +27,8 @@ use crate::server::threads::relay::Relay;
 pub struct Shared {
     /// The connected clients.
     pub clients: Clients,
+    /// The users that this node enforces.
+    pub users: Users,
     /// Counters, SLOWLOG, LATENCY, the ACL log and MONITOR.
     pub stats: Statistics,
     /// Subscriptions, and the delivery of messages to all nodes.
@@ -57,6 +60,7 @@ impl Shared {
     pub fn new(seed: u64) -> Shared {
         Shared {
             clients: Clients::default(),
+            users: Users::default(),
             stats: Statistics::default(),
             pubsub: Broker::new(seed),
             blocked: Arc::default(),
@@ -85,6 +89,11 @@ impl Shared {
     ) -> Shared {
         self.clock = Clock { monotonic_us: Box::new(monotonic_us), wall_ms: Box::new(wall_ms) };
         self
+    }
+
+    /// Sets the users, in place of those of a node without an `[auth]` table.
+    pub fn with_users(self, users: Users) -> Shared {
+        Shared { users, ..self }
     }
 
     /// Sets the function from which INFO gets the numbers of queued and dropped diagnostic log

@@ -179,6 +179,7 @@ impl World {
             member_id: NodeId(node as u8),
             incarnation: fresh,
             log: Options::with_segment_bytes(self.plan.segment_bytes),
+            resets_users: false,
             skips_failed_commands: false,
             cluster_file: Vec::new(),
         };

@@ -157,6 +157,11 @@ impl User {
         self.is_nopass
     }
 
+    /// Returns whether the user has at least one password.
+    pub fn has_passwords(&self) -> bool {
+        !self.passwords.is_empty()
+    }
+
     /// Returns whether the rules outside of parentheses allow every command, key and channel, so
     /// that no check can fail.
     pub fn is_unrestricted(&self) -> bool {

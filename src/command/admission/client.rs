@@ -4,10 +4,11 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::Reason;
+use crate::command::acl::{DEFAULT_USER, User};
 use crate::command::connection::{Connection, Server};
 use crate::command::parse::is;
 use crate::command::spec::{Flag, Kind, Spec};
-use crate::keyspace::V1;
+use crate::keyspace::{V1, V2};
 
 /// The state of a connection that restricts its commands.
 #[derive(Clone, Copy, Debug, Default)]
@@ -29,15 +30,21 @@ pub trait NodePolicy {
 
     /// Returns whether the cluster version is at least `version`.
     fn has_cluster_version(&self, version: u16) -> bool;
+
+    /// Asks for the upgrade to `version`, and returns whether nothing prevents it.
+    fn begins_upgrade(&self, _version: u16) -> bool {
+        false
+    }
 }
 
+/// Checks a call whose arity, and whose user's rights, have been checked.
 pub(super) fn check(
     spec: &Spec,
     args: &[Bytes],
     mode: ClientMode,
     node: &dyn NodePolicy,
+    user: Option<&User>,
 ) -> Result<(), (Reason, Reply)> {
-    spec.check_arity(args).map_err(|reply| (Reason::Malformed, reply))?;
     if mode.is_resp2_subscriber && !is_allowed_for_subscribers(spec) {
         let text = format!(
             "ERR Can't execute '{}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET \
@@ -53,7 +60,29 @@ pub(super) fn check(
     // A read inside MULTI may also run on other nodes, because a transaction that writes is
     // replicated with all its commands. Other reads run only on this node.
     let affects_other_nodes = spec.is_write() || spec.publishes() || mode.in_transaction;
-    if (needed > V1 || affects_other_nodes) && !node.has_cluster_version(needed) {
+    if affects_other_nodes && user.is_some_and(|user| must_be_logged(user, spec, node)) {
+        return require_version(spec, V2, node);
+    }
+    if needed > V1 || affects_other_nodes { require_version(spec, needed, node) } else { Ok(()) }
+}
+
+/// Returns whether a call must wait for cluster version 2, from which on the log names users. Below
+/// it, the users of a config file are checked only by the session.
+fn must_be_logged(user: &User, spec: &Spec, node: &dyn NodePolicy) -> bool {
+    // A session cannot check what a logged script will call.
+    let needs_checks = spec.runs_lua() && !user.is_unrestricted();
+    // If the upgrade entered the log first, the call would be applied with the rights of `default`.
+    let races_upgrade =
+        || user.name() != DEFAULT_USER && !node.has_cluster_version(V2) && node.begins_upgrade(V2);
+    needs_checks || races_upgrade()
+}
+
+pub(super) fn require_version(
+    spec: &Spec,
+    needed: u16,
+    node: &dyn NodePolicy,
+) -> Result<(), (Reason, Reply)> {
+    if !node.has_cluster_version(needed) {
         let text = format!("TRYAGAIN {} needs cluster version {needed}", spec.name.to_uppercase());
         return Err((Reason::NeedsVersion(needed), Reply::error(text)));
     }

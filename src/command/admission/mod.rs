@@ -9,11 +9,10 @@
 //! | a client's request, including a pipelined read or PUBLISH that runs early | [`Origin::Client`] |
 //! | a command queued by MULTI or kept for a blocked client, as an [`OwnedCall`] | [`Origin::Client`] |
 //! | `redis.call` in a script or function | [`Origin::Script`] |
-//! | a command applied from the log, including transactions and the commands of blocked clients | [`Origin::Log`] |
+//! | a command applied from the log, including transactions and the commands of blocked clients | [`Origin::Log`], [`Origin::LogOf`] |
 //!
-//! Access control belongs in [`admit`], with the user as a part of the origin. A check for
-//! `Origin::Script` or `Origin::Log` may depend only on replicated state, because all nodes must
-//! come to the same result.
+//! The user is a part of the origin, and [`admit`] checks its rights. A check for a script or for
+//! the log may depend only on replicated state, because all nodes must come to the same result.
 //!
 //! Temporary conditions (CLIENT PAUSE, a busy script, a lost lease) are not checked here. The
 //! client's session handles them.
@@ -22,6 +21,7 @@ mod client;
 mod script;
 pub mod sealed;
 
+use std::borrow::Cow;
 use std::ops::Deref;
 
 use bytes::Bytes;
@@ -30,21 +30,26 @@ use resp::Reply;
 pub use self::client::{ClientMode, NodePolicy};
 pub(super) use self::script::NOT_ALLOWED;
 pub use self::script::ScriptMode;
+use super::acl::{Denial, User};
 use super::connection::Connection;
 use super::outcome::{Apply, Check, DryRun, Read};
-use super::spec::{Kind, Spec};
+use super::spec::{Flag, Kind, Spec};
 use super::table;
+use super::users::{Change, logged_spec};
 use crate::keyspace::ChannelMessage;
 
 /// Where a request comes from. The origin decides which checks apply and how errors are worded.
 #[derive(Clone, Copy)]
 pub enum Origin<'a> {
-    /// The request comes from a client connection.
-    Client(ClientMode, &'a dyn NodePolicy),
+    /// The request comes from a client connection. The user is `None` until the client has logged
+    /// in.
+    Client(ClientMode, &'a dyn NodePolicy, Option<&'a User>),
     /// A script or function.
     Script(ScriptMode<'a>),
-    /// The request comes from a log entry that is being applied.
+    /// The request comes from a log entry that is being applied, and needs no rights.
     Log,
+    /// The request comes from a log entry that is being applied, on behalf of this user.
+    LogOf(&'a User),
 }
 
 /// Resolves a request to its command and checks its arity, the cluster version that it needs, and
@@ -52,23 +57,53 @@ pub enum Origin<'a> {
 ///
 /// It allocates nothing for an admitted request.
 pub fn admit<'a>(args: &'a [Bytes], origin: Origin) -> Result<Admitted<'a>, Rejection<'a>> {
-    let Some(call) = Resolved::find(args) else {
+    let Some(mut call) = Resolved::find(args) else {
         let reply = match origin {
             Origin::Script(_) => script::UNKNOWN,
-            Origin::Client(..) | Origin::Log => client::unknown_command(args),
+            Origin::Client(..) | Origin::Log | Origin::LogOf(_) => client::unknown_command(args),
         };
-        return Err(Rejection { call: None, reason: Reason::Unknown, reply });
+        return Err(Rejection { call: None, reason: Reason::Unknown, reply, denial: None });
     };
-    let checked = match origin {
-        Origin::Client(mode, node) => client::check(call.spec, args, mode, node),
-        Origin::Script(mode) => script::check(call.spec, args, mode),
-        Origin::Log => call.spec.check_arity(args).map_err(|reply| (Reason::Malformed, reply)),
-    };
-    match checked {
-        Ok(()) => Ok(Admitted(call)),
-        Err((reason, reply)) => Err(Rejection { call: Some(call), reason, reply }),
+    if matches!(origin, Origin::Log | Origin::LogOf(_)) {
+        call = call.in_log();
     }
+    let rejected = |(reason, reply)| call.rejected(reason, reply);
+    let check_arity =
+        || call.spec.check_arity(args).map_err(|it| rejected((Reason::Malformed, it)));
+    match origin {
+        Origin::Client(mode, node, user) => {
+            check_arity()?;
+            if user.is_none() && !call.spec.has(Flag::NoAuth) {
+                return Err(call.rejected(Reason::NotLoggedIn, NOT_LOGGED_IN));
+            }
+            call.check_rights(user, Denial::reply)?;
+            client::check(call.spec, args, mode, node, user).map_err(rejected)?;
+        }
+        Origin::Script(mode) => {
+            script::check(call.spec, args, mode).map_err(rejected)?;
+            call.check_rights(mode.user, Denial::script_reply)?;
+        }
+        Origin::Log => check_arity()?,
+        Origin::LogOf(user) => {
+            check_arity()?;
+            call.check_rights(Some(user), Denial::reply)?;
+        }
+    }
+    Ok(Admitted(call))
 }
+
+/// Admits the logged form of a request that changes users, which makes it a write. The request
+/// itself must have been admitted, so only the cluster version is checked.
+pub fn admit_logged_form<'a>(
+    args: &'a [Bytes],
+    node: &dyn NodePolicy,
+) -> Result<Admitted<'a>, Rejection<'a>> {
+    let call = admit(args, Origin::Log)?;
+    let checked = client::require_version(call.spec, call.spec.min_version(args), node);
+    checked.map(|()| call).map_err(|(reason, reply)| call.rejected(reason, reply))
+}
+
+const NOT_LOGGED_IN: Reply = Reply::Error(Cow::Borrowed("NOAUTH Authentication required."));
 
 /// A request that [`admit`] has refused.
 pub struct Rejection<'a> {
@@ -78,6 +113,8 @@ pub struct Rejection<'a> {
     pub reason: Reason,
     /// The error for the caller.
     pub reply: Reply,
+    /// What the user lacks, if the reason is [`Reason::Denied`].
+    pub denial: Option<Box<Denial>>,
 }
 
 /// Why a request was refused.
@@ -92,6 +129,10 @@ pub enum Reason {
     Subscribed,
     /// The client or script is not allowed to call this command.
     Forbidden,
+    /// The client must log in first.
+    NotLoggedIn,
+    /// The user lacks the right to the command, or to one of its keys or channels.
+    Denied,
     /// The call needs this cluster version, which the cluster has not reached.
     NeedsVersion(u16),
 }
@@ -119,6 +160,31 @@ impl<'a> Resolved<'a> {
         }
         let (table_index, command) = table::find_with_index(name)?;
         Some(Resolved { spec: command.of_call(args), table_index, args })
+    }
+
+    /// Returns the call as a log entry means it. There, a command that changes users is a write.
+    fn in_log(self) -> Resolved<'a> {
+        match Change::of(&self).filter(|_| !self.spec.is_write()) {
+            Some(change) => Resolved { spec: logged_spec(change), ..self },
+            None => self,
+        }
+    }
+
+    fn rejected(self, reason: Reason, reply: Reply) -> Rejection<'a> {
+        Rejection { call: Some(self), reason, reply, denial: None }
+    }
+
+    /// Checks the rights of `user`, if there is one. `reply` words the error.
+    fn check_rights(
+        self,
+        user: Option<&User>,
+        reply: fn(&Denial) -> Reply,
+    ) -> Result<(), Rejection<'a>> {
+        let Some(user) = user.filter(|user| !user.is_unrestricted()) else { return Ok(()) };
+        user.check(&self).map_err(|denial| {
+            let rejection = self.rejected(Reason::Denied, reply(&denial));
+            Rejection { denial: Some(Box::new(denial)), ..rejection }
+        })
     }
 
     /// Returns the spec of the command, or of its subcommand if the call names a subcommand.
@@ -260,8 +326,10 @@ mod tests {
 
     #[test]
     fn every_origin_rejects_unknown_and_malformed_requests() {
-        let client = Origin::Client(ClientMode::default(), &Node(CLUSTER_VERSION));
-        let script = Origin::Script(ScriptMode { is_at_least: &|_| true, is_from_log: true });
+        let user = User::open_default();
+        let user = Some(&user);
+        let client = Origin::Client(ClientMode::default(), &Node(CLUSTER_VERSION), user);
+        let script = Origin::Script(ScriptMode { is_at_least: &|_| true, is_from_log: true, user });
         for origin in [client, script, Origin::Log] {
             assert_eq!(reason("GET k", origin), None);
             assert_eq!(reason("nosuch k", origin), Some(Reason::Unknown));
@@ -288,7 +356,9 @@ mod tests {
             ("client reply off", in_transaction, Some(Reason::Forbidden)),
             ("debug sleep 0", plain, Some(Reason::Forbidden)),
         ] {
-            assert_eq!(reason(line, Origin::Client(mode, &Node(0))), expected, "{line} {mode:?}");
+            let user = User::open_default();
+            let origin = Origin::Client(mode, &Node(0), Some(&user));
+            assert_eq!(reason(line, origin), expected, "{line} {mode:?}");
         }
     }
 }

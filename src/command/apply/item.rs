@@ -1,9 +1,12 @@
 //! Applies a client's command or transaction atomically, from cluster version 2 on.
 //!
 //! Each command or transaction has its own budget of work and memory. It is rolled back if it hits
-//! a limit, if an assertion in it fails, or if a command returns an error after changing data.
+//! a limit, if an assertion in it fails, if its user lacks the right to one of its commands, or if
+//! a command returns an error after changing data.
 //! Reads inside a transaction can hit a limit, so every node runs them, even if no client waits for
 //! their replies.
+
+use std::rc::Rc;
 
 use resp::Reply;
 
@@ -11,11 +14,12 @@ use super::{
     ApplyError, Applying, FAILED_AFTER_CHANGE, NOT_COUNTED, PendingCount, admit_from_log, spec_of,
     unknown,
 };
-use crate::command::admission::Action;
+use crate::command::admission::{Action, Rejection};
 use crate::command::batch::{Call, Watch};
 use crate::command::limits::{is_limit_error, over_budget, rolled_back};
 use crate::command::scripting::LuaCall;
 use crate::command::spec::Behaviour;
+use crate::command::users::{Caller, DeniedIn};
 use crate::keyspace::{ITEM_BYTES_MAX, Limit};
 use crate::planted::{Bug, panic_if_planted, plants};
 use crate::store::StoreError;
@@ -32,7 +36,7 @@ type Verdict = Result<Reply, Reply>;
 impl Applying<'_> {
     pub(super) fn command(&mut self, call: &Call) -> Result<Reply, ApplyError> {
         self.part = 0;
-        self.atomically(|applying| applying.run(call))
+        self.atomically(|applying| applying.run(call, DeniedIn::TopLevel))
     }
 
     /// Runs a transaction. As in Redis, an ordinary error such as WRONGTYPE does not stop the other
@@ -60,7 +64,7 @@ impl Applying<'_> {
                     // could have the same version.
                     applying.keyspace.next_item();
                 }
-                match applying.run(call)? {
+                match applying.run(call, DeniedIn::Transaction)? {
                     Ok(error @ Reply::Error(_)) if spec.is_assertion() => return Ok(Err(error)),
                     Ok(reply) => replies.push(reply),
                     Err(error) => return Ok(Err(rolled_back(position, spec.name, &error))),
@@ -85,17 +89,25 @@ impl Applying<'_> {
         Ok(verdict.unwrap_or_else(|error| error))
     }
 
-    fn run(&mut self, call: &Call) -> Result<Verdict, ApplyError> {
-        let admitted = match admit_from_log(call)? {
+    /// Runs one command. `context` is what ACL LOG shows if the command is denied.
+    fn run(&mut self, call: &Call, context: DeniedIn) -> Result<Verdict, ApplyError> {
+        let admitted = match admit_from_log(call, self.rights.restricted_user())? {
             Ok(admitted) => admitted,
-            Err(reply) => return Ok(Ok(reply)),
+            Err(Rejection { reply, denial: Some(denial), .. }) => {
+                self.rights.note(context, *denial);
+                return Ok(Err(reply));
+            }
+            Err(rejection) => return Ok(Ok(rejection.reply)),
         };
         let spec = admitted.spec();
         let keyspace = &mut self.keyspace;
         keyspace.select(call.db);
         let (changes, script) = (keyspace.changes(), LuaCall::of(spec, &call.args));
         let is_script = script.is_some();
+        let mut caller = None;
         if is_script {
+            caller = Caller::of(self.rights.user_of_scripts()).map(Rc::new);
+            keyspace.set_caller(caller.clone().map(|caller| caller as _));
             (self.on_script)(script);
         }
         if spec.does(Behaviour::LoadsFunctions) {
@@ -115,6 +127,9 @@ impl Applying<'_> {
         };
         if is_script {
             (self.on_script)(None);
+            for denial in caller.iter().flat_map(|caller| caller.take_denials()) {
+                self.rights.note(DeniedIn::Script, denial);
+            }
         }
         panic_if_planted(&call.args);
         if let Some(removal) = keyspace.take_replies_later() {

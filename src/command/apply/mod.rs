@@ -9,21 +9,25 @@
 //! proposes them again. This bounds memory, and no command fails because of another.
 
 mod item;
+mod rights;
 mod version_1;
 
 use std::cell::Cell;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use resp::Reply;
 
+use self::rights::Rights;
 use self::version_1::SharedBudget;
-use super::admission::{Admitted, Origin, Reason, Resolved, admit};
+use super::acl::User;
+use super::admission::{Admitted, Origin, Reason, Rejection, Resolved, admit};
 use super::batch::{Batch, BatchError, Call, Item, LEVEL_BOUNDED, Watch};
 use super::limits::{ENTRY_BYTES_MAX, ENTRY_STEPS_MAX};
 use super::outcome::{FAILED_AFTER_CHANGE, NOT_COUNTED};
 use super::scripting::LuaCall;
 use super::spec::Spec;
-
+use super::users::{Denied, Seed, UserTable};
 use crate::keyspace::{
     Changed, ClusterRecord, EventClasses, Keyspace, Published, ReadError, ReadyKey, V2, Version,
 };
@@ -83,6 +87,10 @@ pub struct Effects {
     /// The keys whose values may have changed. If [`Mode::notes_reads`] is set, the keys that were
     /// read are included too.
     pub changed: Changed,
+    /// The users after the entry, if it may have changed them.
+    pub users: Option<Arc<UserTable>>,
+    /// The commands that were denied for lack of rights, in order.
+    pub denials: Vec<Denied>,
 }
 
 /// A reply that is null until the deletion of a large key range finishes, and then becomes the
@@ -181,7 +189,8 @@ pub fn apply_batch_as(
     rows: &mut dyn RowsMut,
     mode: Mode,
 ) -> Result<Effects, ApplyError> {
-    apply_batch_observed(index, batch, rows, mode, &|_| (), &Progress::default())
+    let users = Arc::new(UserTable::read(&*rows)?);
+    apply_batch_observed(index, batch, rows, mode, &users, &|_| (), &Progress::default())
 }
 
 /// Tracks which command or transaction of a log entry is running. After a panic, the caller uses it
@@ -194,13 +203,14 @@ pub struct Progress {
     pub skipped: Vec<usize>,
 }
 
-/// Works like [`apply_batch_as`], and reports progress. `on_script` is called with each script when
-/// it starts, and with `None` when it ends.
+/// Works like [`apply_batch_as`], and reports progress. `users` must be the users in `rows`.
+/// `on_script` is called with each script when it starts, and with `None` when it ends.
 pub fn apply_batch_observed(
     index: u64,
     batch: &Bytes,
     rows: &mut dyn RowsMut,
     mode: Mode,
+    users: &Arc<UserTable>,
     on_script: &dyn Fn(Option<LuaCall>),
     progress: &Progress,
 ) -> Result<Effects, ApplyError> {
@@ -213,6 +223,7 @@ pub fn apply_batch_observed(
     let has_budgets = keyspace.is_at_least(V2);
     let mut applying = Applying {
         keyspace,
+        rights: Rights::new(users),
         on_script,
         wanted: replies,
         level: 1,
@@ -232,7 +243,7 @@ pub fn apply_batch_observed(
     let mut first = true;
     let mut next = Next::default();
     'items: while next.read(&mut batch, &mut applying.keyspace)? {
-        for NextItem { level, script_seed, item } in next.items.drain(..) {
+        for NextItem { level, script_seed, user, item } in next.items.drain(..) {
             if !std::mem::take(&mut first) {
                 if has_budgets && applying.is_entry_full() {
                     break 'items;
@@ -246,12 +257,15 @@ pub fn apply_batch_observed(
             applying.keyspace.attribute_accesses_to(asked_for.then_some(replies.len() as u32));
             let later = applying.pending_counts.len();
             progress.running.set(Some(replies.len()));
+            let begun = applying.rights.begin_item(replies.len(), user.as_ref());
+            let seeds_users = matches!(item, Item::SeedUsers(_));
             replies.push(match item {
                 _ if progress.skipped.contains(&replies.len()) => {
                     applying.keyspace.skip_item(replies.len())?;
                     changes_skips = true;
                     Reply::error(FAILED_AFTER_CHANGE)
                 }
+                _ if let Err(deleted) = begun => deleted,
                 Item::ConfirmSkips { digest } => {
                     applying.keyspace.confirm_skips(digest)?;
                     (changes_skips, snapshot_requested) = (true, true);
@@ -281,12 +295,17 @@ pub fn apply_batch_observed(
                     sets_cluster_record = true;
                     Reply::OK
                 }
+                Item::SeedUsers(users) => {
+                    Seed::apply(&mut applying.keyspace, applying.rights.table(), &users)?;
+                    Reply::OK
+                }
                 Item::RealTime { ahead_ms } => {
                     applying.keyspace.correct_clock(ahead_ms);
                     Reply::OK
                 }
             });
             progress.running.set(None);
+            applying.rights.end_item(&mut applying.keyspace, seeds_users)?;
             let item = replies.len() - 1;
             applying.pending_counts[later..].iter_mut().for_each(|later| later.item = item);
         }
@@ -298,6 +317,7 @@ pub fn apply_batch_observed(
     let events = applying.keyspace.events();
     let changed = applying.keyspace.take_changed();
     let meta = applying.keyspace.finish();
+    let (users, denials) = applying.rights.finish();
     Ok(Effects {
         replies,
         pending_counts: applying.pending_counts,
@@ -316,6 +336,8 @@ pub fn apply_batch_observed(
         published,
         events,
         changed,
+        users,
+        denials,
     })
 }
 
@@ -330,6 +352,7 @@ struct Next {
 struct NextItem {
     level: u8,
     script_seed: Option<u64>,
+    user: Option<Bytes>,
     item: Item,
 }
 
@@ -349,7 +372,7 @@ impl Next {
                 _ => {}
             }
             let (level, script_seed) = (batch.level(), batch.script_seed());
-            self.items.push(NextItem { level, script_seed, item });
+            self.items.push(NextItem { level, script_seed, user: batch.take_user(), item });
         }
         if self.rows.len() > 1 {
             keyspace.expect(&self.rows);
@@ -370,13 +393,16 @@ fn spec_of(call: &Call) -> Option<&'static Spec> {
     Resolved::find(&call.args).map(|call| call.spec())
 }
 
-/// Looks up a command from the log and checks its arity. The inner error is the reply for the
-/// client. An unknown command stops this node, because newer nodes may run the command and this
-/// node would diverge.
-fn admit_from_log(call: &Call) -> Result<Result<Admitted<'_>, Reply>, ApplyError> {
-    match admit(&call.args, Origin::Log) {
+/// Looks up a command from the log and checks its arity, and the rights of `user` if there is one.
+/// An unknown command stops this node, because newer nodes may run the command and this node would
+/// diverge.
+fn admit_from_log<'a>(
+    call: &'a Call,
+    user: Option<&User>,
+) -> Result<Result<Admitted<'a>, Rejection<'a>>, ApplyError> {
+    match admit(&call.args, user.map_or(Origin::Log, Origin::LogOf)) {
         Err(rejection) if rejection.reason == Reason::Unknown => Err(unknown(call)),
-        admitted => Ok(admitted.map_err(|rejection| rejection.reply)),
+        admitted => Ok(admitted),
     }
 }
 
@@ -387,6 +413,7 @@ fn unknown(call: &Call) -> ApplyError {
 /// The state of an entry while it is applied.
 struct Applying<'a> {
     keyspace: Keyspace<'a>,
+    rights: Rights,
     on_script: &'a dyn Fn(Option<LuaCall>),
     wanted: Replies,
     /// The level (the version of the semantics) that the log records for the running command or

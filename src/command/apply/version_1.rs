@@ -170,9 +170,9 @@ impl Applying<'_> {
         call: &Call,
         read_budget: &mut ReadQuota,
     ) -> Result<CommandResult, ApplyError> {
-        let admitted = match admit_from_log(call)? {
+        let admitted = match admit_from_log(call, None)? {
             Ok(admitted) => admitted,
-            Err(reply) => return Ok(CommandResult::Replied(reply)),
+            Err(rejection) => return Ok(CommandResult::Replied(rejection.reply)),
         };
         let spec = admitted.spec();
         let keyspace = &mut self.keyspace;

@@ -1,6 +1,7 @@
 //! Runs the commands that a script calls, either while a log entry is applied ([`FromLog`]) or on a
 //! read-only view of the keyspace ([`OnView`]).
 
+use std::any::Any;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
@@ -18,6 +19,7 @@ use crate::command::parse::{
     NOT_AN_INTEGER, check_command, command_bytes, integer, parse_db, wrong_arity,
 };
 use crate::command::spec::{Behaviour, Spec};
+use crate::command::users::Caller;
 use crate::command::v1_texts;
 use crate::keyspace::{Keyspace, ReadQuota, ReplicatedClock, ScriptLimits, V2, View};
 use crate::lua::{Host, Stopped};
@@ -33,24 +35,42 @@ pub(super) const STEP_COST: u64 = 25;
 /// entries are not counted, because their number differs between nodes.
 const DELETED_ROW_COST: u64 = 2;
 
-/// Looks up and validates a command called by a script that is being applied from the log.
-fn admit_from_log<'a>(
-    keyspace: &Keyspace,
+/// Looks up and validates a command that a script calls. `caller` is the script's [`Caller`], if it
+/// has one.
+fn admit_call<'a>(
     args: &'a [Bytes],
-) -> Result<Admitted<'a>, Rejection<'a>> {
-    let is_at_least = |version| keyspace.is_at_least(version);
-    admit(args, Origin::Script(ScriptMode { is_at_least: &is_at_least, is_from_log: true }))
+    is_at_least: &dyn Fn(u16) -> bool,
+    is_from_log: bool,
+    caller: Option<&dyn Any>,
+) -> Result<Admitted<'a>, Reply> {
+    let caller = caller.map(Caller::from_any);
+    let mode = ScriptMode { is_at_least, is_from_log, user: caller.map(Caller::user) };
+    admit(args, Origin::Script(mode)).map_err(|Rejection { reply, denial, .. }| {
+        if let Some((caller, denial)) = caller.zip(denial) {
+            caller.note(*denial);
+        }
+        reply
+    })
 }
 
-/// Looks up and validates a command called by a script that runs on a read-only view of the
-/// keyspace.
-fn admit_on_view<'a>(view: &View, args: &'a [Bytes]) -> Result<Admitted<'a>, Rejection<'a>> {
-    let is_at_least = |version| view.is_at_least(version);
-    admit(args, Origin::Script(ScriptMode { is_at_least: &is_at_least, is_from_log: false }))
-}
-
-fn is_known(admitted: &Result<Admitted, Rejection>) -> bool {
-    !matches!(admitted, Err(Rejection { reason: Reason::Unknown, .. }))
+/// Implements `redis.acl_check_cmd`, which judges only the rights and not whether scripts may call
+/// the command.
+fn permits(
+    args: &[Bytes],
+    is_at_least: &dyn Fn(u16) -> bool,
+    is_from_log: bool,
+    caller: Option<&dyn Any>,
+) -> Result<bool, Reply> {
+    let mode = ScriptMode { is_at_least, is_from_log, user: None };
+    let call = match admit(args, Origin::Script(mode)) {
+        Ok(call) => *call,
+        Err(Rejection { call: Some(call), reason, .. }) if reason != Reason::Unknown => call,
+        Err(_) => return Err(Reply::error("ERR Invalid command passed to redis.acl_check_cmd()")),
+    };
+    let Some(caller) = caller.map(Caller::from_any) else { return Ok(true) };
+    // The keys of a call with the wrong number of arguments are not defined.
+    call.spec().check_arity(args)?;
+    Ok(caller.user().check(&call).is_ok())
 }
 
 const READ_ONLY: &str = "ERR Write commands are not allowed from read-only scripts.";
@@ -229,8 +249,8 @@ impl<'k, 'a> FromLog<'k, 'a> {
 }
 
 impl Host for FromLog<'_, '_> {
-    fn knows(&self, args: &[Bytes]) -> bool {
-        is_known(&admit_from_log(self.keyspace, args))
+    fn permits(&self, args: &[Bytes]) -> Result<bool, Reply> {
+        permits(args, &|it| self.keyspace.is_at_least(it), true, self.keyspace.caller())
     }
 
     fn seed(&self) -> u64 {
@@ -242,9 +262,10 @@ impl Host for FromLog<'_, '_> {
     }
 
     fn command(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped> {
-        let call = match admit_from_log(self.keyspace, &args) {
+        let is_at_least = |version| self.keyspace.is_at_least(version);
+        let call = match admit_call(&args, &is_at_least, true, self.keyspace.caller()) {
             Ok(call) => call,
-            Err(rejection) => return Ok(rejection.reply),
+            Err(reply) => return Ok(reply),
         };
         let spec = call.spec();
         self.commands += 1;
@@ -340,9 +361,10 @@ impl<'v, 'a> OnView<'v, 'a> {
     }
 
     fn run(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped> {
-        let call = match admit_on_view(self.view, &args) {
+        let is_at_least = |version| self.view.is_at_least(version);
+        let call = match admit_call(&args, &is_at_least, false, self.view.caller()) {
             Ok(call) => call,
-            Err(rejection) => return Ok(rejection.reply),
+            Err(reply) => return Ok(reply),
         };
         let spec = call.spec();
         self.commands += 1;
@@ -392,8 +414,8 @@ impl<'v, 'a> OnView<'v, 'a> {
 }
 
 impl Host for OnView<'_, '_> {
-    fn knows(&self, args: &[Bytes]) -> bool {
-        is_known(&admit_on_view(self.view, args))
+    fn permits(&self, args: &[Bytes]) -> Result<bool, Reply> {
+        permits(args, &|it| self.view.is_at_least(it), false, self.view.caller())
     }
 
     fn kill_flag(&self) -> Option<Arc<AtomicBool>> {

@@ -10,9 +10,11 @@ use resp::Reply;
 
 use super::counts::AppliedCounts;
 use super::deferred;
+use super::users::{AppliedUsers, UsersNeeded};
 use crate::command::apply::{
     ApplyError, Effects, Mode, PendingCount, Progress, Replies, apply_batch_observed,
 };
+use crate::command::users::{Denied, UserTable};
 use crate::keyspace::{Changed, ClusterRecord, EventClasses, Identity, Meta, Published, Skipped};
 use crate::node::environment::{Applied, ApplyJob};
 use crate::node::event::{EventListener, NodeEvent};
@@ -47,16 +49,23 @@ pub struct Applier {
     /// ballot never counts as replayed, whatever its index, because it was written after startup.
     replayed_until: Position,
     deferred: Vec<Submission>,
+    /// The users in the store.
+    users: Arc<UserTable>,
+    /// What remains to be applied until the users are complete, if anything.
+    users_needed: Option<UsersNeeded>,
 }
 
 impl Applier {
-    /// Creates an applier for a store whose current state is described by `applied`.
-    pub fn new(store: Store, applied: Applied) -> Applier {
+    /// Creates an applier for a store whose current state is described by `applied`, and holds
+    /// `users`.
+    pub fn new(store: Store, applied: Applied, users: Arc<UserTable>) -> Applier {
         let is_unconfirmed = AtomicBool::new(applied.skipped.is_some());
         Applier {
             store,
             applied,
             deferred: Vec::new(),
+            users,
+            users_needed: None,
             counts: Arc::new(AppliedCounts { is_unconfirmed, ..AppliedCounts::default() }),
             cluster_known: None,
             on_node_event: None,
@@ -99,6 +108,31 @@ impl Applier {
     /// Sets the callback that receives the events of applied entries.
     pub fn set_event_listener(&mut self, on_node_event: EventListener) {
         self.on_node_event = Some(on_node_event);
+    }
+
+    /// Reports the users to the event listener. They count as complete once `needed` is applied.
+    pub fn report_users(&mut self, needed: UsersNeeded) -> Result<(), StoreError> {
+        self.users_needed = Some(needed);
+        self.note_users(Some(self.users.clone()))
+    }
+
+    /// Takes over the users if they have `changed`. Reports them if so, or if they have become
+    /// complete.
+    fn note_users(&mut self, changed: Option<Arc<UserTable>>) -> Result<(), StoreError> {
+        let completes = match &self.users_needed {
+            Some(needed) => needed.are_in(&self.store.read(), self.applied.index)?,
+            None => false,
+        };
+        if changed.is_none() && !completes {
+            return Ok(());
+        }
+        self.users_needed.take_if(|_| completes);
+        let table = changed.unwrap_or_else(|| self.users.clone());
+        (self.applied.has_users, self.applied.seeded) = (table.has_users(), table.seeded());
+        self.users = table.clone();
+        let (is_complete, index) = (self.users_needed.is_none(), self.applied.index.0);
+        self.emit(NodeEvent::Users(AppliedUsers { table, is_complete, index }));
+        Ok(())
     }
 
     fn emit(&self, event: NodeEvent) {
@@ -167,13 +201,12 @@ impl Applier {
             stamp_ms: meta.clock_ms,
             ahead_ms: meta.ahead_ms,
             earliest_deadline_ms: meta.earliest_deadline_ms(),
-            expired_keys: self.applied.expired_keys,
-            expired_fields: self.applied.expired_fields,
-            expiry_us: self.applied.expiry_us,
-            changes: self.applied.changes,
             cluster: self.read_cluster()?,
             skipped: Skipped::read(&self.store.read())?,
+            ..self.applied
         };
+        let users = Arc::new(UserTable::read(&self.store.read())?);
+        self.note_users(Some(users).filter(|_| !plants(Bug::UsersCachedPastSnapshot)))?;
         self.counts.is_unconfirmed.store(self.applied.skipped.is_some(), Ordering::SeqCst);
         self.read_events()?;
         snapshots.note_saved(self.applied.changes);
@@ -306,7 +339,8 @@ impl Applier {
         waiters: Vec<Waiter>,
     ) -> Vec<(Waiter, SubmissionReplies)> {
         let time_ms = effects.stamp_ms.saturating_add_signed(-effects.ahead_ms);
-        let Effects { mut replies, pending_counts, .. } = effects;
+        let Effects { mut replies, pending_counts, denials, .. } = effects;
+        let mut denials = denials.into_iter().peekable();
         if plants(Bug::RepliesSwapped) {
             replies.reverse();
         }
@@ -317,9 +351,12 @@ impl Applier {
             let count = waiter.count as usize;
             let part: Vec<Reply> = replies.by_ref().take(count).collect();
             let mut answers =
-                SubmissionReplies { replies: part, pending_counts: Vec::new(), time_ms };
+                SubmissionReplies { replies: part, time_ms, ..SubmissionReplies::default() };
             while let Some(later) = pending_counts.next_if(|later| later.item < first + count) {
                 answers.pending_counts.push(PendingCount { item: later.item - first, ..later });
+            }
+            while let Some(denied) = denials.next_if(|denied| denied.item < first + count) {
+                answers.denials.push(Denied { item: denied.item - first, ..denied });
             }
             first += count;
             match waiter.is_finished_by(answers.replies.len()) {
@@ -357,6 +394,7 @@ impl Applier {
                     batch,
                     rows,
                     mode,
+                    &self.users,
                     &on_script,
                     progress,
                 );
@@ -391,6 +429,8 @@ impl Applier {
             published: Vec::new(),
             events: self.events,
             changed: Changed::default(),
+            users: None,
+            denials: Vec::new(),
         })
     }
 
@@ -409,14 +449,13 @@ impl Applier {
             earliest_deadline_ms: effects.earliest_deadline_ms,
             expired_keys: self.applied.expired_keys + effects.expired_keys as u64,
             expired_fields: self.applied.expired_fields + effects.expired_fields as u64,
-            expiry_us: self.applied.expiry_us,
             changes: self.applied.changes + effects.changes,
             cluster,
-            skipped: self.applied.skipped,
+            ..self.applied
         };
         self.counts.expired_keys.store(self.applied.expired_keys, Ordering::Relaxed);
         self.counts.changes.store(self.applied.changes, Ordering::Relaxed);
-        Ok(())
+        self.note_users(effects.users.clone())
     }
 }
 
@@ -458,7 +497,7 @@ mod tests {
     fn a_command_that_fails_half_way_is_rolled_back() {
         let (store, _) =
             Store::open(StoreOptions::default(), StoreLocation::in_memory()).expect("opens");
-        let mut applier = Applier::new(store.clone(), Applied::default());
+        let mut applier = Applier::new(store.clone(), Applied::default(), Arc::default());
         let entry = |index: u64, lines: &[&str]| {
             let mut items = BytesMut::new();
             for line in lines {

@@ -18,6 +18,7 @@ use resp::Reply;
 use crate::command::apply::PendingCount;
 use crate::command::batch::Items;
 use crate::command::limits::held_replies_too_large;
+use crate::command::users::Denied;
 use crate::node::refusal::Refusal;
 use crate::node::submission::{Outcome, Remainder, Respond, Submission, SubmissionReplies, Waiter};
 use crate::planted::{Bug, plants};
@@ -82,6 +83,8 @@ fn append(answers: &mut SubmissionReplies, more: SubmissionReplies) {
     let before = answers.replies.len();
     let moved = |later: PendingCount| PendingCount { item: later.item + before, ..later };
     answers.pending_counts.extend(more.pending_counts.into_iter().map(moved));
+    let moved = |denied: Denied| Denied { item: denied.item + before, ..denied };
+    answers.denials.extend(more.denials.into_iter().map(moved));
     answers.replies.extend(more.replies);
     answers.time_ms = answers.time_ms.max(more.time_ms);
 }

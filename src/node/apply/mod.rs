@@ -3,6 +3,8 @@
 mod applier;
 mod counts;
 mod deferred;
+mod users;
 
 pub use applier::{Applier, ClusterListener};
 pub use counts::AppliedCounts;
+pub use users::{AppliedUsers, UsersNeeded};

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use crate::command::apply::ApplyError;
 use crate::command::batch::Batch;
 use crate::disk::Disk;
-use crate::keyspace::{ClusterRecord, Identity, Skipped};
+use crate::keyspace::{ClusterRecord, Identity, Skipped, forget_users};
 use crate::node::environment::ApplyJob;
 use crate::node::members_row::forget_members;
 use crate::node::snapshot::{FrozenState, SnapshotDirectory, SnapshotInfo};
@@ -94,6 +94,8 @@ pub struct NewCluster {
     pub incarnation: Incarnation,
     /// The operator allows the cluster to start without the commands that panic during the replay.
     pub skips_failed_commands: bool,
+    /// The new cluster starts without users, so that its config can seed them again.
+    pub resets_users: bool,
     /// The options of the new log.
     pub log: transaction_log::Options,
     /// The contents of the new [`CLUSTER_FILE`](crate::node::startup::CLUSTER_FILE).
@@ -286,6 +288,9 @@ fn state_at(
     record.write(&mut rows);
     forget_members(&mut rows);
     Skipped::forget(&mut rows);
+    if cluster.resets_users {
+        forget_users(&mut rows)?;
+    }
     rows.commit(origin.index.0);
     let applied = opened.applier.applied();
     let view = opened.store.freeze();

@@ -114,6 +114,7 @@ impl Machine {
             member_id: NodeId(0),
             incarnation: Incarnation(3),
             log: transaction_log::Options::with_segment_bytes(16 << 10),
+            resets_users: false,
             skips_failed_commands: false,
             cluster_file: b"new".to_vec(),
         };

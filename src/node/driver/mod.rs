@@ -21,6 +21,7 @@ mod proposals;
 mod propose;
 mod publish_status;
 mod skips;
+mod users;
 mod versions;
 
 use std::sync::Arc;
@@ -32,6 +33,8 @@ use self::log_pins::LogPins;
 use self::proposals::Proposals;
 use self::skips::SkipState;
 use crate::command::delete_only;
+use crate::command::users::Seed;
+use crate::keyspace::Seeded;
 use crate::node::clock::{SLEW_OFFSET_MS_MAX, StampClock, WallClockReports};
 use crate::node::environment::{Applied, Environment, Input, ReadPurpose};
 use crate::node::message::{NodeMessage, SnapshotId};
@@ -78,6 +81,8 @@ pub struct DriverSetup {
     pub log_bytes_since_snapshot: u64,
     /// The highest supported cluster version, and the delay before an automatic upgrade.
     pub versions: VersionSettings,
+    /// The users of this node's config, which it seeds when it is the master.
+    pub user_seed: Arc<Seed>,
     /// The seed for all random choices.
     pub seed: u64,
     /// The current time on the boot clock (the monotonic time since boot, including suspension).
@@ -95,6 +100,8 @@ struct Leadership {
     /// the leader's first entry is applied, because the clock may have jumped to a wrong wall clock
     /// time.
     clock_before: StampClock,
+    /// Whether this leader has proposed the users of its config.
+    has_seeded: bool,
 }
 
 /// The state machine of one node.
@@ -125,6 +132,9 @@ pub struct Driver {
     /// The cluster version last recorded in the transaction log. Recording it keeps older releases
     /// from opening the log.
     log_marked: u16,
+    user_seed: Arc<Seed>,
+    /// The parts that `user_seed` fills, which are compared in every step.
+    seed_parts: Seeded,
 
     snapshots: SnapshotSchedule,
     catch_up: CatchUpState,
@@ -213,6 +223,8 @@ impl Driver {
             cluster_proposed_until_us: 0,
             version_gate: VersionGate::new(start.versions),
             log_marked: 0,
+            seed_parts: start.user_seed.parts(),
+            user_seed: start.user_seed,
             snapshots: SnapshotSchedule::new(
                 start.snapshots,
                 start.snapshot_every_bytes,
@@ -441,6 +453,9 @@ impl Driver {
                 Message::Discover | Message::DiscoverReply { .. } | Message::Bootstrap { .. },
             ) if self.catch_up.installing() && self.replica.state().members.is_empty() => {}
             NodeMessage::Paxos(message) => {
+                if matches!(message, Message::Discover) {
+                    self.announce_users(from, environment);
+                }
                 // The leader is handing over or resigning, so a successor is expected soon.
                 let released = matches!(message, Message::Release { .. });
                 if released && self.replica.leader() == Some(from) {
@@ -472,8 +487,8 @@ impl Driver {
             NodeMessage::SkipsRejected { snapshot } => {
                 self.on_skips_rejected(from, snapshot, environment);
             }
-            // Pub/sub messages are handled by the server layer, so the driver ignores them.
-            NodeMessage::Publish { .. } | NodeMessage::Received { .. } => {}
+            // The server layer handles these messages, so the driver ignores them.
+            NodeMessage::Publish { .. } | NodeMessage::Received { .. } | NodeMessage::HasUsers => {}
         }
     }
 
@@ -523,6 +538,7 @@ impl Driver {
                     establish,
                     electors_time_ms: time_ms,
                     clock_before: self.clock,
+                    has_seeded: false,
                 });
                 self.catch_up.cancel();
                 self.wall_clocks = WallClockReports::default();
@@ -591,6 +607,7 @@ impl Driver {
                 let updates_lack = Some(self.updates_lack.clone());
                 environment.send(node, NodeMessage::Stamp { ballot, stamp_ms, updates_lack });
             }
+            self.announce_users_to_learners(environment);
         }
     }
 

@@ -44,6 +44,9 @@ impl Driver {
         if !self.stopping() {
             self.propose_raise(environment);
         }
+        if !self.propose_seed(environment) {
+            return;
+        }
         while self.may_propose(environment) {
             let stamp_ms = self.stamp_ms();
             let seed = self.random.u64(..);

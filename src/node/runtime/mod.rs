@@ -43,6 +43,7 @@ use self::engine_watch::EngineWatch;
 use self::log_thread::LogWriter;
 use self::shared::ThreadContext;
 use self::thread_environment::ThreadEnvironment;
+use crate::command::users::Seed;
 use crate::disk::Disk;
 use crate::keyspace::EventClasses;
 use crate::node::apply::ClusterListener;
@@ -55,7 +56,7 @@ use crate::node::handle::Handle;
 use crate::node::inbox::Inbox;
 use crate::node::refusal::Refusal;
 use crate::node::startup::OpenedNode;
-use crate::paxos::{Incarnation, NodeId};
+use crate::paxos::{Incarnation, Index, NodeId};
 
 pub use self::outbox::{Outbox, PeerOutbox};
 pub use self::report::Fatal;
@@ -84,6 +85,10 @@ pub struct NodeDependencies {
     pub on_node_event: EventListener,
     /// The keyspace notification classes that apply until a replicated CONFIG SET overrides them.
     pub default_event_classes: EventClasses,
+    /// The users of the config, with which the node seeds its cluster.
+    pub user_seed: Arc<Seed>,
+    /// The index of the last change of users that the node applied before it restarted, or 0.
+    pub last_users_change: Index,
     /// Ends the process after a fatal error.
     pub fatal: Fatal,
 }
@@ -118,12 +123,15 @@ impl Node {
         dependencies: NodeDependencies,
         runtime: &Runtime,
     ) -> std::io::Result<Node> {
-        let OpenedNode { log, snapshots, store, mut applier, start, .. } = opened;
+        let users_needed = opened.users_needed(dependencies.last_users_change);
+        let OpenedNode { log, snapshots, store, mut applier, mut start, .. } = opened;
+        start.user_seed = dependencies.user_seed.clone();
         applier.set_cluster_listener(dependencies.cluster_known.clone());
         applier.set_event_listener(dependencies.on_node_event.clone());
         applier
             .enable_notifications(dependencies.default_event_classes, log.last())
             .map_err(std::io::Error::other)?;
+        applier.report_users(users_needed).map_err(std::io::Error::other)?;
         let (reader, flush_reader, preparer) = (log.reader(), log.reader(), log.preparer());
         let counts = applier.counts();
         let (inbox, fatal) = (Arc::<Inbox>::default(), dependencies.fatal);

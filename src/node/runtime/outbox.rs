@@ -34,6 +34,7 @@ impl Outbox for Arc<PeerOutbox> {
             let channel = match message {
                 NodeMessage::SnapshotChunk(_) => Channel::Bulk,
                 NodeMessage::Paxos(Message::Heartbeat { .. } | Message::HeartbeatReply { .. })
+                | NodeMessage::HasUsers
                 | NodeMessage::Stamp { .. } => Channel::Heartbeat,
                 _ => Channel::Protocol,
             };

@@ -14,9 +14,10 @@ pub(super) mod switch;
 use std::path::Path;
 use std::sync::Arc;
 
+use crate::command::users::UserTable;
 use crate::disk::Disk;
 use crate::keyspace::{ClusterRecord, Meta, NewerVersion};
-use crate::node::apply::Applier;
+use crate::node::apply::{Applier, UsersNeeded};
 use crate::node::driver::DriverSetup;
 use crate::node::environment::Applied;
 use crate::node::members_row::members;
@@ -67,6 +68,18 @@ pub struct OpenedNode {
     pub cluster: Option<ClusterRecord>,
     /// The initial state of the consensus driver, the node's main event loop.
     pub start: DriverSetup,
+}
+
+impl OpenedNode {
+    /// Returns what the node must apply before it knows the users. `last_change` is the index of
+    /// the last change of users that it applied before it restarted.
+    pub fn users_needed(&self, last_change: Index) -> UsersNeeded {
+        let Settings { node, incarnation, .. } = self.start.settings;
+        // A node without a vote has a new log, and `last_change` may be from another cluster. It
+        // is not needed then, because the node's admission follows it.
+        let index = if self.start.recovered.state.voting { last_change } else { Index(0) };
+        UsersNeeded { node, incarnation, index }
+    }
 }
 
 /// Opens the node in `directory`, which may be empty.
@@ -133,7 +146,7 @@ pub fn open(
         let checked = NewerVersion::check(found, settings.versions.highest);
         checked.map_err(|error| StartError::Newer { directory: directory.to_path_buf(), error })?;
     }
-    let (applied, (meta, incarnations, cluster)) = match read_state(&store) {
+    let (applied, (meta, incarnations, cluster, users)) = match read_state(&store) {
         Ok(state) => (applied, state),
         Err(StoreError::Damaged(reason)) => {
             let opened = Opened { applied, rebuild_reason: Some(RebuildReason::Marked(reason)) };
@@ -154,6 +167,8 @@ pub fn open(
         changes: 0,
         cluster: cluster.as_ref().map(|record| (record.identity, record.version)),
         skipped: crate::keyspace::Skipped::read(&store.read())?,
+        has_users: users.has_users(),
+        seeded: users.seeded(),
     };
     let chosen = found.chosen.max(applied.index);
     merge_members(&mut found.state, &incarnations, incarnation, &settings.paxos);
@@ -172,6 +187,7 @@ pub fn open(
         snapshots: snapshots.list().iter().map(|snapshot| (snapshot.name, snapshot.size)).collect(),
         snapshot_every_bytes: settings.snapshot_every_bytes,
         versions: settings.versions,
+        user_seed: Arc::default(),
         log_bytes_since_snapshot: match &newest {
             Some(snapshot) if snapshot.position.index >= found.base.index => {
                 log.bytes_since(snapshot.position.index.next())
@@ -184,7 +200,7 @@ pub fn open(
         seed,
         now_us,
     };
-    let applier = Applier::new(store.clone(), applied);
+    let applier = Applier::new(store.clone(), applied, Arc::new(users));
     Ok(OpenedNode { log, snapshots, store, applier, cluster, start })
 }
 
@@ -278,14 +294,14 @@ fn reset_log(
     Ok(())
 }
 
-/// Reads the store's metadata, the members' incarnations and the cluster record (identity, version
-/// and members).
+/// Reads the store's metadata, the members' incarnations, the cluster record (identity, version and
+/// members) and the users.
 fn read_state(
     store: &Store,
-) -> Result<(Meta, Vec<Incarnation>, Option<ClusterRecord>), StoreError> {
+) -> Result<(Meta, Vec<Incarnation>, Option<ClusterRecord>, UserTable), StoreError> {
     let rows = store.read();
     let incarnations = members(&rows)?.into_iter().map(Incarnation).collect();
-    Ok((Meta::read(&rows)?, incarnations, ClusterRecord::read(&rows)?))
+    Ok((Meta::read(&rows)?, incarnations, ClusterRecord::read(&rows)?, UserTable::read(&rows)?))
 }
 
 /// Merges `incarnations`, the members' disk lifetime ids from the store or a snapshot, into the

@@ -1,5 +1,6 @@
 //! Serves clients while the node opens its log and rebuilds its store. Commands fail immediately
-//! with LOADING instead of hanging. `INFO` works, so that `arakoon status` can show the node.
+//! with LOADING instead of hanging. `INFO` works, so that `arakoon status` can show the node,
+//! unless the cluster has users: the node cannot check a login yet.
 
 use std::collections::VecDeque;
 use std::future::Ready;
@@ -25,6 +26,7 @@ pub struct Loading {
     node: NodeInfo,
     shared: Shared,
     started_us: u64,
+    hides_info: bool,
 }
 
 impl Loading {
@@ -37,7 +39,12 @@ impl Loading {
         };
         let shared = Shared::new(0).with_clocks(clock::boot_us, clock::wall_ms).with_tls(tls);
         shared.parameters.set_cluster_enabled(cluster.redis_cluster);
-        Loading { node, shared, started_us: clock::boot_us() }
+        Loading { node, shared, started_us: clock::boot_us(), hides_info: false }
+    }
+
+    /// Sets whether `INFO` is refused like every other command.
+    pub fn hiding_info(self, hides_info: bool) -> Loading {
+        Loading { hides_info, ..self }
     }
 
     fn info(&self, asked: &[Bytes]) -> String {
@@ -74,9 +81,11 @@ impl ConnectionHandler for LoadingHandler {
 
     fn handle(&mut self, requests: &mut VecDeque<Request>, out: &mut BytesMut) -> Step<Ready<()>> {
         for request in requests.drain(..) {
-            let origin = Origin::Client(ClientMode::default(), &*self.0);
+            let users = self.0.shared.users.current();
+            let user = Some(&**users.table.default_user());
+            let origin = Origin::Client(ClientMode::default(), &*self.0, user);
             let reply = match admit(&request.arguments, origin).map(|call| call.action()) {
-                Ok(Action::Connection(Connection::Info)) => {
+                Ok(Action::Connection(Connection::Info)) if !self.0.hides_info => {
                     Reply::bulk(self.0.info(&request.arguments[1..]))
                 }
                 _ => ClientRefusal::Loading.reply(None),

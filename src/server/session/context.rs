@@ -158,6 +158,10 @@ impl NodePolicy for Context<'_> {
     fn has_cluster_version(&self, version: u16) -> bool {
         self.shared.cluster_version.is_at_least(version, self.backend)
     }
+
+    fn begins_upgrade(&self, version: u16) -> bool {
+        self.backend.raise_cluster_version(version).is_ok()
+    }
 }
 
 /// Returns the error for a refused command in database `db`, in a form that the client understands.

@@ -43,7 +43,8 @@ pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Reque
         is_monitor: cx.client.has(ClientFlag::Monitor),
         in_transaction: state.transaction.is_open(),
     };
-    let origin = Origin::Client(mode, &cx);
+    let users = cx.shared.users.current();
+    let origin = Origin::Client(mode, &cx, Some(users.table.default_user()));
     let call = match admit(args, origin) {
         Ok(call) => call,
         Err(rejection) => return handle_rejection(cx, state, rejection),
@@ -168,11 +169,13 @@ fn reset(cx: Context, state: &mut SessionState) -> Reply {
 }
 
 fn handle_rejection(cx: Context, state: &mut SessionState, rejection: Rejection) -> Handled {
-    let Rejection { call, reason, mut reply } = rejection;
+    let Rejection { call, reason, mut reply, .. } = rejection;
     let Some(call) = call else { return Ok(state.transaction.abort(None, reply).into()) };
     cx.client.set_last_command(call.table_index());
     match reason {
-        Reason::Unknown | Reason::Malformed => return Ok(reject(state, call, reply)),
+        Reason::Unknown | Reason::Malformed | Reason::NotLoggedIn | Reason::Denied => {
+            return Ok(reject(state, call, reply));
+        }
         Reason::Subscribed => return Ok(reply.into()),
         Reason::Forbidden => wait_while_paused(cx, state, call.spec())?,
         Reason::NeedsVersion(version) => {

@@ -139,7 +139,7 @@ impl Responder<'_> {
     }
 
     fn send_replies(&mut self, mut pending: Vec<Pending>, answers: SubmissionReplies) {
-        let SubmissionReplies { replies, pending_counts, time_ms } = answers;
+        let SubmissionReplies { replies, pending_counts, time_ms, .. } = answers;
         let mut pending_counts = pending_counts.into_iter().peekable();
         let mut replies = replies.into_iter().enumerate();
         for next in pending.drain(..) {

@@ -5,10 +5,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 
+use super::users_marker::UsersMarker;
 use super::{ClusterIdentity, Host, ServerOptions};
+use crate::command::users::Seed;
 use crate::disk::RealDisk;
 use crate::node::runtime::Fatal;
-use crate::node::{NodeDependencies, PeerOutbox};
+use crate::node::{NodeDependencies, NodeEvent, PeerOutbox};
 use crate::paxos::NodeId;
 use crate::server::backend::node::NodeBackend;
 use crate::server::events;
@@ -21,7 +23,12 @@ pub(super) fn for_node(
     shared: &Arc<Shared>,
     peers: &Arc<PeerOutbox>,
     master_events: &Arc<MasterEvents>,
+    user_seed: Arc<Seed>,
+    users_marker: UsersMarker,
 ) -> NodeDependencies {
+    if users_marker.at_start.is_some() {
+        events::expect_users(shared);
+    }
     let (cluster, directory) = (&options.config.cluster, &options.node().dir);
     NodeDependencies {
         directory: directory.clone(),
@@ -47,9 +54,16 @@ pub(super) fn for_node(
         },
         log_keep_bytes: cluster.log_keep_bytes,
         disk_reserve_bytes: cluster.disk_reserve_bytes,
+        user_seed,
+        last_users_change: users_marker.at_start.unwrap_or_default(),
         on_node_event: {
             let shared = shared.clone();
-            Arc::new(move |news| events::route(&shared, news))
+            Arc::new(move |news| {
+                if let NodeEvent::Users(applied) = &news {
+                    users_marker.update(applied);
+                }
+                events::route(&shared, news);
+            })
         },
         default_event_classes: cluster.events,
         fatal: host.fatal.clone(),

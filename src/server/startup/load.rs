@@ -8,8 +8,11 @@ use std::sync::Arc;
 use anyhow::Context;
 use tokio::task::spawn_blocking;
 
+use super::users_marker::UsersMarker;
 use super::{CLIENT_SHUTDOWN_TIMEOUT, ClusterIdentity, Host, ServerOptions};
 use super::{addresses, data_directory, open};
+use crate::command::users::{Seed, has_manager};
+use crate::config::AuthConfig;
 use crate::disk::RealDisk;
 use crate::keyspace::Identity;
 use crate::node::startup::{OpenedNode, StartError, finish_switch};
@@ -18,6 +21,7 @@ use crate::server::connection::listener::ClientListener;
 use crate::server::connection::loading::{Loading, LoadingHandler};
 use crate::server::threads::io_threads::{self, IoThreads};
 use crate::server::tls::NodeTls;
+use crate::server::users::read_seed;
 
 /// The result of [`super::Server::load`].
 pub enum LoadOutcome {
@@ -40,17 +44,22 @@ pub struct LoadedNode {
     pub(super) identity: Option<Identity>,
     pub(super) clients: TcpListener,
     pub(super) tls: NodeTls,
+    /// The users of the config.
+    pub(super) user_seed: Arc<Seed>,
+    pub(super) users_marker: UsersMarker,
     pub(super) threads: Arc<IoThreads>,
     pub(super) lock: File,
 }
 
 pub(super) async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result<LoadOutcome> {
     let tls = NodeTls::start(&options.config, options.node())?;
+    let user_seed = Arc::new(read_user_seed(&options.config.auth)?);
     let directory = &options.node().dir;
     data_directory::create(&RealDisk, directory)?;
     let lock = data_directory::lock(directory)?;
     finish_switch(&RealDisk, directory)?;
     let stored = ClusterIdentity::read(directory)?;
+    let users_marker = UsersMarker::read(directory)?;
     let options = open::in_member_order(options, stored.as_ref())?;
     let node = options.node();
 
@@ -62,7 +71,9 @@ pub(super) async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result
     let clients = addresses::listen_for_clients(&node.client, host.limits.clients_max).await?;
     let count = node.io_threads.map_or_else(io_threads::default_count, usize::from);
     let threads = Arc::new(IoThreads::start(count).context("cannot start the I/O threads")?);
-    let opened = match open_while_loading(&options, host, &clients, &tls, &threads).await {
+    let has_users = users_marker.at_start.is_some() || !user_seed.users().is_empty();
+    let opened = open_while_loading(&options, host, &clients, &tls, &threads, has_users).await;
+    let opened = match opened {
         Err(error) if matches!(error.downcast_ref(), Some(StartError::Stopped)) => {
             return Ok(LoadOutcome::Stopped);
         }
@@ -89,8 +100,30 @@ pub(super) async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result
     );
     let applied = opened.start.applied.cluster.map(|(identity, _)| identity);
     let identity = applied.or(stored.map(|stored| stored.identity));
-    let loaded = LoadedNode { options, opened, identity, clients, tls, threads, lock };
+    let loaded = LoadedNode {
+        options,
+        opened,
+        identity,
+        clients,
+        tls,
+        user_seed,
+        users_marker,
+        threads,
+        lock,
+    };
     Ok(LoadOutcome::Ready(Box::new(loaded)))
+}
+
+/// Reads the secrets that the `[auth]` table names.
+fn read_user_seed(auth: &AuthConfig) -> anyhow::Result<Seed> {
+    let seed = read_seed(auth).map_err(|why| anyhow::anyhow!("[auth]: {why}"))?;
+    if !has_manager(seed.joined_with(&Arc::default()).iter().map(|user| &**user)) {
+        tracing::warn!(
+            "no user in [auth] can log in and run ACL SETUSER. [auth] seeds the users only once, so without such a \
+             user only ACL LOAD or `arakoon recover --reset-users` can change them"
+        );
+    }
+    Ok(seed)
 }
 
 /// Recovers the node's state, and replies LOADING to clients until that is done.
@@ -100,9 +133,11 @@ async fn open_while_loading(
     clients: &TcpListener,
     tls: &NodeTls,
     threads: &Arc<IoThreads>,
+    has_users: bool,
 ) -> anyhow::Result<OpenedNode> {
     let clients = clients.try_clone().context("cannot listen for clients")?;
-    let loading = Arc::new(Loading::new(&options.config.cluster, &options.membership, tls.clone()));
+    let loading = Loading::new(&options.config.cluster, &options.membership, tls.clone());
+    let loading = Arc::new(loading.hiding_info(has_users));
     let listener = ClientListener::start(
         clients,
         host.limits,

@@ -14,6 +14,7 @@ mod load;
 pub mod open;
 mod peer_links;
 pub mod survivors;
+mod users_marker;
 
 use std::fs::File;
 use std::path::Path;
@@ -43,6 +44,7 @@ use crate::server::status::trouble_log;
 use crate::server::threads::io_threads::IoThreads;
 use crate::server::threads::{relay, ticker};
 use crate::server::tls::NodeTls;
+use crate::server::users::Users;
 
 /// How long clients may take to read their last replies when a listener shuts down.
 const CLIENT_SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(200);
@@ -129,17 +131,36 @@ impl Server {
     /// Starts the node's threads, connects to its peers and accepts clients. Periodic tasks are
     /// spawned on the caller's runtime.
     pub async fn start(loaded: LoadedNode, host: &Host) -> anyhow::Result<Server> {
-        let LoadedNode { options, opened, identity, clients, tls, threads, lock } = loaded;
+        let LoadedNode {
+            options,
+            opened,
+            identity,
+            clients,
+            tls,
+            user_seed,
+            users_marker,
+            threads,
+            lock,
+        } = loaded;
         let (incarnation, snapshots) =
             (opened.start.settings.incarnation, opened.snapshots.clone());
-        let shared = start_shared(&options.config, incarnation, tls, host)?;
+        let users = Users::new(options.config.auth.clone(), user_seed.clone());
+        let shared = start_shared(&options.config, incarnation, tls, users, host)?;
         let peers = Arc::new(PeerOutbox::default());
         if let Some(record) = &opened.cluster {
             peers.set_cluster(record.identity, record.version);
         }
 
         let master_events = Arc::new(MasterEvents::default());
-        let callbacks = callbacks::for_node(&options, host, &shared, &peers, &master_events);
+        let callbacks = callbacks::for_node(
+            &options,
+            host,
+            &shared,
+            &peers,
+            &master_events,
+            user_seed,
+            users_marker,
+        );
         let node = Node::start(opened, callbacks, threads.driver())
             .context("cannot start the node's threads")?;
 
@@ -208,11 +229,13 @@ fn start_shared(
     config: &Config,
     incarnation: Incarnation,
     tls: NodeTls,
+    users: Users,
     host: &Host,
 ) -> anyhow::Result<Arc<Shared>> {
     let shared = Shared::new(incarnation.0 ^ clock::boot_us())
         .with_clocks(clock::boot_us, clock::wall_ms)
         .with_tls(tls)
+        .with_users(users)
         .with_log(host.unwritten_log);
     shared.relay.start().context("cannot start the relay thread")?;
     shared.parameters.set_cluster_enabled(config.cluster.redis_cluster);

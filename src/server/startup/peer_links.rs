@@ -13,7 +13,7 @@ use crate::paxos::{Incarnation, Membership};
 use crate::peers::{
     ClusterDescription, OnFrame, OnMemberOrderMismatch, PeerTls, Peers, PeersConfig,
 };
-use crate::server::Shared;
+use crate::server::{Shared, events};
 
 /// The most bytes that may be queued for one peer.
 const PEER_QUEUE_BYTES: usize = 64 << 20;
@@ -93,6 +93,10 @@ pub(super) fn frame_handler(inbox: Arc<Inbox>, shared: Arc<Shared>) -> OnFrame {
             let receiver = shared.clone();
             let deliver = move || receiver.pubsub.hear(from, message);
             shared.relay.run_for_message(frame.len(), deliver);
+        }
+        Some(NodeMessage::HasUsers) => {
+            let receiver = shared.clone();
+            shared.relay.run_for_message(frame.len(), move || events::expect_users(&receiver));
         }
         Some(message) => inbox.push(Input::Message { from, incarnation, message }),
         None => {

@@ -269,6 +269,7 @@ impl OneNode {
             replies: effects.replies,
             pending_counts: effects.pending_counts,
             time_ms,
+            denials: effects.denials,
         })
     }
 }

@@ -1,0 +1,94 @@
+//! Decides whose rights apply to a command or transaction of a log entry.
+//!
+//! The rights are those that the user has when the command or transaction begins. The parsed users
+//! are updated only between items, from the rows as they then are. A change that was rolled back
+//! therefore never reaches them.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use resp::Reply;
+
+use crate::command::acl::{DEFAULT_USER, Denial, User};
+use crate::command::parse::shown;
+use crate::command::users::{Denied, DeniedIn, UserTable};
+use crate::keyspace::Keyspace;
+use crate::planted::{Bug, plants};
+use crate::store::StoreError;
+
+/// The most denials that one entry reports for ACL LOG.
+const DENIALS_MAX: usize = 1024;
+
+/// The users while an entry is applied, and the denials so far.
+pub(super) struct Rights {
+    table: Arc<UserTable>,
+    has_changed: bool,
+    /// The user of the running item. It is kept for the next item, which often has the same.
+    user: Arc<User>,
+    /// The position of the running item in the entry.
+    item: usize,
+    denials: Vec<Denied>,
+}
+
+impl Rights {
+    pub(super) fn new(table: &Arc<UserTable>) -> Rights {
+        let (table, user) = (table.clone(), table.default_user().clone());
+        Rights { table, has_changed: false, user, item: 0, denials: Vec::new() }
+    }
+
+    pub(super) fn table(&self) -> &UserTable {
+        &self.table
+    }
+
+    /// Selects the user of the item at position `item`. Returns the item's reply if that user has
+    /// been deleted.
+    pub(super) fn begin_item(&mut self, item: usize, name: Option<&Bytes>) -> Result<(), Reply> {
+        self.item = item;
+        let name = name.map_or(DEFAULT_USER, |name| name);
+        if self.user.name() != name {
+            let deleted = || Reply::error(format!("NOPERM User {} has been deleted", shown(name)));
+            self.user = self.table.get(name).ok_or_else(deleted)?.clone();
+        }
+        Ok(())
+    }
+
+    /// Returns the user whose rights limit the scripts of the running item.
+    pub(super) fn user_of_scripts(&self) -> &Arc<User> {
+        if plants(Bug::ScriptRunsAsDefault) { self.table.default_user() } else { &self.user }
+    }
+
+    /// Returns the user of the running item, unless it may do everything.
+    pub(super) fn restricted_user(&self) -> Option<&User> {
+        Some(&*self.user).filter(|it| !it.is_unrestricted() && !plants(Bug::RightsOnlyInSession))
+    }
+
+    /// Records that a command of the running item was denied.
+    pub(super) fn note(&mut self, context: DeniedIn, denial: Denial) {
+        if self.denials.len() < DENIALS_MAX {
+            self.denials.push(Denied { item: self.item, context, denial });
+        }
+    }
+
+    /// Parses the users that the finished item has written. `has_seeded` says that the item may
+    /// have changed what is seeded.
+    pub(super) fn end_item(
+        &mut self,
+        keyspace: &mut Keyspace,
+        has_seeded: bool,
+    ) -> Result<(), StoreError> {
+        let mut names = keyspace.take_written_users();
+        if has_seeded || !names.is_empty() {
+            names.sort_unstable();
+            names.dedup();
+            Arc::make_mut(&mut self.table).refresh(keyspace, &names)?;
+            self.user = self.table.default_user().clone();
+            self.has_changed = true;
+        }
+        Ok(())
+    }
+
+    /// Returns the users if the entry may have changed them, and the denials.
+    pub(super) fn finish(self) -> (Option<Arc<UserTable>>, Vec<Denied>) {
+        (self.has_changed.then_some(self.table), self.denials)
+    }
+}

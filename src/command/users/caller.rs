@@ -1,0 +1,85 @@
+//! The user of a running script, and the denials that ACL LOG shows.
+
+use std::any::Any;
+use std::cell::RefCell;
+use std::sync::Arc;
+
+use crate::command::acl::{Denial, User};
+
+/// The most denials that are recorded for one script. A script can catch any number of them.
+const DENIALS_MAX: usize = 128;
+
+/// Where a command was denied.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DeniedIn {
+    /// The command ran on its own.
+    TopLevel,
+    /// The command was a part of a transaction.
+    Transaction,
+    /// A script or function called the command.
+    Script,
+}
+
+impl DeniedIn {
+    /// Returns the context that ACL LOG shows.
+    pub fn name(self) -> &'static str {
+        match self {
+            DeniedIn::TopLevel => "toplevel",
+            DeniedIn::Transaction => "multi",
+            DeniedIn::Script => "lua",
+        }
+    }
+}
+
+/// A command that was denied while its log entry was applied.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Denied {
+    /// The position of the reply that it belongs to, among the replies that it comes with.
+    pub item: usize,
+    /// Where the command was denied.
+    pub context: DeniedIn,
+    /// What the user lacks.
+    pub denial: Denial,
+}
+
+/// The user whose rights limit the commands that scripts call, and the denials of those commands.
+/// Pass it to [`crate::keyspace::View::with_caller`]. Scripts on a view without a caller may call
+/// everything.
+pub struct Caller {
+    user: Arc<User>,
+    denials: RefCell<Vec<Denial>>,
+}
+
+impl Caller {
+    /// Returns a caller, or `None` if the user may do everything and so needs no checks.
+    pub fn of(user: &Arc<User>) -> Option<Caller> {
+        let caller = || Caller { user: user.clone(), denials: RefCell::default() };
+        (!user.is_unrestricted()).then(caller)
+    }
+
+    /// Returns the caller in the form that a view takes.
+    pub fn as_any(&self) -> &dyn Any {
+        self
+    }
+
+    /// Recovers the caller that a view or keyspace holds.
+    pub(in crate::command) fn from_any(caller: &dyn Any) -> &Caller {
+        caller.downcast_ref().expect("only a `Caller` is set as the caller")
+    }
+
+    pub(in crate::command) fn user(&self) -> &User {
+        &self.user
+    }
+
+    pub(in crate::command) fn note(&self, denial: Denial) {
+        let mut denials = self.denials.borrow_mut();
+        if denials.len() < DENIALS_MAX {
+            denials.push(denial);
+        }
+    }
+
+    /// Takes the denials of the scripts that have run, for ACL LOG.
+    pub fn take_denials(&self) -> Vec<Denial> {
+        self.denials.take()
+    }
+}

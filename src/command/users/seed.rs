@@ -1,0 +1,100 @@
+//! The users of a config file, and how they join the stored users.
+//!
+//! `default` and the other users are seeded separately, and each at most once. So a password that
+//! is added to the config later takes effect, but a deleted user does not return. Seeding replaces
+//! no stored user, except a `default` that needs no password by one that does.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::table::{UserTable, decode, needs_no_password};
+use super::{exceeds_limits, limits_text};
+use crate::command::acl::{DEFAULT_USER, PasswordHash, User};
+use crate::keyspace::{Keyspace, Seeded, UserRow};
+use crate::store::StoreError;
+
+/// The users that a config file defines. The default has none.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Seed {
+    users: Vec<Arc<User>>,
+}
+
+impl Seed {
+    /// Combines the users of a users file with the password of `default`. The password is added to
+    /// those of the file's `default`, and ends its `nopass`.
+    pub fn new(mut users: Vec<User>, password: Option<PasswordHash>) -> Result<Seed, String> {
+        if let Some(hash) = password {
+            let listed = users.iter().position(|user| user.name() == DEFAULT_USER);
+            let default = listed.map_or_else(User::open_default, |at| users.remove(at));
+            let default = default.with_rules(&[format!("#{hash}").into()]);
+            users.push(default.map_err(|_| "the user default has too many passwords")?);
+        }
+        let bytes = users.iter().map(|user| (user.name().len() + user.to_stored().len()) as u64);
+        if exceeds_limits(users.len() as u64, bytes.sum()) {
+            return Err(format!("{}; remove some", limits_text()));
+        }
+        Ok(Seed { users: users.into_iter().map(Arc::new).collect() })
+    }
+
+    /// Returns the users.
+    pub fn users(&self) -> &[Arc<User>] {
+        &self.users
+    }
+
+    /// Returns the users in the form that the log holds.
+    pub fn rows(&self) -> Vec<UserRow> {
+        self.users.iter().map(|user| (user.name().clone(), user.to_stored().into())).collect()
+    }
+
+    /// Returns the parts that this seed fills. A `default` that protects nothing fills none.
+    pub fn parts(&self) -> Seeded {
+        let part = |user: &Arc<User>| {
+            let (is_default, is_open) =
+                (user.name() == DEFAULT_USER, needs_no_password(user) && user.is_unrestricted());
+            Seeded { default: is_default && !is_open, others: !is_default }
+        };
+        self.users.iter().map(part).fold(Seeded::default(), Seeded::with)
+    }
+
+    /// Returns the users that seeding stores in a cluster with the users `stored`.
+    fn additions<'a>(&'a self, stored: &'a UserTable) -> impl Iterator<Item = &'a Arc<User>> {
+        let (done, parts, default) = (stored.seeded(), self.parts(), stored.default_user());
+        self.users.iter().filter(move |user| match user.name() == DEFAULT_USER {
+            true => {
+                let is_stricter = !needs_no_password(user) || default.is_unrestricted();
+                parts.default && !done.default && needs_no_password(default) && is_stricter
+            }
+            false => !done.others && stored.get(user.name()).is_none(),
+        })
+    }
+
+    /// Returns the users that a cluster with the users `stored` has once it is seeded.
+    pub fn joined_with(&self, stored: &Arc<UserTable>) -> Arc<UserTable> {
+        let mut table = stored.clone();
+        self.additions(stored).for_each(|user| Arc::make_mut(&mut table).insert(user.clone()));
+        table
+    }
+
+    /// Returns the names of this seed's users that `table` lacks or defines differently.
+    pub fn ignored_in<'a>(&'a self, table: &'a UserTable) -> impl Iterator<Item = &'a Bytes> {
+        let differs = |user: &&Arc<User>| {
+            table.get(user.name()).is_none_or(|it| it.to_stored() != user.to_stored())
+        };
+        self.users.iter().filter(differs).map(|user| user.name())
+    }
+
+    /// Applies the log item that seeds the users `rows`. `stored` holds the current users.
+    pub(in crate::command) fn apply(
+        keyspace: &mut Keyspace,
+        stored: &UserTable,
+        rows: &[UserRow],
+    ) -> Result<(), StoreError> {
+        let users = rows.iter().map(|(name, rules)| decode(name, rules).map(Arc::new));
+        let seed = Seed { users: users.collect::<Result<_, _>>()? };
+        for user in seed.additions(stored) {
+            keyspace.put_user(user.name(), Some(user.to_stored().into()))?;
+        }
+        keyspace.mark_seeded(seed.parts())
+    }
+}

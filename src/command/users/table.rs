@@ -1,0 +1,106 @@
+//! The parsed users of one state of the store.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use crate::command::acl::{DEFAULT_USER, User};
+use crate::keyspace::{Keyspace, Seeded, UserSummary, read_users};
+use crate::store::{Rows, StoreError};
+
+/// All users. `default` is always among them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UserTable {
+    /// It is kept apart, so that finding it takes no search.
+    default: Arc<User>,
+    others: BTreeMap<Bytes, Arc<User>>,
+    seeded: Seeded,
+}
+
+impl Default for UserTable {
+    /// Returns the table of a cluster without users.
+    fn default() -> UserTable {
+        let default = Arc::new(User::open_default());
+        UserTable { default, others: BTreeMap::new(), seeded: Seeded::default() }
+    }
+}
+
+/// Parses a user's row.
+pub(super) fn decode(name: &[u8], rules: &[u8]) -> Result<User, StoreError> {
+    let damaged = || StoreError::Damaged(format!("invalid row of user {}", name.escape_ascii()));
+    User::from_stored(name, rules).ok_or_else(damaged)
+}
+
+/// Returns whether a client can log in as this user without a password.
+pub(super) fn needs_no_password(user: &User) -> bool {
+    user.is_enabled() && user.is_nopass()
+}
+
+impl UserTable {
+    /// Reads and parses all users.
+    pub fn read(rows: &dyn Rows) -> Result<UserTable, StoreError> {
+        let mut table = UserTable::default();
+        for (name, rules) in read_users(rows)? {
+            table.insert(Arc::new(decode(&name, &rules)?));
+        }
+        table.seeded = UserSummary::read(rows)?.seeded;
+        Ok(table)
+    }
+
+    /// Reads the rows of the users in `names` again, and what has been seeded.
+    pub(in crate::command) fn refresh(
+        &mut self,
+        keyspace: &Keyspace,
+        names: &[Bytes],
+    ) -> Result<(), StoreError> {
+        for name in names {
+            match keyspace.user(name)? {
+                Some(rules) => self.insert(Arc::new(decode(name, &rules)?)),
+                None if name == DEFAULT_USER => self.default = Arc::new(User::open_default()),
+                None => drop(self.others.remove(name)),
+            }
+        }
+        self.seeded = keyspace.user_summary()?.seeded;
+        Ok(())
+    }
+
+    pub(super) fn insert(&mut self, user: Arc<User>) {
+        match user.name() == DEFAULT_USER {
+            true => self.default = user,
+            false => drop(self.others.insert(user.name().clone(), user)),
+        }
+    }
+
+    /// Returns the user with this name.
+    pub fn get(&self, name: &[u8]) -> Option<&Arc<User>> {
+        if name == DEFAULT_USER { Some(&self.default) } else { self.others.get(name) }
+    }
+
+    /// Returns the user `default`.
+    pub fn default_user(&self) -> &Arc<User> {
+        &self.default
+    }
+
+    /// Returns all users, ordered by name.
+    pub fn iter(&self) -> impl Iterator<Item = &Arc<User>> {
+        let is_before = |user: &&Arc<User>| user.name() < DEFAULT_USER;
+        let (before, after) = (self.others.values(), self.others.values());
+        before.take_while(is_before).chain([&self.default]).chain(after.skip_while(is_before))
+    }
+
+    /// Returns whether a client that has not logged in may do everything.
+    pub fn is_open(&self) -> bool {
+        needs_no_password(&self.default) && self.default.is_unrestricted()
+    }
+
+    /// Returns whether the table differs in effect from that of a cluster without users.
+    pub fn has_users(&self) -> bool {
+        !self.is_open() || !self.others.is_empty()
+    }
+
+    /// Returns what has been copied from the config file.
+    pub fn seeded(&self) -> Seeded {
+        self.seeded
+    }
+}

@@ -1,0 +1,254 @@
+//! The users that this node enforces: the replicated users that it has applied, joined with those
+//! of its config file until they are seeded.
+//!
+//! The applier reports each change before the change's client gets its reply, and
+//! `events::route` passes it on. A session polls [`Users::generation`] for each request.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use resp::Reply;
+
+use super::{Backend, ClientRefusal};
+use crate::command::acl::{DEFAULT_USER, PasswordHash, User, parse_file};
+use crate::command::admission::{Admitted, NodePolicy, Resolved};
+use crate::command::connection::Connection;
+use crate::command::parse::{is, shown};
+use crate::command::spec::{Flag, Kind};
+use crate::command::users::{Change, Seed, USERS_BYTES_MAX, UserTable, load_form};
+use crate::config::{AuthConfig, read_bounded};
+use crate::keyspace::V2;
+use crate::node::AppliedUsers;
+use crate::planted::{Bug, plants};
+
+/// The largest users file. Rules take more room as text than when they are stored.
+const FILE_BYTES_MAX: usize = 2 * USERS_BYTES_MAX as usize;
+
+const NO_FILE: &str = "ERR This Redis instance is not configured to use an ACL file. You may want to specify \
+     users via the ACL SETUSER command and then issue a CONFIG REWRITE (assuming you have a \
+     Redis configuration file set) in order to store users in the Redis configuration.";
+
+/// How far a node can rely on its table of users.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Knowledge {
+    /// The table holds the cluster's users as of this node's last applied entry.
+    Known,
+    /// The node is empty or still catching up, and has no sign that the cluster has stored users.
+    /// It describes itself and its cluster, as a node of a cluster without users does.
+    Presumed,
+    /// The cluster has users, and this node has not applied them yet.
+    Missing,
+}
+
+/// The users at one moment.
+#[derive(Debug)]
+pub struct CurrentUsers {
+    /// The value of [`Users::generation`] at that moment.
+    pub generation: u64,
+    /// A login that was made under a lower generation is void, also the automatic one as `default`.
+    /// The node granted it before it knew the cluster's users.
+    pub first_valid_login: u64,
+    /// The users.
+    pub table: Arc<UserTable>,
+    /// Unless the users are known, a failed login must be answered with LOADING.
+    pub knowledge: Knowledge,
+}
+
+impl CurrentUsers {
+    /// Returns whether a call must be answered with LOADING because the node does not know the
+    /// users. This check comes before that of the login. `is_read_only` says whether the client has
+    /// sent READONLY; without it, the node refuses data commands anyway, since it is not the master.
+    pub fn must_wait(&self, call: &Resolved, is_read_only: bool) -> bool {
+        match (self.knowledge, call.spec().kind) {
+            (Knowledge::Known, _) | (_, Kind::Connection(Connection::Quit)) => false,
+            (Knowledge::Missing, _) => true,
+            (Knowledge::Presumed, Kind::Connection(command)) => !is_harmless(command, call),
+            (Knowledge::Presumed, Kind::Read(_) | Kind::Write { .. }) => is_read_only,
+        }
+    }
+}
+
+/// Returns whether a command neither shows data or other clients nor changes the node.
+fn is_harmless(command: Connection, call: &Resolved) -> bool {
+    let has_subcommand = |name| call.args().get(1).is_some_and(|it| is(it, name));
+    match command {
+        Connection::Config => has_subcommand("GET"),
+        Connection::Sentinel => !has_subcommand("FAILOVER"),
+        Connection::Client if has_subcommand("TRACKING") => false,
+        Connection::Subscribe | Connection::PSubscribe | Connection::SSubscribe => false,
+        _ => !call.spec().has(Flag::Admin),
+    }
+}
+
+/// Why a change of users does not enter the log.
+#[derive(Debug)]
+pub enum NotLogged {
+    /// The request is invalid, and gets this error.
+    Invalid(Reply),
+    /// This node cannot take the request, which is refused like a write.
+    Refused(ClientRefusal),
+}
+
+impl From<Reply> for NotLogged {
+    fn from(reply: Reply) -> NotLogged {
+        NotLogged::Invalid(reply)
+    }
+}
+
+/// The users of a node.
+pub struct Users {
+    generation: AtomicU64,
+    state: Mutex<State>,
+    config: AuthConfig,
+    seed: Arc<Seed>,
+}
+
+struct State {
+    current: Arc<CurrentUsers>,
+    applied: AppliedUsers,
+    /// Whether the data directory or the master has said that the cluster has users.
+    expects_users: bool,
+    /// Whether the config's users have been compared with the seeded ones.
+    has_compared: bool,
+}
+
+impl Default for Users {
+    /// Returns the users of a node that has no `[auth]` table, and knows that its cluster has none.
+    fn default() -> Users {
+        Users::new(AuthConfig::default(), Arc::default())
+    }
+}
+
+impl Users {
+    /// Creates the users of a node whose `[auth]` table is `config` and defines `seed`.
+    pub fn new(config: AuthConfig, seed: Arc<Seed>) -> Users {
+        let applied = AppliedUsers { table: Arc::default(), is_complete: true, index: 0 };
+        let current = Arc::new(CurrentUsers {
+            generation: 0,
+            first_valid_login: 0,
+            table: seed.joined_with(&applied.table),
+            knowledge: Knowledge::Known,
+        });
+        let state = State { current, applied, expects_users: false, has_compared: false };
+        Users { generation: AtomicU64::new(0), state: Mutex::new(state), config, seed }
+    }
+
+    /// Returns a number that grows with each change of [`Users::current`]. It takes no lock.
+    pub fn generation(&self) -> u64 {
+        self.generation.load(Ordering::Acquire)
+    }
+
+    /// Returns the current users.
+    pub fn current(&self) -> Arc<CurrentUsers> {
+        self.state.lock().current.clone()
+    }
+
+    /// Records the users that the node has applied.
+    pub fn set_applied(&self, applied: AppliedUsers) {
+        let mut state = self.state.lock();
+        let (is_seeded, table) =
+            (applied.table.seeded().covers(self.seed.parts()), applied.table.clone());
+        let compares =
+            applied.is_complete && is_seeded && !std::mem::replace(&mut state.has_compared, true);
+        state.applied = applied;
+        self.publish(&mut state);
+        drop(state);
+        if compares {
+            self.warn_if_config_is_ignored(&table);
+        }
+    }
+
+    /// Records that the cluster has users. Returns whether that changed [`Users::current`].
+    pub fn expect_users(&self) -> bool {
+        let mut state = self.state.lock();
+        state.expects_users = true;
+        let changes = state.current.knowledge == Knowledge::Presumed;
+        if changes {
+            self.publish(&mut state);
+        }
+        changes
+    }
+
+    fn publish(&self, state: &mut State) {
+        let State { applied, current, .. } = &*state;
+        let knowledge = match () {
+            () if applied.is_complete || plants(Bug::EmptyNodeIsOpen) => Knowledge::Known,
+            () if state.expects_users || applied.table.has_users() => Knowledge::Missing,
+            () => Knowledge::Presumed,
+        };
+        let (generation, table) = (current.generation + 1, self.seed.joined_with(&applied.table));
+        let keeps_logins = current.knowledge == Knowledge::Known
+            || (knowledge != Knowledge::Missing && !applied.table.has_users());
+        let first_valid_login = if keeps_logins { current.first_valid_login } else { generation };
+        state.current = Arc::new(CurrentUsers { generation, first_valid_login, table, knowledge });
+        self.generation.store(generation, Ordering::Release);
+    }
+
+    fn warn_if_config_is_ignored(&self, table: &UserTable) {
+        const NAMES_MAX: usize = 10;
+        let ignored: Vec<&Bytes> = self.seed.ignored_in(table).collect();
+        let names: Vec<_> = ignored.iter().take(NAMES_MAX).map(|name| shown(name)).collect();
+        if !ignored.is_empty() {
+            tracing::warn!(
+                count = ignored.len(),
+                users = ?names,
+                "[auth] differs from the cluster's users and is ignored, because it seeds them only once; \
+                 change them with ACL SETUSER, ACL LOAD or CONFIG SET requirepass"
+            );
+        }
+    }
+
+    /// Returns the command that enters the log in place of `call`, if `call` changes users. Admit it
+    /// with [`crate::command::admission::admit_logged_form`], and run or queue it like any write.
+    /// ACL LOAD reads a file here.
+    ///
+    /// Returns `None` also if the call changes nothing because the cluster has no users, so that it
+    /// runs as a connection command. `follows_change` rules that out: it says that an earlier write
+    /// of this client, which is queued or in flight, may create users.
+    pub fn logged_form(
+        &self,
+        call: Admitted,
+        follows_change: bool,
+        backend: &dyn Backend,
+    ) -> Result<Option<Vec<Bytes>>, NotLogged> {
+        let Some(change) = Change::of(&call) else { return Ok(None) };
+        if !follows_change && change.is_idle(call, &self.current().table) {
+            return Ok(None);
+        }
+        let load = || {
+            self.config.users_file.as_ref().ok_or(Reply::error(NO_FILE))?;
+            backend.lease(u64::MAX).map_err(NotLogged::Refused)?;
+            let failed = |why| Reply::error(format!("ERR {why}. No user was changed"));
+            Ok(load_form(read_seed(&self.config).map_err(failed)?.users()))
+        };
+        change.logged_form(call, load).map(Some)
+    }
+
+    /// Returns the reply of ACL SAVE. It writes no file, since the users are stored with the data.
+    pub fn save_reply(&self) -> Reply {
+        if self.config.users_file.is_some() { Reply::OK } else { Reply::error(NO_FILE) }
+    }
+
+    /// Returns the `[auth]` table of this node's config.
+    pub fn config(&self) -> &AuthConfig {
+        &self.config
+    }
+}
+
+/// Returns the name to log with a command or transaction of `user`, for `batch::encode_user`. The
+/// log names no user for `default`, and none below cluster version 2.
+pub fn logged_name<'a>(user: &'a User, node: &dyn NodePolicy) -> Option<&'a Bytes> {
+    Some(user.name()).filter(|name| *name != DEFAULT_USER && node.has_cluster_version(V2))
+}
+
+/// Reads the password and the users file that `config` names. No error shows a password.
+pub fn read_seed(config: &AuthConfig) -> Result<Seed, String> {
+    let password = config.read_password()?.map(|it| PasswordHash::of(it.expose().as_bytes()));
+    let Some(path) = &config.users_file else { return Seed::new(Vec::new(), password) };
+    let file = format!("users_file {}", path.display());
+    let bytes = read_bounded(path, FILE_BYTES_MAX).map_err(|why| format!("{file} {why}"))?;
+    let users = parse_file(&bytes).map_err(|error| format!("{file}, {error}"))?;
+    Seed::new(users, password).map_err(|why| format!("{file}: {why}"))
+}
