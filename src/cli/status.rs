@@ -148,6 +148,7 @@ impl ClusterStatus {
         let unknown = || "-".to_owned();
         let (role, note) = match &node.report {
             Err(error @ ClientError::Refused(_)) => ("refused", error.to_string()),
+            Err(error @ ClientError::Loading(_)) => ("loading", error.to_string()),
             Err(error) => ("unreachable", error.to_string()),
             Ok(Report { status, .. }) => {
                 (status.state.as_ref().map_or("-", NodeState::name), note(status))

@@ -1,6 +1,7 @@
 //! The options for credentials and TLS, and how they combine with a URL, the environment and a
 //! config file.
 
+use std::fs::File;
 use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 
@@ -10,7 +11,7 @@ use clap::Args;
 use super::login::Login;
 use super::{Connector, Password, ServerUrl};
 use crate::cli::path_parser;
-use crate::config::{AuthConfig, Config, PasswordSource};
+use crate::config::{AuthConfig, ClientTlsMode, Config, PasswordSource, TlsConfig};
 use crate::net::{ClientTls, ClientTlsOptions};
 
 /// The environment variable from which redis-cli takes its password. It is not declared to clap,
@@ -100,11 +101,24 @@ impl ClientArgs {
             }
         }
         Ok(Connector {
-            tls: self.asks_for_tls().then(|| ClientTls::load(&self.tls_options())).transpose()?,
+            tls: self.tls_for_config(&config.tls)?,
             login: login(self.user.clone(), password),
             password_problem,
             database: 0,
         })
+    }
+
+    /// The mode `accept` does not select TLS, because it is written into the config before the nodes
+    /// have been restarted with it.
+    fn tls_for_config(&self, tls: &TlsConfig) -> anyhow::Result<Option<ClientTls>> {
+        if !self.asks_for_tls() && tls.clients != ClientTlsMode::Require {
+            return Ok(None);
+        }
+        // A copy of the config may be used on a machine that lacks the files that it names.
+        let readable = tls.ca.clone().filter(|ca| File::open(ca).is_ok());
+        let options =
+            ClientTlsOptions { ca: self.cacert.clone().or(readable), ..self.tls_options() };
+        Ok(Some(ClientTls::load(&options)?))
     }
 
     fn password_option(&self) -> anyhow::Result<Option<(Password, String)>> {
