@@ -130,8 +130,14 @@ fn keywords_cannot_hide_a_key() {
 
 #[test]
 fn comparing_with_a_value_needs_read_permission() {
-    let calls =
-        ["set a v ifeq x", "delex a ifeq x", "digest a", "ak.assert a value x", "ak.confirm a x"];
+    let calls = [
+        "set a v ifeq x",
+        "delex a ifeq x",
+        "delifeq a x",
+        "digest a",
+        "ak.assert a value x",
+        "ak.confirm a x",
+    ];
     assert_verdicts("+@all %W~a", &["set a v"], &calls);
     assert_verdicts("+@all ~a", &calls, &[]);
 }
