@@ -150,7 +150,7 @@ impl Keyspace<'_> {
             Some(rules) => self.rows.put(&row(name), rules),
             None => self.rows.delete(&row(name)),
         }
-        self.written_users.push(Bytes::copy_from_slice(name));
+        self.written_users.get_or_insert_default().push(Bytes::copy_from_slice(name));
         Ok(old.is_some())
     }
 
@@ -158,13 +158,14 @@ impl Keyspace<'_> {
     pub fn mark_seeded(&mut self, seeded: Seeded) -> Result<(), StoreError> {
         let summary = self.user_summary()?;
         UserSummary { seeded: summary.seeded.with(seeded), ..summary }.write(&mut self.rows);
+        self.written_users.get_or_insert_default();
         Ok(())
     }
 
     /// Returns the names of the users that were written since the last call, even if the writes
-    /// were rolled back.
-    pub fn take_written_users(&mut self) -> Vec<Bytes> {
-        std::mem::take(&mut self.written_users)
+    /// were rolled back. Returns `None` if neither a user nor the summary was written.
+    pub fn take_written_users(&mut self) -> Option<Vec<Bytes>> {
+        self.written_users.take()
     }
 
     /// Sets the caller of the next scripts; see [`View::with_caller`].

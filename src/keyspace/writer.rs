@@ -71,7 +71,7 @@ pub struct Keyspace<'a> {
     /// The number of expired hash fields deleted in this entry; see [`Keyspace::expired_fields`].
     pub(super) expired_fields: usize,
     /// The names of the written users; see [`Keyspace::take_written_users`].
-    pub(super) written_users: Vec<Bytes>,
+    pub(super) written_users: Option<Vec<Bytes>>,
     /// The caller of the running script; see [`Keyspace::set_caller`].
     pub(super) caller: Option<Rc<dyn Any>>,
 }
@@ -141,7 +141,7 @@ impl<'a> Keyspace<'a> {
             events: EventClasses::NONE,
             accesses: AccessRecorder::default(),
             expired_fields: 0,
-            written_users: Vec::new(),
+            written_users: None,
             caller: None,
         })
     }

@@ -14,6 +14,7 @@ mod page;
 mod programs;
 mod read_ahead;
 mod replicated_results;
+mod replicated_users;
 mod sessions;
 mod streams;
 mod support;

@@ -258,7 +258,6 @@ pub fn apply_batch_observed(
             let later = applying.pending_counts.len();
             progress.running.set(Some(replies.len()));
             let begun = applying.rights.begin_item(replies.len(), user.as_ref());
-            let seeds_users = matches!(item, Item::SeedUsers(_));
             replies.push(match item {
                 _ if progress.skipped.contains(&replies.len()) => {
                     applying.keyspace.skip_item(replies.len())?;
@@ -305,7 +304,7 @@ pub fn apply_batch_observed(
                 }
             });
             progress.running.set(None);
-            applying.rights.end_item(&mut applying.keyspace, seeds_users)?;
+            applying.rights.end_item(&mut applying.keyspace)?;
             let item = replies.len() - 1;
             applying.pending_counts[later..].iter_mut().for_each(|later| later.item = item);
         }

@@ -69,15 +69,9 @@ impl Rights {
         }
     }
 
-    /// Parses the users that the finished item has written. `has_seeded` says that the item may
-    /// have changed what is seeded.
-    pub(super) fn end_item(
-        &mut self,
-        keyspace: &mut Keyspace,
-        has_seeded: bool,
-    ) -> Result<(), StoreError> {
-        let mut names = keyspace.take_written_users();
-        if has_seeded || !names.is_empty() {
+    /// Parses the users that the finished item has written.
+    pub(super) fn end_item(&mut self, keyspace: &mut Keyspace) -> Result<(), StoreError> {
+        if let Some(mut names) = keyspace.take_written_users() {
             names.sort_unstable();
             names.dedup();
             Arc::make_mut(&mut self.table).refresh(keyspace, &names)?;

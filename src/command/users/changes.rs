@@ -6,6 +6,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::logged_form::{Change, has_manager};
+use super::seed::parts_of;
 use super::table::decode;
 use super::{exceeds_limits, limits_text};
 use crate::command::acl::{DEFAULT_USER, User};
@@ -125,6 +126,7 @@ fn load(keyspace: &mut Keyspace, rows: &[Bytes]) -> Outcome {
     let (rows, []) = rows.as_chunks::<2>() else { return Err(SYNTAX.into()) };
     let users = rows.iter().map(|[name, rules]| User::from_stored(name, rules).ok_or(SYNTAX));
     let mut users = users.collect::<Result<Vec<_>, _>>()?;
+    let parts = parts_of(users.iter());
     if users.iter().all(|user| user.name() != DEFAULT_USER) {
         users.push(stored(keyspace, DEFAULT_USER)?);
     }
@@ -140,5 +142,7 @@ fn load(keyspace: &mut Keyspace, rows: &[Bytes]) -> Outcome {
     for [name, rules] in rows {
         keyspace.put_user(name, Some(Bytes::copy_from_slice(rules)))?;
     }
+    // Otherwise a restart would seed the same file again, and bring back users deleted meanwhile.
+    keyspace.mark_seeded(parts)?;
     ok_within_limits(keyspace)
 }

@@ -20,6 +20,16 @@ pub struct Seed {
     users: Vec<Arc<User>>,
 }
 
+/// Returns the parts that these users fill. A `default` that protects nothing fills none.
+pub(super) fn parts_of<'a>(users: impl Iterator<Item = &'a User>) -> Seeded {
+    let part = |user: &User| {
+        let is_default = user.name() == DEFAULT_USER;
+        let is_open = needs_no_password(user) && user.is_unrestricted();
+        Seeded { default: is_default && !is_open, others: !is_default }
+    };
+    users.map(part).fold(Seeded::default(), Seeded::with)
+}
+
 impl Seed {
     /// Combines the users of a users file with the password of `default`. The password is added to
     /// those of the file's `default`, and ends its `nopass`.
@@ -47,14 +57,9 @@ impl Seed {
         self.users.iter().map(|user| (user.name().clone(), user.to_stored().into())).collect()
     }
 
-    /// Returns the parts that this seed fills. A `default` that protects nothing fills none.
+    /// Returns the parts that this seed fills.
     pub fn parts(&self) -> Seeded {
-        let part = |user: &Arc<User>| {
-            let (is_default, is_open) =
-                (user.name() == DEFAULT_USER, needs_no_password(user) && user.is_unrestricted());
-            Seeded { default: is_default && !is_open, others: !is_default }
-        };
-        self.users.iter().map(part).fold(Seeded::default(), Seeded::with)
+        parts_of(self.users.iter().map(|user| &**user))
     }
 
     /// Returns the users that seeding stores in a cluster with the users `stored`.

@@ -1,0 +1,223 @@
+//! Users as every node applies them from the log, without a session in front.
+
+use std::sync::Arc;
+
+use arakoon::command::acl::{PasswordHash, User, parse_file};
+use arakoon::command::batch;
+use arakoon::command::users::{DeniedIn, Seed, USERS_MAX, UserTable, load_form};
+use arakoon::command::{Effects, Replies, apply_batch};
+use arakoon::keyspace::{ClusterRecord, Identity, V2, verify};
+use bytes::{Bytes, BytesMut};
+use test_support::text;
+
+use crate::support::map::MapRows;
+
+struct Log {
+    rows: MapRows,
+    index: u64,
+}
+
+/// Splits at spaces. `__` stands for a space inside a word.
+fn words(line: &str) -> Vec<Bytes> {
+    line.split(' ').map(|word| word.replace("__", " ").into()).collect()
+}
+
+fn seed(file: &str, password: Option<&str>) -> Seed {
+    let users = parse_file(file.as_bytes()).expect("a valid file");
+    Seed::new(users, password.map(|it| PasswordHash::of(it.as_bytes()))).expect("a valid seed")
+}
+
+impl Log {
+    fn new() -> Log {
+        let mut rows = MapRows::default();
+        ClusterRecord { version: V2, identity: Identity(1), members: Vec::new() }.write(&mut rows);
+        Log { rows, index: 0 }
+    }
+
+    fn apply_items(&mut self, items: BytesMut, count: usize) -> Effects {
+        self.index += 1;
+        let entry = batch::seal(1, 0, count as u32, &[items]);
+        let effects = apply_batch(self.index, &entry, &mut self.rows, Replies::Wanted);
+        let effects = effects.expect("the entry is valid");
+        verify(&self.rows).expect("the rows are consistent");
+        assert!(effects.users.as_ref().is_none_or(|users| **users == self.users()));
+        effects
+    }
+
+    /// Applies one entry, and checks how each reply begins. An item is a user, commands that form a
+    /// transaction if there are several, and the expected reply.
+    #[track_caller]
+    fn expect(&mut self, entry: &[(&str, &str, &str)]) -> Effects {
+        let mut items = BytesMut::new();
+        for (user, commands, _) in entry {
+            if *user != "default" {
+                batch::encode_user(&mut items, user.as_bytes());
+            }
+            match &commands.split("; ").map(words).collect::<Vec<_>>()[..] {
+                [call] => batch::encode_command(&mut items, 0, call),
+                calls => {
+                    batch::encode_transaction(&mut items, &[], calls.iter().map(|it| (0, &it[..])));
+                }
+            }
+        }
+        let effects = self.apply_items(items, entry.len());
+        assert_eq!(effects.replies.len(), entry.len());
+        for (reply, (_, commands, expected)) in effects.replies.iter().map(text::of).zip(entry) {
+            assert!(reply.starts_with(expected), "{commands}: {reply}");
+        }
+        effects
+    }
+
+    fn seed(&mut self, seed: &Seed) {
+        let (mut items, expected) = (BytesMut::new(), seed.joined_with(&Arc::new(self.users())));
+        batch::encode_seed_users(&mut items, &seed.rows());
+        self.apply_items(items, 1);
+        assert!(self.users().iter().eq(expected.iter()), "seeding stores what was enforced");
+    }
+
+    fn load(&mut self, users: &[Arc<User>]) -> String {
+        let mut items = BytesMut::new();
+        batch::encode_command(&mut items, 0, &load_form(users));
+        text::of(&self.apply_items(items, 1).replies[0])
+    }
+
+    fn users(&self) -> UserTable {
+        UserTable::read(&self.rows).expect("the rows are valid")
+    }
+
+    fn names(&self) -> Vec<Bytes> {
+        self.users().iter().map(|user| user.name().clone()).collect()
+    }
+
+    fn accepts(&self, user: &str, password: &str) -> bool {
+        let hash = PasswordHash::of(password.as_bytes());
+        self.users().get(user.as_bytes()).is_some_and(|user| user.accepts(&hash))
+    }
+}
+
+#[test]
+fn each_item_has_the_rights_of_its_place_in_the_entry() {
+    let effects = Log::new().expect(&[
+        ("ann", "SET a 0", "-NOPERM User ann has been deleted"),
+        ("default", "ACL SETUSER ann +@all ~a ~b", "+OK"),
+        ("ann", "SET a 1", "+OK"),
+        ("ann", "ACL SETUSER ann resetkeys ~b; SET a 2", "[+OK, +OK]"),
+        ("ann", "SET a 3", "-NOPERM No permissions to access a key"),
+        ("ann", "SET b 1; GET a", "-NOPERM the transaction was rolled back at its command 2"),
+        ("default", "MGET a b", "[\"2\", null]"),
+        ("default", "ACL DELUSER ann ann nobody default", ":1"),
+        ("ann", "SET b 2", "-NOPERM"),
+        ("default", "ACL SETUSER default -set", "+OK"),
+        ("default", "SET b 2", "-NOPERM User default has no permissions to run the 'set'"),
+    ]);
+    let denials: Vec<_> = effects.denials.iter().map(|it| (it.item, it.context)).collect();
+    let expected = [(4, DeniedIn::TopLevel), (5, DeniedIn::Transaction), (10, DeniedIn::TopLevel)];
+    assert_eq!(denials, expected);
+}
+
+#[test]
+fn a_change_of_users_that_is_rolled_back_grants_nothing() {
+    let mut log = Log::new();
+    log.expect(&[
+        ("default", "ACL SETUSER ann +@all ~a", "+OK"),
+        ("ann", "ACL SETUSER ann ~b; ACL SETUSER bob on; SET c 1", "-NOPERM"),
+        ("ann", "SET b 1", "-NOPERM"),
+    ]);
+    assert_eq!(log.names(), ["ann", "default"]);
+}
+
+#[test]
+fn scripts_and_functions_have_the_rights_of_their_caller() {
+    let set = "EVAL return__redis.call('set',ARGV[1],1) 0";
+    let library = "#!lua__name=l\nredis.register_function('f',function(k,a)return__redis.call('get',a[1])end)";
+    let effects = Log::new().expect(&[
+        ("default", "ACL SETUSER ann +@all ~a", "+OK"),
+        ("default", &format!("FUNCTION LOAD {library}"), "\"l\""),
+        ("ann", &format!("{set} a"), "+OK"),
+        ("ann", &format!("{set} b"), "-ERR ACL failure in script"),
+        ("ann", "FCALL f 0 b", "-ERR ACL failure in script"),
+        ("ann", "SET a 1; EVAL_RO return__redis.call('get','b') 0", "[+OK, -ERR ACL failure"),
+        ("ann", "EVAL return__redis.acl_check_cmd('get','a') 0", ":1"),
+        ("ann", "EVAL return__redis.acl_check_cmd('get','b') 0", "null"),
+        ("ann", "EVAL return__redis.acl_check_cmd('get') 0", "-ERR wrong number"),
+        ("default", &format!("{set} b"), "+OK"),
+    ]);
+    let denials: Vec<_> = effects.denials.iter().map(|it| (it.item, it.context)).collect();
+    assert_eq!(denials, [3, 4, 5].map(|item| (item, DeniedIn::Script)));
+}
+
+#[test]
+fn commands_on_all_data_leave_the_users_alone() {
+    let mut log = Log::new();
+    log.expect(&[("default", "ACL SETUSER ann +@all ~a; SET a 1", "[+OK, +OK]")]);
+    let before = log.users();
+    let wipe = "SWAPDB 0 1; FLUSHALL; SCRIPT FLUSH; FUNCTION FLUSH";
+    log.expect(&[("default", wipe, "[+OK, +OK, +OK, +OK]")]);
+    assert_eq!(log.users(), before);
+}
+
+#[test]
+fn the_password_of_the_config_joins_the_default_of_the_file() {
+    for line in
+        ["", "user default on +@all ~*", "user default on nopass +@all", "user default on >old"]
+    {
+        let mut log = Log::new();
+        log.seed(&seed(line, Some("new")));
+        assert!(log.accepts("default", "new") && !log.accepts("default", "any"), "{line}");
+        assert_eq!(log.accepts("default", "old"), line.contains("old"), "{line}");
+    }
+}
+
+#[test]
+fn each_part_is_seeded_once_and_replaces_only_an_open_default() {
+    let mut log = Log::new();
+    log.expect(&[("default", "ACL SETUSER default on; ACL SETUSER ann on >mine", "[+OK, +OK]")]);
+    let file = "user default on nopass ~* &* +@all\nuser ann on >theirs\nuser bob on >theirs";
+    log.seed(&seed(file, None));
+    assert!(log.accepts("ann", "mine") && log.accepts("bob", "theirs"));
+
+    log.expect(&[("default", "ACL DELUSER bob", ":1")]);
+    log.seed(&seed(file, Some("later")));
+    assert_eq!(log.names(), ["ann", "default"]);
+    assert!(log.accepts("default", "later") && !log.accepts("default", "any"));
+
+    log.expect(&[("default", "CONFIG SET requirepass nopass", "+OK")]);
+    log.seed(&seed(file, Some("later")));
+    assert!(log.users().is_open());
+
+    let mut log = Log::new();
+    log.expect(&[("default", "ACL SETUSER default >mine", "+OK")]);
+    log.seed(&seed("", Some("theirs")));
+    assert!(log.accepts("default", "mine") && !log.accepts("default", "theirs"));
+}
+
+#[test]
+fn a_load_replaces_all_users_unless_no_manager_would_be_left() {
+    let mut log = Log::new();
+    log.expect(&[("default", "ACL SETUSER default >kept; ACL SETUSER ann on", "[+OK, +OK]")]);
+    let before = log.users();
+    for admin in ["off >p +@all", "on +@all", "on >p +@all -acl|setuser"] {
+        let file = format!("user default off\nuser admin {admin}");
+        assert!(log.load(seed(&file, None).users()).contains("no enabled user"), "{admin}");
+        assert_eq!(log.users(), before);
+    }
+    assert_eq!(log.load(seed("user zoe on >p", None).users()), "+OK");
+    assert_eq!(log.names(), ["default", "zoe"]);
+    assert!(log.accepts("default", "kept") && !log.accepts("default", "any"));
+    log.expect(&[("default", "ACL DELUSER zoe", ":1")]);
+    log.seed(&seed("user zoe on >p", None));
+    assert_eq!(log.names(), ["default"], "a loaded file counts as seeded");
+}
+
+#[test]
+fn the_number_of_users_is_bounded() {
+    let mut log = Log::new();
+    let user = |number: u32| Arc::new(User::new(number.to_string().as_bytes()));
+    assert_eq!(log.load(&(0..USERS_MAX).map(user).collect::<Vec<_>>()), "+OK");
+    log.expect(&[
+        ("default", "ACL SETUSER ann", "-ERR limit exceeded: a cluster can have 50000 users"),
+        ("ann", "SET a 1", "-NOPERM User ann has been deleted"),
+        ("default", "ACL SETUSER 7 on +get", "+OK"),
+        ("default", "ACL DELUSER 8; ACL SETUSER ann", "[:1, +OK]"),
+    ]);
+}
