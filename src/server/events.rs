@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::Shared;
 use super::blocking::waiters::Awaited;
+use super::clients::login;
 use super::discovery::sentinel_events::Event;
 use crate::command::scripting::trace;
 use crate::node::NodeEvent;
@@ -25,7 +26,13 @@ pub fn route(shared: &Arc<Shared>, event: NodeEvent) {
             }
             shared.scripts.running.set_in_log(call, shared.clock.now_us());
         }
-        NodeEvent::Users(applied) => shared.users.set_applied(applied),
+        NodeEvent::Users(applied) => {
+            if applied.table.has_users() {
+                shared.blocked.name_users();
+            }
+            shared.users.set_applied(applied);
+            login::update_all(shared);
+        }
         NodeEvent::Swapped => shared.blocked.swapped(),
         NodeEvent::Published(published) => shared.pubsub.publish_applied(&published),
         NodeEvent::Changed(changed, tracking_clients) => {
@@ -36,7 +43,9 @@ pub fn route(shared: &Arc<Shared>, event: NodeEvent) {
 
 /// Records that the cluster has users, which this node may not have applied yet.
 pub fn expect_users(shared: &Arc<Shared>) {
-    shared.users.expect_users();
+    if shared.users.expect_users() {
+        login::update_all(shared);
+    }
 }
 
 /// Wakes waiting clients on a helper thread (the relay), so that this work does not delay the

@@ -15,6 +15,7 @@ pub mod events;
 pub mod parameters;
 pub mod pubsub;
 mod scripts;
+mod secrets;
 pub mod session;
 pub mod shared;
 pub mod startup;

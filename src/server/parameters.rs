@@ -15,11 +15,14 @@ use super::limits::SharedOutputLimits;
 use super::registry::ClientRegistry;
 use crate::command::glob;
 use crate::command::parse::{PAIR_BYTES_LIMIT, SYNTAX, integer, is, shown};
+use crate::command::users::HIDDEN_PASSWORD;
 use crate::config::OutputLimits;
 use crate::keyspace::DATABASES;
 use crate::server::NodeInfo;
 use crate::server::pubsub::tracking;
+use crate::server::secrets::{REDACTED, is_secret_setting};
 use crate::server::status::hello;
+use crate::server::users::Users;
 
 /// The default of `tcp-keepalive`, as in Redis. It is below the usual idle timeouts of load
 /// balancers and NAT.
@@ -140,6 +143,8 @@ struct Sources<'a> {
     node: &'a NodeInfo,
     parameters: &'a Parameters,
     registry: Option<&'a ClientRegistry>,
+    /// Set for CONFIG GET only.
+    users: Option<&'a Users>,
 }
 
 /// How CONFIG SET treats a setting.
@@ -148,6 +153,8 @@ enum Change {
     Immutable,
     /// Redis allows changing this setting, but this server accepts only its current value.
     Fixed,
+    /// The session changes this setting through the log, so every value passes here.
+    Logged,
     Number(i64, i64, fn(&Parameters) -> &AtomicI64),
     Switch(fn(&Parameters) -> &AtomicBool),
     Percentiles,
@@ -226,7 +233,10 @@ fn replicas_to_write(sources: &Sources) -> String {
 
 /// All settings, sorted by name.
 static SETTINGS: &[Setting] = &[
-    immutable("aclfile", nothing),
+    immutable("aclfile", |sources| {
+        let file = sources.users.and_then(|users| users.config().users_file.as_ref());
+        file.map(|path| path.display().to_string()).unwrap_or_default()
+    }),
     number(
         "acllog-max-len",
         0,
@@ -324,7 +334,15 @@ static SETTINGS: &[Setting] = &[
     fixed("replica-read-only", yes),
     fixed("replica-serve-stale-data", yes),
     immutable("replicaof", nothing),
-    fixed("requirepass", nothing),
+    Setting {
+        name: "requirepass",
+        // Only the password's hash is stored.
+        value: |sources| {
+            let has_password = |users: &Users| users.current().table.default_user().has_passwords();
+            if sources.users.is_some_and(has_password) { HIDDEN_PASSWORD } else { "" }.to_owned()
+        },
+        change: Change::Logged,
+    },
     fixed("save", nothing),
     // CONFIG SET changes these settings on all nodes through a log entry, not through this table.
     fixed("script-max-instructions", |sources| sources.node.script_limits.instructions.to_string()),
@@ -382,7 +400,23 @@ static SETTINGS: &[Setting] = &[
     encoding::<11>("zset-max-ziplist-value"),
 ];
 
+/// The validated values of a CONFIG SET.
+#[derive(Clone, Default)]
+pub(super) struct NewSettings(Vec<Validated>);
+
+impl NewSettings {
+    /// Appends the values of a later CONFIG SET.
+    pub(super) fn extend(&mut self, later: NewSettings) {
+        self.0.extend(later.0);
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
 /// A validated value that is ready to be applied.
+#[derive(Clone)]
 enum Validated {
     Same,
     Number(&'static Setting, i64),
@@ -399,8 +433,9 @@ impl Parameters {
         patterns: &[Bytes],
         node: &NodeInfo,
         registry: Option<&ClientRegistry>,
+        users: &Users,
     ) -> Reply {
-        let sources = Sources { node, parameters: self, registry };
+        let sources = Sources { node, parameters: self, registry, users: Some(users) };
         let patterns: Vec<Vec<u8>> = patterns.iter().map(|it| it.to_ascii_lowercase()).collect();
         let asked = |name: &str| patterns.iter().any(|it| glob::matches_name(it, name));
         let found = SETTINGS.iter().filter(|setting| asked(setting.name));
@@ -408,13 +443,13 @@ impl Parameters {
         Reply::Map(found.map(pair).collect())
     }
 
-    /// Runs CONFIG SET with these names and values. It changes either all settings or none.
-    pub(super) fn set(
+    /// Validates all names and values of a CONFIG SET, without changing anything.
+    pub(super) fn validate(
         &self,
         pairs: &[Bytes],
         node: &NodeInfo,
         registry: Option<&ClientRegistry>,
-    ) -> Result<(), Reply> {
+    ) -> Result<NewSettings, Reply> {
         if !pairs.len().is_multiple_of(2) {
             return Err(SYNTAX);
         }
@@ -423,7 +458,12 @@ impl Parameters {
         for pair in pairs.chunks(2) {
             // An unknown name takes precedence over other errors, wherever it appears.
             let Some(setting) = SETTINGS.iter().find(|setting| is(&pair[0], setting.name)) else {
-                let name = shown(&pair[0]);
+                // A stray word after a password may be the rest of that password.
+                let is_secret = |(setting, value): &(&Setting, &Bytes)| {
+                    is_secret_setting(setting.name.as_bytes()) && !value.is_empty()
+                };
+                let follows_secret = found.iter().any(is_secret);
+                let name = shown(if follows_secret { REDACTED.as_bytes() } else { &pair[0] });
                 return Err(Reply::error(format!(
                     "ERR Unknown option or number of arguments for CONFIG SET - '{name}'"
                 )));
@@ -438,14 +478,17 @@ impl Parameters {
         if let Some(refused) = refused {
             return Err(refused);
         }
-        let sources = Sources { node, parameters: self, registry };
+        let sources = Sources { node, parameters: self, registry, users: None };
         let parse = |(setting, value): &(&'static Setting, &Bytes)| {
             let new = self.parse(setting, value, &sources);
             new.map_err(|reason| failed(setting.name.as_bytes(), &reason))
         };
-        let new = found.iter().map(parse).collect::<Result<Vec<Validated>, Reply>>()?;
-        new.into_iter().for_each(|new| self.apply(new, registry));
-        Ok(())
+        found.iter().map(parse).collect::<Result<_, _>>().map(NewSettings)
+    }
+
+    /// Changes settings to their validated values.
+    pub(super) fn set(&self, settings: NewSettings, registry: Option<&ClientRegistry>) {
+        settings.0.into_iter().for_each(|new| self.apply(new, registry));
     }
 
     fn parse(
@@ -460,6 +503,7 @@ impl Parameters {
                 true => Ok(Validated::Same),
                 false => Err(IMMUTABLE.to_owned()),
             },
+            Change::Logged => Ok(Validated::Same),
             Change::Number(min, max, _) => {
                 Ok(Validated::Number(setting, number_between(value, min, max)?))
             }
@@ -582,18 +626,17 @@ mod tests {
             "ERR CONFIG SET failed (possibly related to argument '{name}') - {name} takes at most 16 \
              parameters"
         );
-        assert_eq!(parameters.set(&pair, &node, None), Err(Reply::error(expected)));
-        assert_eq!(parameters.percentiles(), [50.0, 99.0, 99.9], "nothing has changed");
+        assert_eq!(parameters.validate(&pair, &node, None).err(), Some(Reply::error(expected)));
     }
 
     #[test]
     fn a_setting_accepts_its_own_value_unless_it_is_immutable() {
         let (parameters, node) = (Parameters::default(), NodeInfo::default());
-        let sources = Sources { node: &node, parameters: &parameters, registry: None };
+        let sources = Sources { node: &node, parameters: &parameters, registry: None, users: None };
         for setting in SETTINGS.iter().filter(|it| !matches!(it.change, Change::Clients)) {
             let pair = [Bytes::from(setting.name), Bytes::from((setting.value)(&sources))];
             let immutable = matches!(setting.change, Change::Immutable);
-            let set = parameters.set(&pair, &node, None);
+            let set = parameters.validate(&pair, &node, None).map(drop);
             assert_eq!(set.is_err(), immutable, "{}: {set:?}", setting.name);
         }
     }

@@ -47,9 +47,6 @@ pub enum Knowledge {
 pub struct CurrentUsers {
     /// The value of [`Users::generation`] at that moment.
     pub generation: u64,
-    /// A login that was made under a lower generation is void, also the automatic one as `default`.
-    /// The node granted it before it knew the cluster's users.
-    pub first_valid_login: u64,
     /// The users.
     pub table: Arc<UserTable>,
     /// Unless the users are known, a failed login must be answered with LOADING.
@@ -127,7 +124,6 @@ impl Users {
         let applied = AppliedUsers { table: Arc::default(), is_complete: true, index: 0 };
         let current = Arc::new(CurrentUsers {
             generation: 0,
-            first_valid_login: 0,
             table: seed.joined_with(&applied.table),
             knowledge: Knowledge::Known,
         });
@@ -179,10 +175,7 @@ impl Users {
             () => Knowledge::Presumed,
         };
         let (generation, table) = (current.generation + 1, self.seed.joined_with(&applied.table));
-        let keeps_logins = current.knowledge == Knowledge::Known
-            || (knowledge != Knowledge::Missing && !applied.table.has_users());
-        let first_valid_login = if keeps_logins { current.first_valid_login } else { generation };
-        state.current = Arc::new(CurrentUsers { generation, first_valid_login, table, knowledge });
+        state.current = Arc::new(CurrentUsers { generation, table, knowledge });
         self.generation.store(generation, Ordering::Release);
     }
 

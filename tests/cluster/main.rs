@@ -12,4 +12,5 @@ mod replication;
 mod resources;
 mod storage;
 mod tls;
+mod users;
 mod wire;

@@ -42,11 +42,8 @@ const NOT_PLANNED: &[(&str, &str)] = &[
 
 /// Commands that are implemented with restrictions.
 const LIMITS: &[(&str, &str)] = &[
-    ("acl|deluser", "an error: the only user cannot be deleted"),
-    ("acl|load", "an error: there is no ACL file"),
-    ("acl|save", "an error: there is no ACL file"),
-    ("acl|setuser", "an error: there is no other user"),
-    ("auth", "as in Redis without a password"),
+    ("acl|load", "reads the master's users file; see [users](#users)"),
+    ("acl|save", "does nothing: users are stored with the data"),
     ("bgrewriteaof", "requests a snapshot"),
     ("bgsave", "requests a snapshot"),
     ("client|no-evict", "only shown in CLIENT LIST"),

@@ -100,6 +100,10 @@ impl Scripts {
                 Step::Idle => (),
                 Step::Submit(submission) => {
                     let outcome = self.node.propose(submission);
+                    let users = std::mem::take(&mut self.node.0.lock().users);
+                    for applied in users {
+                        events::route(&self.shared, NodeEvent::Users(applied));
+                    }
                     let filled = std::mem::take(&mut self.node.0.lock().filled);
                     self.shared.blocked.filled(&filled, Box::new(|| ()));
                     if std::mem::take(&mut self.node.0.lock().swapped) {

@@ -41,7 +41,7 @@ static ACL_SUBCOMMANDS: &[Spec] = &[
         -3,
         "6.0.0",
         "username ...",
-        "Returns an error, because the only user cannot be deleted.",
+        "Deletes users, and closes their connections on all nodes.",
     )
     .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded]),
     ACL.subcommand(
@@ -71,22 +71,34 @@ static ACL_SUBCOMMANDS: &[Spec] = &[
             "Returns the access rules of all users, one line for each.",
         )
     },
-    ACL.subcommand("acl|load", 2, "6.0.0", "", "Returns an error, because there is no ACL file."),
+    ACL.subcommand(
+        "acl|load",
+        2,
+        "6.0.0",
+        "",
+        "Replaces all users with those in the master's users file.",
+    ),
     ACL.subcommand(
         "acl|log",
         -2,
         "6.0.0",
         "[count | RESET]",
-        "Returns or clears the log of failed AUTH attempts.",
+        "Returns or clears this node's log of failed logins and denied commands.",
     ),
-    ACL.subcommand("acl|save", 2, "6.0.0", "", "Returns an error, because there is no ACL file.")
-        .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded]),
+    ACL.subcommand(
+        "acl|save",
+        2,
+        "6.0.0",
+        "",
+        "Does nothing, because users are stored with the data.",
+    )
+    .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded]),
     ACL.subcommand(
         "acl|setuser",
         -3,
         "6.0.0",
         "username [rule ...]",
-        "Returns an error, because users cannot be added or changed.",
+        "Creates or changes a user on all nodes.",
     )
     .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded]),
     ACL.subcommand("acl|users", 2, "6.0.0", "", "Lists the names of all users."),
@@ -275,7 +287,7 @@ pub static COMMANDS: &[Spec] = &[
         &[],
         "6.0.0",
         "",
-        "Groups the subcommands that describe the only user, `default`, which has full access.",
+        "Groups the subcommands that describe and change users.",
     )
     .with_subcommands(ACL_SUBCOMMANDS),
     spec(

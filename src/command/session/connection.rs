@@ -168,7 +168,7 @@ pub static COMMANDS: &[Spec] = &[
         &[NoScript, Loading, Stale, Fast, NoAuth, AllowBusy],
         (Group::Connection, "1.0.0"),
         "[username] password",
-        "Returns an error, because no password is configured.",
+        "Logs this connection in as a user.",
     ),
     Spec {
         more: More { behaviours: &[Behaviour::ChangesDatabase], ..More::NONE },

@@ -16,7 +16,7 @@
 //! it.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use bytes::{Bytes, BytesMut};
@@ -24,6 +24,7 @@ use parking_lot::Mutex;
 use resp::Reply;
 
 use super::phases::{Access, Phases};
+use crate::command::acl::DEFAULT_USER;
 use crate::command::admission::{Admitted, OwnedCall};
 use crate::command::batch;
 use crate::command::limits::held_replies_too_large;
@@ -64,6 +65,8 @@ struct Waiter {
     /// The connection to wake; `None` if the session polls for the command's result instead.
     client: Option<Arc<Client>>,
     tracking_client: Option<TrackingClient>,
+    /// The name of the client's user.
+    user: Bytes,
     db: u8,
     call: OwnedCall,
     keys: Vec<Bytes>,
@@ -109,6 +112,8 @@ struct Queues {
 pub struct Blocked {
     /// The number of waiters. While it is 0, applying an entry skips the queues and their lock.
     count: AtomicUsize,
+    /// Whether proposed commands name their users; see [`Blocked::name_users`].
+    names_users: AtomicBool,
     queues: Mutex<Queues>,
     propose: OnceLock<Arc<Propose>>,
     /// Orders the writes to keys that clients wait for.
@@ -125,6 +130,13 @@ impl Blocked {
     /// Sets the function that proposes commands. It must be called at most once.
     pub fn propose_with(&self, propose: Arc<Propose>) {
         assert!(self.propose.set(propose).is_ok(), "the propose function is already set");
+    }
+
+    /// Makes proposed commands name their users from now on, also those of clients that are blocked
+    /// already. Call it once the cluster has stored users. Until then a user can come only from a
+    /// config file, and the log would not know its name.
+    pub(in crate::server) fn name_users(&self) {
+        self.names_users.store(true, Ordering::SeqCst);
     }
 
     /// Returns the number of blocked clients.
@@ -160,6 +172,7 @@ impl Blocked {
     pub(in crate::server) fn enter(
         &self,
         (client, tracking_client): (Option<Arc<Client>>, Option<TrackingClient>),
+        user: Bytes,
         db: u8,
         call: Admitted,
         (keys, sharing): (&[Bytes], Sharing),
@@ -180,6 +193,7 @@ impl Blocked {
         let waiter = Waiter {
             client,
             tracking_client,
+            user,
             db,
             call: OwnedCall::new(call),
             keys,
@@ -365,6 +379,9 @@ impl Blocked {
             waiter.passed_over = false;
             let call = waiter.call.get();
             batch::encode_level(&mut items, call.spec().level(call.args()));
+            if waiter.user != DEFAULT_USER && self.names_users.load(Ordering::SeqCst) {
+                batch::encode_user(&mut items, &waiter.user);
+            }
             batch::encode_command(&mut items, waiter.db, call.args());
             if let Some(tracking_client) = waiter.tracking_client {
                 tracking_clients.push(position as u32, 1, tracking_client);
@@ -464,7 +481,13 @@ mod tests {
         let args: Vec<Bytes> =
             format!("blpop {keys} 0").split(' ').map(|it| it.to_owned().into()).collect();
         let Ok(call) = admit(&args, Origin::Log) else { panic!("BLPOP is not admitted") };
-        blocked.enter((None, None), 0, call, (&args[1..args.len() - 1], Sharing::Queue))
+        blocked.enter(
+            (None, None),
+            DEFAULT_USER.into(),
+            0,
+            call,
+            (&args[1..args.len() - 1], Sharing::Queue),
+        )
     }
 
     fn fill(blocked: &Arc<Blocked>, key: &'static str, elements: u64) {

@@ -11,6 +11,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use resp::Reply;
 
+use crate::command::acl::User;
 use crate::server::clients::limits::{OutputWatch, SharedOutputLimits};
 use crate::server::clients::registry::Client;
 
@@ -44,6 +45,9 @@ pub(in crate::server) struct Mailbox {
     /// The number of subscriptions. It is read without a lock before every command.
     count: AtomicUsize,
     waiting: Mutex<Waiting>,
+    /// The user whose key permissions decide which key names a message may reveal; `None` while the
+    /// client is not logged in.
+    user: Mutex<Option<Arc<User>>>,
 }
 
 #[derive(Debug, Default)]
@@ -71,6 +75,17 @@ impl Mailbox {
     pub fn connect(&self, connection: Arc<Client>, limits: Arc<SharedOutputLimits>) {
         let is_first = self.connection.set(connection).is_ok() && self.limits.set(limits).is_ok();
         assert!(is_first, "the connection is already set");
+    }
+
+    /// Sets the client's user.
+    pub fn set_user(&self, user: Option<Arc<User>>) {
+        *self.user.lock() = user;
+    }
+
+    /// Returns whether a message to this client may name `key`.
+    pub fn may_name(&self, key: &[u8]) -> bool {
+        let user = self.user.lock();
+        user.as_ref().is_some_and(|user| user.is_unrestricted() || user.may_read_key(key))
     }
 
     /// Returns the size of the pending messages in bytes.

@@ -6,6 +6,7 @@
 
 pub mod cursors;
 pub mod limits;
+pub(super) mod login;
 pub(super) mod mailbox;
 pub(super) mod pause;
 pub mod registry;

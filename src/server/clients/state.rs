@@ -1,8 +1,8 @@
 //! The state of one client that is shared between its session and other threads.
 //!
-//! The session keeps no separate copy. Other threads change it only for CLIENT KILL, CLIENT UNBLOCK
-//! and the delivery of Pub/Sub messages. Everything that a command reads on the fast path is an
-//! atomic.
+//! The session keeps no separate copy. Other threads change it only for CLIENT KILL, CLIENT UNBLOCK,
+//! a change of users and the delivery of Pub/Sub messages. Everything that a command reads on the
+//! fast path is an atomic, except the user, of which the session does keep a copy.
 
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -11,6 +11,7 @@ use parking_lot::{Mutex, MutexGuard};
 use resp::Protocol;
 
 use super::limits::SharedOutputLimits;
+use super::login::Login;
 use super::mailbox::Mailbox;
 use super::registry::Client;
 use crate::command::table;
@@ -57,6 +58,7 @@ pub(in crate::server) struct ClientState {
     connection: OnceLock<Arc<Client>>,
     mailbox: Arc<Mailbox>,
     labels: Mutex<Labels>,
+    login: Mutex<Login>,
     /// One bit for each [`ClientFlag`].
     flags: AtomicU8,
     db: AtomicU8,
@@ -112,6 +114,10 @@ impl ClientState {
         self.labels.lock()
     }
 
+    pub fn login(&self) -> MutexGuard<'_, Login> {
+        self.login.lock()
+    }
+
     pub fn has(&self, flag: ClientFlag) -> bool {
         self.flags.load(Ordering::SeqCst) & (1 << flag as u8) != 0
     }
@@ -150,6 +156,7 @@ impl ClientState {
         self.select(0);
         self.set_min_index(0);
         self.labels().name.clear();
+        self.login().reset();
     }
 
     pub fn is_subscribed(&self) -> bool {
@@ -186,6 +193,12 @@ impl ClientState {
             None => (),
         }
         !was_killed
+    }
+
+    /// Closes the connection without running another request. Writes that are in flight still get
+    /// their replies.
+    pub fn disconnect(&self) {
+        self.kill(self.id);
     }
 
     pub fn is_blocked(&self) -> bool {
@@ -246,12 +259,13 @@ impl ClientState {
         let command = running.unwrap_or(last.map_or("NULL", |spec| spec.name));
         let replies = connection.map_or(0, |connection| connection.output_bytes());
         let output = replies + self.mailbox.bytes();
+        let user = String::from_utf8_lossy(&self.login().name()).into_owned();
         let total = received + free + output;
         format!(
             "id={id} addr={address} laddr={local_address} fd=0 name={name} age={age} idle={idle} \
              flags={flags} db={db} sub={channels} psub={patterns} ssub={shard_channels} \
              multi={multi} qbuf={received} qbuf-free={free} argv-mem=0 multi-mem=0 rbs=0 rbp=0 \
-             obl=0 oll=0 omem={output} tot-mem={total} events=r cmd={command} user=default \
+             obl=0 oll=0 omem={output} tot-mem={total} events=r cmd={command} user={user} \
              redir=-1 resp={protocol} lib-name={library_name} lib-ver={library_version}\n"
         )
     }

@@ -180,7 +180,7 @@ impl Broker {
                 // notification's messages.
                 Published::Event(_) if self.subscriptions.is_empty() => (),
                 Published::Event(event) => event.messages().for_each(|message| {
-                    self.subscriptions.deliver(&message);
+                    self.subscriptions.deliver_about(&message, Some(event.key()));
                 }),
             }
         }

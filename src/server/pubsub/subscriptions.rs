@@ -2,6 +2,10 @@
 //! clients that do not receive it.
 //!
 //! Messages are delivered under the lock of the index, so all subscribers see the same order.
+//!
+//! A keyspace notification reveals a key's name, so it needs two permissions: the one for the
+//! channel, and the one to read the key. Redis checks only the first, which lets a user with `&*`
+//! list all keys that change. A user that only listens gets `%R~*` without any command that reads.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -71,6 +75,12 @@ impl Subscriptions {
     /// Delivers a message once for each subscription to its channel or to a matching pattern.
     /// Returns the number of deliveries.
     pub fn deliver(&self, message: &ChannelMessage) -> u64 {
+        self.deliver_about(message, None)
+    }
+
+    /// Like [`Subscriptions::deliver`]. If the message is about a `key`, it reaches only the
+    /// subscribers that may read that key.
+    pub fn deliver_about(&self, message: &ChannelMessage, key: Option<&[u8]>) -> u64 {
         let ChannelMessage { sharded, channel, payload } = message;
         let part = |bytes: &Bytes| Reply::Bulk(bytes.clone());
         let (kind, word) = match sharded {
@@ -81,20 +91,26 @@ impl Subscriptions {
         let mut delivered = 0;
         if let Some(subscribers) = index[kind as usize].get(channel) {
             let push = vec![Reply::bulk(word), part(channel), part(payload)];
-            delivered += self.post(subscribers, push, message);
+            delivered += self.post(subscribers, push, message, key);
         }
         for (pattern, subscribers) in matching(&index, message) {
             let push = vec![Reply::bulk("pmessage"), part(pattern), part(channel), part(payload)];
-            delivered += self.post(subscribers, push, message);
+            delivered += self.post(subscribers, push, message, key);
         }
         delivered
     }
 
-    fn post(&self, subscribers: &Subscribers, push: Vec<Reply>, message: &ChannelMessage) -> u64 {
+    fn post(
+        &self,
+        subscribers: &Subscribers,
+        push: Vec<Reply>,
+        message: &ChannelMessage,
+        key: Option<&[u8]>,
+    ) -> u64 {
         let push = Arc::new(Reply::Push(push));
         let bytes = message.channel.len() + message.payload.len();
         let (mut delivered, mut calls) = (0, Vec::new());
-        for mailbox in subscribers.values() {
+        for mailbox in subscribers.values().filter(|it| key.is_none_or(|key| it.may_name(key))) {
             match mailbox.put(&push, bytes) {
                 Posted::Lost => continue,
                 Posted::Queued => {}

@@ -9,6 +9,11 @@
 //! If a read is part of a log entry, the client is registered when that entry is applied, before
 //! the keys that the entry changed are invalidated. Invalidations are held back until the client
 //! has its reply, so they never overtake the values that they refer to.
+//!
+//! An invalidation names only keys that the receiving connection's user may read. In BCAST mode the
+//! other keys are left out. Otherwise the key is in a client's cache, so the receiver gets an
+//! invalidation of all keys instead. A client in BCAST mode gets one too when the receiver's rules
+//! change, because keys in its cache may be left out from then on.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -149,6 +154,18 @@ impl Tracking {
         }
     }
 
+    /// Invalidates all keys for the clients in BCAST mode whose invalidations go to `receiver`.
+    pub fn invalidate_broadcasts_to(&self, receiver: &ClientState) {
+        if self.count() == 0 {
+            return;
+        }
+        for tracker in self.table.lock().by_client.values() {
+            if tracker.prefixes.is_some() && std::ptr::eq(tracker.target.as_ptr(), receiver) {
+                tracker.post(None);
+            }
+        }
+    }
+
     /// Sends the invalidations for the keys that a log entry changed. A NOLOOP client gets none for
     /// its own writes. Call this before the writers get their replies.
     pub fn changed(&self, changed: &Changed, tracking_clients: &TrackingClients) {
@@ -252,10 +269,17 @@ impl Tracker {
     /// Sends an invalidation; `None` means all keys.
     fn post(&self, keys: Option<&[&Bytes]>) {
         let Some(target) = self.target.upgrade() else { return self.miss_target() };
-        let bytes = keys.iter().copied().flatten().map(|key| key.len()).sum();
-        let keys = keys.map_or(Reply::NullArray, |keys| {
-            Reply::Array(keys.iter().map(|key| Reply::Bulk(Bytes::clone(key))).collect())
-        });
+        let mut bytes = 0;
+        let named = keys.iter().copied().flatten().filter(|key| target.mailbox().may_name(key));
+        let named = named.inspect(|key| bytes += key.len());
+        let named: Vec<Reply> = named.map(|key| Reply::Bulk(Bytes::clone(key))).collect();
+        let keys = match keys {
+            Some(_) if self.prefixes.is_some() && named.is_empty() => return,
+            Some(keys) if self.prefixes.is_some() || named.len() == keys.len() => {
+                Reply::Array(named)
+            }
+            _ => Reply::NullArray,
+        };
         let parts = match target.has(ClientFlag::Resp3) {
             true => vec![Reply::bulk("invalidate"), keys],
             false if target.mailbox().names(Kind::Channel).iter().any(|name| name == CHANNEL) => {

@@ -18,6 +18,7 @@ use crate::command::batch::{Item, Items};
 use crate::command::spec::Flag;
 use crate::command::table;
 use crate::server::clients::state::ClientState;
+use crate::server::secrets::redact;
 use crate::server::statistics::counters::Counters;
 use crate::server::{ClientSubmission, Shared};
 
@@ -249,7 +250,7 @@ fn record_if_slow(shared: &Shared, client: &ClientState, us: u64, index: usize, 
     if for_slowlog {
         let entries_max = shared.parameters.slowlog_entries_max();
         let sender = (client.address().to_owned(), client.labels().name.clone());
-        shared.stats.slowlog().push(shared.clock.wall_s(), us, args, sender, entries_max);
+        shared.stats.slowlog().push(shared.clock.wall_s(), us, &redact(args), sender, entries_max);
     }
     if for_latency {
         let is_fast = table::at(index).is_some_and(|spec| spec.has(Flag::Fast));

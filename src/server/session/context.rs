@@ -6,12 +6,17 @@ use std::time::Duration;
 
 use resp::{Reply, Request};
 
+use super::rights::Rights;
+use crate::command::acl::Denial;
 use crate::command::admission::{Admitted, NodePolicy, Origin, admit};
+use crate::command::spec::{Group, Spec};
+use crate::command::users::{Caller, DeniedIn};
 use crate::config::Allowed;
 use crate::server::backend::refusal;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::clients::state::{ClientFlag, ClientState};
 use crate::server::scripts::running::Slot;
+use crate::server::statistics::acl_log::Denied;
 use crate::server::status::hello;
 use crate::server::{Backend, ClientRefusal, Shared};
 
@@ -65,6 +70,7 @@ pub enum Wait {
 pub struct Context<'a> {
     pub shared: &'a Shared,
     pub client: &'a ClientState,
+    pub rights: &'a Rights,
     pub backend: &'a dyn Backend,
     /// Whether the request is running on a thread other than the shared I/O threads. Only then may
     /// its handler take a long time.
@@ -79,6 +85,30 @@ impl Context<'_> {
 
     pub fn is_read_only(&self) -> bool {
         self.client.has(ClientFlag::ReadOnly)
+    }
+
+    /// Renews the session's copy of its user. Call it only between requests; see [`Rights::renew`].
+    pub fn renew_rights(&self) -> bool {
+        self.rights.renew(self.shared, self.client, Some(self.backend))
+    }
+
+    /// Returns the caller for the scripts that a command runs on a view. It is `None` if the command
+    /// runs no script, or if the user may do everything.
+    pub fn caller(&self, spec: &Spec) -> Option<Caller> {
+        if spec.group != Group::Scripting {
+            return None;
+        }
+        Caller::of(self.rights.user().as_ref().expect("scripts are admitted only after a login"))
+    }
+
+    /// Records in ACL LOG that a command of this client was denied.
+    pub fn log_denial(&self, place: DeniedIn, denial: &Denial) {
+        log_failure(self.shared, self.client, Denied::command(place, denial));
+    }
+
+    /// Records in ACL LOG the commands that this client's scripts were denied.
+    pub fn log_script_denials(&self, denials: Vec<Denial>) {
+        denials.iter().for_each(|denial| self.log_denial(DeniedIn::Script, denial));
     }
 
     /// Fails if called on a shared I/O thread. The request is then retried on another thread, where
@@ -162,6 +192,12 @@ impl NodePolicy for Context<'_> {
     fn begins_upgrade(&self, version: u16) -> bool {
         self.backend.raise_cluster_version(version).is_ok()
     }
+}
+
+/// Records a client's failed login or denied command in ACL LOG.
+pub fn log_failure(shared: &Shared, client: &ClientState, denied: Denied) {
+    let entries_max = shared.parameters.acl_log_entries_max();
+    shared.stats.acl_log().add(denied, client.list_line(None), shared.clock.wall_ms(), entries_max);
 }
 
 /// Returns the error for a refused command in database `db`, in a form that the client understands.

@@ -1,14 +1,18 @@
 //! Validates a connection's next queued request and calls the command's handler.
 //!
-//! If several errors apply, the client gets the first of these: unknown command, wrong arity, not
-//! allowed for a subscriber, forbidden, BUSY, cluster version too low. During CLIENT PAUSE, the
-//! last three errors are returned only after the pause ends.
+//! If several errors apply, the client gets the first of these: unknown command, wrong arity, users
+//! not known yet, not logged in, no permission, not allowed for a subscriber, forbidden, BUSY,
+//! cluster version too low. During CLIENT PAUSE, the last three errors are returned only after the
+//! pause ends. A client that has not logged in therefore gets no redirect, and learns no address.
 
+use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use bytes::Bytes;
 use resp::{Reply, Request};
 
+use super::commands::user_changes::{self, Prepared};
 use super::commands::{self, cluster, debug, subscribe};
 use super::context::{Context, Handled, Lookahead, Response, Wait};
 use super::data::{DataContext, read, scripts, write};
@@ -17,16 +21,19 @@ use super::reply_mode::ReplyMode;
 use super::state::SessionState;
 use super::transaction::{self, TransactionState};
 use crate::command::admission::{
-    Action, Admitted, ClientMode, Origin, Reason, Rejection, Resolved, admit,
+    Action, Admitted, ClientMode, Origin, Reason, Rejection, Resolved, admit, admit_logged_form,
 };
 use crate::command::connection::{Connection, Server};
 use crate::command::parse::is;
 use crate::command::spec::{Kind, Spec};
+use crate::command::users::{Change, DeniedIn};
 use crate::planted::{Bug, plants};
 use crate::server::ClientRefusal;
 use crate::server::blocking::phases::Access;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::clients::state::ClientFlag;
+use crate::server::secrets::redact;
+use crate::server::users::NotLogged;
 
 /// How often a waiting command checks whether the cluster version has been raised. The wait is
 /// short, because raising the version takes one log entry.
@@ -43,13 +50,16 @@ pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Reque
         is_monitor: cx.client.has(ClientFlag::Monitor),
         in_transaction: state.transaction.is_open(),
     };
-    let users = cx.shared.users.current();
-    let origin = Origin::Client(mode, &cx, Some(users.table.default_user()));
+    let user = cx.rights.user();
+    let origin = Origin::Client(mode, &cx, user.as_deref());
     let call = match admit(args, origin) {
         Ok(call) => call,
-        Err(rejection) => return handle_rejection(cx, state, rejection),
+        Err(rejection) => return handle_rejection(cx, state, without_secrets(rejection, args)),
     };
     cx.client.set_last_command(call.table_index());
+    if cx.rights.must_wait(&call, || cx.is_read_only()) {
+        return deny(cx, state, *call, ClientRefusal::Loading.reply(None));
+    }
     wait_while_paused(cx, state, call.spec())?;
     if state.parking.is_blocked() {
         state.accounting.begin_command(cx, *call);
@@ -65,9 +75,15 @@ pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Reque
     if !cx.is_long_step && scripts::is_slow_to_compile(cx, call) {
         return Err(Wait::LongStep);
     }
+    if let Some(change) = Change::of(&call)
+        && let Some(response) = change_users(cx, state, change, call)?
+    {
+        return Ok(response);
+    }
     let as_eval = scripts::evalsha_as_eval(cx, call);
     let call = match as_eval.as_deref().map(|args| admit(args, origin)) {
-        None => call,
+        // The log would deny EVAL too, so this user can run only scripts that were loaded.
+        None | Some(Err(Rejection { reason: Reason::Denied, .. })) => call,
         Some(Ok(eval)) => eval.counted_as(call),
         Some(Err(rejection)) => return Ok(reject(state, *call, rejection.reply)),
     };
@@ -79,6 +95,54 @@ pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Reque
     }
     state.pipeline.join_phase(access_to_awaited_keys(cx, &state.transaction, call))?;
     run(cx, state, call, Lookahead::new(requests, origin))
+}
+
+/// Batches or queues a request that changes users. Returns `None` if it would change nothing, and
+/// so runs like any other command of the session.
+fn change_users(
+    cx: Context,
+    state: &mut SessionState,
+    change: Change,
+    call: Admitted,
+) -> Result<Option<Response>, Wait> {
+    if user_changes::is_slow(change, call) {
+        cx.require_long_step()?;
+    }
+    let in_transaction = state.transaction.is_open();
+    let prepared = user_changes::prepare(cx, change, call, state.transaction.changes_users());
+    let Prepared { args, settings } = match prepared {
+        Ok(Some(prepared)) => prepared,
+        Ok(None) => return Ok(None),
+        Err(NotLogged::Invalid(error)) if in_transaction => {
+            return Ok(Some(state.transaction.queue_invalid(call, error)));
+        }
+        Err(NotLogged::Invalid(error)) => return Ok(Some(error.into())),
+        Err(NotLogged::Refused(refusal)) => {
+            return Ok(Some(reject(state, *call, cx.refuse(&refusal, None))));
+        }
+    };
+    let logged = match admit_logged_form(&args, &cx) {
+        Ok(logged) => logged,
+        Err(rejection) => return handle_rejection(cx, state, rejection).map(Some),
+    };
+    wait_while_paused(cx, state, logged.spec())?;
+    if in_transaction {
+        return Ok(Some(state.transaction.queue_change(cx, logged, settings)));
+    }
+    let Action::Write { check, .. } = logged.action() else {
+        unreachable!("the logged form of {} is a write", call.spec().name)
+    };
+    let SessionState { pipeline, reader, tracking, .. } = state;
+    pipeline.join_phase(None)?;
+    Ok(Some(
+        match write::run(&mut DataContext { cx, pipeline, reader, tracking }, logged, check)? {
+            Response::Batched { .. } => {
+                pipeline.change_on_success(settings);
+                Response::Batched { is_last: true }
+            }
+            refused => refused,
+        },
+    ))
 }
 
 fn run(cx: Context, state: &mut SessionState, call: Admitted, lookahead: Lookahead) -> Handled {
@@ -147,7 +211,7 @@ fn run_session_command(
         _ if call.spec().changes_subscriptions() => {
             Response::MessagesThenReplies(subscribe::change(&cx.shared.pubsub, cx.client, call))
         }
-        _ => match (command, commands::reply(cx, &mut state.tracking, call)) {
+        _ => match (command, commands::reply(cx, &mut state.tracking, DeniedIn::TopLevel, call)) {
             // A successful SHUTDOWN has no reply, as in Redis.
             (Connection::Server(Server::Shutdown), reply) if reply == Reply::OK => {
                 Response::Close(None)
@@ -163,18 +227,45 @@ fn reset(cx: Context, state: &mut SessionState) -> Reply {
     state.reply_mode = ReplyMode::default();
     state.monitor = None;
     cx.client.reset();
+    cx.rights.invalidate();
     subscribe::unsubscribe_all(&cx.shared.pubsub, cx.client);
     state.tracking.end(&cx.shared.tracking, cx.client);
     Reply::Simple("RESET".into())
 }
 
+/// Removes passwords from the error for an unknown command, which quotes the arguments.
+fn without_secrets<'a>(rejection: Rejection<'a>, args: &[Bytes]) -> Rejection<'a> {
+    if rejection.call.is_none()
+        && let Cow::Owned(redacted) = redact(args)
+        && let Err(Rejection { reply, .. }) = admit(&redacted, Origin::Log)
+    {
+        return Rejection { reply, ..rejection };
+    }
+    rejection
+}
+
 fn handle_rejection(cx: Context, state: &mut SessionState, rejection: Rejection) -> Handled {
-    let Rejection { call, reason, mut reply, .. } = rejection;
+    let Rejection { call, reason, mut reply, denial } = rejection;
     let Some(call) = call else { return Ok(state.transaction.abort(None, reply).into()) };
     cx.client.set_last_command(call.table_index());
     match reason {
-        Reason::Unknown | Reason::Malformed | Reason::NotLoggedIn | Reason::Denied => {
-            return Ok(reject(state, call, reply));
+        Reason::Unknown | Reason::Malformed => return Ok(reject(state, call, reply)),
+        _ if cx.rights.must_wait(&call, || cx.is_read_only()) => {
+            return deny(cx, state, call, ClientRefusal::Loading.reply(None));
+        }
+        // A pipelined PUBLISH may have been sent early, while the user still had the right.
+        Reason::NotLoggedIn | Reason::Denied if !state.publisher.is_idle() => {
+            state.accounting.begin_command(cx, call);
+            return state.publisher.next_reply(cx);
+        }
+        Reason::NotLoggedIn | Reason::Denied => {
+            let is_queued = state.transaction.is_open();
+            let place = if is_queued { DeniedIn::Transaction } else { DeniedIn::TopLevel };
+            let response = deny(cx, state, call, reply)?;
+            if let (Some(denial), Response::Reply(Reply::Error(_))) = (denial, &response) {
+                cx.log_denial(place, &denial);
+            }
+            return Ok(response);
         }
         Reason::Subscribed => return Ok(reply.into()),
         Reason::Forbidden => wait_while_paused(cx, state, call.spec())?,
@@ -188,6 +279,18 @@ fn handle_rejection(cx: Context, state: &mut SessionState, rejection: Rejection)
     }
     state.accounting.begin_command(cx, call);
     Ok(reject(state, call, reply))
+}
+
+/// Refuses a command that the client has no right to run, or no longer has.
+fn deny(cx: Context, state: &mut SessionState, call: Resolved, error: Reply) -> Handled {
+    if state.parking.is_blocked() {
+        state.accounting.begin_command(cx, call);
+        return blocked::revoke(cx, &state.parking, error);
+    }
+    if matches!(call.spec().kind, Kind::Connection(Connection::Watch)) {
+        state.transaction.mark_watch_failed();
+    }
+    Ok(reject(state, call, error))
 }
 
 /// Refuses a command before it runs. This aborts an open transaction.

@@ -39,9 +39,10 @@ impl SessionHandler {
         thread: usize,
     ) -> Self {
         let local = backend.own_address().to_owned();
-        let session =
+        let mut session =
             Session::new(shared.clone(), client.id(), client.address().to_string(), local)
                 .connected(client.clone());
+        session.open(None, &*backend);
         SessionHandler { session, client, backend, shared, thread }
     }
 
@@ -158,6 +159,14 @@ impl ConnectionHandler for SessionHandler {
 
     fn keepalive(&self) -> Option<Duration> {
         self.shared.parameters.keepalive()
+    }
+
+    fn is_authenticated(&self) -> bool {
+        self.session.is_authenticated()
+    }
+
+    fn on_certificate(&mut self, user: &[u8]) {
+        self.session.open(Some(user), &*self.backend);
     }
 
     fn output_limit(&self) -> OutputLimit {

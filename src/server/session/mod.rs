@@ -8,7 +8,8 @@
 //! One request passes through these modules:
 //!
 //! 1. `turn` loops over the queue.
-//! 2. `dispatch` validates the request ([`crate::command::admission`]) and calls its handler.
+//! 2. `dispatch` validates the request and checks it against the user's `rights`
+//!    ([`crate::command::admission`]), and calls its handler.
 //! 3. The handler is in `data` (reads and writes), `transaction`, `parked` (commands that wait) or
 //!    `commands` (all others). It gets a `Context` and the parts of `SessionState` that it needs,
 //!    and returns a response or a reason to wait.
@@ -30,6 +31,7 @@ mod parked;
 mod pipeline;
 mod reply_mode;
 mod respond;
+mod rights;
 mod state;
 mod transaction;
 mod turn;
@@ -42,6 +44,7 @@ use resp::{Protocol, Request};
 
 use self::context::Context;
 use self::respond::Responder;
+use self::rights::Rights;
 use self::state::SessionState;
 pub use self::turn::Step;
 use super::blocking::phases::Access;
@@ -56,6 +59,7 @@ use crate::planted::{Bug, plants};
 pub struct Session {
     shared: Arc<Shared>,
     client: Arc<ClientState>,
+    rights: Rights,
     state: SessionState,
 }
 
@@ -67,13 +71,29 @@ impl Session {
         shared.stats.count_connection();
         shared.clients.insert(client.clone());
         let state = SessionState::new(shared.seed.wrapping_add(id));
-        Session { shared, client, state }
+        let rights = Rights::new(&shared, &client);
+        Session { shared, client, rights, state }
     }
 
     /// Attaches the client's connection, so that other threads can wake, list and close it.
     pub fn connected(self, connection: Arc<Client>) -> Session {
         self.client.connect(connection, self.shared.parameters.output_limits.clone());
         self
+    }
+
+    /// Decides the login of a new connection by the users as they are now, rather than at its first
+    /// request. `certified` is the name in the client's verified certificate, if it has one.
+    pub fn open(&mut self, certified: Option<&[u8]>, backend: &dyn Backend) {
+        if let Some(name) = certified {
+            self.client.login().certify(name);
+            self.rights.invalidate();
+        }
+        self.rights.confirm(&self.shared, &self.client, backend);
+    }
+
+    /// Returns whether the client has logged in, or does not need to.
+    pub fn is_authenticated(&self) -> bool {
+        self.rights.user().is_some()
     }
 
     /// Returns the protocol in which replies are encoded.
@@ -146,9 +166,9 @@ impl Session {
         backend: &dyn Backend,
         is_long_step: bool,
     ) -> Step {
-        let (shared, client) = (&*self.shared, &*self.client);
-        let cx = Context { shared, client, backend, is_long_step };
-        turn::run(cx, Responder { shared, client, state: &mut self.state, out }, requests)
+        let (shared, client, rights) = (&*self.shared, &*self.client, &self.rights);
+        let cx = Context { shared, client, rights, backend, is_long_step };
+        turn::run(cx, Responder { shared, client, rights, state: &mut self.state, out }, requests)
     }
 
     /// Encodes the replies to the batch that was submitted to the log. `outcome` has one reply for
@@ -168,13 +188,14 @@ impl Session {
     }
 
     fn responder<'a>(&'a mut self, out: &'a mut BytesMut) -> Responder<'a> {
-        Responder { shared: &self.shared, client: &self.client, state: &mut self.state, out }
+        let Session { shared, client, rights, state } = self;
+        Responder { shared, client, rights, state, out }
     }
 }
 
 impl Drop for Session {
     fn drop(&mut self) {
-        let Session { shared, client, state } = self;
+        let Session { shared, client, state, .. } = self;
         state.tracking.end(&shared.tracking, client);
         if !plants(Bug::DisconnectedWaiterServed) {
             state.parking.unpark(shared, client);

@@ -5,17 +5,16 @@
 //! EXEC, even if the log later finds that a watched key has changed. The calls of a script are
 //! shown after it has run.
 
-use std::ops::Range;
-
 use bytes::Bytes;
 
 use super::context::Context;
 use super::transaction::TransactionState;
 use crate::command::connection::Connection;
-use crate::command::parse::{is, parse_db};
+use crate::command::parse::parse_db;
 use crate::command::scripting::trace;
 use crate::command::spec::{Kind, Spec};
 use crate::command::{describe, table};
+use crate::server::secrets::redact;
 use crate::server::statistics::monitors;
 
 /// A command with the database in which it runs.
@@ -53,21 +52,7 @@ pub fn show(cx: Context, commands: Vec<Shown>, mut script_calls: trace::Calls) {
             // The scripts ran inside the transaction, so their calls come before EXEC.
             stats.monitor_script_calls(std::mem::take(&mut script_calls), wall_us);
         }
-        let secrets = credentials(&args);
-        let is_hidden = |index: usize| secrets.as_ref().is_some_and(|it| it.contains(&index));
-        stats.monitors().tell(monitors::line(at_us, db, cx.client.address(), &args, is_hidden));
+        stats.monitors().tell(monitors::line(at_us, db, cx.client.address(), &redact(&args)));
     }
     stats.monitor_script_calls(script_calls, wall_us);
-}
-
-/// Returns the indexes of the arguments that are user names and passwords.
-fn credentials(args: &[Bytes]) -> Option<Range<usize>> {
-    match table::find(&args[0])?.kind {
-        Kind::Connection(Connection::Auth) => Some(1..args.len()),
-        Kind::Connection(Connection::Hello) => {
-            let option = args.iter().skip(2).position(|option| is(option, "AUTH"))?;
-            Some(option + 3..option + 5)
-        }
-        _ => None,
-    }
 }

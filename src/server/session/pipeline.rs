@@ -3,7 +3,7 @@
 use bytes::{Bytes, BytesMut};
 use resp::Reply;
 
-use super::context::Wait;
+use super::context::{Context, Wait};
 use super::transaction::layout::Layout;
 use crate::command::admission::Admitted;
 use crate::command::batch::{self, Watch};
@@ -12,6 +12,8 @@ use crate::command::size_estimate::ENTRY_ESTIMATE_MAX;
 use crate::node::{TrackingClient, TrackingClients};
 use crate::server::ClientSubmission;
 use crate::server::blocking::phases::Access;
+use crate::server::parameters::NewSettings;
+use crate::server::users::logged_name;
 
 /// A batch of writes is submitted to the log once it has this many bytes. Its last command may take
 /// it over the limit.
@@ -62,6 +64,8 @@ pub struct Pipeline {
     pending: Vec<Pending>,
     /// Whether the batch may add or remove elements of keys that other clients are blocked on.
     access: Option<Access>,
+    /// The settings of this node that change if the last item of the batch succeeds.
+    settings: NewSettings,
     in_flight: Option<ClientSubmission>,
 }
 
@@ -125,9 +129,15 @@ impl Pipeline {
 
     /// Adds a write command to the batch. `seed` is the random seed, if the command runs a script.
     /// `estimate` is the estimated size of the command's result in bytes.
-    pub fn push_command(&mut self, db: u8, call: Admitted, seed: Option<u64>, estimate: usize) {
-        self.begin_item(call.spec().level(call.args()), seed, estimate);
-        batch::encode_command(&mut self.items, db, call.args());
+    pub fn push_command(
+        &mut self,
+        cx: Context,
+        call: Admitted,
+        seed: Option<u64>,
+        estimate: usize,
+    ) {
+        self.begin_item(cx, call.spec().level(call.args()), seed, estimate);
+        batch::encode_command(&mut self.items, cx.client.db(), call.args());
         self.largest = self.largest.max(estimate).max(command_bytes(call.args()));
         self.pending.push(Pending::Command(call.stats_index()));
     }
@@ -136,20 +146,37 @@ impl Pipeline {
     /// each with its database.
     pub fn push_transaction<'a>(
         &mut self,
+        cx: Context,
         exec: Admitted,
         item: TransactionItem,
         calls: impl ExactSizeIterator<Item = (u8, &'a [Bytes])>,
         layout: Layout,
     ) {
-        self.begin_item(item.level, item.seed, item.estimate);
+        self.begin_item(cx, item.level, item.seed, item.estimate);
         batch::encode_transaction(&mut self.items, item.watches, calls);
         self.pending.push(Pending::Transaction(layout, exec.stats_index()));
     }
 
-    fn begin_item(&mut self, level: u8, seed: Option<u64>, estimate: usize) {
+    /// Sets the settings of this node that change if the last item of the batch succeeds. The caller
+    /// must end the batch.
+    pub fn change_on_success(&mut self, settings: NewSettings) {
+        self.settings = settings;
+    }
+
+    /// Takes the settings that [`Pipeline::change_on_success`] has set.
+    pub fn take_settings(&mut self) -> NewSettings {
+        std::mem::take(&mut self.settings)
+    }
+
+    fn begin_item(&mut self, cx: Context, level: u8, seed: Option<u64>, estimate: usize) {
         batch::encode_level(&mut self.items, level);
         if let Some(seed) = seed {
             batch::encode_seed(&mut self.items, seed);
+        }
+        let user = cx.rights.user();
+        let user = user.as_ref().expect("writes are admitted only after a login");
+        if let Some(name) = logged_name(user, &cx) {
+            batch::encode_user(&mut self.items, name);
         }
         self.count += 1;
         self.estimate += estimate;

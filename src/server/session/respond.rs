@@ -4,9 +4,11 @@
 use bytes::{Bytes, BytesMut};
 use resp::Reply;
 
-use super::context::{Context, Handled, Response, Wait, refusal_reply};
+use super::commands::admin;
+use super::context::{Context, Handled, Response, Wait, log_failure, refusal_reply};
 use super::parked::counted::{CountProgress, IncompleteReply};
 use super::pipeline::Pending;
+use super::rights::Rights;
 use super::state::SessionState;
 use super::transaction::layout::Layout;
 use crate::command::batch::{Item, Items};
@@ -16,6 +18,7 @@ use crate::planted::{Bug, plants};
 use crate::server::blocking::queues::Found;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::clients::state::ClientState;
+use crate::server::statistics::acl_log::Denied;
 use crate::server::statistics::monitors::Monitor;
 use crate::server::{ClientRefusal, ClientSubmission, Shared};
 
@@ -23,6 +26,7 @@ use crate::server::{ClientRefusal, ClientSubmission, Shared};
 pub struct Responder<'a> {
     pub shared: &'a Shared,
     pub client: &'a ClientState,
+    pub rights: &'a Rights,
     pub state: &'a mut SessionState,
     pub out: &'a mut BytesMut,
 }
@@ -70,13 +74,15 @@ impl Responder<'_> {
     /// still waiting for a write to be applied.
     pub fn deliver(&mut self) {
         let SessionState { publisher, parking, .. } = &*self.state;
-        if publisher.is_idle() && !parking.owes_reply(&self.shared.blocked) {
-            for message in self.client.mailbox().take() {
-                self.send(&message);
-            }
-        }
-        for line in self.state.monitor.as_ref().map(Monitor::take).into_iter().flatten() {
-            self.send(&line);
+        let may_push = publisher.is_idle() && !parking.owes_reply(&self.shared.blocked);
+        let messages = may_push.then(|| self.client.mailbox().take());
+        let lines = self.state.monitor.as_ref().map(Monitor::take);
+        // The rights are checked after the messages are taken, so that no message that followed a
+        // revocation is sent.
+        self.rights.renew(self.shared, self.client, None);
+        if !self.client.is_killed() {
+            messages.into_iter().flatten().for_each(|message| self.send(&message));
+            lines.into_iter().flatten().for_each(|line| self.send(&line));
         }
     }
 
@@ -115,6 +121,7 @@ impl Responder<'_> {
     pub fn complete(&mut self, outcome: Result<SubmissionReplies, ClientRefusal>) {
         let (submission, pending) = self.state.pipeline.complete();
         self.state.deletion_slots.release();
+        let settings = self.state.pipeline.take_settings();
         let (shared, client, accounting) = (self.shared, self.client, &mut self.state.accounting);
         match outcome {
             Ok(answers) => {
@@ -127,6 +134,11 @@ impl Responder<'_> {
                     Ok(&answers.replies),
                     &submission,
                 );
+                let has_failed =
+                    |reply: &Reply| matches!(reply, Reply::Error(_) | Reply::NullArray);
+                if !settings.is_empty() && !answers.replies.last().is_some_and(has_failed) {
+                    admin::change_settings(shared, settings);
+                }
                 self.send_replies(pending, answers);
             }
             Err(refusal) => {
@@ -139,7 +151,10 @@ impl Responder<'_> {
     }
 
     fn send_replies(&mut self, mut pending: Vec<Pending>, answers: SubmissionReplies) {
-        let SubmissionReplies { replies, pending_counts, time_ms, .. } = answers;
+        let SubmissionReplies { replies, pending_counts, time_ms, denials } = answers;
+        for denied in denials {
+            log_failure(self.shared, self.client, Denied::command(denied.context, &denied.denial));
+        }
         let mut pending_counts = pending_counts.into_iter().peekable();
         let mut replies = replies.into_iter().enumerate();
         for next in pending.drain(..) {
@@ -174,6 +189,8 @@ impl Responder<'_> {
         let changes_subscriptions = layout.changes_subscriptions();
         let reply = layout.finish(self.shared, self.client, reply);
         if changes_subscriptions {
+            // The user may have lost a channel since EXEC was checked.
+            self.rights.invalidate();
             // Deliver pending messages first, because a message must not arrive after the reply to
             // its UNSUBSCRIBE.
             self.deliver();

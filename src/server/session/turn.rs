@@ -46,7 +46,10 @@ pub fn run(cx: Context, mut responder: Responder, requests: &mut VecDeque<Reques
     assert!(!is_in_flight, "client {} has a submission in flight", cx.client.id());
     let queued_before = requests.len();
     responder.state.accounting.begin_turn();
+    cx.rights.confirm(cx.shared, cx.client, cx.backend);
     let step = handle_requests(cx, &mut responder, requests);
+    // The last request may have logged in, or subscribed just as its channel was revoked.
+    cx.renew_rights();
     let state = responder.state;
     state.reader.end_turn(cx.shared.stats.counters());
     state.accounting.end_turn(cx);
@@ -82,6 +85,10 @@ fn handle_requests(
     let began_us = if requests.len() > 1 { cx.now_us() } else { u64::MAX };
     while let Some(request) = requests.front() {
         let state = &mut *responder.state;
+        if cx.renew_rights() && cx.client.is_killed() {
+            requests.clear();
+            return if state.pipeline.has_items() { submit(cx, state) } else { Step::Close };
+        }
         state.reply_mode.begin_request();
         state.accounting.begin_request();
         state.reader.begin_request();

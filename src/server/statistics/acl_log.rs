@@ -1,4 +1,4 @@
-//! ACL LOG: the most recent failed authentication attempts.
+//! ACL LOG: the most recent failed logins and denied commands, and their totals for INFO.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -7,23 +7,42 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use resp::Reply;
 
+use crate::command::acl::{Denial, DenialReason};
+use crate::command::users::DeniedIn;
+
 /// Identical failures within this time are grouped into one entry.
 const GROUPED_WITHIN_MS: u64 = 60_000;
 /// The number of recent entries that are searched for an identical failure.
 const SEARCHED_ENTRIES_MAX: usize = 10;
-/// A longer user name is truncated to this many bytes.
-const USER_BYTES_MAX: usize = 1024;
+/// A longer name of a user, key or channel is truncated to this many bytes.
+const NAME_BYTES_MAX: usize = 1024;
 
-/// One failed authentication attempt.
-#[derive(Debug)]
+/// A failed login or a denied command. Equal values are grouped.
+#[derive(Debug, PartialEq, Eq)]
 pub(in crate::server) struct Denied {
-    /// Where the attempt was made, as ACL LOG shows it: `toplevel` or `multi`.
-    pub context: &'static str,
-    /// The command's name, as the client sent it.
-    pub command: String,
-    pub user: Vec<u8>,
-    /// The client's line in CLIENT LIST.
-    pub client: String,
+    /// What the user lacks; `None` for a failed login.
+    reason: Option<DenialReason>,
+    place: DeniedIn,
+    /// The command, key or channel.
+    object: Bytes,
+    user: Bytes,
+}
+
+impl Denied {
+    /// Describes a failed login. `command` is AUTH or HELLO, as the client sent it.
+    pub fn login(place: DeniedIn, command: &[u8], user: &[u8]) -> Denied {
+        Denied { reason: None, place, object: truncated(command), user: truncated(user) }
+    }
+
+    /// Describes a command that the user's rules do not allow.
+    pub fn command(place: DeniedIn, denial: &Denial) -> Denied {
+        let (object, user) = (truncated(&denial.object), truncated(&denial.user));
+        Denied { reason: Some(denial.reason), place, object, user }
+    }
+}
+
+fn truncated(name: &[u8]) -> Bytes {
+    Bytes::copy_from_slice(&name[..name.len().min(NAME_BYTES_MAX)])
 }
 
 #[derive(Debug)]
@@ -31,6 +50,8 @@ struct Entry {
     id: i64,
     count: i64,
     denied: Denied,
+    /// The line in CLIENT LIST of the client that failed last.
+    client: String,
     /// When the entry was created, in ms since the epoch. `updated_ms` has the same unit.
     created_ms: u64,
     updated_ms: u64,
@@ -41,26 +62,29 @@ struct Entry {
 pub(in crate::server) struct AclLog {
     entries: Mutex<VecDeque<Entry>>,
     next_id: AtomicU64,
-    denied: AtomicU64,
+    /// The number of failures, indexed by [`total_index`].
+    totals: [AtomicU64; 4],
+}
+
+fn total_index(reason: Option<DenialReason>) -> usize {
+    reason.map_or(0, |reason| 1 + reason as usize)
 }
 
 impl AclLog {
-    /// Records a failure, and keeps at most `entries_max` entries.
-    pub fn add(&self, mut denied: Denied, now_ms: u64, entries_max: usize) {
-        self.denied.fetch_add(1, Ordering::Relaxed);
-        denied.user.truncate(USER_BYTES_MAX);
+    /// Records a failure, and keeps at most `entries_max` entries. `client` is the client's line in
+    /// CLIENT LIST.
+    pub fn add(&self, denied: Denied, client: String, now_ms: u64, entries_max: usize) {
+        self.totals[total_index(denied.reason)].fetch_add(1, Ordering::Relaxed);
         let mut entries = self.entries.lock();
         let is_equal = |entry: &Entry| {
-            (entry.denied.context, &entry.denied.command, &entry.denied.user)
-                == (denied.context, &denied.command, &denied.user)
-                && now_ms.abs_diff(entry.updated_ms) <= GROUPED_WITHIN_MS
+            entry.denied == denied && now_ms.abs_diff(entry.updated_ms) <= GROUPED_WITHIN_MS
         };
         let equal = entries.iter().take(SEARCHED_ENTRIES_MAX).position(is_equal);
         let entry = match equal.and_then(|at| entries.remove(at)) {
-            Some(entry) => Entry { count: entry.count + 1, denied, updated_ms: now_ms, ..entry },
+            Some(entry) => Entry { count: entry.count + 1, client, updated_ms: now_ms, ..entry },
             None => {
                 let id = self.next_id.fetch_add(1, Ordering::Relaxed) as i64;
-                Entry { id, count: 1, denied, created_ms: now_ms, updated_ms: now_ms }
+                Entry { id, count: 1, denied, client, created_ms: now_ms, updated_ms: now_ms }
             }
         };
         entries.push_front(entry);
@@ -72,30 +96,30 @@ impl AclLog {
         self.entries.lock().clear();
     }
 
-    /// Returns the number of failed authentication attempts.
-    pub fn denied(&self) -> u64 {
-        self.denied.load(Ordering::Relaxed)
+    /// Returns the number of commands that were denied for this reason, or for `None` the number of
+    /// failed logins.
+    pub fn total(&self, reason: Option<DenialReason>) -> u64 {
+        self.totals[total_index(reason)].load(Ordering::Relaxed)
     }
 
-    /// Resets the number of failed authentication attempts.
-    pub fn reset_count(&self) {
-        self.denied.store(0, Ordering::Relaxed);
+    /// Resets the totals.
+    pub fn reset_totals(&self) {
+        self.totals.iter().for_each(|total| total.store(0, Ordering::Relaxed));
     }
 
     /// Returns the reply to ACL LOG with the first `count` entries.
     pub fn reply(&self, count: usize, now_ms: u64) -> Reply {
-        let text = |text: &str| Reply::Bulk(Bytes::copy_from_slice(text.as_bytes()));
         let describe = |entry: &Entry| {
             let Entry { denied, .. } = entry;
             let age_s = now_ms.saturating_sub(entry.updated_ms) as f64 / 1000.0;
             let pairs = [
                 ("count", Reply::Integer(entry.count)),
-                ("reason", Reply::bulk("auth")),
-                ("context", Reply::bulk(denied.context)),
-                ("object", text(&denied.command)),
-                ("username", Reply::Bulk(Bytes::copy_from_slice(&denied.user))),
+                ("reason", Reply::bulk(denied.reason.map_or("auth", DenialReason::name))),
+                ("context", Reply::bulk(denied.place.name())),
+                ("object", Reply::Bulk(denied.object.clone())),
+                ("username", Reply::Bulk(denied.user.clone())),
                 ("age-seconds", Reply::Double(age_s)),
-                ("client-info", text(denied.client.trim_end())),
+                ("client-info", Reply::bulk(entry.client.trim_end().to_owned())),
                 ("entry-id", Reply::Integer(entry.id)),
                 ("timestamp-created", Reply::Integer(entry.created_ms as i64)),
                 ("timestamp-last-updated", Reply::Integer(entry.updated_ms as i64)),

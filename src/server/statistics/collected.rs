@@ -76,7 +76,7 @@ impl Statistics {
 
     /// Implements CONFIG RESETSTAT.
     pub(in crate::server) fn reset(&self) {
-        self.acl_log.reset_count();
+        self.acl_log.reset_totals();
         self.counters.reset();
         self.connections.store(0, Ordering::Relaxed);
         self.commands.store(0, Ordering::Relaxed);
@@ -89,7 +89,7 @@ impl Statistics {
         wall_us: impl Fn() -> u64,
     ) {
         for (db, args) in calls {
-            self.monitors.tell(monitors::line(wall_us(), db, "lua", &args, |_| false));
+            self.monitors.tell(monitors::line(wall_us(), db, "lua", &args));
         }
     }
 }

@@ -118,23 +118,13 @@ impl Drop for Monitor {
     }
 }
 
-/// Formats a command as Redis does: time, database, client address and quoted arguments. Arguments
-/// for whose index `hidden` returns true are redacted.
-pub(in crate::server) fn line(
-    at_us: u64,
-    db: u8,
-    address: &str,
-    args: &[Bytes],
-    hidden: impl Fn(usize) -> bool,
-) -> Bytes {
+/// Formats a command as Redis does: time, database, client address and quoted arguments.
+pub(in crate::server) fn line(at_us: u64, db: u8, address: &str, args: &[Bytes]) -> Bytes {
     let (s, us) = (at_us / 1_000_000, at_us % 1_000_000);
     let mut line = format!("{s}.{us:06} [{db} {address}]").into_bytes();
-    for (index, arg) in args.iter().enumerate() {
+    for arg in args {
         line.extend_from_slice(b" \"");
-        match hidden(index) {
-            true => line.extend_from_slice(b"(redacted)"),
-            false => escape(arg, &mut line),
-        }
+        escape(arg, &mut line);
         line.push(b'"');
     }
     line.into()
@@ -169,7 +159,7 @@ mod tests {
     #[test]
     fn a_line_has_the_format_of_redis() {
         let args = words(&[b"set", b"a \"b\"\\", b"\n\r\t\x07\x08\x00\xff~"]);
-        let line = line(1_339_518_083_107_412, 3, "127.0.0.1:60866", &args, |_| false);
+        let line = line(1_339_518_083_107_412, 3, "127.0.0.1:60866", &args);
         let expected =
             r#"1339518083.107412 [3 127.0.0.1:60866] "set" "a \"b\"\\" "\n\r\t\a\b\x00\xff~""#;
         assert_eq!(String::from_utf8_lossy(&line), expected);

@@ -138,9 +138,6 @@ const STATS: &[Field] = &[
     ("eventloop_duration_cmd_sum", "0"),
     ("instantaneous_eventloop_cycles_per_sec", "0"),
     ("instantaneous_eventloop_duration_usec", "0"),
-    ("acl_access_denied_cmd", "0"),
-    ("acl_access_denied_key", "0"),
-    ("acl_access_denied_channel", "0"),
 ];
 
 const CPU: &[Field] = &[

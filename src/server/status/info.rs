@@ -7,6 +7,7 @@ use std::fmt::Display;
 use bytes::Bytes;
 
 use super::{absent_fields, info_fields};
+use crate::command::acl::DenialReason;
 use crate::command::parse::is;
 use crate::keyspace::{DATABASES, Meta, mean_ttl_ms, script_count};
 use crate::server::clients::mailbox::Kind;
@@ -277,7 +278,11 @@ fn stats(facts: &Facts, add: Add) {
     add("tracking_total_keys", &tracked.keys);
     add("tracking_total_items", &tracked.items);
     add("tracking_total_prefixes", &tracked.prefixes);
-    add("acl_access_denied_auth", &shared.stats.acl_log().denied());
+    let acl_log = shared.stats.acl_log();
+    add("acl_access_denied_auth", &acl_log.total(None));
+    add("acl_access_denied_cmd", &acl_log.total(Some(DenialReason::Command)));
+    add("acl_access_denied_key", &acl_log.total(Some(DenialReason::Key)));
+    add("acl_access_denied_channel", &acl_log.total(Some(DenialReason::Channel)));
     add("total_error_replies", &counters.errors_total());
     add("total_reads_processed", &reads);
     add("total_writes_processed", &writes);

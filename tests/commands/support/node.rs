@@ -7,7 +7,7 @@ use arakoon::keyspace::{
     CLUSTER_VERSION, Changed, ClusterRecord, EventClasses, Identity, Published, ReadyKey,
     ScriptLimits,
 };
-use arakoon::node::{SubmissionReplies, TrackingClients};
+use arakoon::node::{AppliedUsers, SubmissionReplies, TrackingClients};
 use arakoon::server::{
     Backend, ClientRefusal, ClientSubmission, FailoverRefused, FailoverRequest, NodeInfo, NodeRole,
     PeerInfo, Synced, Target,
@@ -59,6 +59,8 @@ pub struct Node {
     pub published: Vec<Published>,
     /// The enabled classes of keyspace notifications.
     pub events: EventClasses,
+    /// The users after each entry that may have changed them, until the test takes them.
+    pub users: Vec<AppliedUsers>,
     pub changed: Vec<(Changed, TrackingClients)>,
 }
 
@@ -263,6 +265,11 @@ impl OneNode {
         node.swapped |= effects.swapped;
         node.published.extend(effects.published);
         node.events = effects.events;
+        node.users.extend(effects.users.map(|table| AppliedUsers {
+            table,
+            is_complete: true,
+            index,
+        }));
         node.changed.push((effects.changed, submission.tracking_clients));
         let time_ms = effects.stamp_ms;
         Ok(SubmissionReplies {

@@ -6,6 +6,7 @@ use resp::Reply;
 
 use super::help::{self, help, subcommand_syntax};
 use crate::command::parse::{SYNTAX, integer, integer_argument, is};
+use crate::server::parameters::NewSettings;
 use crate::server::session::context::Context;
 use crate::server::statistics::counters::Counters;
 use crate::server::statistics::slowlog::Slowlog;
@@ -16,10 +17,9 @@ pub fn config(shared: &Shared, backend: &dyn Backend, args: &[Bytes]) -> Result<
     let (subcommand, rest) = (&args[1], &args[2..]);
     let (parameters, registry) = (&shared.parameters, shared.clients.registry());
     if is(subcommand, "GET") {
-        Ok(parameters.get(rest, &backend.info(), registry))
+        Ok(parameters.get(rest, &backend.info(), registry, &shared.users))
     } else if is(subcommand, "SET") {
-        parameters.set(rest, &backend.info(), registry)?;
-        shared.stats.slowlog().truncate(parameters.slowlog_entries_max());
+        change_settings(shared, parameters.validate(rest, &backend.info(), registry)?);
         Ok(Reply::OK)
     } else if is(subcommand, "RESETSTAT") {
         shared.stats.reset();
@@ -30,6 +30,12 @@ pub fn config(shared: &Shared, backend: &dyn Backend, args: &[Bytes]) -> Result<
     } else {
         Ok(help(help::CONFIG))
     }
+}
+
+/// Changes settings of this node.
+pub fn change_settings(shared: &Shared, settings: NewSettings) {
+    shared.parameters.set(settings, shared.clients.registry());
+    shared.stats.slowlog().truncate(shared.parameters.slowlog_entries_max());
 }
 
 pub fn bgsave(cx: Context, options: &[Bytes]) -> Result<Reply, Reply> {

@@ -5,6 +5,7 @@ use resp::Reply;
 
 use super::help::{self, help};
 use crate::command::parse::{SYNTAX, integer, integer_argument, is};
+use crate::command::users::UserTable;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::clients::Clients;
 use crate::server::clients::pause::Paused;
@@ -29,7 +30,7 @@ pub fn run(cx: Context, tracking: &mut ClientTracking, args: &[Bytes]) -> Result
         "setinfo" => set_info(own, &rest[0], &rest[1]),
         "info" => Ok(Reply::Verbatim(*b"txt", own.list_line(Some("client|info")).into())),
         "list" => list(clients, own, rest),
-        "kill" => kill(clients, own, rest),
+        "kill" => kill(cx, rest),
         "no-evict" => switch(own, ClientFlag::NoEvict, &rest[0]),
         "no-touch" => switch(own, ClientFlag::NoTouch, &rest[0]),
         "unblock" => unblock(clients, rest),
@@ -76,7 +77,8 @@ fn list(clients: &Clients, own: &ClientState, options: &[Bytes]) -> Result<Reply
     Ok(Reply::Verbatim(*b"txt", lines.collect::<String>().into()))
 }
 
-fn kill(clients: &Clients, own: &ClientState, options: &[Bytes]) -> Result<Reply, Reply> {
+fn kill(cx: Context, options: &[Bytes]) -> Result<Reply, Reply> {
+    let (clients, own) = (&cx.shared.clients, cx.client);
     // The count of killed clients leaves out those that an earlier command has already killed.
     let kill_matching = |matches: &dyn Fn(&ClientState) -> bool| {
         clients.all().iter().filter(|client| matches(client) && client.kill(own.id())).count()
@@ -87,7 +89,7 @@ fn kill(clients: &Clients, own: &ClientState, options: &[Bytes]) -> Result<Reply
             _ => Ok(Reply::OK),
         };
     }
-    let filter = KillFilter::parse(options)?;
+    let filter = KillFilter::parse(options, &cx.shared.users.current().table)?;
     Ok(Reply::Integer(kill_matching(&|client| filter.matches(client, own.id())) as i64))
 }
 
@@ -152,13 +154,14 @@ struct KillFilter<'a> {
     id: Option<i64>,
     address: Option<&'a [u8]>,
     local_address: Option<&'a [u8]>,
+    user: Option<&'a [u8]>,
     kind: Option<ClientKind>,
     age_s_min: Option<u64>,
     includes_own: bool,
 }
 
 impl<'a> KillFilter<'a> {
-    fn parse(options: &'a [Bytes]) -> Result<KillFilter<'a>, Reply> {
+    fn parse(options: &'a [Bytes], users: &UserTable) -> Result<KillFilter<'a>, Reply> {
         let mut wanted = KillFilter::default();
         for pair in options.chunks(2) {
             let [option, value] = pair else { return Err(SYNTAX) };
@@ -179,10 +182,11 @@ impl<'a> KillFilter<'a> {
             } else if is(option, "LADDR") {
                 wanted.local_address = Some(value);
             } else if is(option, "USER") {
-                if value != "default" {
+                if users.get(value).is_none() {
                     let user = String::from_utf8_lossy(value);
                     return Err(Reply::error(format!("ERR No such user '{user}'")));
                 }
+                wanted.user = Some(value);
             } else if is(option, "SKIPME") && (is(value, "YES") || is(value, "NO")) {
                 wanted.includes_own = is(value, "NO");
             } else {
@@ -198,6 +202,7 @@ impl<'a> KillFilter<'a> {
             && self.id.is_none_or(|wanted| u64::try_from(wanted) == Ok(id))
             && self.address.is_none_or(|wanted| wanted == client.address().as_bytes())
             && self.local_address.is_none_or(|wanted| wanted == client.local_address().as_bytes())
+            && self.user.is_none_or(|wanted| client.login().name() == wanted)
             && self.age_s_min.is_none_or(|wanted| client.age_s() >= wanted)
             && (self.includes_own || id != own)
     }

@@ -1,8 +1,9 @@
 //! The commands that a session handles on its own node, without the log.
 
-mod acl;
-mod admin;
+pub mod acl;
+pub mod admin;
 mod arakoon;
+mod auth;
 mod client;
 pub mod cluster;
 pub mod debug;
@@ -10,6 +11,7 @@ mod failover;
 mod help;
 mod memory;
 pub mod subscribe;
+pub mod user_changes;
 
 use bytes::Bytes;
 use resp::{Protocol, Reply};
@@ -21,26 +23,32 @@ use crate::command::admission::{Action, Admitted};
 use crate::command::connection::{Connection, Server};
 use crate::command::describe;
 use crate::command::parse::{integer, is, parse_db, wrong_arity};
+use crate::command::users::{Change, DeniedIn};
 use crate::keyspace::CLUSTER_VERSION;
 use crate::server::clients::state::ClientFlag;
 use crate::server::discovery::replication;
+use crate::server::secrets::REDACTED;
 use crate::server::status::hello;
 use crate::server::status::info::{self, Databases};
 use crate::server::{ClientRefusal, NodeInfo};
 
 /// Runs a command that needs no log entry, and returns its single reply without waiting. EXEC also
 /// uses this function. A command that normally waits or replies several times therefore behaves
-/// here as it does inside a transaction.
-pub fn reply(cx: Context, tracking: &mut ClientTracking, call: Admitted) -> Reply {
+/// here as it does inside a transaction. `place` is what ACL LOG shows for a failed login.
+pub fn reply(cx: Context, tracking: &mut ClientTracking, place: DeniedIn, call: Admitted) -> Reply {
     let Action::Connection(command) = call.action() else {
         unreachable!("{} is not a session command", call.spec().name)
     };
+    // A change of users gets here only if the cluster had no users when it arrived or was queued.
+    if Change::of(&call).is_some_and(|it| !it.is_idle(call, &cx.shared.users.current().table)) {
+        return Reply::error("TRYAGAIN users were created meanwhile; nothing was done");
+    }
     let (args, backend) = (call.args(), cx.backend);
     let result = match command {
         Connection::Ping => Ok(ping(&args[1..], cx.client.is_resp2_subscriber())),
         Connection::Echo => Ok(Reply::Bulk(args[1].clone())),
-        Connection::Hello => hello(cx, args),
-        Connection::Auth => acl::auth(cx, args),
+        Connection::Hello => hello(cx, place, args),
+        Connection::Auth => auth::auth(cx, place, args),
         // SELECT works without a master too. Otherwise a client that ignores the error would later
         // use the wrong database.
         Connection::Select => parse_db(&args[1]).map(|db| {
@@ -104,7 +112,7 @@ pub fn reply(cx: Context, tracking: &mut ClientTracking, call: Admitted) -> Repl
 
 fn server_command(cx: Context, command: Server, args: &[Bytes]) -> Result<Reply, Reply> {
     match command {
-        Server::Acl => acl::acl(cx.shared, args),
+        Server::Acl => acl::acl(cx.shared, cx.client, args),
         Server::BgRewriteAof => {
             admin::start_snapshot(cx, "Background append only file rewriting started")
         }
@@ -144,7 +152,7 @@ pub fn time(now_ms: u64) -> Reply {
     Reply::Array(parts.map(|part| Reply::bulk(part.to_string())).to_vec())
 }
 
-fn hello(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
+fn hello(cx: Context, place: DeniedIn, args: &[Bytes]) -> Result<Reply, Reply> {
     let protocol = match args.get(1).map(|version| integer(version)) {
         None => cx.client.protocol(),
         Some(Some(2)) => Protocol::Resp2,
@@ -154,12 +162,12 @@ fn hello(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
             return Err(Reply::error("ERR Protocol version is not an integer or out of range"));
         }
     };
-    let mut name = None;
+    let (mut name, mut verified) = (None, None);
     let mut options = args.get(2..).unwrap_or_default();
     while let [option, rest @ ..] = options {
         options = match rest {
-            [user, _password, rest @ ..] if is(option, "AUTH") => {
-                acl::check_user(cx, &args[0], user)?;
+            [user, password, rest @ ..] if is(option, "AUTH") => {
+                verified = Some(auth::verify(cx, place, &args[0], user, password)?);
                 rest
             }
             [value, rest @ ..] if is(option, "SETNAME") => {
@@ -167,10 +175,24 @@ fn hello(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
                 rest
             }
             _ => {
-                let option = String::from_utf8_lossy(option);
+                // A stray word after AUTH may be the rest of the password.
+                let is_secret = verified.is_some() && !is(option, "SETNAME") && !is(option, "AUTH");
+                let option =
+                    if is_secret { REDACTED.into() } else { String::from_utf8_lossy(option) };
                 return Err(Reply::error(format!("ERR Syntax error in HELLO option '{option}'")));
             }
         };
+    }
+    match verified {
+        Some(verified) => verified.log_in(cx),
+        None if cx.rights.user().is_some() => (),
+        None => {
+            return Err(Reply::error(
+                "NOAUTH HELLO must be called with the client already authenticated, otherwise the \
+                 HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client \
+                 and select the RESP protocol version at the same time",
+            ));
+        }
     }
     cx.client.set(ClientFlag::Resp3, protocol == Protocol::Resp3);
     if let Some(name) = name {

@@ -7,6 +7,7 @@ use super::reader::{NoResult, Observed};
 use super::{DataContext, scripts};
 use crate::command::admission::Admitted;
 use crate::command::outcome::{Failure, settle, within_quota};
+use crate::command::users::Caller;
 use crate::keyspace::View;
 use crate::server::session::context::Handled;
 use crate::store::StoreError;
@@ -47,16 +48,23 @@ pub fn reply(data: &mut DataContext, call: Admitted) -> Result<Option<Reply>, No
     }
     let (cx, seed) = (data.cx, data.reader.seed());
     let (mut published, script_reads) = (Vec::new(), data.tracking.script_reads(cx));
+    let (mut denials, caller) = (Vec::new(), cx.caller(call.spec()));
     let reply = data.reader.view(cx, &mut |rows, now_ms, budget| {
         let view = View::open(rows, cx.client.db(), now_ms, seed)?.with_quota(budget);
+        let view = view.with_caller(caller.as_ref().map(Caller::as_any));
         let _running = scripts::register_running(cx, call, &view, budget);
-        let reply = on_view(call, &view)?;
+        let reply = on_view(call, &view);
+        denials = caller.as_ref().map(Caller::take_denials).unwrap_or_default();
+        let reply = reply?;
         script_reads.iter().for_each(|reads| reads.track(&view, budget));
         published = view.take_published();
         Ok((reply, Observed::of(&view)))
     })?;
     // If the dry run produced no reply, the script runs again as a log entry, and its pub/sub
-    // messages are published then.
+    // messages are published and its denials are logged then.
+    if reply.is_some() {
+        cx.log_script_denials(denials);
+    }
     if reply.is_some() && !published.is_empty() {
         // A READONLY client may be running the script on a replica, but only the master may
         // publish.

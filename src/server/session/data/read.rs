@@ -6,6 +6,7 @@ use super::{DataContext, scan, scripts};
 use crate::command::admission::Admitted;
 use crate::command::outcome::Read;
 use crate::command::spec::{Behaviour, Group};
+use crate::command::users::Caller;
 use crate::keyspace::View;
 use crate::planted::{Bug, panic_if_planted, plants};
 use crate::server::session::context::{Handled, Lookahead};
@@ -44,16 +45,18 @@ pub fn run(
         data.reader.ahead.may_begin() && !data.tracking.is_on() && !data.reader.is_retrying();
     let run = lookahead.filter(|it| may_read_ahead && it.has_more()).and_then(Run::of);
     let (db, seed) = (cx.client.db(), data.reader.seed());
-    let mut lookups = (0, 0);
+    let (mut lookups, mut denials, caller) = ((0, 0), Vec::new(), cx.caller(spec));
     let mut ahead = std::mem::take(&mut data.reader.ahead);
     let result = data.reader.view(cx, &mut |rows, now_ms, budget| {
         let view = View::open(rows, db, now_ms, seed)?.until(cx.client.kill_flag());
-        let view = view.with_quota(budget);
+        let view = view.with_quota(budget).with_caller(caller.as_ref().map(Caller::as_any));
         if let Some(run) = &run {
             run.prefetch_rows(&view);
         }
         let _running = scripts::register_running(cx, call, &view, budget);
-        let reply = read(&view, args)?;
+        let reply = read(&view, args);
+        denials = caller.as_ref().map(Caller::take_denials).unwrap_or_default();
+        let reply = reply?;
         panic_if_planted(args);
         script_reads.iter().for_each(|reads| reads.track(&view, budget));
         lookups = view.hits_and_misses();
@@ -71,6 +74,7 @@ pub fn run(
         Ok(reply) => reply,
         Err(no_result) => return no_result.handle(cx, call.first_key()),
     };
+    cx.log_script_denials(denials);
     data.reader.ahead = ahead;
     data.reader.count_lookups(lookups);
     data.tracking.end_command();

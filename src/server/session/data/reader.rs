@@ -11,6 +11,7 @@
 //! other client.
 
 use std::borrow::Cow;
+use std::time::Duration;
 
 use resp::Reply;
 
@@ -233,6 +234,11 @@ impl Reader {
             self.retry = retry;
         }
         let (value, observed, view_index) = result?;
+        // The view may hold writes that were made after the user lost the right to read them, so
+        // the request must be checked again.
+        if cx.rights.have_changed(cx.shared) {
+            return Err(NoResult::Retry(Wait::Park(None, Some(Duration::ZERO))));
+        }
 
         let may_be_stale = cx.is_read_only() && !observed.write;
         let serves = if may_be_stale { cx.backend.follows() } else { cx.backend.lease(view_index) };

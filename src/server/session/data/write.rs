@@ -69,7 +69,7 @@ pub fn run(data: &mut DataContext, call: Admitted, check: Check) -> Handled {
     if spec.is_bounded(args) {
         estimate = estimate.max(largest);
     }
-    data.pipeline.push_command(cx.client.db(), call, seed, estimate);
+    data.pipeline.push_command(cx, call, seed, estimate);
     data.tracking.track_in_log();
     Ok(Response::Batched { is_last: spec.does(Behaviour::RepliesLater) })
 }

@@ -3,6 +3,9 @@
 //!
 //! When an element becomes available for a blocked write, such as BLPOP, the wait queues propose
 //! that command to the log. A blocked read, such as XREAD, is woken and reads again.
+//!
+//! A change of the user's rules wakes the client, which gets NOPERM if it has lost its right. The
+//! proposed command names the user too, so it pops nothing even if the element arrives first.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -60,6 +63,15 @@ pub fn run(data: &mut DataContext, parking: &mut Parking, call: Admitted) -> Han
     }
 }
 
+/// Ends a blocked command with `error`, because its user may no longer run it. If the command has
+/// been proposed already, its real result is used instead.
+pub fn revoke(cx: Context, parking: &Parking, error: Reply) -> Handled {
+    match &parking.parked {
+        Some(Parked::Blocked(blocked)) => blocked.give_up(cx, error, None),
+        _ => Ok(error.into()),
+    }
+}
+
 impl BlockedCall {
     fn enqueue(data: &DataContext, call: Admitted) -> Result<BlockedCall, Reply> {
         let (cx, spec) = (data.cx, call.spec());
@@ -73,7 +85,14 @@ impl BlockedCall {
         let until_us =
             (timeout_ms > 0).then(|| cx.now_us().saturating_add(timeout_ms.saturating_mul(1000)));
         let client = (cx.client.connection().cloned(), data.tracking.tracking_client(cx.client));
-        let id = cx.shared.blocked.enter(client, cx.client.db(), call, (waits.keys, waits.sharing));
+        let user = cx.rights.user().as_ref().expect("the command was admitted").name().clone();
+        let id = cx.shared.blocked.enter(
+            client,
+            user,
+            cx.client.db(),
+            call,
+            (waits.keys, waits.sharing),
+        );
         Ok(BlockedCall { id, until_us, found_empty: false, rounds: 0, repeated_args: None })
     }
 

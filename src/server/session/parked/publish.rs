@@ -38,9 +38,6 @@ impl Publisher {
     /// results are visible to any subscriber that receives the message.
     pub fn publish(&mut self, cx: Context, call: Admitted, lookahead: Lookahead) -> Handled {
         let (broker, now_us) = (&cx.shared.pubsub, cx.now_us());
-        let park = |until_us: u64| {
-            Wait::Park(None, Some(Duration::from_micros(until_us.saturating_sub(now_us))))
-        };
         if self.is_idle() {
             if let Err(error) = check(cx, call) {
                 return Ok(error.into());
@@ -48,15 +45,21 @@ impl Publisher {
             for message in lookahead.calls().map_while(valid_message).take(RUN_MAX) {
                 match broker.publish(&message, cx.client.connection().cloned(), now_us) {
                     Ok(in_flight) => self.in_flight.push_back(in_flight),
-                    Err(retry_at_us) if self.is_idle() => return Err(park(retry_at_us)),
+                    Err(retry_at_us) if self.is_idle() => return Err(park(now_us, retry_at_us)),
                     Err(_) => break,
                 }
             }
         }
+        self.next_reply(cx)
+    }
+
+    /// Returns the reply to the current request, which is a PUBLISH that has been sent already.
+    pub fn next_reply(&mut self, cx: Context) -> Handled {
+        let (broker, now_us) = (&cx.shared.pubsub, cx.now_us());
         let first = self.in_flight.front().expect("the current request has been published");
         let InFlight { number, until_us, .. } = *first;
         let reply = match broker.received(number, until_us <= now_us) {
-            Received::Pending => return Err(park(until_us)),
+            Received::Pending => return Err(park(now_us, until_us)),
             Received::Unconfirmed(_) if cx.check_master().is_err() => {
                 ClientRefusal::Uncertain.reply(None)
             }
@@ -77,6 +80,10 @@ impl Publisher {
             broker.forget(message.number);
         }
     }
+}
+
+fn park(now_us: u64, until_us: u64) -> Wait {
+    Wait::Park(None, Some(Duration::from_micros(until_us.saturating_sub(now_us))))
 }
 
 fn check(cx: Context, call: Admitted) -> Result<(), Reply> {

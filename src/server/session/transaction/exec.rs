@@ -15,6 +15,7 @@ use crate::command::spec::{Behaviour, Spec};
 use crate::keyspace::View;
 use crate::planted::{Bug, plants};
 use crate::server::Backend;
+use crate::server::parameters::NewSettings;
 use crate::server::session::commands::cluster;
 use crate::server::session::context::{Handled, Response};
 use crate::server::session::data::write::unless_deleting;
@@ -22,13 +23,15 @@ use crate::server::session::data::{DataContext, scripts, sort_rows};
 use crate::server::session::pipeline::TransactionItem;
 
 pub fn run(data: &mut DataContext, state: &mut TransactionState, exec: Admitted) -> Handled {
-    let Some(transaction) = &state.open else {
+    let Some(transaction) = &mut state.open else {
         return Ok(Reply::error("ERR EXEC without MULTI").into());
     };
     let handled = if transaction.is_aborted {
         Ok(Reply::error("EXECABORT Transaction discarded because of previous errors.").into())
     } else if state.watches.has_failed() {
         Ok(Reply::error("EXECABORT Transaction discarded because an earlier WATCH failed.").into())
+    } else if let Err(error) = transaction.check_rights(data.cx) {
+        Ok(error.into())
     } else {
         run_queued(data, transaction, &state.watches, exec)
     };
@@ -46,7 +49,7 @@ fn run_queued(
     exec: Admitted,
 ) -> Handled {
     let cx = data.cx;
-    let only_writes = !transaction.any(|spec| !spec.is_write());
+    let only_writes = !transaction.any(|spec| !spec.is_write()) && transaction.failed.is_empty();
     let mut writes = transaction.calls().filter(|call| call.spec().is_write());
     let tries_view =
         writes.all(|call| call.spec().runs_lua() && scripts::should_try_on_view(cx, call));
@@ -84,17 +87,22 @@ fn run_queued(
         watches: &watches,
         estimate: transaction.estimate + unbounded.unwrap_or(0),
     };
+    let mut settings = NewSettings::default();
+    transaction.settings.values().for_each(|it| settings.extend(it.clone()));
     if only_writes {
         let db = cx.client.db();
         let calls = transaction.calls().map(|call| (db, call.args()));
-        data.pipeline.push_transaction(exec, item, calls, Layout::of_writes(db, transaction));
-        let is_last = transaction.any(|spec| spec.does(Behaviour::RepliesLater));
+        data.pipeline.push_transaction(cx, exec, item, calls, Layout::of_writes(db, transaction));
+        data.pipeline.change_on_success(settings);
+        let is_last = transaction.any(|spec| spec.does(Behaviour::RepliesLater))
+            || transaction.changes_users();
         return Ok(Response::Batched { is_last });
     }
     Ok(match Layout::split(cx, data.tracking, transaction) {
         Ok((layout, calls)) => {
             let calls = calls.iter().map(|(db, args)| (*db, &args[..]));
-            data.pipeline.push_transaction(exec, item, calls, layout);
+            data.pipeline.push_transaction(cx, exec, item, calls, layout);
+            data.pipeline.change_on_success(settings);
             Response::Batched { is_last: true }
         }
         Err(error) => error.into(),

@@ -6,16 +6,17 @@ use std::borrow::Cow;
 use bytes::Bytes;
 use resp::Reply;
 
-use super::Transaction;
 use super::reply_budget::{ReplyBudget, TOO_LARGE};
+use super::{Transaction, changes_users};
 use crate::command::admission::OwnedCall;
 use crate::command::connection::Connection;
 use crate::command::limits::reposition;
 use crate::command::spec::{Behaviour, Kind};
+use crate::command::users::DeniedIn;
 use crate::keyspace::ChannelMessage;
 use crate::server::Shared;
 use crate::server::clients::state::ClientState;
-use crate::server::session::commands::{self, subscribe};
+use crate::server::session::commands::{self, acl, subscribe};
 use crate::server::session::context::Context;
 use crate::server::session::data::{ClientTracking, scan};
 use crate::server::statistics::counters::Counters;
@@ -47,6 +48,9 @@ enum Source {
     Publish(ChannelMessage),
     /// A change of subscriptions, which takes effect only if the transaction is applied.
     Subscription(OwnedCall),
+    /// A subcommand of ACL that follows a change of users. It describes the users as they are after
+    /// the transaction.
+    Users(OwnedCall),
     /// A TIME command. It replies with the timestamp of the transaction's log entry, so that it
     /// agrees with the stream ids and scripts in the same transaction.
     Time,
@@ -81,16 +85,22 @@ impl Layout {
             time_ms: 0,
         };
         let (mut calls, mut budget) = (Vec::new(), ReplyBudget::default());
+        let mut follows_change = false;
         for call in transaction.calls() {
+            follows_change |= changes_users(call);
             let (spec, mut args) = (call.spec(), Cow::Borrowed(call.args()));
             let source = match spec.kind {
                 _ if spec.changes_subscriptions() => Source::Subscription(OwnedCall::new(call)),
+                _ if follows_change && acl::reads_users(call) => {
+                    Source::Users(OwnedCall::new(call))
+                }
                 Kind::Connection(command) => match call.message() {
                     Some(message) => {
                         Source::Publish(ChannelMessage { payload: Bytes::new(), ..message })
                     }
                     None => {
-                        let reply = budget.take(commands::reply(cx, tracking, call));
+                        let reply =
+                            budget.take(commands::reply(cx, tracking, DeniedIn::Transaction, call));
                         count_call(cx.shared.stats.counters(), call.stats_index(), &reply);
                         if command == Connection::Time {
                             Source::Time
@@ -121,6 +131,7 @@ impl Layout {
             layout.restore_db(cx.client);
             return Err(TOO_LARGE);
         }
+        layout.sources = transaction.with_failed(layout.sources, Source::Known);
         Ok((layout, calls))
     }
 
@@ -167,7 +178,7 @@ impl Layout {
         if self.sources.is_empty() {
             return Reply::Array(applied);
         }
-        let mut applied = applied.into_iter();
+        let (mut applied, mut budget) = (applied.into_iter(), ReplyBudget::default());
         let mut next = || applied.next().expect("the log returns one reply for each command");
         let replies = self.sources.into_iter().map(|source| match source {
             Source::Known(reply) => reply,
@@ -177,6 +188,11 @@ impl Layout {
             Source::Publish(message) => {
                 next();
                 Reply::Integer(shared.pubsub.subscriptions().count_receivers(&message) as i64)
+            }
+            Source::Users(call) => {
+                let reply = acl::acl(shared, client, call.get().args()).unwrap_or_else(|it| it);
+                count_call(shared.stats.counters(), call.get().stats_index(), &reply);
+                budget.take(reply)
             }
             Source::Subscription(call) => {
                 let reply = subscribe::change_in_transaction(&shared.pubsub, client, call.get());

@@ -5,12 +5,18 @@
 //! changed since ([`exec`]). A transaction that only reads needs no log: it compares the versions
 //! and reads on one view (`on_view`). Replies that the session computes itself, such as that of
 //! PING, are merged with the others ([`layout`]).
+//!
+//! The user's rights are checked when a command is queued, and again at EXEC. As in Redis, a command
+//! that has lost its right in between gets an error as its reply, and the others run. If a right
+//! is lost even later, while the transaction is in the log, the whole transaction is rolled back.
 
 pub mod exec;
 pub mod layout;
 mod on_view;
 mod reply_budget;
 mod watches;
+
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use resp::Reply;
@@ -25,7 +31,9 @@ use crate::command::connection::Connection;
 use crate::command::delete_only::adds_nothing;
 use crate::command::parse::{check_command, command_bytes, parse_db};
 use crate::command::spec::{Kind, Spec};
+use crate::command::users::{Change, DeniedIn};
 use crate::keyspace::{ReadError, View};
+use crate::server::parameters::NewSettings;
 
 /// Returns whether a command runs immediately, instead of being queued, inside MULTI.
 pub fn runs_at_once(spec: &Spec) -> bool {
@@ -36,7 +44,13 @@ pub fn runs_at_once(spec: &Spec) -> bool {
 /// The commands that were queued since MULTI.
 #[derive(Default)]
 struct Transaction {
+    /// The commands that will run.
     queue: Vec<OwnedCall>,
+    /// The errors of the commands that will not run, by their position in EXEC's reply.
+    failed: BTreeMap<usize, Reply>,
+    /// The settings of this node that a CONFIG SET changes together with `requirepass`, by its
+    /// position in EXEC's reply.
+    settings: BTreeMap<usize, NewSettings>,
     /// The total size of the arguments of all queued commands, in bytes.
     bytes: usize,
     /// The estimated size of all results, in bytes.
@@ -59,6 +73,59 @@ impl Transaction {
     fn first_key(&self) -> Option<&[u8]> {
         self.calls().find_map(|call| call.first_key())
     }
+
+    /// Returns the number of replies that EXEC will have.
+    fn len(&self) -> usize {
+        self.queue.len() + self.failed.len()
+    }
+
+    fn changes_users(&self) -> bool {
+        self.calls().any(changes_users)
+    }
+
+    /// Takes the commands that the user may no longer run out of the queue. Fails if one of them is
+    /// an assertion, because the others must not run without it.
+    fn check_rights(&mut self, cx: Context) -> Result<(), Reply> {
+        let user = cx.rights.user();
+        let Some(user) = user.as_ref().filter(|user| !user.is_unrestricted()) else {
+            return Ok(());
+        };
+        let (mut position, mut verdict) = (0, Ok(()));
+        self.queue.retain(|call| {
+            while self.failed.contains_key(&position) {
+                position += 1;
+            }
+            let checked = user.check(&call.get());
+            if let Err(denial) = &checked {
+                cx.log_denial(DeniedIn::Transaction, denial);
+                self.failed.insert(position, denial.exec_reply());
+                self.settings.remove(&position);
+                if call.get().spec().is_assertion() {
+                    verdict = Err(denial.exec_reply());
+                }
+            }
+            position += 1;
+            checked.is_ok()
+        });
+        verdict
+    }
+
+    /// Merges the errors of the failed commands into `ran`, which has one element for each command
+    /// in the queue.
+    fn with_failed<T>(&self, ran: Vec<T>, of_error: impl Fn(Reply) -> T) -> Vec<T> {
+        if self.failed.is_empty() {
+            return ran;
+        }
+        let mut ran = ran.into_iter();
+        let at =
+            |position| self.failed.get(&position).cloned().map(&of_error).or_else(|| ran.next());
+        (0..self.len()).filter_map(at).collect()
+    }
+}
+
+/// Returns whether a queued call is the logged form of a change of users.
+fn changes_users(call: Admitted) -> bool {
+    call.spec().is_write() && Change::of(&call).is_some()
 }
 
 /// Returns the database that is selected after `call`, given that `db` was selected before it.
@@ -83,7 +150,12 @@ impl TransactionState {
 
     /// Returns the number of queued commands; `None` outside of a transaction.
     pub fn queued_count(&self) -> Option<usize> {
-        self.open.as_ref().map(|open| open.queue.len())
+        self.open.as_ref().map(Transaction::len)
+    }
+
+    /// Returns whether a change of users has been queued since MULTI.
+    pub fn changes_users(&self) -> bool {
+        self.open.as_ref().is_some_and(Transaction::changes_users)
     }
 
     /// Returns whether `test` is true for any command queued since MULTI, even if the transaction
@@ -155,6 +227,31 @@ impl TransactionState {
                 error.into()
             }
         }
+    }
+
+    /// Queues the logged form of a change of users, with the settings that change together with it.
+    pub fn queue_change(&mut self, cx: Context, call: Admitted, settings: NewSettings) -> Response {
+        let response = self.queue(cx, call);
+        if let (Response::Queued, Some(open)) = (&response, &mut self.open) {
+            open.settings.insert(open.len() - 1, settings);
+        }
+        response
+    }
+
+    /// Queues a command whose arguments are invalid. As in Redis, the client learns that from EXEC.
+    pub fn queue_invalid(&mut self, call: Admitted, error: Reply) -> Response {
+        let open = self.open.as_mut().expect("commands are queued only inside MULTI");
+        open.bytes += command_bytes(call.args());
+        if let Err(too_large) = check_command(open.bytes) {
+            return self.abort(None, too_large).into();
+        }
+        open.failed.insert(open.len(), error);
+        Response::Queued
+    }
+
+    /// Records that a WATCH was refused, so that the next EXEC fails.
+    pub fn mark_watch_failed(&mut self) {
+        self.watches.mark_failed();
     }
 
     /// Implements WATCH. If it fails, the next EXEC fails too.

@@ -18,6 +18,7 @@ use crate::command::limits::{is_limit_error, may_be_limit_error, rolled_back};
 use crate::command::outcome::run_read;
 use crate::command::scripting::trace;
 use crate::command::spec::{Behaviour, Spec};
+use crate::command::users::{Caller, DeniedIn};
 use crate::keyspace::{ChannelMessage, ClusterRecord, Exceeded, ReadError, ReadQuota, V2, View};
 use crate::server::session::commands;
 use crate::server::session::context::{Context, Handled, Response};
@@ -65,6 +66,8 @@ pub(super) fn run(
     let scans = transaction.calls().map(scan_args).collect();
     let job = Job { cx, transaction, scans, watches, script_reads: data.tracking.script_reads(cx) };
     let seed = data.reader.seed();
+    let (mut denials, caller) =
+        (Vec::new(), transaction.calls().find_map(|it| cx.caller(it.spec())));
     let viewed = data.reader.view(cx, &mut |rows, now_ms, budget| {
         let mut views = Views {
             rows,
@@ -72,11 +75,17 @@ pub(super) fn run(
             seed,
             left: budget,
             killed: cx.client.kill_flag(),
+            caller: caller.as_ref(),
             opened: BTreeMap::new(),
             observed: Observed::default(),
         };
-        Ok((job.run(&mut views)?, views.observed))
+        let viewed = job.run(&mut views);
+        denials = caller.as_ref().map(Caller::take_denials).unwrap_or_default();
+        Ok((viewed?, views.observed))
     });
+    if matches!(viewed, Ok(Viewed::Parts(_) | Viewed::Aborted(_))) {
+        cx.log_script_denials(denials);
+    }
     match viewed.and_then(|viewed| check_may_publish(cx, viewed)) {
         Ok(Viewed::Parts(parts)) => Some(Ok(merge(data, transaction, parts))),
         Ok(Viewed::Aborted(reply)) => Some(Ok(reply.into())),
@@ -118,12 +127,12 @@ fn merge(data: &mut DataContext, transaction: &Transaction, parts: Vec<Part>) ->
                 scan::assign_cursor(cx.shared, reply)
             }
             Some(reply) => scripts::add_local_state(cx, call, reply),
-            None => budget.take(commands::reply(cx, data.tracking, call)),
+            None => budget.take(commands::reply(cx, data.tracking, DeniedIn::Transaction, call)),
         };
         count_call(cx.shared.stats.counters(), call.stats_index(), &reply);
         reply
     });
-    let reply = Reply::Array(replies.collect());
+    let reply = Reply::Array(transaction.with_failed(replies.collect(), |error| error));
     match transaction.any(Spec::changes_subscriptions) {
         true => Response::MessagesThenReplies(vec![reply]),
         false => reply.into(),
@@ -246,6 +255,7 @@ struct Views<'a> {
     seed: u64,
     left: ReadQuota,
     killed: &'a AtomicBool,
+    caller: Option<&'a Caller>,
     opened: BTreeMap<u8, View<'a>>,
     observed: Observed,
 }
@@ -260,7 +270,7 @@ impl Views<'_> {
             Entry::Occupied(opened) => opened.into_mut(),
             Entry::Vacant(vacant) => {
                 let view = View::open(self.rows, db, self.now_ms, self.seed)?;
-                vacant.insert(view.until(self.killed))
+                vacant.insert(view.until(self.killed).with_caller(self.caller.map(Caller::as_any)))
             }
         };
         view.allow(self.left);

@@ -1,0 +1,180 @@
+//! Which user a connection is logged in as, and what a change of users does to open connections.
+//!
+//! As in Redis, a login outlasts its password. Changing or removing the password, or disabling the
+//! user, stops only new logins. A connection that was opened while `default` needed no password
+//! stays logged in when it gets one. All other changes of the rules apply at once, so
+//! `ACL SETUSER name reset` or `ACL DELUSER name` shuts a user out on every node.
+//!
+//! A node that has just started, or is cut off, may have outdated users. It still logs clients in,
+//! but only provisionally: until it has caught up, it checks the password again after each change
+//! of users. Otherwise a client could keep a login that the cluster had ended long before.
+//!
+//! A connection is closed if its user is deleted, if its provisional login turns out to be wrong,
+//! or if it has a subscription or a MONITOR that its user may not have. Unlike in Redis, the last
+//! rule also applies after AUTH has changed the user.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use resp::Reply;
+
+use super::mailbox::Kind;
+use super::state::{ClientFlag, ClientState};
+use crate::command::acl::{DEFAULT_USER, PasswordHash, User};
+use crate::command::users::UserTable;
+use crate::server::Shared;
+use crate::server::users::{CurrentUsers, Knowledge};
+
+/// The login of one connection.
+#[derive(Debug, Default)]
+pub(in crate::server) struct Login {
+    stage: Stage,
+    /// The name in the client's certificate, if it has sent one.
+    certified: Option<Bytes>,
+    /// The user's rules as of the last update; `None` if the client must log in first.
+    user: Option<Arc<User>>,
+}
+
+#[derive(Debug, Default)]
+enum Stage {
+    /// The connection is new or was reset, and the node has not been up to date since. It acts as
+    /// the user that its certificate names, or else as `default` if that needs no password.
+    #[default]
+    Opened,
+    /// `default` needed a password when the connection was opened. The connection acts as `default`
+    /// only while that needs none.
+    Anonymous,
+    /// AUTH has succeeded for this name and password, and the node has not been up to date since.
+    Provisional(Bytes, Option<PasswordHash>),
+    /// The connection is logged in as the user with this name, for as long as that user exists.
+    Confirmed(Bytes),
+}
+
+/// The result of [`update`].
+pub(in crate::server) struct Updated {
+    /// The users that the login was checked against.
+    pub users: Arc<CurrentUsers>,
+    /// The connection's user; `None` if the client must log in first.
+    pub user: Option<Arc<User>>,
+    /// Whether the login must be updated again once the node is up to date.
+    pub is_provisional: bool,
+}
+
+/// The user of a connection no longer exists, or never accepted its password.
+struct Ended;
+
+/// Returns whether a login as `user` succeeds. `password` is `None` if the client has sent none, or
+/// one that is too long to be right.
+pub(in crate::server) fn accepts(user: &User, password: Option<&PasswordHash>) -> bool {
+    password.map_or(user.is_enabled() && user.is_nopass(), |password| user.accepts(password))
+}
+
+impl Login {
+    /// Returns the name of the user. As in Redis, it is `default` before the login.
+    pub fn name(&self) -> Bytes {
+        match (&self.stage, &self.user) {
+            (Stage::Provisional(name, _), _) => name.clone(),
+            (_, Some(user)) => user.name().clone(),
+            (_, None) => Bytes::from_static(DEFAULT_USER),
+        }
+    }
+
+    /// Records that `user` has accepted `password`.
+    pub fn begin(&mut self, user: &User, password: Option<PasswordHash>) {
+        self.stage = Stage::Provisional(user.name().clone(), password);
+    }
+
+    /// Records the name in the client's certificate.
+    pub fn certify(&mut self, name: &[u8]) {
+        (self.stage, self.certified) = (Stage::Opened, Some(Bytes::copy_from_slice(name)));
+    }
+
+    /// Returns to the login of a new connection, which includes that by a certificate.
+    pub fn reset(&mut self) {
+        self.stage = Stage::Opened;
+    }
+
+    fn is_provisional(&self) -> bool {
+        matches!(self.stage, Stage::Opened | Stage::Provisional(..))
+    }
+
+    fn find_user<'a>(&self, table: &'a UserTable) -> Result<Option<&'a Arc<User>>, Ended> {
+        let open_default = Some(table.default_user()).filter(|user| accepts(user, None));
+        match &self.stage {
+            Stage::Opened => {
+                let certified = self.certified.as_ref().and_then(|name| table.get(name));
+                Ok(certified.filter(|user| user.is_enabled()).or(open_default))
+            }
+            Stage::Anonymous => Ok(open_default),
+            Stage::Provisional(name, password) => {
+                let user = table.get(name).filter(|user| accepts(user, password.as_ref()));
+                user.map(Some).ok_or(Ended)
+            }
+            Stage::Confirmed(name) => table.get(name).map(Some).ok_or(Ended),
+        }
+    }
+}
+
+/// Applies the node's current users to a connection, and closes it if they require that.
+/// `is_up_to_date` confirms a provisional login, and must have been determined before this call.
+///
+/// The session calls this when it sees a new generation of users, also after each subscription.
+/// So a subscription that is added while [`update_all`] runs is checked by one of the two.
+pub(in crate::server) fn update(
+    shared: &Shared,
+    client: &ClientState,
+    is_up_to_date: bool,
+) -> Updated {
+    // The users are read under this lock, so that older ones never replace newer ones.
+    let mut login = client.login();
+    let users = shared.users.current();
+    let found = match users.knowledge {
+        Knowledge::Missing => Ok(None),
+        Knowledge::Known | Knowledge::Presumed => login.find_user(&users.table),
+    };
+    let has_ended = found.is_err();
+    let user = found.ok().flatten().cloned();
+    if is_up_to_date && users.knowledge == Knowledge::Known && login.is_provisional() && !has_ended
+    {
+        login.stage =
+            user.as_ref().map_or(Stage::Anonymous, |user| Stage::Confirmed(user.name().clone()));
+    }
+    let before = std::mem::replace(&mut login.user, user.clone());
+    client.mailbox().set_user(user.clone());
+    let is_provisional = login.is_provisional();
+    drop(login);
+
+    if has_ended || !may_listen(client, user.as_deref()) {
+        client.disconnect();
+    } else if before != user {
+        if user.as_ref().is_some_and(|user| !user.may_read_all_keys()) {
+            shared.tracking.invalidate_broadcasts_to(client);
+        }
+        // A blocked command must be checked again, and an idle connection may now have to log in.
+        if let Some(connection) = client.connection().filter(|_| before.is_some()) {
+            connection.call();
+        }
+    }
+    Updated { users, user, is_provisional }
+}
+
+/// Applies a change of users to all connections of this node. It must be called before the client
+/// that made the change gets its reply.
+pub(in crate::server) fn update_all(shared: &Shared) {
+    for client in shared.clients.all() {
+        update(shared, &client, false);
+    }
+}
+
+/// Returns whether `user` may have the client's subscriptions, and its MONITOR.
+fn may_listen(client: &ClientState, user: Option<&User>) -> bool {
+    let Some(user) = user else { return !client.is_listener() };
+    let allows_all = |kind| {
+        let names = client.mailbox().names(kind);
+        names.iter().all(|name| user.may_use_channel(name, kind == Kind::Pattern))
+    };
+    let allows_monitor = || user.dry_run(&[Bytes::from_static(b"monitor")]) == Reply::OK;
+    user.is_unrestricted()
+        || ([Kind::Channel, Kind::Pattern, Kind::ShardChannel].into_iter().all(allows_all)
+            && (!client.has(ClientFlag::Monitor) || allows_monitor()))
+}

@@ -1,0 +1,83 @@
+//! AUTH, and the AUTH option of HELLO. Every node answers them from the users that it has applied,
+//! so they need no master.
+
+use std::hint::black_box;
+use std::sync::{Arc, LazyLock};
+
+use bytes::Bytes;
+use resp::Reply;
+
+use crate::command::acl::{DEFAULT_USER, PasswordHash, User};
+use crate::command::parse::SYNTAX;
+use crate::command::users::DeniedIn;
+use crate::server::ClientRefusal;
+use crate::server::clients::login::accepts;
+use crate::server::session::context::{Context, log_failure};
+use crate::server::statistics::acl_log::Denied;
+use crate::server::users::Knowledge;
+
+/// The longest password, in bytes. It bounds the work that a stranger can cause with one request.
+pub const PASSWORD_BYTES_MAX: usize = 16 << 10;
+
+/// A disabled user with one password. It stands in for an unknown user, so that the time of a
+/// failed login does not tell which users exist.
+static NOBODY: LazyLock<User> = LazyLock::new(|| {
+    User::new(b"").with_rules(&[Bytes::from_static(b">")]).expect("the rule is valid")
+});
+
+/// A user and a password that it has accepted.
+pub struct Verified(Arc<User>, Option<PasswordHash>);
+
+impl Verified {
+    /// Makes this the connection's login, from the next request on.
+    pub fn log_in(self, cx: Context) {
+        cx.client.login().begin(&self.0, self.1);
+        cx.rights.invalidate();
+    }
+}
+
+/// Implements AUTH. A failure keeps the current user, as in Redis.
+pub fn auth(cx: Context, place: DeniedIn, args: &[Bytes]) -> Result<Reply, Reply> {
+    let has_no_password = || {
+        let users = cx.shared.users.current();
+        users.knowledge == Knowledge::Known && users.table.default_user().is_nopass()
+    };
+    let (name, password) = match &args[1..] {
+        [_] if has_no_password() => {
+            return Err(Reply::error(
+                "ERR AUTH <password> called without any password configured for the default user. \
+                 Are you sure your configuration is correct?",
+            ));
+        }
+        [password] => (DEFAULT_USER, password),
+        [name, password] => (&name[..], password),
+        _ => return Err(SYNTAX),
+    };
+    verify(cx, place, &args[0], name, password)?.log_in(cx);
+    Ok(Reply::OK)
+}
+
+/// Checks a password, and records a failure in the ACL log. `command` is AUTH or HELLO, as the
+/// client sent it.
+pub fn verify(
+    cx: Context,
+    place: DeniedIn,
+    command: &[u8],
+    name: &[u8],
+    password: &[u8],
+) -> Result<Verified, Reply> {
+    let hash = (password.len() <= PASSWORD_BYTES_MAX).then(|| PasswordHash::of(password));
+    let users = cx.shared.users.current();
+    let user = users.table.get(name);
+    let is_accepted = black_box(accepts(user.map_or(&NOBODY, |user| user), hash.as_ref()));
+    match (user.filter(|_| is_accepted), users.knowledge) {
+        // A node that only presumes that `default` is open cannot judge a password for it.
+        (Some(user), Knowledge::Presumed) if !user.is_nopass() => Ok(Verified(user.clone(), hash)),
+        (Some(user), Knowledge::Known) => Ok(Verified(user.clone(), hash)),
+        (None, Knowledge::Known) => {
+            log_failure(cx.shared, cx.client, Denied::login(place, command, name));
+            Err(Reply::error("WRONGPASS invalid username-password pair or user is disabled."))
+        }
+        (_, Knowledge::Presumed | Knowledge::Missing) => Err(ClientRefusal::Loading.reply(None)),
+    }
+}

@@ -1,0 +1,80 @@
+//! A session's own copy of its user, against which it checks each request without taking a lock.
+//!
+//! The copy is renewed between requests, if the node's users have a new generation or the session
+//! has changed its login. One request therefore runs under one set of rules, and so does a whole
+//! transaction: an AUTH or ACL SETUSER inside MULTI takes effect after EXEC.
+//! [`crate::server::clients::login`] defines the login itself.
+
+use std::cell::{Cell, Ref, RefCell};
+use std::sync::Arc;
+
+use crate::command::acl::User;
+use crate::command::admission::Resolved;
+use crate::server::clients::login::{self, Updated};
+use crate::server::clients::state::ClientState;
+use crate::server::users::Knowledge;
+use crate::server::{Backend, Shared};
+
+pub struct Rights {
+    copy: RefCell<Updated>,
+    /// The generation of users that `copy` is from; `None` if the copy must be renewed anyway.
+    generation: Cell<Option<u64>>,
+}
+
+impl Rights {
+    pub fn new(shared: &Shared, client: &ClientState) -> Rights {
+        let copy = login::update(shared, client, false);
+        Rights { generation: Cell::new(Some(copy.users.generation)), copy: RefCell::new(copy) }
+    }
+
+    /// Returns the session's user; `None` if the client must log in first.
+    pub fn user(&self) -> Ref<'_, Option<Arc<User>>> {
+        Ref::map(self.copy.borrow(), |copy| &copy.user)
+    }
+
+    /// Returns whether a call must be answered with LOADING, because this node does not know the
+    /// cluster's users yet.
+    pub fn must_wait(&self, call: &Resolved, is_read_only: impl FnOnce() -> bool) -> bool {
+        let users = &self.copy.borrow().users;
+        users.knowledge != Knowledge::Known && users.must_wait(call, is_read_only())
+    }
+
+    /// Makes the next [`Rights::renew`] check the login and the subscriptions again.
+    pub fn invalidate(&self) {
+        self.generation.set(None);
+    }
+
+    /// Renews the copy if it is outdated, which may close the connection. Returns whether it was.
+    /// Otherwise the cost is one atomic load.
+    pub fn renew(
+        &self,
+        shared: &Shared,
+        client: &ClientState,
+        backend: Option<&dyn Backend>,
+    ) -> bool {
+        if self.generation.get() == Some(shared.users.generation()) {
+            return false;
+        }
+        let copy = login::update(shared, client, backend.is_some_and(Backend::is_up_to_date));
+        self.generation.set(Some(copy.users.generation));
+        self.copy.replace(copy);
+        true
+    }
+
+    /// Like [`Rights::renew`], and also confirms a provisional login if the node is up to date.
+    pub fn confirm(&self, shared: &Shared, client: &ClientState, backend: &dyn Backend) {
+        if self.copy.borrow().is_provisional && backend.is_up_to_date() {
+            self.invalidate();
+        }
+        self.renew(shared, client, Some(backend));
+    }
+
+    /// Returns whether the user's rules have changed since the current request was checked.
+    pub fn have_changed(&self, shared: &Shared) -> bool {
+        let copy = self.copy.borrow();
+        let differs =
+            |user: &Arc<User>| shared.users.current().table.get(user.name()) != Some(user);
+        copy.users.generation != shared.users.generation()
+            && copy.user.as_ref().is_some_and(differs)
+    }
+}
