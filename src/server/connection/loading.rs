@@ -7,7 +7,7 @@ use std::future::Ready;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use resp::{Protocol, Reply, Request};
+use resp::{DecodeError, Protocol, Reply, Request};
 
 use super::{ConnectionHandler, Step};
 use crate::command::admission::{Action, ClientMode, NodePolicy, Origin, admit};
@@ -26,7 +26,7 @@ pub struct Loading {
     node: NodeInfo,
     shared: Shared,
     started_us: u64,
-    hides_info: bool,
+    has_users: bool,
 }
 
 impl Loading {
@@ -39,12 +39,13 @@ impl Loading {
         };
         let shared = Shared::new(0).with_clocks(clock::boot_us, clock::wall_ms).with_tls(tls);
         shared.parameters.set_cluster_enabled(cluster.redis_cluster);
-        Loading { node, shared, started_us: clock::boot_us(), hides_info: false }
+        Loading { node, shared, started_us: clock::boot_us(), has_users: false }
     }
 
-    /// Sets whether `INFO` is refused like every other command.
-    pub fn hiding_info(self, hides_info: bool) -> Loading {
-        Loading { hides_info, ..self }
+    /// Sets whether the cluster has users. If so, no client counts as logged in: `INFO` is refused
+    /// like every other command, and the limits before login apply.
+    pub fn with_users(self, has_users: bool) -> Loading {
+        Loading { has_users, ..self }
     }
 
     fn info(&self, asked: &[Bytes]) -> String {
@@ -85,7 +86,7 @@ impl ConnectionHandler for LoadingHandler {
             let user = Some(&**users.table.default_user());
             let origin = Origin::Client(ClientMode::default(), &*self.0, user);
             let reply = match admit(&request.arguments, origin).map(|call| call.action()) {
-                Ok(Action::Connection(Connection::Info)) if !self.0.hides_info => {
+                Ok(Action::Connection(Connection::Info)) if !self.0.has_users => {
                     Reply::bulk(self.0.info(&request.arguments[1..]))
                 }
                 _ => ClientRefusal::Loading.reply(None),
@@ -96,6 +97,21 @@ impl ConnectionHandler for LoadingHandler {
     }
 
     fn resume(&mut self, (): (), _out: &mut BytesMut) {}
+
+    fn is_authenticated(&self) -> bool {
+        !self.0.has_users
+    }
+
+    fn on_decode_error(&mut self, error: DecodeError, out: &mut BytesMut) {
+        match error {
+            // The client may have sent a valid AUTH, which this node cannot check yet. It must
+            // retry, as after any other request.
+            DecodeError::UnauthenticatedCount | DecodeError::UnauthenticatedLength => {
+                ClientRefusal::Loading.reply(None).encode(Protocol::Resp2, out);
+            }
+            error => error.reply().encode(Protocol::Resp2, out),
+        }
+    }
 }
 
 #[cfg(test)]

@@ -137,7 +137,7 @@ async fn open_while_loading(
 ) -> anyhow::Result<OpenedNode> {
     let clients = clients.try_clone().context("cannot listen for clients")?;
     let loading = Loading::new(&options.config.cluster, &options.membership, tls.clone());
-    let loading = Arc::new(loading.hiding_info(has_users));
+    let loading = Arc::new(loading.with_users(has_users));
     let listener = ClientListener::start(
         clients,
         host.limits,
