@@ -261,12 +261,15 @@ impl ClientState {
         let output = replies + self.mailbox.bytes();
         let user = String::from_utf8_lossy(&self.login().name()).into_owned();
         let total = received + free + output;
+        // Only a port that can use TLS adds this field to those of Redis.
+        let is_tls = connection.and_then(|connection| connection.is_tls());
+        let tls = is_tls.map_or("", |is_tls| if is_tls { " tls=yes" } else { " tls=no" });
         format!(
             "id={id} addr={address} laddr={local_address} fd=0 name={name} age={age} idle={idle} \
              flags={flags} db={db} sub={channels} psub={patterns} ssub={shard_channels} \
              multi={multi} qbuf={received} qbuf-free={free} argv-mem=0 multi-mem=0 rbs=0 rbp=0 \
              obl=0 oll=0 omem={output} tot-mem={total} events=r cmd={command} user={user} \
-             redir=-1 resp={protocol} lib-name={library_name} lib-ver={library_version}\n"
+             redir=-1 resp={protocol} lib-name={library_name} lib-ver={library_version}{tls}\n"
         )
     }
 
