@@ -405,3 +405,48 @@ fn snapshot_every_and_head_every_are_one_setting() {
          remove head_every",
     );
 }
+
+fn with_tls(table: &str) -> Result<Config, ConfigError> {
+    parse(&format!("[tls]\n{table}\n{DEMO}"))
+}
+
+#[test]
+fn tls_files_have_default_names_and_may_name_their_node() {
+    let config = with_tls("peers = \"dial\"").expect("a valid table");
+    assert_eq!((config.tls.clients, config.tls.peers), (ClientTlsMode::Off, PeerTlsMode::Dial));
+    assert_eq!(config.tls.ca.as_deref(), Some(Path::new("etc/tls/ca.crt")));
+    assert_eq!(config.nodes[1].tls.for_peers.key, Path::new("etc/tls/peer-n2.key"));
+
+    let table = "clients = \"accept\"\ndir = \"/tls\"\ncert = \"pki/{node}.pem\"";
+    let config = with_tls(table).expect("a valid table");
+    assert_eq!(config.nodes[1].tls.for_clients.cert, Path::new("etc/pki/n2.pem"));
+    assert_eq!(config.nodes[1].tls.for_clients.key, Path::new("/tls/node-n2.key"));
+    assert_eq!(config.tls.ca, None, "another authority may have issued that certificate");
+}
+
+#[test]
+fn mistakes_in_the_tls_table_are_refused() {
+    for (table, message) in [
+        ("cert = \"a\"", "1: [tls] turns nothing on"),
+        ("clients = true", "2: invalid clients; write one of \"off\", \"accept\", \"require\""),
+        ("peer = \"dial\"", "2: unknown key \"peer\" in [tls]; write \"peers\""),
+        ("peers = \"dial\"\nca = \"{node}.crt\"", "3: ca \"{node}.crt\" is the same for all nodes"),
+        ("peers = \"dial\"\nkey = \"~/a\"", "3: key \"~/a\" begins with ~"),
+        ("peers = \"dial\"\nkey = \"-----BEGIN x\"", "3: key must be the path of a file, not its"),
+    ] {
+        let error = with_tls(table).expect_err(table).to_string();
+        assert!(error.starts_with(&format!("etc/demo.toml:{message}")), "{error}");
+    }
+}
+
+#[test]
+fn peers_with_tls_need_distinct_names_that_a_certificate_can_carry() {
+    let renamed = |name: &str, tls: &str| parse(&format!("{tls}{}", DEMO.replace("\"n2\"", name)));
+    let tls = "[tls]\npeers = \"accept\"\n";
+    for (name, message) in [("\"2\"", "is not a host name"), ("\"N1\"", "must be unique")] {
+        assert!(renamed(name, "").is_ok(), "without TLS, {name} is as good as any name");
+        assert!(renamed(name, tls).expect_err(name).message.contains(message));
+        let config = renamed(&format!("{name}\ntls_name = \"b.example\""), tls).expect("valid");
+        assert_eq!(config.nodes[1].tls.name, "b.example");
+    }
+}

@@ -421,6 +421,57 @@ async fn learning_the_cluster_identity_repeats_the_handshake() {
     }
 }
 
+/// The test plays the acceptor, and is slow to answer the repeated handshake.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_connection_carries_frames_until_its_successor_is_ready() {
+    let (mut listeners, config) = listeners(2).await;
+    let acceptor = listeners.pop().expect("two listeners");
+    let node = start(&config, 0, listeners.pop().expect("two listeners"));
+    let description = Some(HandshakeState::new(&config).description(&config));
+    let accepted = Reply { verdict: Verdict::Accepted, description };
+    let next_hello = async || {
+        let (mut stream, _) = acceptor.accept().await.expect("a connection");
+        let hello = receive_hello(&mut stream, &mut BytesMut::new()).await.expect("a hello");
+        (stream, hello.channel)
+    };
+    let mut old = Vec::new();
+    for _ in Channel::ALL {
+        let (mut stream, channel) = next_hello().await;
+        reply(&mut stream, &accepted).await.expect("sent");
+        old.push((stream, channel));
+    }
+    node.connected_to(1).await;
+    node.peers.set_identity(5);
+
+    let keep_alive = async {
+        loop {
+            for (stream, _) in &mut old {
+                stream.write_all(&[0]).await.expect("the old connection is open");
+            }
+            tokio::time::sleep(Duration::from_millis(500)).await;
+        }
+    };
+    let (mut new, channel) = tokio::select! {
+        next = timeout(TIMEOUT, next_hello()) => next.expect("the handshake is repeated"),
+        () = keep_alive => unreachable!("the loop does not end"),
+    };
+    let (mut old, _) = old.into_iter().find(|(_, it)| *it == channel).expect("all channels");
+    let assert_carried_by = async |stream: &mut TcpStream| {
+        assert!(node.peers.send(NodeId(1), channel, Bytes::from_static(b"frame")));
+        let mut buffer = BytesMut::new();
+        // Empty frames are keepalives.
+        while read_frame(stream, &mut buffer, 100).await.expect("a frame").is_empty() {}
+    };
+    timeout(TIMEOUT, assert_carried_by(&mut old)).await.expect("in time");
+    reply(&mut new, &accepted).await.expect("sent");
+    timeout(TIMEOUT, old.read_to_end(&mut Vec::new())).await.expect("the old one is closed").ok();
+    timeout(TIMEOUT, read_frame(&mut new, &mut BytesMut::new(), 100))
+        .await
+        .expect("in time")
+        .expect("a keepalive");
+    timeout(TIMEOUT, assert_carried_by(&mut new)).await.expect("in time");
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_version_counts_only_while_its_node_is_connected() {
     let (mut nodes, _) = start_all(2).await;

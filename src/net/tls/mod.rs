@@ -15,6 +15,8 @@ pub(super) mod errors;
 mod files;
 mod reload;
 pub(super) mod session;
+#[cfg(test)]
+mod tests;
 
 use std::sync::{Arc, LazyLock};
 

@@ -19,9 +19,14 @@ struct Dev {
 impl Dev {
     /// Starts three nodes and reads the table with their pids.
     fn start(port: u16, dir: &Path) -> Dev {
+        Dev::start_with(port, dir, &[])
+    }
+
+    fn start_with(port: u16, dir: &Path, flags: &[&str]) -> Dev {
         let mut process = Command::new(program())
             .args(["dev", "--port", &port.to_string(), "--dir"])
             .arg(dir)
+            .args(flags)
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .spawn()
@@ -124,4 +129,27 @@ fn dev_stops_its_nodes_while_its_output_is_blocked() {
     kill_process(Pid::from_child(&dev.process), Signal::TERM).expect("send SIGTERM");
     let exit = eventually("dev stops", || dev.process.try_wait().expect("poll the process"));
     assert!(exit.success(), "the graceful stop failed with {exit}");
+}
+
+#[test]
+fn dev_requires_tls_and_keeps_its_authority() {
+    let _lock = lock_machine();
+    let dir = TempDir::new().expect("create a directory");
+    let (port, ca) = (free_ports(3), dir.path().join("tls/ca.crt"));
+    let options = ["--tls", "--cacert", ca.to_str().expect("UTF-8"), "-c"];
+    let call = |words: &[&str]| redis_cli(&port.to_string(), &[&options, words].concat());
+    let dev = Dev::start_with(port, dir.path(), &["--tls"]);
+    assert!(dev.table.contains(" master "), "{}", dev.table);
+    assert!(dev.table.contains(&format!("redis-cli {}", options.join(" "))), "{}", dev.table);
+    eventually("a write over TLS", || (call(&["set", "a", "1"]) == "OK").then_some(()));
+    assert!(redis_cli(&port.to_string(), &["ping"]).contains("requires TLS"));
+    assert!(call(&["info", "arakoon"]).contains("tls_peers:require"));
+    let authority = std::fs::read(&ca).expect("the authority exists");
+    let pids = dev.pids.clone();
+    drop(dev);
+    eventually("the nodes exit", || (!pids.iter().any(|pid| runs(*pid))).then_some(()));
+
+    let _again = Dev::start_with(port, dir.path(), &["--tls"]);
+    assert_eq!(std::fs::read(&ca).expect("the authority exists"), authority);
+    eventually("the value is read", || (call(&["get", "a"]) == "1").then_some(()));
 }

@@ -1,14 +1,14 @@
 //! The processor time that an idle cluster uses.
 
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use rustix::param::clock_ticks_per_second;
 use test_support::Cluster;
 
-/// Returns the processor time that a process has used.
-fn processor_time(pid: u32) -> Duration {
-    let stat =
-        std::fs::read_to_string(format!("/proc/{pid}/stat")).expect("the process is running");
+/// Returns the processor time that a process or thread has used, given its directory in `/proc`.
+pub fn processor_time(directory: impl AsRef<Path>) -> Duration {
+    let stat = std::fs::read_to_string(directory.as_ref().join("stat")).expect("it is running");
     let (_, rest) = stat.rsplit_once(") ").expect("the name is in parentheses");
     let field = |number: usize| -> u64 {
         let text = rest.split_whitespace().nth(number - 3).expect("a process has these fields");
@@ -24,7 +24,9 @@ fn an_idle_node_hardly_uses_the_processor() {
     // Give the nodes time to finish their startup work: the first snapshot, flush and log segment.
     std::thread::sleep(Duration::from_secs(1));
     let used = || -> Vec<Duration> {
-        (0..3).map(|member_id| processor_time(cluster.pid(member_id))).collect()
+        (0..3)
+            .map(|member_id| processor_time(format!("/proc/{}", cluster.pid(member_id))))
+            .collect()
     };
     let (before, started) = (used(), Instant::now());
     std::thread::sleep(Duration::from_secs(5));

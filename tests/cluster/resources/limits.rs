@@ -118,19 +118,24 @@ fn a_header_alone_takes_no_memory() {
     assert!(after < before + 100, "{before} MiB grew to {after} MiB");
 }
 
+/// Raises the open file limit to `wanted`, or as far as is allowed. Returns the new limit.
+pub fn raise_open_files(wanted: u64) -> u64 {
+    let limit = getrlimit(Resource::Nofile);
+    let raised = limit.maximum.unwrap_or(wanted).min(wanted);
+    if limit.current.is_some_and(|current| current < raised) {
+        let rlimit = Rlimit { current: Some(raised), maximum: limit.maximum };
+        setrlimit(Resource::Nofile, rlimit).expect("raise the open file limit");
+    }
+    getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
+}
+
 /// Raises the open file limit, and returns how many connections this process and a node can have.
 fn connections() -> usize {
     const WANTED: u64 = 10_000;
     // File descriptors to leave unused. This is more than a node reserves for itself, so the node
     // accepts all of the test's connections, including those of the write load.
     const OTHER_FILES: u64 = 900;
-    let limit = getrlimit(Resource::Nofile);
-    let raised = limit.maximum.unwrap_or(WANTED + OTHER_FILES).min(WANTED + OTHER_FILES);
-    if limit.current.is_some_and(|current| current < raised) {
-        let rlimit = Rlimit { current: Some(raised), maximum: limit.maximum };
-        setrlimit(Resource::Nofile, rlimit).expect("raise the open file limit");
-    }
-    let current = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+    let current = raise_open_files(WANTED + OTHER_FILES);
     let count = WANTED.min(current.saturating_sub(OTHER_FILES));
     if count < WANTED {
         report_reduced(&format!("{count} connections, because the open file limit is {current}"));

@@ -1,6 +1,6 @@
 //! Limits on memory, processor time and connections.
 
 mod budgets;
-mod idle_cpu;
-mod limits;
+pub mod idle_cpu;
+pub mod limits;
 mod overload;
