@@ -17,6 +17,7 @@ use arakoon::server::blocking::phases::Permit;
 use arakoon::server::blocking::queues::Respond;
 use arakoon::server::registry::{ClientRegistry, Registration};
 use arakoon::server::startup::ServerOptions;
+use arakoon::server::users::Users;
 use arakoon::server::{
     Backend, ClientRefusal, FailoverRefused, FailoverRequest, NodeInfo, Session, Shared, Step,
     Synced,
@@ -47,6 +48,13 @@ pub struct Connection {
     to_client_us: u64,
     received: BytesMut,
     decoder: ReplyDecoder,
+}
+
+impl Connection {
+    /// Returns the bytes that have arrived on a connection without a simulated client.
+    pub fn received(&self) -> &[u8] {
+        &self.received
+    }
 }
 
 /// The server side of a connection.
@@ -98,6 +106,7 @@ impl Sessions {
         member_count: usize,
         store: Store,
         counts: Arc<arakoon::node::apply::AppliedCounts>,
+        users: Users,
         seed: u64,
     ) -> Sessions {
         let clock_us = Arc::new(AtomicU64::new(0));
@@ -119,7 +128,7 @@ impl Sessions {
             NodeBackend::new(handle.clone(), &options, 1000, fail, NodeServices::default());
         let (session_clock, waiter_submissions) =
             (clock_us.clone(), Arc::<Mutex<Vec<_>>>::default());
-        let shared = Shared::new(seed);
+        let shared = Shared::new(seed).with_users(users);
         let shared = shared.with_clocks(move || session_clock.load(Ordering::SeqCst), || 0);
         let shared = Arc::new(shared);
         let proposals = waiter_submissions.clone();
@@ -623,7 +632,7 @@ impl World {
     /// Returns the replies received on a connection that the test drives itself, rather than
     /// through a simulated client.
     pub fn replies(&self, connection: usize) -> &[u8] {
-        &self.connections[connection].received
+        self.connections[connection].received()
     }
 
     pub fn closed_at_client(&mut self, connection: usize) {

@@ -216,7 +216,7 @@ impl World {
         true
     }
 
-    fn master(&self) -> Option<usize> {
+    pub fn master(&self) -> Option<usize> {
         let leads = |machine: &&crate::machine::Machine| {
             machine.process.as_ref().is_some_and(|process| process.status.serving_until_us > 0)
         };

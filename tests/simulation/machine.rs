@@ -6,6 +6,7 @@ use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use arakoon::config::AuthConfig;
 use arakoon::disk::{Disk, SimulatedDisk};
 use arakoon::keyspace::CLUSTER_VERSION;
 use arakoon::node::clock::PauseDetector;
@@ -14,15 +15,18 @@ use arakoon::node::environment::{ApplyJob, ReadPurpose, SnapshotJob};
 use arakoon::node::snapshot::SnapshotDirectory;
 use arakoon::node::startup::{self, NodeSettings, OpenedNode, StartError};
 use arakoon::node::{
-    Applier, Driver, EarlyStop, Environment, FrozenState, Input, NodeMessage, SnapshotId, Status,
-    VersionSettings,
+    Applier, Driver, EarlyStop, Environment, FrozenState, Input, NodeEvent, NodeMessage,
+    SnapshotId, Status, VersionSettings,
 };
 use arakoon::paxos::{
     Ballot, DurableState, Incarnation, Index, Member, Membership, NodeId, Position, Save, SaveId,
     Settings,
 };
+use arakoon::server::events;
+use arakoon::server::users::Users;
 use arakoon::store::{EngineChoice, MemoryEngine, MemoryFile, Store, StoreLocation, StoreOptions};
 use arakoon::transaction_log::{Options, TransactionLog};
+use parking_lot::Mutex;
 
 use crate::connections::Sessions;
 use crate::plan::Plan;
@@ -121,6 +125,8 @@ pub struct Machine {
     pub lost_snapshots: bool,
     /// The highest cluster version that the installed binary supports.
     pub version: u16,
+    /// The contents of the data directory's file `has-users`, if it exists.
+    pub users_marker: Arc<Mutex<Option<Index>>>,
 }
 
 /// A log write that is in the page cache but has not been synced.
@@ -204,6 +210,7 @@ impl Machine {
             damaged: false,
             lost_snapshots: false,
             version: CLUSTER_VERSION,
+            users_marker: Arc::default(),
         }
     }
 
@@ -223,6 +230,7 @@ impl Machine {
         self.engine = MemoryEngine::new();
         self.journal.set(None);
         self.trust.set(None);
+        self.users_marker = Arc::default();
         self.durable = DurableState::default();
         self.incarnation_floor = Incarnation(0);
         self.damaged = false;
@@ -272,18 +280,40 @@ impl Machine {
         now_us: u64,
     ) -> Result<(), StartError> {
         let opened = self.open(plan, fresh, seed, now_us)?;
-        let OpenedNode { log, snapshots, store, mut applier, start, .. } = opened;
+        let marked = *self.users_marker.lock();
+        let users_needed = opened.users_needed(marked.unwrap_or_default());
+        let OpenedNode { log, snapshots, store, mut applier, mut start, .. } = opened;
+        start.user_seed = crate::users::seed_of(plan);
+        let users = Users::new(AuthConfig::default(), start.user_seed.clone());
         // Opening a log syncs its contents.
         self.durable = log.state().clone();
         let incarnation = start.settings.incarnation;
         let driver = Driver::new(start);
         let status = driver.status().clone();
-        let sessions =
-            Sessions::new(self.node, plan.member_count, store.clone(), applier.counts(), seed);
-        let shared = sessions.shared();
+        let sessions = Sessions::new(
+            self.node,
+            plan.member_count,
+            store.clone(),
+            applier.counts(),
+            users,
+            seed,
+        );
+        let (shared, marker) = (sessions.shared(), self.users_marker.clone());
+        if marked.is_some() {
+            events::expect_users(&shared);
+        }
         applier.set_event_listener(Arc::new(move |news| {
-            arakoon::server::events::route(&shared, news)
+            if let NodeEvent::Users(users) = &news
+                && users.is_complete
+            {
+                *marker.lock() = users.table.has_users().then_some(Index(users.index));
+            }
+            events::route(&shared, news)
         }));
+        // The usual workload has no users, and also reads from nodes that are still learners.
+        if plan.users.is_some() {
+            applier.report_users(users_needed)?;
+        }
         self.process = Some(Process {
             driver,
             log,

@@ -19,6 +19,7 @@ mod planted;
 mod runner;
 mod trace;
 mod upgrade;
+mod users;
 mod world;
 
 use plan::Plan;

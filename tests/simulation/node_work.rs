@@ -261,6 +261,7 @@ impl World {
         self.begin_snapshot(node);
         if new {
             self.check_applied(node, &entry);
+            self.check_for_passwords(&entry);
             self.clock_ms = self.clock_ms.max(applied.stamp_ms);
         }
         self.acknowledge(node, &entry);
@@ -324,6 +325,7 @@ impl World {
             Ok(installed) => {
                 self.note(node, "snapshot installed", (name.index.0, 0));
                 self.machines[node].lost_snapshots &= installed.is_none();
+                self.check_users_after_snapshot(node);
                 self.input(node, Input::SnapshotInstalled(installed));
             }
             Err(error) => self.fail(node, error.to_string()),

@@ -8,6 +8,7 @@ use fastrand::Rng;
 
 use crate::checker::Workload;
 use crate::panics::Panics;
+use crate::users::FirstUsers;
 
 /// A kind of fault that the simulator injects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -161,6 +162,8 @@ pub struct Plan {
     pub panics: Panics,
     /// Whether a majority is lost permanently and `recover` starts a new cluster.
     pub disaster: bool,
+    /// Set if the run is the scenario of `users/` instead of the usual workload.
+    pub users: Option<FirstUsers>,
     #[cfg(feature = "planted-bugs")]
     pub planted: Option<arakoon::planted::Bug>,
 }
@@ -225,6 +228,7 @@ impl Plan {
             // crashes on a panicking command, and `arakoon recover` refuses to continue after one.
             panics: if matches!(seed % 7, 3 | 6) { Panics::Nowhere } else { Panics::of_seed(seed) },
             disaster: seed % 7 == 3,
+            users: None,
             #[cfg(feature = "planted-bugs")]
             planted: None,
         };

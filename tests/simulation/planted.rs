@@ -86,6 +86,12 @@ const BUGS: &[Bug] = &[
     Bug::LimitKeepsWrites,
     Bug::DeferredAndRefused,
     Bug::SkipNotConfirmed,
+    Bug::RightsOnlyInSession,
+    Bug::UsersCachedPastSnapshot,
+    Bug::ScriptRunsAsDefault,
+    Bug::RevokedWaiterServed,
+    Bug::EmptyNodeIsOpen,
+    Bug::PasswordInLog,
 ];
 
 /// Returns the simulation parameters for `seed`, adjusted so that the run is likely to trigger
@@ -288,6 +294,12 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             plan.think_us = 3_000;
             plan.only(&[(Fault::Partition, 1.0)])
         }
+        Bug::RightsOnlyInSession
+        | Bug::UsersCachedPastSnapshot
+        | Bug::ScriptRunsAsDefault
+        | Bug::RevokedWaiterServed
+        | Bug::EmptyNodeIsOpen
+        | Bug::PasswordInLog => Plan { member_count: 3, ..crate::users::plan(seed) },
         // `tests/paxos_simulation` searches for these bugs. They need more restarts than this
         // slower simulator can run.
         Bug::HalfSyncedOutranks

@@ -24,6 +24,8 @@ pub struct RunResult {
     pub undecided: usize,
     pub scans: usize,
     pub stalled_steps: u64,
+    /// What the scenario with users has checked.
+    pub counts: crate::users::Counts,
     trace: String,
     plan: String,
 }
@@ -87,6 +89,7 @@ pub fn run_traced(plan: Plan, live: bool) -> RunResult {
         scans: world.history.scans.completed,
         stalled_steps: world.stalled_steps,
         trace: if world.violation.is_some() { world.trace.text() } else { String::new() },
+        counts: std::mem::take(&mut world.users.counts),
         failure: world.violation.take(),
         plan: plan_text,
     }

@@ -174,6 +174,7 @@ pub struct World {
     pub ending: bool,
     pub healed: bool,
     pub upgrade: Option<Upgrade>,
+    pub users: crate::users::Scenario,
     /// The highest log index at which the simulator may make a command panic.
     pub panics_until: arakoon::paxos::Index,
     /// Whether the simulated operator will allow commands that panic to be skipped. It is set once
@@ -245,6 +246,7 @@ impl World {
             ending: false,
             healed: false,
             upgrade: None,
+            users: Default::default(),
             panics_until: Default::default(),
             operator_skips: false,
             trace: Trace::new(),
@@ -308,6 +310,9 @@ impl World {
     /// Runs the whole simulation: injects faults, heals the cluster, waits until it is available
     /// and has converged, and runs the final checks.
     pub fn run(&mut self) {
+        if self.plan.users.is_some() {
+            return self.run_users();
+        }
         let faults_us = self.plan.faults_us;
         if self.plan.disaster {
             self.run_with_disaster();
@@ -328,6 +333,17 @@ impl World {
             }
             self.run_until(self.now_us + 50_000);
         }
+        self.await_convergence();
+        if self.violation.is_none() {
+            self.check_final_state();
+        }
+        if self.violation.is_none() {
+            self.check_blocked_clients();
+        }
+    }
+
+    /// Stops the clients, and runs until all nodes have applied the same entries.
+    pub fn await_convergence(&mut self) {
         let mut equal_by_us = self.now_us + self.plan.recovery_us();
         let (mut applied, limit_us) = (0, self.now_us + 20 * self.plan.recovery_us());
         for client in &mut self.clients {
@@ -347,12 +363,6 @@ impl World {
                 );
             }
             self.run_until(self.now_us + 50_000);
-        }
-        if self.violation.is_none() {
-            self.check_final_state();
-        }
-        if self.violation.is_none() {
-            self.check_blocked_clients();
         }
     }
 
@@ -446,6 +456,10 @@ impl World {
         match event {
             Event::Deliver { to, from, .. }
                 if self.disaster_at > 0 && self.is_cut_off(from, to) => {}
+            Event::Deliver { to, message: NodeMessage::HasUsers, .. } => {
+                let shared = self.process(to).map(|process| process.sessions.shared());
+                shared.iter().for_each(arakoon::server::events::expect_users);
+            }
             Event::Deliver { to, from, incarnation, message } => {
                 if !self.connects(from, to) {
                     return;
@@ -711,7 +725,7 @@ impl World {
         }
     }
 
-    fn has_converged(&mut self) -> bool {
+    pub fn has_converged(&mut self) -> bool {
         let now_us = self.now_us;
         let busy = self.clients.iter().any(Client::is_waiting) || !self.is_upgrade_complete();
         let mut applied = Vec::new();

@@ -379,7 +379,8 @@ impl Blocked {
             waiter.passed_over = false;
             let call = waiter.call.get();
             batch::encode_level(&mut items, call.spec().level(call.args()));
-            if waiter.user != DEFAULT_USER && self.names_users.load(Ordering::SeqCst) {
+            let is_named = waiter.user != DEFAULT_USER && !plants(Bug::RevokedWaiterServed);
+            if is_named && self.names_users.load(Ordering::SeqCst) {
                 batch::encode_user(&mut items, &waiter.user);
             }
             batch::encode_command(&mut items, waiter.db, call.args());
