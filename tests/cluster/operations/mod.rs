@@ -1,5 +1,6 @@
 //! Starting, monitoring, upgrading and recovering a cluster.
 
+mod auth;
 mod bind_address;
 mod dev;
 mod health;

@@ -9,7 +9,7 @@ use resp::Reply;
 use test_support::{Cluster, eventually, program, run};
 
 /// Returns whether `arakoon recover` succeeded, and what it printed.
-fn recover(cluster: &Cluster, member_id: usize, arguments: &[&str]) -> (bool, String) {
+pub fn recover(cluster: &Cluster, member_id: usize, arguments: &[&str]) -> (bool, String) {
     let command = ["recover", "--node", &format!("n{}", member_id + 1), "--config"];
     let output = run(Command::new(program()).args(command).arg(cluster.file()).args(arguments));
     let text = [output.stdout, output.stderr].concat();
