@@ -132,7 +132,7 @@ fn query_all(
         let is_given_up = *name == args.node || args.without.contains(name);
         let Err(cause) = report else { return Ok(()) };
         let advice = match cause {
-            ClientError::Unreachable(_) => return Ok(()),
+            ClientError::Unreachable(_) | ClientError::Loading(_) => return Ok(()),
             ClientError::Closed if is_given_up => return Ok(()),
             ClientError::Closed => {
                 format!(". If that is a proxy and {name} is lost, add --without {name}")
@@ -147,7 +147,12 @@ fn query_all(
              cannot be queried: {cause}{advice}. Nothing was changed"
         )
     });
-    let statuses = reports.into_iter().map(|report| Some(report.ok()?.status));
+    let statuses = reports.into_iter().map(|report| match report {
+        Ok(report) => Some(report.status),
+        // A node that does not know the users yet reports nothing, but it is not a master.
+        Err(ClientError::Loading(_)) => Some(NodeInfo { loading: true, ..NodeInfo::default() }),
+        Err(_) => None,
+    });
     (statuses.collect(), all_known)
 }
 
