@@ -4,6 +4,7 @@
 //! measured against the master's chosen index.
 
 pub(super) mod query;
+mod security;
 mod versions;
 
 use std::process::ExitCode;
@@ -91,6 +92,11 @@ impl ClusterStatus {
         self.nodes.iter().filter_map(|node| Some((&node.member, node.status()?)))
     }
 
+    /// Returns the name and status of each node that has reported one.
+    fn named(&self) -> Vec<(&str, &NodeInfo)> {
+        self.reachable().map(|(member, status)| (member.name.as_str(), status)).collect()
+    }
+
     fn master(&self) -> Option<(&MemberInfo, &NodeInfo)> {
         self.reachable().find(|(_, status)| status.is_master())
     }
@@ -141,7 +147,7 @@ impl ClusterStatus {
             text += &format!("The nodes' data differs; see the note for {inconsistent}.\n");
         }
         let nodes = self.nodes.iter().map(|node| (node.member.name.as_str(), node.status()));
-        text + &versions::describe(&nodes.collect::<Vec<_>>())
+        text + &versions::describe(&nodes.collect::<Vec<_>>()) + &security::describe(&self.named())
     }
 
     fn row(&self, node: &QueriedNode) -> Vec<String> {
@@ -191,6 +197,7 @@ impl ClusterStatus {
             "quorum": self.has_quorum(),
             "consistent": self.inconsistent().is_empty(),
             "cluster_version": versions::cluster_version(self.reachable().map(|(_, it)| it)),
+            "warnings": security::warnings(&self.named()),
             "nodes": self.nodes.iter().map(node).collect::<Vec<_>>(),
         })
     }

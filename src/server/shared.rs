@@ -18,6 +18,7 @@ use super::pubsub::broker::Broker;
 use super::pubsub::tracking::Tracking;
 use super::scripts::Scripts;
 use super::statistics::Statistics;
+use super::status::exposure::UnauthenticatedPorts;
 use super::tls::NodeTls;
 use super::users::Users;
 use crate::keyspace::ClusterRecord;
@@ -42,6 +43,8 @@ pub struct Shared {
     pub relay: Relay,
     /// The certificates and TLS modes of the node's ports.
     pub tls: NodeTls,
+    /// The ports that would admit anyone from another machine if the cluster had no users.
+    pub(super) exposed: UnauthenticatedPorts,
     pub(super) tracking: Tracking,
     pub(super) waiters: Waiters,
     pub(super) deletions: DeletionQueue,
@@ -67,6 +70,7 @@ impl Shared {
             parameters: Parameters::default(),
             relay: Relay::default(),
             tls: NodeTls::default(),
+            exposed: UnauthenticatedPorts::default(),
             tracking: Tracking::default(),
             waiters: Waiters::default(),
             deletions: DeletionQueue::default(),
@@ -107,6 +111,11 @@ impl Shared {
     pub fn with_tls(mut self, tls: NodeTls) -> Shared {
         self.tls = tls;
         self
+    }
+
+    /// Sets the ports that neither loopback nor TLS protects. Without this call, there are none.
+    pub fn with_exposed(self, exposed: UnauthenticatedPorts) -> Shared {
+        Shared { exposed, ..self }
     }
 
     pub(super) fn unwritten_log(&self) -> UnwrittenLog {

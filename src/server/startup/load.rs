@@ -19,6 +19,7 @@ use crate::node::startup::{OpenedNode, StartError, finish_switch};
 use crate::paxos::Incarnation;
 use crate::server::connection::listener::ClientListener;
 use crate::server::connection::loading::{Loading, LoadingHandler};
+use crate::server::status::exposure::UnauthenticatedPorts;
 use crate::server::threads::io_threads::{self, IoThreads};
 use crate::server::tls::NodeTls;
 use crate::server::users::read_seed;
@@ -44,6 +45,8 @@ pub struct LoadedNode {
     pub(super) identity: Option<Identity>,
     pub(super) clients: TcpListener,
     pub(super) tls: NodeTls,
+    /// The ports that neither loopback nor TLS protects.
+    pub(super) exposed: UnauthenticatedPorts,
     /// The users of the config.
     pub(super) user_seed: Arc<Seed>,
     pub(super) users_marker: UsersMarker,
@@ -63,12 +66,14 @@ pub(super) async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result
     let options = open::in_member_order(options, stored.as_ref())?;
     let node = options.node();
 
-    if !options.standalone {
-        // Check now that the peer address can be bound, so that a failure is reported before
-        // recovery, which can take a long time.
-        drop(addresses::listen(&node.peer, "the other nodes").await?);
-    }
+    // Check now that the peer address can be bound, so that a failure is reported before recovery,
+    // which can take a long time.
+    let peer = match options.standalone {
+        true => None,
+        false => Some(addresses::listen(&node.peer, "the other nodes").await?.local_addr()?),
+    };
     let clients = addresses::listen_for_clients(&node.client, host.limits.clients_max).await?;
+    let exposed = UnauthenticatedPorts::by_config(&options.config.tls, clients.local_addr()?, peer);
     let count = node.io_threads.map_or_else(io_threads::default_count, usize::from);
     let threads = Arc::new(IoThreads::start(count).context("cannot start the I/O threads")?);
     let has_users = users_marker.at_start.is_some() || !user_seed.users().is_empty();
@@ -106,6 +111,7 @@ pub(super) async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result
         identity,
         clients,
         tls,
+        exposed,
         user_seed,
         users_marker,
         threads,

@@ -40,6 +40,7 @@ use crate::server::connection::listener::ClientListener;
 use crate::server::limits::ConnectionLimits;
 use crate::server::session::handler::SessionHandler;
 use crate::server::shared::UnwrittenLog;
+use crate::server::status::exposure::{self, UnauthenticatedPorts};
 use crate::server::status::trouble_log;
 use crate::server::threads::io_threads::IoThreads;
 use crate::server::threads::{relay, ticker};
@@ -137,6 +138,7 @@ impl Server {
             identity,
             clients,
             tls,
+            exposed,
             user_seed,
             users_marker,
             threads,
@@ -145,7 +147,7 @@ impl Server {
         let (incarnation, snapshots) =
             (opened.start.settings.incarnation, opened.snapshots.clone());
         let users = Users::new(options.config.auth.clone(), user_seed.clone());
-        let shared = start_shared(&options.config, incarnation, tls, users, host)?;
+        let shared = start_shared(&options.config, incarnation, tls, users, exposed, host)?;
         let peers = Arc::new(PeerOutbox::default());
         if let Some(record) = &opened.cluster {
             peers.set_cluster(record.identity, record.version);
@@ -190,6 +192,7 @@ impl Server {
         ));
         master_events.attach(backend.clone(), shared.clone());
         let listener = accept_clients(clients, host, &threads, &shared, &backend)?;
+        tokio::spawn(exposure::warn(shared.clone()));
         tokio::spawn(ticker::run(shared, move || master_events.poll()));
         tracing::info!(address = options.node().client, "ready for clients");
         tokio::spawn(trouble_log::run(backend.clone()));
@@ -230,12 +233,14 @@ fn start_shared(
     incarnation: Incarnation,
     tls: NodeTls,
     users: Users,
+    exposed: UnauthenticatedPorts,
     host: &Host,
 ) -> anyhow::Result<Arc<Shared>> {
     let shared = Shared::new(incarnation.0 ^ clock::boot_us())
         .with_clocks(clock::boot_us, clock::wall_ms)
         .with_tls(tls)
         .with_users(users)
+        .with_exposed(exposed)
         .with_log(host.unwritten_log);
     shared.relay.start().context("cannot start the relay thread")?;
     shared.parameters.set_cluster_enabled(config.cluster.redis_cluster);

@@ -341,7 +341,14 @@ fn arakoon(facts: &Facts, add: Add) {
     let log = facts.shared.unwritten_log();
     let (log_lines_waiting, log_lines_dropped) = (log.waiting, log.dropped);
     let tls = facts.shared.tls.info();
-    let node = NodeInfo { log_lines_waiting, log_lines_dropped, tls, ..facts.node.clone() };
+    let unauthenticated = facts.shared.exposed.with_users(&facts.shared.users.current());
+    let node = NodeInfo {
+        log_lines_waiting,
+        log_lines_dropped,
+        tls,
+        unauthenticated,
+        ..facts.node.clone()
+    };
     info_fields::encode(&node).iter().for_each(|(name, value)| add(name, value));
 }
 

@@ -107,10 +107,17 @@ const TLS_FIELDS: &[Field] = &[
     field!("tls_peer_cert_warning", tls.peer_port.warning),
 ];
 
+/// The INFO fields that a node adds if other machines can use a port without authentication.
+const EXPOSURE_FIELDS: &[Field] = &[
+    field!("unauthenticated_clients", unauthenticated.clients),
+    field!("unauthenticated_peers", unauthenticated.peers),
+];
+
 /// Returns the field names and values of the `arakoon` section of INFO, in order.
 pub fn encode(node: &NodeInfo) -> Vec<(String, String)> {
     let table = if node.has_opened_log() { FIELDS } else { LOADING_FIELDS };
     let table = table.iter().chain(if node.tls.is_on() { TLS_FIELDS } else { &[] });
+    let table = table.chain(if node.unauthenticated.any() { EXPOSURE_FIELDS } else { &[] });
     let fields = table.map(|field| (field.name.to_owned(), (field.encode)(node)));
     let members = (1..).zip(&node.members).map(|(number, MemberInfo { name, client, peer })| {
         (format!("member{number}"), format!("name={name},client={client},peer={peer}"))
@@ -141,7 +148,7 @@ pub fn decode(fields: &RawFields) -> NodeInfo {
     if fields.contains_key("cluster_identity") {
         node.versions.supported = V1;
     }
-    for field in FIELDS.iter().chain(LOADING_FIELDS).chain(TLS_FIELDS) {
+    for field in FIELDS.iter().chain(LOADING_FIELDS).chain(TLS_FIELDS).chain(EXPOSURE_FIELDS) {
         if let Some(text) = fields.get(field.name) {
             (field.decode)(&mut node, text);
         }

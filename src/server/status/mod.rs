@@ -6,6 +6,7 @@
 //! `bench`.
 
 mod absent_fields;
+pub mod exposure;
 pub mod hello;
 pub(super) mod info;
 pub mod info_fields;
@@ -16,6 +17,7 @@ pub(super) mod trouble_log;
 
 use serde::Serialize;
 
+use self::exposure::UnauthenticatedPorts;
 use self::info_fields::serialize_as_text;
 use self::tls::TlsInfo;
 use crate::config::Allowed;
@@ -152,6 +154,8 @@ pub struct NodeInfo {
 
     /// How the node uses TLS.
     pub tls: TlsInfo,
+    /// The ports that other machines can use without authentication.
+    pub unauthenticated: UnauthenticatedPorts,
     /// The most client connections that the node accepts.
     pub clients_max: u64,
     /// The enabled classes of keyspace notifications.
