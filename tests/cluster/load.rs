@@ -8,7 +8,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use resp::Reply;
-use test_support::{Client, Cluster, REPLY_TIMEOUT, eventually};
+use test_support::{Access, Client, Cluster, REPLY_TIMEOUT, eventually};
 
 const WRITERS: usize = 4;
 /// How long a writer waits after a failure.
@@ -42,21 +42,26 @@ pub struct Written {
 impl Load {
     /// Starts the default number of writers.
     pub fn start(cluster: &Cluster) -> Load {
-        Load::start_with(cluster, WRITERS, REPLY_TIMEOUT)
+        Load::start_with(cluster, WRITERS, REPLY_TIMEOUT, cluster.access())
+    }
+
+    /// Starts writers that connect with other credentials than the cluster's own methods.
+    pub fn start_as(cluster: &Cluster, access: &Access) -> Load {
+        Load::start_with(cluster, WRITERS, REPLY_TIMEOUT, access)
     }
 
     /// Starts the given number of writers.
     pub fn start_many(cluster: &Cluster, writers: usize) -> Load {
-        Load::start_with(cluster, writers, REPLY_TIMEOUT)
+        Load::start_with(cluster, writers, REPLY_TIMEOUT, cluster.access())
     }
 
     /// Starts writers that move to the next node after `timeout` without a reply. A timeout counts
     /// as a test failure only if `timeout` is at least [`REPLY_TIMEOUT`].
     pub fn start_with_timeout(cluster: &Cluster, timeout: Duration) -> Load {
-        Load::start_with(cluster, WRITERS, timeout)
+        Load::start_with(cluster, WRITERS, timeout, cluster.access())
     }
 
-    fn start_with(cluster: &Cluster, writers: usize, timeout: Duration) -> Load {
+    fn start_with(cluster: &Cluster, writers: usize, timeout: Duration, access: &Access) -> Load {
         let stop = Arc::new(AtomicBool::new(false));
         let acknowledged = Arc::new(AtomicU64::new(0));
         // A random prefix keeps several loads in one test from sharing keys.
@@ -66,6 +71,7 @@ impl Load {
                 let writer = Writer {
                     prefix: format!("load:{load:08x}:{writer}"),
                     addresses: cluster.addresses(),
+                    access: access.clone(),
                     current: 0,
                     timeout,
                     stop: stop.clone(),
@@ -150,8 +156,7 @@ impl Written {
         assert_eq!(self.unexpected, Vec::<String>::new(), "unexpected errors");
         let master = cluster.master();
         let values = |keys: &[String]| -> Vec<Reply> {
-            let mut client = Client::connect(cluster.address(master), REPLY_TIMEOUT)
-                .expect("connect to the node");
+            let mut client = cluster.connect(master).expect("connect to the node");
             let mut values = Vec::new();
             for keys in keys.chunks(KEYS_AT_ONCE) {
                 client.set_timeout(REPLY_TIMEOUT);
@@ -182,6 +187,7 @@ impl Written {
 struct Writer {
     prefix: String,
     addresses: Vec<String>,
+    access: Access,
     current: usize,
     timeout: Duration,
     stop: Arc<AtomicBool>,
@@ -198,9 +204,18 @@ impl Writer {
         while !self.stop.load(Ordering::Relaxed) {
             let Some(client) = &mut connection else {
                 let address = &self.addresses[self.current];
-                connection = Client::connect(address, Duration::from_secs(1)).ok();
-                if connection.is_none() {
-                    self.try_next_node();
+                match Client::connect_with(address, Duration::from_secs(1), &self.access) {
+                    Ok(client) => connection = Some(client),
+                    Err(error) => {
+                        // These kinds mean that the node refused the login or the TLS handshake.
+                        if matches!(
+                            error.kind(),
+                            ErrorKind::PermissionDenied | ErrorKind::InvalidData
+                        ) {
+                            written.unexpected.push(error.to_string());
+                        }
+                        self.try_next_node();
+                    }
                 }
                 continue;
             };

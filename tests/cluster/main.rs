@@ -12,5 +12,6 @@ mod replication;
 mod resources;
 mod storage;
 mod tls;
+mod tools;
 mod users;
 mod wire;

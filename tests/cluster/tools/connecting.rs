@@ -1,0 +1,119 @@
+//! URLs, credentials and TLS options of `status` and `bench`.
+
+use resp::Reply;
+use test_support::{Cluster, TLS_REQUIRED, text};
+
+use super::{Outcome, PASSWORD, arakoon, command, secured, secured_settings, set_user, write};
+
+#[test]
+fn every_way_to_give_credentials_reaches_all_nodes() {
+    let cluster = secured();
+    set_user(&cluster, "a@b on >sesame/:%1 +info");
+    write(&cluster, "ann.txt", "\u{feff}sesame/:%1");
+    let address = cluster.address(cluster.replica());
+    let status = format!("status --cacert tls/ca.crt --connect {address}");
+    let url =
+        |credentials| format!("status --cacert tls/ca.crt -u rediss://{credentials}@{address}");
+    let reaches_all = |outcome: Outcome| {
+        outcome.succeeds_with(&["TLS on n1: clients require, peers require, valid", "n2:", "n3:"]);
+        assert!(!outcome.has(&["Warning"]), "{}", outcome.text);
+    };
+    for line in [
+        "status --config cluster.toml".to_owned(),
+        format!("{status} -a {PASSWORD}"),
+        format!("{status} --user a@b --pass-file ann.txt"),
+        url("a%40b:sesame%2F:%251") + "/3",
+        url("a%40b:") + " --pass sesame/:%1",
+    ] {
+        reaches_all(arakoon(&cluster, &line));
+    }
+    let with_variable =
+        |line: &str, password| Outcome::of(command(&cluster, line).env("REDISCLI_AUTH", password));
+    reaches_all(with_variable(&status, PASSWORD));
+    // Credentials without a colon are a password, and the URL's password overrides the variable's.
+    reaches_all(with_variable(&url(PASSWORD), "other-sesame"));
+    with_variable(&url("wrong-sesame"), PASSWORD).fails_with(&["WRONGPASS", "in the URL"]);
+    let log = text::of(&cluster.call(cluster.replica(), &["ACL", "LOG"]).expect("a reply"));
+    assert!(log.contains("default") && !log.contains("sesame"), "{log}");
+    with_variable("status --help", PASSWORD).succeeds_with(&["REDISCLI_AUTH"]);
+
+    // The variable names the file of the system's authorities.
+    let mut by_system = command(&cluster, &format!("status -u rediss://{PASSWORD}@{address}"));
+    reaches_all(Outcome::of(by_system.env("SSL_CERT_FILE", "tls/ca.crt")));
+
+    // This user cannot run INFO, so it reaches the master only through a redirect.
+    set_user(&cluster, "bench on >bench-sesame ~key:* +set +mset +get +select");
+    let bench = |mix: &str| {
+        let server = format!("rediss://bench:bench-sesame@{address}/2 --cacert tls/ca.crt");
+        let load = "--clients 2 --keys 10 --warmup 0 --seconds 1";
+        arakoon(&cluster, &format!("bench --connect {server} {load} --mix {mix}"))
+    };
+    bench("get").succeeds_with(&[]);
+    let sizes = [vec!["DBSIZE"], vec!["SELECT", "2"], vec!["DBSIZE"]];
+    let sizes = cluster.connect(cluster.master()).and_then(|mut client| client.pipeline(&sizes));
+    assert_eq!(sizes.expect("replies"), [Reply::Integer(0), Reply::OK, Reply::Integer(10)]);
+    bench("incr").fails_with(&["NOPERM", "ACL SETUSER"]);
+}
+
+#[test]
+fn errors_say_what_to_do_and_show_no_password() {
+    let mut cluster = secured();
+    set_user(&cluster, "idle on >idle-sesame");
+    let address = cluster.address(0).to_owned();
+    let ca = "--cacert tls/ca.crt";
+    for (options, phrases) in [
+        (format!("-a {PASSWORD}"), ["requires TLS", "--tls"]),
+        ("--cacert tls/ca-peer.crt".to_owned(), ["trusted authority", "--cacert"]),
+        (format!("{ca} --sni other.example"), ["not valid for other.example", "--sni"]),
+        (ca.to_owned(), ["NOAUTH", "--pass-file"]),
+        (format!("{ca} -a -sesame"), ["WRONGPASS", "the password of --pass"]),
+        (format!("{ca} --user idle-sesame"), ["WRONGPASS", "an empty password"]),
+        ("--pass-file missing.txt".to_owned(), ["--pass-file missing.txt", "cannot be read"]),
+        ("--cacert missing.crt".to_owned(), ["missing.crt", "No such file"]),
+        ("redis://a:sesame@h:1".to_owned(), ["unexpected argument", "redis://***@h:1"]),
+    ] {
+        for subcommand in ["status", "bench"] {
+            let line = format!("{subcommand} --connect {address} {options}");
+            arakoon(&cluster, &line).fails_with(&phrases);
+        }
+    }
+    arakoon(&cluster, "status --config cluster.toml --user idle -a idle-sesame").fails_with(&[
+        "refused",
+        "NOPERM",
+        "ACL SETUSER",
+        "The master is unknown",
+    ]);
+    // The config's password belongs to `default`, and is not tried for another user.
+    arakoon(&cluster, "status --config cluster.toml --user idle")
+        .fails_with(&["an empty password"]);
+
+    cluster.set_settings(&secured_settings("missing.txt"));
+    arakoon(&cluster, "status --config cluster.toml").fails_with(&["NOAUTH", "missing.txt"]);
+    arakoon(&cluster, "status --config cluster.toml --pass-file password.txt").succeeds_with(&[]);
+}
+
+#[test]
+fn a_client_certificate_logs_in() {
+    let settings = format!("{TLS_REQUIRED}client_certificates = \"required\"");
+    let mut cluster = Cluster::stopped(1, &settings);
+    cluster.tls_init(&["--user", "ops"]);
+    let [cert, key] = ["user-ops.crt", "user-ops.key"].map(|name| cluster.tls_file(name));
+    cluster.set_access(cluster.tls_access().with_certificate(&cert, &key));
+    cluster.start_all();
+    set_user(&cluster, "ops on +@all");
+    set_user(&cluster, "default off");
+    let status = "status --config cluster.toml";
+    arakoon(&cluster, status).fails_with(&["requires a client certificate", "--cert"]);
+    arakoon(&cluster, &format!("{status} --cert tls/user-ops.crt --key tls/user-ops.key"))
+        .succeeds_with(&["client certificates required"]);
+}
+
+#[test]
+fn an_open_node_ignores_a_password_in_the_environment_and_refuses_tls() {
+    let cluster = Cluster::single_node();
+    let status = format!("status --connect redis://{}", cluster.address(0));
+    let outcome = Outcome::of(command(&cluster, &status).env("REDISCLI_AUTH", PASSWORD));
+    outcome.succeeds_with(&["Master n1"]);
+    assert!(!outcome.has(&["TLS"]) && !outcome.has(&["Warning"]), "{}", outcome.text);
+    arakoon(&cluster, &format!("{status} --tls")).fails_with(&["does not use TLS", "leave out"]);
+}

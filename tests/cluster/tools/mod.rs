@@ -1,0 +1,87 @@
+//! The subcommands that connect to nodes, with users and TLS, and the procedure that turns both on.
+
+mod connecting;
+mod recover;
+mod securing;
+mod warnings;
+
+use std::process::Command;
+
+use resp::Reply;
+use test_support::{Cluster, TLS_REQUIRED, eventually, program, run};
+
+/// The password of `default` in [`secured`]. Every password in these tests contains `sesame`.
+const PASSWORD: &str = "top-sesame";
+
+/// What a run of the program has printed on stdout and stderr, and whether it succeeded.
+struct Outcome {
+    succeeded: bool,
+    text: String,
+}
+
+impl Outcome {
+    /// Runs a command, and asserts that it prints no password.
+    #[track_caller]
+    fn of(command: &mut Command) -> Outcome {
+        let output = run(command);
+        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        assert!(!text.contains("sesame"), "a password is shown: {text}");
+        Outcome { succeeded: output.status.success(), text }
+    }
+
+    #[track_caller]
+    fn succeeds_with(&self, phrases: &[&str]) {
+        assert!(self.succeeded && self.has(phrases), "expected {phrases:?}: {}", self.text);
+    }
+
+    #[track_caller]
+    fn fails_with(&self, phrases: &[&str]) {
+        assert!(!self.succeeded && self.has(phrases), "expected {phrases:?}: {}", self.text);
+    }
+
+    fn has(&self, phrases: &[&str]) -> bool {
+        phrases.iter().all(|phrase| self.text.contains(phrase))
+    }
+}
+
+/// Returns the command for `arakoon` with the words of `line`, in the directory of the config file.
+fn command(cluster: &Cluster, line: &str) -> Command {
+    let mut command = Command::new(program());
+    let dir = cluster.file().parent().expect("a file is in a directory");
+    command.args(line.split(' ')).current_dir(dir).env_remove("REDISCLI_AUTH");
+    command
+}
+
+#[track_caller]
+fn arakoon(cluster: &Cluster, line: &str) -> Outcome {
+    Outcome::of(&mut command(cluster, line))
+}
+
+/// Starts three nodes that require TLS, and the password in the file `password.txt`.
+fn secured() -> Cluster {
+    let mut cluster = Cluster::stopped(3, &secured_settings("password.txt"));
+    write(&cluster, "password.txt", &format!("{PASSWORD}\r\n"));
+    cluster.tls_init(&[]);
+    cluster.set_access(cluster.tls_access().with_login("default", PASSWORD));
+    cluster.start_all();
+    cluster.wait_until_healthy();
+    cluster
+}
+
+fn secured_settings(password_file: &str) -> String {
+    format!("lease = \"2s\"\n[auth]\npassword_file = \"{password_file}\"\n{TLS_REQUIRED}")
+}
+
+/// Writes a file beside the config file.
+fn write(cluster: &Cluster, name: &str, text: &str) {
+    std::fs::write(cluster.file().with_file_name(name), text).expect("write the file");
+}
+
+/// Runs ACL SETUSER with the words of `rules`, and waits until every node has applied it.
+fn set_user(cluster: &Cluster, rules: &str) {
+    let words: Vec<&str> = ["ACL", "SETUSER"].into_iter().chain(rules.split(' ')).collect();
+    eventually("the user is set", || {
+        (cluster.call(cluster.master_now()?, &words).ok()? == Reply::OK).then_some(())
+    });
+    cluster.wait_until_healthy();
+}
