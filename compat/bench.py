@@ -14,6 +14,7 @@
     compat/bench --memory                   memory and disk for a million keys or elements
     compat/bench --waiting                  what large commands cost others; subscribers, clients that wait
     compat/bench --all                      all of these
+    compat/bench --security                 a restricted user and TLS beside an open cluster; not part of --all
     compat/bench --short                    a quick look, never a verdict
 
 Prints medians, ratios and whether the targets are met. Servers that are compared run at the same
@@ -33,7 +34,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 from cluster import build, target_directory
-from speed import by_size, by_type, experiments, held_up, memory, plot, report
+from speed import by_size, by_type, experiments, held_up, memory, plot, report, security
 from speed.load import WORKLOADS, ArakoonBench, RedisBenchmark, syncs_per_second
 
 MANY_KEYS = 10_000_000
@@ -56,14 +57,16 @@ def parse():
     add("--memory", action="store_true", help="what a million keys or elements take")
     add("--waiting", action="store_true", help="what large commands cost others; clients that only wait")
     add("--all", action="store_true", help="all of these")
+    add("--security", action="store_true", help="only this: a restricted user and TLS beside an open cluster")
+    add("--baseline", type=Path, metavar="PROGRAM", help="for --security: the program of the open cluster to compare with")
     add("--load", choices=[ArakoonBench.name, RedisBenchmark.name], default=ArakoonBench.name,
         help="load generator beside Redis")
     add("--only", default="", metavar="TEXT",
         help='beside Redis, only loads with this in their names, such as "400 clients"')
     add("--engine", choices=["sled", "fjall"], default="sled")
     add("--cache", default="64MiB", help="each node's cache, or default [64MiB]")
-    add("--repetitions", type=int, default=5)
-    add("--seconds", type=int, default=5, help="of each measurement [5]")
+    add("--repetitions", type=int, help="[5; with --security 7]")
+    add("--seconds", type=int, help="of each measurement [5; with --security 1]")
     add("--short", action="store_true", help="one repetition of 2 s each")
     add("--program", type=Path, help="instead of a build of this tree as packages have it")
     add("--directory", type=Path, help="for data, on a real disk [Cargo's target directory]")
@@ -72,6 +75,10 @@ def parse():
     add("--page", action="store_true", help="print Markdown")
     add("--plot", type=Path, metavar="FILE.svg", help="draw the ratios")
     arguments = parser.parse_args()
+    if arguments.baseline and not arguments.security:
+        parser.error("--baseline needs --security")
+    arguments.repetitions = arguments.repetitions or (7 if arguments.security else 5)
+    arguments.seconds = arguments.seconds or (1 if arguments.security else 5)
     if arguments.all:
         arguments.redis = arguments.etcd = arguments.background = True
         arguments.types = arguments.sizes = arguments.memory = arguments.waiting = True
@@ -81,7 +88,9 @@ def parse():
         arguments.delay = arguments.delay or 1.0
     others = (arguments.gap or arguments.follower or arguments.keys or arguments.background
               or arguments.delay or arguments.types or arguments.sizes or arguments.memory or arguments.waiting)
-    if not (arguments.etcd or others):
+    if arguments.security and (arguments.redis or arguments.etcd or others):
+        parser.error("--security cannot be combined with other measurements")
+    if not (arguments.etcd or others or arguments.security):
         arguments.redis = True
     if not experiments.loads_named(arguments.only):
         names = ", ".join(f'"{it.name}"' for it in WORKLOADS)
@@ -147,6 +156,8 @@ def measure(arguments):
         if arguments.background:
             results["background"] = experiments.beside_background(setting)
         results["tables"] = []
+        if arguments.security:
+            results["tables"] += [security.compare(setting, arguments.baseline)]
         if arguments.types:
             results["types"] = by_type.beside_redis(setting, experiments.in_turns)
         if arguments.sizes:

@@ -36,7 +36,7 @@ def free_ports(count):
     return ports
 
 
-def ask(address, *words, timeout=2.0):
+def ask(address, *words, timeout=2.0, secure=lambda connection: connection):
     """One command; the reply's first line, or all of a bulk string. None: no answer."""
     host, port = address.rsplit(":", 1)
     request = b"*%d\r\n" % len(words)
@@ -44,7 +44,7 @@ def ask(address, *words, timeout=2.0):
         word = word.encode()
         request += b"$%d\r\n%s\r\n" % (len(word), word)
     try:
-        with socket.create_connection((host, int(port)), timeout=timeout) as connection:
+        with socket.create_connection((host, int(port)), timeout=timeout) as plain, secure(plain) as connection:
             connection.sendall(request)
             stream = connection.makefile("rb")
             line = stream.readline().rstrip(b"\r\n")
@@ -100,6 +100,9 @@ class Cluster:
             self.start(seat)
         self.wait_until_whole()
 
+    def ask(self, address, *words):
+        return ask(address, *words)
+
     def start(self, seat):
         log = open(Path(self.directory.name) / f"n{seat + 1}.log", "ab")
         command = [self.program, "serve", "--config", self.config(seat), "--node", f"n{seat + 1}"]
@@ -126,7 +129,7 @@ class Cluster:
         deadline = time.monotonic() + seconds_max
         while time.monotonic() < deadline:
             for seat, address in enumerate(self.nodes):
-                if self.processes[seat] and ask(address, "AK.PROGRESS") == ":1":
+                if self.processes[seat] and self.ask(address, "AK.PROGRESS") == ":1":
                     return seat
             time.sleep(0.01)
         raise SystemExit(f"no master within {seconds_max} s")
@@ -135,7 +138,7 @@ class Cluster:
         """All nodes run and vote, and the master reaches them."""
         deadline = time.monotonic() + seconds_max
         while time.monotonic() < deadline:
-            info = ask(self.nodes[self.master(seconds_max)], "INFO", "arakoon") or ""
+            info = self.ask(self.nodes[self.master(seconds_max)], "INFO", "arakoon") or ""
             followers = [line for line in info.splitlines() if line.startswith("follower_")]
             if len(followers) == 2 and all("votes=1" in it and "behind=0" in it for it in followers):
                 return

@@ -4,6 +4,6 @@ package main
 import "os"
 
 func main() {
-	client := map[string]func(mode string){"go-redis": goRedis, "redigo": redigo}
+	client := map[string]func(mode string){"go-redis": goRedis, "redigo": redigo, "secure-redigo": secureRedigo}
 	client[os.Args[1]](os.Args[2])
 }

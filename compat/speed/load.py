@@ -55,12 +55,13 @@ class ArakoonBench:
     # Another one for each measurement: the same keys once more would be found in caches. 1 is for filling.
     seeds = itertools.count(2)
 
-    def __init__(self, program, seconds, warmup, keys):
+    def __init__(self, program, seconds, warmup, keys, options=()):
         self.program, self.seconds, self.warmup, self.keys = program, seconds, warmup, keys
+        self.options = options
 
     def command(self, address, workload):
         return [
-            str(self.program), "bench", "--connect", address, "--json", "--no-fill",
+            str(self.program), "bench", "--connect", address, "--json", "--no-fill", *self.options,
             "--mix", workload.command, "--clients", str(workload.clients),
             "--pipeline", str(workload.pipeline), "--value-size", str(VALUE_BYTES),
             "--keys", str(self.keys), "--seconds", str(self.seconds), "--warmup", str(self.warmup),
@@ -78,7 +79,7 @@ class ArakoonBench:
         return {**result["all"], "errors": result["errors"], "gap_ms": result["write_gap_max_ms"]}
 
     def fill(self, address):
-        command = [str(self.program), "bench", "--connect", address, "--json", "--mix", "get"]
+        command = [str(self.program), "bench", "--connect", address, "--json", "--mix", "get", *self.options]
         command += ["--keys", str(self.keys), "--value-size", str(VALUE_BYTES)]
         command += ["--seconds", "1", "--warmup", "0"]
         result = json.loads(execute(command))

@@ -1,0 +1,92 @@
+"""A cluster that requires a password and, optionally, TLS. It has the restricted user of docs/security.md."""
+
+import secrets
+import socket
+import ssl
+import subprocess
+import time
+from pathlib import Path
+
+from cluster import PROJECT, Cluster, ask
+
+USER = "app"
+MANUAL = PROJECT / "docs" / "security.md"
+
+
+def documented_rules() -> list[str]:
+    """Returns the rules of the manual's example user without its password, so that the tests prove that example."""
+    lines = MANUAL.read_text().replace("\\\n", " ").splitlines()
+    start = f"acl setuser {USER} on "
+    words = next(line for line in lines if start in line).split(start)[1].split()
+    rules = [word.strip("'\"") for word in words]
+    return [rule for rule in rules if not rule.startswith(">")]
+
+
+class SecureCluster(Cluster):
+    """Three nodes whose `default` user has a password. With `tls`, clients and peers must use TLS."""
+
+    def __init__(
+        self,
+        program: Path,
+        *,
+        tls: bool,
+        parent: Path | None = None,
+        lease: str = "1s",
+        engine: str = "sled",
+        cache: str = "64MiB",
+    ) -> None:
+        self.tls = tls
+        self.admin_password = secrets.token_hex(16)
+        self.user_password = secrets.token_hex(16)
+        settings = f'[auth]\npassword = "{self.admin_password}"\n'
+        if tls:
+            settings += '[tls]\nclients = "require"\npeers = "require"\n'
+        super().__init__(program, parent, lease, engine, cache, settings=settings)
+
+    @property
+    def authority(self) -> Path:
+        """The certificate that clients must trust."""
+        return Path(self.directory.name) / "tls" / "ca.crt"
+
+    def start(self, seat: int) -> None:
+        if self.tls and not self.authority.exists():
+            command = [self.program, "tls", "init", "--config", self.config(seat)]
+            subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
+        super().start(seat)
+
+    def ask(self, address: str, *words: str) -> str | None:
+        """Sends one command as the `default` user."""
+        reply: str | None = ask(address, *words, secure=self._log_in)
+        return reply
+
+    def ask_all_lines(self, address: str, *words: str) -> list[str]:
+        """Sends one command as the `default` user, and returns the lines of its whole reply in RESP."""
+        host, port = address.rsplit(":", 1)
+        with socket.create_connection((host, int(port)), timeout=10) as plain, self._log_in(plain) as connection:
+            connection.sendall(f"{' '.join(words)}\r\nQUIT\r\n".encode())
+            with connection.makefile("r") as replies:
+                return replies.read().splitlines()
+
+    def _log_in(self, connection: socket.socket) -> socket.socket:
+        if self.tls:
+            context = ssl.create_default_context(cafile=self.authority)
+            connection = context.wrap_socket(connection, server_hostname="127.0.0.1")
+        connection.sendall(f"AUTH {self.admin_password}\r\n".encode())
+        with connection.makefile("rb") as replies:
+            reply = replies.readline()
+        if reply != b"+OK\r\n":
+            connection.close()
+            raise ConnectionError(f"AUTH got the reply {reply!r}")
+        return connection
+
+    def create_user(self, *more_rules: str) -> None:
+        """Creates the restricted user, and waits until every node knows it."""
+        rules = ["on", f">{self.user_password}", *documented_rules(), *more_rules]
+        reply = self.ask(self.nodes[self.master()], "ACL", "SETUSER", USER, *rules)
+        if reply != "+OK":
+            raise SystemExit(f"ACL SETUSER got the reply {reply}")
+        deadline = time.monotonic() + 30
+        while any(self.ask(node, "ACL", "DRYRUN", USER, "PING") != "+OK" for node in self.nodes):
+            if time.monotonic() > deadline:
+                raise SystemExit(f"not every node knows the user {USER} after 30 s")
+            time.sleep(0.01)
