@@ -2,7 +2,8 @@
 //!
 //! ```text
 //! row:    space 0, tag `A`, user name
-//! value:  the user's rules, in the stored form of `command::acl`
+//! value:  the index of the log entry that created the user u64, then the user's rules in the stored
+//!         form of `command::acl`
 //!
 //! row:    space 0, tag `V`; absent until a user is stored
 //! value:  [`Seeded`] u8, the number of users u32, the bytes of their names and rules u64
@@ -82,17 +83,33 @@ fn row(name: &[u8]) -> Vec<u8> {
     [&PREFIX, name].concat()
 }
 
+/// Splits the value of a user's row into the index of its creation and its rules.
+fn split(mut value: Bytes) -> Result<(u64, Bytes), StoreError> {
+    let truncated = |_| StoreError::Damaged("truncated row of a user".to_owned());
+    Ok((value.try_get_u64().map_err(truncated)?, value))
+}
+
+fn read_user(rows: &(impl Rows + ?Sized), name: &[u8]) -> Result<Option<(u64, Bytes)>, StoreError> {
+    rows.get(&row(name))?.map(split).transpose()
+}
+
+/// Returns the index of the log entry that created a user. It tells the user from an earlier one
+/// with the same name.
+pub fn read_creation(rows: &(impl Rows + ?Sized), name: &[u8]) -> Result<Option<u64>, StoreError> {
+    Ok(read_user(rows, name)?.map(|(created, _)| created))
+}
+
 /// Reads all users, ordered by name.
 pub fn read_users(rows: &(impl Rows + ?Sized)) -> Result<Vec<UserRow>, StoreError> {
     let mut users = Vec::new();
     // A scan sorts the memtables, which a cluster without users must not pay for.
     if UserSummary::read(rows)?.count > 0 {
-        rows.scan(&PREFIX, Some(&PREFIX_END), false, &mut |row, rules| {
-            users.push((Bytes::copy_from_slice(&row[PREFIX.len()..]), rules.clone()));
+        rows.scan(&PREFIX, Some(&PREFIX_END), false, &mut |row, value| {
+            users.push((Bytes::copy_from_slice(&row[PREFIX.len()..]), value.clone()));
             true
         })?;
     }
-    Ok(users)
+    users.into_iter().map(|(name, value)| Ok((name, split(value)?.1))).collect()
 }
 
 /// Deletes all users and the record of what was seeded, as if the cluster had never had users.
@@ -105,9 +122,9 @@ pub fn forget_users(rows: &mut dyn RowsMut) -> Result<(), StoreError> {
 /// Checks that the summary row agrees with the users' rows.
 pub(super) fn verify_users(rows: &dyn Rows) -> Result<(), StoreError> {
     let (mut count, mut bytes) = (0, 0);
-    rows.scan(&PREFIX, Some(&PREFIX_END), false, &mut |row, rules| {
+    rows.scan(&PREFIX, Some(&PREFIX_END), false, &mut |row, value| {
         count += 1;
-        bytes += (row.len() - PREFIX.len() + rules.len()) as u64;
+        bytes += (row.len() - PREFIX.len() + value.len().saturating_sub(size_of::<u64>())) as u64;
         true
     })?;
     match UserSummary::read(rows)? {
@@ -121,7 +138,12 @@ pub(super) fn verify_users(rows: &dyn Rows) -> Result<(), StoreError> {
 impl Keyspace<'_> {
     /// Returns the rules of a user. The read is not charged to the budget.
     pub fn user(&self, name: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        self.rows.unmetered.get(&row(name))
+        Ok(read_user(&*self.rows.unmetered, name)?.map(|(_, rules)| rules))
+    }
+
+    /// Like [`read_creation`]. The read is not charged to the budget.
+    pub fn user_creation(&self, name: &[u8]) -> Result<Option<u64>, StoreError> {
+        read_creation(&*self.rows.unmetered, name)
     }
 
     /// Returns all users, ordered by name.
@@ -137,7 +159,7 @@ impl Keyspace<'_> {
     /// Stores a user's rules, or deletes the user if `rules` is `None`. Returns whether the user
     /// existed.
     pub fn put_user(&mut self, name: &[u8], rules: Option<Bytes>) -> Result<bool, StoreError> {
-        let old = self.user(name)?;
+        let (created, old) = read_user(&*self.rows.unmetered, name)?.unzip();
         if old == rules {
             return Ok(old.is_some());
         }
@@ -147,7 +169,10 @@ impl Keyspace<'_> {
         summary.bytes = summary.bytes + size(&rules) - size(&old);
         summary.write(&mut self.rows);
         match rules {
-            Some(rules) => self.rows.put(&row(name), rules),
+            Some(rules) => {
+                let created = created.unwrap_or(self.version.index).to_be_bytes();
+                self.rows.put(&row(name), [&created[..], &rules].concat().into());
+            }
             None => self.rows.delete(&row(name)),
         }
         self.written_users.get_or_insert_default().push(Bytes::copy_from_slice(name));

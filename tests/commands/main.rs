@@ -9,6 +9,7 @@ mod events;
 mod golden;
 mod info_fields;
 mod limits;
+mod logins;
 mod lua;
 mod page;
 mod programs;

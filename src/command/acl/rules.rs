@@ -60,7 +60,12 @@ pub(super) struct RuleError {
 impl RuleError {
     /// Returns the error of ACL SETUSER. Unlike the error of Redis, it never contains a password.
     pub(super) fn reply(&self) -> Reply {
-        let (rule, cause) = (shown(&redacted(&self.rule)), self.cause.text());
+        let rule = match (self.cause, self.rule.first()) {
+            // An invalid hash may be the password itself.
+            (Cause::BadHash, Some(sign @ (b'#' | b'!'))) => format!("{}(redacted)", *sign as char),
+            _ => shown(&redacted(&self.rule)).to_string(),
+        };
+        let cause = self.cause.text();
         Reply::error(match self.cause {
             Cause::UnmatchedParenthesis => format!("ERR {cause} starting at '{rule}'."),
             _ => format!("ERR Error in ACL SETUSER modifier '{rule}': {cause}"),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::command::acl::{DEFAULT_USER, User};
-use crate::keyspace::{Keyspace, Seeded, UserSummary, read_users};
+use crate::keyspace::{Keyspace, Seeded, UserSummary, read_creation, read_users};
 use crate::store::{Rows, StoreError};
 
 /// All users. `default` is always among them.
@@ -15,6 +15,8 @@ pub struct UserTable {
     /// It is kept apart, so that finding it takes no search.
     default: Arc<User>,
     others: BTreeMap<Bytes, Arc<User>>,
+    /// For each stored user, the index of the log entry that created it.
+    created: BTreeMap<Bytes, u64>,
     seeded: Seeded,
 }
 
@@ -22,7 +24,12 @@ impl Default for UserTable {
     /// Returns the table of a cluster without users.
     fn default() -> UserTable {
         let default = Arc::new(User::open_default());
-        UserTable { default, others: BTreeMap::new(), seeded: Seeded::default() }
+        UserTable {
+            default,
+            others: BTreeMap::new(),
+            created: BTreeMap::new(),
+            seeded: Seeded::default(),
+        }
     }
 }
 
@@ -43,6 +50,7 @@ impl UserTable {
         let mut table = UserTable::default();
         for (name, rules) in read_users(rows)? {
             table.insert(Arc::new(decode(&name, &rules)?));
+            table.created.extend(read_creation(rows, &name)?.map(|index| (name, index)));
         }
         table.seeded = UserSummary::read(rows)?.seeded;
         Ok(table)
@@ -55,6 +63,10 @@ impl UserTable {
         names: &[Bytes],
     ) -> Result<(), StoreError> {
         for name in names {
+            match keyspace.user_creation(name)? {
+                Some(index) => self.created.insert(name.clone(), index),
+                None => self.created.remove(name),
+            };
             match keyspace.user(name)? {
                 Some(rules) => self.insert(Arc::new(decode(name, &rules)?)),
                 None if name == DEFAULT_USER => self.default = Arc::new(User::open_default()),
@@ -75,6 +87,12 @@ impl UserTable {
     /// Returns the user with this name.
     pub fn get(&self, name: &[u8]) -> Option<&Arc<User>> {
         if name == DEFAULT_USER { Some(&self.default) } else { self.others.get(name) }
+    }
+
+    /// Returns the index of the log entry that created a user, or `None` if it is not stored. The
+    /// index changes if the user is deleted and created again.
+    pub fn creation(&self, name: &[u8]) -> Option<u64> {
+        self.created.get(name).copied()
     }
 
     /// Returns the user `default`.

@@ -46,8 +46,9 @@ enum Stage {
     Anonymous,
     /// AUTH has succeeded for this name and password, and the node has not been up to date since.
     Provisional(Bytes, Option<PasswordHash>),
-    /// The connection is logged in as the user with this name, for as long as that user exists.
-    Confirmed(Bytes),
+    /// The connection is logged in as the user with this name, for as long as that user exists. The
+    /// number is its [`UserTable::creation`], so that a later user of that name does not count.
+    Confirmed(Bytes, Option<u64>),
 }
 
 /// The result of [`update`].
@@ -110,7 +111,11 @@ impl Login {
                 let user = table.get(name).filter(|user| accepts(user, password.as_ref()));
                 user.map(Some).ok_or(Ended)
             }
-            Stage::Confirmed(name) => table.get(name).map(Some).ok_or(Ended),
+            Stage::Confirmed(name, created) => {
+                let is_same =
+                    name == DEFAULT_USER || created.is_none() || *created == table.creation(name);
+                table.get(name).filter(|_| is_same).map(Some).ok_or(Ended)
+            }
         }
     }
 }
@@ -136,8 +141,13 @@ pub(in crate::server) fn update(
     let user = found.ok().flatten().cloned();
     if is_up_to_date && users.knowledge == Knowledge::Known && login.is_provisional() && !has_ended
     {
-        login.stage =
-            user.as_ref().map_or(Stage::Anonymous, |user| Stage::Confirmed(user.name().clone()));
+        login.stage = user
+            .as_ref()
+            .map_or(Stage::Anonymous, |user| Stage::Confirmed(user.name().clone(), None));
+    }
+    // A user from the config file has no creation index until it is seeded.
+    if let Stage::Confirmed(name, created @ None) = &mut login.stage {
+        *created = users.table.creation(name);
     }
     let before = std::mem::replace(&mut login.user, user.clone());
     client.mailbox().set_user(user.clone());

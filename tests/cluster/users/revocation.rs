@@ -91,7 +91,9 @@ fn listeners_and_deleted_users_are_disconnected_on_every_node() {
         expect(wire, "ACL WHOAMI", "\"app\"");
     }
 
-    expect(&mut admin, "ACL DELUSER app", ":1");
+    // A new user with the same name does not inherit the connections.
+    let replace = "MULTI; ACL DELUSER app; ACL SETUSER app on nopass ~* &* +@all; EXEC";
+    expect(&mut admin, replace, "+OK; +QUEUED; +QUEUED; [:1, +OK]");
     idle.iter_mut().chain(&mut kept).for_each(assert_closed);
 
     expect(&mut admin, "ACL DELUSER admin; PING", ":1");

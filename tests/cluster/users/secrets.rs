@@ -42,6 +42,7 @@ fn passwords_reach_no_reply_and_no_file() {
         "ACL SETUSER app <unknown-secret",
         "ACL SETUSER app >third-secret bad(",
         "ACL SETUSER app \"(>selector-secret)\"",
+        "ACL SETUSER app #no-hash-secret",
         "ACL DRYRUN app AUTH app second-secret",
         "MULTI; ACL SETUSER app >queued-secret; AUTH admin admin-secret; SET k v; EXEC",
         "MIGRATE host 1 key 0 5 AUTH migrate-secret",
