@@ -222,6 +222,7 @@ fn a_bad_file_is_refused_with_line_and_cause_but_no_password() {
         ("user u on +ft.search", 1, "Remove the rules for Redis modules"),
         ("user u on secret", 1, "rule 2 after the user's name is invalid: Syntax error"),
         ("user u >my -secret", 1, "rule 2"),
+        ("user u (+@json #secret )", 1, "rule 1 after the user's name is invalid: Unknown command"),
         ("user u #secret", 1, "64 characters"),
         ("user u <secret", 1, "does not exist"),
         ("user u (+get >secret", 1, "Unmatched parenthesis"),

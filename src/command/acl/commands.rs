@@ -156,8 +156,9 @@ impl Commands {
         if argument.iter().copied().any(is_space) {
             return Err(Cause::Syntax);
         }
-        let entry = found.map(|(index, _)| (index, argument));
-        if let Some(entry) = entry.filter(|entry| !self.first_arguments.contains(entry)) {
+        if let Some(entry) = found.map(|(index, _)| (index, argument)) {
+            // The list keeps the order of the rules, so that equal rules give equal values.
+            self.first_arguments.retain(|old| *old != entry);
             self.first_arguments.push(entry);
         }
         Ok(())

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use super::password::redacted;
 use super::rules::{Cause, RuleError, name_problem};
 use super::user::User;
 use crate::command::parse::{is, shown};
@@ -72,8 +71,8 @@ fn parse_line(line: &[u8]) -> Result<Option<User>, String> {
 }
 
 /// Describes an invalid rule. An invalid word may be a password without its `>`, or the rest of a
-/// password that contains a space. The rule is therefore quoted only if it names a command or
-/// category and does not follow a password directly.
+/// password that contains a space. The rule is therefore quoted only if it is one word that
+/// names a command or category, and does not follow a password directly.
 fn explain(error: &RuleError, rules: &[Bytes]) -> String {
     let (number, cause) = (error.position + 1, error.cause.text());
     if error.cause != Cause::UnknownName {
@@ -81,9 +80,9 @@ fn explain(error: &RuleError, rules: &[Bytes]) -> String {
     }
     let previous = error.position.checked_sub(1).and_then(|at| rules.get(at));
     let follows_password = previous.is_some_and(|rule| matches!(rule[..], [b'>' | b'<', ..]));
-    let quoted = match follows_password {
+    let quoted = match follows_password || error.rule.starts_with(b"(") {
         true => String::new(),
-        false => format!(", {:?},", shown(&redacted(&error.rule))),
+        false => format!(", {:?},", shown(&error.rule)),
     };
     format!(
         "rule {number} after the user's name{quoted} is invalid: {cause}. Remove the rules for Redis modules, which this server does not have"
