@@ -15,7 +15,7 @@ use bytes::Bytes;
 use fastrand::Rng;
 use resp::Reply;
 use test_support::differential::acl as random;
-use test_support::{Client, WAIT_TIMEOUT, env_number, report_skipped, text};
+use test_support::{Client, Cluster, WAIT_TIMEOUT, env_number, report_skipped, text};
 
 use crate::{Redis, words};
 
@@ -227,4 +227,17 @@ fn acl_categories_and_key_permissions_match_redis() {
         }
     }
     assert!(differences.is_empty(), "{}", differences.join("\n"));
+}
+
+#[test]
+fn acl_commands_of_a_node_match_redis() {
+    let Some(mut reference) = Reference::start() else { return };
+    // A single node never loses its lease to another node, however slow the machine is.
+    let cluster = Cluster::single_node();
+    let mut client = cluster.connect(0).expect("connect to the node");
+    client.call(&["hello", "3"]).expect("the node replies");
+    reference.compare(20, |calls| {
+        client.set_timeout(WAIT_TIMEOUT);
+        client.pipeline(calls).expect("the node replies")
+    });
 }

@@ -4,12 +4,20 @@
 //! connections, restarts nodes, and compares the hashes of their snapshots. A seed fixes what each
 //! connection sends, but not how the connections interleave. `docs/testing.md` lists the
 //! environment variables.
+//!
+//! [`acl_rules`], [`client_port`] and [`peer_port`] are further fuzzers, which test access control.
 
+mod acl_rules;
 mod calls;
+mod campaign;
+mod client_port;
 mod dumps;
+mod mutation;
 mod nodes;
+mod peer_port;
 mod scripts;
 mod sender;
+mod stranger;
 mod values;
 
 use std::collections::BTreeMap;

@@ -13,7 +13,7 @@ use test_support::{Cluster, env_number, program};
 
 use crate::sender::{REPLY_TIMEOUT, abbreviated_bytes};
 
-const NODES: usize = 3;
+pub const NODES: usize = 3;
 /// The polling interval. It is short enough to stop a node that allocates without bound before the
 /// machine runs out of memory.
 const POLL_EVERY: Duration = Duration::from_millis(20);
@@ -24,6 +24,8 @@ const FAULTS_IN_LOG: [&str; 2] = ["panicked", "SNAPSHOT MISMATCH"];
 pub struct Nodes {
     pub cluster: Cluster,
     memory_cap_mib: usize,
+    /// The node that the test has killed and does not restart.
+    killed: Option<usize>,
 }
 
 impl Nodes {
@@ -40,7 +42,18 @@ impl Nodes {
                 cluster.switch_program(member_id, &program());
             }
         }
-        Nodes { cluster, memory_cap_mib: env_number("ARAKOON_MEMORY_MIB", 4096) }
+        Nodes { cluster, memory_cap_mib: env_number("ARAKOON_MEMORY_MIB", 4096), killed: None }
+    }
+
+    /// Watches a cluster that holds almost no data. Strangers must not make its nodes grow.
+    pub fn for_strangers(cluster: Cluster) -> Nodes {
+        Nodes { cluster, memory_cap_mib: env_number("ARAKOON_MEMORY_MIB", 256), killed: None }
+    }
+
+    /// Kills a node, and stops watching it.
+    pub fn kill_for_good(&mut self, member_id: usize) {
+        self.cluster.kill(member_id);
+        self.killed = Some(member_id);
     }
 
     /// Polls until `probe` has a value. Fails if a node ends or exceeds the memory cap meanwhile.
@@ -62,6 +75,9 @@ impl Nodes {
     }
 
     fn check_process(&mut self, member_id: usize) {
+        if self.killed == Some(member_id) {
+            return;
+        }
         if let Some(exit) = self.cluster.exit_status(member_id) {
             self.check_logs();
             panic!("n{} ended: {exit}", member_id + 1);
