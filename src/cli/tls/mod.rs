@@ -224,10 +224,11 @@ fn advice(args: &InitArgs, config: &Config, dir: &TlsDirectory) -> anyhow::Resul
         lines += "    client_certificates = \"optional\"\n";
     }
     let mut text = String::new();
-    if !lines.is_empty() {
-        text += &format!("Add to {file}:\n\n    [tls]\n{lines}\n");
+    if !is_off && !lines.is_empty() {
+        text += &format!("Add to the table [tls] in {file}:\n\n{lines}\n");
     }
     if is_off {
+        text += &format!("Add to the end of {file}:\n\n    [tls]\n{lines}\n");
         text += "For a running cluster, begin with \"accept\" instead of \"require\"; \
                  docs/security.md has the steps.\n";
     }
