@@ -29,6 +29,7 @@ mod hash;
 mod intset;
 mod list;
 mod listpack;
+pub mod load;
 mod sorted_set;
 mod stream;
 mod strings;

@@ -122,9 +122,11 @@ const NODE_ENTRIES_MAX: usize = 100;
 const NODE_BYTES_MAX: usize = 4096;
 
 /// The encoding of an unknown counter or an absent time.
-const NONE: u64 = u64::MAX;
+pub(super) const NONE: u64 = u64::MAX;
 
-const UNOWNED: DecodeError =
+pub(super) const MISCOUNTED: DecodeError = Invalid("the stream's counters contradict its entries");
+pub(super) const DISORDERED: DecodeError = Invalid("the stream's ids are out of order");
+pub(super) const UNOWNED: DecodeError =
     Invalid("a group's pending entries differ from those of its consumers");
 
 pub(super) fn read(rest: &mut Reader, form: Form) -> Result<Stream, DecodeError> {
@@ -147,10 +149,10 @@ pub(super) fn read(rest: &mut Reader, form: Form) -> Result<Stream, DecodeError>
     let ascend = ids().zip(ids().skip(1)).all(|(id, next)| id < next);
     let in_bounds = ids().next() != Some(0) && ids().next_back().unwrap_or(0).max(deleted) <= last;
     if count != entries.len() as u64 || added < count {
-        return Err(Invalid("the stream's counters contradict its entries"));
+        return Err(MISCOUNTED);
     }
     if !ascend || !in_bounds {
-        return Err(Invalid("the stream's ids are out of order"));
+        return Err(DISORDERED);
     }
     let mut stream = Stream { entries, last, deleted, added, groups: Vec::new() };
     stream.groups = rest.repeated(|rest| group(rest, form, &stream))?;
@@ -172,7 +174,7 @@ fn skip_producers(rest: &mut Reader) -> Result<(), DecodeError> {
 }
 
 /// Appends the entries of one node, except those flagged as deleted.
-fn read_node(
+pub(super) fn read_node(
     first: Id,
     elements: Vec<Bytes>,
     entries: &mut Vec<(Id, Vec<Bytes>)>,
@@ -235,7 +237,10 @@ impl Elements {
 fn group(rest: &mut Reader, form: Form, stream: &Stream) -> Result<Group, DecodeError> {
     let (name, last) = (rest.string()?, id(rest)?);
     let read = match form {
-        Form::Plain => read_up_to(last, stream),
+        Form::Plain => {
+            let first = stream.entries.first().map(|(first, _)| *first);
+            Summary { first, last: stream.last, added: stream.added }.read_up_to(last)
+        }
         _ => match rest.length()? {
             NONE => None,
             read => Some(checked_range(read)?),
@@ -267,19 +272,29 @@ fn group(rest: &mut Reader, form: Form, stream: &Stream) -> Result<Group, Decode
     if pending.is_empty() { Ok(Group { name, last, read, consumers }) } else { Err(UNOWNED) }
 }
 
-/// Infers how many entries a group has read from its last delivered `id`, for the old encoding that
-/// does not store this counter. Returns `None` in the cases where Redis does not infer it either.
-fn read_up_to(id: Id, stream: &Stream) -> Option<u64> {
-    match stream.entries.first() {
-        None => Some(0),
-        Some(_) if id == stream.last => Some(stream.added),
-        Some((first, _)) if id < *first => Some(0),
-        Some((first, _)) if id == *first => Some(1),
-        Some(_) => None,
+/// The id of a stream's first entry, its highest id, and the number of entries ever added.
+#[derive(Default)]
+pub(super) struct Summary {
+    pub first: Option<Id>,
+    pub last: Id,
+    pub added: u64,
+}
+
+impl Summary {
+    /// Infers how many entries a group has read from its last delivered `id`, for the old encoding
+    /// that does not store this counter. Returns `None` where Redis does not infer it either.
+    pub fn read_up_to(&self, id: Id) -> Option<u64> {
+        match self.first {
+            None => Some(0),
+            Some(_) if id == self.last => Some(self.added),
+            Some(first) if id < first => Some(0),
+            Some(first) if id == first => Some(1),
+            Some(_) => None,
+        }
     }
 }
 
-fn make_id(ms: u64, sequence: u64) -> Id {
+pub(super) fn make_id(ms: u64, sequence: u64) -> Id {
     Id::from(ms) << 64 | Id::from(sequence)
 }
 
@@ -296,7 +311,7 @@ fn number(rest: &mut Reader) -> Result<u64, DecodeError> {
     checked_range(rest.length()?)
 }
 
-fn checked_range(number: u64) -> Result<u64, DecodeError> {
+pub(super) fn checked_range(number: u64) -> Result<u64, DecodeError> {
     if i64::try_from(number).is_ok() {
         Ok(number)
     } else {

@@ -12,40 +12,42 @@ use super::{hash, intset, list, listpack, sorted_set, ziplist, zipmap};
 pub(super) const STRING: u8 = 0;
 pub(super) const LIST: u8 = 1;
 pub(super) const SET: u8 = 2;
-const SORTED_SET_TEXTS: u8 = 3;
+pub(super) const SORTED_SET_TEXTS: u8 = 3;
 pub(super) const HASH: u8 = 4;
 pub(super) const SORTED_SET: u8 = 5;
 const MODULE_BEFORE_RELEASE: u8 = 6;
-const MODULE: u8 = 7;
-const HASH_ZIPMAP: u8 = 9;
+pub(super) const MODULE: u8 = 7;
+pub(super) const HASH_ZIPMAP: u8 = 9;
 const LIST_ZIPLIST: u8 = 10;
 const SET_INTSET: u8 = 11;
 const SORTED_SET_ZIPLIST: u8 = 12;
-const HASH_ZIPLIST: u8 = 13;
-const LIST_OF_ZIPLISTS: u8 = 14;
-const STREAM: u8 = 15;
-const HASH_LISTPACK: u8 = 16;
-const SORTED_SET_LISTPACK: u8 = 17;
-const LIST_QUICKLIST: u8 = 18;
+pub(super) const HASH_ZIPLIST: u8 = 13;
+pub(super) const LIST_OF_ZIPLISTS: u8 = 14;
+pub(super) const STREAM: u8 = 15;
+pub(super) const HASH_LISTPACK: u8 = 16;
+pub(super) const SORTED_SET_LISTPACK: u8 = 17;
+pub(super) const LIST_QUICKLIST: u8 = 18;
 pub(super) const STREAM_2: u8 = 19;
-const SET_LISTPACK: u8 = 20;
+pub(super) const SET_LISTPACK: u8 = 20;
 pub(super) const STREAM_3: u8 = 21;
 
-const HASH_DEADLINES: u8 = 22;
-const HASH_LISTPACK_DEADLINES: u8 = 23;
+pub(super) const HASH_DEADLINES: u8 = 22;
+pub(super) const HASH_LISTPACK_DEADLINES: u8 = 23;
 pub(super) const HASH_TTLS: u8 = 24;
-const HASH_LISTPACK_MIN_DEADLINE: u8 = 25;
-const STREAM_4: u8 = 26;
-const STREAM_5: u8 = 27;
-const ARRAY: u8 = 28;
+pub(super) const HASH_LISTPACK_MIN_DEADLINE: u8 = 25;
+pub(super) const STREAM_4: u8 = 26;
+pub(super) const STREAM_5: u8 = 27;
+pub(super) const ARRAY: u8 = 28;
 const HASH_NAMES_LISTPACK: u8 = 29;
 const HASH_NAMES: u8 = 31;
 /// The opcode for metadata that a module attaches to a value.
-const MODULE_METADATA: u8 = 243;
+pub(super) const MODULE_METADATA: u8 = 243;
 
 /// The first RDB version of Valkey. Its type codes from 22 on differ from those of Redis.
-const VERSION_VALKEY: u16 = 80;
-const VALKEY_HASH_DEADLINES: u8 = 22;
+pub(super) const VERSION_VALKEY: u16 = 80;
+pub(super) const VALKEY_HASH_DEADLINES: u8 = 22;
+
+pub(super) const EMPTY: DecodeError = Invalid("the collection is empty");
 
 /// Decodes a type code and its value, in the format of the given RDB version.
 pub(super) fn read(rest: &mut Reader, version: u16, rules: Rules) -> Result<Value, DecodeError> {
@@ -121,7 +123,7 @@ fn check(value: &Value) -> Result<(), DecodeError> {
         }
     };
     match (is_empty, is_distinct) {
-        (true, _) => Err(Invalid("the collection is empty")),
+        (true, _) => Err(EMPTY),
         (_, false) => Err(Invalid("a member, field, group or consumer occurs twice")),
         _ => Ok(()),
     }

@@ -1,0 +1,210 @@
+//! Converts decoded parts of values to commands, and queues them for the loader's caller.
+
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+
+use super::input::STRING_BYTES_MAX;
+use super::{Command, DATABASES, Finding, Item, Reason};
+use crate::rdb::{Field, Value};
+
+/// A piece of a collection ends once it has this many bytes or elements.
+pub(super) const PIECE_BYTES: u64 = 256 << 10;
+pub(super) const PIECE_ELEMENTS: u64 = 1024;
+
+/// The limit for a command that rebuilds a key, counting [`ARGUMENT_OVERHEAD_BYTES`] more for each
+/// argument. It keeps a stream entry, or a key with an element, within one stored row.
+const COMMAND_BYTES_MAX: u64 = (20 << 20) - 1024;
+const ARGUMENT_OVERHEAD_BYTES: u64 = 4;
+
+/// The latest deadline that HPEXPIREAT accepts, in the year 4199. Valkey allows later ones.
+const FIELD_DEADLINE_MS_MAX: u64 = (1 << 46) - 1;
+
+/// The items that were read but not yet returned.
+#[derive(Default)]
+pub(super) struct Output {
+    ready: VecDeque<Item>,
+    /// The newest command of the open key or transaction. It waits here until it is known whether
+    /// another one follows.
+    newest: Option<Command>,
+}
+
+impl Output {
+    pub fn pop(&mut self) -> Option<Item> {
+        self.ready.pop_front()
+    }
+
+    pub fn push(&mut self, item: Item) {
+        self.ready.push_back(item);
+    }
+
+    /// Adds a command to the open key or transaction, or opens one.
+    pub fn add(&mut self, database: u32, arguments: Vec<Bytes>, key: Option<Bytes>, offset: u64) {
+        let is_first = self.newest.is_none();
+        let command = Command { database, arguments, key, is_first, is_last: false, offset };
+        self.ready.extend(self.newest.replace(command).map(Item::Command));
+    }
+
+    /// Ends the open key or transaction.
+    pub fn close(&mut self) {
+        let last = self.newest.take().map(|command| Command { is_last: true, ..command });
+        self.ready.extend(last.map(Item::Command));
+    }
+}
+
+/// A key whose value is being read.
+pub(super) struct Key {
+    database: u32,
+    name: Option<Bytes>,
+    offset: u64,
+    /// The deadline, until a command has set it.
+    deadline_ms: Option<u64>,
+    /// Whether a command for the key has been queued.
+    is_started: bool,
+    /// Why the key cannot be stored. The rest of its value is then only skipped.
+    refusal: Option<Reason>,
+}
+
+impl Key {
+    pub fn new(
+        database: u32,
+        name: Result<Bytes, Reason>,
+        deadline_ms: Option<u64>,
+        offset: u64,
+    ) -> Key {
+        let refusal = name.clone().err().or((database >= DATABASES).then_some(Reason::Database));
+        Key { database, name: name.ok(), offset, deadline_ms, is_started: false, refusal }
+    }
+
+    pub fn is_refused(&self) -> bool {
+        self.refusal.is_some()
+    }
+
+    /// Returns the content of `result`, or refuses the key for its reason.
+    pub fn accept<T>(&mut self, result: Result<T, Reason>) -> Option<T> {
+        result.map_err(|reason| self.refuse(reason)).ok()
+    }
+
+    pub fn refuse(&mut self, reason: Reason) {
+        self.refusal.get_or_insert(reason);
+    }
+
+    /// Queues the command that consists of `words`, the key and `rest`.
+    pub fn put(
+        &mut self,
+        out: &mut Output,
+        words: &[&'static str],
+        rest: impl IntoIterator<Item = Bytes>,
+    ) {
+        if self.is_refused() {
+            return;
+        }
+        let words = words.iter().copied().map(Bytes::from);
+        let arguments: Vec<Bytes> = words.chain(self.name.clone()).chain(rest).collect();
+        let sizes = || arguments.iter().map(|argument| argument.len() as u64);
+        let (longest, total) = (sizes().max().unwrap_or(0), sizes().sum::<u64>());
+        let total = total + ARGUMENT_OVERHEAD_BYTES * arguments.len() as u64;
+        self.accept(Reason::check_bytes("an element", longest, STRING_BYTES_MAX));
+        self.accept(Reason::check_bytes("the key with one entry", total, COMMAND_BYTES_MAX));
+        if !self.is_refused() {
+            self.is_started = true;
+            out.add(self.database, arguments, self.name.clone(), self.offset);
+        }
+    }
+
+    /// Queues the deletion of an existing value, unless the key has been started.
+    pub fn start(&mut self, out: &mut Output) {
+        if !self.is_started {
+            self.put(out, &["DEL"], []);
+        }
+    }
+
+    pub fn put_string(&mut self, out: &mut Output, value: Bytes) {
+        let size = (self.name.as_ref().map_or(0, Bytes::len) + value.len()) as u64;
+        self.accept(Reason::check_bytes("the key with its value", size, STRING_BYTES_MAX));
+        let expiry = self.deadline_ms.take().map(|deadline_ms| ["PXAT".into(), text(deadline_ms)]);
+        self.put(out, &["SET"], [value].into_iter().chain(expiry.into_iter().flatten()));
+    }
+
+    /// Queues the commands that add a decoded part of the value.
+    pub fn put_part(&mut self, out: &mut Output, part: Value) {
+        match part {
+            Value::String(value) => self.put_string(out, value),
+            Value::List(elements) => self.put_elements(out, "RPUSH", &elements),
+            Value::Set(members) => self.put_elements(out, "SADD", &members),
+            Value::SortedSet(members) => {
+                self.start(out);
+                for piece in pieces(&members, |(name, _)| name.len()) {
+                    // The exponent form is the shortest text that parses to the same number.
+                    let pairs = piece.iter().map(|(name, score)| (name, format!("{score:e}")));
+                    let pairs = pairs.flat_map(|(name, score)| [score.into(), name.clone()]);
+                    self.put(out, &["ZADD"], pairs);
+                }
+            }
+            Value::Hash(fields) => self.put_fields(out, &fields),
+            Value::Stream(_) => unreachable!("streams are not decoded as a whole"),
+        }
+    }
+
+    fn put_elements(&mut self, out: &mut Output, command: &'static str, elements: &[Bytes]) {
+        self.start(out);
+        for piece in pieces(elements, Bytes::len) {
+            self.put(out, &[command], piece.iter().cloned());
+        }
+    }
+
+    fn put_fields(&mut self, out: &mut Output, fields: &[Field]) {
+        let bytes_of = |field: &Field| field.name.len() + field.value.len();
+        let largest = fields.iter().map(bytes_of).max().unwrap_or(0) as u64;
+        self.accept(Reason::check_bytes("a field with its value", largest, STRING_BYTES_MAX));
+        self.start(out);
+        for piece in pieces(fields, bytes_of) {
+            let pairs = piece.iter().flat_map(|field| [field.name.clone(), field.value.clone()]);
+            self.put(out, &["HSET"], pairs);
+            for same in piece.chunk_by(|one, next| one.deadline_ms == next.deadline_ms) {
+                let deadline_ms = same[0].deadline_ms.min(FIELD_DEADLINE_MS_MAX);
+                if deadline_ms != 0 {
+                    let head = [text(deadline_ms), "FIELDS".into(), text(same.len())];
+                    let names = same.iter().map(|field| field.name.clone());
+                    self.put(out, &["HPEXPIREAT"], head.into_iter().chain(names));
+                }
+            }
+        }
+    }
+
+    /// Ends the key after its whole value has been read: sets its deadline, or reports why it was
+    /// skipped and deletes the part that has been built.
+    pub fn finish(mut self, out: &mut Output) {
+        if let Some(deadline_ms) = self.deadline_ms.filter(|_| self.is_started) {
+            self.put(out, &["PEXPIREAT"], [text(deadline_ms)]);
+        }
+        let Some(reason) = self.refusal.take() else { return out.close() };
+        if out.newest.take().is_some_and(|newest| !newest.is_first) {
+            let arguments = ["DEL".into()].into_iter().chain(self.name.clone()).collect();
+            let (database, key, offset) = (self.database, self.name.clone(), self.offset);
+            let last = Command { database, arguments, key, is_first: false, is_last: true, offset };
+            out.push(Item::Command(last));
+        }
+        let Key { database, name: key, offset, .. } = self;
+        out.push(Item::Finding(Finding { database, key, reason, offset }));
+    }
+}
+
+/// Splits `all` into pieces for one command each. An element above [`PIECE_BYTES`] is alone in its
+/// piece.
+fn pieces<T>(mut all: &[T], bytes_of: impl Fn(&T) -> usize) -> impl Iterator<Item = &[T]> {
+    std::iter::from_fn(move || {
+        let mut bytes = 0;
+        let fits = |element: &&T| {
+            bytes += bytes_of(element) as u64;
+            bytes <= PIECE_BYTES
+        };
+        let count = all.iter().take(PIECE_ELEMENTS as usize).take_while(fits).count();
+        all.split_off(..count.max(1))
+    })
+}
+
+/// Formats a number as an argument.
+pub(super) fn text(number: impl ToString) -> Bytes {
+    number.to_string().into()
+}

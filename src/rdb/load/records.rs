@@ -1,0 +1,192 @@
+//! Reads the records of an RDB file.
+//!
+//! ```text
+//! file:    "REDIS" and 4 digits, or "VALKEY" and 3 digits; records; 0xff;
+//!          since version 5, the CRC-64 of all preceding bytes, or 0 if checksums are disabled
+//! record:  u8 value type, key, value      or one of the opcodes below with its operands
+//! ```
+
+use bytes::Bytes;
+
+use super::commands::{Key, Output};
+use super::input::{Held, Input, STRING_BYTES_MAX};
+use super::values::{Rest, check_type};
+use super::{Cause, Finding, Item, Reason, modules};
+use crate::rdb::types::{MODULE_METADATA, VERSION_VALKEY};
+
+/// Valkey: the name of a job, a count, and that many pairs of slots.
+const SLOT_IMPORT: u8 = 0xf3;
+/// A slot and its numbers of keys and deadlines.
+const SLOT_INFO: u8 = 0xf4;
+/// The source code of a function library.
+const LIBRARY: u8 = 0xf5;
+const LIBRARY_BEFORE_RELEASE: u8 = 0xf6;
+const MODULE_AUX: u8 = 0xf7;
+/// The idle time of the next key, as a length.
+const IDLE: u8 = 0xf8;
+/// The access frequency of the next key, as a byte.
+const FREQUENCY: u8 = 0xf9;
+/// A name and a value.
+const AUX: u8 = 0xfa;
+/// The numbers of keys and deadlines in the database.
+const SIZES: u8 = 0xfb;
+/// The deadline of the next key, as i64 milliseconds or i32 seconds.
+const DEADLINE_MS: u8 = 0xfc;
+const DEADLINE_SECONDS: u8 = 0xfd;
+const SELECT: u8 = 0xfe;
+const END: u8 = 0xff;
+
+/// The RDB version of Redis 8.8.
+const VERSION_REDIS_MAX: u16 = 14;
+const VERSION_WITH_CHECKSUM: u16 = 5;
+
+/// The state of reading one RDB file or DUMP payload.
+#[derive(Default)]
+pub(super) struct Records {
+    /// The RDB version, or 0 until the header has been read.
+    version: u16,
+    database: u32,
+    /// The deadline of the next key.
+    deadline_ms: Option<u64>,
+    /// The class of the module metadata that precedes the next key.
+    metadata: Option<String>,
+    /// The key whose value is being read.
+    open: Option<(Key, Rest)>,
+    /// The key of a DUMP payload, which has one value and no header.
+    dumped_key: Option<Bytes>,
+}
+
+impl Records {
+    pub fn of_dump(version: u16, database: u32, key: Bytes, deadline_ms: Option<u64>) -> Records {
+        let (version, deadline_ms) = (version.max(1), deadline_ms.map(|it| it.max(1)));
+        Records { version, database, deadline_ms, dumped_key: Some(key), ..Records::default() }
+    }
+
+    /// Reads one record, or one piece of a value. Returns `false` if the data has ended.
+    pub fn advance(&mut self, input: &mut Input, out: &mut Output) -> Result<bool, Cause> {
+        if self.version == 0 {
+            self.version = read_version(input)?;
+        }
+        if let Some((key, rest)) = &mut self.open {
+            if rest.advance(input, key, out)? {
+                return Ok(true);
+            }
+            self.open.take().into_iter().for_each(|(key, _)| key.finish(out));
+            return Ok(self.dumped_key.is_none());
+        }
+        let (offset, database) = (input.offset(), self.database);
+        let finding = |reason, key| Item::Finding(Finding { database, key, reason, offset });
+        match input.u8()? {
+            SLOT_IMPORT if self.version >= VERSION_VALKEY => {
+                input.skip_string("the name of a job")?;
+                (0..input.length()?).try_for_each(|_| input.skip_lengths(2))?;
+                out.push(finding(Reason::SlotImport, None));
+            }
+            MODULE_METADATA => self.metadata = Some(modules::skip_metadata(input)?),
+            SLOT_INFO => input.skip_lengths(3)?,
+            LIBRARY => {
+                let code = input.string("a function library")?;
+                load_code(&["FUNCTION", "LOAD", "REPLACE"], code, offset, out);
+            }
+            LIBRARY_BEFORE_RELEASE => {
+                let text = "a function is in the format of a release candidate of Redis 7.0, \
+                            which no release reads; delete the functions and save the file again";
+                return Err(Cause::Refused(text.into()));
+            }
+            MODULE_AUX => out.push(finding(Reason::ModuleData(modules::skip_value(input)?), None)),
+            IDLE => input.skip_lengths(1)?,
+            FREQUENCY => input.skip(1)?,
+            AUX => match (input.string("a name")?, input.string("a script")?) {
+                (Ok(name), code) if name == "lua" => {
+                    load_code(&["SCRIPT", "LOAD"], code, offset, out)
+                }
+                (Ok(name), Ok(value)) => out.push(Item::Aux { name, value }),
+                // Other auxiliary fields hold no data, so an oversized one is not a finding.
+                _ => {}
+            },
+            SIZES => input.skip_lengths(2)?,
+            DEADLINE_MS => self.deadline_ms = deadline(i64::from_le_bytes(input.array()?)),
+            DEADLINE_SECONDS => {
+                self.deadline_ms = deadline(i64::from(i32::from_le_bytes(input.array()?)) * 1000);
+            }
+            SELECT => self.database = u32::try_from(input.length()?).unwrap_or(u32::MAX),
+            END if self.dumped_key.is_none() => return self.verify(input).map(|()| false),
+            kind => self.open_key(kind, offset, input, out)?,
+        }
+        Ok(true)
+    }
+
+    fn open_key(
+        &mut self,
+        kind: u8,
+        offset: u64,
+        input: &mut Input,
+        out: &mut Output,
+    ) -> Result<(), Cause> {
+        check_type(kind, self.version)?;
+        let name = match self.dumped_key.clone() {
+            Some(key) => {
+                Reason::check_bytes("a key", key.len() as u64, STRING_BYTES_MAX).map(|()| key)
+            }
+            None => input.string("a key")?,
+        };
+        // The key itself can be stored, so this finding does not name it as skipped.
+        if let Some(class) = self.metadata.take() {
+            let (database, reason) = (self.database, Reason::ModuleData(class));
+            out.push(Item::Finding(Finding { database, key: None, reason, offset }));
+        }
+        let mut key = Key::new(self.database, name, self.deadline_ms.take(), offset);
+        let rest = Rest::open((kind, self.version), input, &mut key, out)?;
+        self.open = Some((key, rest));
+        Ok(())
+    }
+
+    fn verify(&self, input: &mut Input) -> Result<(), Cause> {
+        if self.version < VERSION_WITH_CHECKSUM {
+            return Ok(());
+        }
+        let computed = input.checksum();
+        match u64::from_le_bytes(input.array()?) {
+            stored if stored == computed || stored == 0 => Ok(()),
+            _ => Err(Cause::Damaged("the checksum does not match the bytes before it".into())),
+        }
+    }
+}
+
+fn read_version(input: &mut Input) -> Result<u16, Cause> {
+    let header: [u8; 9] = input.array()?;
+    let (digits, known) = match (header.strip_prefix(b"REDIS"), header.strip_prefix(b"VALKEY")) {
+        (Some(digits), _) => (digits, 1..=VERSION_REDIS_MAX),
+        (_, Some(digits)) => (digits, VERSION_VALKEY..=VERSION_VALKEY),
+        _ => return Err(Cause::Refused("the data does not start like an RDB file".into())),
+    };
+    match std::str::from_utf8(digits).ok().and_then(|digits| digits.parse().ok()) {
+        Some(version) if known.contains(&version) => Ok(version),
+        _ => Err(Cause::Refused(format!(
+            "the header \"{}\" has an unknown RDB version; the files of Redis 2.6 to 8.8 and \
+             Valkey 7 to 9.1 are supported",
+            header.escape_ascii()
+        ))),
+    }
+}
+
+/// Converts a stored deadline, where -1 means none, to one that commands accept.
+fn deadline(stored_ms: i64) -> Option<u64> {
+    (stored_ms != -1).then_some(stored_ms.max(1) as u64)
+}
+
+/// Queues the command `words` for the code of a script or library, which belongs to no database.
+fn load_code(words: &[&'static str], code: Held, offset: u64, out: &mut Output) {
+    match code {
+        Ok(code) => {
+            out.add(
+                0,
+                words.iter().copied().map(Bytes::from).chain([code]).collect(),
+                None,
+                offset,
+            );
+            out.close();
+        }
+        Err(reason) => out.push(Item::Finding(Finding { database: 0, key: None, reason, offset })),
+    }
+}
