@@ -94,7 +94,10 @@ impl ClientArgs {
         let mut password = self.password_option()?.or_else(password_in_environment);
         let mut password_problem = None;
         // The config's password is that of `default`.
-        if password.is_none() && self.user.as_ref().is_none_or(|user| user == "default") {
+        let uses_config = password.is_none() && self.user.as_ref().is_none_or(|it| it == "default");
+        // That password may have been changed since it was seeded, which must not defeat --cert.
+        let is_optional = uses_config && self.cert.is_some();
+        if uses_config {
             match read_password(&config.auth) {
                 Ok(found) => password = found.map(|it| (it, "the password of [auth]".to_owned())),
                 Err(problem) => password_problem = Some(problem),
@@ -102,7 +105,7 @@ impl ClientArgs {
         }
         Ok(Connector {
             tls: self.tls_for_config(&config.tls)?,
-            login: login(self.user.clone(), password),
+            login: login(self.user.clone(), password).map(|login| Login { is_optional, ..login }),
             password_problem,
             database: 0,
         })
@@ -161,5 +164,5 @@ fn password_in_environment() -> Option<(Password, String)> {
 fn login(user: Option<String>, password: Option<(Password, String)>) -> Option<Login> {
     let empty = || user.is_some().then(|| (Password::default(), "an empty password".to_owned()));
     let (password, source) = password.or_else(empty)?;
-    Some(Login { user, password, source })
+    Some(Login { user, password, source, is_optional: false })
 }

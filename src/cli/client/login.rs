@@ -41,6 +41,9 @@ pub(super) struct Login {
     pub password: Password,
     /// Where the password came from, such as "the password from --pass", for error messages.
     pub source: String,
+    /// Whether the connection continues if the password is refused, because a client certificate
+    /// may have logged it in.
+    pub is_optional: bool,
 }
 
 impl Login {
@@ -65,6 +68,9 @@ impl Login {
             return Ok(());
         }
         if text.starts_with("WRONGPASS") || text.starts_with("ERR invalid password") {
+            if self.is_optional {
+                return Ok(());
+            }
             // The user name is left out, because it may be a password in the wrong place.
             let user = if self.user.is_some() { "this user" } else { "the default user" };
             return Err(ClientError::Refused(format!(
@@ -94,7 +100,12 @@ mod tests {
     #[test]
     fn a_reply_that_repeats_the_password_is_not_shown() {
         let password = Password::new("secret-word");
-        let login = Login { user: Some("ann".into()), password, source: "--pass".into() };
+        let login = Login {
+            user: Some("ann".into()),
+            password,
+            source: "--pass".into(),
+            is_optional: false,
+        };
         for reply in [
             Reply::error("ERR unknown command 'AUTH', with args beginning with: 'ann' 'secret-w'"),
             Reply::error("ERR secret-word is wrong"),

@@ -102,6 +102,8 @@ fn a_client_certificate_logs_in() {
     cluster.start_all();
     set_user(&cluster, "ops on +@all");
     set_user(&cluster, "default off");
+    // The node would refuse this password.
+    cluster.set_settings(&format!("{settings}\n[auth]\npassword = \"old-sesame\""));
     let status = "status --config cluster.toml";
     arakoon(&cluster, status).fails_with(&["requires a client certificate", "--cert"]);
     arakoon(&cluster, &format!("{status} --cert tls/user-ops.crt --key tls/user-ops.key"))
