@@ -58,8 +58,10 @@ def start_sides(setting: Setting, baseline: Path | None, cleanup: contextlib.Exi
             cluster.create_user("~key:*")
             options = ["--user", USER, "--pass", cluster.user_password]
             options += ["--tls", "--cacert", str(cluster.authority)] if cluster.tls else []
-        side = Side(name, cluster, ArakoonBench(setting.program, setting.seconds, 0, KEYS, options), target)
-        side.load.fill(side.address())
+        # The warm-up keeps the TLS handshakes out of the measurement.
+        warmup = 1 if "--tls" in options else 0
+        side = Side(name, cluster, ArakoonBench(setting.program, setting.seconds, warmup, KEYS, options), target)
+        ArakoonBench(setting.program, 1, 0, KEYS, [*options, "--clients", "1"]).fill(side.address())
         sides.append(side)
 
     if baseline:
@@ -85,7 +87,8 @@ def compare(setting: Setting, baseline: Path | None) -> dict[str, Any]:
     """Returns a table for `report.py`. `baseline` is another program to compare with, such as an earlier release."""
     with contextlib.ExitStack() as cleanup:
         sides = start_sides(setting, baseline, cleanup)
-        pids = [process.pid for side in sides for process in side.cluster.processes if process]
+        processes: list[Any] = [process for side in sides for process in side.cluster.processes]
+        pids = [process.pid for process in processes]
         for repetition in range(setting.repetitions):
             # The order rotates, so that no cluster always runs right after the same one's writes.
             first = repetition % len(sides)
