@@ -210,6 +210,12 @@ pub enum Bug {
     EmptyNodeIsOpen,
     /// ACL SETUSER writes its passwords to the log instead of their hashes.
     PasswordInLog,
+    /// An importer stores its position with a later request than the commands before that position.
+    OffsetApartFromData,
+    /// Keys and fields expire while an import is open.
+    ImportExpires,
+    /// An importer sends the commands of a source's transaction in separate requests.
+    TransactionSplit,
 }
 
 #[cfg(feature = "planted-bugs")]

@@ -20,6 +20,7 @@ mod background_writer;
 pub mod bench;
 pub mod client;
 pub mod dev;
+pub mod import;
 pub mod logging;
 mod open_files;
 mod recover;
@@ -48,6 +49,9 @@ Examples:
 
   Create the certificates for TLS, and print the lines to add to the config file:
     arakoon tls init --config cluster.toml
+
+  Load a file that Redis has saved:
+    arakoon import --file dump.rdb --connect 127.0.0.1:4000
 
   Measure throughput and latency:
     arakoon bench --connect 127.0.0.1:4000 --clients 50 --mix set=50,get=50
@@ -87,6 +91,8 @@ enum Command {
     /// Start a new cluster from one surviving node, after a majority of the nodes was permanently
     /// lost.
     Recover(RecoverArgs),
+    /// Copy data from Redis into a cluster.
+    Import(import::ImportArgs),
     /// Run a load against a server, and measure throughput and latency.
     Bench(bench::BenchArgs),
     /// Create certificates for TLS.
@@ -224,6 +230,7 @@ pub fn main() -> ExitCode {
         Command::Recover(args) => {
             logging::start(program.log.as_deref()).and_then(|()| recover::run(&args))
         }
+        Command::Import(args) => import::run(&args),
         Command::Bench(args) => bench::run(&args),
         Command::Tls(command) => tls::run(&command),
     };

@@ -112,6 +112,13 @@ impl ClusterStatus {
         nodes.map(|(member, _)| member.name.as_str()).collect()
     }
 
+    /// Returns the name of the import that is open on the node that has applied the most.
+    fn open_import(&self) -> Option<&str> {
+        let reports = self.nodes.iter().filter_map(|node| node.report.as_ref().ok());
+        let newest = reports.max_by_key(|report| report.status.applied_index)?;
+        newest.fields.get("import_name").map(String::as_str)
+    }
+
     fn is_healthy(&self) -> bool {
         self.has_quorum() && self.inconsistent().is_empty()
     }
@@ -145,6 +152,13 @@ impl ClusterStatus {
         let inconsistent = self.inconsistent().join(", ");
         if !inconsistent.is_empty() {
             text += &format!("The nodes' data differs; see the note for {inconsistent}.\n");
+        }
+        if let Some(name) = self.open_import() {
+            text += &format!(
+                "The import {name:?} is open, so clients cannot write and no key expires. If it was \
+                 interrupted,\nrun `arakoon import` again, or end it with AK.IMPORT FINISH or \
+                 AK.IMPORT ABORT.\n"
+            );
         }
         let nodes = self.nodes.iter().map(|node| (node.member.name.as_str(), node.status()));
         text + &versions::describe(&nodes.collect::<Vec<_>>()) + &security::describe(&self.named())
@@ -195,6 +209,7 @@ impl ClusterStatus {
         json!({
             "master": self.master().map(|(member, _)| member.name.as_str()),
             "quorum": self.has_quorum(),
+            "import": self.open_import(),
             "consistent": self.inconsistent().is_empty(),
             "cluster_version": versions::cluster_version(self.reachable().map(|(_, it)| it)),
             "warnings": security::warnings(&self.named()),

@@ -51,6 +51,7 @@ pub fn all() -> impl Iterator<Item = &'static Spec> {
         generic::dump::COMMANDS,
         arakoon::ranges::COMMANDS,
         arakoon::assertions::COMMANDS,
+        arakoon::import::COMMANDS,
         generic::expiry::COMMANDS,
         generic::scan::COMMANDS,
         scripting::COMMANDS,

@@ -32,6 +32,7 @@
 //! | 0 | `U` | name in lower case | a [`Function`] |
 //! | 0 | `A` | name | a user's rules |
 //! | 0 | `V` | | [`UserSummary`]: the totals of the users |
+//! | 0 | `I` | | [`ImportRecord`]: the latest import |
 //! | 0 | `R` | version | [`Removal`]: a range of deleted keys whose rows still exist |
 //! | 0 | `F` | version | the key count of a finished range removal |
 //! | 1.. | `K` | key | [`Header`], then a string's bytes or a collection's roots |
@@ -58,6 +59,7 @@
 mod cluster;
 mod collections;
 mod effects;
+mod import;
 mod keys;
 mod limits;
 mod random;
@@ -80,6 +82,7 @@ pub use effects::key_accesses::{Changed, KeyAccess};
 pub use effects::key_events::Published;
 pub use effects::key_events::{EventClass, EventClasses, KeyEvent};
 pub use effects::messages::ChannelMessage;
+pub use import::{ImportPosition, ImportRecord, ImportState};
 pub use keys::header::{FieldDeadlines, HEADER_BYTES, Header, Stored, Type, Version};
 pub use keys::mean_ttl::mean_ttl_ms;
 pub use keys::meta::{DATABASES, Database, Meta, ReplicatedClock};

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use super::cluster::{CLUSTER_VERSION, ClusterRecord, V2};
 use super::effects::key_accesses::ReadBytes;
 use super::effects::messages::ChannelMessage;
+use super::import::expired_until_ms;
 use super::keys::header::{Header, Stored, Version, is_past};
 use super::keys::meta::{Database, Meta, ReplicatedClock};
 use super::keys::range::KeyRange;
@@ -37,6 +38,8 @@ pub struct View<'a> {
     /// The offset by which the replicated clock is ahead of real time.
     ahead_ms: i64,
     now_ms: u64,
+    /// Whether an import is open, during which nothing expires.
+    pub(super) is_importing: bool,
     seed: Cell<u64>,
     /// If set, [`View::latest`] returns this value instead of reading it from the store.
     latest: Option<Option<Version>>,
@@ -86,10 +89,11 @@ impl<'a> View<'a> {
         now_ms: u64,
         seed: u64,
     ) -> Result<View<'a>, StoreError> {
-        let ((clock_ms, ahead_ms), database, removals) = Meta::read_for_view(rows, database)?;
+        let ((clock_ms, ahead_ms, is_importing), database, removals) =
+            Meta::read_for_view(rows, database)?;
         let clock = ReplicatedClock { now_ms: clock_ms, ahead_ms };
         let removals = Removal::read_all(rows, removals)?;
-        Ok(View::of(rows, database, clock, now_ms, seed, &removals))
+        Ok(View { is_importing, ..View::of(rows, database, clock, now_ms, seed, &removals) })
     }
 
     pub(super) fn of(
@@ -116,6 +120,7 @@ impl<'a> View<'a> {
             clock_ms,
             ahead_ms,
             now_ms,
+            is_importing: false,
             seed: Cell::new(seed),
             removals,
             due,
@@ -149,6 +154,7 @@ impl<'a> View<'a> {
         };
         (other.latest, other.stop) = (self.latest, self.stop);
         (other.cluster_version, other.caller) = (self.cluster_version, self.caller);
+        other.is_importing = self.is_importing;
         other.budget = self.item_budget();
         other.allow(self.left());
         let result = read(&other);
@@ -274,7 +280,7 @@ impl<'a> View<'a> {
     /// deletions of the log entry being applied. [`View::in_database`] needs them, because the
     /// stored metadata is outdated.
     pub(super) fn with_entry_meta(self, meta: &'a Meta, removals: &'a [Removal]) -> View<'a> {
-        View { entry: Some((meta, removals)), ..self }
+        View { entry: Some((meta, removals)), is_importing: meta.is_importing, ..self }
     }
 
     /// Returns the view with its work charged to `budget`, and its reply size limited to the memory
@@ -459,16 +465,19 @@ impl<'a> View<'a> {
     /// Returns whether the replicated clock has reached the expiry time `deadline_ms`. If only the
     /// current time ([`View::now_ms`]) has reached it, marks the read as one that must be repeated.
     pub(super) fn has_expired(&self, deadline_ms: u64) -> bool {
-        if is_past(deadline_ms, self.clock_ms) {
+        if !self.may_have_expired(deadline_ms) {
+            return false;
+        }
+        if is_past(deadline_ms, self.clock_ms) || plants(Bug::ExpiryUsesLocalClock) {
             return true;
         }
-        if is_past(deadline_ms, self.now_ms) {
-            if plants(Bug::ExpiryUsesLocalClock) {
-                return true;
-            }
-            self.note_due();
-        }
+        self.note_due();
         false
+    }
+
+    /// Returns whether the current time has reached `deadline_ms`, and expiry is not suspended.
+    pub(super) fn may_have_expired(&self, deadline_ms: u64) -> bool {
+        is_past(deadline_ms, expired_until_ms(self.now_ms, self.is_importing))
     }
 
     /// Marks the current read as one that must be repeated, because it found a key or field that

@@ -74,6 +74,8 @@ pub struct Keyspace<'a> {
     pub(super) written_users: Option<Vec<Bytes>>,
     /// The caller of the running script; see [`Keyspace::set_caller`].
     pub(super) caller: Option<Rc<dyn Any>>,
+    /// See [`Keyspace::has_opened_import`].
+    pub(super) has_opened_import: bool,
 }
 
 /// The state that a rollback restores.
@@ -143,6 +145,7 @@ impl<'a> Keyspace<'a> {
             expired_fields: 0,
             written_users: None,
             caller: None,
+            has_opened_import: false,
         })
     }
 
@@ -150,6 +153,9 @@ impl<'a> Keyspace<'a> {
     /// end of the log entry.
     pub fn finish(mut self) -> Meta {
         assert!(self.parts.is_empty(), "the entry ended with an open savepoint");
+        if self.has_opened_import {
+            self.allow_past_deadlines();
+        }
         self.meta.garbage.write(&mut self.rows, self.garbage_before);
         self.meta.removals = self.removals.len() as u32;
         self.meta.removals_due_ms = self.removals_due_ms().unwrap_or(0);
@@ -215,6 +221,11 @@ impl<'a> Keyspace<'a> {
             published: self.published.len(),
             events: self.events,
         });
+    }
+
+    /// Returns whether the changes that are made now can still be rolled back.
+    pub(super) fn has_savepoint(&self) -> bool {
+        !self.parts.is_empty()
     }
 
     /// Releases the innermost savepoint and keeps the changes made since.
@@ -379,7 +390,7 @@ impl<'a> Keyspace<'a> {
     fn check_visible(&mut self, key: &[u8], header: &Header) -> Result<bool, StoreError> {
         let space = self.selected_mut().space;
         let hidden = hiding_removal(&self.removals, space, key, header).is_some();
-        let gone = hidden || header.gone_at(self.meta.clock_ms);
+        let gone = hidden || header.gone_at(self.expired_until_ms());
         if gone {
             self.remove_gone(self.database, key, header)?;
         }
@@ -410,7 +421,7 @@ impl<'a> Keyspace<'a> {
         deadline_ms: u64,
     ) -> Result<(), StoreError> {
         let header = Header { version: self.version, deadline_ms, ..stored.header };
-        if header.gone_at(self.meta.clock_ms) {
+        if header.gone_at(self.expired_until_ms()) {
             return self.delete(key, &stored.header);
         }
         self.put_row(key, header, &stored.content(), Some(&stored.header));
@@ -548,7 +559,7 @@ impl<'a> Keyspace<'a> {
         header.created = old
             .filter(|_| self.is_at_least(V1) && !plants(Bug::OverwrittenKeyIsNew))
             .map_or(header.version, |old| old.created);
-        if header.gone_at(self.meta.clock_ms) {
+        if header.gone_at(self.expired_until_ms()) {
             match old {
                 Some(old) => self.remove_row(self.database, key, old),
                 None => self.notify(EventClass::New, "new", key),
@@ -567,7 +578,7 @@ impl<'a> Keyspace<'a> {
             }
         }
         if header.fields.first_ms != 0 {
-            header.fields.counted_ms = self.meta.clock_ms;
+            header.fields.counted_ms = self.expired_until_ms();
         }
         let old_first_ms = old.map_or(0, |old| old.fields.first_ms);
         if old_first_ms != header.fields.first_ms {

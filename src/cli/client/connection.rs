@@ -53,14 +53,20 @@ impl Client {
     pub fn call<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> Result<Reply, ClientError> {
         let mut request = BytesMut::new();
         encode_request(arguments, &mut request);
-        match self.stream.send(&request, self.deadline).map_err(|error| self.explain(&error)) {
+        match self.send_encoded(&request) {
             // A server that refuses a connection may have sent its reason before it closed it.
             Ok(()) | Err(ClientError::Closed) => self.receive(),
             Err(error) => Err(error),
         }
     }
 
-    fn receive(&mut self) -> Result<Reply, ClientError> {
+    /// Sends bytes that are already encoded as RESP, without waiting for a reply.
+    pub fn send_encoded(&mut self, bytes: &[u8]) -> Result<(), ClientError> {
+        self.stream.send(bytes, self.deadline).map_err(|error| self.explain(&error))
+    }
+
+    /// Waits for the next reply, which may be an error reply.
+    pub fn receive(&mut self) -> Result<Reply, ClientError> {
         let mut bytes = [0; READ_BYTES];
         loop {
             if let Some(reply) = self.replies.take()? {

@@ -31,12 +31,12 @@ const LIBRARY_LOAD_STEPS: u64 = 40_000;
 
 /// `Ok` holds the reply of a command or transaction whose changes are kept. `Err` holds the error
 /// reply if the changes must be rolled back.
-type Verdict = Result<Reply, Reply>;
+pub(super) type Verdict = Result<Reply, Reply>;
 
 impl Applying<'_> {
     pub(super) fn command(&mut self, call: &Call) -> Result<Reply, ApplyError> {
         self.part = 0;
-        self.atomically(|applying| applying.run(call, DeniedIn::TopLevel))
+        self.atomically(|applying| applying.run_for_client(call, DeniedIn::TopLevel))
     }
 
     /// Runs a transaction. As in Redis, an ordinary error such as WRONGTYPE does not stop the other
@@ -64,7 +64,7 @@ impl Applying<'_> {
                     // could have the same version.
                     applying.keyspace.next_item();
                 }
-                match applying.run(call, DeniedIn::Transaction)? {
+                match applying.run_for_client(call, DeniedIn::Transaction)? {
                     Ok(error @ Reply::Error(_)) if spec.is_assertion() => return Ok(Err(error)),
                     Ok(reply) => replies.push(reply),
                     Err(error) => return Ok(Err(rolled_back(position, spec.name, &error))),
@@ -89,8 +89,15 @@ impl Applying<'_> {
         Ok(verdict.unwrap_or_else(|error| error))
     }
 
+    fn run_for_client(&mut self, call: &Call, context: DeniedIn) -> Result<Verdict, ApplyError> {
+        match self.keyspace.is_importing() {
+            true => self.run_during_import(call, context),
+            false => self.run(call, context),
+        }
+    }
+
     /// Runs one command. `context` is what ACL LOG shows if the command is denied.
-    fn run(&mut self, call: &Call, context: DeniedIn) -> Result<Verdict, ApplyError> {
+    pub(super) fn run(&mut self, call: &Call, context: DeniedIn) -> Result<Verdict, ApplyError> {
         let admitted = match admit_from_log(call, self.rights.restricted_user())? {
             Ok(admitted) => admitted,
             Err(Rejection { reply, denial: Some(denial), .. }) => {

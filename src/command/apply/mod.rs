@@ -8,6 +8,7 @@
 //! entry's budget is used up, its remaining commands are deferred: they do not run, and the master
 //! proposes them again. This bounds memory, and no command fails because of another.
 
+mod import;
 mod item;
 mod rights;
 mod version_1;
@@ -431,7 +432,9 @@ struct Applying<'a> {
 
 impl Applying<'_> {
     fn is_entry_full(&self) -> bool {
-        self.held_bytes >= ENTRY_BYTES_MAX || self.keyspace.steps() >= ENTRY_STEPS_MAX
+        self.held_bytes >= ENTRY_BYTES_MAX
+            || self.keyspace.steps() >= ENTRY_STEPS_MAX
+            || self.keyspace.has_opened_import()
     }
 
     /// Returns whether every watched key still has the version that WATCH saw.

@@ -183,8 +183,8 @@ impl<'a> ExpireCall<'a> {
 }
 
 fn expire(keyspace: &mut Keyspace, call: ExpireCall) -> Outcome {
-    let clock = keyspace.clock();
-    let deadline_ms = call.time.deadline_ms(clock)?;
+    let deadline_ms = call.time.deadline_ms(keyspace.clock())?;
+    let is_past = deadline_ms <= keyspace.expired_until_ms();
     let mut hash = collection(keyspace, call.key, Type::Hash)?;
     let mut replies = Vec::with_capacity(call.fields.len());
     for field in call.fields {
@@ -195,7 +195,7 @@ fn expire(keyspace: &mut Keyspace, call: ExpireCall) -> Outcome {
         } else {
             hash.touch();
             hash.set_deadline(field, deadline_ms)?;
-            if deadline_ms <= clock.now_ms { DELETED } else { DONE }
+            if is_past { DELETED } else { DONE }
         });
     }
     if replies.contains(&DONE) {

@@ -126,7 +126,7 @@ fn hgetex(keyspace: &mut Keyspace, call: GetCall) -> Outcome {
     };
     let event = match deadline_ms {
         Some(0) => "hpersist",
-        Some(deadline_ms) if deadline_ms <= keyspace.clock_ms() => "hdel",
+        Some(deadline_ms) if deadline_ms <= keyspace.expired_until_ms() => "hdel",
         _ => "hexpire",
     };
     let mut hash = collection(keyspace, call.key, Type::Hash)?;
@@ -221,7 +221,7 @@ fn hsetex(keyspace: &mut Keyspace, call: SetCall) -> Outcome {
         ExpiryChange::Keep | ExpiryChange::Remove => 0,
         ExpiryChange::Set(time) => time.deadline_ms(keyspace.clock())?,
     };
-    let is_past = deadline_ms <= keyspace.clock_ms();
+    let is_past = deadline_ms <= keyspace.expired_until_ms();
     let mut hash = collection(keyspace, call.key, Type::Hash)?;
     if let Some(must_exist) = call.must_exist {
         for pair in call.pairs.chunks(2) {

@@ -84,6 +84,8 @@ pub enum Behaviour {
     NeedsV1,
     /// The command lets one transaction write the same key name in two databases.
     ChangesDatabase,
+    /// The arguments hold the commands of an import, which run if the handler replies OK.
+    AppliesGroups,
 }
 
 named! {

@@ -93,7 +93,7 @@ impl Collection<'_, '_> {
             return Ok(());
         }
         let mut order = hash_order(count, |at| field(at).name);
-        order.retain(|at| !is_past(field(*at).deadline_ms, self.keyspace.clock_ms()));
+        order.retain(|at| !is_past(field(*at).deadline_ms, self.keyspace.expired_until_ms()));
         self.build(0, HASHED_PAIRS, |tree| {
             order.iter().map(|at| field(*at)).for_each(|it| tree.push(it.name, it.value));
         });

@@ -383,7 +383,7 @@ impl<'k, 'a> Collection<'k, 'a> {
         let is_gone = count == 0 && kind != Type::Stream;
         // Also delete the key if all remaining hash fields have expired. That happens when the last
         // live field is removed while expired fields are still stored.
-        if is_gone || is_past(fields.last_ms, keyspace.clock_ms()) {
+        if is_gone || is_past(fields.last_ms, keyspace.expired_until_ms()) {
             keyspace.free_nodes(space, &content)?;
             match old {
                 Some(old) if replaces => keyspace.delete(key, &old)?,

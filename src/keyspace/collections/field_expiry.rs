@@ -170,13 +170,13 @@ impl Collection<'_, '_> {
 
     /// Returns whether a field is stored but has expired.
     pub(super) fn is_expired(&self, field: &[u8]) -> Result<bool, StoreError> {
-        Ok(is_past(self.deadline_ms(field)?, self.keyspace.clock_ms()))
+        Ok(is_past(self.deadline_ms(field)?, self.keyspace.expired_until_ms()))
     }
 
     /// Sets the expiry time of an existing field. 0 clears it, and a time in the past deletes the
     /// field.
     pub fn set_deadline(&mut self, field: &[u8], deadline_ms: u64) -> Result<(), StoreError> {
-        match is_past(deadline_ms, self.keyspace.clock_ms()) {
+        match is_past(deadline_ms, self.keyspace.expired_until_ms()) {
             true => self.remove(field).map(drop),
             false => self.put_deadline(field, deadline_ms),
         }

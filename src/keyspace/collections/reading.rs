@@ -5,7 +5,6 @@ use bytes::Bytes;
 use super::layouts::{
     HASHED_PAIRS, SCORE_BYTES, is_valid, layout_of, score_bytes, score_of, scored, split_scored,
 };
-use crate::keyspace::keys::header::is_past;
 use crate::keyspace::limits::read_quota::steps_of;
 use crate::keyspace::tree::{Content, Found, Layout, Location, Node, Nodes, Reader, read_node};
 use crate::keyspace::{Header, ReadError, Stored, Type, View};
@@ -59,7 +58,7 @@ impl<'a> View<'a> {
         let Header { kind, size, fields, .. } = stored.header;
         let expired = Expired::default();
         let mut elements = Elements { nodes, kind, count: size, content, expired };
-        if is_past(fields.first_ms, self.now_ms()) {
+        if self.may_have_expired(fields.first_ms) {
             elements.expired = elements.count_expired()?;
         }
         Ok(elements)

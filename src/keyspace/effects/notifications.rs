@@ -51,7 +51,7 @@ impl Keyspace<'_> {
         self.notify(Strings, "set", key);
         let Some(deadline_ms) = deadline_ms else { return };
         self.notify(Generic, "expire", key);
-        if is_past(deadline_ms, self.meta.clock_ms) {
+        if is_past(deadline_ms, self.expired_until_ms()) {
             self.notify(Expired, "expired", key);
         }
     }
@@ -59,7 +59,7 @@ impl Keyspace<'_> {
     /// Records the event for a key's new expiry time, where 0 means none. Nothing is recorded for a
     /// time in the past, because deleting the key has already emitted an event.
     pub fn notify_deadline(&mut self, key: &[u8], deadline_ms: u64) {
-        if !is_past(deadline_ms, self.meta.clock_ms) {
+        if !is_past(deadline_ms, self.expired_until_ms()) {
             self.notify(Generic, if deadline_ms == 0 { "persist" } else { "expire" }, key);
         }
     }
@@ -81,7 +81,7 @@ impl Keyspace<'_> {
         key: &[u8],
         header: &Header,
     ) {
-        if is_past(header.deadline_ms, self.meta.clock_ms) {
+        if is_past(header.deadline_ms, self.expired_until_ms()) {
             self.notify_in(database, Expired, "expired", key);
         } else {
             self.notify_in(database, Hash, "hexpired", key);

@@ -33,7 +33,7 @@ impl Keyspace<'_> {
     /// does at most as much work as deleting `limit` keys would take. Returns the number of deleted
     /// keys.
     pub fn delete_expired(&mut self, limit: usize) -> Result<usize, StoreError> {
-        let clock_ms = self.meta.clock_ms;
+        let clock_ms = self.expired_until_ms();
         let (mut deleted, mut left) = (0, limit);
         for database in 0..DATABASES {
             let from_ms = self.meta.databases[database].earliest_ms;
@@ -81,9 +81,10 @@ impl Keyspace<'_> {
             );
             self.remove_gone(database, key, &header)?;
         }
-        if let Some((deadline_ms, key)) = expired.last() {
+        if let Some((deadline_ms, key)) = expired.last().filter(|_| !self.has_savepoint()) {
             // No row will be added to the expiry index at or before `last`: new expiry times are
-            // later than the current log entry's timestamp, and timestamps never decrease.
+            // later than the current log entry's timestamp, and timestamps never decrease. An import
+            // is the exception, and withdraws this range when it opens.
             let last = deadline_row(space, *deadline_ms, key);
             self.rows.declare_empty(Bytes::copy_from_slice(&prefix(space, TAG_DEADLINE)), last);
         }

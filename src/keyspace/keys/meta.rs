@@ -37,6 +37,8 @@ const AHEAD_BYTES: usize = 8;
 /// with the number of such hashes in each database.
 const WITH_EXPIRING_HASHES: u8 = 0x80;
 const EXPIRING_HASHES_BYTES: usize = DATABASES * 8;
+/// A flag in the meta row's format byte, set while an import is open.
+const IMPORTING: u8 = 0x40;
 const DATABASE_BYTES: usize = 4 + 8 + 8 + 8;
 const DATABASES_AT: usize = 1 + 8 + 4;
 const ROW_BYTES: usize = DATABASES_AT + DATABASES * DATABASE_BYTES;
@@ -127,6 +129,8 @@ pub struct Meta {
     pub ahead_ms: i64,
     /// The bounds of the garbage collection queue, which are stored in a separate row.
     pub garbage: GarbageQueue,
+    /// Whether an import is open. Clients cannot write then, and nothing expires.
+    pub is_importing: bool,
 }
 
 impl Meta {
@@ -143,24 +147,37 @@ impl Meta {
             true => (0, 0),
             false => (rest.get_u32(), rest.get_u64()),
         };
-        Ok(Meta { clock_ms, next_space, databases, removals, removals_due_ms, ahead_ms, garbage })
+        let is_importing = checked.is_importing;
+        Ok(Meta {
+            clock_ms,
+            next_space,
+            databases,
+            removals,
+            removals_due_ms,
+            ahead_ms,
+            garbage,
+            is_importing,
+        })
     }
 
-    /// Decodes only what a read needs: the replicated clock with its offset from real time, one
-    /// database's metadata, and how to find the records of range deletions.
+    /// Decodes only what a read needs: the replicated clock with its offset from real time,
+    /// whether an import is open, one database's metadata, and how to find the records of range
+    /// deletions.
     pub(in crate::keyspace) fn read_for_view(
         rows: &(impl Rows + ?Sized),
         database: u8,
-    ) -> Result<((u64, i64), Database, RemovalRows), StoreError> {
+    ) -> Result<((u64, i64, bool), Database, RemovalRows), StoreError> {
         match rows.get(&ROW)? {
             Some(row) => {
                 let row = Checked::new(&row)?;
                 let database = row.database(usize::from(database));
-                Ok(((row.clock_ms(), row.ahead_ms()), database, row.removals()))
+                Ok(((row.clock_ms(), row.ahead_ms(), row.is_importing), database, row.removals()))
             }
-            None => {
-                Ok(((0, 0), Meta::initial().databases[usize::from(database)], RemovalRows::None))
-            }
+            None => Ok((
+                (0, 0, false),
+                Meta::initial().databases[usize::from(database)],
+                RemovalRows::None,
+            )),
         }
     }
 
@@ -177,7 +194,16 @@ impl Meta {
         let next_space = 1 + DATABASES as u32;
         let (removals, removals_due_ms, ahead_ms) = (0, 0, 0);
         let garbage = GarbageQueue::default();
-        Meta { clock_ms: 0, next_space, databases, removals, removals_due_ms, ahead_ms, garbage }
+        Meta {
+            clock_ms: 0,
+            next_space,
+            databases,
+            removals,
+            removals_due_ms,
+            ahead_ms,
+            garbage,
+            is_importing: false,
+        }
     }
 
     pub(in crate::keyspace) fn row() -> Bytes {
@@ -197,6 +223,7 @@ impl Meta {
             (_, None) => FORMAT_REMOVALS,
             (_, Some(_)) => FORMAT_LISTED,
         };
+        let format = format | if self.is_importing { IMPORTING } else { 0 };
         row.put_u8(format | if with_hashes { WITH_EXPIRING_HASHES } else { 0 });
         row.put_u64(self.clock_ms);
         row.put_u32(self.next_space);
@@ -236,6 +263,7 @@ impl Meta {
     pub fn earliest_deadline_ms(&self) -> Option<u64> {
         let removals = (self.removals > 0).then_some(self.removals_due_ms);
         let deadlines = self.databases.iter().map(|database| database.earliest_ms);
+        let deadlines = deadlines.filter(|_| !self.is_importing);
         let earliest = deadlines.chain(removals).chain(self.garbage.due_ms()).min();
         earliest.filter(|earliest| *earliest != u64::MAX)
     }
@@ -244,6 +272,7 @@ impl Meta {
 /// A row of keyspace metadata whose format and length have been validated.
 struct Checked<'a> {
     format: u8,
+    is_importing: bool,
     /// The metadata row, without the counts of hashes with expiring fields that are stored at its
     /// end.
     row: &'a [u8],
@@ -263,7 +292,9 @@ impl<'a> Checked<'a> {
             if first & WITH_EXPIRING_HASHES == 0 { 0 } else { EXPIRING_HASHES_BYTES };
         let row_bytes = whole.len().checked_sub(hashes_bytes).ok_or_else(damaged)?;
         let (row, expiring_hashes) = whole.split_at(row_bytes);
-        let checked = Checked { format: first & !WITH_EXPIRING_HASHES, row, expiring_hashes };
+        let format = first & !(WITH_EXPIRING_HASHES | IMPORTING);
+        let checked =
+            Checked { format, is_importing: first & IMPORTING != 0, row, expiring_hashes };
         if checked.is_well_formed() { Ok(checked) } else { Err(damaged()) }
     }
 

@@ -8,8 +8,8 @@ use bytes::Bytes;
 
 use super::{absent_fields, info_fields};
 use crate::command::acl::DenialReason;
-use crate::command::parse::is;
-use crate::keyspace::{DATABASES, Meta, mean_ttl_ms, script_count};
+use crate::command::parse::{is, shown};
+use crate::keyspace::{DATABASES, ImportRecord, Meta, mean_ttl_ms, script_count};
 use crate::server::clients::mailbox::Kind;
 use crate::server::discovery::replication;
 use crate::server::status::hello;
@@ -29,6 +29,8 @@ pub(in crate::server) struct Databases {
     meta: Meta,
     mean_lifetimes_ms: [u64; DATABASES],
     scripts: u64,
+    /// The import, while one is open.
+    import: Option<ImportRecord>,
 }
 
 impl Databases {
@@ -46,7 +48,8 @@ impl Databases {
                 *mean = mean_ttl_ms(rows, database, now_ms)?;
             }
         }
-        Ok(Databases { meta, mean_lifetimes_ms, scripts: script_count(rows)? })
+        let import = meta.is_importing.then(|| ImportRecord::read(rows)).transpose()?;
+        Ok(Databases { meta, mean_lifetimes_ms, scripts: script_count(rows)?, import })
     }
 }
 
@@ -350,6 +353,11 @@ fn arakoon(facts: &Facts, add: Add) {
         ..facts.node.clone()
     };
     info_fields::encode(&node).iter().for_each(|(name, value)| add(name, value));
+    if let Some(import) = facts.databases.and_then(|databases| databases.import.as_ref()) {
+        add("import_name", &shown(&import.name));
+        add("import_sources", &import.sources.len());
+        add("import_groups", &import.groups);
+    }
 }
 
 #[cfg(test)]

@@ -1,0 +1,72 @@
+//! `arakoon import`: copies data from Redis into a cluster.
+//!
+//! Each kind of input turns its data into groups of commands and hands them to the [`Sender`].
+
+mod file;
+pub mod queue;
+mod sender;
+mod target;
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use anyhow::{Context, bail};
+use clap::{ArgGroup, Args};
+
+pub use self::sender::{Existing, Sender};
+pub use self::target::Target;
+use super::client::ClientArgs;
+use super::path_parser;
+
+/// Arguments of `arakoon import`. Exactly one argument of the group `input` must be given.
+#[derive(Args, Debug)]
+#[command(group = ArgGroup::new("input").required(true))]
+pub struct ImportArgs {
+    /// An RDB file or an append-only file, with or without gzip, or the directory of an append-only
+    /// file. `-` reads standard input.
+    #[arg(long, value_name = "FILE", group = "input", value_parser = path_parser())]
+    pub file: Option<PathBuf>,
+    /// Any node of the cluster that receives the data, as HOST:PORT or as a redis:// or rediss://
+    /// URL.
+    #[arg(long, short_alias = 'u', value_name = "SERVER", required_unless_present = "dry_run")]
+    pub connect: Option<String>,
+    /// Only read the input, and report what would not fit. Nothing is written.
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Leave out and list what does not fit, such as modules' keys and oversized values, instead of
+    /// stopping there.
+    #[arg(long)]
+    pub skip_unsupported: bool,
+    /// Delete all keys and functions of the cluster first.
+    #[arg(long)]
+    pub replace: bool,
+    /// Keep the cluster's keys and functions, except those that the input also has.
+    #[arg(long, conflicts_with = "replace")]
+    pub merge: bool,
+    /// The credentials and TLS settings for --connect.
+    #[command(flatten)]
+    pub client: ClientArgs,
+}
+
+impl ImportArgs {
+    /// Connects to the cluster that receives the data.
+    fn target(&self) -> anyhow::Result<Target> {
+        Target::connect(self.connect.as_deref().context("pass --connect HOST:PORT")?, &self.client)
+    }
+
+    fn existing(&self) -> Existing {
+        match (self.merge, self.replace) {
+            (true, _) => Existing::Merge,
+            (_, true) => Existing::Replace,
+            _ => Existing::Refuse,
+        }
+    }
+}
+
+/// Runs the import. The exit code indicates success only if it is complete.
+pub fn run(args: &ImportArgs) -> anyhow::Result<ExitCode> {
+    match &args.file {
+        Some(path) => file::run(args, path),
+        None => bail!("pass --file FILE"),
+    }
+}

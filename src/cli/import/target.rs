@@ -1,0 +1,156 @@
+//! The connection to the master of the cluster that receives an import. It follows failovers.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, anyhow, bail};
+use resp::Reply;
+
+use crate::cli::client::{Client, ClientArgs, ClientError, Connector, ServerUrl};
+use crate::cli::status::query::Report;
+use crate::command::arakoon::import::parse_status;
+use crate::keyspace::ImportRecord;
+
+/// How long a node may take to accept a connection and a login.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a node may take to reply before the request is repeated. A running node refuses much
+/// sooner, so this detects a node that hangs or is cut off.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long the cluster may be unavailable before the importer gives up.
+const PATIENCE: Duration = Duration::from_secs(120);
+const RETRY_PAUSE: Duration = Duration::from_millis(50);
+
+/// The first words of the errors that name the master as their last word.
+const REDIRECTS: [&str; 3] = ["MOVED", "READONLY", "REDIRECT"];
+/// The first words of the other errors after which a request can succeed later.
+const TEMPORARY: [&str; 6] =
+    ["CLUSTERDOWN", "TRYAGAIN", "LOADING", "UNCERTAIN", "NOREPLICAS", "BUSY"];
+
+/// The cluster that receives an import.
+pub struct Target {
+    connector: Connector,
+    /// The addresses at which the master may be found. The first is the current guess.
+    addresses: Vec<String>,
+    client: Option<Client>,
+    /// When the current series of failed attempts began.
+    failing_since: Option<Instant>,
+}
+
+impl Target {
+    /// Asks the node at `server`, which is the value of `--connect`, for the members of its cluster.
+    pub fn connect(server: &str, client: &ClientArgs) -> anyhow::Result<Target> {
+        let url = ServerUrl::parse(server).context("--connect")?;
+        if url.database != 0 {
+            bail!("--connect must not name a database, because keys keep that of their source");
+        }
+        let (connector, address) = (client.for_url(&url)?, url.address);
+        let report = Report::fetch(&connector, &address, CONNECT_TIMEOUT)
+            .with_context(|| format!("cannot connect to {address}"))?;
+        if report.status.state.is_none() {
+            bail!("{address} replies, but is not an Arakoon node");
+        }
+        let members = report.status.members.into_iter().map(|member| member.client);
+        let mut addresses: Vec<String> = members.filter(|it| *it != address).collect();
+        addresses.insert(0, address);
+        Ok(Target { connector, addresses, client: None, failing_since: None })
+    }
+
+    /// Returns the cluster's latest import.
+    pub fn status(&mut self) -> anyhow::Result<ImportRecord> {
+        self.read_status().inspect(|_| self.note_progress())
+    }
+
+    /// Like [`Target::status`], but does not renew the patience with an unavailable cluster.
+    pub(super) fn read_status(&mut self) -> anyhow::Result<ImportRecord> {
+        match self.repeat(&["AK.IMPORT", "STATUS"])? {
+            Reply::Error(text) if text.starts_with("ERR unknown command") => {
+                bail!("the cluster's release cannot import; upgrade its nodes first")
+            }
+            Reply::Error(text) => Err(self.explain(&text)),
+            reply => parse_status(&reply).context("the reply to AK.IMPORT STATUS is malformed"),
+        }
+    }
+
+    /// Sends a command to the master until it gets a final reply, which may be an error reply. The
+    /// command must be safe to repeat.
+    pub fn call<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> anyhow::Result<Reply> {
+        self.repeat(arguments).inspect(|_| self.note_progress())
+    }
+
+    fn repeat<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> anyhow::Result<Reply> {
+        loop {
+            if let Some(reply) = self.attempt(|client| client.call(arguments))? {
+                return Ok(reply);
+            }
+        }
+    }
+
+    /// Runs `exchange` on the connection. Returns `None` if the exchange failed for a temporary
+    /// reason. The connection is then closed, and the next attempt goes to another node.
+    pub(super) fn attempt(
+        &mut self,
+        exchange: impl FnOnce(&mut Client) -> Result<Reply, ClientError>,
+    ) -> anyhow::Result<Option<Reply>> {
+        let (cause, master) = match self.client().and_then(exchange) {
+            Ok(Reply::Error(text)) if has_code(&text, &REDIRECTS) => {
+                (text.to_string(), text.rsplit(' ').next().map(with_brackets))
+            }
+            Ok(Reply::Error(text)) if has_code(&text, &TEMPORARY) => (text.into_owned(), None),
+            Ok(reply) => return Ok(Some(reply)),
+            Err(ClientError::Refused(text)) => bail!("{}: {text}", self.addresses[0]),
+            Err(error) => (error.to_string(), None),
+        };
+        self.disconnect();
+        if self.failing_since.get_or_insert_with(Instant::now).elapsed() > PATIENCE {
+            let (time, address) = (humantime::format_duration(PATIENCE), &self.addresses[0]);
+            let cause = ClientError::from_reply(&cause);
+            bail!("the cluster has been unavailable for {time}; {address}: {cause}");
+        }
+        self.addresses.rotate_left(1);
+        if let Some(master) = master {
+            self.addresses.retain(|address| *address != master);
+            self.addresses.insert(0, master);
+        }
+        std::thread::sleep(RETRY_PAUSE);
+        Ok(None)
+    }
+
+    /// Records that a request has had its final reply.
+    pub(super) fn note_progress(&mut self) {
+        self.failing_since = None;
+    }
+
+    /// Closes the connection, so that its outstanding replies are never read.
+    pub(super) fn disconnect(&mut self) {
+        self.client = None;
+    }
+
+    /// Converts an error reply to an error with advice.
+    pub fn explain(&self, reply: &str) -> anyhow::Error {
+        anyhow!("the cluster replied: {}", self.connector.explain(reply))
+    }
+
+    fn client(&mut self) -> Result<&mut Client, ClientError> {
+        let mut client = match self.client.take() {
+            Some(client) => client,
+            None => {
+                let mut client = self.connector.open(&self.addresses[0], CONNECT_TIMEOUT)?;
+                self.connector.log_in(&mut client)?;
+                client
+            }
+        };
+        client.set_timeout(REPLY_TIMEOUT);
+        Ok(self.client.insert(client))
+    }
+}
+
+pub(super) fn has_code(error: &str, codes: &[&str]) -> bool {
+    error.split(' ').next().is_some_and(|code| codes.contains(&code))
+}
+
+/// Puts the IPv6 host of a redirect's address into brackets.
+fn with_brackets(address: &str) -> String {
+    match address.rsplit_once(':') {
+        Some((host, port)) if host.contains(':') => format!("[{host}]:{port}"),
+        _ => address.to_owned(),
+    }
+}

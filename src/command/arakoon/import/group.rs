@@ -1,0 +1,72 @@
+//! The arguments of AK.IMPORT APPLY.
+
+use bytes::Bytes;
+use resp::Reply;
+
+use super::{label, number};
+use crate::command::batch::Call;
+use crate::command::parse::integer;
+use crate::keyspace::{DATABASES, ImportPosition};
+
+/// The number of arguments before the first command.
+pub const HEADER_ARGUMENTS: usize = 9;
+
+/// A call of AK.IMPORT APPLY.
+pub struct Groups<'a> {
+    pub(super) run: u64,
+    /// The number of groups that must have been applied before.
+    pub(super) from: u64,
+    /// The number of groups that have been applied afterwards.
+    pub(super) to: u64,
+    pub(super) source: &'a Bytes,
+    pub(super) position: ImportPosition,
+    commands: &'a [Bytes],
+}
+
+impl<'a> Groups<'a> {
+    /// Parses a call. It checks where each command ends, but not the command itself.
+    pub fn parse(args: &'a [Bytes]) -> Result<Groups<'a>, Reply> {
+        let (from, to) = (number(&args[3])?, number(&args[4])?);
+        if to <= from {
+            return Err(Reply::error("ERR the number of groups must increase"));
+        }
+        let database = u32::try_from(number(&args[8])?);
+        let position = ImportPosition {
+            replication_id: label(&args[6])?.clone(),
+            offset: number(&args[7])?,
+            database: database.map_err(|_| Reply::error("ERR DB index is out of range"))?,
+        };
+        let (run, source) = (number(&args[2])?, label(&args[5])?);
+        let commands = &args[HEADER_ARGUMENTS..];
+        let mut rest = commands;
+        while !rest.is_empty() {
+            next_command(&mut rest)?;
+        }
+        Ok(Groups { run, from, to, source, position, commands })
+    }
+
+    /// Returns the commands in order.
+    pub fn calls(&self) -> impl Iterator<Item = Call> + use<'a> {
+        let mut rest = self.commands;
+        std::iter::from_fn(move || {
+            let (db, args) = next_command(&mut rest).ok()?;
+            Some(Call { db, args: args.to_vec() })
+        })
+    }
+}
+
+/// Takes a database, a number of arguments and that many arguments from `rest`.
+fn next_command<'a>(rest: &mut &'a [Bytes]) -> Result<(u8, &'a [Bytes]), Reply> {
+    let malformed =
+        || Reply::error("ERR each command needs a database, a count and that many arguments");
+    let [db, count, tail @ ..] = *rest else { return Err(malformed()) };
+    let count = integer(count).and_then(|count| usize::try_from(count).ok()).filter(|it| *it > 0);
+    let (args, tail) = count.and_then(|it| tail.split_at_checked(it)).ok_or_else(malformed)?;
+    let db = number(db)?;
+    if db >= DATABASES as u64 {
+        let last = DATABASES - 1;
+        return Err(Reply::error(format!("ERR database {db} does not exist; the last is {last}")));
+    }
+    *rest = tail;
+    Ok((db as u8, args))
+}

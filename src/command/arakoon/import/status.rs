@@ -1,0 +1,64 @@
+//! The reply of AK.IMPORT STATUS, and its decoding by an importer.
+
+use bytes::Bytes;
+use resp::Reply;
+
+use crate::command::outcome::Outcome;
+use crate::keyspace::{ImportPosition, ImportRecord, ImportState, View};
+
+pub(super) fn status(view: &View, _: &[Bytes]) -> Outcome {
+    let record = view.import()?;
+    let source = |(name, position): (Bytes, ImportPosition)| {
+        Reply::Map(vec![
+            (Reply::bulk("source"), Reply::Bulk(name)),
+            (Reply::bulk("replication-id"), Reply::Bulk(position.replication_id)),
+            (Reply::bulk("offset"), Reply::Integer(position.offset as i64)),
+            (Reply::bulk("selected-db"), Reply::Integer(position.database.into())),
+        ])
+    };
+    Ok(Reply::Map(vec![
+        (Reply::bulk("state"), Reply::bulk(record.state.name())),
+        (Reply::bulk("name"), Reply::Bulk(record.name)),
+        (Reply::bulk("run"), Reply::Integer(record.run as i64)),
+        (Reply::bulk("groups"), Reply::Integer(record.groups as i64)),
+        (Reply::bulk("merges"), Reply::Integer(record.merges.into())),
+        (Reply::bulk("sources"), Reply::Array(record.sources.into_iter().map(source).collect())),
+    ]))
+}
+
+/// Decodes the RESP2 reply of AK.IMPORT STATUS. Returns `None` for any other reply.
+pub fn parse_status(reply: &Reply) -> Option<ImportRecord> {
+    use ImportState::{Aborted, Finished, Open};
+    let source = |source: &Reply| {
+        let position = ImportPosition {
+            replication_id: text(source, "replication-id")?,
+            offset: number(source, "offset")?,
+            database: number(source, "selected-db")?.try_into().ok()?,
+        };
+        Some((text(source, "source")?, position))
+    };
+    let Reply::Array(sources) = field(reply, "sources")? else { return None };
+    let state = text(reply, "state")?;
+    let states = [ImportState::None, Open, Finished, Aborted];
+    Some(ImportRecord {
+        state: states.into_iter().find(|it| state == it.name())?,
+        name: text(reply, "name")?,
+        run: number(reply, "run")?,
+        groups: number(reply, "groups")?,
+        merges: number(reply, "merges")? != 0,
+        sources: sources.iter().map(source).collect::<Option<_>>()?,
+    })
+}
+
+fn field<'a>(map: &'a Reply, name: &'static str) -> Option<&'a Reply> {
+    let Reply::Array(items) = map else { return None };
+    items.chunks_exact(2).find(|pair| pair[0] == Reply::bulk(name)).map(|pair| &pair[1])
+}
+
+fn text(map: &Reply, name: &'static str) -> Option<Bytes> {
+    if let Reply::Bulk(text) = field(map, name)? { Some(text.clone()) } else { None }
+}
+
+fn number(map: &Reply, name: &'static str) -> Option<u64> {
+    if let Reply::Integer(number) = field(map, name)? { (*number).try_into().ok() } else { None }
+}
