@@ -56,6 +56,7 @@ const IMPORTS: [(&str, &[&str]); 15] = [
             "config",
             "disk",
             "net",
+            "rdb",
         ],
     ),
 ];

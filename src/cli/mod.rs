@@ -23,6 +23,7 @@ pub mod dev;
 pub mod import;
 pub mod logging;
 mod open_files;
+pub mod progress;
 mod recover;
 pub mod serve;
 pub mod status;

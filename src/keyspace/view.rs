@@ -89,9 +89,7 @@ impl<'a> View<'a> {
         now_ms: u64,
         seed: u64,
     ) -> Result<View<'a>, StoreError> {
-        let ((clock_ms, ahead_ms, is_importing), database, removals) =
-            Meta::read_for_view(rows, database)?;
-        let clock = ReplicatedClock { now_ms: clock_ms, ahead_ms };
+        let (clock, is_importing, database, removals) = Meta::read_for_view(rows, database)?;
         let removals = Removal::read_all(rows, removals)?;
         Ok(View { is_importing, ..View::of(rows, database, clock, now_ms, seed, &removals) })
     }

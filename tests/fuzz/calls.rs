@@ -25,7 +25,7 @@ pub fn is_session_command(spec: &Spec) -> bool {
 }
 
 /// Returns the commands that the fuzzer sends: all except those that administer the nodes, name
-/// another host, or switch replies off.
+/// another host, switch replies off, or make the node refuse all writes.
 pub fn commands() -> Vec<&'static Spec> {
     let is_sent = |spec: &&Spec| {
         let administers = is_session_command(spec)
@@ -33,7 +33,7 @@ pub fn commands() -> Vec<&'static Spec> {
         let is_setting = spec.name.starts_with("config|");
         spec.more.subcommands.is_empty()
             && !(administers || is_setting || spec.syntax.contains("host"))
-            && spec.name != "client|reply"
+            && !["client|reply", "ak.import|begin"].contains(&spec.name)
     };
     table::all_with_subcommands().filter(is_sent).collect()
 }

@@ -1,11 +1,115 @@
-//! `arakoon import --file`.
+//! `arakoon import --file`: imports a file, or resumes its import.
 
 use std::path::Path;
 use std::process::ExitCode;
+use std::time::Instant;
 
-use super::ImportArgs;
+use anyhow::{anyhow, bail};
+
+use super::groups::{FileGroups, Misfits, Totals, is_stdin};
+use super::{Existing, ImportArgs, Sender};
+use crate::cli::print;
+use crate::cli::progress::Unit;
+use crate::keyspace::{ImportPosition, ImportState};
+use crate::rdb::load::Command;
+
+/// The name of the import and of its only source. It leaves out the path, because the content
+/// identifies a file.
+const NAME: &str = "file";
 
 pub(super) fn run(args: &ImportArgs, path: &Path) -> anyhow::Result<ExitCode> {
-    let _ = (args.target()?, args.existing());
-    anyhow::bail!("cannot read {}: this build has no reader for files", path.display())
+    if args.dry_run {
+        return dry_run(args, path);
+    }
+    let started = Instant::now();
+    let mut target = args.target()?;
+    let before = target.status()?;
+    let resumes = before.state == ImportState::Open && before.name == NAME;
+    let skipping = |misfits| if args.skip_unsupported { misfits } else { Misfits::Stop };
+    // A bad file must not cost the cluster the data that it has. A pipe can be read only once.
+    let can_reread = !is_stdin(path) && (path.is_file() || path.is_dir());
+    if args.existing() != Existing::Refuse && before.state != ImportState::Open && can_reread {
+        read_all(path, skipping(Misfits::Ignore))
+            .map_err(|error| anyhow!("{error:#}. Nothing was changed"))?;
+    }
+    // The file is compared before the import is taken over, so that a wrong file does not stop an
+    // importer that is still running.
+    let mut file = FileGroups::open(path, "importing", skipping(Misfits::List))?;
+    skip_to(&mut file, before.position(NAME.as_bytes()).filter(|_| resumes))?;
+    let mut first = None;
+    if !resumes {
+        first = file.next_group()?;
+    }
+    let mut sender = Sender::open(target, NAME, args.existing())?;
+    if resumes || sender.position(NAME).is_some() {
+        // Another importer may have advanced or ended the import in the meantime.
+        skip_to(&mut file, Some(&sender.position(NAME).cloned().unwrap_or_default()))?;
+        file.note(&format!("resuming after {}", file.totals.content()));
+        first = file.next_group().map_err(left_open)?;
+    }
+    send_all(&mut file, first, &mut sender).and_then(|()| sender.finish()).map_err(left_open)?;
+    let (totals, size) = (file.totals, Unit::Bytes.amount(file.bytes_read()));
+    drop(file);
+    let seconds = started.elapsed().as_secs_f64();
+    print(&format!("Imported {} ({size}) in {seconds:.1} s.\n", totals.content()))?;
+    if totals.misfits > 0 {
+        print(&format!("Skipped {} that did not fit; see above.\n", items(totals.misfits)))?;
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn dry_run(args: &ImportArgs, path: &Path) -> anyhow::Result<ExitCode> {
+    let totals = read_all(path, Misfits::List)?;
+    let verdict = match totals.misfits {
+        0 => "Everything fits.".to_owned(),
+        count => format!("{} would not fit; --skip-unsupported leaves that out.", items(count)),
+    };
+    print(&format!("Would import {}. {verdict} Nothing was written.\n", totals.content()))?;
+    let would_succeed = totals.misfits == 0 || args.skip_unsupported;
+    Ok(if would_succeed { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+fn items(count: u64) -> String {
+    Unit::Items(if count == 1 { "item" } else { "items" }).amount(count)
+}
+
+fn read_all(path: &Path, misfits: Misfits) -> anyhow::Result<Totals> {
+    let mut file = FileGroups::open(path, "checking", misfits)?;
+    while file.next_group()?.is_some() {}
+    Ok(file.totals)
+}
+
+/// Reads up to the stored position, and fails unless the groups up to there are the imported ones.
+fn skip_to(file: &mut FileGroups, stored: Option<&ImportPosition>) -> anyhow::Result<()> {
+    let Some(stored) = stored else { return Ok(()) };
+    while file.totals.groups < stored.offset && file.next_group()?.is_some() {}
+    let is_at_start = stored.offset == 0 && file.totals.groups == 0;
+    if !is_at_start && file.position() != *stored {
+        bail!(
+            "the open import was begun with another file; pass that file to resume it, or end it \
+             with AK.IMPORT ABORT"
+        );
+    }
+    Ok(())
+}
+
+fn send_all(
+    file: &mut FileGroups,
+    mut next: Option<Vec<Command>>,
+    sender: &mut Sender,
+) -> anyhow::Result<()> {
+    while let Some(group) = next {
+        let commands = group.iter().map(|command| (command.database, &command.arguments[..]));
+        sender.send(NAME, commands, file.position())?;
+        drop(group);
+        next = file.next_group()?;
+    }
+    Ok(())
+}
+
+fn left_open(error: anyhow::Error) -> anyhow::Error {
+    anyhow!(
+        "{error:#}. The import is incomplete, and clients cannot write while it is open: run it \
+         again to resume, or end it with AK.IMPORT ABORT"
+    )
 }

@@ -3,8 +3,10 @@
 //! Each kind of input turns its data into groups of commands and hands them to the [`Sender`].
 
 mod file;
+mod groups;
 pub mod queue;
 mod sender;
+pub mod skipped;
 mod target;
 
 use std::path::PathBuf;

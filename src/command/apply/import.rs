@@ -8,7 +8,7 @@ use resp::Reply;
 
 use super::item::Verdict;
 use super::{ApplyError, Applying, Replies, spec_of};
-use crate::command::arakoon::import::{Groups, writes_refused};
+use crate::command::arakoon::import::{Groups, importable, writes_refused};
 use crate::command::batch::Call;
 use crate::command::parse::shown;
 use crate::command::spec::{Behaviour, Flag, Kind, Spec};
@@ -61,23 +61,10 @@ impl Applying<'_> {
     }
 
     fn run_imported(&mut self, call: &Call) -> Result<Verdict, ApplyError> {
-        // A command that is newer than the cluster version is unknown to some nodes, so it must be
-        // unknown to all.
-        let is_known = |spec: &&Spec| {
-            let args = &call.args;
-            let checked = if spec.check_arity(args).is_ok() { &args[..] } else { &args[..1] };
-            self.keyspace.is_at_least(spec.min_version(checked))
+        let spec = match importable(&call.args, &|version| self.keyspace.is_at_least(version)) {
+            Ok(spec) => spec,
+            Err(error) => return Ok(Err(Reply::error(error))),
         };
-        let Some(spec) = spec_of(call).filter(is_known) else {
-            return Ok(Err(Reply::error("ERR unknown command")));
-        };
-        if let Err(error) = spec.check_arity(&call.args) {
-            return Ok(Err(error));
-        }
-        let is_of_session = matches!(spec.kind, Kind::Connection(_)) && !spec.publishes();
-        if is_of_session || spec.has(Flag::Admin) || spec.does(Behaviour::RepliesLater) {
-            return Ok(Err(Reply::error("ERR this command cannot be imported")));
-        }
         // Redis replicates a few commands that only read here, such as PFCOUNT.
         if matches!(spec.kind, Kind::Read(_)) {
             return Ok(Ok(Reply::OK));

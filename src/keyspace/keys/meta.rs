@@ -166,15 +166,17 @@ impl Meta {
     pub(in crate::keyspace) fn read_for_view(
         rows: &(impl Rows + ?Sized),
         database: u8,
-    ) -> Result<((u64, i64, bool), Database, RemovalRows), StoreError> {
+    ) -> Result<(ReplicatedClock, bool, Database, RemovalRows), StoreError> {
         match rows.get(&ROW)? {
             Some(row) => {
                 let row = Checked::new(&row)?;
                 let database = row.database(usize::from(database));
-                Ok(((row.clock_ms(), row.ahead_ms(), row.is_importing), database, row.removals()))
+                let clock = ReplicatedClock { now_ms: row.clock_ms(), ahead_ms: row.ahead_ms() };
+                Ok((clock, row.is_importing, database, row.removals()))
             }
             None => Ok((
-                (0, 0, false),
+                ReplicatedClock { now_ms: 0, ahead_ms: 0 },
+                false,
                 Meta::initial().databases[usize::from(database)],
                 RemovalRows::None,
             )),

@@ -1,4 +1,4 @@
-//! The arguments of AK.IMPORT APPLY.
+//! The arguments of AK.IMPORT APPLY, and the commands that it accepts.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -6,6 +6,8 @@ use resp::Reply;
 use super::{label, number};
 use crate::command::batch::Call;
 use crate::command::parse::integer;
+use crate::command::spec::{Behaviour, Flag, Kind, Spec};
+use crate::command::table;
 use crate::keyspace::{DATABASES, ImportPosition};
 
 /// The number of arguments before the first command.
@@ -69,4 +71,25 @@ fn next_command<'a>(rest: &mut &'a [Bytes]) -> Result<(u8, &'a [Bytes]), Reply> 
     }
     *rest = tail;
     Ok((db as u8, args))
+}
+
+/// Returns the spec of a command that may be part of a group, or else the error. `is_at_least` tells
+/// whether the cluster version is at least its argument.
+pub fn importable(
+    args: &[Bytes],
+    is_at_least: &dyn Fn(u16) -> bool,
+) -> Result<&'static Spec, &'static str> {
+    const UNKNOWN: &str = "ERR unknown command";
+    // A command that is newer than the cluster version is unknown to some nodes, so it must be
+    // unknown to all.
+    let spec = table::find_call(args).filter(|spec| is_at_least(spec.min_version(&args[..1])));
+    let spec = spec.ok_or(UNKNOWN)?;
+    if spec.check_arity(args).is_err() {
+        return Err("ERR unknown subcommand or wrong number of arguments");
+    }
+    let is_of_session = matches!(spec.kind, Kind::Connection(_)) && !spec.publishes();
+    if is_of_session || spec.has(Flag::Admin) || spec.does(Behaviour::RepliesLater) {
+        return Err("ERR this command cannot be imported");
+    }
+    if is_at_least(spec.min_version(args)) { Ok(spec) } else { Err("ERR syntax error") }
 }

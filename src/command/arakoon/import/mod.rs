@@ -14,7 +14,7 @@ mod status;
 use bytes::Bytes;
 use resp::Reply;
 
-pub use self::group::{Groups, HEADER_ARGUMENTS};
+pub use self::group::{Groups, HEADER_ARGUMENTS, importable};
 pub use self::status::parse_status;
 use crate::command::limits::limit_error;
 use crate::command::outcome::{Outcome, help_reply};

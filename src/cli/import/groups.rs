@@ -1,0 +1,194 @@
+//! Reads a file as numbered groups of commands.
+//!
+//! The position after a group is the number of groups so far and a digest of their commands. A
+//! resumed import reads the file from its start, and continues only if it arrives at the stored
+//! position. That also works for standard input, and for a complete copy of a truncated file.
+
+use std::path::Path;
+
+use anyhow::bail;
+use bytes::Bytes;
+use xxhash_rust::xxh3::Xxh3;
+
+use super::skipped::{SkippedKeys, Verdict};
+use crate::cli::progress::{Progress, Unit};
+use crate::command::parse::command_bytes;
+use crate::keyspace::ImportPosition;
+use crate::rdb::load::{self, Command, Item, Loader};
+
+/// A transaction is split where it would exceed this size, counting [`ARGUMENT_BYTES`] more for each
+/// argument. The result is the same, because nothing else writes during an import.
+const GROUP_BYTES_MAX: usize = 30 << 20;
+/// The memory that an argument takes in addition to its bytes.
+const ARGUMENT_BYTES: usize = 96;
+/// The display is updated once in this many items.
+const ITEMS_PER_UPDATE: u64 = 64;
+
+/// What to do with something that does not fit.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Misfits {
+    /// Reading ends with an error.
+    Stop,
+    /// It is skipped and listed.
+    List,
+    /// It is skipped silently, because another pass lists it.
+    Ignore,
+}
+
+/// What has been read so far.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Totals {
+    /// The keys of RDB files, including those of which a later part did not fit.
+    pub keys: u64,
+    /// The commands of append-only files, and the functions and scripts.
+    pub commands: u64,
+    pub misfits: u64,
+    pub groups: u64,
+}
+
+impl Totals {
+    /// Describes the keys and commands, as in "12,000 keys and 5 commands".
+    pub fn content(&self) -> String {
+        let keys = Unit::Items(if self.keys == 1 { "key" } else { "keys" }).amount(self.keys);
+        let commands = Unit::Items(if self.commands == 1 { "command" } else { "commands" });
+        match self.commands {
+            0 => keys,
+            count if self.keys == 0 => commands.amount(count),
+            count => format!("{keys} and {}", commands.amount(count)),
+        }
+    }
+}
+
+/// One pass over a file, with its progress display.
+pub(super) struct FileGroups {
+    loader: Loader<'static>,
+    read: load::Progress,
+    display: Progress,
+    items: u64,
+    misfits: Misfits,
+    skipped: SkippedKeys,
+    /// The command that did not fit into the previous group.
+    carried: Option<Command>,
+    digest: Xxh3,
+    pub totals: Totals,
+}
+
+/// Returns whether `path` stands for standard input.
+pub(super) fn is_stdin(path: &Path) -> bool {
+    path == Path::new("-")
+}
+
+impl FileGroups {
+    /// Opens the file. `label` names the pass in the display.
+    pub fn open(path: &Path, label: &str, misfits: Misfits) -> anyhow::Result<FileGroups> {
+        let loader = match is_stdin(path) {
+            true => Loader::from_stream(std::io::stdin())?,
+            false => Loader::open(path)?,
+        };
+        let read = loader.progress();
+        Ok(FileGroups {
+            display: Progress::start(label, Unit::Bytes, read.total()),
+            loader,
+            read,
+            items: 0,
+            misfits,
+            skipped: SkippedKeys::default(),
+            carried: None,
+            digest: Xxh3::new(),
+            totals: Totals::default(),
+        })
+    }
+
+    /// Returns the position after the last group that was read.
+    pub fn position(&self) -> ImportPosition {
+        let replication_id = Bytes::from(format!("{:016x}", self.digest.digest()));
+        ImportPosition { replication_id, offset: self.totals.groups, database: 0 }
+    }
+
+    /// Returns the number of bytes that have been read.
+    pub fn bytes_read(&self) -> u64 {
+        self.read.read()
+    }
+
+    /// Prints a line above the progress display.
+    pub fn note(&self, line: &str) {
+        self.display.note(line);
+    }
+
+    /// Returns a piece of a key, a command or a transaction. Returns `None` only if the whole file
+    /// has been read and is intact.
+    pub fn next_group(&mut self) -> anyhow::Result<Option<Vec<Command>>> {
+        let (mut group, mut bytes) = (Vec::new(), 0);
+        while let Some(command) = self.next_command()? {
+            bytes += command_bytes(&command.arguments) + command.arguments.len() * ARGUMENT_BYTES;
+            if bytes > GROUP_BYTES_MAX && !group.is_empty() {
+                self.carried = Some(command);
+                break;
+            }
+            let ends_group = command.is_last || command.key.is_some();
+            match self.skipped.judge(command.database, &command.arguments)? {
+                Verdict::Send => {
+                    self.count(&command);
+                    group.push(command);
+                }
+                Verdict::Drop => {}
+                Verdict::Report(text) => {
+                    self.report(&format!("at byte {}: {text}", command.offset))?;
+                }
+            }
+            if ends_group && !group.is_empty() {
+                break;
+            }
+        }
+        self.totals.groups += u64::from(!group.is_empty());
+        Ok(Some(group).filter(|group| !group.is_empty()))
+    }
+
+    fn next_command(&mut self) -> anyhow::Result<Option<Command>> {
+        if let Some(command) = self.carried.take() {
+            return Ok(Some(command));
+        }
+        while let Some(item) = self.loader.next().transpose()? {
+            self.items += 1;
+            if self.items.is_multiple_of(ITEMS_PER_UPDATE) {
+                self.display.set(self.read.read());
+                self.display.set_detail(self.totals.content());
+            }
+            match item {
+                Item::Command(command) => return Ok(Some(command)),
+                Item::Finding(finding) => {
+                    if let Some(key) = &finding.key {
+                        self.skipped.add(finding.database, key)?;
+                    }
+                    self.report(&finding.to_string())?;
+                }
+                Item::Aux { .. } => {}
+            }
+        }
+        Ok(None)
+    }
+
+    fn count(&mut self, command: &Command) {
+        self.totals.keys += u64::from(command.key.is_some() && command.is_first);
+        self.totals.commands += u64::from(command.key.is_none());
+        self.digest.update(&command.database.to_le_bytes());
+        self.digest.update(&(command.arguments.len() as u64).to_le_bytes());
+        for argument in &command.arguments {
+            self.digest.update(&(argument.len() as u64).to_le_bytes());
+            self.digest.update(argument);
+        }
+    }
+
+    fn report(&mut self, misfit: &str) -> anyhow::Result<()> {
+        self.totals.misfits += 1;
+        match self.misfits {
+            Misfits::Stop => bail!(
+                "{misfit}. List all that does not fit with --dry-run, and leave it out with \
+                 --skip-unsupported"
+            ),
+            Misfits::List => self.note(&format!("does not fit: {misfit}")),
+            Misfits::Ignore => {}
+        }
+        Ok(())
+    }
+}
