@@ -9,6 +9,8 @@ mod connections;
 mod disaster;
 mod faults;
 mod final_state;
+mod import;
+mod link;
 mod machine;
 mod node_work;
 mod outcomes;

@@ -164,6 +164,8 @@ pub struct Plan {
     pub disaster: bool,
     /// Set if the run is the scenario of `users/` instead of the usual workload.
     pub users: Option<FirstUsers>,
+    /// Whether the run is the scenario of `import/` instead of the usual workload.
+    pub imports: bool,
     #[cfg(feature = "planted-bugs")]
     pub planted: Option<arakoon::planted::Bug>,
 }
@@ -229,6 +231,7 @@ impl Plan {
             panics: if matches!(seed % 7, 3 | 6) { Panics::Nowhere } else { Panics::of_seed(seed) },
             disaster: seed % 7 == 3,
             users: None,
+            imports: false,
             #[cfg(feature = "planted-bugs")]
             planted: None,
         };

@@ -92,6 +92,9 @@ const BUGS: &[Bug] = &[
     Bug::RevokedWaiterServed,
     Bug::EmptyNodeIsOpen,
     Bug::PasswordInLog,
+    Bug::OffsetApartFromData,
+    Bug::ImportExpires,
+    Bug::TransactionSplit,
 ];
 
 /// Returns the simulation parameters for `seed`, adjusted so that the run is likely to trigger
@@ -300,6 +303,9 @@ fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::RevokedWaiterServed
         | Bug::EmptyNodeIsOpen
         | Bug::PasswordInLog => Plan { member_count: 3, ..crate::users::plan(seed) },
+        Bug::OffsetApartFromData | Bug::ImportExpires | Bug::TransactionSplit => {
+            crate::import::plan(seed)
+        }
         // `tests/paxos_simulation` searches for these bugs. They need more restarts than this
         // slower simulator can run.
         Bug::HalfSyncedOutranks

@@ -24,7 +24,7 @@ pub struct RunResult {
     pub undecided: usize,
     pub scans: usize,
     pub stalled_steps: u64,
-    /// What the scenario with users has checked.
+    /// What the scenario with users or with an import has checked.
     pub counts: crate::users::Counts,
     trace: String,
     plan: String,
@@ -78,6 +78,7 @@ pub fn run_traced(plan: Plan, live: bool) -> RunResult {
         world.violation = Some(Violation { check: "assertion in the node", what });
     }
     let replied = |op: &&Op| matches!(op.outcome, Outcome::Reply(_));
+    world.users.counts.append(&mut world.import.counts);
     RunResult {
         seed: world.plan.seed,
         trace_hash: world.trace.hash(),

@@ -175,6 +175,7 @@ pub struct World {
     pub healed: bool,
     pub upgrade: Option<Upgrade>,
     pub users: crate::users::Scenario,
+    pub import: crate::import::Scenario,
     /// The highest log index at which the simulator may make a command panic.
     pub panics_until: arakoon::paxos::Index,
     /// Whether the simulated operator will allow commands that panic to be skipped. It is set once
@@ -247,6 +248,7 @@ impl World {
             healed: false,
             upgrade: None,
             users: Default::default(),
+            import: Default::default(),
             panics_until: Default::default(),
             operator_skips: false,
             trace: Trace::new(),
@@ -312,6 +314,9 @@ impl World {
     pub fn run(&mut self) {
         if self.plan.users.is_some() {
             return self.run_users();
+        }
+        if self.plan.imports {
+            return self.run_import();
         }
         let faults_us = self.plan.faults_us;
         if self.plan.disaster {

@@ -1,11 +1,11 @@
 //! The clients of the scenario: the administrator, the restricted users and a stranger.
 
 use arakoon::server::users::Knowledge;
-use bytes::BytesMut;
-use resp::{Reply, ReplyDecoder};
+use resp::Reply;
 
 use super::journals::{GRANTED, Outcome, REVOKED};
 use super::{DELETED, SECRET, USERS, rules_of};
+use crate::link::Link;
 use crate::world::World;
 
 /// How long a client waits for the replies to one request.
@@ -48,15 +48,6 @@ pub struct Actor {
     pub is_served: bool,
 }
 
-struct Link {
-    connection: usize,
-    /// The number of received bytes that have been copied into `buffer`.
-    taken: usize,
-    buffer: BytesMut,
-    decoder: ReplyDecoder,
-    replies: Vec<Reply>,
-}
-
 pub fn all() -> Vec<Actor> {
     let of_user = |user| [Role::Worker(user), Role::Worker(user), Role::Waiter(user)];
     let roles =
@@ -88,11 +79,7 @@ impl World {
             };
         };
         let connection = &self.connections[link.connection];
-        link.buffer.extend_from_slice(&connection.received()[link.taken..]);
-        link.taken = connection.received().len();
-        while let Some(reply) = link.decoder.decode(&mut link.buffer).expect("replies are valid") {
-            link.replies.push(reply);
-        }
+        link.decode(connection.received());
         let is_complete = link.replies.len() >= *expected;
         if !is_complete && connection.open && !is_due {
             return;
@@ -138,13 +125,8 @@ impl World {
         if self.users.actors[actor].link.is_none() {
             let any = self.rng.usize(..self.plan.member_count);
             let node = self.master().filter(|_| user.is_some() && self.rng.u8(..8) > 0);
-            self.users.actors[actor].link = Some(Link {
-                connection: self.connect(None, node.unwrap_or(any)),
-                taken: 0,
-                buffer: BytesMut::new(),
-                decoder: ReplyDecoder::new(1 << 20, 1 << 20),
-                replies: Vec::new(),
-            });
+            self.users.actors[actor].link =
+                Some(Link::new(self.connect(None, node.unwrap_or(any))));
             lines.splice(..0, user.map(|user| format!("AUTH {user} {SECRET}-{user}")));
         }
         let Actor { link, request: in_flight, until_us, .. } = &mut self.users.actors[actor];

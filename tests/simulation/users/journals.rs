@@ -19,7 +19,8 @@ pub enum Outcome {
     Denied,
 }
 
-fn read_list(view: &View, key: &str) -> Result<Vec<String>, ReadError> {
+/// Returns the elements of a list, or none if the key does not exist.
+pub fn read_list(view: &View, key: &str) -> Result<Vec<String>, ReadError> {
     let mut list = Vec::new();
     if let Some(stored) = view.find(key.as_bytes())? {
         view.elements(&stored)?.scan(0, false, &mut |found| {

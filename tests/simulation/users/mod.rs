@@ -18,6 +18,7 @@ use arakoon::paxos::{Entry, Value};
 
 use self::actors::Actor;
 use self::journals::Outcome;
+pub use self::journals::read_list;
 use crate::panics::Panics;
 use crate::plan::{Fault, Plan};
 use crate::runner::run;
