@@ -210,6 +210,10 @@ pub enum Bug {
     EmptyNodeIsOpen,
     /// ACL SETUSER writes its passwords to the log instead of their hashes.
     PasswordInLog,
+    /// A node gives a backup the entries in its log, whether or not they are chosen.
+    BackupTakesUnchosen,
+    /// A restored cluster has the identity of the cluster that was backed up.
+    RestoreKeepsIdentity,
     /// An importer stores its position with a later request than the commands before that position.
     OffsetApartFromData,
     /// Keys and fields expire while an import is open.

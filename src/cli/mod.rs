@@ -17,6 +17,7 @@ use crate::config::refuse_shell_expansion;
 
 mod allocator;
 mod background_writer;
+pub mod backup;
 pub mod bench;
 pub mod client;
 pub mod dev;
@@ -53,6 +54,10 @@ Examples:
 
   Load a file that Redis has saved:
     arakoon import --file dump.rdb --connect 127.0.0.1:4000
+
+  Archive a cluster continuously, and start a new one as of a moment:
+    arakoon backup --connect 127.0.0.1:4000 --to backup --follow
+    arakoon restore --from backup --until 2031-05-17T14:02Z --dir restored
 
   Measure throughput and latency:
     arakoon bench --connect 127.0.0.1:4000 --clients 50 --mix set=50,get=50
@@ -94,6 +99,10 @@ enum Command {
     Recover(RecoverArgs),
     /// Copy data from Redis into a cluster.
     Import(import::ImportArgs),
+    /// Write a backup of a cluster and archive its log, or verify or list a backup.
+    Backup(backup::BackupArgs),
+    /// Start a new cluster from a backup, as of any moment that it covers.
+    Restore(backup::restore::RestoreArgs),
     /// Run a load against a server, and measure throughput and latency.
     Bench(bench::BenchArgs),
     /// Create certificates for TLS.
@@ -232,6 +241,8 @@ pub fn main() -> ExitCode {
             logging::start(program.log.as_deref()).and_then(|()| recover::run(&args))
         }
         Command::Import(args) => import::run(&args),
+        Command::Backup(args) => backup::run(&args),
+        Command::Restore(args) => backup::restore::run(&args),
         Command::Bench(args) => bench::run(&args),
         Command::Tls(command) => tls::run(&command),
     };

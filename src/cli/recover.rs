@@ -104,7 +104,11 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
         return Ok(ExitCode::FAILURE);
     }
     let opened = open::open_offline(&options, &usable.disk)?;
-    let cluster = new_cluster(&options, members, args);
+    let cluster = NewCluster {
+        skips_failed_commands: args.skip_failed_commands,
+        resets_users: args.reset_users,
+        ..new_cluster(&options)
+    };
     let kept =
         disaster_recovery::recover(&disk, dir, opened, &cluster, &mut log_progress(own.rank.index))
             .context("the recovery failed, but no data was lost; fix the cause and run it again")?;
@@ -169,15 +173,16 @@ fn describe(name: &str, own: &Survivor) -> String {
     )
 }
 
-fn new_cluster(options: &ServerOptions, members: Vec<String>, args: &RecoverArgs) -> NewCluster {
-    let identity = Identity(fastrand::u128(..));
+/// Returns a cluster with a new identity, the nodes of the config, and all users.
+pub(super) fn new_cluster(options: &ServerOptions) -> NewCluster {
+    let (identity, members) = (Identity(fastrand::u128(..)), options.membership.names());
     NewCluster {
         identity,
         cluster_file: ClusterIdentity { identity, members: members.clone() }.encode(),
         members,
         member_id: options.membership.own_id(),
-        skips_failed_commands: args.skip_failed_commands,
-        resets_users: args.reset_users,
+        skips_failed_commands: false,
+        resets_users: false,
         incarnation: open::new_incarnation(),
         log: transaction_log::Options::with_segment_bytes(options.config.cluster.log_segment_bytes),
     }

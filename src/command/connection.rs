@@ -35,6 +35,7 @@ pub enum Connection {
     Progress,
     Upgrade,
     Stats,
+    Backup,
     Server(Server),
     Cluster,
     Asking,

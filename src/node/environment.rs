@@ -11,8 +11,10 @@ use super::message::{NodeMessage, SnapshotChunk, SnapshotId};
 use super::snapshot::{SnapshotInfo, SnapshotSize};
 use super::status::Status;
 use super::submission::{Submission, Waiter};
-use crate::keyspace::{Identity, Seeded, Skipped};
+use crate::command::users::UserTable;
+use crate::keyspace::{ClusterRecord, Identity, Meta, Seeded, Skipped};
 use crate::paxos::{Entry, Incarnation, Index, NodeId, Position, ReadRequest, Save, SaveId};
+use crate::store::{Rows, StoreError};
 
 /// A batch of committed (in Paxos terms, chosen) log entries to apply to the store.
 pub struct ApplyJob {
@@ -147,6 +149,9 @@ pub enum Input {
     /// Requests that all nodes write a snapshot. The request is ignored if this node is not the
     /// leader, or if an earlier request is still in progress.
     WriteSnapshot,
+    /// Requests that this node writes a snapshot, unless it has one at or after this index. The
+    /// request is ignored if this node has not applied that index.
+    WriteOwnSnapshot(Index),
     /// Requests an immediate upgrade to this cluster version. It takes effect only if this node
     /// leads and all members support the version.
     RaiseVersion(u16),
@@ -183,6 +188,24 @@ pub struct Applied {
     pub has_users: bool,
     /// What has been copied from a config file into the users.
     pub seeded: Seeded,
+}
+
+impl Applied {
+    /// Describes `rows`, the state at `index` with these `users`. The counters start at 0.
+    pub fn read(rows: &dyn Rows, index: Index, users: &UserTable) -> Result<Applied, StoreError> {
+        let meta = Meta::read(rows)?;
+        Ok(Applied {
+            index,
+            stamp_ms: meta.clock_ms,
+            ahead_ms: meta.ahead_ms,
+            earliest_deadline_ms: meta.earliest_deadline_ms(),
+            cluster: ClusterRecord::read(rows)?.map(|record| (record.identity, record.version)),
+            skipped: Skipped::read(rows)?,
+            has_users: users.has_users(),
+            seeded: users.seeded(),
+            ..Applied::default()
+        })
+    }
 }
 
 /// The disk, network and store as the consensus loop uses them. No method blocks.

@@ -13,6 +13,7 @@ use super::inbox::Inbox;
 use super::refusal::Refusal;
 use super::status::Status;
 use super::submission::Submission;
+use crate::paxos::Index;
 use crate::planted::{Bug, plants};
 use crate::store::Store;
 
@@ -174,6 +175,11 @@ impl Handle {
     /// Requests a snapshot; see [`Input::WriteSnapshot`].
     pub fn write_snapshot(&self) {
         self.inbox.push(Input::WriteSnapshot);
+    }
+
+    /// Requests a snapshot on this node only; see [`Input::WriteOwnSnapshot`].
+    pub fn write_own_snapshot(&self, oldest: Index) {
+        self.inbox.push(Input::WriteOwnSnapshot(oldest));
     }
 
     /// Asks the master to raise the cluster version to `version` now.

@@ -13,10 +13,12 @@
 //! | [`clock`] | Provides the boot clock, the wall clock and the replicated clock. |
 //! | [`runtime`] | Runs the threads of a real node. |
 //! | [`disaster_recovery`] | Starts a new cluster from one survivor (`arakoon recover`). |
+//! | [`backup`] | Serves, writes, verifies and restores backups. |
 //!
 //! The files beside them hold the types that these modules and the server exchange.
 
 pub mod apply;
+pub mod backup;
 pub mod clock;
 pub mod disaster_recovery;
 mod driver;

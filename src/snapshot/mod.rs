@@ -1,7 +1,7 @@
 //! The snapshot file format: the whole state at one index, as one immutable file.
 //!
 //! A snapshot lets the log be compacted, rebuilds a damaged store, and catches up a node that lags
-//! too far. Together with the log's tail it is a backup. Two snapshots of the same index hold the
+//! too far. A backup consists of snapshots and log entries. Two snapshots of the same index hold the
 //! same rows, so they have the same hash, regardless of the node, engine or block size that
 //! produced them.
 //!

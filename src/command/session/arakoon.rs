@@ -3,8 +3,8 @@
 use super::CONNECTION;
 use crate::command::connection::Connection;
 use crate::command::spec::Flag::{Admin, Fast, Loading, NoMulti, NoScript, Stale};
-use crate::command::spec::{Group, More, Spec};
-use crate::keyspace::CLUSTER_VERSION;
+use crate::command::spec::{Group, More, Reach, Spec, access};
+use crate::keyspace::{CLUSTER_VERSION, V2};
 
 /// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
@@ -58,6 +58,24 @@ pub static COMMANDS: &[Spec] = &[
         "Returns statistics about this node and its log, as name-value pairs.",
     )
     .in_categories(CONNECTION),
+    Spec {
+        more: More {
+            reach: Some(|_| Some(Reach { prefix: b"", flags: access::READ, option: None })),
+            // Below version 2 the name is unknown to scripts, as on an older node. A client's call
+            // needs no version, so that a backup before an upgrade does not prevent a rollback.
+            min_version: |args| if args.len() == 1 { V2 } else { 0 },
+            ..More::NONE
+        },
+        ..Spec::of_session(
+            "ak.backup",
+            -2,
+            Connection::Backup,
+            &[Admin, NoScript, Stale, NoMulti],
+            (Group::Arakoon, "0.2.0"),
+            "(STATUS | SNAPSHOT index | READ index hash offset:integer | LOG index)",
+            "Returns this node's snapshot and its chosen log entries in parts, for `arakoon backup`.",
+        )
+    },
     // The session upgrades the cluster version whenever a command needs a higher one. AK.UPGRADE
     // therefore only has to declare that it needs the newest version.
     Spec {

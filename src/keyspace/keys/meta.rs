@@ -134,6 +134,14 @@ pub struct Meta {
 }
 
 impl Meta {
+    /// The key of the row that stores the metadata.
+    pub const ROW: &[u8] = &ROW;
+
+    /// Returns [`Meta::ahead_ms`] from the row's encoded value.
+    pub fn ahead_ms_in(value: &[u8]) -> Result<i64, StoreError> {
+        Ok(Checked::new(value)?.ahead_ms())
+    }
+
     /// Reads the keyspace's metadata row. Returns the initial state if no log entry has been
     /// applied yet.
     pub fn read(rows: &(impl Rows + ?Sized)) -> Result<Meta, StoreError> {

@@ -20,11 +20,14 @@ use crate::command::apply::ApplyError;
 use crate::command::batch::Batch;
 use crate::disk::Disk;
 use crate::keyspace::{ClusterRecord, Identity, Skipped, forget_users};
-use crate::node::environment::ApplyJob;
+use crate::node::apply::Applier;
+use crate::node::environment::{Applied, ApplyJob};
 use crate::node::members_row::forget_members;
 use crate::node::snapshot::{FrozenState, SnapshotDirectory, SnapshotInfo};
 use crate::node::startup::{OpenedNode, StartError, finish_switch, switch};
-use crate::paxos::{Ballot, DurableState, Incarnation, Index, NodeId, Position, Rank, Save, Value};
+use crate::paxos::{
+    Ballot, DurableState, Entry, Incarnation, Index, NodeId, Position, Rank, Save, Value,
+};
 use crate::planted::{Bug, plants};
 use crate::store::{FlushProgress, FrozenView, Store, StoreError};
 use crate::transaction_log::{self, LogError, Reader, TransactionLog};
@@ -194,14 +197,41 @@ pub fn recover(
         return Err(RecoverError::Skipped);
     }
     let origin = origin(&opened, cluster);
-    let frozen = state_at(origin, &opened, cluster)?;
-    let old = opened.log.identity().clone();
-    let snapshots = SnapshotDirectory::open(disk.clone(), &staging.join("heads"), &old.cluster_id)?;
+    let transaction_log::Identity { cluster_id, node_name, .. } = opened.log.identity().clone();
+    let node = NewNode { cluster_id, node_name, origin };
+    stage(disk, &staging, &opened.store, opened.applier.applied(), node, cluster, progress)?;
+    drop((at_chosen, opened));
+    Ok(switch::commit(&**disk, directory, &cluster.cluster_file)?)
+}
+
+/// The first node of a new cluster.
+pub(in crate::node) struct NewNode {
+    /// The `id` in the new cluster's config.
+    pub cluster_id: String,
+    pub node_name: String,
+    /// The position at which the new cluster's log begins.
+    pub origin: Position,
+}
+
+/// Durably writes the snapshot and the empty log of `node` into `staging`. The snapshot holds the
+/// state of `store`, which `applied` describes, under the identity of `cluster`.
+pub(in crate::node) fn stage(
+    disk: &Arc<dyn Disk>,
+    staging: &Path,
+    store: &Store,
+    applied: Applied,
+    NewNode { cluster_id, node_name, origin }: NewNode,
+    cluster: &NewCluster,
+    progress: &mut dyn FnMut(Progress),
+) -> Result<(), RecoverError> {
+    let frozen = state_at(origin, store, applied, cluster)?;
+    let snapshots = SnapshotDirectory::open(disk.clone(), &staging.join("heads"), &cluster_id)?;
     snapshots.write(&frozen, |bytes| {
         progress(Progress::Written(bytes));
         Ok(())
     })?;
-    let identity = transaction_log::Identity { incarnation: origin.ballot.incarnation, ..old };
+    let incarnation = origin.ballot.incarnation;
+    let identity = transaction_log::Identity { cluster_id, node_name, incarnation };
     let mut log =
         TransactionLog::create(disk.clone(), &staging.join("log"), &cluster.log, identity)?;
     log.require_cluster_version(ClusterRecord::read_version(&frozen.view)?)?;
@@ -211,9 +241,7 @@ pub fn recover(
         chosen: origin.index,
         ..Save::default()
     })?;
-    log.sync()?;
-    drop((frozen, at_chosen, opened, log));
-    Ok(switch::commit(&**disk, directory, &cluster.cluster_file)?)
+    Ok(log.sync().map(drop)?)
 }
 
 /// Applies the whole log, and flushes along the way so that memory stays within the store's limit.
@@ -236,17 +264,23 @@ fn replay(
                     entry.value = Value::Establish { members: Vec::new() };
                 }
             }
-            // Snapshot requests in the log are ignored.
-            drop(applier.apply(ApplyJob { entries: vec![(entry, Vec::new())] })?);
-            flush_full_memtables(store, last)?;
+            apply_offline(applier, store, entry, last)?;
             progress(Progress::Replayed(applier.applied().index));
         }
     }
     Ok(at_chosen)
 }
 
-/// Moves full memtables out of memory.
-fn flush_full_memtables(store: &Store, last: Index) -> Result<(), RecoverError> {
+/// Applies an entry outside a running node, and moves full memtables out of memory. `last` is the
+/// last entry that will be applied.
+pub(in crate::node) fn apply_offline(
+    applier: &mut Applier,
+    store: &Store,
+    entry: Entry,
+    last: Index,
+) -> Result<(), RecoverError> {
+    // Snapshot requests in the log are ignored.
+    drop(applier.apply(ApplyJob { entries: vec![(entry, Vec::new())] })?);
     while store.frozen_memtables() > 0 {
         match store.flush_step(&|| last.0)? {
             FlushProgress::DiskFull if store.unflushed().is_full() => {
@@ -276,23 +310,25 @@ fn origin(opened: &OpenedNode, cluster: &NewCluster) -> Position {
 /// the position where the new log starts.
 fn state_at(
     origin: Position,
-    opened: &OpenedNode,
+    store: &Store,
+    applied: Applied,
     cluster: &NewCluster,
 ) -> Result<FrozenState, StoreError> {
     // The cluster version is kept, because the new cluster's nodes may run an older release. The
     // master raises the version once it has heard from all nodes.
-    let version = ClusterRecord::read_version(&opened.store.read())?;
+    let version = ClusterRecord::read_version(&store.read())?;
     let record =
         ClusterRecord { version, identity: cluster.identity, members: cluster.members.clone() };
-    let mut rows = opened.store.entry();
+    // The store counts its entries without gaps, so its index can be below the origin's.
+    let next = store.applied() + 1;
+    let mut rows = store.entry();
     record.write(&mut rows);
     forget_members(&mut rows);
     Skipped::forget(&mut rows);
     if cluster.resets_users {
         forget_users(&mut rows)?;
     }
-    rows.commit(origin.index.0);
-    let applied = opened.applier.applied();
-    let view = opened.store.freeze();
+    rows.commit(next);
+    let view = store.freeze();
     Ok(FrozenState { position: origin, stamp_ms: applied.stamp_ms, changes: applied.changes, view })
 }

@@ -102,6 +102,18 @@ impl Driver {
         self.write_own_snapshot(environment);
     }
 
+    /// Handles a backup's request for a snapshot at or after the index `oldest`.
+    pub(super) fn on_own_snapshot_request(
+        &mut self,
+        oldest: Index,
+        environment: &mut dyn Environment,
+    ) {
+        let has_one = self.snapshots.newest().is_some_and(|name| name.index >= oldest);
+        if !has_one && self.applied.index >= oldest && !self.disk_nearly_full {
+            self.write_own_snapshot(environment);
+        }
+    }
+
     /// Writes a snapshot on this node without first proposing a snapshot request to the log. Such a
     /// proposal might never be chosen: there may be no quorum, or no cluster yet, until the node
     /// that needs the snapshot has caught up.

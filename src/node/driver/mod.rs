@@ -419,6 +419,7 @@ impl Driver {
             Input::SkipFailedCommands => self.skips.confirms_any = true,
             Input::Stop => self.stopping_since_us = self.stopping_since_us.or(Some(now_us)),
             Input::WriteSnapshot => self.snapshots.want(self.replica.is_leader()),
+            Input::WriteOwnSnapshot(oldest) => self.on_own_snapshot_request(oldest, environment),
             Input::RaiseVersion(version) => self.version_gate.request(version),
             Input::HandOver(order) => self.begin_hand_over(order),
             Input::AbortHandOver => self.abort_hand_over(),

@@ -67,6 +67,13 @@ pub struct SnapshotInfo {
     pub size: SnapshotSize,
 }
 
+/// Returns the last log entry that a snapshot includes.
+pub(in crate::node) fn position_of(meta: &SnapshotMeta) -> Position {
+    let SnapshotBallot { round, node, incarnation } = meta.ballot;
+    let ballot = Ballot { round, node: NodeId(node), incarnation: Incarnation(incarnation) };
+    Position { index: Index(meta.index), ballot }
+}
+
 /// The snapshots of one node. Clones share their state, and may be used from several threads.
 #[derive(Clone)]
 pub struct SnapshotDirectory {
@@ -409,14 +416,7 @@ impl SnapshotDirectory {
         let file = self.disk.open(path, Open::Read).map_err(io_at(path))?;
         Ok(SnapshotInfo {
             name: SnapshotId { index: Index(meta.index), hash: footer.hash },
-            position: Position {
-                index: Index(meta.index),
-                ballot: Ballot {
-                    round: meta.ballot.round,
-                    node: NodeId(meta.ballot.node),
-                    incarnation: Incarnation(meta.ballot.incarnation),
-                },
-            },
+            position: position_of(meta),
             members: meta.members.iter().copied().map(Incarnation).collect(),
             stamp_ms: meta.stamp_ms,
             size: SnapshotSize {

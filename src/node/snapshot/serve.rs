@@ -85,6 +85,11 @@ impl SnapshotDirectory {
         }
     }
 
+    /// Opens a snapshot's file. It stays readable after newer snapshots have replaced it.
+    pub(in crate::node) fn open_file(&self, name: SnapshotId) -> io::Result<Arc<dyn DiskFile>> {
+        self.disk.open(&self.path(name.index), Open::Read)
+    }
+
     /// Closes the snapshot file that was kept open for the transfer to `node`.
     pub fn release(&self, node: NodeId) {
         self.served.lock().remove(&node);

@@ -20,6 +20,9 @@ pub enum StartError {
     /// A snapshot cannot be read.
     #[error(transparent)]
     Snapshot(#[from] SnapshotFileError),
+    /// A restore into the directory was interrupted or has failed.
+    #[error("{}: a restore into this directory did not finish; run `arakoon restore` again, or remove the directory", .0.display())]
+    UnfinishedRestore(PathBuf),
     /// A file system operation failed.
     #[error("{path}: {error}")]
     Io {

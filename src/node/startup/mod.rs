@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use crate::command::users::UserTable;
 use crate::disk::Disk;
-use crate::keyspace::{ClusterRecord, Meta, NewerVersion};
+use crate::keyspace::{ClusterRecord, NewerVersion};
 use crate::node::apply::{Applier, UsersNeeded};
 use crate::node::driver::DriverSetup;
 use crate::node::environment::Applied;
@@ -32,7 +32,7 @@ use crate::transaction_log::{self, Identity, TransactionLog};
 
 pub use self::early_stop::EarlyStop;
 pub use self::error::StartError;
-pub use self::switch::{CLUSTER_FILE, STAGING, finish_switch};
+pub use self::switch::{CLUSTER_FILE, KEPT, RESTORE_MARKER, STAGING, finish_switch};
 
 /// The settings with which a node is opened.
 #[derive(Clone, Debug)]
@@ -101,6 +101,7 @@ pub fn open(
     seed: u64,
     now_us: u64,
 ) -> Result<OpenedNode, StartError> {
+    switch::refuse_unfinished_restore(&**disk, directory)?;
     finish_switch(&**disk, directory)?;
     let log_directory = directory.join("log");
     disk.create_directory(&log_directory)
@@ -146,29 +147,15 @@ pub fn open(
         let checked = NewerVersion::check(found, settings.versions.highest);
         checked.map_err(|error| StartError::Newer { directory: directory.to_path_buf(), error })?;
     }
-    let (applied, (meta, incarnations, cluster, users)) = match read_state(&store) {
-        Ok(state) => (applied, state),
+    let (applied, incarnations, cluster, users) = match read_state(&store, applied) {
+        Ok(state) => state,
         Err(StoreError::Damaged(reason)) => {
             let opened = Opened { applied, rebuild_reason: Some(RebuildReason::Marked(reason)) };
             let applied =
                 rebuild(&store, &opened, &snapshots, &found, directory, &settings.early_stop)?;
-            (applied, read_state(&store)?)
+            read_state(&store, applied)?
         }
         Err(error) => return Err(error.into()),
-    };
-    let applied = Applied {
-        index: Index(applied),
-        stamp_ms: meta.clock_ms,
-        ahead_ms: meta.ahead_ms,
-        earliest_deadline_ms: meta.earliest_deadline_ms(),
-        expired_keys: 0,
-        expired_fields: 0,
-        expiry_us: 0,
-        changes: 0,
-        cluster: cluster.as_ref().map(|record| (record.identity, record.version)),
-        skipped: crate::keyspace::Skipped::read(&store.read())?,
-        has_users: users.has_users(),
-        seeded: users.seeded(),
     };
     let chosen = found.chosen.max(applied.index);
     merge_members(&mut found.state, &incarnations, incarnation, &settings.paxos);
@@ -294,14 +281,17 @@ fn reset_log(
     Ok(())
 }
 
-/// Reads the store's metadata, the members' incarnations, the cluster record (identity, version and
+/// Reads the state at the index `applied`: its summary, the members' incarnations, the cluster record (identity, version and
 /// members) and the users.
 fn read_state(
     store: &Store,
-) -> Result<(Meta, Vec<Incarnation>, Option<ClusterRecord>, UserTable), StoreError> {
+    applied: u64,
+) -> Result<(Applied, Vec<Incarnation>, Option<ClusterRecord>, UserTable), StoreError> {
     let rows = store.read();
     let incarnations = members(&rows)?.into_iter().map(Incarnation).collect();
-    Ok((Meta::read(&rows)?, incarnations, ClusterRecord::read(&rows)?, UserTable::read(&rows)?))
+    let users = UserTable::read(&rows)?;
+    let applied = Applied::read(&rows, Index(applied), &users)?;
+    Ok((applied, incarnations, ClusterRecord::read(&rows)?, users))
 }
 
 /// Merges `incarnations`, the members' disk lifetime ids from the store or a snapshot, into the

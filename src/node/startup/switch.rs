@@ -18,15 +18,29 @@ pub const CLUSTER_FILE: &str = "cluster";
 pub const STAGING: &str = "recovering";
 /// The subdirectory in which disaster recovery keeps the node's old files. Later recoveries append
 /// a number to this name.
-const KEPT: &str = "before-recovery";
+pub const KEPT: &str = "before-recovery";
 /// The subdirectories that a disaster recovery replaces: the log and the snapshots (`heads`).
-const PARTS: [&str; 2] = ["log", "heads"];
+pub(in crate::node) const PARTS: [&str; 2] = ["log", "heads"];
 /// The successive names of the marker file. Its name records how far the replacement of the node's
 /// log and snapshots has progressed. Its content is the name of the subdirectory that receives the
 /// old files.
 const UNCOMMITTED: &str = "uncommitted";
 const MOVE_OUT: &str = "move-out";
 const MOVE_IN: &str = "move-in";
+
+/// The file that is in a node's directory while a backup is being restored into it.
+pub const RESTORE_MARKER: &str = "restore-incomplete";
+
+/// Fails if a restore into `directory` has begun and not finished.
+pub(super) fn refuse_unfinished_restore(
+    disk: &dyn Disk,
+    directory: &Path,
+) -> Result<(), StartError> {
+    match disk.list(directory).map_err(at(directory))?.iter().any(|name| name == RESTORE_MARKER) {
+        true => Err(StartError::UnfinishedRestore(directory.to_path_buf())),
+        false => Ok(()),
+    }
+}
 
 /// Returns the staging directory, after removing any files of an interrupted recovery.
 pub(in crate::node) fn begin(disk: &dyn Disk, directory: &Path) -> Result<PathBuf, StartError> {

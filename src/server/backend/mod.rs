@@ -12,6 +12,7 @@ use bytes::Bytes;
 use self::handover::{FailoverRefused, FailoverRequest};
 use super::ClientRefusal;
 use super::status::NodeInfo;
+use crate::node::backup::Source;
 use crate::node::{Outcome, TrackingClients};
 use crate::store::{Rows, StoreError};
 
@@ -84,6 +85,11 @@ pub trait Backend: Send + Sync {
     /// snapshot. No such entry is proposed if this node loses its leadership first, or while an
     /// earlier snapshot request is still in progress on this node.
     fn write_snapshot(&self) -> Result<(), ClientRefusal>;
+
+    /// Returns what serves this node's files to backups, if the node has files.
+    fn backup_source(&self) -> Option<&Source> {
+        None
+    }
 
     /// Requests an upgrade of the cluster version to at least `version`. `Ok` means that the master
     /// is about to propose the upgrade. [`ClientRefusal::TryAgain`] gives the reason why it cannot

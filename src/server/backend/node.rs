@@ -9,6 +9,7 @@ use tokio::sync::{Notify, oneshot};
 
 use super::{Backend, ClientSubmission, Synced};
 use crate::config::ClusterConfig;
+use crate::node::backup::Source;
 use crate::node::runtime::Fatal;
 use crate::node::snapshot::SnapshotDirectory;
 use crate::node::{self, HandOverRequest, Handle, PeerOutbox, Role};
@@ -30,6 +31,8 @@ use crate::store::{Rows, StoreError};
 pub struct NodeServices {
     /// The directory in which the node stores its snapshots.
     pub snapshots: Option<SnapshotDirectory>,
+    /// Serves the snapshots and the log to backups.
+    pub backups: Option<Source>,
     /// The connections to the other nodes.
     pub peers: Arc<PeerOutbox>,
     /// The queues that carry the results of writes back to the I/O threads.
@@ -40,6 +43,7 @@ impl Default for NodeServices {
     fn default() -> NodeServices {
         NodeServices {
             snapshots: None,
+            backups: None,
             peers: Arc::default(),
             outcomes: Arc::new(Outcomes::new(1)),
         }
@@ -220,6 +224,10 @@ impl Backend for NodeBackend {
         self.handle.serves(self.handle.store().applied())?;
         self.handle.write_snapshot();
         Ok(())
+    }
+
+    fn backup_source(&self) -> Option<&Source> {
+        self.services.backups.as_ref()
     }
 
     fn raise_cluster_version(&self, version: u16) -> Result<(), ClientRefusal> {

@@ -181,6 +181,10 @@ fn run_session_command(
         state.pipeline.require_empty()?;
     }
     let args = call.args();
+    // Reading the log or a snapshot can wait for the disk.
+    if command == Connection::Backup && !is(&args[1], "STATUS") {
+        cx.require_long_step()?;
+    }
     Ok(match command {
         Multi => state.transaction.begin().into(),
         Discard => state.transaction.discard().into(),

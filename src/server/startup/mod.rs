@@ -28,11 +28,14 @@ use self::callbacks::MasterEvents;
 pub use self::cluster_identity::ClusterIdentity;
 pub use self::load::{LoadOutcome, LoadedNode};
 use self::peer_links::MemberOrderChanged;
+pub use self::users_marker::expect_users;
 use crate::config::{Config, NodeConfig};
+use crate::node::backup::Source;
 use crate::node::runtime::Fatal;
 use crate::node::snapshot::SnapshotDirectory;
 use crate::node::{EarlyStop, Ended, Handle, Node, PeerOutbox, clock};
 use crate::paxos::{Incarnation, Membership};
+use crate::server::Backend;
 use crate::server::Shared;
 use crate::server::backend::node::{NodeBackend, NodeServices};
 use crate::server::backend::outcomes::Outcomes;
@@ -146,6 +149,7 @@ impl Server {
         } = loaded;
         let (incarnation, snapshots) =
             (opened.start.settings.incarnation, opened.snapshots.clone());
+        let log = opened.log.reader();
         let users = Users::new(options.config.auth.clone(), user_seed.clone());
         let shared = start_shared(&options.config, incarnation, tls, users, exposed, host)?;
         let peers = Arc::new(PeerOutbox::default());
@@ -182,7 +186,9 @@ impl Server {
 
         let closing = Arc::new(AtomicBool::new(false));
         let read_failed = callbacks::fatal_unless_closing(host, &closing);
-        let services = start_services(node.handle(), snapshots, &peers, &threads);
+        let backups =
+            Source::new(node.handle().clone(), options.membership.clone(), log, snapshots.clone());
+        let services = start_services(node.handle(), snapshots, backups, &peers, &threads);
         let backend = Arc::new(NodeBackend::new(
             node.handle().clone(),
             &options,
@@ -193,7 +199,11 @@ impl Server {
         master_events.attach(backend.clone(), shared.clone());
         let listener = accept_clients(clients, host, &threads, &shared, &backend)?;
         tokio::spawn(exposure::warn(shared.clone()));
-        tokio::spawn(ticker::run(shared, move || master_events.poll()));
+        let ticked = backend.clone();
+        tokio::spawn(ticker::run(shared, move || {
+            master_events.poll();
+            ticked.backup_source().into_iter().for_each(Source::close_idle_files);
+        }));
         tracing::info!(address = options.node().client, "ready for clients");
         tokio::spawn(trouble_log::run(backend.clone()));
 
@@ -253,6 +263,7 @@ fn start_shared(
 fn start_services(
     handle: &Handle,
     snapshots: SnapshotDirectory,
+    backups: Source,
     peers: &Arc<PeerOutbox>,
     threads: &IoThreads,
 ) -> NodeServices {
@@ -262,7 +273,12 @@ fn start_services(
         thread.spawn(async move { delivered.hand_out(number).await });
         thread.spawn(async move { submitted.wake_driver(number, || handle.wake_driver()).await });
     }
-    NodeServices { snapshots: Some(snapshots), peers: peers.clone(), outcomes }
+    NodeServices {
+        snapshots: Some(snapshots),
+        backups: Some(backups),
+        peers: peers.clone(),
+        outcomes,
+    }
 }
 
 /// Connects the sessions to the node, and starts accepting clients.

@@ -10,6 +10,13 @@ use crate::node::AppliedUsers;
 use crate::paxos::Index;
 use crate::store::{RealFile, SmallFile};
 
+const NAME: &str = "has-users";
+
+/// Writes the marker for a node that has not run yet, and whose state at `index` has users.
+pub fn expect_users(directory: &Path, index: Index) -> std::io::Result<()> {
+    RealFile::new(directory.join(NAME)).replace(format!("{index}\n").as_bytes())
+}
+
 /// The marker file of one data directory.
 pub struct UsersMarker {
     file: RealFile,
@@ -21,7 +28,7 @@ pub struct UsersMarker {
 impl UsersMarker {
     /// Reads the marker. A damaged one still says that there are users.
     pub fn read(directory: &Path) -> std::io::Result<UsersMarker> {
-        let file = RealFile::new(directory.join("has-users"));
+        let file = RealFile::new(directory.join(NAME));
         let index = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).trim().parse().unwrap_or(0);
         let at_start = file.read()?.map(index).map(Index);
         Ok(UsersMarker { file, at_start, exists: AtomicBool::new(at_start.is_some()) })

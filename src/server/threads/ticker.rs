@@ -12,13 +12,13 @@ const SHRINK_INTERVAL_US: u64 = 1_000_000;
 /// The idle time after which a client releases its unused buffer.
 const SHRINK_AFTER_IDLE: Duration = Duration::from_secs(2);
 
-/// Runs forever, at the frequency of the setting `hz`.
-pub async fn run(shared: Arc<Shared>, publish_events: impl Fn() + Send + 'static) {
+/// Runs forever, and calls `on_tick` at the frequency of the setting `hz`.
+pub async fn run(shared: Arc<Shared>, on_tick: impl Fn() + Send + 'static) {
     let mut last_shrink_us = 0;
     loop {
         let pause_us = 1_000_000 / shared.parameters.hz().max(1);
         tokio::time::sleep(Duration::from_micros(pause_us)).await;
-        publish_events();
+        on_tick();
         shared.stats.sample_rates(shared.clock.now_us());
         let now_us = shared.clock.now_us();
         if now_us >= last_shrink_us + SHRINK_INTERVAL_US

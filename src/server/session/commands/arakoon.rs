@@ -1,10 +1,12 @@
-//! AK.TXID, AK.ATLEAST, AK.MASTER and AK.STATS.
+//! AK.TXID, AK.ATLEAST, AK.MASTER, AK.STATS and AK.BACKUP.
 
+use bytes::Bytes;
 use resp::Reply;
 
-use crate::command::parse::integer_argument;
-use crate::server::NodeInfo;
+use crate::command::parse::{SYNTAX, integer_argument};
+use crate::node::backup::Request;
 use crate::server::session::context::Context;
+use crate::server::{ClientRefusal, NodeInfo};
 
 /// Implements AK.TXID: returns this node's applied index. Every earlier reply on this connection
 /// came from that state or an older one.
@@ -23,6 +25,13 @@ pub fn at_least(cx: Context, index: &[u8]) -> Result<Reply, Reply> {
     let index = index.map_err(|_| Reply::error("ERR value is out of range, must be positive"))?;
     cx.client.set_min_index(index);
     txid(cx).map(|_| Reply::OK)
+}
+
+/// Implements AK.BACKUP.
+pub(super) fn backup(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
+    let request = Request::parse(&args[1..]).ok_or(SYNTAX)?;
+    let source = cx.backend.backup_source().ok_or_else(|| ClientRefusal::Loading.reply(None))?;
+    Ok(source.serve(&request))
 }
 
 /// Implements AK.MASTER: returns the master's name and address, or null if none is known.

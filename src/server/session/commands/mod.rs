@@ -79,6 +79,7 @@ pub fn reply(cx: Context, tracking: &mut ClientTracking, place: DeniedIn, call: 
         Connection::Upgrade => Ok(Reply::Integer(CLUSTER_VERSION.into())),
         Connection::Progress => Ok(Reply::Integer(cx.check_master().is_ok().into())),
         Connection::Stats => Ok(arakoon::stats(&backend.info_with_process())),
+        Connection::Backup => arakoon::backup(cx, args),
         Connection::Cluster => cluster::cluster(cx, args),
         Connection::Sentinel => Ok(cluster::sentinel(backend, args)),
         Connection::Failover => Ok(failover::failover(args, backend)),

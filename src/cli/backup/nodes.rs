@@ -1,0 +1,144 @@
+//! The connection of a backup to one node of the cluster at a time.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use resp::Reply;
+
+use super::BackupArgs;
+use crate::cli::client::{Client, ClientError, Connector, ServerUrl};
+use crate::config::Config;
+use crate::node::backup::{Request, SourceStatus};
+use crate::paxos::Index;
+
+/// How long a node may take to accept a connection, or to report its status.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a node may take to send entries or a part of a snapshot.
+const DATA_TIMEOUT: Duration = Duration::from_secs(30);
+/// The most addresses that are remembered.
+const ADDRESSES_MAX: usize = 32;
+
+/// The known nodes of a cluster, of which one is in use.
+pub struct Nodes {
+    connector: Connector,
+    addresses: Vec<String>,
+    current: usize,
+    client: Option<Client>,
+    /// Why each node was left, since the last step that succeeded.
+    failures: BTreeMap<String, String>,
+    /// Whether one of those failures needs a change of the credentials or of the nodes' release.
+    is_refused: bool,
+}
+
+impl Nodes {
+    pub fn new(args: &BackupArgs) -> anyhow::Result<Nodes> {
+        let (connector, addresses) = match &args.config {
+            Some(file) => {
+                let config = Config::load(file)?;
+                let addresses = config.nodes.iter().map(|node| node.advertised().to_owned());
+                (args.client.for_config(&config)?, addresses.collect())
+            }
+            None => {
+                let urls = args.connect.iter().map(|text| ServerUrl::parse(text));
+                let urls = urls.collect::<anyhow::Result<Vec<_>>>()?;
+                (args.client.for_url(&urls[0])?, urls.into_iter().map(|url| url.address).collect())
+            }
+        };
+        let failures = BTreeMap::new();
+        Ok(Nodes { connector, addresses, current: 0, client: None, failures, is_refused: false })
+    }
+
+    /// Returns the address of the node that is in use.
+    pub fn address(&self) -> &str {
+        &self.addresses[self.current]
+    }
+
+    /// Sends a command to the node that is in use. An error reply counts as a failure.
+    pub fn call(&mut self, command: &[String]) -> Result<Reply, String> {
+        let is_status = command == Request::Status.command();
+        let called = self.try_call(command, if is_status { STATUS_TIMEOUT } else { DATA_TIMEOUT });
+        let reply = called.map_err(|error| {
+            self.is_refused |= matches!(error, ClientError::Refused(_));
+            error.to_string()
+        })?;
+        if let Some(status) = SourceStatus::decode(&reply).filter(|_| is_status) {
+            for address in status.others {
+                if !self.addresses.contains(&address) && self.addresses.len() < ADDRESSES_MAX {
+                    self.addresses.push(address);
+                }
+            }
+        }
+        Ok(reply)
+    }
+
+    fn try_call(&mut self, command: &[String], timeout: Duration) -> Result<Reply, ClientError> {
+        let mut client = match self.client.take() {
+            Some(client) => client,
+            None => self.connect(self.address())?,
+        };
+        client.set_timeout(timeout);
+        let reply = client.call(command)?;
+        self.client = Some(client);
+        match reply {
+            Reply::Error(text) if text.starts_with("ERR unknown command") => {
+                let advice =
+                    "this server does not know AK.BACKUP; upgrade it, or connect to another node";
+                Err(ClientError::Refused(advice.to_owned()))
+            }
+            Reply::Error(text) => Err(self.connector.explain(&text)),
+            reply => Ok(reply),
+        }
+    }
+
+    fn connect(&self, address: &str) -> Result<Client, ClientError> {
+        let mut client = self.connector.open(address, STATUS_TIMEOUT)?;
+        self.connector.log_in(&mut client)?;
+        Ok(client)
+    }
+
+    /// Returns an index that includes every write which was acknowledged before `status` was sent.
+    /// A replica's own chosen index lags a little, so it is the master's. The error is the reason
+    /// why the master cannot be asked.
+    pub fn chosen_in_cluster(&self, status: &SourceStatus) -> Result<Index, String> {
+        let Some(master) = &status.master else { return Ok(status.chosen) };
+        let reply = self.connect(master).and_then(|mut it| it.call(&Request::Status.command()));
+        let reply = reply.map_err(|error| format!("{master}: {error}"))?;
+        let of_master = SourceStatus::decode(&reply).filter(|it| {
+            it.obstacle.is_none() && it.master.is_none() && it.cluster_id == status.cluster_id
+        });
+        of_master
+            .map(|it| it.chosen)
+            .ok_or_else(|| format!("{master} does not reply as the master"))
+    }
+
+    /// Records that the node in use serves the backup.
+    pub fn succeeded(&mut self) {
+        self.failures.clear();
+        self.is_refused = false;
+    }
+
+    /// Turns to the next node, because of `reason`. Returns whether that reason is news.
+    pub fn leave(&mut self, reason: String) -> bool {
+        let before = self.failures.insert(self.address().to_owned(), reason.clone());
+        self.client = None;
+        self.current = (self.current + 1) % self.addresses.len();
+        before != Some(reason)
+    }
+
+    /// Returns whether every node was left since the last success.
+    pub fn have_all_failed(&self) -> bool {
+        self.addresses.iter().all(|address| self.failures.contains_key(address))
+    }
+
+    /// Returns whether a node has refused the backup since the last success, in a way that waiting
+    /// does not change.
+    pub fn is_refused(&self) -> bool {
+        self.is_refused
+    }
+
+    /// Describes why each node was left.
+    pub fn describe_failures(&self) -> String {
+        let lines = self.failures.iter().map(|(address, reason)| format!("{address}: {reason}"));
+        lines.collect::<Vec<_>>().join("; ")
+    }
+}

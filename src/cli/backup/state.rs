@@ -1,0 +1,85 @@
+//! The state at a moment of a backup, in a temporary store. `restore` and `export` read it.
+
+use std::fs::DirBuilder;
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+
+use crate::cli::progress::{Progress, Unit, print_line};
+use crate::node::backup::{Backup, ReplayProgress, Replayed, Until};
+use crate::store::{EngineChoice, MemoryFile, RealFile, Store, StoreLocation, StoreOptions};
+
+/// The size of the temporary engine's cache.
+const CACHE_BYTES: u64 = 64 << 20;
+
+/// The state at a moment of a backup. Dropping it removes its files.
+pub struct BackupState {
+    /// The state. `replayed.store.freeze()` returns its rows.
+    pub replayed: Replayed,
+    /// It is the last field, so that the store is closed first.
+    _scratch: Scratch,
+}
+
+struct Scratch(PathBuf);
+
+impl Drop for Scratch {
+    fn drop(&mut self) {
+        if let Err(error) = std::fs::remove_dir_all(&self.0) {
+            print_line(&format!("cannot remove {}: {error}; remove it yourself", self.0.display()));
+        }
+    }
+}
+
+impl BackupState {
+    /// Opens the backup in `directory`, and checks that it covers `until`.
+    pub fn open_backup(directory: &Path, until: Option<Until>) -> anyhow::Result<Backup> {
+        if let Some(until @ Until::Time { assumes_utc: true, .. }) = until {
+            print_line(&format!("--until has no offset, so it is taken as UTC: {until}"));
+        }
+        let backup = super::open(directory)?;
+        backup.check_covers(until)?;
+        Ok(backup)
+    }
+
+    /// Replays `backup` up to `until`, or else to its end, and shows the progress. The store is kept
+    /// in `scratch`, a directory that must not exist yet, and needs about as much space as a node's.
+    pub fn replay(
+        backup: &Backup,
+        until: Option<Until>,
+        skips_failed_commands: bool,
+        scratch: &Path,
+    ) -> anyhow::Result<BackupState> {
+        let created = DirBuilder::new().mode(0o700).create(scratch);
+        created.with_context(|| format!("cannot create {}", scratch.display()))?;
+        let scratch = Scratch(scratch.to_path_buf());
+        let directory = scratch.0.join("store");
+        let location = StoreLocation {
+            engine: EngineChoice::Fjall { directory, cache_capacity_bytes: CACHE_BYTES },
+            journal: Box::new(RealFile::new(scratch.0.join("store.journal"))),
+            // The store is never opened again, so nothing has to record whether it can be trusted.
+            control_file: Box::new(MemoryFile::new()),
+            boot_id: String::new(),
+            boot_clock_ms: || 0,
+        };
+        let (store, _) = Store::open(StoreOptions::default(), location)?;
+        let mut shown: Option<(&str, Progress)> = None;
+        let replayed = backup.replay(until, store, skips_failed_commands, &mut |step| {
+            let (label, unit, done, total) = match step {
+                ReplayProgress::Loaded { rows, of } => ("loading the snapshot", "rows", rows, of),
+                ReplayProgress::Applied { entries, of } => {
+                    ("replaying the log", "entries", entries, of)
+                }
+                ReplayProgress::PassedOver(error) => {
+                    return print_line(&format!(
+                        "WARNING: starting from an older snapshot, because {error}"
+                    ));
+                }
+            };
+            shown.take_if(|(phase, _)| *phase != label);
+            let start = || (label, Progress::start(label, Unit::Items(unit), Some(total)));
+            shown.get_or_insert_with(start).1.set(done);
+        })?;
+        Ok(BackupState { replayed, _scratch: scratch })
+    }
+}

@@ -1,0 +1,68 @@
+//! The reasons why a backup cannot be written, read or restored.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use crate::keyspace::NewerVersion;
+use crate::node::disaster_recovery::RecoverError;
+use crate::paxos::Index;
+use crate::store::StoreError;
+
+/// Why a backup cannot be written, read or restored.
+#[derive(Debug, thiserror::Error)]
+pub enum BackupError {
+    /// A file system operation failed.
+    #[error("{}: {error}", path.display())]
+    Io {
+        /// The file or directory.
+        path: PathBuf,
+        /// The operating system's error.
+        error: io::Error,
+    },
+    /// A file of the backup is missing, truncated or altered.
+    #[error(
+        "{} is damaged: {reason}; replace it from another copy of the backup, or write a new backup \
+         to an empty directory",
+        path.display()
+    )]
+    Damaged {
+        /// The file.
+        path: PathBuf,
+        /// What is wrong with it.
+        reason: String,
+    },
+    /// The request cannot be carried out. The text says why, and what to do instead.
+    #[error("{0}")]
+    Refused(String),
+    /// The node cannot serve the backup now. Another node may, or this one later.
+    #[error("{0}")]
+    Node(String),
+    /// The node's log no longer holds the entry that the backup needs next.
+    #[error("its log no longer holds entry {0}")]
+    Compacted(Index),
+    /// The replay and the cluster disagree about commands that panic.
+    #[error(
+        "up to entry {0}, the commands that panic during the replay are not those that the cluster \
+         had agreed to skip; choose another moment with --until, or accept the replay's result with \
+         --skip-failed-commands"
+    )]
+    Skipped(Index),
+    /// The backup is of a newer cluster version.
+    #[error(transparent)]
+    Newer(#[from] NewerVersion),
+    /// The store that the backup is replayed into failed.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    /// An entry cannot be applied, or the new node's files cannot be written.
+    #[error(transparent)]
+    Recover(#[from] RecoverError),
+}
+
+/// Returns a function that adds `path` to an I/O error.
+pub(super) fn at(path: &Path) -> impl Fn(io::Error) -> BackupError + '_ {
+    |error| BackupError::Io { path: path.to_path_buf(), error }
+}
+
+pub(super) fn damaged(path: &Path, reason: impl ToString) -> BackupError {
+    BackupError::Damaged { path: path.to_path_buf(), reason: reason.to_string() }
+}

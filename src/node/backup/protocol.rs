@@ -1,0 +1,204 @@
+//! The requests and replies of `AK.BACKUP`. A later release may add elements to the end of the
+//! replies to STATUS and SNAPSHOT.
+
+use bytes::Bytes;
+use resp::Reply;
+
+use crate::command::parse::is;
+use crate::paxos::{Ballot, Index};
+
+/// The most bytes in one string of a reply.
+pub(super) const CHUNK_BYTES: usize = 1 << 20;
+
+/// The arguments of `AK.BACKUP`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Request {
+    /// Asks for the [`SourceStatus`].
+    Status,
+    /// Asks for the description of the node's newest snapshot. If that is older than this index,
+    /// the reply is null and the node begins to write a new one.
+    Snapshot(Index),
+    /// Asks for a part of a snapshot file. The reply is null if the node no longer has the file.
+    Read {
+        /// The snapshot's hash in hexadecimal.
+        hash: String,
+        /// The snapshot's index.
+        index: Index,
+        /// The offset of the part in the file.
+        offset_bytes: u64,
+    },
+    /// Asks for the chosen entries after this index. The reply is null if they are compacted.
+    /// Otherwise it is the ballot of the entry at the index, followed by the records in pieces.
+    Log(Index),
+}
+
+impl Request {
+    /// Parses the arguments that follow the command's name.
+    pub fn parse(args: &[Bytes]) -> Option<Request> {
+        let text = |arg: &Bytes| String::from_utf8(arg.to_vec()).ok();
+        let number = |arg: &Bytes| u64::try_from(text(arg)?.parse::<i64>().ok()?).ok();
+        match args {
+            [name] if is(name, "STATUS") => Some(Request::Status),
+            [name, index] if is(name, "SNAPSHOT") => Some(Request::Snapshot(Index(number(index)?))),
+            [name, index] if is(name, "LOG") => Some(Request::Log(Index(number(index)?))),
+            [name, index, hash, offset] if is(name, "READ") => Some(Request::Read {
+                index: Index(number(index)?),
+                hash: text(hash)?,
+                offset_bytes: number(offset)?,
+            }),
+            _ => None,
+        }
+    }
+
+    /// Returns the whole command.
+    pub fn command(&self) -> Vec<String> {
+        let arguments = match self {
+            Request::Status => vec!["STATUS".to_owned()],
+            Request::Snapshot(index) => vec!["SNAPSHOT".to_owned(), index.to_string()],
+            Request::Log(index) => vec!["LOG".to_owned(), index.to_string()],
+            Request::Read { index, hash, offset_bytes } => {
+                vec!["READ".to_owned(), index.to_string(), hash.clone(), offset_bytes.to_string()]
+            }
+        };
+        std::iter::once("AK.BACKUP".to_owned()).chain(arguments).collect()
+    }
+}
+
+/// What a node can offer to a backup.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SourceStatus {
+    /// The `id` in the cluster's config.
+    pub cluster_id: String,
+    /// The cluster's identity. A cluster of version 0 has none.
+    pub identity: Option<String>,
+    /// Why the node serves no backup now, if that is so.
+    pub obstacle: Option<String>,
+    /// The last entry that the node serves.
+    pub available: Index,
+    /// The last entry that the node knows to be chosen.
+    pub chosen: Index,
+    /// A time of day up to which the cluster has no entry after `available`, in ms since the epoch;
+    /// 0 if the node knows of later entries.
+    pub complete_ms: u64,
+    /// The client address of the master, if that is another node.
+    pub master: Option<String>,
+    /// The client addresses of the other members.
+    pub others: Vec<String>,
+}
+
+impl SourceStatus {
+    pub(super) fn encode(self) -> Reply {
+        let optional = |text: Option<String>| text.map_or(Reply::Null, Reply::bulk);
+        Reply::Array(vec![
+            Reply::bulk(self.cluster_id),
+            optional(self.identity),
+            optional(self.obstacle),
+            integer(self.available.0),
+            integer(self.chosen.0),
+            integer(self.complete_ms),
+            optional(self.master),
+            Reply::Array(self.others.into_iter().map(Reply::bulk).collect()),
+        ])
+    }
+
+    /// Decodes the reply to [`Request::Status`].
+    pub fn decode(reply: &Reply) -> Option<SourceStatus> {
+        let Reply::Array(fields) = reply else { return None };
+        let [id, identity, obstacle, available, chosen, complete, master, Reply::Array(others), ..] =
+            &fields[..]
+        else {
+            return None;
+        };
+        Some(SourceStatus {
+            cluster_id: text(id)?,
+            identity: text(identity),
+            obstacle: text(obstacle),
+            available: Index(number(available)?),
+            chosen: Index(number(chosen)?),
+            complete_ms: number(complete)?,
+            master: text(master),
+            others: others.iter().map(text).collect::<Option<_>>()?,
+        })
+    }
+}
+
+/// The description of a snapshot that a node offers. Index 0 stands for the empty state before the
+/// first entry, which has no file.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Offer {
+    pub index: Index,
+    /// The ballot of the entry at `index`; see [`ballot_text`].
+    pub ballot: String,
+    /// The replicated clock at `index`.
+    pub stamp_ms: u64,
+    pub file_bytes: u64,
+    /// The hash of the snapshot's rows; see [`hash_text`].
+    pub hash: String,
+}
+
+impl Offer {
+    pub fn encode(self) -> Reply {
+        Reply::Array(vec![
+            integer(self.index.0),
+            Reply::bulk(self.ballot),
+            integer(self.stamp_ms),
+            integer(self.file_bytes),
+            Reply::bulk(self.hash),
+        ])
+    }
+
+    pub fn decode(reply: &Reply) -> Option<Offer> {
+        let Reply::Array(fields) = reply else { return None };
+        let [index, ballot, stamp, bytes, hash, ..] = &fields[..] else { return None };
+        Some(Offer {
+            index: Index(number(index)?),
+            ballot: text(ballot)?,
+            stamp_ms: number(stamp)?,
+            file_bytes: number(bytes)?,
+            hash: text(hash)?,
+        })
+    }
+}
+
+/// Encodes the reply to [`Request::Log`]. The records are split, because one entry can be longer
+/// than the longest string that a client accepts.
+pub(super) fn encode_log(previous: Ballot, records: Vec<u8>) -> Reply {
+    let records = Bytes::from(records);
+    let pieces = records.chunks(CHUNK_BYTES).map(|piece| Reply::Bulk(records.slice_ref(piece)));
+    Reply::Array(std::iter::once(Reply::bulk(ballot_text(previous))).chain(pieces).collect())
+}
+
+/// Decodes the reply to [`Request::Log`] into the ballot and the records.
+pub(super) fn decode_log(reply: &Reply) -> Option<(String, Vec<u8>)> {
+    let Reply::Array(fields) = reply else { return None };
+    let (ballot, pieces) = fields.split_first()?;
+    let mut records = Vec::new();
+    for piece in pieces {
+        let Reply::Bulk(piece) = piece else { return None };
+        records.extend_from_slice(piece);
+    }
+    Some((text(ballot)?, records))
+}
+
+/// Formats a ballot. Two logs that have the same ballot at an index are identical up to that index.
+pub(super) fn ballot_text(Ballot { round, node, incarnation }: Ballot) -> String {
+    format!("{round}.{}.{}", node.0, incarnation.0)
+}
+
+pub(super) fn hash_text(hash: &[u8; 32]) -> String {
+    blake3::Hash::from_bytes(*hash).to_hex().to_string()
+}
+
+fn integer(number: u64) -> Reply {
+    Reply::Integer(i64::try_from(number).unwrap_or(i64::MAX))
+}
+
+fn number(reply: &Reply) -> Option<u64> {
+    let Reply::Integer(number) = reply else { return None };
+    u64::try_from(*number).ok()
+}
+
+fn text(reply: &Reply) -> Option<String> {
+    let Reply::Bulk(bytes) = reply else { return None };
+    Some(String::from_utf8_lossy(bytes).replace(char::is_control, " "))
+}

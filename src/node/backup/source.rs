@@ -1,0 +1,213 @@
+//! The node's side of a backup: replies to `AK.BACKUP`.
+//!
+//! A backup pins no part of the log. Its client fetches the entries after a snapshot while it
+//! fetches the snapshot. The node only keeps a snapshot file open between two requests, so that a
+//! transfer can finish after newer snapshots have replaced the file.
+
+use std::io;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use resp::Reply;
+
+use super::protocol::{self, CHUNK_BYTES, Offer, Request, SourceStatus, ballot_text, hash_text};
+use super::records;
+use crate::disk::DiskFile;
+use crate::node::snapshot::{SnapshotDirectory, SnapshotInfo};
+use crate::node::{Handle, SnapshotId, Status};
+use crate::paxos::{Ballot, Index, Membership};
+use crate::planted::{Bug, plants};
+use crate::transaction_log::{LogError, Reader};
+
+/// The approximate size of the entries in one reply. A reply holds at least one entry.
+const LOG_BYTES: usize = 4 << 20;
+/// A snapshot file is closed once no backup has read it for this long.
+const IDLE_US_MAX: u64 = 60_000_000;
+/// The most snapshot files that are kept open for backups.
+const OPEN_FILES_MAX: usize = 2;
+/// A node whose consensus loop has not run for this long does not know whether it is up to date.
+const DRIVER_SILENT_US_MAX: u64 = 2_000_000;
+/// How long an entry may take from the master to a replica that is up to date.
+const REPLICA_DELAY_MS: u64 = 1_000;
+
+/// Serves one node's snapshots and chosen entries.
+pub struct Source {
+    handle: Handle,
+    membership: Arc<Membership>,
+    log: Reader,
+    snapshots: SnapshotDirectory,
+    /// The snapshots that backups are reading, the least recently read first.
+    open: Mutex<Vec<OpenSnapshot>>,
+}
+
+#[derive(Clone)]
+struct OpenSnapshot {
+    name: SnapshotId,
+    file: Arc<dyn DiskFile>,
+    read_at_us: u64,
+}
+
+impl Source {
+    /// Creates the source of a running node.
+    pub fn new(
+        handle: Handle,
+        membership: Arc<Membership>,
+        log: Reader,
+        snapshots: SnapshotDirectory,
+    ) -> Source {
+        Source { handle, membership, log, snapshots, open: Mutex::default() }
+    }
+
+    /// Replies to a request. [`Request::Read`] and [`Request::Log`] read from the disk.
+    pub fn serve(&self, request: &Request) -> Reply {
+        let Some(status) = self.handle.status() else {
+            return Reply::error("LOADING this node is not ready yet");
+        };
+        let served = match (request, self.obstacle(&status)) {
+            (Request::Status, obstacle) => Ok(self.status(&status, obstacle).encode()),
+            (_, Some(obstacle)) => Ok(Reply::error(format!("TRYAGAIN {obstacle}"))),
+            (Request::Snapshot(oldest), None) => Ok(self.offer(&status, *oldest)),
+            (Request::Read { index, hash, offset_bytes }, None) => {
+                self.read(*index, hash, *offset_bytes)
+            }
+            (Request::Log(after), None) => self.entries(&status, *after),
+        };
+        served.unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot read a file for a backup; check the disk");
+            Reply::error("ERR this node cannot read its files; see its log")
+        })
+    }
+
+    /// Closes the snapshot files of backups that have stopped reading. Call it periodically.
+    pub fn close_idle_files(&self) {
+        let now_us = self.handle.boot_us();
+        let is_idle = |it: &mut OpenSnapshot| now_us > it.read_at_us + IDLE_US_MAX;
+        // Closing a removed file can be slow, so the files are dropped after the lock is released.
+        let idle: Vec<OpenSnapshot> = self.open.lock().extract_if(.., is_idle).collect();
+        drop(idle);
+    }
+
+    fn obstacle(&self, status: &Status) -> Option<&'static str> {
+        if self.handle.counts().is_unconfirmed() {
+            Some(
+                "this node has skipped a command that panicked, and waits for the cluster's decision",
+            )
+        } else if status.conflict.is_some() {
+            Some("this node's log contradicts the master's")
+        } else if self.is_master() {
+            None
+        } else if status.master.is_none() || self.handle.silent_us() > DRIVER_SILENT_US_MAX {
+            Some("this node is not in contact with a master")
+        } else if !status.has_caught_up || status.catch_up.is_some() {
+            Some("this node has not caught up with the master yet")
+        } else {
+            None
+        }
+    }
+
+    fn is_master(&self) -> bool {
+        self.handle.serves(u64::MAX).is_ok()
+    }
+
+    fn status(&self, status: &Status, obstacle: Option<&str>) -> SourceStatus {
+        let available = available(status);
+        // The store can be ahead of the published status, and clients may have seen its state.
+        let chosen = status.chosen.max(Index(self.handle.store().applied()));
+        let now_ms = self.handle.stamp_ms().saturating_add_signed(-status.ahead_ms);
+        let delay_ms = if self.is_master() { 0 } else { REPLICA_DELAY_MS };
+        let has_all = available >= status.last.max(chosen);
+        let address = |node| Some(self.membership.get(node)?.client_address.clone());
+        SourceStatus {
+            cluster_id: self.membership.cluster_name().to_owned(),
+            identity: status.cluster.map(|(identity, _)| identity.to_string()),
+            obstacle: obstacle.map(str::to_owned),
+            available,
+            chosen,
+            complete_ms: if has_all { now_ms.saturating_sub(delay_ms) } else { 0 },
+            master: status.master.filter(|it| *it != self.membership.own_id()).and_then(address),
+            others: self.membership.other_ids().filter_map(address).collect(),
+        }
+    }
+
+    fn offer(&self, status: &Status, oldest: Index) -> Reply {
+        // A snapshot is of use only if the log continues from it.
+        let oldest = oldest.max(status.base);
+        match self.snapshots.newest().filter(|it| it.name.index >= oldest) {
+            Some(SnapshotInfo { name, position, stamp_ms, size, .. }) => Offer {
+                index: name.index,
+                ballot: ballot_text(position.ballot),
+                stamp_ms,
+                file_bytes: size.file_bytes,
+                hash: hash_text(&name.hash),
+            }
+            .encode(),
+            None if oldest == Index(0) => {
+                Offer { ballot: ballot_text(Ballot::ZERO), ..Offer::default() }.encode()
+            }
+            None => {
+                self.handle.write_own_snapshot(oldest);
+                Reply::Null
+            }
+        }
+    }
+
+    fn read(&self, index: Index, hash: &str, offset_bytes: u64) -> io::Result<Reply> {
+        let is_wanted = |name: &SnapshotId| name.index == index && hash_text(&name.hash) == hash;
+        let held = self.open.lock().extract_if(.., |it| is_wanted(&it.name)).last();
+        let listed = || self.snapshots.list().into_iter().map(|it| it.name).find(is_wanted);
+        let (name, file) = match (held, listed()) {
+            (Some(held), _) => (held.name, held.file),
+            (None, None) => return Ok(Reply::Null),
+            (None, Some(name)) => match self.snapshots.open_file(name) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Reply::Null),
+                file => (name, file?),
+            },
+        };
+        let left = file.length()?.saturating_sub(offset_bytes);
+        let mut bytes = vec![0; left.min(CHUNK_BYTES as u64) as usize];
+        let count = if left == 0 { 0 } else { file.read_at(&mut bytes, offset_bytes)? };
+        bytes.truncate(count);
+        if (count as u64) < left {
+            let mut open = self.open.lock();
+            open.push(OpenSnapshot { name, file, read_at_us: self.handle.boot_us() });
+            if open.len() > OPEN_FILES_MAX {
+                open.remove(0);
+            }
+        }
+        Ok(Reply::Bulk(bytes.into()))
+    }
+
+    fn entries(&self, status: &Status, after: Index) -> io::Result<Reply> {
+        let last = available(status);
+        // Below `status.base`, the files can still hold entries that a snapshot has overruled.
+        if after < status.base {
+            return Ok(Reply::Null);
+        }
+        if after >= last {
+            return Ok(Reply::error(format!(
+                "TRYAGAIN this node has no chosen entry after {after}"
+            )));
+        }
+        let Some(previous) = self.log.position_at(after) else { return Ok(Reply::Null) };
+        let entries = match self.log.read(after.next(), last, LOG_BYTES) {
+            Ok(entries) => entries,
+            Err(LogError::Gone { .. }) => return Ok(Reply::Null),
+            // A segment that was compacted during the read may have been reused.
+            Err(_) if self.log.base().index > after => return Ok(Reply::Null),
+            Err(error) => return Err(io::Error::other(error)),
+        };
+        let mut encoded = Vec::new();
+        entries.iter().for_each(|entry| records::encode(&mut encoded, entry));
+        Ok(protocol::encode_log(previous.ballot, encoded))
+    }
+}
+
+/// Returns the last entry that a backup may take. It is chosen, so no later master replaces it. It
+/// is durable, so the log's files hold it and not an entry that it replaces. It is applied, so a
+/// command in it that panics has already stopped this node from serving backups.
+fn available(status: &Status) -> Index {
+    match plants(Bug::BackupTakesUnchosen) {
+        true => status.durable,
+        false => status.chosen.min(status.durable).min(status.applied),
+    }
+}
