@@ -340,7 +340,7 @@ impl Machine {
     }
 }
 
-fn node_settings(plan: &Plan, node: usize) -> NodeSettings {
+pub fn node_settings(plan: &Plan, node: usize) -> NodeSettings {
     let member = |id: usize| Member {
         name: format!("n{}", id + 1),
         zone: plan.zones.get(id).cloned(),

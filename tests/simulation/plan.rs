@@ -162,6 +162,8 @@ pub struct Plan {
     pub panics: Panics,
     /// Whether a majority is lost permanently and `recover` starts a new cluster.
     pub disaster: bool,
+    /// Whether a backup follows the cluster; see `backup.rs`.
+    pub backup: bool,
     /// Set if the run is the scenario of `users/` instead of the usual workload.
     pub users: Option<FirstUsers>,
     /// Whether the run is the scenario of `import/` instead of the usual workload.
@@ -230,6 +232,7 @@ impl Plan {
             // crashes on a panicking command, and `arakoon recover` refuses to continue after one.
             panics: if matches!(seed % 7, 3 | 6) { Panics::Nowhere } else { Panics::of_seed(seed) },
             disaster: seed % 7 == 3,
+            backup: false,
             users: None,
             imports: false,
             #[cfg(feature = "planted-bugs")]

@@ -92,6 +92,8 @@ const BUGS: &[Bug] = &[
     Bug::RevokedWaiterServed,
     Bug::EmptyNodeIsOpen,
     Bug::PasswordInLog,
+    Bug::BackupTakesUnchosen,
+    Bug::RestoreKeepsIdentity,
     Bug::OffsetApartFromData,
     Bug::ImportExpires,
     Bug::TransactionSplit,
@@ -305,6 +307,9 @@ fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::PasswordInLog => Plan { member_count: 3, ..crate::users::plan(seed) },
         Bug::OffsetApartFromData | Bug::ImportExpires | Bug::TransactionSplit => {
             crate::import::plan(seed)
+        }
+        Bug::BackupTakesUnchosen | Bug::RestoreKeepsIdentity => {
+            Plan { member_count: 3, ..crate::backup::plan(seed) }
         }
         // `tests/paxos_simulation` searches for these bugs. They need more restarts than this
         // slower simulator can run.

@@ -322,6 +322,7 @@ impl World {
         if self.plan.disaster {
             self.run_with_disaster();
         }
+        let backup = self.plan.backup.then(|| self.run_with_backup());
         self.run_until(faults_us);
         if self.violation.is_some() {
             return;
@@ -344,6 +345,9 @@ impl World {
         }
         if self.violation.is_none() {
             self.check_blocked_clients();
+        }
+        if let Some(backup) = backup.filter(|_| self.violation.is_none()) {
+            self.check_backup(backup);
         }
     }
 
