@@ -1,4 +1,4 @@
-//! XCLAIM and XAUTOCLAIM, which transfer pending entries to another consumer.
+//! XCLAIM, XAUTOCLAIM and AK.XCONSUMER, which transfer pending entries to another consumer.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -10,10 +10,12 @@ use super::{
 };
 use crate::command::collection::check_elements;
 use crate::command::outcome::{Failure, Outcome};
-use crate::command::parse::{SYNTAX, integer, is};
+use crate::command::parse::{SYNTAX, integer, integer_argument, is};
 use crate::command::spec::access::UPDATE;
-use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, write_kind};
-use crate::keyspace::{Collection, Consumer, Keyspace, Pending, ReadStream, StreamGroup, StreamId};
+use crate::command::spec::{Category, Cost, Flag, Group, KeySpec, More, Spec, Tip, write_kind};
+use crate::keyspace::{
+    Collection, Consumer, Keyspace, Pending, ReadStream, StreamGroup, StreamId, V2,
+};
 
 /// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
@@ -44,6 +46,24 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Transfers pending entries that have been idle long enough to another consumer.",
         complexity: "O(N log M) for N examined entries among M pending ones",
         more: More { tips: &[Tip::NondeterministicOutput], ..More::NONE },
+    },
+    Spec {
+        name: "ak.xconsumer",
+        arity: -7,
+        kind: write_kind!(SetConsumer::parse, set_consumer),
+        cost: Cost::ARGUMENTS,
+        keys: &[KeySpec::at(1, UPDATE)],
+        flags: &[Flag::DenyOom],
+        group: Group::Arakoon,
+        since: "0.2.0",
+        syntax: "key group consumer seen-time:integer active-time:integer (ADD [id delivery-time:integer count ...] | TAKE [id ...])",
+        summary: "Sets the times and pending entries of a stream's consumer exactly, as an import needs.",
+        complexity: "O(N log M) for N ids and M pending entries",
+        more: More {
+            min_version: |_| V2,
+            categories: &[Category::Stream, Category::Dangerous],
+            ..More::NONE
+        },
     },
 ];
 
@@ -261,4 +281,59 @@ fn auto_claim(keyspace: &mut Keyspace, call: AutoClaim) -> Outcome {
     mark_seen(&mut stream, group, consumer, (now_ms, !claimed.is_empty()))?;
     stream.finish()?;
     Ok(Reply::Array(vec![id_reply(cursor), Reply::Array(claimed), Reply::Array(deleted)]))
+}
+
+/// The arguments of AK.XCONSUMER. Unlike XCLAIM, it can make a deleted entry pending, and it takes
+/// all times from its arguments.
+struct SetConsumer<'a> {
+    key: &'a Bytes,
+    group: &'a Bytes,
+    name: &'a Bytes,
+    consumer: Consumer,
+    /// The ids with their delivery time and count for ADD. TAKE keeps those of the pending entry.
+    entries: Vec<(StreamId, Option<(u64, u64)>)>,
+}
+
+impl<'a> SetConsumer<'a> {
+    fn parse(args: &'a [Bytes]) -> Result<SetConsumer<'a>, Reply> {
+        let [_, key, group, name, seen, active, mode, rest @ ..] = args else { return Err(SYNTAX) };
+        check_elements([name])?;
+        let number = |argument: &Bytes| {
+            let negative = |_| Reply::error("ERR times and counts must not be negative");
+            u64::try_from(integer_argument(argument)?).map_err(negative)
+        };
+        let active_ms = (active != "-1").then(|| number(active)).transpose()?;
+        let consumer = Consumer { seen_ms: number(seen)?, active_ms };
+        let width = match mode {
+            _ if is(mode, "ADD") && rest.len().is_multiple_of(3) => 3,
+            _ if is(mode, "TAKE") => 1,
+            _ => return Err(SYNTAX),
+        };
+        let entry = |words: &[Bytes]| {
+            let delivery = match words {
+                [_, time, count] => Some((number(time)?, number(count)?)),
+                _ => None,
+            };
+            Ok((id_argument(&words[0], 0)?, delivery))
+        };
+        let entries = rest.chunks(width).map(entry).collect::<Result<_, Reply>>()?;
+        Ok(SetConsumer { key, group, name, consumer, entries })
+    }
+}
+
+/// Returns the number of ids that the consumer now owns. TAKE ignores an id that is not pending.
+fn set_consumer(keyspace: &mut Keyspace, call: SetConsumer) -> Outcome {
+    let (mut stream, group) = stream_and_group(keyspace, call.key, call.group)?;
+    stream.put_consumer(group, call.name, call.consumer)?;
+    let mut owned = 0;
+    for (id, delivery) in call.entries {
+        let before = stream.pending(group, id)?;
+        let kept = before.as_ref().map(|before| (before.delivered_ms, before.deliveries));
+        let Some((delivered_ms, deliveries)) = delivery.or(kept) else { continue };
+        let pending = Pending { id, consumer: call.name.clone(), delivered_ms, deliveries };
+        stream.put_pending(group, &pending, before.as_ref())?;
+        owned += 1;
+    }
+    stream.finish()?;
+    Ok(Reply::Integer(owned))
 }
