@@ -12,6 +12,7 @@ mod calls;
 mod campaign;
 mod client_port;
 mod dumps;
+mod import_files;
 mod mutation;
 mod nodes;
 mod peer_port;

@@ -1,0 +1,226 @@
+//! Single inputs with known results: rare encodings, findings, refusals and very large values.
+
+use std::io::{Cursor, Read, repeat};
+
+use arakoon::rdb::load::{Error, Item, Loader};
+use arakoon::rdb::{self, Value};
+use bytes::{Bytes, BytesMut};
+
+use super::generated::{length, listpack, module_data, record, sealed, stream, string, ziplist};
+use super::{gzip, in_own_process};
+
+/// Returns one line for each command, finding and error. A long command is given by its size.
+fn lines(loader: Result<Loader, Error>) -> Vec<String> {
+    let line = |item: Result<Item, Error>| match item {
+        Ok(Item::Command(command)) => {
+            let (words, database) = (command.arguments, command.database);
+            let bytes: usize = words.iter().map(Bytes::len).sum();
+            let shown = if bytes > 200 { &words[..2] } else { &words[..] };
+            let size = if bytes > 200 { format!(" +{}", words.len() - 2) } else { String::new() };
+            Some(format!("{database} {}{size}", shown.join(&b' ').escape_ascii()))
+        }
+        Ok(Item::Finding(finding)) => Some(finding.to_string()),
+        Ok(Item::Aux { .. }) => None,
+        Err(error) => Some(error.to_string()),
+    };
+    loader.map_or_else(|error| vec![error.to_string()], |loader| loader.filter_map(line).collect())
+}
+
+fn read(bytes: &[u8]) -> Vec<String> {
+    lines(Loader::from_stream(bytes))
+}
+
+fn log(commands: &[&str]) -> Vec<u8> {
+    let mut out = BytesMut::new();
+    for command in commands {
+        let words: Vec<Bytes> = command.split(' ').map(|word| word.to_owned().into()).collect();
+        resp::encode_request(&words, &mut out);
+    }
+    out.to_vec()
+}
+
+/// Asserts that there is one line for each of `parts`, and that it contains that part.
+#[track_caller]
+fn assert_lines(lines: Vec<String>, parts: &[&str]) {
+    let matches = lines.iter().zip(parts).all(|(line, part)| line.contains(part));
+    assert!(matches && lines.len() == parts.len(), "{lines:#?}");
+}
+
+#[test]
+fn old_encodings_deadlines_and_scripts_become_commands() {
+    let records = [
+        record(0xfa, "lua", &string("return 1")),
+        vec![0xfe, 2, 0xfd, 9, 0, 0, 0],
+        record(13, "h", &ziplist(&["f".into(), "v".into()])),
+        vec![0xfc, 0, 0, 0, 0, 0, 0, 0, 0],
+        record(0, "past", &string("v")),
+        record(2, "empty", &[0]),
+        record(3, "z", b"\x01\x01m\xff"),
+    ];
+    let old = [b"REDIS0003", &records.concat()[..], b"\xff"].concat();
+    let expected = [
+        "0 SCRIPT LOAD return 1",
+        "2 DEL h",
+        "2 HSET h f v",
+        "2 PEXPIREAT h 9000",
+        "2 SET past v PXAT 1",
+        "2 DEL z",
+        "2 ZADD z -inf m",
+    ];
+    assert_eq!(read(&old), expected);
+
+    let valkey = record(22, "h", &[&b"\x01\x01f\x01v"[..], &77u64.to_le_bytes()].concat());
+    let redis = record(24, "h", &[&70u64.to_le_bytes()[..], b"\x01\x08\x01f\x01v"].concat());
+    for file in [sealed("VALKEY080", &valkey), sealed("REDIS0012", &redis)] {
+        assert_eq!(read(&file), ["0 DEL h", "0 HSET h f v", "0 HPEXPIREAT h 77 FIELDS 1 f"]);
+    }
+}
+
+#[test]
+fn pending_entries_must_have_exactly_one_owner() {
+    let mut value = stream(21);
+    *value.last_mut().expect("the id of the consumer's pending entry") = 1;
+    let found = read(&sealed("REDIS0011", &record(21, "s", &value)));
+    assert!(found[found.len() - 1].contains("pending entries differ"), "{found:?}");
+}
+
+#[test]
+fn what_does_not_fit_is_reported_and_the_rest_is_read() {
+    let records = [
+        [vec![0xf7], module_data()].concat(),
+        record(7, "json\n", &module_data()),
+        record(28, "array", b"\x01\x00\x00\x03\x01x"),
+        vec![0xfe, 16],
+        record(21, "far", &stream(21)),
+        vec![0xfe, 0],
+        record(0, "k", &string("v")),
+    ];
+    let expected = [
+        "at byte 9: the module ReJSON-RL has stored data",
+        r#"key "json\n" in database 0, at byte 42: the value has the module type ReJSON-RL"#,
+        "the type array is not supported",
+        r#"key "far" in database 16"#,
+        "0 SET k v",
+    ];
+    assert_lines(read(&sealed("REDIS0014", &records.concat())), &expected);
+}
+
+#[test]
+fn other_files_are_refused_with_the_cause() {
+    let empty = sealed("REDIS0010", b"");
+    for (bytes, cause) in [
+        (&b""[..], "the input is empty"),
+        (&gzip(b""), "the input is empty"),
+        (b"SET a b\r\n", "but text; it starts with \"SET a b"),
+        (b"PK\x03\x04", "a zip file; unpack it"),
+        (&[&[0; 257][..], b"ustar\0"].concat(), "a tar archive"),
+        (b"\0\x01\x02", "data of an unknown format"),
+        (b"REDIS0099\xff", "unknown RDB version"),
+        (b"REDIS0010\x00\x01k\x05v", "at byte 14: the data is truncated"),
+        (b"REDIS0010\xff12345678", "at byte 18: the data is damaged: the checksum"),
+        (b"REDIS0010\x63", "at byte 10: the value type 99 is unknown"),
+        (b"VALKEY080\x18", "the value type 24 is unknown"),
+        (&sealed("REDIS0008", &record(6, "k", &module_data())), "cannot be skipped"),
+        (&[&empty[..], b"?"].concat(), "at byte 18: the data is damaged"),
+        (&log(&["MULTI", "SET a b"]), "at byte 42: the data is truncated within a command"),
+        (&log(&["EXEC"]), "MULTI and EXEC do not alternate"),
+        (b"*1\n$4\nPING\n", "expected '*' and a number"),
+    ] {
+        assert_lines(read(bytes), &[cause]);
+    }
+    assert_lines(read(b"REDIS0010\xff\0\0\0\0\0\0\0\0"), &[]);
+    assert_lines(read(&[&empty[..], &[b'a'; 40]].concat()), &[]);
+}
+
+#[test]
+fn a_snapshot_leaves_the_following_bytes_unread() {
+    let file = sealed("REDIS0010", &record(0, "k", &string("v")));
+    let mut link = Cursor::new([&file[..], b"rest"].concat());
+    assert_eq!(lines(Ok(Loader::from_rdb(&mut link))), ["0 SET k v"]);
+    assert_eq!(link.position(), file.len() as u64);
+}
+
+#[test]
+fn a_dump_payload_becomes_commands() {
+    let payload = rdb::encode(&Value::List(vec!["a".into()]));
+    let read = |payload: &Bytes| lines(Loader::from_dump(1, "k".into(), Some(5), payload));
+    assert_eq!(read(&payload), ["1 DEL k", "1 RPUSH k a", "1 PEXPIREAT k 5"]);
+    assert_lines(read(&payload.slice(1..)), &["checksum"]);
+}
+
+#[test]
+fn a_manifest_orders_its_files() {
+    let directory = tempfile::tempdir().expect("create a directory");
+    let write = |name, bytes: &[u8]| std::fs::write(directory.path().join(name), bytes).unwrap();
+    let preamble = sealed("REDIS0009", &[vec![0xfe, 4], record(0, "k", &string("v"))].concat());
+    write("a base", &gzip(&[preamble, log(&["INCR a", "SELECT 2", "INCR b"])].concat()));
+    write("empty", b"");
+    write("tail", &[&b"#TS:17\r\n"[..], &log(&["INCR c", "SELECT 99", "INCR d"])].concat());
+    let open = |manifest: &str| {
+        write("a.manifest", manifest.as_bytes());
+        lines(Loader::open(directory.path()))
+    };
+    let manifest = "\u{feff}# note\r\nfile empty seq 1 type i \r\nfile gone seq 1 type h\r\n\r\n\
+                    file \"a base\" seq 2 type b\r\ntype i seq 2 file tail";
+    let expected = ["4 SET k v", "0 INCR a", "2 INCR b", "0 INCR c", "\"d\" in database 99"];
+    assert_lines(open(manifest), &expected);
+    assert_lines(open("file gone seq 1 type i"), &["gone: No such file"]);
+    assert_lines(open("file ../x seq 1 type i"), &["line 1 of the manifest names a file outside"]);
+    assert_lines(open("file tail seq 1"), &["lacks the word \"type\""]);
+    assert_lines(open(""), &["lists no files"]);
+}
+
+/// Streams `parts`. Each has some bytes, which are followed by a number of filler bytes.
+fn read_filled(parts: Vec<(Vec<u8>, u64)>) -> Vec<String> {
+    let mut stream: Box<dyn Read + Send> = Box::new(std::io::empty());
+    for (bytes, filler) in parts {
+        stream = Box::new(stream.chain(Cursor::new(bytes)).chain(repeat(b'x').take(filler)));
+    }
+    lines(Loader::from_stream(stream))
+}
+
+#[test]
+fn large_values_are_split_or_skipped_in_bounded_memory() {
+    const LIMIT: u64 = 16 << 20;
+    in_own_process(|| {
+        let long = |kind, key, start: &[u8], size| {
+            (record(kind, key, &[start, &length(size)].concat()), size)
+        };
+        let numbers = |count: u32| (0..count).map(|it| it.to_string()).collect::<Vec<_>>();
+        let bomb = [vec![0xc3, 1], length(1 << 40), vec![0]].concat();
+        let list = [length(1025), [1, b'e'].repeat(1024)].concat();
+        let found = read_filled(vec![
+            (b"REDIS0011".to_vec(), 0),
+            long(0, "a", b"", LIMIT - 2),
+            long(0, "b", b"", LIMIT - 1),
+            long(0, "c", b"", 11 * LIMIT),
+            long(1, "d", &list, LIMIT),
+            (record(0, "e", &bomb), 0),
+            (record(20, "f", &listpack(&numbers(600_000))), 0),
+            (record(17, "g", &listpack(&numbers(1 << 19))), 0),
+            ([vec![0xff], vec![0; 8]].concat(), 0),
+        ]);
+        let mut expected = vec![
+            "0 SET a +1",
+            "the key with its value has 16777216 bytes",
+            "the value has 184549376 bytes",
+            "0 DEL d",
+            "0 DEL d",
+            "an element has 16777216 bytes",
+            "the value has 1099511627776 bytes",
+            "the limit is 524288",
+            "0 DEL g",
+        ];
+        expected.extend(["0 ZADD g +2048"; 256]);
+        assert_lines(found, &expected);
+
+        let argument = |size: u64| (format!("\r\n${size}\r\n").into_bytes(), size);
+        let mut parts = vec![(b"*14\r\n$5\r\nRPUSH\r\n$1\r\nk".to_vec(), 0)];
+        parts.extend(vec![argument(3 << 20); 12]);
+        parts.extend([(b"\r\n*3\r\n$3\r\nSET\r\n$1\r\ns".to_vec(), 0), argument(LIMIT)]);
+        parts.push((b"\r\n".to_vec(), 0));
+        let mut expected = vec!["0 RPUSH k +2"; 6];
+        expected.push("an argument has 16777216 bytes");
+        assert_lines(read_filled(parts), &expected);
+    });
+}
