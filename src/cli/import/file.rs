@@ -40,7 +40,9 @@ pub(super) fn run(args: &ImportArgs, path: &Path) -> anyhow::Result<ExitCode> {
     if !resumes {
         first = file.next_group()?;
     }
-    let mut sender = Sender::open(target, NAME, args.existing())?;
+    // If another importer has completed the import in the meantime, its data must not be replaced.
+    let existing = if resumes { Existing::Refuse } else { args.existing() };
+    let mut sender = Sender::open(target, NAME, existing)?;
     if resumes || sender.position(NAME).is_some() {
         // Another importer may have advanced or ended the import in the meantime.
         skip_to(&mut file, Some(&sender.position(NAME).cloned().unwrap_or_default()))?;
@@ -109,7 +111,7 @@ fn send_all(
 
 fn left_open(error: anyhow::Error) -> anyhow::Error {
     anyhow!(
-        "{error:#}. The import is incomplete, and clients cannot write while it is open: run it \
-         again to resume, or end it with AK.IMPORT ABORT"
+        "{error:#}. This run is incomplete. While the import is open, clients cannot write; run the \
+         command again to resume it, or end it with AK.IMPORT ABORT"
     )
 }
