@@ -214,7 +214,7 @@ fn an_interrupted_import_resumes_only_with_the_same_file() {
     let (start, rest) = file.split_at(file.len() * 3 / 4);
     let replaced = start_import(&cluster, start);
     import(&cluster, &rdb, "").succeeds_with(&["resuming"]);
-    finish_import(replaced, rest).fails_with(&["no import is open"]);
+    finish_import(replaced, rest).fails_with(&["the cluster replied: ERR", "incomplete"]);
     redis.assert_same(&cluster, &["LRANGE long 0 -1"]);
 }
 
@@ -275,11 +275,12 @@ fn what_does_not_fit_is_listed_and_skipped_only_on_request() {
 #[test]
 fn commands_that_exceed_a_budget_only_together_are_imported() {
     let cluster = Cluster::single_node();
-    // The replies of GETSET count against the 512 MiB of one request.
-    let grow = |_| ["SETRANGE big 16000000 x".to_owned(), "GETSET big 1".to_owned()];
-    let aof = write_commands(&cluster, (0..34).flat_map(grow).chain(["INCR big".to_owned()]));
+    // Each reply of GETEX counts against the 512 MiB of one request.
+    let reads = std::iter::repeat_n(["GETEX big", "INCR counter"], 34).flatten();
+    let lines = std::iter::once("SETRANGE big 16000000 x").chain(reads);
+    let aof = write_commands(&cluster, lines.map(str::to_owned));
     import(&cluster, &aof, "").succeeds_with(&["Imported 69 commands"]);
-    assert_eq!(call(&cluster, "GET big"), Reply::bulk("2"));
+    assert_eq!(call(&cluster, "GET counter"), Reply::bulk("34"));
 }
 
 /// Writes an append-only file beside the config file, and returns its path.
