@@ -5,6 +5,7 @@ pub mod cli;
 pub mod command;
 pub mod config;
 pub mod disk;
+pub mod export;
 pub mod keyspace;
 pub mod lua;
 pub mod net;

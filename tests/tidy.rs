@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 const LINES_MAX: usize = 900;
 
 /// The modules of this crate that each module may import.
-const IMPORTS: [(&str, &[&str]); 15] = [
+const IMPORTS: [(&str, &[&str]); 16] = [
     ("paxos", &[]),
     ("snapshot", &[]),
     ("store", &[]),
@@ -18,6 +18,7 @@ const IMPORTS: [(&str, &[&str]); 15] = [
     ("lua", &[]),
     ("keyspace", &["store"]),
     ("command", &["keyspace", "store", "rdb", "lua"]),
+    ("export", &["keyspace", "store", "rdb"]),
     ("config", &["paxos", "keyspace"]),
     ("peers", &["paxos", "net"]),
     ("transaction_log", &["paxos", "disk"]),
@@ -30,6 +31,7 @@ const IMPORTS: [(&str, &[&str]); 15] = [
         &[
             "node",
             "command",
+            "export",
             "peers",
             "transaction_log",
             "keyspace",
@@ -47,6 +49,7 @@ const IMPORTS: [(&str, &[&str]); 15] = [
             "server",
             "node",
             "command",
+            "export",
             "peers",
             "transaction_log",
             "snapshot",

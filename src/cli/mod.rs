@@ -21,6 +21,7 @@ pub mod backup;
 pub mod bench;
 pub mod client;
 pub mod dev;
+mod export;
 pub mod import;
 pub mod logging;
 mod open_files;
@@ -28,6 +29,7 @@ pub mod progress;
 mod recover;
 pub mod serve;
 pub mod status;
+mod stop_signals;
 mod table;
 mod tls;
 
@@ -58,6 +60,9 @@ Examples:
   Archive a cluster continuously, and start a new one as of a moment:
     arakoon backup --connect 127.0.0.1:4000 --to backup --follow
     arakoon restore --from backup --until 2031-05-17T14:02Z --dir restored
+
+  Write a file that Redis loads:
+    arakoon export --file dump.rdb --connect 127.0.0.1:4000
 
   Measure throughput and latency:
     arakoon bench --connect 127.0.0.1:4000 --clients 50 --mix set=50,get=50
@@ -103,6 +108,8 @@ enum Command {
     Backup(backup::BackupArgs),
     /// Start a new cluster from a backup, as of any moment that it covers.
     Restore(backup::restore::RestoreArgs),
+    /// Write the data of a cluster or of a backup as an RDB file, which Redis loads.
+    Export(export::ExportArgs),
     /// Run a load against a server, and measure throughput and latency.
     Bench(bench::BenchArgs),
     /// Create certificates for TLS.
@@ -243,6 +250,7 @@ pub fn main() -> ExitCode {
         Command::Import(args) => import::run(&args),
         Command::Backup(args) => backup::run(&args),
         Command::Restore(args) => backup::restore::run(&args),
+        Command::Export(args) => export::run(&args),
         Command::Bench(args) => bench::run(&args),
         Command::Tls(command) => tls::run(&command),
     };

@@ -36,6 +36,7 @@ pub enum Connection {
     Upgrade,
     Stats,
     Backup,
+    Export(Export),
     Server(Server),
     Cluster,
     Asking,
@@ -50,6 +51,17 @@ pub enum Connection {
     Publish,
     SPublish,
     PubSub,
+}
+
+/// A command that exports all data as an RDB file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Export {
+    /// AK.EXPORT.
+    InParts,
+    /// REPLCONF.
+    ReplConf,
+    /// SYNC.
+    Sync,
 }
 
 /// A server administration command.

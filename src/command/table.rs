@@ -63,6 +63,7 @@ pub fn all() -> impl Iterator<Item = &'static Spec> {
         session::arakoon::COMMANDS,
         session::administration::COMMANDS,
         session::discovery::COMMANDS,
+        session::export::COMMANDS,
         session::pubsub::COMMANDS,
     ];
     files.into_iter().flatten()

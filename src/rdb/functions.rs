@@ -6,10 +6,9 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
+use super::opcodes::LIBRARY;
 use super::strings::{Reader, put_string};
 use super::{Checksum, DecodeError, Dump, VERSION_7_0, sealed};
-
-const LIBRARY: u8 = 0xf5;
 
 /// Encodes the source code of function libraries.
 pub fn encode_libraries<'a>(codes: impl IntoIterator<Item = &'a Bytes>) -> Bytes {

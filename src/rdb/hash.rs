@@ -24,7 +24,7 @@ use super::strings::{Reader, put_length, put_string};
 use super::{DecodeError, Field, listpack};
 
 /// The latest expiry time of a hash field that Redis accepts, as Unix time in milliseconds.
-const DEADLINE_MS_MAX: u64 = (1 << 48) - 1;
+pub(super) const DEADLINE_MS_MAX: u64 = (1 << 48) - 1;
 
 const NAMES_PACKED: u64 = 0;
 const NAMES_PLAIN: u64 = 1;
@@ -151,12 +151,17 @@ pub(super) fn put_with_ttls(out: &mut BytesMut, fields: &[Field]) {
     out.put_u64_le(min_ms);
     put_length(out, fields.len() as u64);
     for field in fields {
-        let ttl = match deadline_ms(field) {
-            0 => 0,
-            deadline_ms => deadline_ms - min_ms + 1,
-        };
-        put_length(out, ttl);
+        put_ttl(out, field.deadline_ms, min_ms);
         put_string(out, &field.name);
         put_string(out, &field.value);
     }
+}
+
+/// Encodes a field's expiry time, or 0 for none, relative to the earliest one in its hash.
+pub(super) fn put_ttl(out: &mut BytesMut, deadline_ms: u64, min_ms: u64) {
+    let ttl = match deadline_ms.min(DEADLINE_MS_MAX) {
+        0 => 0,
+        deadline_ms => deadline_ms - min_ms + 1,
+    };
+    put_length(out, ttl);
 }

@@ -30,6 +30,8 @@ mod intset;
 mod list;
 mod listpack;
 pub mod load;
+mod opcodes;
+pub mod save;
 mod sorted_set;
 mod stream;
 mod strings;

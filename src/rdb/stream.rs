@@ -97,6 +97,23 @@ pub struct Pending {
     pub deliveries: u64,
 }
 
+/// The numbers that follow the entries of an encoded stream.
+#[derive(Clone, Copy, Debug)]
+pub struct StreamTotals {
+    /// The number of entries.
+    pub entries: u64,
+    /// The id of the first entry, or 0 if there is none.
+    pub first: Id,
+    /// The highest id ever added.
+    pub last: Id,
+    /// The highest id removed by XDEL, or 0.
+    pub deleted: Id,
+    /// The number of entries ever added.
+    pub added: u64,
+    /// The number of consumer groups.
+    pub groups: u64,
+}
+
 /// A revision of the stream encoding. Each one extends the previous one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Form {
@@ -338,37 +355,64 @@ pub(super) fn form_of(stream: &Stream) -> Form {
 
 /// Encodes a stream. `form` must be [`Form::Counted`] or [`Form::Active`].
 pub(super) fn put(out: &mut BytesMut, stream: &Stream, form: Form) {
-    let nodes = nodes(&stream.entries);
-    put_length(out, nodes.len() as u64);
-    for node in nodes {
-        put_string(out, &node[0].0.to_be_bytes());
-        put_string(out, &packed(node));
+    let mut size = NodeSize::default();
+    let begins: Vec<bool> = stream.entries.iter().map(|(_, it)| size.begins_node(it)).collect();
+    put_length(out, begins.iter().filter(|begins| **begins).count() as u64);
+    let mut rest = &stream.entries[..];
+    for of_node in begins.chunk_by(|_, begins| !begins) {
+        let (node, later) = rest.split_at(of_node.len());
+        put_node(out, node);
+        rest = later;
     }
-    put_length(out, stream.entries.len() as u64);
-    put_id(out, stream.last);
-    put_id(out, stream.entries.first().map_or(0, |(first, _)| *first));
-    put_id(out, stream.deleted);
-    put_length(out, stream.added);
-    put_length(out, stream.groups.len() as u64);
+    let totals = StreamTotals {
+        entries: stream.entries.len() as u64,
+        first: stream.entries.first().map_or(0, |(first, _)| *first),
+        last: stream.last,
+        deleted: stream.deleted,
+        added: stream.added,
+        groups: stream.groups.len() as u64,
+    };
+    put_totals(out, totals, form);
     for group in &stream.groups {
         put_group(out, group, form);
     }
 }
 
-fn nodes(mut entries: &[(Id, Vec<Bytes>)]) -> Vec<&[(Id, Vec<Bytes>)]> {
-    let mut nodes = Vec::new();
-    while !entries.is_empty() {
-        let mut bytes = 0;
-        let fits = |(_, strings): &&(Id, Vec<Bytes>)| {
-            bytes += strings.iter().map(Bytes::len).sum::<usize>();
-            bytes <= NODE_BYTES_MAX
-        };
-        let count = entries.iter().take(NODE_ENTRIES_MAX).take_while(fits).count();
-        let (node, rest) = entries.split_at(count.max(1));
-        nodes.push(node);
-        entries = rest;
+/// The size of the node that is being filled.
+#[derive(Default)]
+pub(super) struct NodeSize {
+    entries: usize,
+    bytes: usize,
+}
+
+impl NodeSize {
+    /// Adds the stream's next entry, and returns whether it is the first of a node.
+    pub fn begins_node(&mut self, strings: &[Bytes]) -> bool {
+        let bytes: usize = strings.iter().map(Bytes::len).sum();
+        if self.entries == NODE_ENTRIES_MAX || self.bytes + bytes > NODE_BYTES_MAX {
+            *self = NodeSize::default();
+        }
+        self.entries += 1;
+        self.bytes += bytes;
+        self.entries == 1
     }
-    nodes
+}
+
+/// Encodes a node, which must not be empty.
+pub(super) fn put_node(out: &mut BytesMut, node: &[(Id, Vec<Bytes>)]) {
+    put_string(out, &node[0].0.to_be_bytes());
+    put_string(out, &packed(node));
+}
+
+pub(super) fn put_totals(out: &mut BytesMut, totals: StreamTotals, form: Form) {
+    put_length(out, totals.entries);
+    put_id(out, totals.last);
+    if form >= Form::Counted {
+        put_id(out, totals.first);
+        put_id(out, totals.deleted);
+        put_length(out, totals.added);
+    }
+    put_length(out, totals.groups);
 }
 
 /// Encodes one node, using the field names of its first entry as the node's shared names.
@@ -404,26 +448,52 @@ fn put_id(out: &mut BytesMut, id: Id) {
 }
 
 fn put_group(out: &mut BytesMut, group: &Group, form: Form) {
-    put_string(out, &group.name);
-    put_id(out, group.last);
-    put_length(out, group.read.unwrap_or(NONE));
+    put_group_start(out, &group.name, group.last, group.read, form);
     let pending = group.consumers.iter().flat_map(|consumer| &consumer.pending);
     let mut pending: Vec<&Pending> = pending.collect();
     pending.sort_unstable_by_key(|pending| pending.id);
     put_length(out, pending.len() as u64);
-    for Pending { id, delivered_ms, deliveries } in pending {
-        out.put_u128(*id);
-        out.put_u64_le(*delivered_ms);
-        put_length(out, *deliveries);
-    }
+    pending.into_iter().for_each(|pending| put_pending(out, pending));
     put_length(out, group.consumers.len() as u64);
     for consumer in &group.consumers {
-        put_string(out, &consumer.name);
-        out.put_u64_le(consumer.seen_ms);
-        if form == Form::Active {
-            out.put_u64_le(consumer.active_ms.unwrap_or(NONE));
-        }
+        put_consumer_start(out, &consumer.name, consumer.seen_ms, consumer.active_ms, form);
         put_length(out, consumer.pending.len() as u64);
         consumer.pending.iter().for_each(|pending| out.put_u128(pending.id));
+    }
+}
+
+/// Encodes a group up to its pending entries.
+pub(super) fn put_group_start(
+    out: &mut BytesMut,
+    name: &[u8],
+    last: Id,
+    read: Option<u64>,
+    form: Form,
+) {
+    put_string(out, name);
+    put_id(out, last);
+    if form >= Form::Counted {
+        put_length(out, read.unwrap_or(NONE));
+    }
+}
+
+pub(super) fn put_pending(out: &mut BytesMut, pending: &Pending) {
+    out.put_u128(pending.id);
+    out.put_u64_le(pending.delivered_ms);
+    put_length(out, pending.deliveries);
+}
+
+/// Encodes a consumer up to the ids of its pending entries.
+pub(super) fn put_consumer_start(
+    out: &mut BytesMut,
+    name: &[u8],
+    seen_ms: u64,
+    active_ms: Option<u64>,
+    form: Form,
+) {
+    put_string(out, name);
+    out.put_u64_le(seen_ms);
+    if form >= Form::Active {
+        out.put_u64_le(active_ms.unwrap_or(NONE));
     }
 }

@@ -12,6 +12,7 @@ pub mod clients;
 pub mod connection;
 pub mod discovery;
 pub mod events;
+mod exports;
 pub mod parameters;
 pub mod pubsub;
 mod scripts;

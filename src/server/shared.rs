@@ -13,6 +13,7 @@ use super::clients::Clients;
 use super::clients::cursors::Cursors;
 use super::clients::pause::Pause;
 use super::clients::registry::ClientRegistry;
+use super::exports::Exports;
 use super::parameters::Parameters;
 use super::pubsub::broker::Broker;
 use super::pubsub::tracking::Tracking;
@@ -48,6 +49,7 @@ pub struct Shared {
     pub(super) tracking: Tracking,
     pub(super) waiters: Waiters,
     pub(super) deletions: DeletionQueue,
+    pub(super) exports: Exports,
     pub(super) pause: Pause,
     pub(super) scripts: Scripts,
     pub(super) cursors: Mutex<Cursors>,
@@ -74,6 +76,7 @@ impl Shared {
             tracking: Tracking::default(),
             waiters: Waiters::default(),
             deletions: DeletionQueue::default(),
+            exports: Exports::default(),
             pause: Pause::default(),
             scripts: Scripts::default(),
             cursors: Mutex::new(Cursors::new(seed)),

@@ -16,6 +16,7 @@
 //! Temporary files, syncing, renaming, scheduling and transfer are left to `src/node/snapshot/`.
 
 mod format;
+mod lookup;
 mod reader;
 #[cfg(test)]
 mod tests;
@@ -24,6 +25,7 @@ mod writer;
 use std::io;
 
 pub use format::VERSION;
+pub use lookup::SnapshotLookup;
 pub use reader::{ReadAt, SnapshotReader, SnapshotRows};
 pub use writer::{SnapshotSummary, SnapshotWriter};
 

@@ -127,7 +127,7 @@ impl<F: ReadAt> SnapshotReader<F> {
         Ok(found)
     }
 
-    fn rows_at(&self, offset: u64, left: Option<u64>) -> SnapshotRows<'_, F> {
+    pub(super) fn rows_at(&self, offset: u64, left: Option<u64>) -> SnapshotRows<'_, F> {
         SnapshotRows {
             snapshot: self,
             offset,
@@ -139,7 +139,7 @@ impl<F: ReadAt> SnapshotReader<F> {
         }
     }
 
-    fn read_index(&self) -> Result<Vec<u8>, SnapshotError> {
+    pub(super) fn read_index(&self) -> Result<Vec<u8>, SnapshotError> {
         // `open` has checked that the index is within the file, which bounds this allocation.
         let Ok(index_bytes) = usize::try_from(self.footer.index_bytes) else {
             return damaged("the index is too large for memory");
@@ -181,7 +181,9 @@ impl<F: ReadAt> SnapshotReader<F> {
 }
 
 /// Decodes the next index entry: the block's offset, its number of rows and its first row.
-fn index_entry<'a>(fields: &mut Fields<'a>) -> Result<(u64, u32, &'a [u8]), SnapshotError> {
+pub(super) fn index_entry<'a>(
+    fields: &mut Fields<'a>,
+) -> Result<(u64, u32, &'a [u8]), SnapshotError> {
     let (offset, rows, first_bytes) = (fields.u64()?, fields.u32()?, fields.u32()? as usize);
     Ok((offset, rows, fields.take(first_bytes)?))
 }

@@ -61,6 +61,33 @@ fn read_back_as_written() {
 }
 
 #[test]
+fn lookups_and_scans_agree_with_the_rows() {
+    let rows = sample();
+    let reader = SnapshotReader::open(write(&rows).0).expect("opens");
+    let lookup = SnapshotLookup::new(reader).expect("has an index");
+    for (row, value) in &rows {
+        assert_eq!(lookup.get(row).expect("reads").as_deref(), Some(&value[..]));
+        assert_eq!(lookup.get(&[&row[..], &[0]].concat()).expect("reads"), None);
+    }
+    let bounds: Vec<_> = rows.keys().step_by(500).cloned().chain([vec![255; 9]]).collect();
+    let ends = bounds.iter().map(|end| Some(&end[..])).chain([None]);
+    for (first, end) in ends.flat_map(|end| bounds.iter().map(move |first| (first, end))) {
+        let is_inside = |row: &&Vec<u8>| *row >= first && end.is_none_or(|end| row[..] < *end);
+        let mut expected: Vec<_> = rows.keys().filter(is_inside).cloned().collect();
+        for reverse in [false, true] {
+            let mut found = Vec::new();
+            let visit = &mut |row: &[u8], _: &bytes::Bytes| {
+                found.push(row.to_vec());
+                true
+            };
+            lookup.scan(first, end, reverse, visit).expect("reads");
+            assert!(found == expected, "{first:?}..{end:?}, reverse: {reverse}");
+            expected.reverse();
+        }
+    }
+}
+
+#[test]
 fn rows_are_found_from_any_row_on() {
     let rows = sample();
     let snapshot = SnapshotReader::open(write(&rows).0).expect("opens");

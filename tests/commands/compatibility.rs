@@ -33,11 +33,9 @@ const NOT_PLANNED: &[(&str, &str)] = &[
     ("cluster|setslot", SLOTS),
     ("migrate", "keys stay in their cluster; DUMP and RESTORE move them"),
     ("psync", "nodes use their own replication protocol"),
-    ("replconf", "nodes use their own replication protocol"),
     ("replicaof", MEMBERSHIP),
     ("restore-asking", SLOTS),
     ("slaveof", MEMBERSHIP),
-    ("sync", "nodes use their own replication protocol"),
 ];
 
 /// Commands that are implemented with restrictions.
@@ -59,8 +57,10 @@ const LIMITS: &[(&str, &str)] = &[
     ("object|freq", "an error, as without LFU"),
     ("object|idletime", "0"),
     ("publish", "only on the master; see above for its reply"),
+    ("replconf", "only the options of `redis-cli --rdb` and `--functions-rdb`"),
     ("save", "requests a snapshot and waits for it"),
     ("spublish", "as PUBLISH"),
+    ("sync", "only for an [export](migration.md#export); a replica is refused"),
 ];
 
 fn is_done(name: &str) -> bool {

@@ -3,17 +3,16 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::mpsc::{self, Receiver};
+use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, bail};
+use anyhow::bail;
 use rustix::fs::Mode;
-use tokio::signal::unix::{SignalKind, signal};
 
 use super::BackupArgs;
 use super::nodes::Nodes;
-use crate::cli::print;
 use crate::cli::progress::{Progress, Unit, print_line};
+use crate::cli::{print, stop_signals};
 use crate::disk::RealDisk;
 use crate::node::backup::{
     Archiver, ArchiverOptions, BackupError, SourceStatus, Step, format_time,
@@ -43,7 +42,7 @@ const SEGMENT_BYTES: u64 = 64 << 20;
 
 /// Writes or extends the backup in `directory`, and prints a summary.
 pub fn run(args: &BackupArgs, directory: &Path) -> anyhow::Result<()> {
-    let (nodes, stop, started) = (Nodes::new(args)?, watch_signals()?, Instant::now());
+    let (nodes, stop, started) = (Nodes::new(args)?, stop_signals::watch()?, Instant::now());
     // A backup holds all data and the password hashes, so only its owner may read it.
     rustix::process::umask(Mode::RWXG | Mode::RWXO);
     data_directory::create(&RealDisk, directory)?;
@@ -281,22 +280,4 @@ impl Run {
             None => print_line(&line),
         }
     }
-}
-
-/// Returns a channel that receives each SIGTERM and SIGINT.
-fn watch_signals() -> anyhow::Result<Receiver<()>> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
-    let handle = |kind| {
-        let _inside = runtime.enter();
-        signal(kind).context("cannot handle signals")
-    };
-    let (mut terminate, mut interrupt) =
-        (handle(SignalKind::terminate())?, handle(SignalKind::interrupt())?);
-    let (sender, receiver) = mpsc::channel();
-    let mut next =
-        async move || tokio::select! { it = terminate.recv() => it, it = interrupt.recv() => it };
-    std::thread::spawn(
-        move || while runtime.block_on(next()).is_some() && sender.send(()).is_ok() {},
-    );
-    Ok(receiver)
 }

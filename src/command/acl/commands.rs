@@ -31,11 +31,9 @@ const ABSENT: &[&str] = &[
     "cluster|syncslots",
     "migrate",
     "psync",
-    "replconf",
     "replicaof",
     "restore-asking",
     "slaveof",
-    "sync",
 ];
 
 /// A set of commands and subcommands, with one bit for each index of the command table.

@@ -8,6 +8,7 @@ use resp::Reply;
 
 use super::Reason;
 use crate::command::acl::User;
+use crate::command::connection::Connection;
 use crate::command::parse::{SYNTAX, shown};
 use crate::command::spec::{Behaviour, Flag, Kind, Spec};
 use crate::command::stream::reading::blocks_in_v1;
@@ -66,7 +67,10 @@ fn check_version(spec: &Spec, args: &[Bytes], mode: ScriptMode) -> Result<(), (R
         return Ok(());
     }
     let is_too_new = |version| version > V1 && !(mode.is_at_least)(version);
-    if is_too_new(spec.min_version(&args[..1])) {
+    // Version 1 does not know the commands that export. Their specs state no version, because a
+    // client's export must not raise the cluster version.
+    let is_export = matches!(spec.kind, Kind::Connection(Connection::Export(_)));
+    if is_too_new(if is_export { V2 } else { spec.min_version(&args[..1]) }) {
         return Err((Reason::Unknown, UNKNOWN));
     }
     match spec.check_arity(args).map(|()| spec.min_version(args)) {

@@ -6,6 +6,7 @@ pub mod arakoon;
 mod cluster_settings;
 pub mod connection;
 pub mod discovery;
+pub mod export;
 pub mod pubsub;
 pub mod server;
 pub mod transactions;

@@ -105,6 +105,18 @@ impl Elements<'_, '_> {
         Ok(found.map_or(Ok(0), |found| deadline_of(&found.value))?)
     }
 
+    /// Returns the earliest expiry time among the fields that have not expired.
+    pub fn next_deadline_ms(&self) -> Result<Option<u64>, ReadError> {
+        let mut next_ms = None;
+        if self.has_deadlines() {
+            self.tree(BY_DEADLINE, SORTED_NAMES).scan(self.gone(), false, &mut |found| {
+                next_ms = Some(deadline_of(&found.name)?);
+                Ok(false)
+            })?;
+        }
+        Ok(next_ms)
+    }
+
     /// Returns whether any field has an expiry time.
     pub fn has_deadlines(&self) -> bool {
         self.kind() == Type::Hash && self.trees() > 1

@@ -21,6 +21,9 @@ type Go<E> = Result<bool, E>;
 /// A callback that receives a tree element's name, with the scanned prefix stripped, and its value.
 type VisitRest<'f, E> = dyn FnMut(&[u8], Bytes) -> Go<E> + 'f;
 
+/// A callback that receives a group or a consumer with its name.
+type VisitNamed<'f, T, E> = dyn FnMut(&[u8], T) -> Go<E> + 'f;
+
 /// Read access to a stream, both for read-only commands and for write commands that are being
 /// applied.
 pub trait ReadStream {
@@ -126,11 +129,19 @@ pub trait ReadStream {
         Ok(group.map(|group| StreamGroup::decode(&group)).transpose()?)
     }
 
+    /// Visits the groups in the order of their names.
+    fn each_group(
+        &self,
+        visit: &mut VisitNamed<StreamGroup, Self::Error>,
+    ) -> Result<(), Self::Error> {
+        self.walk_from(&[GROUP], &[GROUP], &mut |name, it| visit(name, StreamGroup::decode(&it)?))
+    }
+
     /// Returns all groups, ordered by name.
     fn groups(&self) -> Result<Vec<(Bytes, StreamGroup)>, Self::Error> {
         let mut groups = Vec::new();
-        self.walk_from(&[GROUP], &[GROUP], &mut |name, group| {
-            groups.push((Bytes::copy_from_slice(name), StreamGroup::decode(&group)?));
+        self.each_group(&mut |name, group| {
+            groups.push((Bytes::copy_from_slice(name), group));
             Ok(true)
         })?;
         Ok(groups)
@@ -147,11 +158,21 @@ pub trait ReadStream {
         Ok(consumer.map(|consumer| Consumer::decode(&consumer)).transpose()?)
     }
 
+    /// Visits the consumers of a group in the order of their names.
+    fn each_consumer(
+        &self,
+        group: StreamGroup,
+        visit: &mut VisitNamed<Consumer, Self::Error>,
+    ) -> Result<(), Self::Error> {
+        let prefix = group.prefix(CONSUMER);
+        self.walk_from(&prefix, &prefix, &mut |name, it| visit(name, Consumer::decode(&it)?))
+    }
+
     /// Returns all consumers of a group, ordered by name.
     fn consumers(&self, group: StreamGroup) -> Result<Vec<(Bytes, Consumer)>, Self::Error> {
-        let (mut consumers, prefix) = (Vec::new(), group.prefix(CONSUMER));
-        self.walk_from(&prefix, &prefix, &mut |name, consumer| {
-            consumers.push((Bytes::copy_from_slice(name), Consumer::decode(&consumer)?));
+        let mut consumers = Vec::new();
+        self.each_consumer(group, &mut |name, consumer| {
+            consumers.push((Bytes::copy_from_slice(name), consumer));
             Ok(true)
         })?;
         Ok(consumers)

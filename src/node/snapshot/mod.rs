@@ -9,6 +9,7 @@ mod fetch;
 mod file_io;
 mod schedule;
 mod serve;
+mod state;
 #[cfg(test)]
 mod tests;
 
@@ -19,3 +20,4 @@ pub(super) use fetch::Fetch;
 pub(super) use file_io::FileSource;
 pub(super) use schedule::SnapshotSchedule;
 pub use serve::DamagedSnapshot;
+pub use state::SnapshotState;

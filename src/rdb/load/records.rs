@@ -3,7 +3,7 @@
 //! ```text
 //! file:    "REDIS" and 4 digits, or "VALKEY" and 3 digits; records; 0xff;
 //!          since version 5, the CRC-64 of all preceding bytes, or 0 if checksums are disabled
-//! record:  u8 value type, key, value      or one of the opcodes below with its operands
+//! record:  u8 value type, key, value      or an opcode with its operands
 //! ```
 
 use bytes::Bytes;
@@ -12,29 +12,11 @@ use super::commands::{Key, Output};
 use super::input::{Held, Input, STRING_BYTES_MAX};
 use super::values::{Rest, check_type};
 use super::{Cause, Finding, Item, Reason, modules};
+use crate::rdb::opcodes::{
+    AUX, DEADLINE_MS, DEADLINE_SECONDS, END, FREQUENCY, IDLE, LIBRARY, LIBRARY_BEFORE_RELEASE,
+    MODULE_AUX, SELECT, SIZES, SLOT_IMPORT, SLOT_INFO,
+};
 use crate::rdb::types::{MODULE_METADATA, VERSION_VALKEY};
-
-/// Valkey: the name of a job, a count, and that many pairs of slots.
-const SLOT_IMPORT: u8 = 0xf3;
-/// A slot and its numbers of keys and deadlines.
-const SLOT_INFO: u8 = 0xf4;
-/// The source code of a function library.
-const LIBRARY: u8 = 0xf5;
-const LIBRARY_BEFORE_RELEASE: u8 = 0xf6;
-const MODULE_AUX: u8 = 0xf7;
-/// The idle time of the next key, as a length.
-const IDLE: u8 = 0xf8;
-/// The access frequency of the next key, as a byte.
-const FREQUENCY: u8 = 0xf9;
-/// A name and a value.
-const AUX: u8 = 0xfa;
-/// The numbers of keys and deadlines in the database.
-const SIZES: u8 = 0xfb;
-/// The deadline of the next key, as i64 milliseconds or i32 seconds.
-const DEADLINE_MS: u8 = 0xfc;
-const DEADLINE_SECONDS: u8 = 0xfd;
-const SELECT: u8 = 0xfe;
-const END: u8 = 0xff;
 
 /// The RDB version of Redis 8.8.
 const VERSION_REDIS_MAX: u16 = 14;

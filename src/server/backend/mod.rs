@@ -13,6 +13,7 @@ use self::handover::{FailoverRefused, FailoverRequest};
 use super::ClientRefusal;
 use super::status::NodeInfo;
 use crate::node::backup::Source;
+use crate::node::snapshot::SnapshotDirectory;
 use crate::node::{Outcome, TrackingClients};
 use crate::store::{Rows, StoreError};
 
@@ -88,6 +89,11 @@ pub trait Backend: Send + Sync {
 
     /// Returns what serves this node's files to backups, if the node has files.
     fn backup_source(&self) -> Option<&Source> {
+        None
+    }
+
+    /// Returns this node's snapshots, if it has files.
+    fn snapshots(&self) -> Option<SnapshotDirectory> {
         None
     }
 

@@ -230,6 +230,10 @@ impl Backend for NodeBackend {
         self.services.backups.as_ref()
     }
 
+    fn snapshots(&self) -> Option<SnapshotDirectory> {
+        self.services.snapshots.clone()
+    }
+
     fn raise_cluster_version(&self, version: u16) -> Result<(), ClientRefusal> {
         self.may_write()?;
         let status = self.handle.status().ok_or(ClientRefusal::Loading)?;

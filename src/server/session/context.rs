@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use bytes::Bytes;
 use resp::{Reply, Request};
 
 use super::rights::Rights;
@@ -29,6 +30,8 @@ pub enum Response {
     Reply(Reply),
     /// The request has no reply.
     None,
+    /// Send these bytes, which are not RESP. No earlier reply may be pending.
+    Raw(Bytes),
     /// Send this reply, then the client's pending pub/sub messages.
     ReplyThenMessages(Reply),
     /// Send the pending pub/sub messages before these replies, because a message must not arrive
@@ -63,6 +66,9 @@ pub enum Wait {
     Park(Option<Awaited>, Option<Duration>),
     /// The request may take a long time, so the session must move off the shared I/O thread.
     LongStep,
+    /// These bytes, which are a part of the reply, must be sent first. No earlier reply may be
+    /// pending.
+    Output(Bytes),
 }
 
 /// The environment of a handler: the node, and the client that sent the request.

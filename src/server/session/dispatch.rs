@@ -16,6 +16,7 @@ use super::commands::user_changes::{self, Prepared};
 use super::commands::{self, cluster, debug, subscribe};
 use super::context::{Context, Handled, Lookahead, Response, Wait};
 use super::data::{DataContext, read, scripts, write};
+use super::export::Exporting;
 use super::parked::{blocked, save, wait};
 use super::reply_mode::ReplyMode;
 use super::state::SessionState;
@@ -200,6 +201,10 @@ fn run_session_command(
         Connection::Wait => wait::run(cx, &mut state.parking, args, false)?.into(),
         Connection::WaitAof => wait::run(cx, &mut state.parking, args, true)?.into(),
         Connection::Server(Server::Save) => save::run(cx, &mut state.parking)?.into(),
+        Connection::Export(command) => {
+            let gets_pushes = cx.client.is_listener() || state.tracking.is_on();
+            state.exporting.run(cx, command, args, gets_pushes)?
+        }
         Connection::Server(Server::Debug) => {
             debug::run(cx, &mut state.parking, &mut state.accounting, args)?.into()
         }
@@ -230,6 +235,7 @@ fn reset(cx: Context, state: &mut SessionState) -> Reply {
     state.transaction = TransactionState::default();
     state.reply_mode = ReplyMode::default();
     state.monitor = None;
+    state.exporting = Exporting::default();
     cx.client.reset();
     cx.rights.invalidate();
     subscribe::unsubscribe_all(&cx.shared.pubsub, cx.client);

@@ -10,9 +10,9 @@
 //! 1. `turn` loops over the queue.
 //! 2. `dispatch` validates the request and checks it against the user's `rights`
 //!    ([`crate::command::admission`]), and calls its handler.
-//! 3. The handler is in `data` (reads and writes), `transaction`, `parked` (commands that wait) or
-//!    `commands` (all others). It gets a `Context` and the parts of `SessionState` that it needs,
-//!    and returns a response or a reason to wait.
+//! 3. The handler is in `data` (reads and writes), `transaction`, `parked` (commands that wait),
+//!    `export` or `commands` (all others). It gets a `Context` and the parts of `SessionState` that
+//!    it needs, and returns a response or a reason to wait.
 //! 4. `respond` encodes the reply, at once or when the submission before it has completed.
 //!
 //! Invariants: no request is handled while a submission is in flight. A reply is encoded at once
@@ -25,6 +25,7 @@ mod commands;
 mod context;
 mod data;
 mod dispatch;
+mod export;
 pub mod handler;
 mod monitor;
 mod parked;

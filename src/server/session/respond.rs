@@ -38,6 +38,7 @@ impl Responder<'_> {
         match response {
             Response::Reply(reply) | Response::Close(Some(reply)) => self.reply(reply),
             Response::None | Response::Close(None) => (),
+            Response::Raw(bytes) => self.out.extend_from_slice(&bytes),
             Response::ReplyThenMessages(reply) => {
                 self.reply(reply);
                 self.deliver();

@@ -2,6 +2,7 @@
 
 use super::accounting::Accounting;
 use super::data::{ClientTracking, Reader};
+use super::export::Exporting;
 use super::parked::Parking;
 use super::parked::deletion_slots::DeletionSlots;
 use super::parked::publish::Publisher;
@@ -20,6 +21,7 @@ pub struct SessionState {
     pub parking: Parking,
     pub deletion_slots: DeletionSlots,
     pub publisher: Publisher,
+    pub exporting: Exporting,
     pub reply_mode: ReplyMode,
     pub accounting: Accounting,
     /// The buffer of MONITOR lines, if the client is a monitor.
@@ -36,6 +38,7 @@ impl SessionState {
             parking: Parking::default(),
             deletion_slots: DeletionSlots::default(),
             publisher: Publisher::default(),
+            exporting: Exporting::default(),
             reply_mode: ReplyMode::default(),
             accounting: Accounting::default(),
             monitor: None,

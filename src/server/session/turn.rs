@@ -76,7 +76,7 @@ fn handle_requests(
         let step = match responder.resume_counting(cx) {
             Ok(Response::Close(_)) => Some(Step::Close),
             Ok(_) => break,
-            Err(wait) => begin_wait(cx, responder.state, wait),
+            Err(wait) => begin_wait(cx, responder, wait),
         };
         if let Some(step) = step {
             return step;
@@ -99,12 +99,12 @@ fn handle_requests(
         });
         let response = match dispatch(cx, state, requests) {
             Ok(response) => response,
-            Err(wait) => match begin_wait(cx, state, wait) {
+            Err(wait) => match begin_wait(cx, responder, wait) {
                 Some(step) => return step,
                 None => continue,
             },
         };
-        let closes = matches!(response, Response::Close(_));
+        let closes = matches!(response, Response::Close(_)) || state.exporting.is_syncing();
         let ends_submission = matches!(response, Response::Batched { is_last: true });
         responder.respond(response);
 
@@ -147,7 +147,8 @@ fn handle_requests(
 
 /// Returns what the connection must do for a request that has to wait; `None` if the request must
 /// be tried once more first.
-fn begin_wait(cx: Context, state: &mut SessionState, wait: Wait) -> Option<Step> {
+fn begin_wait(cx: Context, responder: &mut Responder, wait: Wait) -> Option<Step> {
+    let state = &mut *responder.state;
     Some(match wait {
         Wait::Submission => submit(cx, state),
         Wait::ReplicatedClock => {
@@ -164,6 +165,10 @@ fn begin_wait(cx: Context, state: &mut SessionState, wait: Wait) -> Option<Step>
         }
         Wait::LongStep if state.pipeline.has_items() => submit(cx, state),
         Wait::LongStep => Step::Long,
+        Wait::Output(bytes) => {
+            responder.out.extend_from_slice(&bytes);
+            Step::Idle
+        }
     })
 }
 

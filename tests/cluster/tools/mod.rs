@@ -1,6 +1,7 @@
 //! The subcommands that connect to nodes, with users and TLS, and the procedure that turns both on.
 
 mod connecting;
+mod export;
 mod import_file;
 mod recover;
 mod securing;

@@ -105,6 +105,7 @@ pub fn reply(cx: Context, tracking: &mut ClientTracking, place: DeniedIn, call: 
         | Connection::Exec
         | Connection::Discard
         | Connection::Watch
+        | Connection::Export(_)
         | Connection::Quit
         | Connection::Reset => unreachable!("{command:?} is never queued, and has its own handler"),
     };

@@ -1,5 +1,6 @@
 //! SAVE, which requests a snapshot and waits until this node has written it.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
 use resp::Reply;
@@ -17,6 +18,11 @@ const SAVE_ASKS_EVERY_US: u64 = 5_000_000;
 const SAVE_PATIENCE_US: u64 = 60_000_000;
 /// SAVE fails after this many failed snapshots.
 const SAVE_FAILURES_MAX: u64 = 3;
+
+/// The error after [`SaveStep::GiveUp`].
+pub const NOT_WRITTEN: Reply = Reply::Error(Cow::Borrowed(
+    "ERR the snapshot could not be written; check this node's log and its free disk space",
+));
 
 /// Implements SAVE: waits until this node has a snapshot that includes everything applied so far.
 pub fn run(cx: Context, parking: &mut Parking) -> Result<Reply, Wait> {
@@ -42,15 +48,13 @@ pub fn run(cx: Context, parking: &mut Parking) -> Result<Reply, Wait> {
             Err(refusal) => Ok(cx.refuse_read(refusal, None)),
         },
         SaveStep::Done => Ok(Reply::OK),
-        SaveStep::GiveUp => Ok(Reply::error(
-            "ERR the snapshot could not be written; check this node's log and its free disk space",
-        )),
+        SaveStep::GiveUp => Ok(NOT_WRITTEN),
     }
 }
 
-/// The progress of a SAVE.
+/// The progress of a SAVE, or of an export that waits for its snapshot.
 #[derive(Debug)]
-pub(super) struct Saving {
+pub struct Saving {
     /// The log index that a snapshot must include for SAVE to complete.
     wanted: u64,
     /// The index of the newest snapshot at the last check.
@@ -65,7 +69,7 @@ pub(super) struct Saving {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-enum SaveStep {
+pub enum SaveStep {
     Wait,
     Ask,
     Done,
@@ -73,7 +77,7 @@ enum SaveStep {
 }
 
 impl Saving {
-    fn new(info: &NodeInfo, now_us: u64) -> Saving {
+    pub fn new(info: &NodeInfo, now_us: u64) -> Saving {
         Saving {
             wanted: info.applied_index,
             newest: info.snapshot_index,
@@ -84,7 +88,7 @@ impl Saving {
         }
     }
 
-    fn check(&mut self, info: &NodeInfo, now_us: u64) -> SaveStep {
+    pub fn check(&mut self, info: &NodeInfo, now_us: u64) -> SaveStep {
         if info.snapshot_index >= self.wanted {
             return SaveStep::Done;
         }

@@ -1,0 +1,84 @@
+//! Writes a stream with its groups, consumers and pending entries.
+
+use super::{ExportError, Visits};
+use crate::keyspace::{COUNTER_MAX, Consumer, Elements, ReadStream, StreamGroup, StreamId};
+use crate::rdb;
+use crate::rdb::save::{FileWriter, Key, NodeCount, StreamTotals};
+
+pub(super) fn write(file: &mut FileWriter, key: Key, stream: &Elements) -> Result<(), ExportError> {
+    let all = || StreamId::MIN..=StreamId::MAX;
+    // The file states the number of nodes first, so the entries are read twice.
+    let (mut nodes, mut first) = (NodeCount::default(), None);
+    stream.range(all(), false, &mut |(id, strings)| {
+        first.get_or_insert(id.number());
+        nodes.add(&strings);
+        Ok(true)
+    })?;
+    file.stream(key, &nodes);
+    Visits::exactly(stream.count(), |visits| {
+        stream.range(all(), false, &mut |(id, strings)| {
+            Ok(visits.record(file.stream_entry(id.number(), strings)))
+        })
+    })?;
+    let state = stream.state()?;
+    let totals = StreamTotals {
+        entries: stream.count(),
+        first: first.unwrap_or(0),
+        last: state.last.number(),
+        deleted: state.deleted.number(),
+        added: state.added.min(COUNTER_MAX),
+        groups: stream.group_count()?,
+    };
+    file.stream_totals(totals)?;
+    Visits::exactly(totals.groups, |visits| {
+        stream.each_group(&mut |name, group| {
+            // Redis 8 refuses a group that has read more entries than were ever added.
+            let read = group.read.map(|read| read.min(totals.added));
+            Ok(visits.record(write_group(file, stream, name, StreamGroup { read, ..group })))
+        })
+    })
+}
+
+fn write_group(
+    file: &mut FileWriter,
+    stream: &Elements,
+    name: &[u8],
+    group: StreamGroup,
+) -> Result<(), ExportError> {
+    file.group(name, group.last.number(), group.read)?;
+    let count = stream.pending_count(group, None)?;
+    file.count(count);
+    Visits::exactly(count, |visits| {
+        stream.all_pending(group, None, StreamId::MIN, &mut |pending| {
+            Ok(visits.record(file.pending(&rdb::Pending {
+                id: pending.id.number(),
+                delivered_ms: pending.delivered_ms,
+                deliveries: pending.deliveries.min(COUNTER_MAX),
+            })))
+        })
+    })?;
+    let count = stream.consumer_count(group)?;
+    file.count(count);
+    Visits::exactly(count, |visits| {
+        stream.each_consumer(group, &mut |name, consumer| {
+            Ok(visits.record(write_consumer(file, stream, group, name, consumer)))
+        })
+    })
+}
+
+fn write_consumer(
+    file: &mut FileWriter,
+    stream: &Elements,
+    group: StreamGroup,
+    name: &[u8],
+    consumer: Consumer,
+) -> Result<(), ExportError> {
+    file.consumer(name, consumer.seen_ms, consumer.active_ms)?;
+    let count = stream.pending_count(group, Some(name))?;
+    file.count(count);
+    Visits::exactly(count, |visits| {
+        stream.all_pending(group, Some(name), StreamId::MIN, &mut |pending| {
+            Ok(visits.record(file.owned(pending.id.number())))
+        })
+    })
+}

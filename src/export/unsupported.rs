@@ -1,0 +1,83 @@
+//! Finds the data that a target cannot hold, before anything is written.
+
+use bytes::Bytes;
+
+use super::{ExportError, Options, each_key, values};
+use crate::keyspace::View;
+
+/// How many names a description lists, and how many bytes of each. The limits keep an error below
+/// the 4 KiB that redis-cli reserves for it.
+const NAMES_MAX: usize = 10;
+const NAME_BYTES_MAX: usize = 64;
+
+/// Returns a description of each kind of data that the export will leave out, or fails if the
+/// options do not allow that. `databases` must include all that have expiring hash fields.
+pub(super) fn check<'v, 'a: 'v>(
+    options: Options,
+    databases: impl Iterator<Item = (u8, &'v View<'a>)>,
+    libraries: &[(Bytes, Bytes)],
+) -> Result<Vec<String>, ExportError> {
+    let target = options.target;
+    let (mut hashes, mut functions) = (Names::default(), Names::default());
+    for (number, view) in databases.filter(|_| !target.has_field_deadlines()) {
+        each_key(view, |name, header, _| {
+            if header.fields.first_ms != 0
+                && values::open(view, name)?.next_deadline_ms()?.is_some()
+            {
+                hashes.add(name, number);
+            }
+            Ok(())
+        })?;
+    }
+    if !target.has_functions() {
+        libraries.iter().for_each(|(name, _)| functions.add(name, 0));
+    }
+    let found = [
+        hashes.describe("the expiry times of hash fields in ", "key", "keys"),
+        functions.describe("", "function library", "function libraries"),
+    ];
+    let found: Vec<String> = found.into_iter().flatten().collect();
+    if found.is_empty() || options.drops_unsupported {
+        return Ok(found);
+    }
+    let (newer, loss) = match (hashes.count, functions.count) {
+        (0, _) => ("--target redis-7.0", "leave the libraries out"),
+        (_, 0) => ("--target redis-7.4 or --target valkey-9", "keep the fields without expiry"),
+        _ => ("--target redis-7.4 or --target valkey-9", "leave both out"),
+    };
+    Err(ExportError::Unsupported(format!(
+        "a file for {} cannot hold {}; run arakoon export with {newer}, or with --drop-unsupported \
+         to {loss}",
+        target.name(),
+        found.join(" and ")
+    )))
+}
+
+/// The number of some keys or libraries, and the names of the first few.
+#[derive(Default)]
+struct Names {
+    count: u64,
+    listed: Vec<String>,
+}
+
+impl Names {
+    fn add(&mut self, name: &[u8], database: u8) {
+        self.count += 1;
+        if self.listed.len() < NAMES_MAX {
+            let (start, rest) = name.split_at(name.len().min(NAME_BYTES_MAX));
+            let cut = if rest.is_empty() { "" } else { "..." };
+            let place = if database == 0 { String::new() } else { format!(" in db {database}") };
+            self.listed.push(format!("\"{}\"{cut}{place}", start.escape_ascii()));
+        }
+    }
+
+    fn describe(&self, prefix: &str, singular: &str, plural: &str) -> Option<String> {
+        let noun = if self.count == 1 { singular } else { plural };
+        let more = match self.count - self.listed.len() as u64 {
+            0 => String::new(),
+            more => format!(" and {more} more"),
+        };
+        let names = self.listed.join(", ");
+        (self.count > 0).then(|| format!("{prefix}{} {noun} ({names}{more})", self.count))
+    }
+}

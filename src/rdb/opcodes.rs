@@ -1,0 +1,23 @@
+//! The opcodes of an RDB file, which begin each record that is not a key.
+
+/// Valkey: the name of a job, a count, and that many pairs of slots.
+pub(super) const SLOT_IMPORT: u8 = 0xf3;
+/// A slot and its numbers of keys and deadlines.
+pub(super) const SLOT_INFO: u8 = 0xf4;
+/// The source code of a function library.
+pub(super) const LIBRARY: u8 = 0xf5;
+pub(super) const LIBRARY_BEFORE_RELEASE: u8 = 0xf6;
+pub(super) const MODULE_AUX: u8 = 0xf7;
+/// The idle time of the next key, as a length.
+pub(super) const IDLE: u8 = 0xf8;
+/// The access frequency of the next key, as a byte.
+pub(super) const FREQUENCY: u8 = 0xf9;
+/// A name and a value.
+pub(super) const AUX: u8 = 0xfa;
+/// The numbers of keys and deadlines in the database.
+pub(super) const SIZES: u8 = 0xfb;
+/// The deadline of the next key, as i64 milliseconds or i32 seconds.
+pub(super) const DEADLINE_MS: u8 = 0xfc;
+pub(super) const DEADLINE_SECONDS: u8 = 0xfd;
+pub(super) const SELECT: u8 = 0xfe;
+pub(super) const END: u8 = 0xff;

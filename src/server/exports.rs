@@ -1,0 +1,180 @@
+//! Runs exports, each on a thread of its own that converts a snapshot file.
+//!
+//! The thread hands the RDB file to the client's session in chunks, through a short queue. A slow
+//! client therefore slows only its own export, and costs little memory.
+
+use std::io::{self, Write};
+use std::sync::Arc;
+use std::sync::mpsc::{self, Receiver, SyncSender, TryRecvError, TrySendError};
+use std::thread::{self, Thread};
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use tokio::sync::Semaphore;
+
+use super::clients::registry::Client;
+use crate::export::{self, Control, ExportError, Options, Summary};
+use crate::node::snapshot::SnapshotDirectory;
+
+/// How many exports a node runs at once. Each keeps one processor busy.
+const EXPORTS_MAX: usize = 2;
+const CHUNK_BYTES_MAX: usize = 512 << 10;
+const QUEUED_CHUNKS_MAX: usize = 4;
+/// An export ends if its client takes no chunk for this long.
+const STALL_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// What an export has produced next.
+pub(super) enum Part {
+    /// The next bytes of the file.
+    Chunk(Bytes),
+    /// The file is complete, or the export has failed for the given reason.
+    End(Result<Summary, String>),
+}
+
+/// Limits the number of a node's exports.
+pub(super) struct Exports(Arc<Semaphore>);
+
+impl Default for Exports {
+    fn default() -> Exports {
+        Exports(Arc::new(Semaphore::new(EXPORTS_MAX)))
+    }
+}
+
+impl Exports {
+    /// Fails if no further export could start now.
+    pub fn check_room(&self) -> Result<(), String> {
+        if self.0.available_permits() > 0 { Ok(()) } else { Err(too_many()) }
+    }
+
+    /// Starts to export a snapshot that includes the log entry at `index`. `client` is woken for
+    /// each part.
+    pub fn start(
+        &self,
+        snapshots: SnapshotDirectory,
+        index: u64,
+        options: Options,
+        client: Option<Arc<Client>>,
+    ) -> Result<RunningExport, String> {
+        let permit = self.0.clone().try_acquire_owned().map_err(|_| too_many())?;
+        let (sender, parts) = mpsc::sync_channel(QUEUED_CHUNKS_MAX);
+        let control = Arc::new(Control::default());
+        let (mut queue, shared_control) = (Queue { sender, client }, control.clone());
+        let spawned = thread::Builder::new().name("export".into()).spawn(move || {
+            let result = run(&snapshots, index, options, &mut queue, &shared_control);
+            // A client that has seen the end may start its next export at once.
+            drop(permit);
+            match &result {
+                Ok(it) => tracing::info!(index = it.index, keys = it.keys, "export finished"),
+                Err(reason) => tracing::warn!(reason, "export failed"),
+            }
+            // If the client is gone, the line in the log is all that can be done.
+            let _ = queue.push(Part::End(result));
+        });
+        let spawned = spawned.map_err(|error| format!("cannot start the export: {error}"))?;
+        Ok(RunningExport { parts, control, thread: Unparker(spawned.thread().clone()) })
+    }
+}
+
+fn too_many() -> String {
+    format!("this node already runs {EXPORTS_MAX} exports; try again when one has finished")
+}
+
+fn run(
+    snapshots: &SnapshotDirectory,
+    index: u64,
+    options: Options,
+    queue: &mut Queue,
+    control: &Control,
+) -> Result<Summary, String> {
+    let unreadable = |cause: &dyn std::fmt::Display| {
+        format!("cannot read this node's snapshot: {cause}; run BGSAVE and export again")
+    };
+    let state = snapshots.open_state(index).map_err(|error| unreadable(&error))?;
+    let state = state.ok_or_else(|| unreadable(&"it was removed"))?;
+    export::write(&state, options, queue, control).map_err(|error| match error {
+        ExportError::Read(error) => unreadable(&error),
+        error => error.to_string(),
+    })
+}
+
+/// A session's handle on its export. Dropping it ends the export.
+pub(super) struct RunningExport {
+    // The receiver is dropped before the thread is woken, so that the thread sees the disconnect.
+    parts: Receiver<Part>,
+    thread: Unparker,
+    control: Arc<Control>,
+}
+
+impl RunningExport {
+    /// Returns the next part if it is ready.
+    pub fn next(&self) -> Option<Part> {
+        let part = self.parts.try_recv();
+        self.thread.0.unpark();
+        match part {
+            Ok(part) => Some(part),
+            Err(TryRecvError::Empty) => None,
+            Err(TryRecvError::Disconnected) => Some(Part::End(Err(stalled().to_string()))),
+        }
+    }
+
+    /// Returns the number of exported keys, and an upper bound on their total.
+    pub fn keys(&self) -> (u64, u64) {
+        self.control.keys()
+    }
+}
+
+impl Drop for RunningExport {
+    fn drop(&mut self) {
+        self.control.cancel();
+    }
+}
+
+/// Wakes a thread when it is dropped.
+struct Unparker(Thread);
+
+impl Drop for Unparker {
+    fn drop(&mut self) {
+        self.0.unpark();
+    }
+}
+
+/// The export thread's end of the queue.
+struct Queue {
+    sender: SyncSender<Part>,
+    client: Option<Arc<Client>>,
+}
+
+impl Queue {
+    /// Queues a part, and waits while the queue is full.
+    fn push(&self, mut part: Part) -> io::Result<()> {
+        let began = Instant::now();
+        loop {
+            part = match self.sender.try_send(part) {
+                Ok(()) => break,
+                Err(TrySendError::Full(part)) => part,
+                Err(TrySendError::Disconnected(_)) => {
+                    return Err(io::Error::other(ExportError::Cancelled));
+                }
+            };
+            thread::park_timeout(STALL_TIMEOUT.checked_sub(began.elapsed()).ok_or_else(stalled)?);
+        }
+        self.client.iter().for_each(|client| client.call());
+        Ok(())
+    }
+}
+
+impl Write for Queue {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let chunk = &bytes[..bytes.len().min(CHUNK_BYTES_MAX)];
+        self.push(Part::Chunk(Bytes::copy_from_slice(chunk))).map(|()| chunk.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+fn stalled() -> io::Error {
+    let seconds = STALL_TIMEOUT.as_secs();
+    io::Error::other(format!("the export was ended because nothing was read for {seconds} s"))
+}

@@ -1,0 +1,38 @@
+//! The commands that export all data as an RDB file: SYNC for `redis-cli --rdb`, and AK.EXPORT for
+//! `arakoon export`. They differ only in how they frame the file.
+
+mod in_parts;
+mod sync;
+mod transfer;
+
+use bytes::Bytes;
+
+use self::sync::{SyncOptions, SyncTransfer};
+use self::transfer::Transfer;
+use super::context::{Context, Handled};
+use crate::command::connection::Export;
+
+/// A connection's export, and the options for its next one.
+#[derive(Default)]
+pub struct Exporting {
+    options: SyncOptions,
+    sync: Option<SyncTransfer>,
+    in_parts: Option<Transfer>,
+}
+
+impl Exporting {
+    /// Returns whether SYNC has begun to reply. The connection must close when that command ends,
+    /// because the client takes whatever follows for a part of the file.
+    pub fn is_syncing(&self) -> bool {
+        self.sync.is_some()
+    }
+
+    /// Runs a command. `gets_pushes` tells whether messages may arrive between the replies.
+    pub fn run(&mut self, cx: Context, name: Export, args: &[Bytes], gets_pushes: bool) -> Handled {
+        match name {
+            Export::ReplConf => Ok(self.options.set(&args[1..]).into()),
+            Export::Sync => sync::run(cx, &mut self.sync, self.options, gets_pushes),
+            Export::InParts => in_parts::run(cx, &mut self.in_parts, &args[1..]).map(Into::into),
+        }
+    }
+}

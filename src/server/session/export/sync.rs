@@ -1,0 +1,123 @@
+//! REPLCONF and SYNC, as far as `redis-cli --rdb` and `--functions-rdb` use them.
+//!
+//! ```text
+//! reply:  newlines while nothing is ready, "$EOF:", the mark, CRLF, the file, the mark
+//! ```
+//!
+//! The mark is sent only after a complete file. If the export fails earlier, the connection closes
+//! without it, and redis-cli reports an error.
+
+use std::borrow::Cow;
+use std::time::Duration;
+
+use bytes::Bytes;
+use resp::Reply;
+
+use super::transfer::{Next, Transfer};
+use crate::command::parse::{SYNTAX, is, shown};
+use crate::export::Options;
+use crate::server::session::context::{Context, Handled, Response, Wait};
+
+const NO_REPLICAS: Reply = Reply::Error(Cow::Borrowed(
+    "ERR a Redis server cannot be a replica of Arakoon; copy the data with arakoon export, or with \
+     redis-cli --rdb of Redis 6.2 or later",
+));
+
+const MARK_BYTES: usize = 40;
+
+/// How often SYNC checks whether a slow client has taken the last chunk.
+const BACKLOG_POLL_INTERVAL: Duration = Duration::from_millis(2);
+
+/// What a client has requested with REPLCONF.
+#[derive(Clone, Copy, Default)]
+pub struct SyncOptions {
+    /// The client accepts a file that ends with a mark, instead of starting with its length.
+    accepts_mark: bool,
+    /// The client expects no commands after the file.
+    wants_only_file: bool,
+    only_functions: bool,
+}
+
+impl SyncOptions {
+    /// Implements REPLCONF.
+    pub fn set(&mut self, args: &[Bytes]) -> Reply {
+        let (pairs, []) = args.as_chunks::<2>() else { return SYNTAX };
+        let mut new = *self;
+        for [option, value] in pairs {
+            if is(option, "CAPA") {
+                new.accepts_mark |= is(value, "EOF");
+            } else if is(option, "RDB-ONLY") && matches!(&value[..], b"0" | b"1") {
+                new.wants_only_file = value == "1";
+            } else if is(option, "RDB-FILTER-ONLY") && is(value, "FUNCTIONS") {
+                new.only_functions = true;
+            } else if is(option, "LISTENING-PORT") || is(option, "IP-ADDRESS") {
+                return NO_REPLICAS;
+            } else {
+                return Reply::error(format!(
+                    "ERR Unrecognized REPLCONF option: {}",
+                    shown(option)
+                ));
+            }
+        }
+        *self = new;
+        Reply::OK
+    }
+}
+
+pub struct SyncTransfer {
+    transfer: Transfer,
+    /// The mark that ends the file. It is `None` until the first chunk is sent.
+    mark: Option<String>,
+}
+
+/// Implements SYNC.
+pub fn run(
+    cx: Context,
+    state: &mut Option<SyncTransfer>,
+    options: SyncOptions,
+    gets_pushes: bool,
+) -> Handled {
+    let SyncTransfer { transfer, mark } = match state {
+        Some(running) => running,
+        None => match begin(cx, options, gets_pushes) {
+            Ok(transfer) => state.insert(SyncTransfer { transfer, mark: None }),
+            Err(error) => return Ok(error.into()),
+        },
+    };
+    // A connection with an output limit queues replies up to that limit and is then closed, so the
+    // next chunk waits until the last one is sent.
+    if cx.client.connection().is_some_and(|connection| connection.output_bytes() > 0) {
+        return Err(Wait::Park(None, Some(BACKLOG_POLL_INTERVAL)));
+    }
+    loop {
+        return match (transfer.next(cx)?, &*mark) {
+            (Next::Keepalive, None) => Err(Wait::Output(Bytes::from_static(b"\n"))),
+            (Next::Keepalive, Some(_)) => continue,
+            (Next::Chunk(bytes), None) => {
+                let header = format!("$EOF:{}\r\n", mark.insert(new_mark(cx)));
+                Err(Wait::Output([header.as_bytes(), &bytes].concat().into()))
+            }
+            (Next::Chunk(bytes), Some(_)) => Err(Wait::Output(bytes)),
+            (Next::End(_), mark) => Ok(Response::Raw(mark.clone().unwrap_or_default().into())),
+            (Next::Failed(error), None) => Ok(error.into()),
+            (Next::Failed(_), Some(_)) => Ok(Response::Close(None)),
+        };
+    }
+}
+
+fn begin(cx: Context, options: SyncOptions, gets_pushes: bool) -> Result<Transfer, Reply> {
+    if !options.wants_only_file || !options.accepts_mark {
+        return Err(NO_REPLICAS);
+    }
+    if gets_pushes {
+        let text = "ERR SYNC needs a connection without subscriptions, MONITOR or tracking";
+        return Err(Reply::error(text));
+    }
+    Transfer::begin(cx, Options { only_functions: options.only_functions, ..Options::default() })
+}
+
+/// Returns a mark that no stored value can contain on purpose, because clients cannot predict it.
+fn new_mark(cx: Context) -> String {
+    let seed = [cx.shared.seed, cx.client.id(), cx.now_us()].map(u64::to_le_bytes);
+    blake3::hash(seed.as_flattened()).to_hex()[..MARK_BYTES].to_owned()
+}

@@ -1,0 +1,112 @@
+//! The course of one export: it waits for a snapshot that is recent enough, and then takes the parts
+//! of the file from the thread that converts that snapshot.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use resp::Reply;
+
+use crate::export::{Options, Summary};
+use crate::server::NodeInfo;
+use crate::server::blocking::waiters::Awaited;
+use crate::server::exports::{Part, RunningExport};
+use crate::server::session::context::{Context, Wait};
+use crate::server::session::parked::save::{NOT_WRITTEN, SaveStep, Saving};
+
+/// The client hears from its export at least this often, so that it can detect a node that hangs.
+const KEEPALIVE_US: u64 = 1_000_000;
+
+/// What to send to the client next.
+pub enum Next {
+    /// The next bytes of the file.
+    Chunk(Bytes),
+    /// Nothing is ready, but the client has waited for [`KEEPALIVE_US`].
+    Keepalive,
+    /// The file is complete.
+    End(Summary),
+    /// The export has failed with this error reply.
+    Failed(Reply),
+}
+
+enum Stage {
+    Saving(Saving),
+    Running(RunningExport),
+}
+
+pub struct Transfer {
+    options: Options,
+    /// The log index that the file must include.
+    index: u64,
+    stage: Stage,
+    /// When the client was last sent something.
+    sent_us: u64,
+}
+
+impl Transfer {
+    /// Begins an export that includes every write that has been acknowledged so far.
+    pub fn begin(cx: Context, options: Options) -> Result<Transfer, Reply> {
+        let refuse = |refusal| cx.refuse_read(refusal, None);
+        let index = cx.backend.with_rows(&mut |_| {}).map_err(refuse)?;
+        cx.backend.lease(index).map_err(refuse)?;
+        cx.shared.exports.check_room().map_err(failure)?;
+        let (info, now_us) = (cx.backend.info(), cx.now_us());
+        if info.snapshot_index < index {
+            cx.backend.write_snapshot().map_err(refuse)?;
+        }
+        let saving = Saving::new(&NodeInfo { applied_index: index, ..info }, now_us);
+        Ok(Transfer { options, index, stage: Stage::Saving(saving), sent_us: now_us })
+    }
+
+    /// Returns the number of exported keys and an upper bound on their total. Both are 0 until the
+    /// snapshot is written.
+    pub fn keys(&self) -> (u64, u64) {
+        match &self.stage {
+            Stage::Saving(_) => (0, 0),
+            Stage::Running(export) => export.keys(),
+        }
+    }
+
+    pub fn next(&mut self, cx: Context) -> Result<Next, Wait> {
+        if let Err(error) = self.start_once_saved(cx) {
+            return Ok(Next::Failed(error));
+        }
+        let (part, awaited) = match &self.stage {
+            Stage::Saving(_) => (None, Some(Awaited::SnapshotFinished)),
+            Stage::Running(export) => (export.next(), None),
+        };
+        let now_us = cx.now_us();
+        let next = match (part, (self.sent_us + KEEPALIVE_US).saturating_sub(now_us)) {
+            (Some(Part::Chunk(bytes)), _) => Next::Chunk(bytes),
+            (Some(Part::End(Ok(summary))), _) => Next::End(summary),
+            (Some(Part::End(Err(reason))), _) => Next::Failed(failure(reason)),
+            (None, 0) => Next::Keepalive,
+            (None, left_us) => {
+                return Err(Wait::Park(awaited, Some(Duration::from_micros(left_us))));
+            }
+        };
+        self.sent_us = now_us;
+        Ok(next)
+    }
+
+    /// Starts the export's thread if the snapshot has been written meanwhile.
+    fn start_once_saved(&mut self, cx: Context) -> Result<(), Reply> {
+        let Stage::Saving(saving) = &mut self.stage else { return Ok(()) };
+        let refuse = |refusal| cx.refuse_read(refusal, None);
+        match saving.check(&cx.backend.info(), cx.now_us()) {
+            SaveStep::Wait => cx.check_master().map_err(refuse),
+            SaveStep::Ask => cx.backend.write_snapshot().map_err(refuse),
+            SaveStep::GiveUp => Err(NOT_WRITTEN),
+            SaveStep::Done => {
+                let snapshots = cx.backend.snapshots().ok_or(NOT_WRITTEN)?;
+                let client = cx.client.connection().cloned();
+                let started = cx.shared.exports.start(snapshots, self.index, self.options, client);
+                self.stage = Stage::Running(started.map_err(failure)?);
+                Ok(())
+            }
+        }
+    }
+}
+
+fn failure(reason: String) -> Reply {
+    Reply::error(format!("ERR {reason}"))
+}
