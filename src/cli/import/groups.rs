@@ -21,7 +21,7 @@ use crate::rdb::load::{self, Command, Item, Loader};
 const GROUP_BYTES_MAX: usize = 30 << 20;
 /// The memory that an argument takes in addition to its bytes.
 const ARGUMENT_BYTES: usize = 96;
-/// The display is updated once in this many items.
+/// The counts in the display are formatted once in this many items.
 const ITEMS_PER_UPDATE: u64 = 64;
 
 /// What to do with something that does not fit.
@@ -150,8 +150,8 @@ impl FileGroups {
         }
         while let Some(item) = self.loader.next().transpose()? {
             self.items += 1;
+            self.display.set(self.read.read());
             if self.items.is_multiple_of(ITEMS_PER_UPDATE) {
-                self.display.set(self.read.read());
                 self.display.set_detail(self.totals.content());
             }
             match item {
