@@ -21,7 +21,7 @@ pub static COMMANDS: &[Spec] = &[
             Connection::Export(Export::InParts),
             &[Admin, NoScript, NoMulti],
             (Group::Arakoon, "0.2.0"),
-            "<START target [DROP] | READ>",
+            "(START target [DROP] | READ)",
             "Starts an export of all data as an RDB file, or returns its next part. `arakoon export` uses it.",
         )
     },
