@@ -108,7 +108,7 @@ mod tests {
             "",
         ] {
             let error = parse(wrong).expect_err(wrong).to_string();
-            assert!(!error.contains("hunter2") && !error.contains('`'), "{wrong}: {error}");
+            assert!(!error.contains("hunter2") && !error.contains("U+"), "{wrong}: {error}");
         }
         let config = parse("password = \"hunter2\"").expect("a valid config");
         assert!(!format!("{config:?}").contains("hunter2"));

@@ -85,7 +85,7 @@ fn debug_sleep_blocks_only_its_own_connection() {
         );
         assert_eq!(sleeping.join().expect("the thread does not panic").trim(), "OK");
     });
-    let log = cluster.redis_cli(master, &["SLOWLOG", "GET", "1"]);
+    let log = cluster.redis_cli(master, &["SLOWLOG", "GET", "-1"]);
     assert!(log.contains("sleep") || log.contains("SLEEP"), "{log}");
     let calls = field(&cluster, master, "cmdstat_debug");
     assert!(calls.starts_with("calls=1,usec=2"), "{calls}");
