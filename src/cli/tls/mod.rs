@@ -135,10 +135,11 @@ fn node_requests(
         bail!("no certificate can carry the name {name:?}; give that node a tls_name");
     }
     let hosts = hosts.into_iter().map(str::to_owned).collect();
-    let request = |role, files, hosts| Request { role, files, subject: name.clone(), hosts };
+    let request = |role, files, subject, hosts| Request { role, files, subject, hosts };
     Ok([
-        request(Role::Node, dir.node(name), hosts),
-        request(Role::Peer, dir.peer(name), vec![tls.name.clone()]),
+        request(Role::Node, dir.node(name), name.clone(), hosts),
+        // A stranger may see this certificate, so it holds only the name that dialers ask for.
+        request(Role::Peer, dir.peer(name), tls.name.clone(), vec![tls.name.clone()]),
     ])
 }
 
@@ -213,7 +214,7 @@ fn advice(args: &InitArgs, config: &Config, dir: &TlsDirectory) -> anyhow::Resul
     let (tls, file) = (&config.tls, args.config.display());
     let is_off = tls.clients == ClientTlsMode::Off && tls.peers == PeerTlsMode::Off;
     let mut lines = String::new();
-    if *dir != tls.dir {
+    if *dir != tls.dir && is_off {
         let path = std::path::absolute(&dir.0)?.display().to_string();
         lines += &format!("    dir = {}\n", toml::Value::String(path));
     }
@@ -231,6 +232,13 @@ fn advice(args: &InitArgs, config: &Config, dir: &TlsDirectory) -> anyhow::Resul
         text += &format!("Add to the end of {file}:\n\n    [tls]\n{lines}\n");
         text += "For a running cluster, begin with \"accept\" instead of \"require\"; \
                  docs/security.md has the steps.\n";
+    }
+    if *dir != tls.dir && !is_off {
+        text += &format!(
+            "The nodes use {}. A running cluster must trust both the old and the new authorities \
+             before it gets the new certificates; docs/security.md has the steps.\n",
+            tls.dir.0.display()
+        );
     }
     let has_own_files = |node: &NodeConfig| {
         let defaults = NodeTlsConfig::in_directory(&tls.dir, &node.name);

@@ -101,6 +101,8 @@ impl Session {
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
+        // This spends the task's budget, so that a large reply lets the thread's other tasks run.
+        ready!(socket.poll_write_ready(context))?;
         ready!(self.poll_flush(socket, context))?;
         Poll::Ready(self.try_write(socket, bytes))
     }

@@ -55,6 +55,16 @@ fn the_printed_lines_turn_tls_on() {
     }
 }
 
+/// A node that restarted with only the new authority could not reach the other nodes.
+#[test]
+fn a_cluster_with_tls_is_not_told_to_switch_to_a_new_directory() {
+    let cluster = Cluster::stopped(1, TLS_REQUIRED);
+    let new = cluster.file().with_file_name("new");
+    let printed = cluster.tls_init(&["--dir", new.to_str().expect("UTF-8")]).stdout;
+    let printed = String::from_utf8_lossy(&printed);
+    assert!(!printed.contains("dir =") && printed.contains("must trust both"), "{printed}");
+}
+
 #[test]
 fn existing_files_change_only_on_request() {
     let cluster = Cluster::stopped(2, TLS_REQUIRED);
