@@ -78,7 +78,10 @@ impl AuthConfig {
             None => return Ok(None),
             Some(PasswordSource::Inline(secret)) => Ok(secret.clone()),
             Some(PasswordSource::File(path)) => read_text(path, 4 * PASSWORD_BYTES_MAX)
-                .and_then(|text| Secret::new(text.trim_ascii()))
+                .and_then(|text| match text.trim().is_empty() {
+                    true => Err("is empty; write the password into it".to_owned()),
+                    false => Secret::new(text.trim_ascii()),
+                })
                 .map_err(|why| format!("password_file {} {why}", path.display())),
             // The name is not quoted, because it is the password if the keys were mixed up.
             Some(PasswordSource::Environment(name)) => match std::env::var(name) {

@@ -48,8 +48,8 @@ pub trait Host {
     }
 
     /// Returns whether the script's user has the rights for `args`, or the error for a call that
-    /// cannot be checked.
-    fn permits(&self, args: &[Bytes]) -> Result<bool, Reply>;
+    /// cannot be checked. [`Stopped`] aborts the script, as it does in [`Host::command`].
+    fn permits(&mut self, args: &[Bytes]) -> Result<Result<bool, Reply>, Stopped>;
 
     /// Returns the seed for `math.random`. It must differ between runs and be the same on all
     /// nodes.

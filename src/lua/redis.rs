@@ -95,10 +95,14 @@ pub fn command(
             interpreter.pay(host.take_instructions())?;
             reply
         }
-        Ok(args) => match host.permits(&args) {
-            Ok(permits) => return Ok(Value::Boolean(permits)),
-            Err(error) => error,
-        },
+        Ok(args) => {
+            let verdict = host.permits(&args).map_err(|Stopped| interpreter.stop(Stop::Host))?;
+            interpreter.pay(host.take_instructions())?;
+            match verdict {
+                Ok(permits) => return Ok(Value::Boolean(permits)),
+                Err(error) => error,
+            }
+        }
     };
     match reply {
         Reply::Error(text) if which != Some(PCALL) => Err(Error::external(ErrorReply(text.into()))),

@@ -8,9 +8,9 @@ mod limits;
 struct Echo;
 
 impl Host for Echo {
-    fn permits(&self, args: &[Bytes]) -> Result<bool, Reply> {
+    fn permits(&mut self, args: &[Bytes]) -> Result<Result<bool, Reply>, Stopped> {
         let invalid = Reply::error("ERR Invalid command passed to redis.acl_check_cmd()");
-        (args[0] != "unknown").then_some(true).ok_or(invalid)
+        Ok((args[0] != "unknown").then_some(true).ok_or(invalid))
     }
 
     fn seed(&self) -> u64 {

@@ -205,6 +205,8 @@ pub trait Environment {
     fn publish(&mut self, status: &Arc<Status>);
     /// Closes the connection of every client that is not in READONLY mode.
     fn close_clients(&mut self);
+    /// Reports that the cluster has no stored users, according to its master.
+    fn report_no_users(&mut self);
     /// Returns whether the store's memtables are full. While they are full, no log entries are sent
     /// to be applied. This method must not block on the store.
     fn is_memory_full(&self) -> bool;

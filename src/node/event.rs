@@ -35,6 +35,11 @@ pub enum NodeEvent {
     /// The users have changed or become complete. The replies, messages and notifications of the
     /// entry that caused this are sent only after the event listener returns.
     Users(AppliedUsers),
+    /// The state at this index, which may have other users, is about to become visible to readers.
+    /// [`NodeEvent::Users`] follows once it is.
+    UsersChanging(u64),
+    /// The master has shown that the cluster has no stored users.
+    NoUsers,
 }
 
 /// A callback that must be called exactly once.

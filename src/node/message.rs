@@ -83,6 +83,13 @@ pub enum NodeMessage {
     /// Tells a node without data that the cluster has users, so that it serves no client until it
     /// has applied them. Users need cluster version 2, so no older node gets this message.
     HasUsers,
+    /// From the master: tells a node without data that the cluster has no users. Only nodes that
+    /// support cluster version 2 get this message.
+    HasNoUsers {
+        /// The receiver's incarnation. It keeps a message from before the loss of the receiver's
+        /// data, which may be outdated, from opening the node.
+        incarnation: paxos::Incarnation,
+    },
 }
 
 /// Identifies a snapshot. Snapshots of the same index have the same hash on all nodes.

@@ -33,6 +33,8 @@ pub fn route(shared: &Arc<Shared>, event: NodeEvent) {
             shared.users.set_applied(applied);
             login::update_all(shared);
         }
+        NodeEvent::UsersChanging(index) => shared.users.begin_change(index),
+        NodeEvent::NoUsers => shared.users.expect_none(),
         NodeEvent::Swapped => shared.blocked.swapped(),
         NodeEvent::Published(published) => shared.pubsub.publish_applied(&published),
         NodeEvent::Changed(changed, tracking_clients) => {

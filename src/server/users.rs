@@ -26,6 +26,9 @@ use crate::planted::{Bug, plants};
 /// The largest users file. Rules take more room as text than when they are stored.
 const FILE_BYTES_MAX: usize = 2 * USERS_BYTES_MAX as usize;
 
+/// The value of `Users::changing_at` while no change is being applied.
+const NO_CHANGE: u64 = u64::MAX;
+
 const NO_FILE: &str = "ERR This Redis instance is not configured to use an ACL file. You may want to specify \
      users via the ACL SETUSER command and then issue a CONFIG REWRITE (assuming you have a \
      Redis configuration file set) in order to store users in the Redis configuration.";
@@ -33,9 +36,10 @@ const NO_FILE: &str = "ERR This Redis instance is not configured to use an ACL f
 /// How far a node can rely on its table of users.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Knowledge {
-    /// The table holds the cluster's users as of this node's last applied entry.
+    /// The table holds the cluster's users as of this node's last applied entry, or as of the
+    /// master's report that the cluster has none.
     Known,
-    /// The node is empty or still catching up, and has no sign that the cluster has stored users.
+    /// The node is empty or still catching up, and has not heard whether the cluster has users.
     /// It describes itself and its cluster, as a node of a cluster without users does.
     Presumed,
     /// The cluster has users, and this node has not applied them yet.
@@ -97,6 +101,9 @@ impl From<Reply> for NotLogged {
 /// The users of a node.
 pub struct Users {
     generation: AtomicU64,
+    /// The index of a change of users that readers may see in the store although it is not in
+    /// [`Users::current`] yet, or [`NO_CHANGE`].
+    changing_at: AtomicU64,
     state: Mutex<State>,
     config: AuthConfig,
     seed: Arc<Seed>,
@@ -107,8 +114,21 @@ struct State {
     applied: AppliedUsers,
     /// Whether the data directory or the master has said that the cluster has users.
     expects_users: bool,
+    /// Whether a master has said that the cluster has no users. `expects_users` overrides it.
+    expects_none: bool,
     /// Whether the config's users have been compared with the seeded ones.
     has_compared: bool,
+}
+
+impl State {
+    fn knowledge(&self) -> Knowledge {
+        match () {
+            () if self.applied.is_complete || plants(Bug::EmptyNodeIsOpen) => Knowledge::Known,
+            () if self.expects_users || self.applied.table.has_users() => Knowledge::Missing,
+            () if self.expects_none => Knowledge::Known,
+            () => Knowledge::Presumed,
+        }
+    }
 }
 
 impl Default for Users {
@@ -127,8 +147,20 @@ impl Users {
             table: seed.joined_with(&applied.table),
             knowledge: Knowledge::Known,
         });
-        let state = State { current, applied, expects_users: false, has_compared: false };
-        Users { generation: AtomicU64::new(0), state: Mutex::new(state), config, seed }
+        let state = State {
+            current,
+            applied,
+            expects_users: false,
+            expects_none: false,
+            has_compared: false,
+        };
+        Users {
+            generation: AtomicU64::new(0),
+            changing_at: AtomicU64::new(NO_CHANGE),
+            state: Mutex::new(state),
+            config,
+            seed,
+        }
     }
 
     /// Returns a number that grows with each change of [`Users::current`]. It takes no lock.
@@ -141,6 +173,19 @@ impl Users {
         self.state.lock().current.clone()
     }
 
+    /// Records that the store is about to show the state at `index`, which may have other users.
+    /// [`Users::set_applied`] must follow.
+    pub fn begin_change(&self, index: u64) {
+        self.changing_at.store(index, Ordering::SeqCst);
+    }
+
+    /// Returns whether the state at `index` may hold a change that is not in [`Users::current`] yet.
+    /// Call it before [`Users::generation`], so that one of the two shows the change.
+    pub fn is_behind(&self, index: u64) -> bool {
+        let changing_at = self.changing_at.load(Ordering::SeqCst);
+        changing_at != NO_CHANGE && index >= changing_at
+    }
+
     /// Records the users that the node has applied.
     pub fn set_applied(&self, applied: AppliedUsers) {
         let mut state = self.state.lock();
@@ -150,6 +195,7 @@ impl Users {
             applied.is_complete && is_seeded && !std::mem::replace(&mut state.has_compared, true);
         state.applied = applied;
         self.publish(&mut state);
+        self.changing_at.store(NO_CHANGE, Ordering::SeqCst);
         drop(state);
         if compares {
             self.warn_if_config_is_ignored(&table);
@@ -160,20 +206,27 @@ impl Users {
     pub fn expect_users(&self) -> bool {
         let mut state = self.state.lock();
         state.expects_users = true;
-        let changes = state.current.knowledge == Knowledge::Presumed;
+        self.update_knowledge(&mut state)
+    }
+
+    /// Records that the cluster has no stored users, according to its master.
+    pub fn expect_none(&self) {
+        let mut state = self.state.lock();
+        state.expects_none = true;
+        self.update_knowledge(&mut state);
+    }
+
+    fn update_knowledge(&self, state: &mut State) -> bool {
+        let changes = state.current.knowledge != state.knowledge();
         if changes {
-            self.publish(&mut state);
+            self.publish(state);
         }
         changes
     }
 
     fn publish(&self, state: &mut State) {
         let State { applied, current, .. } = &*state;
-        let knowledge = match () {
-            () if applied.is_complete || plants(Bug::EmptyNodeIsOpen) => Knowledge::Known,
-            () if state.expects_users || applied.table.has_users() => Knowledge::Missing,
-            () => Knowledge::Presumed,
-        };
+        let knowledge = state.knowledge();
         let (generation, table) = (current.generation + 1, self.seed.joined_with(&applied.table));
         state.current = Arc::new(CurrentUsers { generation, table, knowledge });
         self.generation.store(generation, Ordering::Release);
@@ -214,7 +267,7 @@ impl Users {
             self.config.users_file.as_ref().ok_or(Reply::error(NO_FILE))?;
             backend.lease(u64::MAX).map_err(NotLogged::Refused)?;
             let failed = |why| Reply::error(format!("ERR {why}. No user was changed"));
-            Ok(load_form(read_seed(&self.config).map_err(failed)?.users()))
+            Ok(load_form(read_for_load(&self.config).map_err(failed)?.users()))
         };
         change.logged_form(call, load).map(Some)
     }
@@ -238,10 +291,25 @@ pub fn logged_name<'a>(user: &'a User, node: &dyn NodePolicy) -> Option<&'a Byte
 
 /// Reads the password and the users file that `config` names. No error shows a password.
 pub fn read_seed(config: &AuthConfig) -> Result<Seed, String> {
-    let password = config.read_password()?.map(|it| PasswordHash::of(it.expose().as_bytes()));
-    let Some(path) = &config.users_file else { return Seed::new(Vec::new(), password) };
+    read_users(config, |_| true)
+}
+
+/// Reads the users that ACL LOAD stores. The password counts only if the file lists `default`,
+/// because it would otherwise bring back a `default` with all rights that has been changed since.
+fn read_for_load(config: &AuthConfig) -> Result<Seed, String> {
+    read_users(config, |users| users.iter().any(|user| user.name() == DEFAULT_USER))
+}
+
+/// Reads the users file, and the password if `takes_password` returns true for the file's users.
+fn read_users(config: &AuthConfig, takes_password: fn(&[User]) -> bool) -> Result<Seed, String> {
+    let password_for = |users: &[User]| -> Result<_, String> {
+        let password = if takes_password(users) { config.read_password()? } else { None };
+        Ok(password.map(|it| PasswordHash::of(it.expose().as_bytes())))
+    };
+    let Some(path) = &config.users_file else { return Seed::new(Vec::new(), password_for(&[])?) };
     let file = format!("users_file {}", path.display());
     let bytes = read_bounded(path, FILE_BYTES_MAX).map_err(|why| format!("{file} {why}"))?;
     let users = parse_file(&bytes).map_err(|error| format!("{file}, {error}"))?;
+    let password = password_for(&users)?;
     Seed::new(users, password).map_err(|why| format!("{file}: {why}"))
 }

@@ -398,6 +398,7 @@ pub enum Effect {
     MarkLog(u16),
     Publish(Arc<Status>),
     CloseClients,
+    NoUsers,
 }
 
 /// An `Environment` that records, in order, the actions requested in one iteration of the node's
@@ -449,6 +450,9 @@ impl Environment for EffectRecorder {
     }
     fn publish(&mut self, status: &Arc<Status>) {
         self.effects.push(Effect::Publish(status.clone()));
+    }
+    fn report_no_users(&mut self) {
+        self.effects.push(Effect::NoUsers);
     }
     fn close_clients(&mut self) {
         self.effects.push(Effect::CloseClients);

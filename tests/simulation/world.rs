@@ -702,6 +702,11 @@ impl World {
                 }
             }
             Effect::CloseClients => self.close_clients(node),
+            Effect::NoUsers => {
+                if let Some(process) = self.process(node) {
+                    process.sessions.shared().users.expect_none();
+                }
+            }
         }
     }
 

@@ -45,7 +45,8 @@ pub struct Denial {
     /// What the user lacks.
     pub reason: DenialReason,
     /// The full name of the command, the key or the channel, as ACL LOG shows it. For a range of
-    /// keys it is their common prefix followed by `*`.
+    /// keys it is their common prefix followed by `*`. It is a copy, cut off at
+    /// [`super::limits::DENIED_BYTES_MAX`].
     pub object: Bytes,
     /// The name of the user.
     pub user: Bytes,
@@ -53,6 +54,11 @@ pub struct Denial {
 }
 
 impl Denial {
+    /// Returns whether the call was denied because matching the patterns took too many steps.
+    pub fn is_over_budget(&self) -> bool {
+        self.detail == Some(Detail::TooManySteps)
+    }
+
     /// Returns the error for a client's request, also for one that MULTI would have queued.
     pub fn reply(&self) -> Reply {
         self.error("NOPERM")
@@ -65,6 +71,9 @@ impl Denial {
 
     /// Returns the error for a queued command that is no longer allowed when EXEC runs.
     pub fn exec_reply(&self) -> Reply {
+        if self.is_over_budget() {
+            return self.reply();
+        }
         let reason = match self.reason {
             DenialReason::Command => "execute the command or subcommand",
             DenialReason::Key => "touch the specified keys",

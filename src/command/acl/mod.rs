@@ -22,6 +22,6 @@ mod user;
 pub use self::denial::{Denial, DenialReason};
 pub use self::file::{FileError, parse_file};
 pub use self::password::{PasswordHash, hash_passwords};
-pub use self::patterns::Permission;
+pub use self::patterns::{Budget, Permission};
 pub use self::rules::check_name;
-pub use self::user::{DEFAULT_USER, User};
+pub use self::user::{DEFAULT_USER, Metered, User};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use super::limits::MATCH_STEPS_MAX;
+use super::limits::{MATCH_STEPS_MAX, MATCH_STEPS_PER_WORK_STEP};
 use crate::command::glob;
 use crate::command::spec::KeyFlag;
 
@@ -38,11 +38,18 @@ impl Permission {
 }
 
 /// The steps that a check may still spend on matching. At zero, no further pattern matches.
-pub(super) struct Budget(u64);
+pub struct Budget(u64);
+
+impl Default for Budget {
+    fn default() -> Budget {
+        Budget(MATCH_STEPS_MAX)
+    }
+}
 
 impl Budget {
-    pub(super) fn new() -> Budget {
-        Budget(MATCH_STEPS_MAX)
+    /// Returns what has been spent, in the steps of work that limit commands and scripts.
+    pub(super) fn work_steps(&self) -> u64 {
+        (MATCH_STEPS_MAX - self.0) / MATCH_STEPS_PER_WORK_STEP
     }
 
     pub(super) fn is_spent(&self) -> bool {

@@ -1,10 +1,12 @@
 //! A user: its flags, passwords and selectors, how rules change it, and what it may do.
 
+use std::cell::Cell;
+
 use bytes::Bytes;
 use resp::Reply;
 
 use super::denial::{Denial, DenialReason, Detail};
-use super::limits::{PASSWORDS_MAX, RULES_MAX, SELECTORS_MAX, USER_BYTES_MAX};
+use super::limits::{DENIED_BYTES_MAX, PASSWORDS_MAX, RULES_MAX, SELECTORS_MAX, USER_BYTES_MAX};
 use super::password::PasswordHash;
 use super::patterns::{Budget, Permission};
 use super::rules::{Cause, RuleError, check_name, join_selectors};
@@ -29,6 +31,25 @@ pub struct User {
     /// The rules outside of parentheses.
     pub(super) root: Selector,
     pub(super) selectors: Vec<Selector>,
+}
+
+/// A user whose checks are charged to a script or to a command of a log entry.
+#[derive(Clone, Copy)]
+pub struct Metered<'a> {
+    /// The user.
+    pub user: &'a User,
+    /// Each check adds its steps of work here. They are the same on all nodes.
+    pub steps: &'a Cell<u64>,
+}
+
+impl Metered<'_> {
+    /// Works like [`User::check`], and counts the work.
+    pub fn check(self, call: &Resolved) -> Result<(), Denial> {
+        let mut budget = Budget::default();
+        let checked = self.user.check_within(call, &mut budget);
+        self.steps.set(self.steps.get() + budget.work_steps());
+        checked
+    }
 }
 
 impl User {
@@ -177,31 +198,36 @@ impl User {
     /// Checks the command, keys and channels of a call, whose arity must be valid. It allocates
     /// nothing for a call that is allowed, unless the command has `parsed_keys`.
     pub fn check(&self, call: &Resolved) -> Result<(), Denial> {
+        self.check_within(call, &mut Budget::default())
+    }
+
+    /// Works like [`User::check`], with a budget that several checks can share.
+    pub fn check_within(&self, call: &Resolved, budget: &mut Budget) -> Result<(), Denial> {
         let (index, args) = (call.stats_index(), call.args());
         // The spec in the table has all key specs, whereas an alternative spec may lack some.
         let spec = table::at(index).unwrap_or(call.spec());
-        let mut budget = Budget::new();
-        let Err(mut furthest) = self.root.check(index, spec, args, &mut budget) else {
+        let Err(mut furthest) = self.root.check(index, spec, args, budget) else {
             return Ok(());
         };
         for selector in &self.selectors {
             if budget.is_spent() {
                 break;
             }
-            let Err(refusal) = selector.check(index, spec, args, &mut budget) else {
+            let Err(refusal) = selector.check(index, spec, args, budget) else {
                 return Ok(());
             };
             if (refusal.reason, refusal.position) > (furthest.reason, furthest.position) {
                 furthest = refusal;
             }
         }
-        Err(self.denial(furthest, &budget))
+        Err(self.denial(furthest, budget))
     }
 
     #[cold]
     fn denial(&self, refusal: Refusal, budget: &Budget) -> Denial {
         let Refusal { reason, object, detail, .. } = refusal;
         let star: &[u8] = if detail.is_some() { b"*" } else { b"" };
+        let object = &object[..object.len().min(DENIED_BYTES_MAX - star.len())];
         let ran_out = budget.is_spent() && reason != DenialReason::Command;
         Denial {
             reason,
@@ -226,19 +252,19 @@ impl User {
 
     /// Returns whether some selector allows a channel, or a pattern as PSUBSCRIBE takes it.
     pub fn may_use_channel(&self, channel: &[u8], is_pattern: bool) -> bool {
-        let mut budget = Budget::new();
+        let mut budget = Budget::default();
         self.all_selectors().any(|it| it.allows_channel(channel, is_pattern, &mut budget))
     }
 
     /// Returns whether some selector grants read permission on a key.
     pub fn may_read_key(&self, key: &[u8]) -> bool {
-        let mut budget = Budget::new();
+        let mut budget = Budget::default();
         self.all_selectors().any(|it| it.keys.allow(key, Permission::READ, &mut budget))
     }
 
     /// Returns whether some selector grants read permission on all keys.
     pub fn may_read_all_keys(&self) -> bool {
-        let mut budget = Budget::new();
+        let mut budget = Budget::default();
         self.all_selectors().any(|it| it.keys.allow_prefix(b"", Permission::READ, &mut budget))
     }
 

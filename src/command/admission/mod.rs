@@ -30,7 +30,7 @@ use resp::Reply;
 pub use self::client::{ClientMode, NodePolicy};
 pub(super) use self::script::NOT_ALLOWED;
 pub use self::script::ScriptMode;
-use super::acl::{Denial, User};
+use super::acl::{Denial, Metered, User};
 use super::connection::Connection;
 use super::outcome::{Apply, Check, DryRun, Read};
 use super::spec::{Flag, Kind, Spec};
@@ -49,7 +49,7 @@ pub enum Origin<'a> {
     /// The request comes from a log entry that is being applied, and needs no rights.
     Log,
     /// The request comes from a log entry that is being applied, on behalf of this user.
-    LogOf(&'a User),
+    LogOf(Metered<'a>),
 }
 
 /// Resolves a request to its command and checks its arity, the cluster version that it needs, and
@@ -76,17 +76,21 @@ pub fn admit<'a>(args: &'a [Bytes], origin: Origin) -> Result<Admitted<'a>, Reje
             if user.is_none() && !call.spec.has(Flag::NoAuth) {
                 return Err(call.rejected(Reason::NotLoggedIn, NOT_LOGGED_IN));
             }
-            call.check_rights(user, Denial::reply)?;
+            if let Some(user) = user.filter(|user| !user.is_unrestricted()) {
+                user.check(&call).map_err(|it| call.denied(it, Denial::reply))?;
+            }
             client::check(call.spec, args, mode, node, user).map_err(rejected)?;
         }
         Origin::Script(mode) => {
             script::check(call.spec, args, mode).map_err(rejected)?;
-            call.check_rights(mode.user, Denial::script_reply)?;
+            if let Some(user) = mode.user {
+                user.check(&call).map_err(|it| call.denied(it, Denial::script_reply))?;
+            }
         }
         Origin::Log => check_arity()?,
         Origin::LogOf(user) => {
             check_arity()?;
-            call.check_rights(Some(user), Denial::reply)?;
+            user.check(&call).map_err(|it| call.denied(it, Denial::reply))?;
         }
     }
     Ok(Admitted(call))
@@ -174,17 +178,10 @@ impl<'a> Resolved<'a> {
         Rejection { call: Some(self), reason, reply, denial: None }
     }
 
-    /// Checks the rights of `user`, if there is one. `reply` words the error.
-    fn check_rights(
-        self,
-        user: Option<&User>,
-        reply: fn(&Denial) -> Reply,
-    ) -> Result<(), Rejection<'a>> {
-        let Some(user) = user.filter(|user| !user.is_unrestricted()) else { return Ok(()) };
-        user.check(&self).map_err(|denial| {
-            let rejection = self.rejected(Reason::Denied, reply(&denial));
-            Rejection { denial: Some(Box::new(denial)), ..rejection }
-        })
+    /// Returns the rejection for a denial. `reply` words the error.
+    fn denied(self, denial: Denial, reply: fn(&Denial) -> Reply) -> Rejection<'a> {
+        let rejection = self.rejected(Reason::Denied, reply(&denial));
+        Rejection { denial: Some(Box::new(denial)), ..rejection }
     }
 
     /// Returns the spec of the command, or of its subcommand if the call names a subcommand.
@@ -329,7 +326,8 @@ mod tests {
         let user = User::open_default();
         let user = Some(&user);
         let client = Origin::Client(ClientMode::default(), &Node(CLUSTER_VERSION), user);
-        let script = Origin::Script(ScriptMode { is_at_least: &|_| true, is_from_log: true, user });
+        let script =
+            Origin::Script(ScriptMode { is_at_least: &|_| true, is_from_log: true, user: None });
         for origin in [client, script, Origin::Log] {
             assert_eq!(reason("GET k", origin), None);
             assert_eq!(reason("nosuch k", origin), Some(Reason::Unknown));

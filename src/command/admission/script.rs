@@ -7,7 +7,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::Reason;
-use crate::command::acl::User;
+use crate::command::acl::Metered;
 use crate::command::parse::{SYNTAX, shown};
 use crate::command::spec::{Behaviour, Flag, Kind, Spec};
 use crate::command::stream::reading::blocks_in_v1;
@@ -30,7 +30,7 @@ pub struct ScriptMode<'a> {
     /// must not use commands or options that some nodes may lack.
     pub is_from_log: bool,
     /// The user that called the script, or `None` if it may do everything.
-    pub user: Option<&'a User>,
+    pub user: Option<Metered<'a>>,
 }
 
 pub(super) fn check(spec: &Spec, args: &[Bytes], mode: ScriptMode) -> Result<(), (Reason, Reply)> {

@@ -6,6 +6,7 @@
 //! Reads inside a transaction can hit a limit, so every node runs them, even if no client waits for
 //! their replies.
 
+use std::cell::Cell;
 use std::rc::Rc;
 
 use resp::Reply;
@@ -14,6 +15,7 @@ use super::{
     ApplyError, Applying, FAILED_AFTER_CHANGE, NOT_COUNTED, PendingCount, admit_from_log, spec_of,
     unknown,
 };
+use crate::command::acl::Metered;
 use crate::command::admission::{Action, Rejection};
 use crate::command::batch::{Call, Watch};
 use crate::command::limits::{is_limit_error, over_budget, rolled_back};
@@ -91,7 +93,16 @@ impl Applying<'_> {
 
     /// Runs one command. `context` is what ACL LOG shows if the command is denied.
     fn run(&mut self, call: &Call, context: DeniedIn) -> Result<Verdict, ApplyError> {
-        let admitted = match admit_from_log(call, self.rights.restricted_user())? {
+        let steps = Cell::new(0);
+        let user = self.rights.restricted_user().map(|user| Metered { user, steps: &steps });
+        let admitted = admit_from_log(call, user)?;
+        if steps.get() > 0 {
+            self.keyspace.budget().spend(steps.get());
+            if let Err(error) = self.keyspace.budget().check() {
+                return self.enforce_limits(Err(error), false);
+            }
+        }
+        let admitted = match admitted {
             Ok(admitted) => admitted,
             Err(Rejection { reply, denial: Some(denial), .. }) => {
                 self.rights.note(context, *denial);

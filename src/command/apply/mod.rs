@@ -20,7 +20,7 @@ use resp::Reply;
 
 use self::rights::Rights;
 use self::version_1::SharedBudget;
-use super::acl::User;
+use super::acl::Metered;
 use super::admission::{Admitted, Origin, Reason, Rejection, Resolved, admit};
 use super::batch::{Batch, BatchError, Call, Item, LEVEL_BOUNDED, Watch};
 use super::limits::{ENTRY_BYTES_MAX, ENTRY_STEPS_MAX};
@@ -397,7 +397,7 @@ fn spec_of(call: &Call) -> Option<&'static Spec> {
 /// diverge.
 fn admit_from_log<'a>(
     call: &'a Call,
-    user: Option<&User>,
+    user: Option<Metered>,
 ) -> Result<Result<Admitted<'a>, Rejection<'a>>, ApplyError> {
     match admit(&call.args, user.map_or(Origin::Log, Origin::LogOf)) {
         Err(rejection) if rejection.reason == Reason::Unknown => Err(unknown(call)),

@@ -73,6 +73,11 @@ fn permits(
     Ok(caller.user().check(&call).is_ok())
 }
 
+/// Takes the steps of work that checking the rights of a script's caller has cost.
+fn take_check_steps(caller: Option<&dyn Any>) -> u64 {
+    caller.map_or(0, |caller| Caller::from_any(caller).take_steps())
+}
+
 const READ_ONLY: &str = "ERR Write commands are not allowed from read-only scripts.";
 
 /// Runs a command that does not use the keyspace, such as PING or TIME, for a script. Only commands
@@ -196,6 +201,20 @@ impl<'k, 'a> FromLog<'k, 'a> {
         self.failure.take()
     }
 
+    /// Charges the last check of rights to the script's instructions and to the item's budget.
+    fn charge_check(&mut self) -> Result<(), Stopped> {
+        let steps = take_check_steps(self.keyspace.caller());
+        if steps == 0 {
+            return Ok(());
+        }
+        self.uncounted_instructions += steps * STEP_COST;
+        self.keyspace.budget().spend(steps);
+        self.keyspace.budget().check().map_err(|error| {
+            self.failure = Some(error.into());
+            Stopped
+        })
+    }
+
     /// Runs a command for the script. From cluster version 2 on, a limit error stops the script, so
     /// that all the script's changes are rolled back.
     fn run_within_limits(&mut self, call: Admitted) -> Result<Reply, Failure> {
@@ -249,8 +268,10 @@ impl<'k, 'a> FromLog<'k, 'a> {
 }
 
 impl Host for FromLog<'_, '_> {
-    fn permits(&self, args: &[Bytes]) -> Result<bool, Reply> {
-        permits(args, &|it| self.keyspace.is_at_least(it), true, self.keyspace.caller())
+    fn permits(&mut self, args: &[Bytes]) -> Result<Result<bool, Reply>, Stopped> {
+        let verdict =
+            permits(args, &|it| self.keyspace.is_at_least(it), true, self.keyspace.caller());
+        self.charge_check().map(|()| verdict)
     }
 
     fn seed(&self) -> u64 {
@@ -263,7 +284,9 @@ impl Host for FromLog<'_, '_> {
 
     fn command(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped> {
         let is_at_least = |version| self.keyspace.is_at_least(version);
-        let call = match admit_call(&args, &is_at_least, true, self.keyspace.caller()) {
+        let admitted = admit_call(&args, &is_at_least, true, self.keyspace.caller());
+        self.charge_check()?;
+        let call = match admitted {
             Ok(call) => call,
             Err(reply) => return Ok(reply),
         };
@@ -316,6 +339,9 @@ pub(super) struct OnView<'v, 'a> {
     database: Option<u8>,
     /// The number of commands that the script has called.
     commands: u64,
+    /// The cost of checking rights that has not been charged to the interpreter yet, in Lua
+    /// instructions.
+    uncounted_instructions: u64,
     stop_reason: Option<StopReason>,
 }
 
@@ -327,6 +353,7 @@ impl<'v, 'a> OnView<'v, 'a> {
             write_budget: WriteBudget { bytes: written_bytes },
             database: None,
             commands: 0,
+            uncounted_instructions: 0,
             stop_reason: None,
         }
     }
@@ -362,7 +389,9 @@ impl<'v, 'a> OnView<'v, 'a> {
 
     fn run(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped> {
         let is_at_least = |version| self.view.is_at_least(version);
-        let call = match admit_call(&args, &is_at_least, false, self.view.caller()) {
+        let admitted = admit_call(&args, &is_at_least, false, self.view.caller());
+        self.charge_check()?;
+        let call = match admitted {
             Ok(call) => call,
             Err(reply) => return Ok(reply),
         };
@@ -407,6 +436,16 @@ impl<'v, 'a> OnView<'v, 'a> {
         }
     }
 
+    /// Charges the last check of rights to the script's instructions and to the view's quota.
+    fn charge_check(&mut self) -> Result<(), Stopped> {
+        let steps = take_check_steps(self.view.caller());
+        if steps == 0 {
+            return Ok(());
+        }
+        self.uncounted_instructions += steps * STEP_COST;
+        self.view.spend(steps).map_err(|error| self.stop(StopReason::Failed(error.into())))
+    }
+
     fn stop(&mut self, stop_reason: StopReason) -> Stopped {
         self.stop_reason = Some(stop_reason);
         Stopped
@@ -414,8 +453,13 @@ impl<'v, 'a> OnView<'v, 'a> {
 }
 
 impl Host for OnView<'_, '_> {
-    fn permits(&self, args: &[Bytes]) -> Result<bool, Reply> {
-        permits(args, &|it| self.view.is_at_least(it), false, self.view.caller())
+    fn permits(&mut self, args: &[Bytes]) -> Result<Result<bool, Reply>, Stopped> {
+        let verdict = permits(args, &|it| self.view.is_at_least(it), false, self.view.caller());
+        self.charge_check().map(|()| verdict)
+    }
+
+    fn take_instructions(&mut self) -> usize {
+        std::mem::take(&mut self.uncounted_instructions) as usize
     }
 
     fn kill_flag(&self) -> Option<Arc<AtomicBool>> {

@@ -1,10 +1,10 @@
 //! The user of a running script, and the denials that ACL LOG shows.
 
 use std::any::Any;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
-use crate::command::acl::{Denial, User};
+use crate::command::acl::{Denial, Metered, User};
 
 /// The most denials that are recorded for one script. A script can catch any number of them.
 const DENIALS_MAX: usize = 128;
@@ -47,13 +47,16 @@ pub struct Denied {
 /// everything.
 pub struct Caller {
     user: Arc<User>,
+    /// The work of the checks that has not been charged to the script yet.
+    steps: Cell<u64>,
     denials: RefCell<Vec<Denial>>,
 }
 
 impl Caller {
     /// Returns a caller, or `None` if the user may do everything and so needs no checks.
     pub fn of(user: &Arc<User>) -> Option<Caller> {
-        let caller = || Caller { user: user.clone(), denials: RefCell::default() };
+        let caller =
+            || Caller { user: user.clone(), steps: Cell::new(0), denials: RefCell::default() };
         (!user.is_unrestricted()).then(caller)
     }
 
@@ -67,8 +70,13 @@ impl Caller {
         caller.downcast_ref().expect("only a `Caller` is set as the caller")
     }
 
-    pub(in crate::command) fn user(&self) -> &User {
-        &self.user
+    pub(in crate::command) fn user(&self) -> Metered<'_> {
+        Metered { user: &self.user, steps: &self.steps }
+    }
+
+    /// Takes the steps of work that the checks have cost since the last call.
+    pub(in crate::command) fn take_steps(&self) -> u64 {
+        self.steps.take()
     }
 
     pub(in crate::command) fn note(&self, denial: Denial) {

@@ -194,6 +194,10 @@ impl Applier {
             return Ok(None);
         }
         let Some(snapshot) = snapshots.adopt(name)? else { return Ok(None) };
+        let takes_users = !plants(Bug::UsersCachedPastSnapshot);
+        if takes_users {
+            self.emit(NodeEvent::UsersChanging(snapshot.name.index.0));
+        }
         snapshots.load(snapshot.name, &self.store)?;
         let meta = Meta::read(&self.store.read())?;
         self.applied = Applied {
@@ -206,7 +210,7 @@ impl Applier {
             ..self.applied
         };
         let users = Arc::new(UserTable::read(&self.store.read())?);
-        self.note_users(Some(users).filter(|_| !plants(Bug::UsersCachedPastSnapshot)))?;
+        self.note_users(Some(users).filter(|_| takes_users))?;
         self.counts.is_unconfirmed.store(self.applied.skipped.is_some(), Ordering::SeqCst);
         self.read_events()?;
         snapshots.note_saved(self.applied.changes);
@@ -321,6 +325,9 @@ impl Applier {
         if effects.changes_skips && !plants(Bug::SkipNotConfirmed) {
             self.applied.skipped = Skipped::read(&rows)?;
             self.counts.is_unconfirmed.store(true, Ordering::SeqCst);
+        }
+        if effects.users.is_some() {
+            self.emit(NodeEvent::UsersChanging(entry.index.0));
         }
         rows.commit(entry.index.0);
         if effects.changes_skips {

@@ -34,7 +34,7 @@ use self::proposals::Proposals;
 use self::skips::SkipState;
 use crate::command::delete_only;
 use crate::command::users::Seed;
-use crate::keyspace::Seeded;
+use crate::keyspace::{Seeded, V2};
 use crate::node::clock::{SLEW_OFFSET_MS_MAX, StampClock, WallClockReports};
 use crate::node::environment::{Applied, Environment, Input, ReadPurpose};
 use crate::node::message::{NodeMessage, SnapshotId};
@@ -102,6 +102,8 @@ struct Leadership {
     clock_before: StampClock,
     /// Whether this leader has proposed the users of its config.
     has_seeded: bool,
+    /// The last entry with which this leader has proposed to raise the cluster version.
+    raise: Index,
 }
 
 /// The state machine of one node.
@@ -133,6 +135,8 @@ pub struct Driver {
     /// from opening the log.
     log_marked: u16,
     user_seed: Arc<Seed>,
+    /// Whether the server has been told that the cluster has no users.
+    has_reported_no_users: bool,
     /// The parts that `user_seed` fills, which are compared in every step.
     seed_parts: Seeded,
 
@@ -223,6 +227,7 @@ impl Driver {
             cluster_proposed_until_us: 0,
             version_gate: VersionGate::new(start.versions),
             log_marked: 0,
+            has_reported_no_users: false,
             seed_parts: start.user_seed.parts(),
             user_seed: start.user_seed,
             snapshots: SnapshotSchedule::new(
@@ -453,9 +458,7 @@ impl Driver {
                 Message::Discover | Message::DiscoverReply { .. } | Message::Bootstrap { .. },
             ) if self.catch_up.installing() && self.replica.state().members.is_empty() => {}
             NodeMessage::Paxos(message) => {
-                if matches!(message, Message::Discover) {
-                    self.announce_users(from, environment);
-                }
+                self.answer_about_users(from, incarnation, &message, environment);
                 // The leader is handing over or resigning, so a successor is expected soon.
                 let released = matches!(message, Message::Release { .. });
                 if released && self.replica.leader() == Some(from) {
@@ -464,6 +467,10 @@ impl Driver {
                 self.replica.receive(self.now_us, from, incarnation, message);
             }
             NodeMessage::Stamp { ballot, stamp_ms, updates_lack } => {
+                // Only a master sends this message, and an older release cannot have users.
+                if environment.peer_version(from).is_some_and(|version| version < V2) {
+                    self.note_no_users(environment);
+                }
                 let follows = self.replica.leader() == Some(from);
                 if follows && ballot == self.replica.state().promised {
                     self.updates_lack = updates_lack.unwrap_or_default();
@@ -486,6 +493,11 @@ impl Driver {
             }
             NodeMessage::SkipsRejected { snapshot } => {
                 self.on_skips_rejected(from, snapshot, environment);
+            }
+            NodeMessage::HasNoUsers { incarnation } => {
+                if incarnation == self.settings.incarnation {
+                    self.note_no_users(environment);
+                }
             }
             // The server layer handles these messages, so the driver ignores them.
             NodeMessage::Publish { .. } | NodeMessage::Received { .. } | NodeMessage::HasUsers => {}
@@ -539,6 +551,7 @@ impl Driver {
                     electors_time_ms: time_ms,
                     clock_before: self.clock,
                     has_seeded: false,
+                    raise: Index::default(),
                 });
                 self.catch_up.cancel();
                 self.wall_clocks = WallClockReports::default();

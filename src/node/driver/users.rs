@@ -1,5 +1,5 @@
-//! The consensus loop's part in users: it seeds them from the config, and tells empty nodes that
-//! the cluster has some.
+//! The consensus loop's part in users: it seeds them from the config, and tells empty nodes
+//! whether the cluster has any.
 
 use bytes::BytesMut;
 
@@ -8,21 +8,23 @@ use crate::command::batch;
 use crate::keyspace::V2;
 use crate::node::environment::Environment;
 use crate::node::message::NodeMessage;
-use crate::paxos::{NodeId, Value};
+use crate::paxos::{Incarnation, Message, NodeId, Value};
 
 impl Driver {
     /// Proposes the config's users unless they are seeded, after the upgrade that they need. The
     /// caller has checked that this node is the master.
     ///
     /// Returns whether client writes may be proposed. They wait while that upgrade is in flight,
-    /// because sessions name these users in the log as soon as it is applied.
+    /// because sessions name these users in the log as soon as it is applied. A script that
+    /// came between the upgrade and the seed would run with the rights of an open `default`.
     pub(super) fn propose_seed(&mut self, environment: &mut dyn Environment) -> bool {
         let has_proposed = self.lead.is_some_and(|lead| lead.has_seeded);
         if has_proposed || self.applied.seeded.covers(self.seed_parts) {
             return true;
         }
         if !self.require_version(V2, environment) {
-            return self.now_us >= self.cluster_proposed_until_us;
+            let is_raising = self.lead.is_some_and(|lead| self.applied.index < lead.raise);
+            return !is_raising && self.now_us >= self.cluster_proposed_until_us;
         }
         tracing::info!(users = self.user_seed.users().len(), "seeding the users from [auth]");
         let mut items = BytesMut::new();
@@ -34,8 +36,42 @@ impl Driver {
         true
     }
 
+    /// Tells `node` whether the cluster has users, if its `message` shows that it may not know. Only
+    /// a master with a lease says that there are none, since any other node may be behind.
+    pub(super) fn answer_about_users(
+        &self,
+        node: NodeId,
+        incarnation: Incarnation,
+        message: &Message,
+        environment: &mut dyn Environment,
+    ) {
+        let is_learner = || self.replica.followers().iter().any(|it| it.node == node && !it.votes);
+        let may_not_know = match message {
+            Message::Discover => {
+                self.announce_users(node, environment);
+                true
+            }
+            Message::HeartbeatReply { .. } => is_learner(),
+            _ => false,
+        };
+        if may_not_know
+            && !self.applied.has_users
+            && self.serves()
+            && environment.peer_version(node).is_some_and(|version| version >= V2)
+        {
+            environment.send(node, NodeMessage::HasNoUsers { incarnation });
+        }
+    }
+
+    /// Tells the server, once, that the cluster has no users.
+    pub(super) fn note_no_users(&mut self, environment: &mut dyn Environment) {
+        if !std::mem::replace(&mut self.has_reported_no_users, true) {
+            environment.report_no_users();
+        }
+    }
+
     /// Tells `node`, which has lost its data or never had any, if the cluster has users.
-    pub(super) fn announce_users(&self, node: NodeId, environment: &mut dyn Environment) {
+    fn announce_users(&self, node: NodeId, environment: &mut dyn Environment) {
         if self.applied.has_users {
             environment.send(node, NodeMessage::HasUsers);
         }

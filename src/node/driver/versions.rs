@@ -76,7 +76,9 @@ impl Driver {
         let record = ClusterRecord { version, identity, members: self.membership.names() };
         batch::encode_cluster(&mut items, &record);
         let payload = batch::seal(self.stamp_ms(), self.random.u64(..), 1, &[items]);
-        self.replica.propose(Value::Batch(payload)).expect("the caller has checked leadership");
+        let position =
+            self.replica.propose(Value::Batch(payload)).expect("the caller has checked leadership");
+        self.lead.iter_mut().for_each(|lead| lead.raise = position.index);
         self.cluster_proposed_until_us = self.now_us + 2 * self.settings.lease_us;
         self.flush(environment);
     }

@@ -35,6 +35,7 @@ impl Outbox for Arc<PeerOutbox> {
                 NodeMessage::SnapshotChunk(_) => Channel::Bulk,
                 NodeMessage::Paxos(Message::Heartbeat { .. } | Message::HeartbeatReply { .. })
                 | NodeMessage::HasUsers
+                | NodeMessage::HasNoUsers { .. }
                 | NodeMessage::Stamp { .. } => Channel::Heartbeat,
                 _ => Channel::Protocol,
             };

@@ -104,6 +104,10 @@ impl Environment for ThreadEnvironment {
         }
     }
 
+    fn report_no_users(&mut self) {
+        (self.on_node_event)(NodeEvent::NoUsers);
+    }
+
     fn close_clients(&mut self) {
         (self.close_clients)();
     }

@@ -69,8 +69,12 @@ impl Rights {
         self.renew(shared, client, Some(backend));
     }
 
-    /// Returns whether the user's rules have changed since the current request was checked.
-    pub fn have_changed(&self, shared: &Shared) -> bool {
+    /// Returns whether the user's rules have changed since the current request was checked, or may
+    /// have changed in the state at `view_index` that the request has read.
+    pub fn have_changed(&self, shared: &Shared, view_index: u64) -> bool {
+        if shared.users.is_behind(view_index) {
+            return true;
+        }
         let copy = self.copy.borrow();
         let differs =
             |user: &Arc<User>| shared.users.current().table.get(user.name()) != Some(user);

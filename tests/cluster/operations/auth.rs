@@ -73,9 +73,14 @@ fn the_config_seeds_the_users_once_and_acl_load_replaces_them() {
         let reply = ask(&cluster, master, &admin, "ACL LOAD");
         assert!(reply.contains(error) && !reply.contains("-secret"), "{reply}");
     }
-    write_file(&cluster, "users.acl", "user cat on >cat-secret +ping");
+    // The config's password counts only if the file lists `default`.
+    let (cat, second) = ("user cat on >cat-secret +ping", login("default", "second-secret"));
+    write_file(&cluster, "users.acl", cat);
     expect(&cluster, master, &admin, "ACL LOAD", "+OK");
-    let admin = login("default", "second-secret");
+    expect(&cluster, master, &second, "PING", "WRONGPASS");
+    write_file(&cluster, "users.acl", &format!("{cat}\nuser default on ~* &* +@all"));
+    expect(&cluster, master, &admin, "ACL LOAD", "+OK");
+    let admin = second;
     expect(&cluster, master, &admin, "ACL SAVE", "+OK");
     for member in 0..3 {
         let users = || ask(&cluster, member, &admin, "ACL USERS");

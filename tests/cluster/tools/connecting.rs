@@ -69,6 +69,10 @@ fn errors_say_what_to_do_and_show_no_password() {
         (format!("{ca} -a -sesame"), ["WRONGPASS", "the password of --pass"]),
         (format!("{ca} --user idle-sesame"), ["WRONGPASS", "an empty password"]),
         ("--pass-file missing.txt".to_owned(), ["--pass-file missing.txt", "cannot be read"]),
+        (
+            "--pass-file /dev/null".to_owned(),
+            ["--pass-file /dev/null", "write the password into it"],
+        ),
         ("--cacert missing.crt".to_owned(), ["missing.crt", "No such file"]),
         ("redis://a:sesame@h:1".to_owned(), ["unexpected argument", "redis://***@h:1"]),
     ] {

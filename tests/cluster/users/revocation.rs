@@ -14,7 +14,8 @@ fn queued_and_blocked_commands_are_checked_again() {
         expect(&mut app, "RESET; AUTH app app-secret; SET app:a 1", "+RESET; +OK; +OK");
         expect(&mut app, &format!("MULTI; {command}"), "+OK; +QUEUED");
         expect(&mut admin, "ACL SETUSER app resetkeys resetchannels", "+OK");
-        expect(&mut app, "EXEC", "[-NOPERM ACLs rules changed");
+        let bracket = if command.starts_with("SET") { "" } else { "[" };
+        expect(&mut app, "EXEC", &format!("{bracket}-NOPERM ACLs rules changed"));
         expect(&mut admin, "GET app:a; PUBSUB CHANNELS", "\"1\"; []");
         reset_app(&mut admin);
     }

@@ -29,6 +29,11 @@ fn passwords_reach_no_reply_and_no_file() {
     expect(&mut monitor, "MONITOR", "+OK");
     expect(&mut admin, "CONFIG SET slowlog-log-slower-than 0", "+OK");
 
+    // As in Redis, the error quotes a password without `>`. Nothing else may show it.
+    expect(&mut admin, "ACL SETUSER app on bare-secret", "-ERR Error in ACL SETUSER modifier");
+    let queued = "MULTI; ACL SETUSER app on bare-secret; SET k v; EXEC";
+    expect(&mut admin, queued, "+OK; +QUEUED; +QUEUED; [-ERR Error in ACL SETUSER modifier");
+
     let mut seen = String::new();
     for commands in [
         "AUTH admin admin-secret",

@@ -86,7 +86,10 @@ fn read_slot(
         found = scanned.map(|()| (count, keys));
     };
     let viewed = backend.with_rows_for_long(&mut |rows| read(rows));
-    let permitted = viewed.and_then(|index| cx.check_view(index));
+    let permitted = viewed.and_then(|index| match cx.rights.have_changed(cx.shared, index) {
+        true => Err(ClientRefusal::TryAgain("the users have just changed".into())),
+        false => cx.check_view(index),
+    });
     permitted.map_err(|refusal| cx.refuse_read(refusal, None))?;
     found.map_err(|error| match error {
         ReadError::Exceeded(_) => {

@@ -28,6 +28,8 @@ use crate::store::{Rows, StoreError};
 /// that, the read treats the key as still present. One attempt is enough, unless a new master's
 /// timestamps are behind the old master's.
 const ATTEMPTS_MAX: u32 = 3;
+/// How long a read waits before it is repeated because the users are changing.
+const USERS_POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// The size limit for a reply, and for all replies of a transaction together.
 const REPLY_BYTES_MAX: u64 = 512 << 20;
 /// The work limit for a read that holds the store's lock. It allows only a few milliseconds,
@@ -236,8 +238,8 @@ impl Reader {
         let (value, observed, view_index) = result?;
         // The view may hold writes that were made after the user lost the right to read them, so
         // the request must be checked again.
-        if cx.rights.have_changed(cx.shared) {
-            return Err(NoResult::Retry(Wait::Park(None, Some(Duration::ZERO))));
+        if cx.rights.have_changed(cx.shared, view_index) {
+            return Err(NoResult::Retry(Wait::Park(None, Some(USERS_POLL_INTERVAL))));
         }
 
         let may_be_stale = cx.is_read_only() && !observed.write;

@@ -6,9 +6,10 @@
 //! and reads on one view (`on_view`). Replies that the session computes itself, such as that of
 //! PING, are merged with the others ([`layout`]).
 //!
-//! The user's rights are checked when a command is queued, and again at EXEC. As in Redis, a command
-//! that has lost its right in between gets an error as its reply, and the others run. If a right
-//! is lost even later, while the transaction is in the log, the whole transaction is rolled back.
+//! The user's rights are checked when a command is queued, and again at EXEC. If a command has lost
+//! its right in between, a transaction that writes fails as a whole. In any other transaction, that
+//! command gets an error as its reply and the others run, as in Redis. If a right is lost even
+//! later, while the transaction is in the log, the whole transaction is rolled back.
 
 pub mod exec;
 pub mod layout;
@@ -26,6 +27,7 @@ use super::context::{Context, Handled, Response, refusal_reply};
 use super::data::reader::{NoResult, Observed};
 use super::data::write::{estimate_result, unless_deleting};
 use super::data::{DataContext, scripts};
+use crate::command::acl::Budget;
 use crate::command::admission::{Admitted, OwnedCall};
 use crate::command::connection::Connection;
 use crate::command::delete_only::adds_nothing;
@@ -83,31 +85,33 @@ impl Transaction {
         self.calls().any(changes_users)
     }
 
-    /// Takes the commands that the user may no longer run out of the queue. Fails if one of them is
-    /// an assertion, because the others must not run without it.
+    /// Takes the commands that the user may no longer run out of the queue. Fails instead if the
+    /// transaction writes, if such a command is an assertion, or if the checks together take too
+    /// many steps.
     fn check_rights(&mut self, cx: Context) -> Result<(), Reply> {
         let user = cx.rights.user();
         let Some(user) = user.as_ref().filter(|user| !user.is_unrestricted()) else {
             return Ok(());
         };
-        let (mut position, mut verdict) = (0, Ok(()));
-        self.queue.retain(|call| {
+        let (writes, mut budget) = (self.any(Spec::is_write), Budget::default());
+        let mut position = 0;
+        for call in std::mem::take(&mut self.queue) {
             while self.failed.contains_key(&position) {
                 position += 1;
             }
-            let checked = user.check(&call.get());
-            if let Err(denial) = &checked {
-                cx.log_denial(DeniedIn::Transaction, denial);
-                self.failed.insert(position, denial.exec_reply());
-                self.settings.remove(&position);
-                if call.get().spec().is_assertion() {
-                    verdict = Err(denial.exec_reply());
+            match user.check_within(&call.get(), &mut budget) {
+                Ok(()) => self.queue.push(call),
+                Err(denial) => {
+                    cx.log_denial(DeniedIn::Transaction, &denial);
+                    if writes || call.get().spec().is_assertion() || denial.is_over_budget() {
+                        return Err(denial.exec_reply());
+                    }
+                    self.failed.insert(position, denial.exec_reply());
                 }
             }
             position += 1;
-            checked.is_ok()
-        });
-        verdict
+        }
+        Ok(())
     }
 
     /// Merges the errors of the failed commands into `ran`, which has one element for each command
