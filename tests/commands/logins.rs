@@ -8,7 +8,7 @@ use arakoon::command::batch;
 use arakoon::command::users::Seed;
 use arakoon::config::AuthConfig;
 use arakoon::keyspace::{CLUSTER_VERSION, V1};
-use arakoon::node::{NodeEvent, SubmissionReplies, TrackingClients};
+use arakoon::node::{AppliedUsers, NodeEvent, SubmissionReplies, TrackingClients};
 use arakoon::paxos::NodeId;
 use arakoon::server::blocking::queues::Respond;
 use arakoon::server::users::Users;
@@ -161,4 +161,79 @@ fn a_password_can_have_16_kib() {
     }
     assert_eq!(ask(format!("auth admin {longest}")), "+OK");
     assert!(ask(format!("auth admin {longest}p")).starts_with("-WRONGPASS"));
+}
+
+#[test]
+fn the_checks_of_a_transaction_share_one_budget() {
+    let server = Server::seeded();
+    let [mut app, mut admin] = ["app", "admin"].map(|name| server.connect(Some(name)));
+    // The first pattern takes 10,000 steps for each byte of a key, and then the second one matches.
+    let rules = format!("acl setuser app resetkeys ~*[{}] ~z*", "a".repeat(10_000));
+    assert_eq!(server.send(&mut admin, &[&rules]), ["+OK"]);
+    let get = format!("get {}", "z".repeat(2600));
+    let mut ask = |line: &str| server.send(&mut app, &[line]).remove(0);
+    assert_eq!([ask("multi"), ask(&get), ask(&get)], ["+OK", "+QUEUED", "+QUEUED"]);
+    assert!(ask("exec").starts_with("-NOPERM Matching the user's patterns takes more than"));
+}
+
+#[test]
+fn a_read_waits_for_the_users_of_the_state_that_it_saw() {
+    let server = Server::seeded();
+    let mut app = server.connect(Some("app"));
+    let calls = ["acl setuser app resetkeys", "set app:a new"].map(|it| request(it).arguments);
+    let (mut items, tracking_clients) = (BytesMut::new(), TrackingClients::default());
+    batch::encode_transaction(&mut items, &[], calls.iter().map(|it| (0, &it[..])));
+    let index = server.node.0.lock().index + 1;
+    events::route(&server.shared, NodeEvent::UsersChanging(index));
+    assert_eq!(server.send(&mut app, &["get app:a"]), ["null"]);
+
+    let change = ClientSubmission { items: items.freeze(), count: 1, charge: 0, tracking_clients };
+    server.node.propose(change).expect("the node takes writes");
+    assert_eq!(server.send(&mut app, &["get app:a"]), [""; 0]);
+    let users = server.node.0.lock().users.remove(0);
+    events::route(&server.shared, NodeEvent::Users(users));
+    assert_eq!(server.send(&mut app, &[]), ["-NOPERM No permissions to access a key"]);
+}
+
+#[test]
+fn an_empty_node_serves_clients_while_its_master_reports_no_users() {
+    let (node, shared) = (Arc::new(OneNode::new(1)), Arc::new(Shared::new(0)));
+    let server = Server { node, shared, seed: Arc::default() };
+    let empty = AppliedUsers { table: Arc::default(), is_complete: false, index: 0 };
+    events::route(&server.shared, NodeEvent::Users(empty));
+    let assert_loading = |expected: bool| {
+        for line in ["client list", "slowlog len", "subscribe +switch-master", "auth default x"] {
+            let reply = server.send(&mut server.connect(None), &[line]).remove(0);
+            assert_eq!(reply.starts_with("-LOADING"), expected, "{line}: {reply}");
+        }
+    };
+    assert_loading(true);
+    events::route(&server.shared, NodeEvent::NoUsers);
+    assert_loading(false);
+    events::expect_users(&server.shared);
+    assert_loading(true);
+    events::route(&server.shared, NodeEvent::NoUsers);
+    assert_loading(true);
+}
+
+#[test]
+fn a_script_gains_no_rights_at_any_stage_of_the_upgrade() {
+    let server = Server::new();
+    server.node.set_version(V1);
+    let [mut app, mut admin] = ["app", "admin"].map(|name| server.connect(Some(name)));
+    let script = "eval redis.call('set','app:a',1)redis.call('set','secret',1) 0";
+    let mut expect = |line: &str, expected: &str| {
+        let reply = server.send(&mut app, &[line]).remove(0);
+        assert!(reply.starts_with(expected), "{line}: {reply}");
+    };
+    expect(script, "-TRYAGAIN");
+    expect("fcall f 0", "-TRYAGAIN");
+    expect("multi", "+OK");
+    expect("eval_ro return(redis.call('get','secret')) 0", "-TRYAGAIN");
+    expect("exec", "-EXECABORT");
+    server.node.set_version(CLUSTER_VERSION);
+    expect(script, "-NOPERM");
+    server.seed_users();
+    expect(script, "-ERR ACL failure in script");
+    assert_eq!(server.send(&mut admin, &["exists secret"]), [":0"]);
 }

@@ -7,6 +7,10 @@ use arakoon::command::batch;
 use arakoon::command::users::{DeniedIn, Seed, USERS_MAX, UserTable, load_form};
 use arakoon::command::{Effects, Replies, apply_batch};
 use arakoon::keyspace::{ClusterRecord, Identity, V2, verify};
+use arakoon::node::environment::{Applied, ApplyJob};
+use arakoon::node::{Applier, NodeEvent};
+use arakoon::paxos::{Ballot, Entry, Index, Value};
+use arakoon::store::{EngineChoice, MemoryEngine, MemoryFile, Store, StoreLocation, StoreOptions};
 use bytes::{Bytes, BytesMut};
 use test_support::text;
 
@@ -220,4 +224,65 @@ fn the_number_of_users_is_bounded() {
         ("default", "ACL SETUSER 7 on +get", "+OK"),
         ("default", "ACL DELUSER 8; ACL SETUSER ann", "[:1, +OK]"),
     ]);
+}
+
+#[test]
+fn a_denial_keeps_only_the_start_of_a_long_key() {
+    let script = "EVAL return__redis.pcall('get',string.rep('z',1e5)) 0";
+    let effects = Log::new().expect(&[
+        ("default", "ACL SETUSER ann +@all ~a", "+OK"),
+        ("ann", script, "-ERR ACL failure in script"),
+        ("ann", &format!("SET {} 1", "z".repeat(5000)), "-NOPERM"),
+    ]);
+    let lengths: Vec<_> = effects.denials.iter().map(|it| it.denial.object.len()).collect();
+    assert_eq!(lengths, [1024, 1024]);
+}
+
+#[test]
+fn matching_patterns_counts_against_the_instructions_of_a_script() {
+    let patterns: String = (0..100).map(|number| format!(" ~*:t{number}")).collect();
+    let mut log = Log::new();
+    log.expect(&[
+        ("default", &format!("ACL SETUSER ann +@all{patterns}"), "+OK"),
+        ("default", "ACL SETUSER bob +@all ~a", "+OK"),
+        ("default", "CONFIG SET script-max-instructions 10000000", "+OK"),
+    ]);
+    for command in ["EVAL", "EVAL_RO"] {
+        for function in ["pcall", "acl_check_cmd"] {
+            let body = format!("for i=1,600 do redis.{function}('get',string.rep('z',2000)) end");
+            let script = format!("{command} {} 0", body.replace(' ', "__"));
+            log.expect(&[("bob", &script, "null")]);
+            log.expect(&[("ann", &script, "-ERR the script took more than")]);
+        }
+    }
+}
+
+#[test]
+fn the_applier_announces_a_change_of_users_before_readers_can_see_it() {
+    let location = StoreLocation {
+        engine: EngineChoice::Memory(MemoryEngine::new()),
+        journal: Box::new(MemoryFile::new()),
+        control_file: Box::new(MemoryFile::new()),
+        boot_id: "boot".to_owned(),
+        boot_clock_ms: || 0,
+    };
+    let (store, _) = Store::open(StoreOptions::default(), location).expect("opens");
+    let applied = Applied { cluster: Some((Identity(1), V2)), ..Applied::default() };
+    let mut applier = Applier::new(store.clone(), applied, Arc::default());
+    let (sender, seen) = std::sync::mpsc::channel();
+    applier.set_event_listener(Arc::new(move |event| {
+        let name = match event {
+            NodeEvent::UsersChanging(1) => "changing",
+            NodeEvent::Users(_) => "changed",
+            _ => return,
+        };
+        let is_visible = UserTable::read(&store.read()).expect("the rows are valid").has_users();
+        sender.send((name, is_visible)).expect("the test is running");
+    }));
+    let mut items = BytesMut::new();
+    batch::encode_command(&mut items, 0, &words("ACL SETUSER ann"));
+    let value = Value::Batch(batch::seal(1, 0, 1, &[items]));
+    let entry = Entry { index: Index(1), ballot: Ballot::ZERO, value };
+    applier.apply(ApplyJob { entries: vec![(entry, Vec::new())] }).expect("applies");
+    assert_eq!(seen.try_iter().collect::<Vec<_>>(), [("changing", false), ("changed", true)]);
 }
