@@ -59,6 +59,8 @@ pub(in crate::server) struct Updated {
     pub user: Option<Arc<User>>,
     /// Whether the login must be updated again once the node is up to date.
     pub is_provisional: bool,
+    /// Whether the client is not logged in, although it has sent a certificate.
+    pub has_unused_certificate: bool,
 }
 
 /// The user of a connection no longer exists, or never accepted its password.
@@ -152,6 +154,7 @@ pub(in crate::server) fn update(
     let before = std::mem::replace(&mut login.user, user.clone());
     client.mailbox().set_user(user.clone());
     let is_provisional = login.is_provisional();
+    let has_unused_certificate = user.is_none() && login.certified.is_some();
     drop(login);
 
     if has_ended || !may_listen(client, user.as_deref()) {
@@ -165,7 +168,7 @@ pub(in crate::server) fn update(
             connection.call();
         }
     }
-    Updated { users, user, is_provisional }
+    Updated { users, user, is_provisional, has_unused_certificate }
 }
 
 /// Applies a change of users to all connections of this node. It must be called before the client

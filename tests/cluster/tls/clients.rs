@@ -132,6 +132,24 @@ fn a_certificate_logs_in_the_user_that_it_names() {
 }
 
 #[test]
+fn an_empty_node_asks_a_client_with_a_certificate_to_wait() {
+    let settings = format!(
+        "[auth]\npassword = \"secret\"\n{TLS_REQUIRED}client_certificates = \"optional\"\n"
+    );
+    let mut cluster = Cluster::stopped(3, &settings);
+    cluster.tls_init(&["--user", "ann"]);
+    cluster.set_access(cluster.tls_access().with_login("default", "secret"));
+    cluster.start_node(0);
+    eventually("the node has loaded", || cluster.report(0));
+    let access = presenting(&cluster, "user-ann");
+    let mut client = Client::connect_with(cluster.address(0), WAIT_TIMEOUT, &access).expect("TLS");
+    for request in [&["PING"][..], &["HELLO", "3"], &["GET", "k"]] {
+        let reply = format!("{:?}", client.call(request).expect("a reply"));
+        assert!(reply.contains("LOADING"), "{request:?}: {reply}");
+    }
+}
+
+#[test]
 fn clients_beyond_the_limit_get_the_error_of_redis() {
     let cluster = Cluster::start_tls(1, ACCEPT);
     let mut only = cluster.connect(0).expect("connect");
