@@ -11,6 +11,8 @@ use crate::command::spec::{Group, More, Reach, Spec};
 const READS_ALL_KEYS: More =
     More { reach: Some(|_| Some(Reach { prefix: b"", flags: READ, option: None })), ..More::NONE };
 
+const WHOLE_EXPORT: &str = "O(N) for an export of N bytes";
+
 /// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
@@ -24,6 +26,7 @@ pub static COMMANDS: &[Spec] = &[
             "(START target [DROP] | READ)",
             "Starts an export of all data as an RDB file, or returns its next part. `arakoon export` uses it.",
         )
+        .complexity(WHOLE_EXPORT)
     },
     Spec::of_session(
         "replconf",
@@ -45,5 +48,6 @@ pub static COMMANDS: &[Spec] = &[
             "",
             "Sends all data as an RDB file to `redis-cli --rdb`, and closes the connection.",
         )
+        .complexity(WHOLE_EXPORT)
     },
 ];
