@@ -1,5 +1,6 @@
 //! The subcommands that connect to nodes, with users and TLS, and the procedure that turns both on.
 
+mod backup;
 mod connecting;
 mod export;
 mod import_file;

@@ -1,0 +1,201 @@
+//! `arakoon backup` and `arakoon restore` with real processes.
+
+mod clock;
+mod files;
+mod procedure;
+
+use std::fs::File;
+use std::path::PathBuf;
+use std::process::{Child, Stdio};
+
+use resp::Reply;
+use rustix::process::{Pid, Signal, kill_process};
+use test_support::{Cluster, eventually};
+
+use super::{arakoon, command, secured};
+
+const BACK_UP: &str = "backup --config cluster.toml --to backup";
+const RESTORE: &str = "restore --from backup --config cluster.toml --node n1";
+/// Settings with which the nodes soon write snapshots and compact their logs.
+const SMALL_LOG: &str = "snapshot_every = \"256KiB\"\nlog_segment = \"256KiB\"\nlog_keep = \"0B\"";
+
+/// A running `arakoon backup --follow`. It is killed on drop.
+struct Follower {
+    process: Child,
+    log: PathBuf,
+}
+
+impl Follower {
+    fn start(cluster: &Cluster, line: &str) -> Follower {
+        let log = cluster.file().with_file_name("backup.log");
+        let output = File::create(&log).expect("create the log");
+        let mut command = command(cluster, line);
+        command
+            .stdin(Stdio::null())
+            .stdout(output.try_clone().expect("a descriptor"))
+            .stderr(output);
+        Follower { process: command.spawn().expect("start the backup"), log }
+    }
+
+    fn text(&self) -> String {
+        std::fs::read_to_string(&self.log).expect("read the log")
+    }
+
+    fn wait_for(&self, phrase: &str) {
+        eventually(phrase, || self.text().contains(phrase).then_some(()));
+    }
+
+    fn signal(&self, signal: Signal) {
+        kill_process(Pid::from_child(&self.process), signal).expect("signal the backup");
+    }
+
+    /// Stops the backup with SIGTERM, which must succeed.
+    fn stop(mut self) {
+        self.signal(Signal::TERM);
+        let status = eventually("the backup exits", || self.process.try_wait().expect("poll"));
+        assert!(status.success() && self.text().contains("Fetched"), "{}", self.text());
+    }
+}
+
+impl Drop for Follower {
+    fn drop(&mut self) {
+        // Neither call fails for a child of this process, and `drop` must not panic.
+        let _ = (self.process.kill(), self.process.wait());
+        if std::thread::panicking() {
+            eprintln!("{}", std::fs::read_to_string(&self.log).unwrap_or_default());
+        }
+    }
+}
+
+/// Sends a command to the master until it gets a reply that is no error.
+fn ask(cluster: &Cluster, arguments: &[&str]) -> Reply {
+    eventually("the master replies", || {
+        let reply = cluster.call(cluster.master_now()?, arguments).ok()?;
+        (!matches!(reply, Reply::Error(_))).then_some(reply)
+    })
+}
+
+/// Returns an index that includes all writes so far.
+fn last_index(cluster: &Cluster) -> i64 {
+    let Reply::Integer(index) = ask(cluster, &["AK.TXID"]) else { panic!("not an index") };
+    index
+}
+
+/// Kills the nodes, and removes their directories.
+fn lose_all(cluster: &mut Cluster) {
+    cluster.kill_all();
+    for member in 0..cluster.addresses().len() {
+        std::fs::remove_dir_all(cluster.dir(member)).expect("remove the directory");
+    }
+}
+
+/// Replaces the cluster by one that is restored with these further options.
+fn restore(cluster: &mut Cluster, options: &str) {
+    lose_all(cluster);
+    arakoon(cluster, format!("{RESTORE} {options}").trim()).succeeds_with(&["Restored"]);
+    cluster.start_all();
+    cluster.wait_until_healthy();
+}
+
+#[test]
+fn a_gap_is_reported_and_retention_drops_the_range_before_it() {
+    let mut cluster = Cluster::stopped(1, SMALL_LOG);
+    cluster.start_all();
+    ask(&cluster, &["SET", "key", "before"]);
+    let before = last_index(&cluster);
+    arakoon(&cluster, BACK_UP).succeeds_with(&["complete and verified"]);
+    // Random bytes make the snapshot longer than one reply.
+    let value: String = std::iter::repeat_with(fastrand::alphanumeric).take(600 << 10).collect();
+    let mut number = 0;
+    eventually("the log is compacted", || {
+        number += 1;
+        ask(&cluster, &["SET", &format!("filler{}", number % 4), &value]);
+        let compacted = cluster.call(0, &["AK.BACKUP", "LOG", &(before + 2).to_string()]).ok()?;
+        (compacted == Reply::Null && number >= 4).then_some(())
+    });
+    ask(&cluster, &["SET", "key", "after"]);
+    arakoon(&cluster, BACK_UP).succeeds_with(&["GAP IN THE BACKUP", "cannot be restored"]);
+    let in_gap = format!("restore --from backup --dir other --until {}", before + 2);
+    arakoon(&cluster, &in_gap).fails_with(&["does not cover index", ", and "]);
+    let earlier = format!("restore --from backup --dir other --until {before}");
+    arakoon(&cluster, &earlier).succeeds_with(&["Restored 1 keys", "arakoon serve --dir other"]);
+    arakoon(&cluster, &format!("{BACK_UP} --keep 1ms --snapshot-every 1ms")).succeeds_with(&[]);
+    arakoon(&cluster, &earlier).fails_with(&["does not cover index"]);
+    assert!(!cluster.file().with_file_name("backup/00000000000000000000.snapshot").exists());
+    restore(&mut cluster, "");
+    assert_eq!(ask(&cluster, &["GET", "key"]), Reply::bulk("after"));
+    assert_eq!(ask(&cluster, &["GET", "filler0"]), Reply::bulk(value));
+}
+
+#[test]
+fn a_backup_needs_all_keys_and_keeps_the_users() {
+    let mut cluster = secured();
+    let add =
+        |name, keys| ask(&cluster, &["ACL", "SETUSER", name, "on", ">sesame", "+ak.backup", keys]);
+    add("partial", "~app:*");
+    add("backup", "%R~*");
+    let as_user = |name| arakoon(&cluster, &format!("{BACK_UP} --user {name} --pass sesame"));
+    as_user("partial").fails_with(&["NOPERM"]);
+    arakoon(&cluster, "backup --list backup").fails_with(&["no complete backup"]);
+    as_user("backup").succeeds_with(&["complete and verified"]);
+    // The restored users take precedence over the config's.
+    let users = ask(&cluster, &["ACL", "LIST"]);
+    restore(&mut cluster, "");
+    assert_eq!(ask(&cluster, &["ACL", "LIST"]), users);
+}
+
+#[test]
+fn a_node_without_a_master_serves_no_backup() {
+    let mut cluster = Cluster::start();
+    (1..3).for_each(|member| cluster.kill(member));
+    eventually("the node refuses", || {
+        let reply = cluster.call(0, &["AK.BACKUP", "SNAPSHOT", "0"]).ok()?;
+        matches!(reply, Reply::Error(text) if text.contains("not in contact")).then_some(())
+    });
+    let line = format!("backup --connect {} --to backup --follow", cluster.address(0));
+    let follower = Follower::start(&cluster, &line);
+    follower.wait_for("not in contact with a master");
+    arakoon(&cluster, "backup --verify backup").fails_with(&["no complete backup"]);
+    cluster.start_node(1);
+    follower.wait_for("the backup is complete");
+    follower.stop();
+}
+
+/// The restore runs without the planted panic, as a release with a fix would.
+#[cfg(feature = "planted-bugs")]
+#[test]
+fn a_command_that_the_cluster_skipped_stays_skipped() {
+    let mut cluster = Cluster::stopped(1, "");
+    cluster.set_environment(&[("ARAKOON_PLANTED_PANIC", "poison")]);
+    cluster.start_all();
+    ask(&cluster, &["SET", "key", "1"]);
+    arakoon(&cluster, BACK_UP).succeeds_with(&[]);
+    cluster.redis_cli(0, &["MSET", "key", "2", "poison", "1"]);
+    ask(&cluster, &["SET", "after", "1"]);
+    arakoon(&cluster, BACK_UP).succeeds_with(&[]);
+    restore(&mut cluster, "");
+    assert_eq!(cluster.redis_cli(0, &["MGET", "key", "after"]), "1\n1");
+    assert_eq!(ask(&cluster, &["DBSIZE"]), Reply::Integer(2));
+}
+
+/// The fixtures' logs have entries of the cluster versions 0 and 1.
+#[test]
+fn entries_of_older_cluster_versions_replay_as_they_ran() {
+    for (fixture, engine) in [("version-0.1.0-sled", "sled"), ("cluster-version-1-fjall", "fjall")]
+    {
+        let mut cluster = crate::storage::released_formats::open(fixture, engine);
+        let contents = |cluster: &Cluster| {
+            let Reply::Array(keys) = ask(cluster, &["KEYS", "*"]) else { panic!("not a list") };
+            let dump = |key: &Reply| match key {
+                Reply::Bulk(key) => vec![b"DUMP".to_vec(), key.to_vec()],
+                other => panic!("not a key: {other:?}"),
+            };
+            let dumps: Vec<_> = keys.iter().map(dump).collect();
+            (keys, cluster.connect(0).and_then(|mut it| it.pipeline(&dumps)).expect("the dumps"))
+        };
+        let before = contents(&cluster);
+        arakoon(&cluster, BACK_UP).succeeds_with(&[]);
+        restore(&mut cluster, "");
+        assert!(!before.0.is_empty() && contents(&cluster) == before, "{fixture}");
+    }
+}
