@@ -2,7 +2,7 @@
 //! code.
 
 mod restart;
-mod signals;
+pub(super) mod signals;
 
 use std::process::ExitCode;
 use std::sync::Arc;

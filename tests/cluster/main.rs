@@ -7,6 +7,7 @@
 mod commands;
 mod connections;
 mod load;
+mod migration;
 mod operations;
 mod replication;
 mod resources;

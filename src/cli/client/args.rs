@@ -69,6 +69,15 @@ impl ClientArgs {
     /// Returns the connector for the server at `url`, and for the other nodes of its cluster. It
     /// selects no database.
     pub fn for_url(&self, url: &ServerUrl) -> anyhow::Result<Connector> {
+        self.for_url_with_variable(url, PASSWORD_VARIABLE)
+    }
+
+    /// Like [`ClientArgs::for_url`], but takes the password from another environment variable.
+    pub fn for_url_with_variable(
+        &self,
+        url: &ServerUrl,
+        variable: &str,
+    ) -> anyhow::Result<Connector> {
         if self.user.is_some() && url.user.is_some() && self.user != url.user {
             bail!("--user and the URL name different users; keep one of them");
         }
@@ -79,7 +88,7 @@ impl ClientArgs {
             );
         }
         let in_url = url.password.clone().map(|it| (it, "the password in the URL".to_owned()));
-        let password = self.password_option()?.or(in_url).or_else(password_in_environment);
+        let password = self.password_option()?.or(in_url).or_else(|| password_in(variable));
         let uses_tls = self.asks_for_tls() || url.tls;
         Ok(Connector {
             tls: uses_tls.then(|| ClientTls::load(&self.tls_options())).transpose()?,
@@ -91,7 +100,7 @@ impl ClientArgs {
     /// Returns the connector for the nodes of `config`. The config supplies the settings that the
     /// options and the environment leave open.
     pub fn for_config(&self, config: &Config) -> anyhow::Result<Connector> {
-        let mut password = self.password_option()?.or_else(password_in_environment);
+        let mut password = self.password_option()?.or_else(|| password_in(PASSWORD_VARIABLE));
         let mut password_problem = None;
         // The config's password is that of `default`.
         let uses_config = password.is_none() && self.user.as_ref().is_none_or(|it| it == "default");
@@ -154,9 +163,9 @@ fn read_password(auth: &AuthConfig) -> Result<Option<Password>, String> {
     Ok(auth.read_password()?.map(|secret| Password::new(secret.expose())))
 }
 
-fn password_in_environment() -> Option<(Password, String)> {
-    let password = std::env::var_os(PASSWORD_VARIABLE).filter(|it| !it.is_empty())?;
-    Some((Password::new(password.into_vec()), format!("the password in {PASSWORD_VARIABLE}")))
+fn password_in(variable: &str) -> Option<(Password, String)> {
+    let password = std::env::var_os(variable).filter(|it| !it.is_empty())?;
+    Some((Password::new(password.into_vec()), format!("the password in {variable}")))
 }
 
 /// Combines a user with a password and its source. A user without a password logs in with an empty

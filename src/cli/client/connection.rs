@@ -80,6 +80,11 @@ impl Client {
         }
     }
 
+    /// Gives up decoding replies, and returns the connection. No reply may be outstanding.
+    pub fn into_stream(self) -> BlockingStream {
+        self.stream
+    }
+
     fn explain(&self, error: &io::Error) -> ClientError {
         match ClientError::from_io(error, self.timeout) {
             ClientError::Closed if self.replies.has_received => {

@@ -4,6 +4,7 @@
 
 mod file;
 mod groups;
+mod live;
 pub mod queue;
 mod sender;
 pub mod skipped;
@@ -15,6 +16,7 @@ use std::process::ExitCode;
 use anyhow::{Context, bail};
 use clap::{ArgGroup, Args};
 
+pub use self::live::SourceArgs;
 pub use self::sender::{Existing, Sender};
 pub use self::target::Target;
 use super::client::ClientArgs;
@@ -45,6 +47,9 @@ pub struct ImportArgs {
     /// Keep the cluster's keys and functions, except those that the input also has.
     #[arg(long, conflicts_with = "replace")]
     pub merge: bool,
+    /// The running server to copy, and how to reach it.
+    #[command(flatten)]
+    pub source: SourceArgs,
     /// The credentials and TLS settings for --connect.
     #[command(flatten)]
     pub client: ClientArgs,
@@ -67,8 +72,9 @@ impl ImportArgs {
 
 /// Runs the import. The exit code indicates success only if it is complete.
 pub fn run(args: &ImportArgs) -> anyhow::Result<ExitCode> {
-    match &args.file {
-        Some(path) => file::run(args, path),
-        None => bail!("pass --file FILE"),
+    match (&args.file, &args.source.from) {
+        (Some(path), _) => file::run(args, path),
+        (None, Some(from)) => live::run(args, from),
+        (None, None) => bail!("pass --file FILE or --from SERVER"),
     }
 }

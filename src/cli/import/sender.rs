@@ -17,6 +17,10 @@ const BACKLOG_REQUESTS_MAX: usize = 8;
 /// The sender waits while the unconfirmed requests have more bytes than this.
 const BACKLOG_BYTES_MAX: usize = 8 << 20;
 
+/// The error for a new import into a cluster that has data.
+pub(super) const NOT_EMPTY_ADVICE: &str = "the cluster already has keys or functions; pass --replace \
+    to delete them first, or --merge to keep those that the import does not overwrite";
+
 /// What a new import does if the cluster has keys or functions. It has no effect on an import that
 /// is resumed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,10 +56,9 @@ impl Sender {
                 ["AK.IMPORT", "BEGIN", &number, name].into_iter().chain(option).collect();
             match target.attempt(|client| client.call(&begin))? {
                 None => {}
-                Some(Reply::Error(text)) if has_code(&text, &[NOT_EMPTY]) => bail!(
-                    "the cluster already has keys or functions; pass --replace to delete them \
-                     first, or --merge to keep those that the import does not overwrite"
-                ),
+                Some(Reply::Error(text)) if has_code(&text, &[NOT_EMPTY]) => {
+                    bail!(NOT_EMPTY_ADVICE)
+                }
                 Some(Reply::Error(text)) => return Err(target.explain(&text)),
                 Some(_) => break run,
             }

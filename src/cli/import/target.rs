@@ -31,6 +31,8 @@ pub struct Target {
     /// The addresses at which the master may be found. The first is the current guess.
     addresses: Vec<String>,
     client: Option<Client>,
+    /// The database that the connection has selected.
+    database: u32,
     /// When the current series of failed attempts began.
     failing_since: Option<Instant>,
 }
@@ -51,7 +53,7 @@ impl Target {
         let members = report.status.members.into_iter().map(|member| member.client);
         let mut addresses: Vec<String> = members.filter(|it| *it != address).collect();
         addresses.insert(0, address);
-        Ok(Target { connector, addresses, client: None, failing_since: None })
+        Ok(Target { connector, addresses, client: None, database: 0, failing_since: None })
     }
 
     /// Returns the cluster's latest import.
@@ -74,6 +76,22 @@ impl Target {
     /// command must be safe to repeat.
     pub fn call<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> anyhow::Result<Reply> {
         self.repeat(arguments).inspect(|_| self.note_progress())
+    }
+
+    /// Like [`Target::call`], but runs the command in `database`.
+    pub fn call_in(&mut self, database: u32, arguments: &[&[u8]]) -> anyhow::Result<Reply> {
+        loop {
+            if self.database != database {
+                if let Reply::Error(text) = self.repeat(&["SELECT", &database.to_string()])? {
+                    return Err(self.explain(&text));
+                }
+                self.database = database;
+            }
+            if let Some(reply) = self.attempt(|client| client.call(arguments))? {
+                self.note_progress();
+                return Ok(reply);
+            }
+        }
     }
 
     fn repeat<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> anyhow::Result<Reply> {
@@ -121,7 +139,7 @@ impl Target {
 
     /// Closes the connection, so that its outstanding replies are never read.
     pub(super) fn disconnect(&mut self) {
-        self.client = None;
+        (self.client, self.database) = (None, 0);
     }
 
     /// Converts an error reply to an error with advice.

@@ -14,8 +14,9 @@ use super::{Cause, DATABASES, Finding, Item, Reason};
 const COMMAND_BYTES_MAX: u64 = 31 << 20;
 const ARGUMENTS_MAX: u64 = 1_000_000;
 /// A command that can be split is split once it has this many bytes or arguments.
-const SPLIT_BYTES: u64 = 4 << 20;
-const SPLIT_ARGUMENTS: usize = 64 << 10;
+pub const SPLIT_BYTES: u64 = 4 << 20;
+/// See [`SPLIT_BYTES`].
+pub const SPLIT_ARGUMENTS: usize = 64 << 10;
 /// The longest line with a count, including its type byte and line break.
 const COUNT_LINE_BYTES_MAX: usize = 24;
 
@@ -128,7 +129,7 @@ impl AppendOnly {
             if is_full
                 && self.left > 0
                 && refusal.is_none()
-                && let Some(repeated) = split(&arguments)
+                && let Some(repeated) = repeated_arguments(&arguments)
             {
                 self.repeated = repeated.to_vec();
                 break;
@@ -150,7 +151,7 @@ fn check(length: u64, bytes: u64, arguments: u64) -> Result<(), Reason> {
 }
 
 /// If the command can be split behind `arguments`, returns the arguments that the next part repeats.
-fn split(arguments: &[Bytes]) -> Option<&[Bytes]> {
+pub fn repeated_arguments(arguments: &[Bytes]) -> Option<&[Bytes]> {
     let &(name, mut repeated, each) =
         SPLITTABLE.iter().find(|(name, ..)| is_word(&arguments[0], name))?;
     if name == "ZADD" {

@@ -27,6 +27,7 @@ use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 
+pub use append_only::{SPLIT_ARGUMENTS, SPLIT_BYTES, repeated_arguments};
 use commands::Output;
 pub use files::Progress;
 use files::{Files, Part};

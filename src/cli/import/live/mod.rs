@@ -1,0 +1,224 @@
+//! `arakoon import --from`: copies a running server.
+//!
+//! For each shard, a `link` receives the snapshot and the stream into a `spool`. The `replica`
+//! reads them, has `translate` decide about each command, and passes the result to the `output`.
+//! Where replication is forbidden, `scan` feeds the output instead. The data is opened to clients
+//! only after `verify` has compared it with the source.
+
+mod args;
+mod fingerprint;
+mod link;
+mod output;
+mod replica;
+mod rewrite;
+mod scan;
+mod server;
+mod shards;
+mod signals;
+mod skipped;
+mod spool;
+mod stream;
+mod translate;
+mod verify;
+mod wire;
+
+use std::process::ExitCode;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use anyhow::{anyhow, bail};
+
+pub use self::args::SourceArgs;
+use self::link::{Forbidden, spool_failure};
+use self::output::{Output, Tally};
+use self::replica::{Feed, LinkSettings, Replica};
+use self::scan::Scanned;
+use self::server::Info;
+use self::shards::Shard;
+use self::verify::{Imported, Watch, verify};
+use super::{Existing, ImportArgs, Sender, Target};
+use crate::cli::print;
+use crate::cli::progress::print_line;
+use crate::keyspace::{ImportRecord, ImportState};
+
+/// The source counts as idle after this time without a write.
+const QUIET: Duration = Duration::from_millis(500);
+/// How long a cutover waits for the source to become idle.
+const QUIET_WAIT_MAX: Duration = Duration::from_secs(10);
+
+const HOW_TO_RESUME: &str = "The import is still open, and the cluster refuses writes. Run the \
+    same command again to resume it. AK.IMPORT ABORT discards the copy, and AK.IMPORT FINISH opens \
+    it to clients as it is.";
+
+const ABOUT_SCAN: &str = "Copying with SCAN and DUMP. This sees no later writes, so the source's \
+    writers must stand still until the end, and an interrupted copy starts again.";
+
+pub(super) fn run(args: &ImportArgs, from: &str) -> anyhow::Result<ExitCode> {
+    let (started, source) = (Instant::now(), &args.source);
+    let seed = source.server(from)?;
+    let name = format!("redis://{}", seed.address);
+    let mut target = (!args.dry_run).then(|| args.target()).transpose()?;
+    let mut shards = Shard::discover(seed)?;
+    let stored = match &mut target {
+        Some(target) => stored_import(target, &name, args.existing())?,
+        None => ImportRecord::default(),
+    };
+    // The source must accept the links before the import begins, because that may delete data.
+    let psync = source.psync_command.clone().unwrap_or_else(|| "PSYNC".to_owned());
+    let settings = LinkSettings { psync, spool_dir: source.spool_dir() };
+    let mut feeds = start_links(source, &settings, &shards, &stored)?;
+    let farewell = if args.dry_run { "" } else { HOW_TO_RESUME };
+    let wants_cutover = signals::watch(source.follow, format!("Aborted. {farewell}"))?;
+    let sender = target.map(|target| Sender::open(target, &name, args.existing())).transpose()?;
+    // An earlier importer may have advanced the positions until it was locked out just now.
+    if let Some(record) = sender.as_ref().map(Sender::confirmed)
+        && record.sources != stored.sources
+        && feeds.is_some()
+    {
+        feeds = Some(settings.start(&shards, record)?);
+    }
+    let mut output = Output::new(sender, args.skip_unsupported);
+    let report = match feeds {
+        Some(feeds) => Replica::new(&mut shards, feeds, &settings, &mut output)
+            .and_then(|mut replica| replicate(args, &mut replica, &wants_cutover)),
+        None => scan(args, &mut shards, &mut output),
+    };
+    let report = report.and_then(|report| output.finish().map(|()| report));
+    let report =
+        report.map_err(|error| anyhow!("{}", format!("{error:#}\n{farewell}").trim_end()))?;
+    summarize(args, output.tally, &report, started.elapsed())
+}
+
+/// Returns the open import that this run resumes, or the default. It fails early if the import
+/// cannot begin, so that the source does not write a snapshot in vain.
+fn stored_import(
+    target: &mut Target,
+    name: &str,
+    existing: Existing,
+) -> anyhow::Result<ImportRecord> {
+    let record = target.status()?;
+    if record.state == ImportState::Open {
+        return Ok(if record.name == name { record } else { ImportRecord::default() });
+    }
+    let info = Info::parse(&target.call(&["INFO", "keyspace"])?);
+    if existing == Existing::Refuse && info.is_some_and(|info| !info.key_counts().is_empty()) {
+        bail!(super::sender::NOT_EMPTY_ADVICE);
+    }
+    Ok(ImportRecord::default())
+}
+
+/// Starts to replicate. Returns `None` if the source is to be scanned instead.
+fn start_links(
+    source: &SourceArgs,
+    settings: &LinkSettings,
+    shards: &[Shard],
+    stored: &ImportRecord,
+) -> anyhow::Result<Option<Vec<Feed>>> {
+    if source.scan {
+        return Ok(None);
+    }
+    let dir = &settings.spool_dir;
+    spool::spool(dir).map_err(|error| spool_failure(dir, &error))?;
+    print_line("Asking the source to replicate.");
+    let refusal = match settings.start(shards, stored) {
+        Ok(feeds) => return Ok(Some(feeds)),
+        Err(error) => error.downcast::<Forbidden>()?,
+    };
+    if source.follow || source.psync_command.is_some() {
+        bail!(
+            "{refusal}. Grant +psync and +replconf, or pass the command's name with \
+             --psync-command. Otherwise stop the source's writers, and use --scan without --follow"
+        );
+    }
+    print_line(&format!("Note: {refusal}. If it is renamed, pass its name with --psync-command."));
+    Ok(None)
+}
+
+/// Copies by replication up to the cutover. Returns what was compared, and what the copy lacks.
+fn replicate(
+    args: &ImportArgs,
+    replica: &mut Replica,
+    wants_cutover: &AtomicBool,
+) -> anyhow::Result<String> {
+    let catch_up = |replica: &mut Replica| {
+        replica.align(&mut Watch::default())?;
+        anyhow::Ok(replica.parts().1.tally)
+    };
+    catch_up(replica)?;
+    if args.dry_run {
+        return Ok(String::new());
+    }
+    if args.source.follow {
+        print_line("Caught up. To cut over, stop the source's writers and press Ctrl-C.");
+        replica.follow(|| wants_cutover.load(Ordering::Relaxed))?;
+    }
+    let (began, mut has_warned) = (Instant::now(), false);
+    // The writes are counted for at least `QUIET`, which includes the time for the comparison.
+    let (mut since, mut before) = (began, catch_up(replica)?);
+    let mut report = verify(replica, args.source.verify_keys)?;
+    let after = loop {
+        replica.follow(|| since.elapsed() >= QUIET)?;
+        let after = catch_up(replica)?;
+        if after.writes == before.writes || !args.source.follow || began.elapsed() > QUIET_WAIT_MAX
+        {
+            break after;
+        }
+        if !std::mem::replace(&mut has_warned, true) {
+            let time = humantime::format_duration(QUIET_WAIT_MAX);
+            print_line(&format!(
+                "The source is still being written to. The cutover waits up to {time} for that to \
+                 end, and then proceeds. A second signal aborts."
+            ));
+        }
+        (since, before) = (Instant::now(), after);
+    };
+    if has_warned && after.writes == before.writes {
+        report = verify(replica, args.source.verify_keys)?;
+    }
+    let end = catch_up(replica)?;
+    replica.parts().0.iter_mut().try_for_each(Shard::check_slots)?;
+    let (writes, deletions) = (end.writes - before.writes, end.deletions - before.deletions);
+    let (time_ms, offsets) = (since.elapsed().as_millis(), replica.offsets());
+    Ok(match writes {
+        0 => format!(
+            "{report}\nThe copy ends at {offsets}. In the last {time_ms} ms the source had no \
+             writes, apart from {deletions} deletions or expirations."
+        ),
+        _ => format!(
+            "{report}\nWARNING: the source is still being written to ({writes} writes in the last \
+             {time_ms} ms). The copy ends at {offsets}, and lacks all later writes."
+        ),
+    })
+}
+
+/// Copies by scanning. Returns what was compared.
+fn scan(args: &ImportArgs, shards: &mut [Shard], output: &mut Output) -> anyhow::Result<String> {
+    print_line(ABOUT_SCAN);
+    let mut scanned = Scanned::copy(shards, output)?;
+    if args.dry_run {
+        return Ok(String::new());
+    }
+    let report = verify(&mut scanned, args.source.verify_keys)?;
+    Ok(format!("{report}\nThe counts of keys with a deadline may differ by those that expired."))
+}
+
+/// Prints the summary. A dry run fails if the real import would stop.
+fn summarize(
+    args: &ImportArgs,
+    tally: Tally,
+    report: &str,
+    time: Duration,
+) -> anyhow::Result<ExitCode> {
+    let Tally { keys, skipped, .. } = tally;
+    let (commands, seconds) = (tally.writes + tally.deletions, time.as_secs_f64());
+    let amount = format!("{keys} keys and {commands} later commands in {seconds:.1} s");
+    let summary = match args.dry_run {
+        true => format!("Read {amount}; {skipped} would not fit. Nothing was written."),
+        false => format!(
+            "{report}\nImported {amount}; {skipped} skipped. The cluster is open to clients."
+        ),
+    };
+    print(&format!("{summary}\n"))?;
+    let would_stop = args.dry_run && skipped > 0 && !args.skip_unsupported;
+    Ok(if would_stop { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+}

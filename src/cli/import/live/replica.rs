@@ -1,0 +1,329 @@
+//! Applies what the links receive: first each shard's snapshot, then its stream of commands.
+//!
+//! One thread serves all shards in turn, so the memory for large values is needed only once.
+
+use std::io::ErrorKind;
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, anyhow, bail, ensure};
+
+use super::link::{Link, Session, Snapshot};
+use super::output::Output;
+use super::server::{KeyCounts, PATIENCE};
+use super::shards::Shard;
+use super::stream::Commands;
+use super::translate::{IGNORED, Translator, name_of, number};
+use super::verify::{Imported, Watch};
+use crate::cli::progress::{Progress, Unit, print_line};
+use crate::keyspace::{ImportPosition, ImportRecord};
+use crate::rdb::load::{Item, Loader};
+
+/// How much of one shard's stream is applied before the next shard has its turn.
+const TURN_BYTES: u64 = 4 << 20;
+/// The pause when nothing has arrived.
+const IDLE_PAUSE: Duration = Duration::from_millis(5);
+/// How often the slots of a cluster are checked.
+const SLOT_CHECK_EVERY: Duration = Duration::from_secs(1);
+/// How often in a row the copy may start again without having caught up in between.
+const RESTARTS_MAX: u32 = 5;
+
+/// How to start a link.
+pub(super) struct LinkSettings {
+    pub psync: String,
+    pub spool_dir: PathBuf,
+}
+
+impl LinkSettings {
+    /// Starts a link for each shard, and waits until the source has accepted all. They resume at
+    /// the positions in `stored` if every shard has one. Otherwise each asks for a snapshot.
+    pub fn start(&self, shards: &[Shard], stored: &ImportRecord) -> anyhow::Result<Vec<Feed>> {
+        let position = |shard: &Shard| {
+            stored.position(shard.name.as_bytes()).filter(|it| !it.replication_id.is_empty())
+        };
+        let resumes =
+            stored.sources.len() == shards.len() && shards.iter().all(|it| position(it).is_some());
+        let start = |shard| {
+            let position = position(shard).filter(|_| resumes);
+            Ok((self.link(shard, position)?, position.map_or(0, |it| it.database)))
+        };
+        let links: Vec<_> = shards.iter().map(start).collect::<anyhow::Result<_>>()?;
+        links.into_iter().map(|(link, database)| Feed::new(link, database)).collect()
+    }
+
+    fn link(&self, shard: &Shard, position: Option<&ImportPosition>) -> anyhow::Result<Link> {
+        Link::start(shard.server.at(&shard.server.address), &self.psync, &self.spool_dir, position)
+    }
+}
+
+/// The link to one shard, and how far its data has been applied.
+pub(super) struct Feed {
+    link: Link,
+    session: Session,
+    /// The database that the stream has selected.
+    database: u32,
+}
+
+impl Feed {
+    fn new(link: Link, database: u32) -> anyhow::Result<Feed> {
+        Ok(Feed { session: link.wait()?, link, database })
+    }
+
+    fn offset(&self) -> u64 {
+        self.session.start + self.session.stream.position()
+    }
+
+    fn position(&self) -> ImportPosition {
+        let replication_id = self.session.replication_id.lock().clone();
+        ImportPosition { replication_id, offset: self.offset(), database: self.database }
+    }
+}
+
+/// A copy of the source that is kept up to date by replication.
+pub(super) struct Replica<'a> {
+    shards: &'a mut [Shard],
+    /// One for each shard.
+    feeds: Vec<Feed>,
+    settings: &'a LinkSettings,
+    output: &'a mut Output,
+    watch: Watch,
+    /// Counts the new starts since the copy had last caught up.
+    restarts: u32,
+    slots_checked: Instant,
+}
+
+impl<'a> Replica<'a> {
+    pub fn new(
+        shards: &'a mut [Shard],
+        feeds: Vec<Feed>,
+        settings: &'a LinkSettings,
+        output: &'a mut Output,
+    ) -> anyhow::Result<Replica<'a>> {
+        let (watch, slots_checked) = (Watch::default(), Instant::now());
+        let mut replica =
+            Replica { shards, feeds, settings, output, watch, restarts: 0, slots_checked };
+        if replica.feeds.iter().all(|feed| feed.session.snapshot.is_none()) {
+            print_line(&format!("Resuming the import at {}.", replica.offsets()));
+        } else {
+            if replica.output.clear()? {
+                print_line("The interrupted import cannot be resumed, so it starts again.");
+            }
+            replica.request_snapshots()?;
+        }
+        Ok(replica)
+    }
+
+    /// Describes how far the source's stream has been applied.
+    pub fn offsets(&self) -> String {
+        let describe = |(shard, feed): (&Shard, &Feed)| {
+            format!("offset {} of {}", feed.offset(), shard.server.address)
+        };
+        self.shards.iter().zip(&self.feeds).map(describe).collect::<Vec<_>>().join(", ")
+    }
+
+    /// Applies what arrives until `is_done` returns true.
+    pub fn follow(&mut self, mut is_done: impl FnMut() -> bool) -> anyhow::Result<()> {
+        let progress = Progress::start("following", Unit::Items("writes"), None);
+        let everything = vec![u64::MAX; self.feeds.len()];
+        while !is_done() {
+            self.advance(&everything)?;
+            let behind: u64 = self.feeds.iter().map(|feed| feed.session.stream.available()).sum();
+            if behind < TURN_BYTES && self.feeds.iter().all(|it| it.session.snapshot.is_none()) {
+                self.restarts = 0;
+            }
+            progress.set(self.output.tally.writes + self.output.tally.deletions);
+            progress.set_detail(format!("and {} behind", Unit::Bytes.amount(behind)));
+        }
+        Ok(())
+    }
+
+    /// Applies the source's stream exactly up to its current offsets, and returns the source's key
+    /// counts at those offsets.
+    fn catch_up(&mut self) -> anyhow::Result<Vec<KeyCounts>> {
+        let started = Instant::now();
+        'again: loop {
+            while self.feeds.iter().any(|feed| feed.session.snapshot.is_some()) {
+                self.advance(&vec![0; self.feeds.len()])?;
+            }
+            let (mut goals, mut counts) = (Vec::new(), Vec::new());
+            for (shard, feed) in self.shards.iter_mut().zip(&self.feeds) {
+                let (info, address) = (shard.server.info()?, &shard.server.address);
+                let goal = info.number("master_repl_offset");
+                let goal = goal.with_context(|| format!("the INFO of {address} has no offset"))?;
+                let id = feed.position().replication_id;
+                // The link is about to notice that the source has restarted or failed over.
+                if goal < feed.offset() || info.text("master_replid").is_some_and(|it| it != id) {
+                    ensure!(
+                        started.elapsed() < PATIENCE,
+                        "INFO and PSYNC at {address} describe different servers; pass the address \
+                         of the server itself instead of a proxy's"
+                    );
+                    self.advance(&vec![u64::MAX; self.feeds.len()])?;
+                    continue 'again;
+                }
+                goals.push(goal);
+                counts.push(info.key_counts());
+            }
+            let offsets = |feeds: &[Feed]| feeds.iter().map(Feed::offset).sum::<u64>();
+            let from = offsets(&self.feeds);
+            let total = goals.iter().sum::<u64>() - from;
+            let progress = Progress::start("catching up", Unit::Bytes, Some(total));
+            while self.feeds.iter().zip(&goals).any(|(feed, goal)| feed.offset() < *goal) {
+                if !self.advance(&goals)? {
+                    continue 'again;
+                }
+                progress.set(offsets(&self.feeds) - from);
+            }
+            self.restarts = 0;
+            return Ok(counts);
+        }
+    }
+
+    /// Gives each shard one turn, in which it applies its snapshot or commands before its goal.
+    /// Returns false if the copy has started again.
+    fn advance(&mut self, goals: &[u64]) -> anyhow::Result<bool> {
+        if self.slots_checked.elapsed() >= SLOT_CHECK_EVERY {
+            self.shards.iter_mut().try_for_each(Shard::check_slots)?;
+            self.slots_checked = Instant::now();
+        }
+        let mut is_idle = true;
+        for (at, goal) in goals.iter().enumerate() {
+            let feed = &mut self.feeds[at];
+            if let Some(session) = feed.link.poll()? {
+                return self.restart(at, session).map(|()| false);
+            }
+            let (before, snapshot) = (feed.offset(), feed.session.snapshot.take());
+            is_idle &= snapshot.is_none();
+            let is_intact = match snapshot {
+                Some(snapshot) => self.load(at, snapshot)?,
+                None => self.apply_turn(at, (*goal).min(before + TURN_BYTES))?,
+            };
+            if !is_intact {
+                let session = self.feeds[at].link.wait()?;
+                return self.restart(at, session).map(|()| false);
+            }
+            is_idle &= self.feeds[at].offset() == before;
+        }
+        self.output.flush()?;
+        if is_idle {
+            std::thread::sleep(IDLE_PAUSE);
+        }
+        Ok(true)
+    }
+
+    /// Deletes the copy, because the shard `at` has sent a second snapshot.
+    fn restart(&mut self, at: usize, session: Session) -> anyhow::Result<()> {
+        let address = &self.shards[at].server.address;
+        self.restarts += 1;
+        ensure!(
+            self.restarts <= RESTARTS_MAX,
+            "the source {address} keeps breaking the link; see its log, and raise its \
+             repl-backlog-size and its client-output-buffer-limit for replicas"
+        );
+        print_line(&format!("{address} has sent a new snapshot, so the import starts again."));
+        self.feeds[at].session = session;
+        self.watch.touch_all();
+        self.output.clear()?;
+        self.request_snapshots()
+    }
+
+    /// Replaces the links that have no unread snapshot, because their keys have been deleted.
+    fn request_snapshots(&mut self) -> anyhow::Result<()> {
+        let mut links = Vec::new();
+        for (shard, feed) in self.shards.iter().zip(&mut self.feeds) {
+            if feed.session.snapshot.is_none() {
+                links.push((feed, self.settings.link(shard, None)?));
+            }
+        }
+        for (feed, link) in links {
+            *feed = Feed::new(link, 0)?;
+        }
+        Ok(())
+    }
+
+    /// Applies a snapshot. Returns false if its transfer was cut off.
+    fn load(&mut self, at: usize, Snapshot { mut bytes, size }: Snapshot) -> anyhow::Result<bool> {
+        let (shard, feed) = (&mut self.shards[at], &mut self.feeds[at]);
+        let keys = shard.server.info()?.key_counts().values().map(|count| count.keys).sum();
+        let label = format!("copying {}", shard.server.address);
+        let progress = Progress::start(&label, Unit::Items("keys"), Some(keys));
+        if let Some(size) = size {
+            progress.set_detail(format!("of a snapshot of {}", Unit::Bytes.amount(size)));
+        }
+        let (before, mut failure) = (self.output.tally.keys, None);
+        feed.database = 0;
+        for item in Loader::from_rdb(&mut bytes) {
+            match item {
+                // A source that is itself a replica passes its master's stream on without a SELECT.
+                Ok(Item::Aux { name, value }) if name == "repl-stream-db" => {
+                    feed.database = number(&value).unwrap_or(0);
+                }
+                Ok(item) => self.output.put_item(shard, item)?,
+                Err(error) => failure = Some(error),
+            }
+            progress.set(self.output.tally.keys - before);
+        }
+        match failure {
+            Some(_) if bytes.is_broken() => Ok(false),
+            Some(error) => bail!("the snapshot of {}: {error}", shard.server.address),
+            None => self.output.close_group(shard, Some(feed.position())).map(|()| true),
+        }
+    }
+
+    /// Applies the commands that have arrived, until `goal` is reached. Returns false if the stream
+    /// has ended within a command or transaction.
+    fn apply_turn(&mut self, at: usize, goal: u64) -> anyhow::Result<bool> {
+        let (shard, feed) = (&mut self.shards[at], &mut self.feeds[at]);
+        let goal = goal.min(feed.offset() + feed.session.stream.available());
+        let (mut commands, mut is_in_transaction) = (Commands::default(), false);
+        while feed.offset() < goal || is_in_transaction || commands.is_within_command() {
+            let offset = feed.offset();
+            let place = |shard: &Shard| format!("at offset {offset} of {}", shard.server.address);
+            let command = match commands.read(&mut feed.session.stream) {
+                Ok(command) => command,
+                Err(error) if error.kind() == ErrorKind::UnexpectedEof => return Ok(false),
+                Err(error) => bail!("cannot read the stream {}: {error}", place(shard)),
+            };
+            let (database, arrival_ms) = (feed.database, feed.session.stream.arrival_ms());
+            if let Some(command) = command {
+                let name = name_of(&command.arguments);
+                let failed = |error, shard: &Shard| anyhow!("{name} {}: {error:#}", place(shard));
+                match name.as_str() {
+                    "MULTI" | "EXEC" => is_in_transaction = name == "MULTI",
+                    "SELECT" => {
+                        let selected = command.arguments.get(1).and_then(number);
+                        let error = || failed(anyhow!("the database is not a number"), shard);
+                        feed.database = selected.ok_or_else(error)?;
+                    }
+                    name if IGNORED.contains(&name) => {}
+                    name => {
+                        self.watch.observe(name, &command.arguments);
+                        let output = &mut *self.output;
+                        let result = Translator { shard, output, database, arrival_ms }
+                            .translate(name, command);
+                        result.map_err(|error| failed(error, shard))?;
+                    }
+                }
+            }
+            if !is_in_transaction && !commands.is_within_command() {
+                self.output.close_group(shard, Some(feed.position()))?;
+            }
+        }
+        Ok(true)
+    }
+}
+
+impl Imported for Replica<'_> {
+    const FOLLOWS_EXPIRY: bool = true;
+
+    fn align(&mut self, watch: &mut Watch) -> anyhow::Result<Vec<KeyCounts>> {
+        self.watch = std::mem::take(watch);
+        let counts = self.catch_up();
+        *watch = std::mem::take(&mut self.watch);
+        counts
+    }
+
+    fn parts(&mut self) -> (&mut [Shard], &mut Output) {
+        (self.shards, self.output)
+    }
+}

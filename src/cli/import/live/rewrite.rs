@@ -1,0 +1,92 @@
+//! Rewrites the commands of a replication stream that a node would refuse or apply differently.
+
+use bytes::Bytes;
+
+use crate::command::parse::{integer, is};
+
+/// Rewrites a command in place. `name` is its name in upper case, and `arrival_ms` is the Unix time
+/// at which it was received. A malformed command stays as it is, so that the cluster refuses it.
+pub(super) fn rewrite(name: &str, args: &mut Vec<Bytes>, arrival_ms: u64) {
+    // Sources before Redis 7 send lifetimes. Counting them from their arrival keeps a backlog from
+    // extending them.
+    let deadline = |lifetime: &Bytes, unit_ms: i64| {
+        let deadline_ms =
+            integer(lifetime)?.checked_mul(unit_ms)?.checked_add(arrival_ms as i64)?;
+        Some(Bytes::from(deadline_ms.to_string()))
+    };
+    let unit_ms = if name.starts_with('P') { 1 } else { 1000 };
+    match (name, &args[..]) {
+        ("EXPIRE" | "PEXPIRE", [_, _, lifetime, ..]) => {
+            if let Some(deadline) = deadline(lifetime, unit_ms) {
+                (args[0], args[2]) = ("PEXPIREAT".into(), deadline);
+            }
+        }
+        ("SETEX" | "PSETEX", [_, key, lifetime, value]) => {
+            if let Some(deadline) = deadline(lifetime, unit_ms) {
+                *args = vec!["SET".into(), key.clone(), value.clone(), "PXAT".into(), deadline];
+            }
+        }
+        ("SET", _) => {
+            let mut at = 3;
+            while let [option, value, ..] = args.get(at..).unwrap_or_default() {
+                let unit_ms = [("EX", 1000), ("PX", 1)].into_iter().find(|it| is(option, it.0));
+                if let Some(deadline) = unit_ms.and_then(|(_, unit_ms)| deadline(value, unit_ms)) {
+                    (args[at], args[at + 1]) = ("PXAT".into(), deadline);
+                    break;
+                }
+                let compares = ["IFEQ", "IFNE", "IFDEQ", "IFDNE"].iter().any(|it| is(option, it));
+                at += 1 + usize::from(compares);
+            }
+        }
+        ("XADD" | "XTRIM", _) => remove_stream_options(args),
+        ("XNACK", _) => {
+            if let Some(claim) = release_as_claim(args) {
+                *args = claim;
+            }
+        }
+        // Every shard of a cluster loads its own copy of a library.
+        ("FUNCTION", [_, load, _]) if is(load, "LOAD") => args.insert(2, "REPLACE".into()),
+        _ => {}
+    }
+}
+
+/// Removes the options of XADD and XTRIM that have no effect on a replica. The source has already
+/// detected duplicates, and has made its trimming exact, which excludes LIMIT.
+fn remove_stream_options(args: &mut Vec<Bytes>) {
+    let mut at = 2;
+    while let Some(option) = args.get(at) {
+        let (length, is_kept) =
+            match option.get(..16).unwrap_or(option).to_ascii_uppercase().as_slice() {
+                b"NOMKSTREAM" | b"KEEPREF" | b"DELREF" | b"ACKED" => (1, true),
+                b"MAXLEN" | b"MINID" => {
+                    let has_operator = args.get(at + 1).is_some_and(|it| it == "=" || it == "~");
+                    (2 + usize::from(has_operator), true)
+                }
+                b"LIMIT" | b"IDMPAUTO" => (2, false),
+                b"IDMP" => (3, false),
+                _ => return,
+            };
+        if is_kept || at + length > args.len() {
+            at += length;
+        } else {
+            args.drain(at..at + length);
+        }
+    }
+}
+
+/// Converts `XNACK key group mode IDS count id... [RETRYCOUNT count] [FORCE]`. As in RESTORE, the
+/// released entries become pending for a consumer with an empty name, and can be claimed at once.
+fn release_as_claim(args: &[Bytes]) -> Option<Vec<Bytes>> {
+    let [_, key, group, mode, rest @ ..] = args else { return None };
+    let at = rest.iter().position(|it| is(it, "IDS"))?;
+    let count = usize::try_from(integer(rest.get(at + 1)?)?).ok()?;
+    let (ids, after) = rest[at + 2..].split_at_checked(count)?;
+    let mut claim = vec!["XCLAIM".into(), key.clone(), group.clone(), Bytes::new(), "0".into()];
+    claim.extend_from_slice(ids);
+    claim.extend(["TIME", "0", "JUSTID"].map(Bytes::from));
+    if is(mode, "FATAL") {
+        claim.extend(["RETRYCOUNT".into(), i64::MAX.to_string().into()]);
+    }
+    claim.extend(rest[..at].iter().chain(after).cloned());
+    Some(claim)
+}

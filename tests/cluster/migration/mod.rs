@@ -1,0 +1,47 @@
+//! `arakoon import --from` with real servers as the source, and the procedure of docs/migration.md.
+//!
+//! `ARAKOON_SOURCE_SERVER` names the source's program instead of `redis-server`, and
+//! `ARAKOON_SOURCE_KEYS` sets the number of keys for the procedure.
+
+mod commands;
+mod data;
+mod fallback;
+mod importer;
+mod interruptions;
+mod old_source;
+mod procedure;
+mod redis;
+mod security;
+mod shards;
+
+use resp::Reply;
+use test_support::{Cluster, eventually};
+
+use self::importer::Importer;
+use self::redis::Redis;
+
+/// Sends the words of `line` to the master.
+#[track_caller]
+fn ask(cluster: &Cluster, line: &str) -> Reply {
+    let words: Vec<&str> = line.split(' ').collect();
+    cluster.call(cluster.master(), &words).expect("the master replies")
+}
+
+/// Waits until the cluster has everything that the source has accepted so far.
+#[track_caller]
+fn wait_for_copy(cluster: &Cluster, source: &Redis) {
+    let mark = fastrand::u64(..).to_string();
+    source.run(&format!("SET mark {mark}"));
+    eventually("the copy has caught up", || {
+        let copy = cluster.call(cluster.master_now()?, &["GET", "mark"]).ok()?;
+        (copy == Reply::bulk(mark.clone())).then_some(())
+    });
+}
+
+/// Exports the cluster, and asserts that a real server loads the source's data from that file.
+#[track_caller]
+fn assert_same_data(cluster: &Cluster, source: &Redis) {
+    let line = format!("export --file dump.rdb --connect {}", cluster.address(cluster.master()));
+    Importer::run_line(cluster, &line).succeeds_with(&[]);
+    source.assert_same_as_file(&cluster.file().with_file_name("dump.rdb"));
+}

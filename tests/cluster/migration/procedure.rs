@@ -1,0 +1,57 @@
+//! Follows docs/migration.md: moving in, the cutover, and moving back.
+
+use resp::Reply;
+use rustix::process::Signal;
+use test_support::{Cluster, env_number};
+
+use super::data::{Writer, fill};
+use super::{Importer, Redis, ask};
+
+const PAGE: &str = include_str!("../../../docs/migration.md");
+
+#[test]
+fn a_busy_server_moves_in_through_a_failover_and_moves_back() {
+    let keys = env_number("ARAKOON_SOURCE_KEYS", 3000);
+    let mut cluster = Cluster::start();
+    let source = Redis::start("");
+    fill(&source, keys);
+    let writer = Writer::start(&source, keys);
+    let mut steps = PAGE.lines().filter_map(|line| line.strip_prefix("arakoon "));
+    let mut next_step = |cluster: &Cluster| {
+        let line = steps.next().expect("the page has a further command");
+        let line = line.replace("redis.example:6379", &source.address());
+        Importer::run_line(cluster, &line.replace("node1.example:4000", cluster.address(0)))
+    };
+    next_step(&cluster).succeeds_with(&["0 would not fit", "Nothing was written"]);
+    assert_eq!(ask(&cluster, "DBSIZE"), Reply::Integer(0));
+
+    let mut importer = next_step(&cluster);
+    let kill_master = |cluster: &mut Cluster| {
+        let master = cluster.master();
+        cluster.kill(master);
+        cluster.master();
+        writer.wait_for_writes();
+        cluster.start_node(master);
+        cluster.wait_until_healthy();
+    };
+    test_support::eventually("the copy has begun", || {
+        let keys = cluster.call(cluster.master_now()?, &["DBSIZE"]).ok()?;
+        matches!(keys, Reply::Integer(1..)).then_some(())
+    });
+    kill_master(&mut cluster);
+    importer.wait_for("Caught up");
+    kill_master(&mut cluster);
+    assert!(
+        matches!(ask(&cluster, "SET k v"), Reply::Error(text) if text.starts_with("IMPORTING"))
+    );
+
+    writer.stop(&source);
+    assert!(importer.peak_mib() < 256, "the importer took {} MiB", importer.peak_mib());
+    importer.signal(Signal::INT);
+    let text = importer.succeeds_with(&["Database 3 has", "had no writes", "open to clients"]);
+    println!("{text}");
+
+    next_step(&cluster).succeeds_with(&[]);
+    source.assert_same_as_file(&cluster.file().with_file_name("dump.rdb"));
+    assert_eq!(ask(&cluster, "SET k v"), Reply::OK);
+}
