@@ -15,6 +15,7 @@
     compat/bench --waiting                  what large commands cost others; subscribers, clients that wait
     compat/bench --all                      all of these
     compat/bench --security                 a restricted user and TLS beside an open cluster; not part of --all
+    compat/bench --transfer                 import and export of a million keys; not part of --all
     compat/bench --short                    a quick look, never a verdict
 
 Prints medians, ratios and whether the targets are met. Servers that are compared run at the same
@@ -34,7 +35,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 from cluster import build, target_directory
-from speed import by_size, by_type, experiments, held_up, memory, plot, report, security
+from speed import by_size, by_type, experiments, held_up, memory, plot, report, security, transfer
 from speed.load import WORKLOADS, ArakoonBench, RedisBenchmark, syncs_per_second
 
 MANY_KEYS = 10_000_000
@@ -58,6 +59,7 @@ def parse():
     add("--waiting", action="store_true", help="what large commands cost others; clients that only wait")
     add("--all", action="store_true", help="all of these")
     add("--security", action="store_true", help="only this: a restricted user and TLS beside an open cluster")
+    add("--transfer", type=int, nargs="?", const=transfer.KEYS, metavar="KEYS", help=f"import and export [{transfer.KEYS}]")
     add("--baseline", type=Path, metavar="PROGRAM", help="for --security: the program of the open cluster to compare with")
     add("--load", choices=[ArakoonBench.name, RedisBenchmark.name], default=ArakoonBench.name,
         help="load generator beside Redis")
@@ -65,7 +67,7 @@ def parse():
         help='beside Redis, only loads with this in their names, such as "400 clients"')
     add("--engine", choices=["sled", "fjall"], default="sled")
     add("--cache", default="64MiB", help="each node's cache, or default [64MiB]")
-    add("--repetitions", type=int, help="[5; with --security 7]")
+    add("--repetitions", type=int, help="[5; with --security 7; with --transfer 3]")
     add("--seconds", type=int, help="of each measurement [5; with --security 1]")
     add("--short", action="store_true", help="one repetition of 2 s each")
     add("--program", type=Path, help="instead of a build of this tree as packages have it")
@@ -77,7 +79,7 @@ def parse():
     arguments = parser.parse_args()
     if arguments.baseline and not arguments.security:
         parser.error("--baseline needs --security")
-    arguments.repetitions = arguments.repetitions or (7 if arguments.security else 5)
+    arguments.repetitions = arguments.repetitions or (7 if arguments.security else 3 if arguments.transfer else 5)
     arguments.seconds = arguments.seconds or (1 if arguments.security else 5)
     if arguments.all:
         arguments.redis = arguments.etcd = arguments.background = True
@@ -86,7 +88,7 @@ def parse():
         arguments.follower = "all"
         arguments.keys = arguments.keys or MANY_KEYS
         arguments.delay = arguments.delay or 1.0
-    others = (arguments.gap or arguments.follower or arguments.keys or arguments.background
+    others = (arguments.gap or arguments.follower or arguments.keys or arguments.background or arguments.transfer
               or arguments.delay or arguments.types or arguments.sizes or arguments.memory or arguments.waiting)
     if arguments.security and (arguments.redis or arguments.etcd or others):
         parser.error("--security cannot be combined with other measurements")
@@ -158,6 +160,8 @@ def measure(arguments):
         results["tables"] = []
         if arguments.security:
             results["tables"] += [security.compare(setting, arguments.baseline)]
+        if arguments.transfer:
+            results["tables"] += [transfer.measure(setting, arguments.transfer)]
         if arguments.types:
             results["types"] = by_type.beside_redis(setting, experiments.in_turns)
         if arguments.sizes:
