@@ -182,6 +182,7 @@ fn a_read_waits_for_the_users_of_the_state_that_it_saw() {
     let mut app = server.connect(Some("app"));
     let calls = ["acl setuser app resetkeys", "set app:a new"].map(|it| request(it).arguments);
     let (mut items, tracking_clients) = (BytesMut::new(), TrackingClients::default());
+    batch::encode_user(&mut items, b"admin");
     batch::encode_transaction(&mut items, &[], calls.iter().map(|it| (0, &it[..])));
     let index = server.node.0.lock().index + 1;
     events::route(&server.shared, NodeEvent::UsersChanging(index));
