@@ -13,7 +13,8 @@ use crate::keyspace::ImportRecord;
 /// How long a node may take to accept a connection and a login.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a node may take to reply before the request is repeated. A running node refuses much
-/// sooner, so this detects a node that hangs or is cut off.
+/// sooner, so this detects a node that hangs or is cut off. It doubles after each timeout in a
+/// series of failed attempts, so that a slow request gets its reply in the end.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long the cluster may be unavailable before the importer gives up.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -35,6 +36,7 @@ pub struct Target {
     database: u32,
     /// When the current series of failed attempts began.
     failing_since: Option<Instant>,
+    reply_timeout: Duration,
 }
 
 impl Target {
@@ -53,7 +55,14 @@ impl Target {
         let members = report.status.members.into_iter().map(|member| member.client);
         let mut addresses: Vec<String> = members.filter(|it| *it != address).collect();
         addresses.insert(0, address);
-        Ok(Target { connector, addresses, client: None, database: 0, failing_since: None })
+        Ok(Target {
+            connector,
+            addresses,
+            client: None,
+            database: 0,
+            failing_since: None,
+            reply_timeout: REPLY_TIMEOUT,
+        })
     }
 
     /// Returns the cluster's latest import.
@@ -115,7 +124,12 @@ impl Target {
             Ok(Reply::Error(text)) if has_code(&text, &TEMPORARY) => (text.into_owned(), None),
             Ok(reply) => return Ok(Some(reply)),
             Err(ClientError::Refused(text)) => bail!("{}: {text}", self.addresses[0]),
-            Err(error) => (error.to_string(), None),
+            Err(error) => {
+                if matches!(error, ClientError::Silent(waited) if waited >= REPLY_TIMEOUT) {
+                    self.reply_timeout = (2 * self.reply_timeout).min(PATIENCE);
+                }
+                (error.to_string(), None)
+            }
         };
         self.disconnect();
         if self.failing_since.get_or_insert_with(Instant::now).elapsed() > PATIENCE {
@@ -134,7 +148,7 @@ impl Target {
 
     /// Records that a request has had its final reply.
     pub(super) fn note_progress(&mut self) {
-        self.failing_since = None;
+        (self.failing_since, self.reply_timeout) = (None, REPLY_TIMEOUT);
     }
 
     /// Closes the connection, so that its outstanding replies are never read.
@@ -156,7 +170,7 @@ impl Target {
                 client
             }
         };
-        client.set_timeout(REPLY_TIMEOUT);
+        client.set_timeout(self.reply_timeout);
         Ok(self.client.insert(client))
     }
 }
