@@ -43,7 +43,7 @@ fn fetch(
 ) -> anyhow::Result<Option<Summary>> {
     let mut start = vec!["AK.EXPORT", "START", options.target.name()];
     start.extend(options.drops_unsupported.then_some("DROP"));
-    let progress = start_progress();
+    let mut progress = start_progress();
     call(master, &start)?;
     progress.set_detail("(waiting for a snapshot)");
     loop {
@@ -54,10 +54,16 @@ fn fetch(
         };
         match &items[..] {
             [Reply::Bulk(tag), done, total, Reply::Bulk(bytes)] if tag == "part" => {
-                output.append(bytes)?;
-                if !bytes.is_empty() {
-                    show_progress(&progress, (number(done)?, number(total)?), output);
+                if bytes.is_empty() {
+                    continue;
                 }
+                if output.written_bytes() == 0 {
+                    // The wait for the snapshot must not count towards the rate.
+                    drop(progress);
+                    progress = start_progress();
+                }
+                output.append(bytes)?;
+                show_progress(&progress, (number(done)?, number(total)?), output);
             }
             [Reply::Bulk(tag), rest @ ..] if tag == "end" => {
                 let summary = parse_summary(rest)?;
