@@ -141,7 +141,6 @@ const NODE_BYTES_MAX: usize = 4096;
 /// The encoding of an unknown counter or an absent time.
 pub(super) const NONE: u64 = u64::MAX;
 
-pub(super) const MISCOUNTED: DecodeError = Invalid("the stream's counters contradict its entries");
 pub(super) const DISORDERED: DecodeError = Invalid("the stream's ids are out of order");
 pub(super) const UNOWNED: DecodeError =
     Invalid("a group's pending entries differ from those of its consumers");
@@ -166,7 +165,7 @@ pub(super) fn read(rest: &mut Reader, form: Form) -> Result<Stream, DecodeError>
     let ascend = ids().zip(ids().skip(1)).all(|(id, next)| id < next);
     let in_bounds = ids().next() != Some(0) && ids().next_back().unwrap_or(0).max(deleted) <= last;
     if count != entries.len() as u64 || added < count {
-        return Err(MISCOUNTED);
+        return Err(Invalid("the stream's counters contradict its entries"));
     }
     if !ascend || !in_bounds {
         return Err(DISORDERED);

@@ -152,12 +152,11 @@ impl Stream {
         let (mut deleted, mut added) = (0, count);
         if self.form >= Form::Counted {
             let _first = id(input)?;
-            (deleted, added) = (id(input)?, stream::checked_range(input.length()?)?);
+            (deleted, added) = (id(input)?, input.length()?);
         }
-        // The nodes of a refused key were not decoded, so its entries were not counted.
-        if !key.is_refused() && (count != self.entries || added < count) {
-            return Err(stream::MISCOUNTED.into());
-        }
+        // Some servers have saved a length that differs from the number of entries. The entries are
+        // the data, so the stored length is not checked.
+        added = stream::checked_range(added)?.max(self.entries);
         if self.top.max(deleted) > last {
             return Err(stream::DISORDERED.into());
         }

@@ -85,6 +85,15 @@ fn pending_entries_must_have_exactly_one_owner() {
 }
 
 #[test]
+fn the_entries_of_a_stream_outrank_its_stored_length() {
+    let mut value = stream(15);
+    let counters = value.windows(4).position(|bytes| bytes == [0xff, 1, 5, 0]);
+    value[counters.expect("the length follows the listpack") + 1] = 0;
+    let found = read(&sealed("REDIS0009", &record(15, "s", &value)));
+    assert_eq!(found[1..3], ["0 XADD s 5-0 f v", "0 XSETID s 5-0 ENTRIESADDED 1 MAXDELETEDID 0-0"]);
+}
+
+#[test]
 fn what_does_not_fit_is_reported_and_the_rest_is_read() {
     let records = [
         [vec![0xf7], module_data()].concat(),
