@@ -10,7 +10,7 @@ use super::item::Verdict;
 use super::{ApplyError, Applying, Replies, spec_of};
 use crate::command::arakoon::import::{Groups, importable, writes_refused};
 use crate::command::batch::Call;
-use crate::command::parse::shown;
+use crate::command::parse::{is, shown};
 use crate::command::spec::{Behaviour, Flag, Kind, Spec};
 use crate::command::users::DeniedIn;
 
@@ -53,6 +53,9 @@ impl Applying<'_> {
                 _ if has_other_data && self.keyspace.database_layout() != layout => {
                     "ERR it would flush or swap keys that are not from this source".into()
                 }
+                _ if record.merges && flushes_functions(&call) => {
+                    "ERR it would delete functions that are not from this source".into()
+                }
                 _ => continue,
             };
             return Ok(Err(failed(&call, &cause)));
@@ -88,4 +91,13 @@ fn failed(call: &Call, cause: &str) -> Reply {
     let key = key.map_or_else(String::new, |key| format!(" of key '{}'", shown(key)));
     let (name, db) = (shown(&call.args[0]).to_ascii_uppercase(), call.db);
     Reply::error(format!("ERR the group was rolled back at {name}{key} in database {db}: {cause}"))
+}
+
+/// Returns whether a call is FUNCTION FLUSH, or FUNCTION RESTORE with the option FLUSH.
+fn flushes_functions(call: &Call) -> bool {
+    match spec_of(call).map(|spec| spec.name) {
+        Some("function|flush") => true,
+        Some("function|restore") => call.args.get(3).is_some_and(|option| is(option, "FLUSH")),
+        _ => false,
+    }
 }

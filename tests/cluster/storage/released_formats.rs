@@ -123,6 +123,10 @@ fn a_cluster_of_version_1_is_raised_by_command_or_after_the_configured_time() {
     assert_eq!(report.text("cluster_upgrade"), "version 2 waits for AK.UPGRADE");
     let script = ["eval", "redis.call('incr', 'runs') return redis.pcall('ak.upgrade').err", "0"];
     assert!(ask(&cluster, &script).contains("Unknown Redis command"));
+    for call in ["'ak.import'", "'ak.import', 'status'", "'ak.backup', 'status'", "'sync'"] {
+        let script = format!("redis.call('incr', 'runs') return redis.pcall({call}).err");
+        assert!(ask(&cluster, &["eval", &script, "0"]).contains("Unknown Redis"), "{call}");
+    }
     assert_eq!(ask(&cluster, &["ak.upgrade"]), "2");
     assert!(ask(&cluster, &script).contains("not allowed"));
     cluster.kill(0);

@@ -43,7 +43,7 @@ pub static COMMANDS: &[Spec] = &[Spec {
     flags: &[],
     summary: "Groups the subcommands through which `arakoon import` copies data into the cluster.",
     complexity: "Depends on the subcommand",
-    more: More { subcommands: SUBCOMMANDS, min_version: |_| 0, ..More::NONE },
+    more: More { subcommands: SUBCOMMANDS, ..HELP.more },
     ..HELP
 }];
 
@@ -59,7 +59,9 @@ const HELP: Spec = Spec {
     syntax: "",
     summary: "Describes the subcommands.",
     complexity: "O(1)",
-    more: More::NONE,
+    // Below version 2 the name is unknown to scripts, as on an older node. A client's question about
+    // the import needs no version, so that it does not prevent a rollback.
+    more: More { min_version: |args| if args.len() == 1 { V2 } else { 0 }, ..More::NONE },
 };
 
 /// Returns the spec of a subcommand that changes the import. Each can change any key.
