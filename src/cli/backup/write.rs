@@ -233,7 +233,7 @@ impl Run {
         let chosen = self.nodes.chosen_in_cluster(status).unwrap_or_else(|reason| {
             if self.target.is_none() {
                 self.note(&format!(
-                    "cannot ask the master for its last write ({reason}); relying on {}, which can lag",
+                    "WARNING: cannot ask the master for its last write ({reason}); relying on {}, which can lag",
                     self.nodes.address()
                 ));
             }

@@ -3,7 +3,7 @@
 use super::CONNECTION;
 use crate::command::connection::Connection;
 use crate::command::spec::Flag::{Admin, Fast, Loading, NoMulti, NoScript, Stale};
-use crate::command::spec::{Group, More, Reach, Spec, access};
+use crate::command::spec::{Category, Group, More, Reach, Spec, access};
 use crate::keyspace::{CLUSTER_VERSION, V2};
 
 /// The specs of the commands in this module.
@@ -64,6 +64,8 @@ pub static COMMANDS: &[Spec] = &[
             // Below version 2 the name is unknown to scripts, as on an older node. A client's call
             // needs no version, so that a backup before an upgrade does not prevent a rollback.
             min_version: |args| if args.len() == 1 { V2 } else { 0 },
+            // A backup holds the hashes of all passwords, so `+@keyspace` must not allow it.
+            categories: &[Category::Admin],
             ..More::NONE
         },
         ..Spec::of_session(

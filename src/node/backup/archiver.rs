@@ -90,7 +90,7 @@ impl Archiver {
         let names = disk.list(directory).map_err(at(directory))?;
         let is_ours = names.iter().any(|name| name == INCOMPLETE)
             || Manifest::read(disk, directory)?.is_some();
-        match names.iter().find(|name| !is_ours && *name != LOCK) {
+        match names.iter().find(|name| !is_ours && *name != LOCK && *name != "lost+found") {
             None => Ok(()),
             Some(name) => Err(BackupError::Refused(format!(
                 "{} is not a backup, but holds other files such as {name:?}; choose an empty directory",

@@ -110,7 +110,11 @@ impl Driver {
     ) {
         let has_one = self.snapshots.newest().is_some_and(|name| name.index >= oldest);
         if !has_one && self.applied.index >= oldest && !self.disk_nearly_full {
+            let was_writing = self.log_pins.write_at_us == u64::MAX;
             self.write_own_snapshot(environment);
+            if !was_writing {
+                self.snapshots.writes_for_backup(self.dispatched);
+            }
         }
     }
 

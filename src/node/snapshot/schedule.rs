@@ -29,6 +29,8 @@ pub(in crate::node) struct SnapshotSchedule {
     /// The index of this leader's latest snapshot request. It is cleared when this node's own
     /// snapshot at or after that index is written or fails, or when leadership ends.
     outstanding: Option<Index>,
+    /// The index of a snapshot that only this node writes, for a backup.
+    for_backup: Option<Index>,
     /// The time at which a failed snapshot is requested again.
     retry_at_us: Option<u64>,
     /// The number of consecutive snapshots that have failed.
@@ -50,6 +52,7 @@ impl SnapshotSchedule {
             since_bytes,
             wanted: false,
             outstanding: None,
+            for_backup: None,
             retry_at_us: None,
             failures: 0,
             digests: Vec::new(),
@@ -93,6 +96,12 @@ impl SnapshotSchedule {
         self.outstanding = Some(index);
     }
 
+    /// Records that this node alone writes a snapshot at `index`. That must not postpone the next
+    /// snapshot of all nodes, without which the others cannot compact their logs.
+    pub fn writes_for_backup(&mut self, index: Index) {
+        self.for_backup = Some(index);
+    }
+
     /// Records that this node's snapshot at `index` failed, and schedules a retry.
     pub fn failed(&mut self, index: Index, now_us: u64) {
         if self.outstanding.take_if(|outstanding| *outstanding <= index).is_some() {
@@ -132,7 +141,9 @@ impl SnapshotSchedule {
     }
 
     pub fn written(&mut self, node: NodeId, name: SnapshotId, size: SnapshotSize) {
-        self.since_bytes = 0;
+        if self.for_backup.take_if(|index| *index == name.index).is_none() {
+            self.since_bytes = 0;
+        }
         self.outstanding.take_if(|outstanding| *outstanding <= name.index);
         self.retry_at_us = None;
         self.failures = 0;
@@ -192,6 +203,15 @@ mod tests {
         assert_eq!(schedule.log_needed_from(), Some(Index(11)));
         schedule.written(NodeId(0), name(30, 3), SnapshotSize::default());
         assert_eq!(schedule.log_needed_from(), Some(Index(21)));
+    }
+
+    #[test]
+    fn a_snapshot_for_a_backup_does_not_postpone_that_of_all_nodes() {
+        let mut schedule = SnapshotSchedule::new(Vec::new(), 100, 60);
+        schedule.writes_for_backup(Index(10));
+        schedule.written(NodeId(0), name(10, 1), SnapshotSize::default());
+        schedule.logged(60);
+        assert!(schedule.due(0));
     }
 
     #[test]
