@@ -66,8 +66,11 @@ fn ask(client: &mut Client, line: &str) -> String {
     text::of(&client.call(&line.split(' ').collect::<Vec<_>>()).expect("a reply"))
 }
 
+/// Opens a connection to the master, whose deadline leaves time for a whole test.
 fn master(cluster: &Cluster) -> Client {
-    cluster.connect(cluster.master()).expect("connect")
+    let mut client = cluster.connect(cluster.master()).expect("connect");
+    client.set_timeout(WAIT_TIMEOUT);
+    client
 }
 
 fn file(cluster: &Cluster, name: &str) -> PathBuf {
