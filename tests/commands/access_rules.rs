@@ -169,6 +169,16 @@ fn passwords_reach_neither_the_log_nor_an_error() {
 }
 
 #[test]
+fn a_selector_with_a_nul_is_refused_before_and_after_hashing() {
+    for rule in [&b"(+get &a\0 -get)"[..], b"(+get &a\0>secret"] {
+        let plain = vec![Bytes::from_static(rule)];
+        for rules in [hash_passwords(&plain), plain] {
+            assert!(User::new(b"u").with_rules(&rules).is_err(), "{rules:?}");
+        }
+    }
+}
+
+#[test]
 fn matching_is_cut_off_after_a_fixed_number_of_steps() {
     let user = user(&format!("+get ~*{}b", "a".repeat(10_000)));
     let get = |key: String| user.dry_run(&["get".into(), key.into()]);

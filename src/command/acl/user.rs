@@ -130,6 +130,8 @@ impl User {
             [b'#', hash @ ..] => self.add_password(parse_hash(hash)?)?,
             [b'<', password @ ..] => self.remove_password(PasswordHash::of(password))?,
             [b'!', hash @ ..] => self.remove_password(parse_hash(hash)?)?,
+            // Splitting stops at a NUL, so the rules behind it would be dropped silently.
+            [b'(', inside @ .., b')'] if inside.contains(&0) => return Err(Cause::Syntax),
             [b'(', inside @ .., b')'] => {
                 if self.selectors.len() >= SELECTORS_MAX {
                     return Err(Cause::Limit(SELECTORS_MAX, "selectors for a user"));
