@@ -82,8 +82,10 @@ struct Bounded<'a> {
 
 impl Read for Bounded<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.socket.set_read_timeout(Some(time_until(self.deadline)?))?;
-        self.socket.read(buffer).map_err(as_timeout)
+        uninterrupted(|| {
+            self.socket.set_read_timeout(Some(time_until(self.deadline)?))?;
+            self.socket.read(buffer)
+        })
     }
 }
 
@@ -93,12 +95,25 @@ impl Write for Bounded<'_> {
     }
 
     fn write_vectored(&mut self, pieces: &[io::IoSlice<'_>]) -> io::Result<usize> {
-        self.socket.set_write_timeout(Some(time_until(self.deadline)?))?;
-        self.socket.write_vectored(pieces).map_err(as_timeout)
+        uninterrupted(|| {
+            self.socket.set_write_timeout(Some(time_until(self.deadline)?))?;
+            self.socket.write_vectored(pieces)
+        })
     }
 
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
+    }
+}
+
+/// Repeats an operation that a signal has interrupted. Linux does not do that on a socket with a
+/// timeout.
+fn uninterrupted(mut operation: impl FnMut() -> io::Result<usize>) -> io::Result<usize> {
+    loop {
+        match operation() {
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            result => return result.map_err(as_timeout),
+        }
     }
 }
 
