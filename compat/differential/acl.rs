@@ -145,10 +145,12 @@ fn add(rng: &mut Rng, argument: &Argument, repeats: usize, call: &mut Call) {
     }
 }
 
-/// Compares two replies. Redis quotes a password that it cannot remove, and Arakoon does not.
+/// Compares two replies. Redis quotes a password or hash in an invalid rule, and Arakoon does not.
 fn is_same(theirs: &Reply, ours: &Reply) -> bool {
     match (theirs, ours) {
-        (Reply::Error(theirs), Reply::Error(ours)) if theirs.contains(['<', '>']) => {
+        (Reply::Error(theirs), Reply::Error(ours))
+            if theirs.contains(['<', '>']) || ours.contains("(redacted)") =>
+        {
             theirs.rsplit("': ").next() == ours.rsplit("': ").next()
         }
         _ => theirs == ours,
