@@ -11,7 +11,8 @@ const sentinel = (options) =>
   createSentinel({
     name,
     sentinelRootNodes: nodes,
-    scanInterval: 200,
+    // Commands stall for as long as one scan takes longer than this interval.
+    scanInterval: 1000,
     maxCommandRediscovers: 100,
     nodeClientOptions: { socket: { connectTimeout: 500, reconnectStrategy: 50 }, ...options },
     sentinelClientOptions: { socket: { connectTimeout: 500 } },
