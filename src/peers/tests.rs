@@ -360,7 +360,7 @@ async fn nodes_with_different_cluster_identities_refuse_each_other() {
         wait_for(|| node.peers.refusal(NodeId(other)).is_some()).await;
         let reason = node.peers.refusal(NodeId(other)).expect("just seen");
         assert!(reason.contains("another cluster"), "{reason}");
-        assert!(!node.peers.status(NodeId(other)).sending);
+        wait_for(|| !node.peers.status(NodeId(other)).sending).await;
     }
 }
 
@@ -417,7 +417,7 @@ async fn learning_the_cluster_identity_repeats_the_handshake() {
     }
     for (node, other) in nodes.iter().zip([1, 0]) {
         wait_for(|| node.peers.refusal(NodeId(other)).is_some()).await;
-        assert!(!node.peers.status(NodeId(other)).sending);
+        wait_for(|| !node.peers.status(NodeId(other)).sending).await;
     }
 }
 

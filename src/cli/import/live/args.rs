@@ -18,7 +18,7 @@ pub(super) const PASSWORD_VARIABLE: &str = "ARAKOON_FROM_AUTH";
 #[command(next_help_heading = "Copying a running server")]
 pub struct SourceArgs {
     /// A Redis or Valkey server, or any node of a Redis Cluster, as HOST:PORT or as
-    /// redis[s]://[[USER:]PASSWORD@]HOST[:PORT].
+    /// `redis[s]://[[USER:]PASSWORD@]HOST[:PORT]`.
     #[arg(long, value_name = "SERVER", group = "input")]
     pub from: Option<String>,
     /// Keep applying the source's writes. Ctrl-C or SIGTERM is the cutover.
