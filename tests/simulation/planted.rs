@@ -338,9 +338,9 @@ pub fn of(seed: u64, name: &str) -> Plan {
 /// goes on to later seeds.
 fn first_seed(bug: Bug) -> u64 {
     match bug {
-        Bug::AcceptsLowerBallot => 427,
+        Bug::AcceptsLowerBallot => 618,
         Bug::PromisesDuringLease => 137,
-        Bug::NominatesWhileServing => 315,
+        Bug::NominatesWhileServing => 341,
         _ => 0,
     }
 }
