@@ -23,7 +23,7 @@ use crate::server::startup::data_directory;
 
 /// The pause after a step that had nothing to fetch, and after a node has failed.
 const POLL_EVERY: Duration = Duration::from_millis(100);
-/// A step that fetched less than this is followed by a pause, so that entries come in batches.
+/// The backup pauses after a poll that fetched fewer bytes, so that entries come in batches.
 const BUSY_BYTES: u64 = 256 << 10;
 /// How often `--follow` commits what it has fetched.
 const COMMIT_EVERY: Duration = Duration::from_secs(1);

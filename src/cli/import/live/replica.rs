@@ -87,7 +87,7 @@ pub(super) struct Replica<'a> {
     settings: &'a LinkSettings,
     output: &'a mut Output,
     watch: Watch,
-    /// Counts the new starts since the copy had last caught up.
+    /// How often the copy has restarted from a new snapshot since it last caught up.
     restarts: u32,
     slots_checked: Instant,
 }
