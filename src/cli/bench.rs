@@ -16,8 +16,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail};
 use clap::Args;
 
-use super::client::{ClientArgs, ClientError, Connector, ServerUrl};
-use super::status::query::Report;
+use super::client::{ClientArgs, ClientError, Connector, Report, ServerUrl};
 use crate::server::NodeInfo;
 
 mod fill;

@@ -16,8 +16,8 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 
 use super::background_writer::BackgroundWriter;
-use super::client::{ClientArgs, ClientError, Connector};
-use super::status::query::{self, Report};
+use super::client::{ClientArgs, ClientError, Connector, Report};
+use super::status::query;
 use super::{DevArgs, table};
 use crate::config::{ClientTlsMode, Config};
 use crate::server::status::{MemberInfo, NodeState};

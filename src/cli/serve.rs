@@ -2,7 +2,7 @@
 //! code.
 
 mod restart;
-pub(super) mod signals;
+mod signals;
 
 use std::process::ExitCode;
 use std::sync::Arc;

@@ -12,8 +12,7 @@ use std::process::ExitCode;
 use anyhow::{Context, bail};
 use serde_json::{Map, Value, json};
 
-use self::query::Report;
-use super::client::{ClientError, Connector, ServerUrl};
+use super::client::{ClientError, Connector, Report, ServerUrl};
 use super::{StatusArgs, table};
 use crate::config::Config;
 use crate::server::status::{MemberInfo, NodeInfo, NodeState};

@@ -3,7 +3,8 @@
 //! A subcommand flattens [`ClientArgs`] into its arguments, parses its target as a [`ServerUrl`],
 //! and builds one [`Connector`]. The connector holds the credentials and TLS settings but no
 //! address, so the same settings apply to every node that a redirect or a member list names. It
-//! opens a blocking [`Client`] or an asynchronous stream, which is logged in either way.
+//! opens a blocking [`Client`] or an asynchronous stream, which is logged in either way. A [`Master`]
+//! is a blocking connection that finds a cluster's master and follows failovers.
 //!
 //! A [`ClientError`] tells a failed TCP connect from every later failure, and says what to do next.
 //! Passwords are kept in [`Password`], which cannot be printed.
@@ -13,6 +14,8 @@ mod connection;
 mod connector;
 mod error;
 mod login;
+mod master;
+mod report;
 mod url;
 
 pub use args::ClientArgs;
@@ -20,4 +23,6 @@ pub use connection::Client;
 pub use connector::Connector;
 pub use error::ClientError;
 pub use login::Password;
+pub use master::{Master, has_code};
+pub use report::Report;
 pub use url::{ServerUrl, mask_credentials};

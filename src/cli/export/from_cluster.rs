@@ -5,8 +5,7 @@ use resp::Reply;
 
 use super::output::Output;
 use super::{show_progress, start_progress};
-use crate::cli::client::ClientArgs;
-use crate::cli::import::Target;
+use crate::cli::client::{ClientArgs, Master};
 use crate::cli::progress::print_line;
 use crate::export::{Options, Summary};
 
@@ -21,7 +20,7 @@ pub(super) fn export(
     options: Options,
     output: &mut Output,
 ) -> anyhow::Result<Summary> {
-    let mut master = Target::connect(server, client)?;
+    let mut master = Master::connect(server, client)?;
     for attempt in 0..ATTEMPTS_MAX {
         if attempt > 0 {
             output.start_over().context("the connection to the master was lost")?;
@@ -37,7 +36,7 @@ pub(super) fn export(
 /// Runs one export. Returns `None` if the connection was replaced meanwhile, because an export ends
 /// with its connection.
 fn fetch(
-    master: &mut Target,
+    master: &mut Master,
     options: Options,
     output: &mut Output,
 ) -> anyhow::Result<Option<Summary>> {
@@ -75,7 +74,7 @@ fn fetch(
     }
 }
 
-fn call(master: &mut Target, arguments: &[&str]) -> anyhow::Result<Reply> {
+fn call(master: &mut Master, arguments: &[&str]) -> anyhow::Result<Reply> {
     match master.call(arguments)? {
         Reply::Error(text) if text.starts_with("ERR unknown command") => {
             bail!("the master's release cannot export; upgrade the nodes first")

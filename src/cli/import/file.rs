@@ -7,6 +7,7 @@ use std::time::Instant;
 use anyhow::{anyhow, bail};
 
 use super::groups::{FileGroups, Misfits, Totals, is_stdin};
+use super::sender::status;
 use super::{Existing, ImportArgs, Sender};
 use crate::cli::print;
 use crate::cli::progress::Unit;
@@ -23,7 +24,7 @@ pub(super) fn run(args: &ImportArgs, path: &Path) -> anyhow::Result<ExitCode> {
     }
     let started = Instant::now();
     let mut target = args.target()?;
-    let before = target.status()?;
+    let before = status(&mut target)?;
     let resumes = before.state == ImportState::Open && before.name == NAME;
     let skipping = |misfits| if args.skip_unsupported { misfits } else { Misfits::Stop };
     // A bad file must not cost the cluster the data that it has. A pipe can be read only once.

@@ -8,7 +8,6 @@ mod live;
 pub mod queue;
 mod sender;
 pub mod skipped;
-mod target;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -18,8 +17,7 @@ use clap::{ArgGroup, Args};
 
 pub use self::live::SourceArgs;
 pub use self::sender::{Existing, Sender};
-pub use self::target::Target;
-use super::client::ClientArgs;
+use super::client::{ClientArgs, Master};
 use super::path_parser;
 
 /// Arguments of `arakoon import`. Exactly one argument of the group `input` must be given.
@@ -57,8 +55,8 @@ pub struct ImportArgs {
 
 impl ImportArgs {
     /// Connects to the cluster that receives the data.
-    fn target(&self) -> anyhow::Result<Target> {
-        Target::connect(self.connect.as_deref().context("pass --connect HOST:PORT")?, &self.client)
+    fn target(&self) -> anyhow::Result<Master> {
+        Master::connect(self.connect.as_deref().context("pass --connect HOST:PORT")?, &self.client)
     }
 
     fn existing(&self) -> Existing {

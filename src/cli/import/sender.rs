@@ -3,13 +3,13 @@
 //! After any error the sender must be dropped. The import then stays open, and a new sender resumes
 //! it at the stored positions.
 
-use anyhow::bail;
+use anyhow::{Context, bail};
 use bytes::Bytes;
 use resp::Reply;
 
 use super::queue::Queue;
-use super::target::{Target, has_code};
-use crate::command::arakoon::import::NOT_EMPTY;
+use crate::cli::client::{Master, has_code};
+use crate::command::arakoon::import::{NOT_EMPTY, parse_status};
 use crate::keyspace::{ImportPosition, ImportRecord, ImportState};
 
 /// The sender waits while more requests than this are unconfirmed.
@@ -35,14 +35,14 @@ pub enum Existing {
 
 /// The importer's side of an open import.
 pub struct Sender {
-    target: Target,
+    target: Master,
     queue: Queue,
 }
 
 impl Sender {
     /// Begins the import `name`, or resumes it if it is open. An importer that is still running
     /// fails from then on.
-    pub fn open(mut target: Target, name: &str, existing: Existing) -> anyhow::Result<Sender> {
+    pub fn open(mut target: Master, name: &str, existing: Existing) -> anyhow::Result<Sender> {
         let option = match existing {
             Existing::Refuse => None,
             Existing::Merge => Some("MERGE"),
@@ -50,7 +50,7 @@ impl Sender {
         };
         // An uncertain attempt may have used up its run number, so each attempt reads the next.
         let run = loop {
-            let run = target.read_status()?.run + 1;
+            let run = read_status(&mut target)?.run + 1;
             let number = run.to_string();
             let begin: Vec<&str> =
                 ["AK.IMPORT", "BEGIN", &number, name].into_iter().chain(option).collect();
@@ -63,7 +63,7 @@ impl Sender {
                 Some(_) => break run,
             }
         };
-        let record = target.status()?;
+        let record = status(&mut target)?;
         if record.run != run || record.state != ImportState::Open {
             bail!("another importer has taken over");
         }
@@ -119,7 +119,7 @@ impl Sender {
     }
 
     /// Waits until all queued groups have been applied, and returns the cluster for reads.
-    pub fn target(&mut self) -> anyhow::Result<&mut Target> {
+    pub fn target(&mut self) -> anyhow::Result<&mut Master> {
         self.flush()?;
         Ok(&mut self.target)
     }
@@ -161,5 +161,21 @@ impl Sender {
             }
         }
         Ok(())
+    }
+}
+
+/// Returns the cluster's latest import.
+pub(super) fn status(target: &mut Master) -> anyhow::Result<ImportRecord> {
+    read_status(target).inspect(|_| target.note_progress())
+}
+
+/// Like [`status`], but does not restart the time limit for an unavailable cluster.
+fn read_status(target: &mut Master) -> anyhow::Result<ImportRecord> {
+    match target.repeat(&["AK.IMPORT", "STATUS"])? {
+        Reply::Error(text) if text.starts_with("ERR unknown command") => {
+            bail!("the cluster's release cannot import; upgrade its nodes first")
+        }
+        Reply::Error(text) => Err(target.explain(&text)),
+        reply => parse_status(&reply).context("the reply to AK.IMPORT STATUS is malformed"),
     }
 }

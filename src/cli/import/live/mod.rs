@@ -36,7 +36,9 @@ use self::scan::Scanned;
 use self::server::Info;
 use self::shards::Shard;
 use self::verify::{Imported, Watch, verify};
-use super::{Existing, ImportArgs, Sender, Target};
+use super::sender::{NOT_EMPTY_ADVICE, status};
+use super::{Existing, ImportArgs, Sender};
+use crate::cli::client::Master;
 use crate::cli::print;
 use crate::cli::progress::print_line;
 use crate::keyspace::{ImportRecord, ImportState};
@@ -92,17 +94,17 @@ pub(super) fn run(args: &ImportArgs, from: &str) -> anyhow::Result<ExitCode> {
 /// Returns the open import that this run resumes, or the default. It fails early if the import
 /// cannot begin, so that the source does not write a snapshot in vain.
 fn stored_import(
-    target: &mut Target,
+    target: &mut Master,
     name: &str,
     existing: Existing,
 ) -> anyhow::Result<ImportRecord> {
-    let record = target.status()?;
+    let record = status(target)?;
     if record.state == ImportState::Open {
         return Ok(if record.name == name { record } else { ImportRecord::default() });
     }
     let info = Info::parse(&target.call(&["INFO", "keyspace"])?);
     if existing == Existing::Refuse && info.is_some_and(|info| !info.key_counts().is_empty()) {
-        bail!(super::sender::NOT_EMPTY_ADVICE);
+        bail!(NOT_EMPTY_ADVICE);
     }
     Ok(ImportRecord::default())
 }

@@ -8,7 +8,8 @@ use bytes::Bytes;
 use super::shards::Shard;
 use super::skipped::Skipped;
 use super::stream::{ARGUMENTS_MAX, COMMAND_BYTES_MAX};
-use crate::cli::import::{Sender, Target};
+use crate::cli::client::Master;
+use crate::cli::import::Sender;
 use crate::cli::progress::print_line;
 use crate::keyspace::ImportPosition;
 use crate::rdb::load::{Finding, Item};
@@ -53,7 +54,7 @@ impl Output {
     }
 
     /// Returns the cluster once it has applied all closed groups.
-    pub fn target(&mut self) -> anyhow::Result<&mut Target> {
+    pub fn target(&mut self) -> anyhow::Result<&mut Master> {
         self.sender.as_mut().context("a dry run has no cluster")?.target()
     }
 

@@ -7,7 +7,7 @@ use anyhow::{Context, anyhow, bail};
 use resp::Reply;
 
 use super::args::PASSWORD_VARIABLE;
-use crate::cli::client::{Client, ClientError, Connector};
+use crate::cli::client::{Client, ClientError, Connector, has_code};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the source may be silent. It is the default of Redis' `repl-timeout`.
@@ -138,7 +138,7 @@ impl Server {
 
 /// Returns whether a request that got this error reply can succeed later.
 pub(super) fn is_temporary(error: &str) -> bool {
-    crate::cli::import::target::has_code(error, &TEMPORARY)
+    has_code(error, &TEMPORARY)
 }
 
 /// Rewrites advice about the options for credentials and TLS, so that it names those of the source.

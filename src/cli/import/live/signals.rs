@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use anyhow::Context;
 
 use crate::cli::progress::print_line;
-use crate::cli::serve::signals::StopSignals;
+use crate::cli::stop_signals;
 
 /// The exit code of an importer that a signal has ended, as shells use it for Ctrl-C.
 const INTERRUPTED: i32 = 130;
@@ -15,21 +15,20 @@ const INTERRUPTED: i32 = 130;
 /// flag. Any other signal prints `farewell` and ends the process, which is safe at any moment,
 /// because the cluster stores the position together with the data.
 pub(super) fn watch(follows: bool, farewell: String) -> anyhow::Result<Arc<AtomicBool>> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
-    let mut signals = runtime.block_on(async { StopSignals::new() })?;
+    let signals = stop_signals::watch()?;
     let wants_cutover = Arc::<AtomicBool>::default();
     let flag = wants_cutover.clone();
     let watch = move || {
-        if follows {
-            runtime.block_on(signals.next());
+        if follows && signals.recv().is_ok() {
             print_line("Cutting over once the copy has caught up. A second signal aborts.");
             flag.store(true, Ordering::Relaxed);
         }
-        runtime.block_on(signals.next());
-        print_line(&farewell);
-        std::process::exit(INTERRUPTED)
+        if signals.recv().is_ok() {
+            print_line(&farewell);
+            std::process::exit(INTERRUPTED);
+        }
     };
     let thread = std::thread::Builder::new().name("signals".into());
-    thread.spawn::<_, ()>(watch).context("cannot start a thread")?;
+    thread.spawn(watch).context("cannot start a thread")?;
     Ok(wants_cutover)
 }

@@ -16,6 +16,7 @@ use super::fingerprint::Fingerprint;
 use super::output::{Output, describe_key};
 use super::server::{Info, KeyCount, KeyCounts};
 use super::shards::Shard;
+use crate::cli::import::sender::status;
 use crate::cli::progress::{Progress, Unit};
 use crate::rdb::load::DATABASES;
 
@@ -171,7 +172,7 @@ fn compare_counts<C: Imported>(
     let output = copy.parts().1;
     let target = output.target()?;
     // Any node answers INFO, so a read first finds the master.
-    target.status()?;
+    status(target)?;
     let reply: Reply = target.call(&["INFO", "keyspace"])?;
     let here = Info::parse(&reply).with_context(|| format!("the cluster's INFO is {reply:?}"))?;
     let here = here.key_counts();

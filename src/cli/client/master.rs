@@ -1,14 +1,11 @@
-//! The connection to the master of the cluster that receives an import. It follows failovers.
+//! A blocking connection to the master of a cluster, which follows failovers.
 
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow, bail};
 use resp::Reply;
 
-use crate::cli::client::{Client, ClientArgs, ClientError, Connector, ServerUrl};
-use crate::cli::status::query::Report;
-use crate::command::arakoon::import::parse_status;
-use crate::keyspace::ImportRecord;
+use super::{Client, ClientArgs, ClientError, Connector, Report, ServerUrl};
 
 /// How long a node may take to accept a connection and a login.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -16,7 +13,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// sooner, so this detects a node that hangs or is cut off. It doubles after each timeout in a
 /// series of failed attempts, so that a slow request gets its reply in the end.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(20);
-/// How long the cluster may be unavailable before the importer gives up.
+/// How long the cluster may be unavailable before a request fails.
 const PATIENCE: Duration = Duration::from_secs(120);
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
@@ -26,8 +23,9 @@ const REDIRECTS: [&str; 3] = ["MOVED", "READONLY", "REDIRECT"];
 const TEMPORARY: [&str; 6] =
     ["CLUSTERDOWN", "TRYAGAIN", "LOADING", "UNCERTAIN", "NOREPLICAS", "BUSY"];
 
-/// The cluster that receives an import.
-pub struct Target {
+/// A connection to whichever node is the master. It connects when it is first used, and again after
+/// a failure.
+pub struct Master {
     connector: Connector,
     /// The addresses at which the master may be found. The first is the current guess.
     addresses: Vec<String>,
@@ -39,12 +37,12 @@ pub struct Target {
     reply_timeout: Duration,
 }
 
-impl Target {
+impl Master {
     /// Asks the node at `server`, which is the value of `--connect`, for the members of its cluster.
-    pub fn connect(server: &str, client: &ClientArgs) -> anyhow::Result<Target> {
+    pub fn connect(server: &str, client: &ClientArgs) -> anyhow::Result<Master> {
         let url = ServerUrl::parse(server).context("--connect")?;
         if url.database != 0 {
-            bail!("--connect must not name a database, because keys keep that of their source");
+            bail!("--connect must not name a database, because all databases are copied");
         }
         let (connector, address) = (client.for_url(&url)?, url.address);
         let report = Report::fetch(&connector, &address, CONNECT_TIMEOUT)
@@ -55,7 +53,7 @@ impl Target {
         let members = report.status.members.into_iter().map(|member| member.client);
         let mut addresses: Vec<String> = members.filter(|it| *it != address).collect();
         addresses.insert(0, address);
-        Ok(Target {
+        Ok(Master {
             connector,
             addresses,
             client: None,
@@ -65,29 +63,13 @@ impl Target {
         })
     }
 
-    /// Returns the cluster's latest import.
-    pub fn status(&mut self) -> anyhow::Result<ImportRecord> {
-        self.read_status().inspect(|_| self.note_progress())
-    }
-
-    /// Like [`Target::status`], but does not renew the patience with an unavailable cluster.
-    pub(super) fn read_status(&mut self) -> anyhow::Result<ImportRecord> {
-        match self.repeat(&["AK.IMPORT", "STATUS"])? {
-            Reply::Error(text) if text.starts_with("ERR unknown command") => {
-                bail!("the cluster's release cannot import; upgrade its nodes first")
-            }
-            Reply::Error(text) => Err(self.explain(&text)),
-            reply => parse_status(&reply).context("the reply to AK.IMPORT STATUS is malformed"),
-        }
-    }
-
     /// Sends a command to the master until it gets a final reply, which may be an error reply. The
     /// command must be safe to repeat.
     pub fn call<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> anyhow::Result<Reply> {
         self.repeat(arguments).inspect(|_| self.note_progress())
     }
 
-    /// Like [`Target::call`], but runs the command in `database`.
+    /// Like [`Master::call`], but runs the command in `database`.
     pub fn call_in(&mut self, database: u32, arguments: &[&[u8]]) -> anyhow::Result<Reply> {
         loop {
             if self.database != database {
@@ -103,7 +85,9 @@ impl Target {
         }
     }
 
-    fn repeat<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> anyhow::Result<Reply> {
+    /// Like [`Master::call`], but does not call [`Master::note_progress`]. It is for a command that
+    /// only prepares another request, which may be the one that keeps failing.
+    pub fn repeat<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> anyhow::Result<Reply> {
         loop {
             if let Some(reply) = self.attempt(|client| client.call(arguments))? {
                 return Ok(reply);
@@ -113,7 +97,7 @@ impl Target {
 
     /// Runs `exchange` on the connection. Returns `None` if the exchange failed for a temporary
     /// reason. The connection is then closed, and the next attempt goes to another node.
-    pub(super) fn attempt(
+    pub fn attempt(
         &mut self,
         exchange: impl FnOnce(&mut Client) -> Result<Reply, ClientError>,
     ) -> anyhow::Result<Option<Reply>> {
@@ -146,13 +130,14 @@ impl Target {
         Ok(None)
     }
 
-    /// Records that a request has had its final reply.
-    pub(super) fn note_progress(&mut self) {
+    /// Records that a request has had its final reply, which restarts the time limit for an
+    /// unavailable cluster.
+    pub fn note_progress(&mut self) {
         (self.failing_since, self.reply_timeout) = (None, REPLY_TIMEOUT);
     }
 
     /// Closes the connection, so that its outstanding replies are never read.
-    pub(super) fn disconnect(&mut self) {
+    pub fn disconnect(&mut self) {
         (self.client, self.database) = (None, 0);
     }
 
@@ -175,7 +160,8 @@ impl Target {
     }
 }
 
-pub(super) fn has_code(error: &str, codes: &[&str]) -> bool {
+/// Returns whether the first word of an error reply is one of `codes`.
+pub fn has_code(error: &str, codes: &[&str]) -> bool {
     error.split(' ').next().is_some_and(|code| codes.contains(&code))
 }
 
