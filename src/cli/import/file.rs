@@ -6,13 +6,12 @@ use std::time::Instant;
 
 use anyhow::{anyhow, bail};
 
-use super::groups::{FileGroups, Misfits, Totals, is_stdin};
+use super::groups::{FileGroups, Group, Misfits, Totals, is_stdin};
 use super::sender::status;
 use super::{Existing, ImportArgs, Sender};
 use crate::cli::print;
 use crate::cli::progress::Unit;
 use crate::keyspace::{ImportPosition, ImportState};
-use crate::rdb::load::Command;
 
 /// The name of the import and of its only source. It leaves out the path, because the content
 /// identifies a file.
@@ -27,7 +26,8 @@ pub(super) fn run(args: &ImportArgs, path: &Path) -> anyhow::Result<ExitCode> {
     let before = status(&mut target)?;
     let resumes = before.state == ImportState::Open && before.name == NAME;
     let skipping = |misfits| if args.skip_unsupported { misfits } else { Misfits::Stop };
-    // A bad file must not cost the cluster the data that it has. A pipe can be read only once.
+    // The whole file is checked before existing data is deleted or overwritten. That is impossible
+    // for a pipe, which can be read only once.
     let can_reread = !is_stdin(path) && (path.is_file() || path.is_dir());
     if args.existing() != Existing::Refuse && before.state != ImportState::Open && can_reread {
         read_all(path, skipping(Misfits::Ignore))
@@ -37,6 +37,8 @@ pub(super) fn run(args: &ImportArgs, path: &Path) -> anyhow::Result<ExitCode> {
     // importer that is still running.
     let mut file = FileGroups::open(path, "importing", skipping(Misfits::List))?;
     skip_to(&mut file, before.position(NAME.as_bytes()).filter(|_| resumes))?;
+    // The first group is read before the import begins, so that an input in the wrong format
+    // changes nothing.
     let mut first = None;
     if !resumes {
         first = file.next_group()?;
@@ -98,11 +100,11 @@ fn skip_to(file: &mut FileGroups, stored: Option<&ImportPosition>) -> anyhow::Re
 
 fn send_all(
     file: &mut FileGroups,
-    mut next: Option<Vec<Command>>,
+    mut next: Option<Group>,
     sender: &mut Sender,
 ) -> anyhow::Result<()> {
     while let Some(group) = next {
-        let commands = group.iter().map(|command| (command.database, &command.arguments[..]));
+        let commands = group.iter().map(|(database, args)| (*database, &args[..]));
         sender.send(NAME, commands, file.position())?;
         drop(group);
         next = file.next_group()?;

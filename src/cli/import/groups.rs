@@ -6,15 +6,15 @@
 
 use std::path::Path;
 
-use anyhow::bail;
+use anyhow::{Context, bail};
 use bytes::Bytes;
 use xxhash_rust::xxh3::Xxh3;
 
-use super::skipped::{SkippedKeys, Verdict};
+use super::translate::{Incoming, NEEDS_SNAPSHOT, Step, Translator, name_of};
 use crate::cli::progress::{Progress, Unit};
 use crate::command::parse::command_bytes;
 use crate::keyspace::ImportPosition;
-use crate::rdb::load::{self, Command, Item, Loader};
+use crate::rdb::load::{self, Item, Loader};
 
 /// A transaction is split where it would exceed this size, counting [`ARGUMENT_BYTES`] more for each
 /// argument. The result is the same, because nothing else writes during an import.
@@ -22,7 +22,10 @@ const GROUP_BYTES_MAX: usize = 30 << 20;
 /// The memory that an argument takes in addition to its bytes.
 const ARGUMENT_BYTES: usize = 96;
 /// The counts in the display are formatted once in this many items.
-const ITEMS_PER_UPDATE: u64 = 64;
+const ITEMS_PER_UPDATE: u64 = 256;
+
+/// Commands that are applied together, each with its database.
+pub(super) type Group = Vec<(u32, Vec<Bytes>)>;
 
 /// What to do with something that does not fit.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -42,6 +45,7 @@ pub(super) struct Totals {
     pub keys: u64,
     /// The commands of append-only files, and the functions and scripts.
     pub commands: u64,
+    /// The keys and other things that were left out.
     pub misfits: u64,
     pub groups: u64,
 }
@@ -66,9 +70,13 @@ pub(super) struct FileGroups {
     display: Progress,
     items: u64,
     misfits: Misfits,
-    skipped: SkippedKeys,
-    /// The command that did not fit into the previous group.
-    carried: Option<Command>,
+    translator: Translator,
+    /// The offset of the item that is being translated.
+    offset: u64,
+    /// Whether the group ends with the item that is being translated.
+    ends_group: bool,
+    /// The command for which the previous group had no room.
+    carried: Option<(u32, Vec<Bytes>)>,
     digest: Xxh3,
     pub totals: Totals,
 }
@@ -92,7 +100,9 @@ impl FileGroups {
             read,
             items: 0,
             misfits,
-            skipped: SkippedKeys::default(),
+            translator: Translator::default(),
+            offset: 0,
+            ends_group: false,
             carried: None,
             digest: Xxh3::new(),
             totals: Totals::default(),
@@ -117,63 +127,74 @@ impl FileGroups {
 
     /// Returns a piece of a key, a command or a transaction. Returns `None` only if the whole file
     /// has been read and is intact.
-    pub fn next_group(&mut self) -> anyhow::Result<Option<Vec<Command>>> {
-        let (mut group, mut bytes) = (Vec::new(), 0);
-        while let Some(command) = self.next_command()? {
-            bytes += command_bytes(&command.arguments) + command.arguments.len() * ARGUMENT_BYTES;
+    pub fn next_group(&mut self) -> anyhow::Result<Option<Group>> {
+        let (mut group, mut bytes) = (Group::new(), 0);
+        loop {
+            let Some((database, args)) = self.next_command()? else {
+                if (self.ends_group && !group.is_empty()) || !self.translate_next_item()? {
+                    break;
+                }
+                continue;
+            };
+            bytes += command_bytes(&args) + args.len() * ARGUMENT_BYTES;
             if bytes > GROUP_BYTES_MAX && !group.is_empty() {
-                self.carried = Some(command);
+                self.carried = Some((database, args));
                 break;
             }
-            let ends_group = command.is_last || command.key.is_some();
-            match self.skipped.judge(command.database, &command.arguments)? {
-                Verdict::Send => {
-                    self.count(&command);
-                    group.push(command);
-                }
-                Verdict::Drop => {}
-                Verdict::Report(text) => {
-                    self.report(&format!("at byte {}: {text}", command.offset))?;
-                }
-            }
-            if ends_group && !group.is_empty() {
-                break;
-            }
+            self.add_to_digest(database, &args);
+            group.push((database, args));
         }
         self.totals.groups += u64::from(!group.is_empty());
         Ok(Some(group).filter(|group| !group.is_empty()))
     }
 
-    fn next_command(&mut self) -> anyhow::Result<Option<Command>> {
+    /// Returns the next command that results from the current item, or `None` if there is no more.
+    fn next_command(&mut self) -> anyhow::Result<Option<(u32, Vec<Bytes>)>> {
         if let Some(command) = self.carried.take() {
             return Ok(Some(command));
         }
-        while let Some(item) = self.loader.next().transpose()? {
-            self.items += 1;
-            self.display.set(self.read.read());
-            if self.items.is_multiple_of(ITEMS_PER_UPDATE) {
-                self.display.set_detail(self.totals.content());
-            }
-            match item {
-                Item::Command(command) => return Ok(Some(command)),
-                Item::Finding(finding) => {
-                    if let Some(key) = &finding.key {
-                        self.skipped.add(finding.database, key)?;
-                    }
-                    self.report(&finding.to_string())?;
-                }
-                Item::Aux { .. } => {}
+        let offset = self.offset;
+        loop {
+            match self.translator.next_step().with_context(|| format!("at byte {offset}"))? {
+                None => return Ok(None),
+                Some(Step::Send(database, args)) => return Ok(Some((database, args))),
+                Some(Step::Misfit(text)) => self.report(&format!("at byte {offset}: {text}"))?,
             }
         }
-        Ok(None)
     }
 
-    fn count(&mut self, command: &Command) {
-        self.totals.keys += u64::from(command.key.is_some() && command.is_first);
-        self.totals.commands += u64::from(command.key.is_none());
-        self.digest.update(&command.database.to_le_bytes());
-        self.digest.update(&(command.arguments.len() as u64).to_le_bytes());
-        for argument in &command.arguments {
+    /// Passes the file's next item to the translator. Returns false at the end of the file.
+    fn translate_next_item(&mut self) -> anyhow::Result<bool> {
+        let Some(item) = self.loader.next().transpose()? else { return Ok(false) };
+        self.items += 1;
+        self.display.set(self.read.read());
+        if self.items.is_multiple_of(ITEMS_PER_UPDATE) {
+            self.display.set_detail(self.totals.content());
+        }
+        match item {
+            Item::Command(command) => {
+                self.totals.keys += u64::from(command.key.is_some() && command.is_first);
+                self.totals.commands += u64::from(command.key.is_none());
+                self.offset = command.offset;
+                self.ends_group = command.is_last || command.key.is_some();
+                let name = name_of(&command.arguments);
+                self.translator
+                    .add(&name, Incoming::from(command), &mut conventional_keys)
+                    .with_context(|| format!("{name} at byte {}", self.offset))?;
+            }
+            Item::Finding(finding) => {
+                self.offset = finding.offset;
+                self.translator.add_finding(&finding)?;
+            }
+            Item::Aux { .. } => {}
+        }
+        Ok(true)
+    }
+
+    fn add_to_digest(&mut self, database: u32, args: &[Bytes]) {
+        self.digest.update(&database.to_le_bytes());
+        self.digest.update(&(args.len() as u64).to_le_bytes());
+        for argument in args {
             self.digest.update(&(argument.len() as u64).to_le_bytes());
             self.digest.update(argument);
         }
@@ -191,4 +212,20 @@ impl FileGroups {
         }
         Ok(())
     }
+}
+
+/// Returns the keys of a command that nodes do not know. A file does not tell them, but by convention
+/// the first argument is the only key. The cases here are the known exceptions.
+fn conventional_keys(name: &str, args: &[Bytes]) -> anyhow::Result<Vec<Bytes>> {
+    Ok(match name {
+        "TRIMSLOTS" | "SFLUSH" | "CLUSTER" => {
+            bail!("it deletes the keys of a slot without naming them; {NEEDS_SNAPSHOT}")
+        }
+        "JSON.MSET" | "TS.MADD" => args[1..].iter().step_by(3).cloned().collect(),
+        "XGROUP" => args.get(2).cloned().into_iter().collect(),
+        "FUNCTION" | "SCRIPT" => Vec::new(),
+        // The commands of the search module name an index, which may have the name of a key.
+        _ if name.starts_with("FT.") => Vec::new(),
+        _ => args.get(1).cloned().into_iter().collect(),
+    })
 }

@@ -1,13 +1,15 @@
 //! `arakoon import`: copies data from Redis into a cluster.
 //!
-//! Each kind of input turns its data into groups of commands and hands them to the [`Sender`].
+//! `file` reads a file, and `live` a running server. Both pass each command through `translate`,
+//! which rewrites it or leaves it out, and hand the results to the [`Sender`] in groups. A group is
+//! a list of commands that the cluster applies atomically, together with the position in the input.
 
 mod file;
 mod groups;
 mod live;
 pub mod queue;
 mod sender;
-pub mod skipped;
+mod translate;
 
 use std::path::PathBuf;
 use std::process::ExitCode;

@@ -56,9 +56,7 @@ pub struct Queue {
 }
 
 /// Fails if a node would refuse these commands as one group because of their size or database.
-pub fn check_group<'a>(
-    commands: impl IntoIterator<Item = (u32, &'a [Bytes])>,
-) -> anyhow::Result<()> {
+fn check_group<'a>(commands: impl IntoIterator<Item = (u32, &'a [Bytes])>) -> anyhow::Result<()> {
     let (mut arguments, mut bytes) = (0, 0);
     for (database, args) in commands {
         let name = || args.iter().take(2).map(|arg| shown(arg)).collect::<Vec<_>>().join(" ");

@@ -39,9 +39,8 @@ impl Output {
     }
 
     /// Adds a command to the open key or transaction, or opens one.
-    pub fn add(&mut self, database: u32, arguments: Vec<Bytes>, key: Option<Bytes>, offset: u64) {
-        let is_first = self.newest.is_none();
-        let command = Command { database, arguments, key, is_first, is_last: false, offset };
+    pub fn add(&mut self, mut command: Command) {
+        command.is_first = self.newest.is_none();
         self.ready.extend(self.newest.replace(command).map(Item::Command));
     }
 
@@ -57,7 +56,7 @@ pub(super) struct Key {
     database: u32,
     name: Option<Bytes>,
     offset: u64,
-    /// The deadline, until a command has set it.
+    /// The key's deadline. It becomes `None` once a queued command sets it.
     deadline_ms: Option<u64>,
     /// Whether a command for the key has been queued.
     is_started: bool,
@@ -108,11 +107,11 @@ impl Key {
         self.accept(Reason::check_bytes("the key with one entry", total, COMMAND_BYTES_MAX));
         if !self.is_refused() {
             self.is_started = true;
-            out.add(self.database, arguments, self.name.clone(), self.offset);
+            out.add(Command::new(self.database, arguments, self.name.clone(), self.offset));
         }
     }
 
-    /// Queues the deletion of an existing value, unless the key has been started.
+    /// Queues the deletion of an existing value, unless a command for the key has been queued.
     pub fn start(&mut self, out: &mut Output) {
         if !self.is_started {
             self.put(out, &["DEL"], []);
@@ -181,9 +180,8 @@ impl Key {
         let Some(reason) = self.refusal.take() else { return out.close() };
         if out.newest.take().is_some_and(|newest| !newest.is_first) {
             let arguments = ["DEL".into()].into_iter().chain(self.name.clone()).collect();
-            let (database, key, offset) = (self.database, self.name.clone(), self.offset);
-            let last = Command { database, arguments, key, is_first: false, is_last: true, offset };
-            out.push(Item::Command(last));
+            let deletion = Command::new(self.database, arguments, self.name.clone(), self.offset);
+            out.push(Item::Command(Command { is_last: true, ..deletion }));
         }
         let Key { database, name: key, offset, .. } = self;
         out.push(Item::Finding(Finding { database, key, reason, offset }));

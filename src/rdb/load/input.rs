@@ -3,7 +3,7 @@
 //! The input does not decode values. It finds where they end and can *hold* their encoded bytes,
 //! which the decoders for DUMP payloads then read.
 
-use std::io::{BufRead, ErrorKind};
+use std::io::{self, BufRead, ErrorKind, Read};
 
 use bytes::Bytes;
 use crc::{CRC_64_REDIS, Crc, Digest, Table};
@@ -47,6 +47,11 @@ impl<'a> Input<'a> {
     /// Returns the checksum of the bytes read so far.
     pub fn checksum(&self) -> u64 {
         self.checksum.clone().finalize()
+    }
+
+    /// Returns a reader for the following bytes. They count for the offset, but not for the checksum.
+    pub fn without_checksum(&mut self) -> impl BufRead {
+        WithoutChecksum(self)
     }
 
     /// Returns the next byte without consuming it, or `None` at the end.
@@ -171,8 +176,27 @@ impl<'a> Input<'a> {
     }
 }
 
-impl From<std::io::Error> for Cause {
-    fn from(error: std::io::Error) -> Cause {
+struct WithoutChecksum<'a, 'b>(&'a mut Input<'b>);
+
+impl Read for WithoutChecksum<'_, '_> {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        self.0.stream.read(into).inspect(|length| self.0.offset += *length as u64)
+    }
+}
+
+impl BufRead for WithoutChecksum<'_, '_> {
+    fn fill_buf(&mut self) -> io::Result<&[u8]> {
+        self.0.stream.fill_buf()
+    }
+
+    fn consume(&mut self, length: usize) {
+        self.0.stream.consume(length);
+        self.0.offset += length as u64;
+    }
+}
+
+impl From<io::Error> for Cause {
+    fn from(error: io::Error) -> Cause {
         match error.kind() {
             ErrorKind::UnexpectedEof => Cause::Truncated,
             _ => Cause::Io(error),

@@ -18,6 +18,7 @@ mod input;
 mod manifest;
 mod modules;
 mod records;
+mod requests;
 mod streams;
 mod values;
 
@@ -27,12 +28,12 @@ use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 
-pub use append_only::{SPLIT_ARGUMENTS, SPLIT_BYTES, repeated_arguments};
 use commands::Output;
 pub use files::Progress;
 use files::{Files, Part};
 use input::Input;
 use records::Records;
+pub use requests::{ARGUMENTS_MAX, COMMAND_BYTES_MAX, Request, Requests};
 
 /// One result of reading.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,13 +51,16 @@ pub enum Item {
     },
 }
 
-/// A command that is within the limits of a node. It is never SELECT, MULTI or EXEC.
+/// A command other than SELECT, MULTI and EXEC. A command for a key of an RDB file is within the
+/// limits of a node. A command of an append-only file may be oversized, or in any database.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Command {
     /// The database in which the command runs.
     pub database: u32,
     /// The command's name and arguments.
     pub arguments: Vec<Bytes>,
+    /// See [`Request::oversized_at`].
+    pub oversized_at: Option<usize>,
     /// The key of an RDB file that the command rebuilds. It is `None` for functions and scripts,
     /// and for the commands of an append-only file, which are passed on as they are.
     pub key: Option<Bytes>,
@@ -68,14 +72,20 @@ pub struct Command {
     pub offset: u64,
 }
 
-/// Something that was skipped because a node cannot store it. If earlier commands have built a part
-/// of the key, a DEL for that key precedes the finding.
+impl Command {
+    fn new(database: u32, arguments: Vec<Bytes>, key: Option<Bytes>, offset: u64) -> Command {
+        let (oversized_at, is_first, is_last) = (None, false, false);
+        Command { database, arguments, oversized_at, key, is_first, is_last, offset }
+    }
+}
+
+/// Something in an RDB file that was skipped because a node cannot store it. If earlier commands
+/// have built a part of the key, a DEL for that key precedes the finding.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
     /// The database that was selected.
     pub database: u32,
-    /// The skipped key, unless it is too long itself. For a command of an append-only file, this is
-    /// the first argument.
+    /// The skipped key, unless it is too long itself.
     pub key: Option<Bytes>,
     /// Why it was skipped.
     pub reason: Reason,
@@ -129,15 +139,19 @@ impl Reason {
 impl fmt::Display for Finding {
     fn fmt(&self, out: &mut fmt::Formatter) -> fmt::Result {
         if let Some(key) = &self.key {
-            let shown = &key[..key.len().min(SHOWN_BYTES_MAX)];
-            let more = if shown.len() < key.len() { "..." } else { "" };
-            match std::str::from_utf8(shown) {
-                Ok(text) => write!(out, "key {text:?}{more}")?,
-                Err(_) => write!(out, "key \"{}\"{more}", shown.escape_ascii())?,
-            }
-            write!(out, " in database {}, ", self.database)?;
+            write!(out, "{}, ", describe_key(self.database, key))?;
         }
         write!(out, "at byte {}: {}", self.offset, self.reason)
+    }
+}
+
+/// Names a key in a message, with escapes for control characters and binary data.
+pub fn describe_key(database: u32, key: &[u8]) -> String {
+    let shown = &key[..key.len().min(SHOWN_BYTES_MAX)];
+    let more = if shown.len() < key.len() { "..." } else { "" };
+    match std::str::from_utf8(shown) {
+        Ok(text) => format!("key {text:?}{more} in database {database}"),
+        Err(_) => format!("key \"{}\"{more} in database {database}", shown.escape_ascii()),
     }
 }
 
@@ -191,7 +205,7 @@ impl std::error::Error for Error {}
 
 /// The number of databases that a node has.
 pub const DATABASES: u32 = 16;
-/// The longest part of a key that a finding prints, in bytes.
+/// The longest part of a key that a message shows, in bytes.
 const SHOWN_BYTES_MAX: usize = 200;
 
 /// Reads an input as a sequence of [`Item`]s. It yields nothing more after an error.

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use super::commands::{Key, Output};
 use super::input::{Held, Input, STRING_BYTES_MAX};
 use super::values::{Rest, check_type};
-use super::{Cause, Finding, Item, Reason, modules};
+use super::{Cause, Command, Finding, Item, Reason, modules};
 use crate::rdb::opcodes::{
     AUX, DEADLINE_MS, DEADLINE_SECONDS, END, FREQUENCY, IDLE, LIBRARY, LIBRARY_BEFORE_RELEASE,
     MODULE_AUX, SELECT, SIZES, SLOT_IMPORT, SLOT_INFO,
@@ -161,12 +161,8 @@ fn deadline(stored_ms: i64) -> Option<u64> {
 fn load_code(words: &[&'static str], code: Held, offset: u64, out: &mut Output) {
     match code {
         Ok(code) => {
-            out.add(
-                0,
-                words.iter().copied().map(Bytes::from).chain([code]).collect(),
-                None,
-                offset,
-            );
+            let arguments = words.iter().copied().map(Bytes::from).chain([code]).collect();
+            out.add(Command::new(0, arguments, None, offset));
             out.close();
         }
         Err(reason) => out.push(Item::Finding(Finding { database: 0, key: None, reason, offset })),

@@ -17,6 +17,8 @@ fn lines(loader: Result<Loader, Error>) -> Vec<String> {
             let bytes: usize = words.iter().map(Bytes::len).sum();
             let shown = if bytes > 200 { &words[..2] } else { &words[..] };
             let size = if bytes > 200 { format!(" +{}", words.len() - 2) } else { String::new() };
+            let excess = command.oversized_at.map(|at| format!(" oversized at {at}"));
+            let size = size + &excess.unwrap_or_default();
             Some(format!("{database} {}{size}", shown.join(&b' ').escape_ascii()))
         }
         Ok(Item::Finding(finding)) => Some(finding.to_string()),
@@ -171,7 +173,7 @@ fn a_manifest_orders_its_files() {
     };
     let manifest = "\u{feff}# note\r\nfile empty seq 1 type i \r\nfile gone seq 1 type h\r\n\r\n\
                     file \"a base\" seq 2 type b\r\ntype i seq 2 file tail";
-    let expected = ["4 SET k v", "0 INCR a", "2 INCR b", "0 INCR c", "\"d\" in database 99"];
+    let expected = ["4 SET k v", "0 INCR a", "2 INCR b", "0 INCR c", "99 INCR d"];
     assert_lines(open(manifest), &expected);
     assert_lines(open("file gone seq 1 type i"), &["gone: No such file"]);
     assert_lines(open("file ../x seq 1 type i"), &["line 1 of the manifest names a file outside"]);
@@ -229,7 +231,7 @@ fn large_values_are_split_or_skipped_in_bounded_memory() {
         parts.extend([(b"\r\n*3\r\n$3\r\nSET\r\n$1\r\ns".to_vec(), 0), argument(LIMIT)]);
         parts.push((b"\r\n".to_vec(), 0));
         let mut expected = vec!["0 RPUSH k +2"; 6];
-        expected.push("an argument has 16777216 bytes");
+        expected.push("0 SET s  oversized at 2");
         assert_lines(read_filled(parts), &expected);
     });
 }

@@ -161,7 +161,8 @@ fn check_grouping(items: &[Item]) {
     for item in items {
         if let Item::Command(command) = item {
             assert_eq!(command.is_first, !is_open, "{command:?}");
-            assert!(command.database < 16 && !command.arguments.is_empty(), "{command:?}");
+            assert!(command.key.is_none() || command.database < 16, "{command:?}");
+            assert!(!command.arguments.is_empty(), "{command:?}");
             is_open = !command.is_last;
         }
     }

@@ -10,15 +10,12 @@ mod fingerprint;
 mod link;
 mod output;
 mod replica;
-mod rewrite;
+mod replicated;
 mod scan;
 mod server;
 mod shards;
 mod signals;
-mod skipped;
 mod spool;
-mod stream;
-mod translate;
 mod verify;
 mod wire;
 

@@ -5,14 +5,14 @@ use std::fmt::Display;
 use anyhow::{Context, bail};
 use bytes::Bytes;
 
+use super::replicated::ask_for_keys;
 use super::shards::Shard;
-use super::skipped::Skipped;
-use super::stream::{ARGUMENTS_MAX, COMMAND_BYTES_MAX};
 use crate::cli::client::Master;
 use crate::cli::import::Sender;
+use crate::cli::import::translate::{Incoming, Skipped, Step, Translator, name_of};
 use crate::cli::progress::print_line;
 use crate::keyspace::ImportPosition;
-use crate::rdb::load::{Finding, Item};
+use crate::rdb::load::{ARGUMENTS_MAX, COMMAND_BYTES_MAX, Item};
 
 /// What has been read from the source by this process.
 #[derive(Clone, Copy, Default)]
@@ -29,10 +29,10 @@ pub(super) struct Tally {
 
 /// The destination of everything that is read from the source.
 pub(super) struct Output {
-    /// It is `None` in a dry run.
+    /// The sender to the cluster, or `None` in a dry run.
     sender: Option<Sender>,
     may_skip: bool,
-    pub skipped: Skipped,
+    translator: Translator,
     pub tally: Tally,
     /// The commands of the open group, with their databases.
     group: Vec<(u32, Vec<Bytes>)>,
@@ -45,7 +45,7 @@ impl Output {
         Output {
             may_skip: may_skip || sender.is_none(),
             sender,
-            skipped: Skipped::default(),
+            translator: Translator::default(),
             tally: Tally::default(),
             group: Vec::new(),
             group_bytes: 0,
@@ -63,9 +63,31 @@ impl Output {
         self.sender.as_ref().is_some_and(|sender| sender.confirmed().merges)
     }
 
+    /// Returns the keys that are left out.
+    pub fn skipped(&self) -> &Skipped {
+        self.translator.skipped()
+    }
+
+    /// Translates a command, and adds the result to the open group. `name` is its name in upper case.
+    pub fn add(&mut self, shard: &mut Shard, name: &str, command: Incoming) -> anyhow::Result<()> {
+        self.translator.add(name, command, &mut |name, args| ask_for_keys(shard, name, args))?;
+        self.take_steps(shard)
+    }
+
+    /// Adds the translator's commands to the open group, and lists what it has left out.
+    fn take_steps(&mut self, shard: &Shard) -> anyhow::Result<()> {
+        while let Some(step) = self.translator.next_step()? {
+            match step {
+                Step::Send(database, args) => self.push(shard, database, args)?,
+                Step::Misfit(text) => self.skip(&text)?,
+            }
+        }
+        Ok(())
+    }
+
     /// Adds a command to the open group. A transaction that is too large for one group is applied
     /// in several, and an importer that is killed between them must start again.
-    pub fn add(&mut self, shard: &Shard, database: u32, args: Vec<Bytes>) -> anyhow::Result<()> {
+    fn push(&mut self, shard: &Shard, database: u32, args: Vec<Bytes>) -> anyhow::Result<()> {
         // The database and the number of arguments travel as two further arguments.
         let bytes = args.iter().map(|arg| arg.len() as u64).sum::<u64>() + 8;
         let arguments = args.len() + 2;
@@ -82,15 +104,15 @@ impl Output {
 
     /// Sends the open group, which may be empty. A later importer can resume at `position`.
     ///
-    /// A position without a replication id is stored instead if there is none, or while keys are
-    /// skipped, because a later importer would not know those keys.
+    /// If `position` is `None`, the stored position has no replication id, so a later importer starts
+    /// again. The same holds while keys are skipped, because that importer would not know them.
     pub fn close_group(
         &mut self,
         shard: &Shard,
         position: Option<ImportPosition>,
     ) -> anyhow::Result<()> {
         let mut position = position.unwrap_or_default();
-        if !self.skipped.is_empty() {
+        if !self.skipped().is_empty() {
             position.replication_id = Bytes::new();
         }
         if let Some(sender) = &mut self.sender {
@@ -107,43 +129,39 @@ impl Output {
     }
 
     /// Sends an item of a snapshot or of a dumped key.
-    pub fn put_item(&mut self, shard: &Shard, item: Item) -> anyhow::Result<()> {
+    pub fn put_item(&mut self, shard: &mut Shard, item: Item) -> anyhow::Result<()> {
         match item {
             Item::Command(command) => {
                 if let Some(key) = command.key.as_ref().filter(|_| command.is_first) {
                     shard.check_key(key)?;
                     self.tally.keys += 1;
                 }
-                self.add(shard, command.database, command.arguments)?;
+                self.add(shard, &name_of(&command.arguments), command.into())?;
                 self.close_group(shard, None)
             }
-            Item::Finding(Finding { database, key: Some(key), reason, .. }) => {
-                self.skip_key(database, &key, &reason).map(drop)
+            Item::Finding(finding) => {
+                self.translator.add_finding(&finding)?;
+                self.take_steps(shard)
             }
-            Item::Finding(finding) => self.skip(&finding),
             Item::Aux { .. } => Ok(()),
         }
     }
 
-    /// Leaves a key out from now on, or fails if that is not allowed. Returns whether it had been
-    /// included so far.
+    /// Leaves a key out from now on, or fails if that is not allowed.
     pub fn skip_key(
         &mut self,
-        database: u32,
-        key: &[u8],
-        reason: &dyn Display,
-    ) -> anyhow::Result<bool> {
-        let is_new = self.skipped.insert(database, key)?;
-        if is_new {
-            self.skip(&format_args!("{}: {reason}", describe_key(database, key)))?;
-        }
-        Ok(is_new)
+        shard: &Shard,
+        (database, key): (u32, &[u8]),
+        reason: &str,
+    ) -> anyhow::Result<()> {
+        self.translator.skip_key(database, key, &reason)?;
+        self.take_steps(shard)
     }
 
     /// Lists something that is left out, or fails if that is not allowed.
     pub fn skip(&mut self, what: &dyn Display) -> anyhow::Result<()> {
         if !self.may_skip {
-            bail!("cannot import {what}; pass --skip-unsupported to leave it out");
+            bail!("{what}; pass --skip-unsupported to leave it out");
         }
         self.tally.skipped += 1;
         let verb = if self.sender.is_some() { "Skipped" } else { "Would not fit" };
@@ -160,7 +178,7 @@ impl Output {
     pub fn clear(&mut self) -> anyhow::Result<bool> {
         self.discard_group();
         self.flush()?;
-        (self.skipped, self.tally.keys, self.tally.skipped) = (Skipped::default(), 0, 0);
+        (self.translator, self.tally.keys, self.tally.skipped) = (Translator::default(), 0, 0);
         match &mut self.sender {
             Some(sender) if !sender.confirmed().sources.is_empty() => sender.reset().map(|()| true),
             _ => Ok(false),
@@ -171,9 +189,4 @@ impl Output {
     pub fn finish(&mut self) -> anyhow::Result<()> {
         self.sender.take().map_or(Ok(()), Sender::finish)
     }
-}
-
-/// Names a key in a message.
-pub(super) fn describe_key(database: u32, key: &[u8]) -> String {
-    format!("key {:?} in database {database}", crate::command::parse::shown(key))
 }

@@ -2,7 +2,7 @@
 //!
 //! One thread serves all shards in turn, so the memory for large values is needed only once.
 
-use std::io::ErrorKind;
+use std::io::BufRead;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -10,14 +10,15 @@ use anyhow::{Context, anyhow, bail, ensure};
 
 use super::link::{Link, Session, Snapshot};
 use super::output::Output;
+use super::replicated::add_write;
 use super::server::{KeyCounts, PATIENCE};
 use super::shards::Shard;
-use super::stream::Commands;
-use super::translate::{IGNORED, Translator, name_of, number};
+use super::spool::SpoolReader;
 use super::verify::{Imported, Watch};
+use crate::cli::import::translate::{IGNORED, Incoming, database_number, name_of};
 use crate::cli::progress::{Progress, Unit, print_line};
 use crate::keyspace::{ImportPosition, ImportRecord};
-use crate::rdb::load::{Item, Loader};
+use crate::rdb::load::{Cause, Item, Loader, Request, Requests};
 
 /// How much of one shard's stream is applied before the next shard has its turn.
 const TURN_BYTES: u64 = 4 << 20;
@@ -256,7 +257,7 @@ impl<'a> Replica<'a> {
             match item {
                 // A source that is itself a replica passes its master's stream on without a SELECT.
                 Ok(Item::Aux { name, value }) if name == "repl-stream-db" => {
-                    feed.database = number(&value).unwrap_or(0);
+                    feed.database = database_number(&value).unwrap_or(0);
                 }
                 Ok(item) => self.output.put_item(shard, item)?,
                 Err(error) => failure = Some(error),
@@ -275,32 +276,32 @@ impl<'a> Replica<'a> {
     fn apply_turn(&mut self, at: usize, goal: u64) -> anyhow::Result<bool> {
         let (shard, feed) = (&mut self.shards[at], &mut self.feeds[at]);
         let goal = goal.min(feed.offset() + feed.session.stream.available());
-        let (mut commands, mut is_in_transaction) = (Commands::default(), false);
+        let (mut commands, mut is_in_transaction) = (Requests::default(), false);
         while feed.offset() < goal || is_in_transaction || commands.is_within_command() {
             let offset = feed.offset();
             let place = |shard: &Shard| format!("at offset {offset} of {}", shard.server.address);
-            let command = match commands.read(&mut feed.session.stream) {
+            let command = match read_command(&mut commands, &mut feed.session.stream) {
                 Ok(command) => command,
-                Err(error) if error.kind() == ErrorKind::UnexpectedEof => return Ok(false),
+                Err(Cause::Truncated) => return Ok(false),
+                Err(Cause::Damaged(how)) => bail!("cannot read the stream {}: {how}", place(shard)),
                 Err(error) => bail!("cannot read the stream {}: {error}", place(shard)),
             };
-            let (database, arrival_ms) = (feed.database, feed.session.stream.arrival_ms());
-            if let Some(command) = command {
-                let name = name_of(&command.arguments);
+            let (database, arrival_ms) = (feed.database, Some(feed.session.stream.arrival_ms()));
+            if let Some(Request { arguments: args, oversized_at }) = command {
+                let name = name_of(&args);
                 let failed = |error, shard: &Shard| anyhow!("{name} {}: {error:#}", place(shard));
                 match name.as_str() {
                     "MULTI" | "EXEC" => is_in_transaction = name == "MULTI",
                     "SELECT" => {
-                        let selected = command.arguments.get(1).and_then(number);
+                        let selected = args.get(1).and_then(database_number);
                         let error = || failed(anyhow!("the database is not a number"), shard);
                         feed.database = selected.ok_or_else(error)?;
                     }
                     name if IGNORED.contains(&name) => {}
                     name => {
-                        self.watch.observe(name, &command.arguments);
-                        let output = &mut *self.output;
-                        let result = Translator { shard, output, database, arrival_ms }
-                            .translate(name, command);
+                        self.watch.observe(name, &args);
+                        let command = Incoming { database, args, oversized_at, arrival_ms };
+                        let result = add_write(shard, self.output, name, command);
                         result.map_err(|error| failed(error, shard))?;
                     }
                 }
@@ -311,6 +312,19 @@ impl<'a> Replica<'a> {
         }
         Ok(true)
     }
+}
+
+/// Reads a command or its next part. Returns `None` for an empty command, or for a line break, which
+/// a source may send to keep the link alive.
+fn read_command(
+    commands: &mut Requests,
+    stream: &mut SpoolReader,
+) -> Result<Option<Request>, Cause> {
+    if !commands.is_within_command() && matches!(stream.fill_buf()?.first(), Some(b'\r' | b'\n')) {
+        stream.consume(1);
+        return Ok(None);
+    }
+    Ok(Some(commands.read(stream)?).filter(|command| !command.arguments.is_empty()))
 }
 
 impl Imported for Replica<'_> {

@@ -5,15 +5,16 @@ use anyhow::{Context, anyhow, bail, ensure};
 use bytes::{Bytes, BytesMut};
 use resp::{Reply, encode_request};
 
-use super::output::{Output, describe_key};
+use super::output::Output;
 use super::server::{Info, KeyCounts, bulk, field, items};
 use super::shards::Shard;
 use super::spool::now_ms;
 use super::verify::{Imported, Watch};
 use super::wire::Wire;
 use crate::cli::client::ClientError;
+use crate::cli::import::translate::Incoming;
 use crate::cli::progress::{Progress, Unit, print_line};
-use crate::rdb::load::Loader;
+use crate::rdb::load::{Loader, describe_key};
 
 /// How many keys are requested at once. The source holds their replies until they are read.
 const PAGE_KEYS: u64 = 200;
@@ -88,12 +89,13 @@ fn copy_functions(shard: &mut Shard, output: &mut Output) -> anyhow::Result<()> 
     if let Reply::Error(text) = &libraries
         && !text.contains("unknown command")
     {
-        return output
-            .skip(&format_args!("the functions, which the source does not list ({text})"));
+        return output.skip(&format_args!("the functions: the source does not list them ({text})"));
     }
     for code in items(&libraries).iter().filter_map(|it| bulk(field(it, "library_code")?)) {
         let load = ["FUNCTION", "LOAD", "REPLACE"].map(Bytes::from);
-        output.add(shard, 0, load.into_iter().chain([code.clone()]).collect())?;
+        let args = load.into_iter().chain([code.clone()]).collect();
+        let command = Incoming { database: 0, args, oversized_at: None, arrival_ms: None };
+        output.add(shard, "FUNCTION", command)?;
         output.close_group(shard, None)?;
     }
     Ok(())
@@ -140,7 +142,7 @@ fn copy_database(
 /// Reads the reply to DUMP, and sends the value. A key that has expired meanwhile has none.
 fn copy_dump(
     wire: &mut Wire,
-    shard: &Shard,
+    shard: &mut Shard,
     output: &mut Output,
     (database, key): (u32, &Bytes),
     deadline_ms: Option<u64>,
@@ -157,7 +159,7 @@ fn copy_dump(
             "its DUMP has {size} bytes, and a scan takes {DUMP_BYTES_MAX}, while an RDB file has \
              no such limit"
         );
-        return output.skip_key(database, key, &reason).map(drop);
+        return output.skip_key(shard, (database, key), &reason);
     }
     let mut items = Loader::from_dump(database, key.clone(), deadline_ms, &payload.into())?;
     items.try_for_each(|item| output.put_item(shard, item?))

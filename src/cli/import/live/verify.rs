@@ -13,12 +13,12 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::fingerprint::Fingerprint;
-use super::output::{Output, describe_key};
+use super::output::Output;
 use super::server::{Info, KeyCount, KeyCounts};
 use super::shards::Shard;
 use crate::cli::import::sender::status;
 use crate::cli::progress::{Progress, Unit};
-use crate::rdb::load::DATABASES;
+use crate::rdb::load::{DATABASES, describe_key};
 
 /// How many keys are compared after each catching up.
 const PAGE_KEYS: u64 = 100;
@@ -92,7 +92,7 @@ pub(super) fn verify<C: Imported>(copy: &mut C, keys_max: u64) -> anyhow::Result
             while left > 0 {
                 let (shards, output) = copy.parts();
                 let (next, mut keys) = shards[shard].server.scan(database, cursor, PAGE_KEYS)?;
-                keys.retain(|key| !output.skipped.contains(database, key));
+                keys.retain(|key| !output.skipped().contains(database, key));
                 keys.truncate(usize::try_from(left).unwrap_or(usize::MAX));
                 left = if next == 0 { 0 } else { left - keys.len() as u64 };
                 cursor = next;
@@ -185,7 +185,7 @@ fn compare_counts<C: Imported>(
             expiring: counts().map(|count| count.expiring).sum(),
         };
         let here = here.get(&database).copied().unwrap_or_default();
-        let skipped = output.skipped.count_in(database);
+        let skipped = output.skipped().count_in(database);
         let agree = |count: fn(KeyCount) -> u64| {
             count(there) <= count(here) + skipped
                 && (count(here) <= count(there) || output.merges())

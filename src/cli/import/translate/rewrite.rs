@@ -1,17 +1,18 @@
-//! Rewrites the commands of a replication stream that a node would refuse or apply differently.
+//! Rewrites the commands that Redis logs or replicates in a form that a node would refuse or
+//! apply differently.
 
 use bytes::Bytes;
 
 use crate::command::parse::{integer, is};
 
-/// Rewrites a command in place. `name` is its name in upper case, and `arrival_ms` is the Unix time
-/// at which it was received. A malformed command stays as it is, so that the cluster refuses it.
-pub(super) fn rewrite(name: &str, args: &mut Vec<Bytes>, arrival_ms: u64) {
-    // Sources before Redis 7 send lifetimes. Counting them from their arrival keeps a backlog from
-    // extending them.
+/// Rewrites a command in place. `name` is its name in upper case, and `arrival_ms` is as in
+/// [`super::Incoming`]. A malformed command stays as it is, so that it is refused later.
+pub(super) fn rewrite(name: &str, args: &mut Vec<Bytes>, arrival_ms: Option<u64>) {
+    // Sources before Redis 7 send relative lifetimes. They count from the command's arrival, so that
+    // the time for which it waits in the importer does not extend them.
     let deadline = |lifetime: &Bytes, unit_ms: i64| {
         let deadline_ms =
-            integer(lifetime)?.checked_mul(unit_ms)?.checked_add(arrival_ms as i64)?;
+            integer(lifetime)?.checked_mul(unit_ms)?.checked_add(arrival_ms? as i64)?;
         Some(Bytes::from(deadline_ms.to_string()))
     };
     let unit_ms = if name.starts_with('P') { 1 } else { 1000 };
@@ -44,7 +45,8 @@ pub(super) fn rewrite(name: &str, args: &mut Vec<Bytes>, arrival_ms: u64) {
                 *args = claim;
             }
         }
-        // Every shard of a cluster loads its own copy of a library.
+        // The library may exist already: every shard of a Redis Cluster loads its own copy, and
+        // --merge keeps the cluster's functions.
         ("FUNCTION", [_, load, _]) if is(load, "LOAD") => args.insert(2, "REPLACE".into()),
         _ => {}
     }

@@ -1,0 +1,375 @@
+//! Decides what each command of a file or a running server becomes: commands for the cluster,
+//! skipped keys, or an error that ends the import.
+//!
+//! A command that does not fit is left out, and so is a command that needs a skipped key. The keys
+//! that it writes are then skipped too: they are reported, and their outdated values are deleted.
+//! Every key in the cluster therefore has the value that it has in the input.
+
+mod rewrite;
+mod skipped;
+mod uses;
+
+use std::collections::VecDeque;
+use std::fmt::Display;
+
+use anyhow::{Context, ensure};
+use bytes::Bytes;
+use resp::Reply;
+
+use self::rewrite::rewrite;
+pub(super) use self::skipped::Skipped;
+use self::uses::{Effect, Use, has_key_list, reads_by_pattern, uses};
+use crate::command::admission::{Action, Origin, admit};
+use crate::command::arakoon::import::importable;
+use crate::command::parse::{integer, is, shown};
+use crate::command::spec::Spec;
+use crate::keyspace::CLUSTER_VERSION;
+use crate::rdb::load::{
+    ARGUMENTS_MAX, Command, DATABASES, Finding, Item, Loader, Reason, describe_key,
+};
+
+/// The commands that change nothing that is imported. Messages are not data, and the last two only
+/// serve the detection of duplicates in XADD.
+pub(super) const IGNORED: [&str; 7] =
+    ["PING", "REPLCONF", "PUBLISH", "SPUBLISH", "PFCOUNT", "XCFGSET", "XIDMPRECORD"];
+
+/// The end of every error about a command that --skip-unsupported cannot leave out.
+pub(super) const NEEDS_SNAPSHOT: &str = "import a newer snapshot of the source, which has the \
+    command's result instead of the command";
+
+/// A command of the input, other than SELECT, MULTI and EXEC.
+pub(super) struct Incoming {
+    pub database: u32,
+    /// The command's name and arguments. It is never empty.
+    pub args: Vec<Bytes>,
+    /// See [`crate::rdb::load::Request::oversized_at`].
+    pub oversized_at: Option<usize>,
+    /// The Unix time at which a running server's command was received. It is `None` for a file,
+    /// whose translation must be the same in every run, so its lifetimes stay relative.
+    pub arrival_ms: Option<u64>,
+}
+
+impl From<Command> for Incoming {
+    fn from(Command { database, arguments, oversized_at, .. }: Command) -> Incoming {
+        Incoming { database, args: arguments, oversized_at, arrival_ms: None }
+    }
+}
+
+/// Returns the written keys of a command that nodes do not know. Its parameters are the command's
+/// name in upper case, and the whole command.
+pub(super) type FindKeys<'a> = &'a mut dyn FnMut(&str, &[Bytes]) -> anyhow::Result<Vec<Bytes>>;
+
+/// One result of the translation.
+pub(super) enum Step {
+    /// The command is sent to the cluster, and runs in this database.
+    Send(u32, Vec<Bytes>),
+    /// Something does not fit and has been left out. The text names it and gives the reason.
+    Misfit(String),
+}
+
+enum Pending {
+    Step(Step),
+    /// The value of a RESTORE. It is decoded piece by piece, because it may be highly compressed.
+    Value(Box<Loader<'static>>),
+}
+
+/// Translates the commands of one input. After each call that adds something, the caller must take
+/// all results with [`Translator::next_step`].
+#[derive(Default)]
+pub(super) struct Translator {
+    skipped: Skipped,
+    pending: VecDeque<Pending>,
+}
+
+impl Translator {
+    pub fn skipped(&self) -> &Skipped {
+        &self.skipped
+    }
+
+    /// Returns the next result, or `None` if all have been taken.
+    pub fn next_step(&mut self) -> anyhow::Result<Option<Step>> {
+        loop {
+            let mut value = match self.pending.pop_front() {
+                None => return Ok(None),
+                Some(Pending::Step(step)) => return Ok(Some(step)),
+                Some(Pending::Value(value)) => value,
+            };
+            let Some(item) = value.next().transpose()? else { continue };
+            self.pending.push_front(Pending::Value(value));
+            match item {
+                Item::Command(it) => return Ok(Some(Step::Send(it.database, it.arguments))),
+                Item::Finding(Finding { database, key: Some(key), reason, .. }) => {
+                    self.skip_and_delete(database, &key, &reason)?;
+                }
+                Item::Finding(finding) => self.report(finding.reason.to_string()),
+                Item::Aux { .. } => {}
+            }
+        }
+    }
+
+    /// Adds something that the reader of a snapshot has left out.
+    pub fn add_finding(&mut self, finding: &Finding) -> anyhow::Result<()> {
+        match &finding.key {
+            Some(key) => _ = self.skip_key(finding.database, key, &finding.reason)?,
+            None => self.report(finding.reason.to_string()),
+        }
+        Ok(())
+    }
+
+    /// Skips a key from now on. If it was not skipped before, reports it and returns true.
+    pub fn skip_key(
+        &mut self,
+        database: u32,
+        key: &[u8],
+        reason: &dyn Display,
+    ) -> anyhow::Result<bool> {
+        let is_new = self.skipped.insert(database, key)?;
+        if is_new {
+            self.report(format!("{}: {reason}", describe_key(database, key)));
+        }
+        Ok(is_new)
+    }
+
+    /// Adds a command. `name` is its name in upper case.
+    pub fn add(
+        &mut self,
+        name: &str,
+        mut command: Incoming,
+        find_keys: FindKeys,
+    ) -> anyhow::Result<()> {
+        match (name, command.oversized_at) {
+            _ if IGNORED.contains(&name) => return Ok(()),
+            ("FLUSHALL" | "FLUSHDB" | "SWAPDB", _) => return self.change_databases(name, command),
+            // A node of a Redis Cluster logs the keys that it receives under this name.
+            ("RESTORE-ASKING", _) => {
+                command.args[0] = "RESTORE".into();
+                return self.add("RESTORE", command, find_keys);
+            }
+            // The reader ends this part of the command at a key that is too long to exist here.
+            ("DEL" | "UNLINK", Some(1)) => return Ok(()),
+            ("DEL" | "UNLINK", Some(at)) => {
+                command.args.truncate(at);
+                command.oversized_at = None;
+            }
+            // Functions and scripts belong to no database.
+            ("FUNCTION" | "SCRIPT", _) => command.database = 0,
+            // An old source sends a script's text once, and only its hash afterwards.
+            ("EVAL", None) if command.args.len() > 1 => {
+                self.send(0, vec!["SCRIPT".into(), "LOAD".into(), command.args[1].clone()]);
+            }
+            _ => {}
+        }
+        if command.oversized_at.is_none() {
+            rewrite(name, &mut command.args, command.arrival_ms);
+        }
+        match importable(&command.args, &|version| version <= CLUSTER_VERSION) {
+            Ok(spec) => self.add_known(spec, name, command),
+            Err(_) => self.skip_unknown(name, &command, find_keys),
+        }
+    }
+
+    fn add_known(&mut self, spec: &Spec, name: &str, command: Incoming) -> anyhow::Result<()> {
+        let refusal = refusal(name, &command);
+        if name == "MSET" && refusal.is_some() && !command.args.len().is_multiple_of(2) {
+            return self.set_each(&command);
+        }
+        let uses = uses(spec, name, command.database, &command.args);
+        if let Some(at) = command.oversized_at {
+            if at == 1 && matches!(uses[..], [Use { position: 1, .. }]) {
+                self.report(format!(
+                    "{name} in database {}: its key is too long",
+                    command.database
+                ));
+                return Ok(());
+            }
+            let has_lost_key = uses.iter().any(|it| it.position >= at && it.key.is_empty())
+                || (command.args.len() == ARGUMENTS_MAX && has_key_list(spec));
+            ensure!(!has_lost_key, "it is too large to determine its keys; {NEEDS_SNAPSHOT}");
+        }
+        let is_deletion = matches!(name, "DEL" | "UNLINK");
+        let is_outside =
+            command.database >= DATABASES || uses.iter().any(|it| it.database >= DATABASES);
+        let obstacle = refusal
+            .or_else(|| (is_outside && !is_deletion).then(|| Reason::Database.to_string()))
+            .or_else(|| self.missing_input(name, &command, &uses));
+        if let Some(reason) = obstacle {
+            return self.skip_command(name, &uses, &reason);
+        }
+        for it in uses.iter().filter(|it| it.effect == Effect::Replaces) {
+            self.skipped.remove(it.database, it.key);
+        }
+        match name {
+            _ if is_outside => {}
+            "RESTORE" => self.restore(&command)?,
+            _ => self.send(command.database, command.args),
+        }
+        Ok(())
+    }
+
+    /// Returns the reason for skipping a command whose result depends on a skipped key.
+    fn missing_input(&self, name: &str, command: &Incoming, uses: &[Use]) -> Option<String> {
+        let is_missing =
+            |it: &&Use| it.effect != Effect::Replaces && self.skipped.contains(it.database, it.key);
+        if let Some(it) = uses.iter().find(is_missing) {
+            return Some(format!("{name} needs the skipped {}", describe_key(it.database, it.key)));
+        }
+        let may_miss =
+            self.skipped.count_in(command.database) > 0 && reads_by_pattern(name, &command.args);
+        may_miss.then(|| format!("{name} has a pattern that may match a skipped key"))
+    }
+
+    /// Leaves out a command, and skips the keys that it writes.
+    fn skip_command(&mut self, name: &str, uses: &[Use], reason: &str) -> anyhow::Result<()> {
+        if uses.iter().all(|it| it.effect == Effect::Reads) {
+            self.report(format!("the command {name}: {reason}"));
+        }
+        for &Use { database, key, effect, .. } in uses {
+            match effect {
+                Effect::Reads => {}
+                Effect::Changes | Effect::Replaces => {
+                    self.skip_and_delete(database, key, &reason)?;
+                }
+                Effect::MovesAway => {
+                    if !self.skipped.remove(database, key) {
+                        self.delete(database, key);
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn skip_unknown(
+        &mut self,
+        name: &str,
+        command: &Incoming,
+        find_keys: FindKeys,
+    ) -> anyhow::Result<()> {
+        let keys = find_keys(name, &command.args)?;
+        ensure!(
+            command.oversized_at.is_none() || !keys.iter().any(Bytes::is_empty),
+            "it is too large to determine its keys; {NEEDS_SNAPSHOT}"
+        );
+        let reason = format!("the command {name} is not supported");
+        for key in &keys {
+            self.skip_and_delete(command.database, key, &reason)?;
+        }
+        if keys.is_empty() {
+            self.report(reason);
+        }
+        Ok(())
+    }
+
+    /// Applies the pairs of an MSET separately, so that only those are skipped that do not fit.
+    fn set_each(&mut self, command: &Incoming) -> anyhow::Result<()> {
+        for (index, pair) in command.args[1..].chunks_exact(2).enumerate() {
+            let args = vec!["SET".into(), pair[0].clone(), pair[1].clone()];
+            // The reader ends a part of an MSET with its first oversized pair.
+            let oversized_at = command.oversized_at.map(|at| at - 2 * index).filter(|at| *at < 3);
+            let set = Incoming { args, oversized_at, ..*command };
+            self.add("SET", set, &mut |_, _| Ok(Vec::new()))?;
+        }
+        Ok(())
+    }
+
+    /// Converts RESTORE like a key of a snapshot, which finds modules and sends the value in pieces.
+    fn restore(&mut self, command: &Incoming) -> anyhow::Result<()> {
+        let Incoming { database, ref args, arrival_ms, .. } = *command;
+        let (key, time, payload) = (&args[1], &args[2], &args[3]);
+        let value = Loader::from_dump(database, key.clone(), None, payload)?;
+        self.pending.push_back(Pending::Value(Box::new(value)));
+        if integer(time).context("the lifetime is not a number")? != 0 {
+            let is_absolute = args[4..].iter().any(|it| is(it, "ABSTTL"));
+            let name = if is_absolute { "PEXPIREAT" } else { "PEXPIRE" };
+            let mut expiry = vec![name.into(), key.clone(), time.clone()];
+            rewrite(name, &mut expiry, arrival_ms);
+            self.send(database, expiry);
+        }
+        Ok(())
+    }
+
+    /// Translates FLUSHALL, FLUSHDB or SWAPDB, and does the same to the skipped keys.
+    fn change_databases(&mut self, name: &str, command: Incoming) -> anyhow::Result<()> {
+        let database = match (name, &command.args[1..]) {
+            ("FLUSHALL", _) => {
+                self.skipped = Skipped::default();
+                0
+            }
+            ("FLUSHDB", _) => {
+                self.skipped.clear_database(command.database);
+                command.database
+            }
+            (_, numbers) => {
+                let number = |at| numbers.get(at).and_then(database_number);
+                let (one, other) = number(0).zip(number(1)).context("it lacks two numbers")?;
+                // The importer does not know the keys of a database, so it could not skip them.
+                ensure!(
+                    (one < DATABASES) == (other < DATABASES),
+                    "it swaps the databases {one} and {other}, but the last one here is {}; \
+                     {NEEDS_SNAPSHOT}",
+                    DATABASES - 1
+                );
+                self.skipped.swap_databases(one, other);
+                one
+            }
+        };
+        if database < DATABASES {
+            self.send(database, command.args);
+        }
+        Ok(())
+    }
+
+    fn skip_and_delete(
+        &mut self,
+        database: u32,
+        key: &Bytes,
+        reason: &dyn Display,
+    ) -> anyhow::Result<()> {
+        if self.skip_key(database, key, reason)? {
+            self.delete(database, key);
+        }
+        Ok(())
+    }
+
+    fn delete(&mut self, database: u32, key: &Bytes) {
+        if database < DATABASES {
+            self.send(database, vec!["DEL".into(), key.clone()]);
+        }
+    }
+
+    fn send(&mut self, database: u32, args: Vec<Bytes>) {
+        self.pending.push_back(Pending::Step(Step::Send(database, args)));
+    }
+
+    fn report(&mut self, misfit: String) {
+        self.pending.push_back(Pending::Step(Step::Misfit(misfit)));
+    }
+}
+
+/// Returns why a node would refuse a command that it knows, whatever data it has.
+fn refusal(name: &str, command: &Incoming) -> Option<String> {
+    if command.oversized_at.is_some() {
+        return Some(format!("{name} exceeds the limits for a value or a command"));
+    }
+    // A node never sees RESTORE, because it is converted to other commands.
+    if name == "RESTORE" {
+        return None;
+    }
+    let action = admit(&command.args, Origin::Log).ok()?.action();
+    let Action::Write { check, .. } = action else { return None };
+    let Err(Reply::Error(text)) = check(&command.args) else { return None };
+    let text = text.trim_start_matches("ERR ").replace(char::is_control, " ");
+    Some(format!("{name} is refused: {text}"))
+}
+
+/// Parses the number of a database.
+pub(super) fn database_number(text: &Bytes) -> Option<u32> {
+    integer(text)?.try_into().ok()
+}
+
+/// Returns the name of a command in upper case, in a form that is safe to print.
+pub(super) fn name_of(args: &[Bytes]) -> String {
+    let mut name = shown(&args[0]);
+    name.make_ascii_uppercase();
+    if name.contains(char::is_control) { name.replace(char::is_control, " ") } else { name }
+}
