@@ -14,9 +14,10 @@ use crate::command::parse::{COMMAND_BYTES_LIMIT, PAIR_BYTES_LIMIT, shown};
 use crate::keyspace::{DATABASES, ImportPosition, ImportRecord};
 use crate::planted::{Bug, plants};
 
-/// A request takes no further group once it has this size. It is applied in some milliseconds.
+/// A request takes no further group once it has this size, which a node applies in some milliseconds.
 const REQUEST_BYTES: usize = 256 << 10;
-/// The most arguments that the commands of one group may have. Each command counts two more.
+/// The most arguments that the commands of one group may have. Each command counts two more,
+/// for its database and its number of arguments.
 const GROUP_ARGUMENTS_MAX: usize = (1 << 20) - HEADER_ARGUMENTS;
 /// The most bytes that the arguments of one group may have, which leaves room for the position.
 const GROUP_BYTES_MAX: usize = COMMAND_BYTES_LIMIT - (4 << 10);
@@ -33,7 +34,7 @@ struct Request {
     source: Bytes,
     /// The commands of all groups, as RESP bulk strings.
     body: BytesMut,
-    /// Never empty.
+    /// The end of each group. A request has at least one.
     ends: Vec<GroupEnd>,
 }
 

@@ -33,7 +33,7 @@ pub enum Existing {
     Replace,
 }
 
-/// The importer's side of an open import.
+/// Sends the groups of an open import, and repeats them after a failover.
 pub struct Sender {
     target: Master,
     queue: Queue,
@@ -48,7 +48,8 @@ impl Sender {
             Existing::Merge => Some("MERGE"),
             Existing::Replace => Some("REPLACE"),
         };
-        // An uncertain attempt may have used up its run number, so each attempt reads the next.
+        // Each importer takes the next run number, which locks out its predecessor. An attempt whose
+        // reply was lost may have taken a number, so every attempt reads the number again.
         let run = loop {
             let run = read_status(&mut target)?.run + 1;
             let number = run.to_string();
@@ -124,6 +125,7 @@ impl Sender {
         Ok(&mut self.target)
     }
 
+    /// Sends RESET or FINISH once all groups have been applied.
     fn end_with(&mut self, subcommand: &str) -> anyhow::Result<()> {
         self.flush()?;
         let [run, groups] =

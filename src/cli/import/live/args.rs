@@ -85,7 +85,7 @@ impl SourceArgs {
         Ok(Server::new(connector, url.address))
     }
 
-    /// The default is not /tmp, which many systems keep in memory.
+    /// Returns the directory for the spool. The default is not /tmp, which many systems keep in memory.
     pub(super) fn spool_dir(&self) -> PathBuf {
         let named = std::env::var_os("TMPDIR").filter(|it| !it.is_empty()).map(PathBuf::from);
         self.spool_dir.clone().or(named).unwrap_or_else(|| "/var/tmp".into())

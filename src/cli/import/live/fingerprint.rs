@@ -8,7 +8,7 @@ use xxhash_rust::xxh3::xxh3_128;
 use super::server::{field, items, text};
 
 /// A value is read only if it has at most this many elements and bytes. That bounds the memory
-/// here, and the time for which the source is held up.
+/// here, and the time for which the read blocks the source.
 const ELEMENTS_MAX: i64 = 10_000;
 const BYTES_MAX: i64 = 4 << 20;
 /// The limit for elements if the source does not tell the size of a value.
@@ -22,7 +22,8 @@ pub(super) type Call<'a> = &'a mut dyn FnMut(&[&[u8]]) -> anyhow::Result<Reply>;
 pub(super) struct Fingerprint {
     kind: String,
     length: i64,
-    /// Unix time, or -1 for none. It is 0 for any deadline if the source is older than Redis 7.
+    /// The deadline as Unix time, or -1 for none. A source before Redis 7 cannot tell the exact time,
+    /// so every deadline is then 0.
     deadline_ms: i64,
     /// A hash of the content, unless the value is too large.
     content: Option<u128>,

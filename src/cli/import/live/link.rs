@@ -35,7 +35,7 @@ const FIELDS_BYTES_MAX: usize = 64 << 10;
 /// names no version, and fails if that format cannot hold its hash field deadlines.
 const VALKEY_VERSION: &str = "9.1.0";
 
-/// The source does not let this user replicate, for the given reason.
+/// The source does not let this user replicate. The field is its reason.
 #[derive(Debug, thiserror::Error)]
 #[error("the source refuses PSYNC ({0})")]
 pub(super) struct Forbidden(String);
@@ -47,15 +47,16 @@ pub(super) struct Snapshot {
     pub size: Option<u64>,
 }
 
-/// An unbroken part of the source's history.
+/// The data from one successful PSYNC on. It lasts across reconnects until the source sends a new
+/// snapshot.
 pub(super) struct Session {
-    /// The data as of `start`. It is missing if the session continues a stored position.
+    /// The source's data as of `start`, or `None` if the session continues from a stored position.
     pub snapshot: Option<Snapshot>,
     /// The offset at which `stream` begins.
     pub start: u64,
     pub stream: SpoolReader,
-    /// The source's name for the history. It changes at a failover of the source, and the new name
-    /// is valid for all earlier offsets too.
+    /// The source's replication id. It changes at a failover of the source, and the new id is valid
+    /// for all earlier offsets too.
     pub replication_id: Arc<Mutex<Bytes>>,
 }
 
@@ -121,7 +122,8 @@ impl Drop for Link {
 struct Received {
     replication_id: Arc<Mutex<Bytes>>,
     offset: u64,
-    /// It is missing until the source has agreed to continue from a stored position.
+    /// The spool for the stream. With a stored position, it is `None` until the source has agreed to
+    /// continue from there.
     stream: Option<SpoolWriter>,
 }
 
@@ -147,7 +149,7 @@ struct Receiver {
     spool_dir: PathBuf,
     sessions: mpsc::SyncSender<anyhow::Result<Session>>,
     is_dropped: Arc<AtomicBool>,
-    /// It is `None` while a complete snapshot is needed.
+    /// Where the next PSYNC continues, or `None` if it must ask for a snapshot.
     received: Option<Received>,
     failing_since: Option<Instant>,
 }
@@ -171,7 +173,7 @@ impl Receiver {
             }
             std::thread::sleep(RETRY_PAUSE);
         };
-        // Sending fails only if the link is not wanted any more.
+        // Sending fails only if the `Link` has been dropped.
         let _ = self.sessions.send(Err(error));
     }
 
@@ -220,8 +222,8 @@ impl Receiver {
         };
         let mut client = self.server.connect().map_err(ended)?;
         let capabilities = ["REPLCONF", "capa", "eof", "capa", "psync2"];
-        // A source that refuses REPLCONF would also refuse each acknowledgement. Redis 2.8 only
-        // lacks the option.
+        // A source that forbids REPLCONF would also refuse each acknowledgement, so it cannot be
+        // replicated. Redis 2.8 accepts REPLCONF, but does not know the option `capa`.
         if let Reply::Error(text) = client.call(&capabilities).map_err(ended)?
             && !text.contains("Unrecognized REPLCONF option")
         {
@@ -336,8 +338,8 @@ impl Receiver {
         loop {
             self.on_disk(stream.append(&wire.input))?;
             *offset += wire.input.len() as u64;
-            // A needless acknowledgement is harmless, and the next regular one answers a request
-            // that was split between two reads.
+            // The stream is not parsed here, so this search can be wrong. A false match only causes
+            // an extra acknowledgement, and the next regular one answers a missed GETACK.
             let is_asked = request.find(&wire.input).is_some();
             wire.input.clear();
             if is_asked || Instant::now() >= next_ack {

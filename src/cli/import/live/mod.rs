@@ -1,11 +1,13 @@
 //! `arakoon import --from`: copies a running server.
 //!
-//! For each shard, a `link` receives the snapshot and the stream into a `spool`. The `replica`
-//! reads them, has `translate` decide about each command, and passes the result to the `output`.
-//! Where replication is forbidden, `scan` feeds the output instead. The data is opened to clients
-//! only after `verify` has compared it with the source.
+//! A source is one server or the shards of a Redis Cluster. For each shard, a `link` receives the
+//! snapshot and the stream of commands into a `spool` on disk. The `replica` reads them and passes
+//! them to the `output`, which sends them to the cluster. Where replication is forbidden, `scan`
+//! feeds the output instead. The data is opened to clients only after the `cutover`, in which
+//! `verify` compares it with the source.
 
 mod args;
+mod cutover;
 mod fingerprint;
 mod link;
 mod output;
@@ -26,13 +28,14 @@ use std::time::{Duration, Instant};
 use anyhow::{anyhow, bail};
 
 pub use self::args::SourceArgs;
+use self::cutover::cut_over;
 use self::link::{Forbidden, spool_failure};
-use self::output::{Output, Tally};
+use self::output::{CopyKept, Output, Tally};
 use self::replica::{Feed, LinkSettings, Replica};
 use self::scan::Scanned;
-use self::server::Info;
+use self::server::cluster_key_counts;
 use self::shards::Shard;
-use self::verify::{Imported, Watch, verify};
+use self::verify::verify;
 use super::sender::{NOT_EMPTY_ADVICE, status};
 use super::{Existing, ImportArgs, Sender};
 use crate::cli::client::Master;
@@ -40,14 +43,11 @@ use crate::cli::print;
 use crate::cli::progress::print_line;
 use crate::keyspace::{ImportRecord, ImportState};
 
-/// The source counts as idle after this time without a write.
-const QUIET: Duration = Duration::from_millis(500);
-/// How long a cutover waits for the source to become idle.
-const QUIET_WAIT_MAX: Duration = Duration::from_secs(10);
-
 const HOW_TO_RESUME: &str = "The import is still open, and the cluster refuses writes. Run the \
     same command again to resume it. AK.IMPORT ABORT discards the copy, and AK.IMPORT FINISH opens \
     it to clients as it is.";
+
+const CAUGHT_UP: &str = "Caught up. To cut over, stop the source's writers and press Ctrl-C.";
 
 const ABOUT_SCAN: &str = "Copying with SCAN and DUMP. This sees no later writes, so the source's \
     writers must stand still until the end, and an interrupted copy starts again.";
@@ -62,13 +62,17 @@ pub(super) fn run(args: &ImportArgs, from: &str) -> anyhow::Result<ExitCode> {
         Some(target) => stored_import(target, &name, args.existing())?,
         None => ImportRecord::default(),
     };
-    // The source must accept the links before the import begins, because that may delete data.
+    // The links start before the import begins, so that --replace deletes nothing if the source
+    // refuses to replicate.
     let psync = source.psync_command.clone().unwrap_or_else(|| "PSYNC".to_owned());
     let settings = LinkSettings { psync, spool_dir: source.spool_dir() };
     let mut feeds = start_links(source, &settings, &shards, &stored)?;
     let farewell = if args.dry_run { "" } else { HOW_TO_RESUME };
     let wants_cutover = signals::watch(source.follow, format!("Aborted. {farewell}"))?;
-    let sender = target.map(|target| Sender::open(target, &name, args.existing())).transpose()?;
+    // If another importer has completed the import in the meantime, its data must not be replaced.
+    let resumes = stored.state == ImportState::Open;
+    let existing = if resumes { Existing::Refuse } else { args.existing() };
+    let sender = target.map(|target| Sender::open(target, &name, existing)).transpose()?;
     // An earlier importer may have advanced the positions until it was locked out just now.
     if let Some(record) = sender.as_ref().map(Sender::confirmed)
         && record.sources != stored.sources
@@ -83,13 +87,15 @@ pub(super) fn run(args: &ImportArgs, from: &str) -> anyhow::Result<ExitCode> {
         None => scan(args, &mut shards, &mut output),
     };
     let report = report.and_then(|report| output.finish().map(|()| report));
-    let report =
-        report.map_err(|error| anyhow!("{}", format!("{error:#}\n{farewell}").trim_end()))?;
+    let report = report.map_err(|error| match error.is::<CopyKept>() {
+        true => error,
+        false => anyhow!("{}", format!("{error:#}\n{farewell}").trim_end()),
+    })?;
     summarize(args, output.tally, &report, started.elapsed())
 }
 
-/// Returns the open import that this run resumes, or the default. It fails early if the import
-/// cannot begin, so that the source does not write a snapshot in vain.
+/// Returns the open import that this run resumes, or else an empty record. It fails early if the
+/// import cannot begin, so that the source does not write a snapshot in vain.
 fn stored_import(
     target: &mut Master,
     name: &str,
@@ -99,8 +105,7 @@ fn stored_import(
     if record.state == ImportState::Open {
         return Ok(if record.name == name { record } else { ImportRecord::default() });
     }
-    let info = Info::parse(&target.call(&["INFO", "keyspace"])?);
-    if existing == Existing::Refuse && info.is_some_and(|info| !info.key_counts().is_empty()) {
+    if existing == Existing::Refuse && !cluster_key_counts(target)?.is_empty() {
         bail!(NOT_EMPTY_ADVICE);
     }
     Ok(ImportRecord::default())
@@ -139,55 +144,18 @@ fn replicate(
     replica: &mut Replica,
     wants_cutover: &AtomicBool,
 ) -> anyhow::Result<String> {
-    let catch_up = |replica: &mut Replica| {
-        replica.align(&mut Watch::default())?;
-        anyhow::Ok(replica.parts().1.tally)
-    };
-    catch_up(replica)?;
+    replica.catch_up()?;
     if args.dry_run {
         return Ok(String::new());
     }
     if args.source.follow {
-        print_line("Caught up. To cut over, stop the source's writers and press Ctrl-C.");
-        replica.follow(|| wants_cutover.load(Ordering::Relaxed))?;
-    }
-    let (began, mut has_warned) = (Instant::now(), false);
-    // The writes are counted for at least `QUIET`, which includes the time for the comparison.
-    let (mut since, mut before) = (began, catch_up(replica)?);
-    let mut report = verify(replica, args.source.verify_keys)?;
-    let after = loop {
-        replica.follow(|| since.elapsed() >= QUIET)?;
-        let after = catch_up(replica)?;
-        if after.writes == before.writes || !args.source.follow || began.elapsed() > QUIET_WAIT_MAX
-        {
-            break after;
+        print_line(CAUGHT_UP);
+        while !replica.follow(|| wants_cutover.load(Ordering::Relaxed))? {
+            replica.catch_up()?;
+            print_line(CAUGHT_UP);
         }
-        if !std::mem::replace(&mut has_warned, true) {
-            let time = humantime::format_duration(QUIET_WAIT_MAX);
-            print_line(&format!(
-                "The source is still being written to. The cutover waits up to {time} for that to \
-                 end, and then proceeds. A second signal aborts."
-            ));
-        }
-        (since, before) = (Instant::now(), after);
-    };
-    if has_warned && after.writes == before.writes {
-        report = verify(replica, args.source.verify_keys)?;
     }
-    let end = catch_up(replica)?;
-    replica.parts().0.iter_mut().try_for_each(Shard::check_slots)?;
-    let (writes, deletions) = (end.writes - before.writes, end.deletions - before.deletions);
-    let (time_ms, offsets) = (since.elapsed().as_millis(), replica.offsets());
-    Ok(match writes {
-        0 => format!(
-            "{report}\nThe copy ends at {offsets}. In the last {time_ms} ms the source had no \
-             writes, apart from {deletions} deletions or expirations."
-        ),
-        _ => format!(
-            "{report}\nWARNING: the source is still being written to ({writes} writes in the last \
-             {time_ms} ms). The copy ends at {offsets}, and lacks all later writes."
-        ),
-    })
+    cut_over(replica, &args.source)
 }
 
 /// Copies by scanning. Returns what was compared.

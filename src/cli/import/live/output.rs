@@ -6,6 +6,7 @@ use anyhow::{Context, bail};
 use bytes::Bytes;
 
 use super::replicated::ask_for_keys;
+use super::server::cluster_key_counts;
 use super::shards::Shard;
 use crate::cli::client::Master;
 use crate::cli::import::Sender;
@@ -26,6 +27,16 @@ pub(super) struct Tally {
     /// The keys and other things that were left out.
     pub skipped: u64,
 }
+
+/// The source cannot continue the copy, for the given reason, and the importer has not deleted the
+/// copy because it may have data that the source has lost.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "{0}. The copy is kept, because it may have data that the source has lost.\nThe import is still \
+     open, and the cluster refuses writes. AK.IMPORT FINISH opens the copy to clients as it is. To \
+     copy what the source has now, run AK.IMPORT ABORT and import again."
+)]
+pub(super) struct CopyKept(pub String);
 
 /// The destination of everything that is read from the source.
 pub(super) struct Output {
@@ -53,7 +64,7 @@ impl Output {
         }
     }
 
-    /// Returns the cluster once it has applied all closed groups.
+    /// Waits until the cluster has applied all closed groups, and returns the connection to it.
     pub fn target(&mut self) -> anyhow::Result<&mut Master> {
         self.sender.as_mut().context("a dry run has no cluster")?.target()
     }
@@ -123,7 +134,7 @@ impl Output {
         Ok(())
     }
 
-    pub fn discard_group(&mut self) {
+    fn discard_group(&mut self) {
         self.group.clear();
         (self.group_bytes, self.group_arguments) = (0, 0);
     }
@@ -174,15 +185,28 @@ impl Output {
         self.sender.as_mut().map_or(Ok(()), Sender::flush)
     }
 
-    /// Deletes everything that has been imported. Returns whether there was anything.
-    pub fn clear(&mut self) -> anyhow::Result<bool> {
+    /// Deletes everything that has been imported, so that the copy can start again. Returns whether
+    /// there was anything.
+    ///
+    /// Fails with [`CopyKept`] if the source has lost all its keys, because the copy may then be the
+    /// only place that has them.
+    pub fn clear(&mut self, shards: &mut [Shard]) -> anyhow::Result<bool> {
         self.discard_group();
         self.flush()?;
-        (self.translator, self.tally.keys, self.tally.skipped) = (Translator::default(), 0, 0);
-        match &mut self.sender {
-            Some(sender) if !sender.confirmed().sources.is_empty() => sender.reset().map(|()| true),
-            _ => Ok(false),
+        let started = self.sender.as_mut().filter(|it| !it.confirmed().sources.is_empty());
+        let has_started = started.is_some();
+        if let Some(sender) = started {
+            if let Some(address) = Shard::find_emptied(shards)?
+                && !cluster_key_counts(sender.target()?)?.is_empty()
+            {
+                bail!(CopyKept(format!(
+                    "the source {address} is empty, as after a restart without its data"
+                )));
+            }
+            sender.reset()?;
         }
+        (self.translator, self.tally.keys, self.tally.skipped) = (Translator::default(), 0, 0);
+        Ok(has_started)
     }
 
     /// Opens the data to clients.

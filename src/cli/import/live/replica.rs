@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, anyhow, bail, ensure};
 
 use super::link::{Link, Session, Snapshot};
-use super::output::Output;
+use super::output::{CopyKept, Output};
 use super::replicated::add_write;
 use super::server::{KeyCounts, PATIENCE};
 use super::shards::Shard;
@@ -20,7 +20,7 @@ use crate::cli::progress::{Progress, Unit, print_line};
 use crate::keyspace::{ImportPosition, ImportRecord};
 use crate::rdb::load::{Cause, Item, Loader, Request, Requests};
 
-/// How much of one shard's stream is applied before the next shard has its turn.
+/// How many bytes of one shard's stream are applied before those of the next shard.
 const TURN_BYTES: u64 = 4 << 20;
 /// The pause when nothing has arrived.
 const IDLE_PAUSE: Duration = Duration::from_millis(5);
@@ -31,6 +31,7 @@ const RESTARTS_MAX: u32 = 5;
 
 /// How to start a link.
 pub(super) struct LinkSettings {
+    /// The source's name for the command PSYNC.
     pub psync: String,
     pub spool_dir: PathBuf,
 }
@@ -87,9 +88,11 @@ pub(super) struct Replica<'a> {
     feeds: Vec<Feed>,
     settings: &'a LinkSettings,
     output: &'a mut Output,
+    /// The keys that are being compared.
     watch: Watch,
     /// How often the copy has restarted from a new snapshot since it last caught up.
     restarts: u32,
+    is_cutting_over: bool,
     slots_checked: Instant,
 }
 
@@ -101,12 +104,20 @@ impl<'a> Replica<'a> {
         output: &'a mut Output,
     ) -> anyhow::Result<Replica<'a>> {
         let (watch, slots_checked) = (Watch::default(), Instant::now());
-        let mut replica =
-            Replica { shards, feeds, settings, output, watch, restarts: 0, slots_checked };
+        let mut replica = Replica {
+            shards,
+            feeds,
+            settings,
+            output,
+            watch,
+            restarts: 0,
+            is_cutting_over: false,
+            slots_checked,
+        };
         if replica.feeds.iter().all(|feed| feed.session.snapshot.is_none()) {
             print_line(&format!("Resuming the import at {}.", replica.offsets()));
         } else {
-            if replica.output.clear()? {
+            if replica.output.clear(replica.shards)? {
                 print_line("The interrupted import cannot be resumed, so it starts again.");
             }
             replica.request_snapshots()?;
@@ -122,25 +133,31 @@ impl<'a> Replica<'a> {
         self.shards.iter().zip(&self.feeds).map(describe).collect::<Vec<_>>().join(", ")
     }
 
-    /// Applies what arrives until `is_done` returns true.
-    pub fn follow(&mut self, mut is_done: impl FnMut() -> bool) -> anyhow::Result<()> {
+    /// Makes a new snapshot an error from now on, so that the copy that is opened to clients is the one
+    /// that was compared.
+    pub fn begin_cutover(&mut self) {
+        self.is_cutting_over = true;
+    }
+
+    /// Applies what arrives until `is_done` returns true. Returns false earlier if the copy has
+    /// started again.
+    pub fn follow(&mut self, mut is_done: impl FnMut() -> bool) -> anyhow::Result<bool> {
         let progress = Progress::start("following", Unit::Items("writes"), None);
         let everything = vec![u64::MAX; self.feeds.len()];
         while !is_done() {
-            self.advance(&everything)?;
-            let behind: u64 = self.feeds.iter().map(|feed| feed.session.stream.available()).sum();
-            if behind < TURN_BYTES && self.feeds.iter().all(|it| it.session.snapshot.is_none()) {
-                self.restarts = 0;
+            if !self.advance(&everything)? {
+                return Ok(false);
             }
+            let behind: u64 = self.feeds.iter().map(|feed| feed.session.stream.available()).sum();
             progress.set(self.output.tally.writes + self.output.tally.deletions);
             progress.set_detail(format!("and {} behind", Unit::Bytes.amount(behind)));
         }
-        Ok(())
+        Ok(true)
     }
 
     /// Applies the source's stream exactly up to its current offsets, and returns the source's key
     /// counts at those offsets.
-    fn catch_up(&mut self) -> anyhow::Result<Vec<KeyCounts>> {
+    pub fn catch_up(&mut self) -> anyhow::Result<Vec<KeyCounts>> {
         let started = Instant::now();
         'again: loop {
             while self.feeds.iter().any(|feed| feed.session.snapshot.is_some()) {
@@ -148,11 +165,11 @@ impl<'a> Replica<'a> {
             }
             let (mut goals, mut counts) = (Vec::new(), Vec::new());
             for (shard, feed) in self.shards.iter_mut().zip(&self.feeds) {
-                let (info, address) = (shard.server.info()?, &shard.server.address);
+                let (info, address) = (shard.info()?, &shard.server.address);
                 let goal = info.number("master_repl_offset");
                 let goal = goal.with_context(|| format!("the INFO of {address} has no offset"))?;
                 let id = feed.position().replication_id;
-                // The link is about to notice that the source has restarted or failed over.
+                // The source has restarted or failed over, and the link has not reconnected yet.
                 if goal < feed.offset() || info.text("master_replid").is_some_and(|it| it != id) {
                     ensure!(
                         started.elapsed() < PATIENCE,
@@ -180,7 +197,8 @@ impl<'a> Replica<'a> {
         }
     }
 
-    /// Gives each shard one turn, in which it applies its snapshot or commands before its goal.
+    /// For each shard, applies its snapshot or a limited part of its stream, up to its offset in `goals`.
+    ///
     /// Returns false if the copy has started again.
     fn advance(&mut self, goals: &[u64]) -> anyhow::Result<bool> {
         if self.slots_checked.elapsed() >= SLOT_CHECK_EVERY {
@@ -212,23 +230,36 @@ impl<'a> Replica<'a> {
         Ok(true)
     }
 
-    /// Deletes the copy, because the shard `at` has sent a second snapshot.
+    /// Deletes the copy and starts again, because the shard `at` has sent a second snapshot. Fails
+    /// with [`CopyKept`] instead during the cutover, or if the source has lost all its keys.
     fn restart(&mut self, at: usize, session: Session) -> anyhow::Result<()> {
-        let address = &self.shards[at].server.address;
+        let address = self.shards[at].server.address.clone();
+        if self.is_cutting_over || Shard::find_emptied(self.shards)?.is_some() {
+            // The copy may be kept, so it gets the writes that arrived before the link broke.
+            if self.feeds[at].session.snapshot.is_none() {
+                self.apply_turn(at, u64::MAX)?;
+            }
+            self.output.flush()?;
+        }
+        ensure!(
+            !self.is_cutting_over,
+            CopyKept(format!(
+                "the source {address} has restarted or lost its replication history during the cutover"
+            ))
+        );
         self.restarts += 1;
         ensure!(
             self.restarts <= RESTARTS_MAX,
             "the source {address} keeps breaking the link; see its log, and raise its \
              repl-backlog-size and its client-output-buffer-limit for replicas"
         );
+        self.output.clear(self.shards)?;
         print_line(&format!("{address} has sent a new snapshot, so the import starts again."));
         self.feeds[at].session = session;
-        self.watch.touch_all();
-        self.output.clear()?;
         self.request_snapshots()
     }
 
-    /// Replaces the links that have no unread snapshot, because their keys have been deleted.
+    /// Requests a new snapshot from each shard that has no unread one, after the copy was deleted.
     fn request_snapshots(&mut self) -> anyhow::Result<()> {
         let mut links = Vec::new();
         for (shard, feed) in self.shards.iter().zip(&mut self.feeds) {
@@ -245,7 +276,7 @@ impl<'a> Replica<'a> {
     /// Applies a snapshot. Returns false if its transfer was cut off.
     fn load(&mut self, at: usize, Snapshot { mut bytes, size }: Snapshot) -> anyhow::Result<bool> {
         let (shard, feed) = (&mut self.shards[at], &mut self.feeds[at]);
-        let keys = shard.server.info()?.key_counts().values().map(|count| count.keys).sum();
+        let keys = shard.info()?.key_counts().values().map(|count| count.keys).sum();
         let label = format!("copying {}", shard.server.address);
         let progress = Progress::start(&label, Unit::Items("keys"), Some(keys));
         if let Some(size) = size {
@@ -255,7 +286,8 @@ impl<'a> Replica<'a> {
         feed.database = 0;
         for item in Loader::from_rdb(&mut bytes) {
             match item {
-                // A source that is itself a replica passes its master's stream on without a SELECT.
+                // A source that is itself a replica forwards its master's stream, which then does not
+                // begin with a SELECT. This field names the selected database.
                 Ok(Item::Aux { name, value }) if name == "repl-stream-db" => {
                     feed.database = database_number(&value).unwrap_or(0);
                 }

@@ -32,10 +32,10 @@ pub(super) struct Scanned<'a> {
 impl<'a> Scanned<'a> {
     /// Copies all keys and functions.
     pub fn copy(shards: &'a mut [Shard], output: &'a mut Output) -> anyhow::Result<Scanned<'a>> {
-        if output.clear()? {
+        if output.clear(shards)? {
             print_line("A scan cannot resume the interrupted import, so it starts again.");
         }
-        let before = shards.iter_mut().map(|shard| shard.server.info());
+        let before = shards.iter_mut().map(|shard| shard.info());
         let before: Vec<Info> = before.collect::<anyhow::Result<_>>()?;
         let counts = before.iter().flat_map(|info| info.key_counts().into_values());
         let total = counts.map(|count| count.keys).sum();
@@ -52,11 +52,16 @@ impl<'a> Scanned<'a> {
         Ok(Scanned { shards, output, before })
     }
 
-    /// Fails if the source's count of unsaved changes shows a write since the scan began.
-    /// Expirations do not count there.
+    /// Fails if the source has restarted since the scan began, or if its count of unsaved changes
+    /// shows a write. That count does not include expirations.
     pub fn check_unchanged(&mut self) -> anyhow::Result<()> {
         for (shard, before) in self.shards.iter_mut().zip(&self.before) {
-            let now = shard.server.info()?;
+            let now = shard.info()?;
+            ensure!(
+                now.text("run_id") == before.text("run_id"),
+                "the source {} has restarted during the scan, so the copy may lack keys",
+                shard.server.address
+            );
             let changes = |info: &Info| info.number("rdb_changes_since_last_save").unwrap_or(0);
             let has_saved = now.text("rdb_last_save_time") != before.text("rdb_last_save_time");
             ensure!(
@@ -75,7 +80,7 @@ impl Imported for Scanned<'_> {
 
     fn align(&mut self, _: &mut Watch) -> anyhow::Result<Vec<KeyCounts>> {
         self.check_unchanged()?;
-        self.shards.iter_mut().map(|shard| Ok(shard.server.info()?.key_counts())).collect()
+        self.shards.iter_mut().map(|shard| Ok(shard.info()?.key_counts())).collect()
     }
 
     fn parts(&mut self) -> (&mut [Shard], &mut Output) {
@@ -107,6 +112,7 @@ fn copy_database(
     output: &mut Output,
     progress: &Progress,
 ) -> anyhow::Result<()> {
+    // A server that knows PEXPIRETIME complains about the missing key, not about the command.
     let has_deadlines = matches!(shard.server.call(0, &["PEXPIRETIME"])?, Reply::Error(text)
         if text.contains("wrong number"));
     let ask_time: &[u8] = if has_deadlines { b"PEXPIRETIME" } else { b"PTTL" };
@@ -156,8 +162,8 @@ fn copy_dump(
     }
     if !fits {
         let reason = format!(
-            "its DUMP has {size} bytes, and a scan takes {DUMP_BYTES_MAX}, while an RDB file has \
-             no such limit"
+            "its DUMP has {size} bytes, and the limit for a scan is {DUMP_BYTES_MAX}; an RDB file \
+             has no such limit"
         );
         return output.skip_key(shard, (database, key), &reason);
     }

@@ -7,7 +7,8 @@ use anyhow::{Context, anyhow, bail};
 use resp::Reply;
 
 use super::args::PASSWORD_VARIABLE;
-use crate::cli::client::{Client, ClientError, Connector, has_code};
+use crate::cli::client::{Client, ClientError, Connector, Master, has_code};
+use crate::cli::import::sender::status;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the source may be silent. It is the default of Redis' `repl-timeout`.
@@ -33,7 +34,7 @@ impl Server {
         Server { connector, address, client: None, has_replied: false }
     }
 
-    /// Returns the server at `address`, with the same credentials and TLS settings.
+    /// Returns another server, which is at `address` and uses the same credentials and TLS settings.
     pub fn at(&self, address: &str) -> Server {
         Server::new(self.connector.clone(), address.to_owned())
     }
@@ -177,6 +178,16 @@ pub(super) struct KeyCount {
 
 /// The key counts of the databases that are not empty.
 pub(super) type KeyCounts = BTreeMap<u32, KeyCount>;
+
+/// Returns the key counts of the cluster that receives the import.
+pub(super) fn cluster_key_counts(target: &mut Master) -> anyhow::Result<KeyCounts> {
+    // A replica would answer INFO with outdated counts. Only the master answers this request, so it
+    // moves the connection there.
+    status(target)?;
+    let reply = target.call(&["INFO", "keyspace"])?;
+    let info = Info::parse(&reply).with_context(|| format!("the cluster's INFO is {reply:?}"))?;
+    Ok(info.key_counts())
+}
 
 /// The fields of a reply to INFO.
 pub(super) struct Info(BTreeMap<String, String>);

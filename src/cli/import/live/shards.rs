@@ -9,7 +9,7 @@ use anyhow::{Context, bail, ensure};
 use redis_protocol::redis_keyslot;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::server::{Server, text};
+use super::server::{Info, Server, text};
 use crate::command::parse::shown;
 
 const SLOTS: usize = 16384;
@@ -31,6 +31,8 @@ pub(super) struct Shard {
     /// Whether this shard's deletions of function libraries are applied. Every shard of a cluster
     /// has its own copy of a library, and only one deletion can succeed here.
     pub owns_functions: bool,
+    /// Whether [`Shard::info`] has ever shown a key.
+    had_keys: bool,
 }
 
 impl Shard {
@@ -48,7 +50,14 @@ impl Shard {
         );
         if info.number("cluster_enabled") != Some(1) {
             let name = "server".to_owned();
-            return Ok(vec![Shard { server: seed, name, slots: None, owns_functions: true }]);
+            let had_keys = !info.key_counts().is_empty();
+            return Ok(vec![Shard {
+                server: seed,
+                name,
+                slots: None,
+                owns_functions: true,
+                had_keys,
+            }]);
         }
         let mut masters = nodes(&mut seed)?;
         masters.retain(|node| !node.slots.is_empty());
@@ -67,11 +76,31 @@ impl Shard {
                 name: format!("slots from {} ({hash:016x})", node.slots[0].start()),
                 slots: Some(node.slots),
                 owns_functions: shards.is_empty(),
+                had_keys: false,
             };
             shard.check_slots()?;
             shards.push(shard);
         }
         Ok(shards)
+    }
+
+    /// Returns the server's INFO, and records whether it has keys.
+    pub fn info(&mut self) -> anyhow::Result<Info> {
+        self.server.info().inspect(|info| self.had_keys |= !info.key_counts().is_empty())
+    }
+
+    /// Returns the address of a shard that has no keys although it had some, or although no other
+    /// shard has any either.
+    pub fn find_emptied(shards: &mut [Shard]) -> anyhow::Result<Option<String>> {
+        let mut are_all_empty = true;
+        for shard in &mut *shards {
+            let is_empty = shard.info()?.key_counts().is_empty();
+            if is_empty && shard.had_keys {
+                return Ok(Some(shard.server.address.clone()));
+            }
+            are_all_empty &= is_empty;
+        }
+        Ok(are_all_empty.then(|| shards[0].server.address.clone()))
     }
 
     pub fn is_in_cluster(&self) -> bool {

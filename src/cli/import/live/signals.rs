@@ -11,8 +11,10 @@ use crate::cli::stop_signals;
 /// The exit code of an importer that a signal has ended, as shells use it for Ctrl-C.
 const INTERRUPTED: i32 = 130;
 
-/// Handles the signals from now on. If the importer `follows`, the first signal sets the returned
-/// flag. Any other signal prints `farewell` and ends the process, which is safe at any moment,
+/// Handles the signals from now on. With --follow (`follows`), the first signal sets the
+/// returned flag to request the cutover.
+///
+/// Any other signal prints `farewell` and ends the process, which is safe at any moment,
 /// because the cluster stores the position together with the data.
 pub(super) fn watch(follows: bool, farewell: String) -> anyhow::Result<Arc<AtomicBool>> {
     let signals = stop_signals::watch()?;

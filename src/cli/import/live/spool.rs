@@ -21,10 +21,10 @@ const ARRIVAL_STEP_MS: u64 = 100;
 
 #[derive(Default)]
 struct State {
-    /// The files from the one that is being read on.
+    /// The files that have not been read completely, oldest first.
     segments: VecDeque<Arc<File>>,
     written: u64,
-    /// Positions, each with the Unix time at which the bytes from there on arrived.
+    /// Pairs of a position and the Unix time at which the bytes from that position on arrived.
     arrivals: VecDeque<(u64, u64)>,
     is_closed: bool,
     is_complete: bool,

@@ -1,26 +1,24 @@
 //! Compares the copy with the source, which may still be changing.
 //!
-//! One INFO gives the source's key counts together with their offset, so the counts are compared
-//! when the copy stands exactly there. A key is first read from the source. The copy then catches
-//! up, and the key is compared unless a command in between has named it.
+//! The source's INFO has its key counts together with its replication offset, so the counts are
+//! compared when the copy is exactly at that offset. A sampled key is first read from the source.
+//! The copy then catches up, and the key is compared unless a command in between has named it.
 
 use std::collections::{BTreeSet, HashSet};
 use std::fmt::Write;
 use std::time::Duration;
 
-use anyhow::{Context, bail};
+use anyhow::bail;
 use bytes::Bytes;
-use resp::Reply;
 
 use super::fingerprint::Fingerprint;
 use super::output::Output;
-use super::server::{Info, KeyCount, KeyCounts};
+use super::server::{KeyCount, KeyCounts, cluster_key_counts};
 use super::shards::Shard;
-use crate::cli::import::sender::status;
 use crate::cli::progress::{Progress, Unit};
 use crate::rdb::load::{DATABASES, describe_key};
 
-/// How many keys are compared after each catching up.
+/// How many keys are read from the source before the copy catches up and they are compared.
 const PAGE_KEYS: u64 = 100;
 /// A difference counts only if it lasts this many comparisons. The source hides an expired key or
 /// field for a moment before it replicates the deletion.
@@ -35,32 +33,29 @@ pub(super) trait Imported {
     /// Whether the copy loses the keys that expire on the source.
     const FOLLOWS_EXPIRY: bool;
 
-    /// Brings the copy as close to the source as it can get, and shows each command to `watch`.
+    /// Brings the copy as close to the source as it can get, and passes each command to `watch`.
     /// Returns the key counts of each shard at that point.
     fn align(&mut self, watch: &mut Watch) -> anyhow::Result<Vec<KeyCounts>>;
 
-    /// Returns the two sides.
+    /// Returns the source's shards, and the output that leads to the cluster.
     fn parts(&mut self) -> (&mut [Shard], &mut Output);
 }
 
-/// The keys that no command has named since they were read from the source.
+/// The sampled keys that no command has named since they were read from the source.
 #[derive(Default)]
 pub(super) struct Watch(HashSet<Bytes>);
 
 impl Watch {
+    /// Removes the keys that a command may change. `name` is its name in upper case.
     pub fn observe(&mut self, name: &str, args: &[Bytes]) {
         if UNBOUNDED.contains(&name) {
-            self.touch_all();
+            self.0.clear();
         }
         if !self.0.is_empty() {
             for arg in args {
                 self.0.remove(arg);
             }
         }
-    }
-
-    pub fn touch_all(&mut self) {
-        self.0.clear();
     }
 }
 
@@ -115,7 +110,7 @@ pub(super) fn verify<C: Imported>(copy: &mut C, keys_max: u64) -> anyhow::Result
     Ok(report)
 }
 
-/// Repeats a comparison, which returns a difference or `None`.
+/// Repeats a comparison until it returns no difference, and fails after [`ATTEMPTS`] differences.
 fn until_equal(mut compare: impl FnMut() -> anyhow::Result<Option<String>>) -> anyhow::Result<()> {
     let mut attempts = 0;
     while let Some(difference) = compare()? {
@@ -128,7 +123,7 @@ fn until_equal(mut compare: impl FnMut() -> anyhow::Result<Option<String>>) -> a
     Ok(())
 }
 
-/// Compares `keys`, and leaves those in it that differ. Returns the first difference.
+/// Compares `keys`, and removes all but those that differ. Returns the first difference.
 fn compare_keys(
     copy: &mut impl Imported,
     shard: usize,
@@ -170,12 +165,7 @@ fn compare_counts<C: Imported>(
 ) -> anyhow::Result<Option<String>> {
     let shards = copy.align(&mut Watch::default())?;
     let output = copy.parts().1;
-    let target = output.target()?;
-    // Any node answers INFO, so a read first finds the master.
-    status(target)?;
-    let reply: Reply = target.call(&["INFO", "keyspace"])?;
-    let here = Info::parse(&reply).with_context(|| format!("the cluster's INFO is {reply:?}"))?;
-    let here = here.key_counts();
+    let here = cluster_key_counts(output.target()?)?;
     let databases: BTreeSet<u32> = shards.iter().chain([&here]).flatten().map(|it| *it.0).collect();
     report.clear();
     for database in databases {

@@ -15,11 +15,13 @@ pub(super) const TICK: Duration = Duration::from_millis(100);
 const READ_BYTES: usize = 64 << 10;
 const LINE_BYTES_MAX: usize = 4 << 10;
 
+/// A connection, and the bytes that it has received.
 pub(super) struct Wire {
     stream: BlockingStream,
     /// The bytes that were received but not consumed. The caller removes what it has consumed.
     pub input: BytesMut,
     chunk: Vec<u8>,
+    /// When the source last sent something.
     heard: Instant,
 }
 

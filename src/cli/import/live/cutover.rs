@@ -1,0 +1,65 @@
+//! The last phase of an import by replication: it waits until the source is idle, and compares the
+//! copy with it.
+
+use std::time::{Duration, Instant};
+
+use super::SourceArgs;
+use super::output::Tally;
+use super::replica::Replica;
+use super::shards::Shard;
+use super::verify::{Imported, verify};
+use crate::cli::progress::print_line;
+
+/// The source counts as idle after this time without a write.
+const QUIET: Duration = Duration::from_millis(500);
+/// How long a cutover waits for the source to become idle.
+const QUIET_WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// Checks that the copy can be opened to clients. Returns what was compared, and what the copy lacks.
+/// `replica` must have caught up since it last started again.
+pub(super) fn cut_over(replica: &mut Replica, source: &SourceArgs) -> anyhow::Result<String> {
+    replica.begin_cutover();
+    let (began, mut has_warned) = (Instant::now(), false);
+    // The source's writes are counted for at least `QUIET`, which includes the comparison.
+    let (mut since, mut before) = (began, catch_up(replica)?);
+    let mut report = verify(replica, source.verify_keys)?;
+    let is_idle = loop {
+        replica.follow(|| since.elapsed() >= QUIET)?;
+        let after = catch_up(replica)?;
+        let is_idle = after.writes == before.writes;
+        if is_idle || !source.follow || began.elapsed() > QUIET_WAIT_MAX {
+            break is_idle;
+        }
+        if !std::mem::replace(&mut has_warned, true) {
+            let time = humantime::format_duration(QUIET_WAIT_MAX);
+            print_line(&format!(
+                "The source is still being written to. The cutover waits up to {time} for that to \
+                 end, and then proceeds. A second signal aborts."
+            ));
+        }
+        (since, before) = (Instant::now(), after);
+    };
+    if has_warned && is_idle {
+        report = verify(replica, source.verify_keys)?;
+    }
+    let end = catch_up(replica)?;
+    replica.parts().0.iter_mut().try_for_each(Shard::check_slots)?;
+    let (writes, deletions) = (end.writes - before.writes, end.deletions - before.deletions);
+    let (time_ms, offsets) = (since.elapsed().as_millis(), replica.offsets());
+    Ok(match writes {
+        0 => format!(
+            "{report}\nThe copy ends at {offsets}. In the last {time_ms} ms the source had no \
+             writes, apart from {deletions} deletions or expirations."
+        ),
+        _ => format!(
+            "{report}\nWARNING: the source is still being written to ({writes} writes in the last \
+             {time_ms} ms). The copy ends at {offsets}, and lacks all later writes."
+        ),
+    })
+}
+
+/// Reaches the source's current offsets, and returns what has been read up to there.
+fn catch_up(replica: &mut Replica) -> anyhow::Result<Tally> {
+    replica.catch_up()?;
+    Ok(replica.parts().1.tally)
+}
