@@ -2,7 +2,7 @@
 //!
 //! [`ClusterConfig`] writes the config file of a cluster and [`NodeProcess`] runs one node.
 //! [`Cluster`] combines them into a cluster on loopback ports. The chaos test uses the two parts
-//! directly, because it runs each node in its own namespaces.
+//! directly, because it runs each node in its own namespaces. [`Redis`] runs a real Redis.
 //!
 //! This crate sees nodes only from the outside, through their command line and sockets. It
 //! therefore works with the programs of earlier releases too.
@@ -13,6 +13,7 @@ mod cluster;
 mod config;
 pub mod differential;
 mod process;
+mod redis;
 pub mod text;
 
 use std::io::Write;
@@ -24,6 +25,7 @@ pub use client::{Client, Report};
 pub use cluster::{Cluster, TLS_REQUIRED, lock_machine};
 pub use config::{ClusterConfig, NodeConfig};
 pub use process::{NodeProcess, program, redis_cli, released_program, run};
+pub use redis::Redis;
 
 /// How long a test waits for a condition before it fails.
 pub const WAIT_TIMEOUT: Duration = Duration::from_secs(60);

@@ -63,6 +63,9 @@ fn a_second_snapshot_replaces_the_copy() {
     // The transaction ends the history before its deletion can be sent.
     source.run("MULTI\nCLIENT KILL TYPE replica\nDEBUG CHANGE-REPL-ID\nDEL string:1\nEXEC");
     importer.wait_for("starts again");
+    eventually("the importer has caught up again", || {
+        (importer.text().matches("Caught up").count() == 2).then_some(())
+    });
     wait_for_copy(&cluster, &source);
     assert_eq!(ask(&cluster, "EXISTS string:1"), Reply::Integer(0));
 
@@ -70,6 +73,49 @@ fn a_second_snapshot_replaces_the_copy() {
     source.run("DEBUG CHANGE-REPL-ID\nDEL string:2");
     Importer::start(&cluster, &source.address(), "").succeeds_with(&["cannot be resumed"]);
     assert_same_data(&cluster, &source);
+}
+
+#[test]
+fn a_source_that_restarts_after_the_comparison_fails_the_cutover() {
+    let cluster = Cluster::single_node();
+    for has_saved in [false, true] {
+        let mut source = Redis::start("");
+        source.run("SET old 1");
+        if has_saved {
+            source.run("SAVE");
+        }
+        fill(&source, KEYS);
+        let writer = Writer::start(&source, KEYS);
+        let mut importer = Importer::follow(&cluster, &source.address(), "--verify-keys 20");
+        wait_for_copy(&cluster, &source);
+        importer.signal(Signal::TERM);
+        // This line follows the first comparison.
+        importer.wait_for("still being written to");
+        importer.signal(Signal::STOP);
+        writer.stop(&source);
+        source.restart();
+        importer.signal(Signal::CONT);
+        importer.fails_with(&["during the cutover", "The copy is kept", "still open"]);
+        assert_eq!(ask(&cluster, "EXISTS old mark"), Reply::Integer(2));
+        assert_eq!(ask(&cluster, "AK.IMPORT ABORT"), Reply::OK);
+    }
+}
+
+#[test]
+fn a_source_that_restarts_empty_never_replaces_the_copy() {
+    let cluster = Cluster::single_node();
+    let mut source = Redis::start("");
+    let (from, kept) = (source.address(), ["is empty", "The copy is kept"]);
+    source.run("SET first 1");
+    let importer = Importer::follow(&cluster, &from, "");
+    source.run("SET last 1\nWAIT 1 0");
+    source.restart();
+    importer.fails_with(&kept);
+    for options in ["", "--replace", "--scan"] {
+        Importer::start(&cluster, &from, options).fails_with(&kept);
+    }
+    assert_eq!(ask(&cluster, "AK.IMPORT FINISH"), Reply::OK);
+    assert_eq!(ask(&cluster, "EXISTS first last"), Reply::Integer(2));
 }
 
 #[test]

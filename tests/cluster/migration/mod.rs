@@ -10,15 +10,15 @@ mod importer;
 mod interruptions;
 mod old_source;
 mod procedure;
-mod redis;
 mod security;
 mod shards;
 
+use std::path::Path;
+
 use resp::Reply;
-use test_support::{Cluster, eventually};
+use test_support::{Cluster, Redis, eventually};
 
 use self::importer::Importer;
-use self::redis::Redis;
 
 /// Sends the words of `line` to the master.
 #[track_caller]
@@ -43,5 +43,21 @@ fn wait_for_copy(cluster: &Cluster, source: &Redis) {
 fn assert_same_data(cluster: &Cluster, source: &Redis) {
     let line = format!("export --file dump.rdb --connect {}", cluster.address(cluster.master()));
     Importer::run_line(cluster, &line).succeeds_with(&[]);
-    source.assert_same_as_file(&cluster.file().with_file_name("dump.rdb"));
+    assert_same_as_file(source, &cluster.file().with_file_name("dump.rdb"));
+}
+
+/// Asserts that another server loads the same data from an RDB file.
+#[track_caller]
+fn assert_same_as_file(source: &Redis, file: &Path) {
+    let dir = file.parent().expect("a file is in a directory").display();
+    let name = file.file_name().expect("a file has a name").display();
+    let copy = Redis::start(&format!("dir {dir}\ndbfilename {name}"));
+    // Both servers may still have to delete keys whose short lifetime has ended.
+    eventually("the numbers of keys agree", || {
+        (source.run("DBSIZE") == copy.run("DBSIZE")).then_some(())
+    });
+    let digest = source.run("DEBUG DIGEST");
+    assert_ne!(digest, Reply::Simple("0".repeat(40).into()), "the source is empty");
+    assert_eq!(copy.run("DEBUG DIGEST"), digest);
+    assert_eq!(copy.run("FUNCTION LIST WITHCODE"), source.run("FUNCTION LIST WITHCODE"));
 }

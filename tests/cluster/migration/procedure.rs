@@ -52,6 +52,6 @@ fn a_busy_server_moves_in_through_a_failover_and_moves_back() {
     println!("{text}");
 
     next_step(&cluster).succeeds_with(&[]);
-    source.assert_same_as_file(&cluster.file().with_file_name("dump.rdb"));
+    super::assert_same_as_file(&source, &cluster.file().with_file_name("dump.rdb"));
     assert_eq!(ask(&cluster, "SET k v"), Reply::OK);
 }

@@ -5,32 +5,25 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 use resp::Reply;
-use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually, free_ports, program};
+use test_support::{Client, Cluster, Redis, WAIT_TIMEOUT, eventually, program};
 
 use super::{Outcome, arakoon, command, write};
 
 /// A Redis that writes an append-only directory, and `dump.rdb` on SAVE.
-struct Redis {
-    child: Child,
+struct Source {
+    redis: Redis,
     client: Client,
-    dir: tempfile::TempDir,
 }
 
-impl Redis {
-    fn start() -> Redis {
-        let (dir, port) = (tempfile::tempdir().expect("a directory"), free_ports(1).to_string());
-        let child = Command::new("redis-server")
-            .args(["--bind", "127.0.0.1", "--port", &port, "--save", "", "--databases", "32"])
-            .args(["--appendonly", "yes", "--appendfsync", "always", "--rdbcompression", "no"])
-            .current_dir(dir.path())
-            .stdout(Stdio::null())
-            .spawn()
-            .expect("redis-server is needed for this test: install it");
-        let client = eventually("redis-server replies", || {
-            let mut client = Client::connect(&format!("127.0.0.1:{port}"), WAIT_TIMEOUT).ok()?;
-            (client.call(&["DBSIZE"]).ok()? == Reply::Integer(0)).then_some(client)
-        });
-        Redis { child, client, dir }
+impl Source {
+    fn start() -> Source {
+        let redis =
+            Redis::start("databases 32\nappendonly yes\nappendfsync always\nrdbcompression no");
+        Source { client: redis.connect(), redis }
+    }
+
+    fn append_only(&self) -> PathBuf {
+        self.redis.dir().join("appendonlydir")
     }
 
     fn run(&mut self, lines: impl IntoIterator<Item = impl AsRef<str>>) {
@@ -40,7 +33,7 @@ impl Redis {
 
     fn save(&mut self) -> PathBuf {
         self.run(["SAVE"]);
-        self.dir.path().join("dump.rdb")
+        self.redis.dir().join("dump.rdb")
     }
 
     /// Adds a list of 4 MB, which is imported in many pieces. A piece that is applied twice or not
@@ -58,13 +51,6 @@ impl Redis {
         for ((line, expected), found) in lines.iter().zip(expected).zip(found) {
             assert!(expected == found, "{line}: {:.300}", format!("{found:?}"));
         }
-    }
-}
-
-impl Drop for Redis {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 
@@ -154,7 +140,7 @@ const READS: [&str; 14] = [
 #[test]
 fn every_kind_of_file_is_imported_and_existing_data_needs_a_flag() {
     let cluster = Cluster::single_node();
-    let mut redis = Redis::start();
+    let mut redis = Source::start();
     redis.run(CONTENT);
     let rdb = redis.save();
     import(&cluster, &rdb, "").succeeds_with(&["Imported 8 keys"]);
@@ -171,7 +157,7 @@ fn every_kind_of_file_is_imported_and_existing_data_needs_a_flag() {
     let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     encoder.write_all(&std::fs::read(&rdb).expect("read")).expect("compress");
     std::fs::write(&zipped, encoder.finish().expect("compress")).expect("write");
-    for file in [zipped, redis.dir.path().join("appendonlydir")] {
+    for file in [zipped, redis.append_only()] {
         call(&cluster, "SET mine 1");
         import(&cluster, &file, "--replace").succeeds_with(&["Imported"]);
         redis.assert_same(&cluster, &READS);
@@ -181,7 +167,7 @@ fn every_kind_of_file_is_imported_and_existing_data_needs_a_flag() {
 #[test]
 fn an_import_survives_the_death_of_the_master() {
     let mut cluster = Cluster::start();
-    let mut redis = Redis::start();
+    let mut redis = Source::start();
     redis.add_long_list();
     let file = std::fs::read(redis.save()).expect("read");
     let (start, rest) = file.split_at(file.len() * 3 / 4);
@@ -194,7 +180,7 @@ fn an_import_survives_the_death_of_the_master() {
 #[test]
 fn an_interrupted_import_resumes_only_with_the_same_file() {
     let mut cluster = Cluster::single_node();
-    let (mut redis, mut other) = (Redis::start(), Redis::start());
+    let (mut redis, mut other) = (Source::start(), Source::start());
     redis.add_long_list();
     other.run(["RPUSH long first"]);
     other.add_long_list();
@@ -221,7 +207,7 @@ fn an_interrupted_import_resumes_only_with_the_same_file() {
 #[test]
 fn a_damaged_file_is_never_complete() {
     let cluster = Cluster::single_node();
-    let mut redis = Redis::start();
+    let mut redis = Source::start();
     redis.add_long_list();
     let rdb = redis.save();
     let (mut file, bad) = (std::fs::read(&rdb).expect("read"), rdb.with_extension("bad"));
@@ -251,7 +237,7 @@ fn a_damaged_file_is_never_complete() {
 #[test]
 fn what_does_not_fit_is_listed_and_skipped_only_on_request() {
     let cluster = Cluster::single_node();
-    let mut redis = Redis::start();
+    let mut redis = Source::start();
     redis.run(["SET fits 1", "SETRANGE huge 16777216 x", "SELECT 20", "SET far 1"]);
     let rdb = redis.save();
     let mut dry_run = Command::new(program());
@@ -265,11 +251,95 @@ fn what_does_not_fit_is_listed_and_skipped_only_on_request() {
         ["JSON.SET a $ 1", "RENAME a b", "APPEND b x", "JSON.SET c $ 1", "SET c 1", "INCR c"];
     let aof = write_commands(&cluster, lines.map(str::to_owned));
     import(&cluster, &aof, "--replace --skip-unsupported").succeeds_with(&[
-        "JSON.SET a",
-        "RENAME a",
+        "key \"a\" in database 0: the command JSON.SET",
+        "key \"b\" in database 0: RENAME needs the skipped key \"a\"",
         "Skipped 3 items",
     ]);
     assert_eq!(call(&cluster, "MGET b c"), Reply::Array(vec![Reply::Null, Reply::bulk("2")]));
+}
+
+#[test]
+fn every_key_of_an_append_only_file_is_right_or_listed_and_missing() {
+    let cluster = Cluster::single_node();
+    let mut redis = Source::start();
+    let huge = "x".repeat(16 << 20);
+    redis.run(["MSET replaced old all old", &format!("MSET before 1 replaced {huge} after 1")]);
+    redis.run([
+        &format!("MSETNX none 1 of {huge} these 1"),
+        "COPY replaced copied DB 1",
+        "COPY before whole DB 1",
+        "MOVE of 2",
+        "SWAPDB 2 3",
+        "MOVE after 20",
+        "SET these 2 XX",
+        "MSET none new all new",
+        "RPUSH order replaced",
+        "SORT order BY nosort GET * STORE sorted",
+        "SELECT 1",
+        "APPEND copied y",
+        "SELECT 2",
+        "APPEND of free",
+        "SELECT 3",
+        "APPEND of y",
+        "SELECT 20",
+        "MSET far 1 farther 1",
+        "MOVE far 4",
+        "SELECT 4",
+        "INCR far",
+        "SELECT 0",
+    ]);
+    let outcome = import(&cluster, &redis.append_only(), "--skip-unsupported");
+    let missing = [(0, "replaced"), (0, "these"), (0, "sorted"), (1, "copied"), (4, "far")];
+    for (database, key) in missing.into_iter().chain([(2, "of"), (20, "after"), (20, "farther")]) {
+        outcome.succeeds_with(&[&format!("key {key:?} in database {database}:")]);
+    }
+    let found: Vec<String> = (0..5)
+        .map(|database| {
+            let keys = cluster.redis_cli(0, &["-n", &database.to_string(), "KEYS", "*"]);
+            let mut keys: Vec<&str> = keys.lines().collect();
+            keys.sort_unstable();
+            keys.join(" ")
+        })
+        .collect();
+    assert_eq!(found, ["all before none order", "whole", "of", "", ""]);
+    redis.assert_same(&cluster, &["MGET all before none", "SELECT 2", "GET of"]);
+
+    // The keys of a whole database cannot be listed, so this command cannot be left out.
+    redis.run(["SWAPDB 0 20"]);
+    import(&cluster, &redis.append_only(), "--replace --skip-unsupported").fails_with(&[
+        "SWAPDB at byte",
+        "newer snapshot",
+        "Nothing was changed",
+    ]);
+}
+
+#[test]
+fn the_commands_of_an_append_only_file_are_rewritten_like_replicated_ones() {
+    let cluster = Cluster::single_node();
+    let mut redis = Source::start();
+    redis.run([
+        "XADD s MAXLEN ~ 100 LIMIT 10 1-1 a 1",
+        "XADD s 2-1 a 2",
+        "XTRIM s MINID ~ 5 LIMIT 1000",
+        "XADD s 6-1 a 3",
+        CONTENT[8],
+    ]);
+    let dump = redis.client.call(&["DUMP", "s"]);
+    let Ok(Reply::Bulk(dump)) = dump else { panic!("the stream exists") };
+    for (name, key) in [("RESTORE", "restored"), ("RESTORE-ASKING", "received")] {
+        let command = [name.as_bytes(), key.as_bytes(), b"1000000", &dump];
+        assert_eq!(redis.client.call(&command).ok(), Some(Reply::OK));
+    }
+    call(&cluster, CONTENT[8]);
+    import(&cluster, &redis.append_only(), "--merge").succeeds_with(&["Imported 7 commands"]);
+    let reads = ["XRANGE s - +", "XRANGE received - +", "PEXPIRETIME restored", "FCALL one 0"];
+    redis.assert_same(&cluster, &reads);
+
+    let lines = ["XADD new IDMP producer 1 1-1 a 1", "XCFGSET new IDMP-DURATION 9", "SETEX k 99 v"];
+    import(&cluster, &write_commands(&cluster, lines.map(str::to_owned)), "--replace")
+        .succeeds_with(&[]);
+    assert_eq!(call(&cluster, "XLEN new"), Reply::Integer(1));
+    assert!(matches!(call(&cluster, "TTL k"), Reply::Integer(1..=99)));
 }
 
 #[test]

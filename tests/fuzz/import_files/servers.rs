@@ -1,15 +1,13 @@
 //! Real servers that write the files for the tests.
 
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
 
 use resp::Reply;
-use test_support::{Client, WAIT_TIMEOUT, eventually, free_ports, report_reduced};
+use test_support::{Access, Client, Redis, eventually, report_reduced};
 
 /// A server with an append-only file, on a loopback port. It is killed on drop.
 pub struct Server {
-    child: Child,
-    directory: tempfile::TempDir,
+    redis: Redis,
     pub client: Client,
 }
 
@@ -24,27 +22,15 @@ impl Server {
             program
         });
         ["redis-server".into()].into_iter().chain(named.into_iter().flatten()).map(|program| {
-            let directory = tempfile::tempdir().expect("create a directory");
-            let port = free_ports(1).to_string();
-            let child = Command::new(program)
-                .args(["--bind", "127.0.0.1", "--port", &port, "--save", "", "--appendonly", "yes"])
-                .args(["--aof-timestamp-enabled", "yes", "--auto-aof-rewrite-percentage", "0"])
-                .arg("--dir")
-                .arg(directory.path())
-                .stdout(Stdio::null())
-                .spawn()
-                .expect("redis-server is needed for this test: install it");
-            let connect = || Client::connect(&format!("127.0.0.1:{port}"), WAIT_TIMEOUT).ok();
-            let is_loaded = |mut client: Client| {
-                matches!(client.call(&["DBSIZE"]), Ok(Reply::Integer(_))).then_some(client)
-            };
-            let client = eventually("the server answers", || connect().and_then(is_loaded));
-            Server { child, directory, client }
+            let settings =
+                "appendonly yes\naof-timestamp-enabled yes\nauto-aof-rewrite-percentage 0";
+            let redis = Redis::start_program(program, settings, Access::default());
+            Server { client: redis.connect(), redis }
         })
     }
 
     pub fn directory(&self) -> &Path {
-        self.directory.path()
+        self.redis.dir()
     }
 
     /// Runs commands that are separated by semicolons. Only an unknown command may fail.
@@ -127,13 +113,5 @@ impl Server {
         }
         self.run("CONFIG SET rdbcompression yes");
         snapshots.push(read(self.save()));
-    }
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        // The server may have exited already, so errors are ignored.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }

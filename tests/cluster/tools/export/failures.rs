@@ -121,7 +121,7 @@ fn a_real_replica_is_refused_with_the_reason() {
     let mut replica = Server::start(Path::new("redis-server"), None);
     assert_eq!(replica.ask(&format!("REPLICAOF 127.0.0.1 {}", cluster.port(0))), "+OK");
     eventually("the replica logs the refusal of SYNC", || {
-        let log = std::fs::read_to_string(replica.dir.path().join("log")).ok()?;
+        let log = replica.redis.log();
         let is_refusal =
             |line: &str| line.contains("aborted") && line.contains("cannot be a replica");
         log.lines().any(is_refusal).then_some(())

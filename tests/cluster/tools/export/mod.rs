@@ -6,42 +6,31 @@ mod content;
 mod failures;
 
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use resp::Reply;
-use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually, free_ports, run, text};
+use test_support::{Access, Client, Cluster, Redis, WAIT_TIMEOUT, eventually, run, text};
 
 use super::{Outcome, PASSWORD, arakoon, command, secured, set_user, write};
 
-/// A real server, which is killed on drop.
+/// A real server, and a connection to it.
 struct Server {
-    child: Child,
+    redis: Redis,
     client: Client,
-    dir: tempfile::TempDir,
 }
 
 impl Server {
     /// Starts `program`, and waits until it has loaded `file`.
     fn start(program: &Path, file: Option<&Path>) -> Server {
-        let (dir, port) = (tempfile::tempdir().expect("a directory"), free_ports(1).to_string());
+        let mut settings = "sanitize-dump-payload yes".to_owned();
         if let Some(file) = file {
-            std::fs::copy(file, dir.path().join("dump.rdb")).expect("copy the file");
+            let dir = file.parent().expect("a file is in a directory").display();
+            let name = file.file_name().expect("a file has a name").display();
+            settings += &format!("\ndir {dir}\ndbfilename {name}");
         }
-        let mut child = Command::new(program)
-            .args(["--bind", "127.0.0.1", "--port", &port, "--save", "", "--logfile", "log"])
-            .args(["--enable-debug-command", "yes", "--sanitize-dump-payload", "yes"])
-            .current_dir(dir.path())
-            .stdout(Stdio::null())
-            .spawn()
-            .expect("redis-server is needed for this test: install it");
-        let client = eventually("the server has loaded the file", || {
-            let log = || std::fs::read_to_string(dir.path().join("log"));
-            assert!(child.try_wait().expect("a status").is_none(), "{:?}", log());
-            let mut client = Client::connect(&format!("127.0.0.1:{port}"), WAIT_TIMEOUT).ok()?;
-            matches!(client.call(&["DBSIZE"]).ok()?, Reply::Integer(_)).then_some(client)
-        });
-        Server { child, client, dir }
+        let redis = Redis::start_program(program, &settings, Access::default());
+        Server { client: redis.connect(), redis }
     }
 
     /// Starts the Redis that is installed, with a file from the cluster's directory.
@@ -51,13 +40,6 @@ impl Server {
 
     fn ask(&mut self, line: &str) -> String {
         ask(&mut self.client, line)
-    }
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        // The server may have exited already.
-        let _ = (self.child.kill(), self.child.wait());
     }
 }
 
