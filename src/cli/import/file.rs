@@ -6,7 +6,8 @@ use std::time::Instant;
 
 use anyhow::{anyhow, bail};
 
-use super::groups::{FileGroups, Group, Misfits, Totals, is_stdin};
+use super::file_groups::{FileGroups, Misfits, Totals, is_stdin};
+use super::group::Group;
 use super::sender::status;
 use super::{Existing, ImportArgs, Sender};
 use crate::cli::print;
@@ -104,8 +105,8 @@ fn send_all(
     sender: &mut Sender,
 ) -> anyhow::Result<()> {
     while let Some(group) = next {
-        let commands = group.iter().map(|(database, args)| (*database, &args[..]));
-        sender.send(NAME, commands, file.position())?;
+        sender.send(NAME, group.commands(), file.position())?;
+        // A group may be large, so it is freed before the next one is read.
         drop(group);
         next = file.next_group()?;
     }

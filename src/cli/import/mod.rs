@@ -5,7 +5,8 @@
 //! a list of commands that the cluster applies atomically, together with the position in the input.
 
 mod file;
-mod groups;
+mod file_groups;
+mod group;
 mod live;
 pub mod queue;
 mod sender;

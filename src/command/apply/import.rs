@@ -12,6 +12,7 @@ use crate::command::arakoon::import::{Groups, importable, writes_refused};
 use crate::command::batch::Call;
 use crate::command::parse::{is, shown};
 use crate::command::spec::{Behaviour, Flag, Kind, Spec};
+use crate::command::table::find_call;
 use crate::command::users::DeniedIn;
 
 impl Applying<'_> {
@@ -42,12 +43,13 @@ impl Applying<'_> {
             return Ok(advanced);
         }
         let groups = Groups::parse(&call.args).expect("the handler has parsed the call");
-        let scans = |call| spec_of(&call).is_some_and(|spec| spec.does(Behaviour::Scans));
-        self.keyspace.begin_transaction(groups.calls().any(scans));
+        let scans = |(_, args)| find_call(args).is_some_and(|spec| spec.does(Behaviour::Scans));
+        self.keyspace.begin_transaction(groups.commands().any(scans));
         let record = self.keyspace.view().import()?;
         let has_other_data = record.merges || record.sources.len() > 1;
         let layout = self.keyspace.database_layout();
-        for call in groups.calls() {
+        for (db, args) in groups.commands() {
+            let call = Call { db, args: args.to_vec() };
             let cause = match self.run_imported(&call)? {
                 Ok(Reply::Error(text)) | Err(Reply::Error(text)) => text,
                 _ if has_other_data && self.keyspace.database_layout() != layout => {

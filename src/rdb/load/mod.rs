@@ -33,7 +33,7 @@ pub use files::Progress;
 use files::{Files, Part};
 use input::Input;
 use records::Records;
-pub use requests::{ARGUMENTS_MAX, COMMAND_BYTES_MAX, Request, Requests};
+pub use requests::{ARGUMENTS_MAX, Request, Requests};
 
 /// One result of reading.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -11,7 +11,7 @@ use super::Cause;
 use super::input::STRING_BYTES_MAX;
 
 /// The most bytes of one command. It leaves room for the AK.IMPORT call that carries the command.
-pub const COMMAND_BYTES_MAX: u64 = 31 << 20;
+const COMMAND_BYTES_MAX: u64 = 31 << 20;
 /// The most arguments of one command.
 pub const ARGUMENTS_MAX: usize = 500_000;
 /// A command that can be split is split once it has this many bytes or arguments.

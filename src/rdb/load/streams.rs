@@ -1,8 +1,8 @@
 //! Reads a stream in pieces; [`crate::rdb::stream`] describes the encoding.
 //!
-//! A group lists the times and counts of all pending entries first, and their owners afterwards. So
-//! that the list need not be held, AK.XCONSUMER first gives every pending entry to the consumer
-//! with the empty name, and then moves it to its owner.
+//! The encoding of a consumer group lists the times and counts of all pending entries first, and
+//! their owners afterwards. The reader does not keep that list in memory. Instead, AK.XCONSUMER first
+//! gives every pending entry to the consumer with the empty name, and later moves it to its owner.
 
 use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_128;
@@ -45,7 +45,8 @@ struct Group {
     consumers_left: u64,
     /// The name, seen time and active time of the current consumer, as arguments.
     consumer: [Bytes; 3],
-    /// Whether the consumer with the empty name has been created to park pending entries.
+    /// Whether the consumer with the empty name has been created to hold the pending
+    /// entries until their owners are known.
     has_parked: bool,
     /// Whether the consumer with the empty name is part of the data.
     keeps_unnamed: bool,

@@ -10,10 +10,11 @@ use super::server::cluster_key_counts;
 use super::shards::Shard;
 use crate::cli::client::Master;
 use crate::cli::import::Sender;
+use crate::cli::import::group::Group;
 use crate::cli::import::translate::{Incoming, Skipped, Step, Translator, name_of};
 use crate::cli::progress::print_line;
 use crate::keyspace::ImportPosition;
-use crate::rdb::load::{ARGUMENTS_MAX, COMMAND_BYTES_MAX, Item};
+use crate::rdb::load::Item;
 
 /// What has been read from the source by this process.
 #[derive(Clone, Copy, Default)]
@@ -45,10 +46,8 @@ pub(super) struct Output {
     may_skip: bool,
     translator: Translator,
     pub tally: Tally,
-    /// The commands of the open group, with their databases.
-    group: Vec<(u32, Vec<Bytes>)>,
-    group_bytes: u64,
-    group_arguments: usize,
+    /// The commands that have not been passed to the sender yet.
+    group: Group,
 }
 
 impl Output {
@@ -58,9 +57,7 @@ impl Output {
             sender,
             translator: Translator::default(),
             tally: Tally::default(),
-            group: Vec::new(),
-            group_bytes: 0,
-            group_arguments: 0,
+            group: Group::default(),
         }
     }
 
@@ -99,17 +96,10 @@ impl Output {
     /// Adds a command to the open group. A transaction that is too large for one group is applied
     /// in several, and an importer that is killed between them must start again.
     fn push(&mut self, shard: &Shard, database: u32, args: Vec<Bytes>) -> anyhow::Result<()> {
-        // The database and the number of arguments travel as two further arguments.
-        let bytes = args.iter().map(|arg| arg.len() as u64).sum::<u64>() + 8;
-        let arguments = args.len() + 2;
-        if self.group_bytes + bytes > COMMAND_BYTES_MAX
-            || self.group_arguments + arguments > ARGUMENTS_MAX
-        {
+        if !self.group.has_room_for(&args) {
             self.close_group(shard, None)?;
         }
-        self.group_bytes += bytes;
-        self.group_arguments += arguments;
-        self.group.push((database, args));
+        self.group.push(database, args);
         Ok(())
     }
 
@@ -126,20 +116,13 @@ impl Output {
         if !self.skipped().is_empty() {
             position.replication_id = Bytes::new();
         }
-        if let Some(sender) = &mut self.sender {
-            let commands = self.group.iter().map(|(database, args)| (*database, &args[..]));
-            sender.send(&shard.name, commands, position)?;
-        }
-        self.discard_group();
-        Ok(())
+        let group = std::mem::take(&mut self.group);
+        let send = |sender: &mut Sender| sender.send(&shard.name, group.commands(), position);
+        self.sender.as_mut().map_or(Ok(()), send)
     }
 
-    fn discard_group(&mut self) {
-        self.group.clear();
-        (self.group_bytes, self.group_arguments) = (0, 0);
-    }
-
-    /// Sends an item of a snapshot or of a dumped key.
+    /// Adds an item of a snapshot or of a dumped key. The caller must close the group after the last
+    /// item of a shard.
     pub fn put_item(&mut self, shard: &mut Shard, item: Item) -> anyhow::Result<()> {
         match item {
             Item::Command(command) => {
@@ -148,7 +131,7 @@ impl Output {
                     self.tally.keys += 1;
                 }
                 self.add(shard, &name_of(&command.arguments), command.into())?;
-                self.close_group(shard, None)
+                if self.group.is_full_batch() { self.close_group(shard, None) } else { Ok(()) }
             }
             Item::Finding(finding) => {
                 self.translator.add_finding(&finding)?;
@@ -191,7 +174,7 @@ impl Output {
     /// Fails with [`CopyKept`] if the source has lost all its keys, because the copy may then be the
     /// only place that has them.
     pub fn clear(&mut self, shards: &mut [Shard]) -> anyhow::Result<bool> {
-        self.discard_group();
+        self.group = Group::default();
         self.flush()?;
         let started = self.sender.as_mut().filter(|it| !it.confirmed().sources.is_empty());
         let has_started = started.is_some();

@@ -140,7 +140,7 @@ fn copy_database(
         }
         cursor = next;
         if cursor == 0 {
-            return Ok(());
+            return output.close_group(shard, None);
         }
     }
 }

@@ -4,7 +4,6 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::{label, number};
-use crate::command::batch::Call;
 use crate::command::parse::integer;
 use crate::command::spec::{Behaviour, Flag, Kind, Spec};
 use crate::command::table;
@@ -47,13 +46,10 @@ impl<'a> Groups<'a> {
         Ok(Groups { run, from, to, source, position, commands })
     }
 
-    /// Returns the commands in order.
-    pub fn calls(&self) -> impl Iterator<Item = Call> + use<'a> {
+    /// Returns the commands in order, each with its database.
+    pub fn commands(&self) -> impl Iterator<Item = (u8, &'a [Bytes])> + use<'a> {
         let mut rest = self.commands;
-        std::iter::from_fn(move || {
-            let (db, args) = next_command(&mut rest).ok()?;
-            Some(Call { db, args: args.to_vec() })
-        })
+        std::iter::from_fn(move || next_command(&mut rest).ok())
     }
 }
 

@@ -10,22 +10,14 @@ use anyhow::{Context, bail};
 use bytes::Bytes;
 use xxhash_rust::xxh3::Xxh3;
 
+use super::group::Group;
 use super::translate::{Incoming, NEEDS_SNAPSHOT, Step, Translator, name_of};
 use crate::cli::progress::{Progress, Unit};
-use crate::command::parse::command_bytes;
 use crate::keyspace::ImportPosition;
 use crate::rdb::load::{self, Item, Loader};
 
-/// A transaction is split where it would exceed this size, counting [`ARGUMENT_BYTES`] more for each
-/// argument. The result is the same, because nothing else writes during an import.
-const GROUP_BYTES_MAX: usize = 30 << 20;
-/// The memory that an argument takes in addition to its bytes.
-const ARGUMENT_BYTES: usize = 96;
 /// The counts in the display are formatted once in this many items.
 const ITEMS_PER_UPDATE: u64 = 256;
-
-/// Commands that are applied together, each with its database.
-pub(super) type Group = Vec<(u32, Vec<Bytes>)>;
 
 /// What to do with something that does not fit.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -73,8 +65,10 @@ pub(super) struct FileGroups {
     translator: Translator,
     /// The offset of the item that is being translated.
     offset: u64,
-    /// Whether the group ends with the item that is being translated.
-    ends_group: bool,
+    /// Whether the last command was for a key of an RDB file.
+    is_key: bool,
+    /// Whether the last command has ended its key or transaction.
+    is_last: bool,
     /// The command for which the previous group had no room.
     carried: Option<(u32, Vec<Bytes>)>,
     digest: Xxh3,
@@ -102,7 +96,8 @@ impl FileGroups {
             misfits,
             translator: Translator::default(),
             offset: 0,
-            ends_group: false,
+            is_key: false,
+            is_last: false,
             carried: None,
             digest: Xxh3::new(),
             totals: Totals::default(),
@@ -125,25 +120,26 @@ impl FileGroups {
         self.display.note(line);
     }
 
-    /// Returns a piece of a key, a command or a transaction. Returns `None` only if the whole file
-    /// has been read and is intact.
+    /// Returns some keys or a piece of a key, a command, or a transaction. Returns `None` only if the
+    /// whole file has been read and is intact.
     pub fn next_group(&mut self) -> anyhow::Result<Option<Group>> {
-        let (mut group, mut bytes) = (Group::new(), 0);
+        let mut group = Group::default();
         loop {
             let Some((database, args)) = self.next_command()? else {
-                if (self.ends_group && !group.is_empty()) || !self.translate_next_item()? {
+                let is_complete = if self.is_key { group.is_full_batch() } else { self.is_last };
+                if (is_complete && !group.is_empty()) || !self.translate_next_item()? {
                     break;
                 }
                 continue;
             };
-            bytes += command_bytes(&args) + args.len() * ARGUMENT_BYTES;
-            if bytes > GROUP_BYTES_MAX && !group.is_empty() {
+            if !group.has_room_for(&args) {
                 self.carried = Some((database, args));
                 break;
             }
             self.add_to_digest(database, &args);
-            group.push((database, args));
+            group.push(database, args);
         }
+        self.display.set(self.read.read());
         self.totals.groups += u64::from(!group.is_empty());
         Ok(Some(group).filter(|group| !group.is_empty()))
     }
@@ -167,7 +163,6 @@ impl FileGroups {
     fn translate_next_item(&mut self) -> anyhow::Result<bool> {
         let Some(item) = self.loader.next().transpose()? else { return Ok(false) };
         self.items += 1;
-        self.display.set(self.read.read());
         if self.items.is_multiple_of(ITEMS_PER_UPDATE) {
             self.display.set_detail(self.totals.content());
         }
@@ -176,7 +171,7 @@ impl FileGroups {
                 self.totals.keys += u64::from(command.key.is_some() && command.is_first);
                 self.totals.commands += u64::from(command.key.is_none());
                 self.offset = command.offset;
-                self.ends_group = command.is_last || command.key.is_some();
+                (self.is_key, self.is_last) = (command.key.is_some(), command.is_last);
                 let name = name_of(&command.arguments);
                 self.translator
                     .add(&name, Incoming::from(command), &mut conventional_keys)
