@@ -135,23 +135,13 @@ impl Server {
     /// Starts the node's threads, connects to its peers and accepts clients. Periodic tasks are
     /// spawned on the caller's runtime.
     pub async fn start(loaded: LoadedNode, host: &Host) -> anyhow::Result<Server> {
-        let LoadedNode {
-            options,
-            opened,
-            identity,
-            clients,
-            tls,
-            exposed,
-            user_seed,
-            users_marker,
-            threads,
-            lock,
-        } = loaded;
+        let LoadedNode { options, opened, user_seed, threads, .. } = loaded;
         let (incarnation, snapshots) =
             (opened.start.settings.incarnation, opened.snapshots.clone());
         let log = opened.log.reader();
         let users = Users::new(options.config.auth.clone(), user_seed.clone());
-        let shared = start_shared(&options.config, incarnation, tls, users, exposed, host)?;
+        let shared =
+            start_shared(&options.config, incarnation, loaded.tls, users, loaded.exposed, host)?;
         let peers = Arc::new(PeerOutbox::default());
         if let Some(record) = &opened.cluster {
             peers.set_cluster(record.identity, record.version);
@@ -165,7 +155,7 @@ impl Server {
             &peers,
             &master_events,
             user_seed,
-            users_marker,
+            loaded.users_marker,
         );
         let node = Node::start(opened, callbacks, threads.driver())
             .context("cannot start the node's threads")?;
@@ -175,8 +165,11 @@ impl Server {
             peer_links::connect_publishing(&options.membership, &shared, &peers);
             let on_frame = peer_links::frame_handler(node.inbox(), shared.clone());
             let on_order_mismatch = peer_links::order_handler(&options, member_order.clone());
-            let config =
-                peer_links::config(options.membership.clone(), identity, shared.tls.peers.clone());
+            let config = peer_links::config(
+                options.membership.clone(),
+                loaded.identity,
+                shared.tls.peers.clone(),
+            );
             let started = peer_links::start(config, incarnation, on_frame, on_order_mismatch);
             peers.set(threads.driver().spawn(started).await.context("cannot connect to peers")??);
         }
@@ -197,7 +190,7 @@ impl Server {
             services,
         ));
         master_events.attach(backend.clone(), shared.clone());
-        let listener = accept_clients(clients, host, &threads, &shared, &backend)?;
+        let listener = accept_clients(loaded.clients, host, &threads, &shared, &backend)?;
         tokio::spawn(exposure::warn(shared.clone()));
         let ticked = backend.clone();
         tokio::spawn(ticker::run(shared, move || {
@@ -207,7 +200,7 @@ impl Server {
         tracing::info!(address = options.node().client, "ready for clients");
         tokio::spawn(trouble_log::run(backend.clone()));
 
-        let (_threads, _lock) = (threads, lock);
+        let (_threads, _lock) = (threads, loaded.lock);
         Ok(Server { listener, backend, node, peers, member_order, closing, _threads, _lock })
     }
 
