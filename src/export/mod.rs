@@ -89,7 +89,8 @@ impl From<ReadError> for ExportError {
     fn from(error: ReadError) -> ExportError {
         match error {
             ReadError::Store(error) => ExportError::Read(error),
-            // The views of an export have no quota, so only their cancellation flag stops them.
+            // An export's reads have no limit on their work, so this error can only mean that the
+            // export was cancelled.
             ReadError::Exceeded(_) => ExportError::Cancelled,
         }
     }
@@ -149,7 +150,8 @@ fn each_key(
     visits.failure.map_or(Ok(()), Err)
 }
 
-/// Counts the visits of a scan and keeps their failure, which a scan's own error type cannot carry.
+/// Counts the items that a scan visits, and keeps the error of a visit that failed. A scan's callback
+/// cannot return an [`ExportError`], so it stores the error here and stops the scan.
 #[derive(Default)]
 struct Visits {
     count: u64,
@@ -164,8 +166,8 @@ impl Visits {
         self.failure.is_none()
     }
 
-    /// Runs a scan that must visit as many items as the file has announced. Any other number would
-    /// make the rest of the file unreadable.
+    /// Runs a scan, and fails unless it visits exactly `announced` items. That count is already
+    /// written to the RDB file, so any other number would make the rest of the file unreadable.
     fn exactly<T>(
         announced: u64,
         scan: impl FnOnce(&mut Visits) -> Result<T, ReadError>,

@@ -7,7 +7,8 @@ use crate::rdb::save::{FileWriter, Key, NodeCount, StreamTotals};
 
 pub(super) fn write(file: &mut FileWriter, key: Key, stream: &Elements) -> Result<(), ExportError> {
     let all = || StreamId::MIN..=StreamId::MAX;
-    // The file states the number of nodes first, so the entries are read twice.
+    // An RDB file groups a stream's entries into nodes, and states the number of nodes first. So the
+    // entries are read twice: once to count the nodes, and once to write them.
     let (mut nodes, mut first) = (NodeCount::default(), None);
     stream.range(all(), false, &mut |(id, strings)| {
         first.get_or_insert(id.number());

@@ -61,13 +61,14 @@ impl Exports {
         let (mut queue, shared_control) = (Queue { sender, client }, control.clone());
         let spawned = thread::Builder::new().name("export".into()).spawn(move || {
             let result = run(&snapshots, index, options, &mut queue, &shared_control);
-            // A client that has seen the end may start its next export at once.
+            // Release the permit before the client sees the end, so that it can start another
+            // export at once.
             drop(permit);
             match &result {
                 Ok(it) => tracing::info!(index = it.index, keys = it.keys, "export finished"),
                 Err(reason) => tracing::warn!(reason, "export failed"),
             }
-            // If the client is gone, the line in the log is all that can be done.
+            // This fails only if the client is gone or stalled. The result is logged above.
             let _ = queue.push(Part::End(result));
         });
         let spawned = spawned.map_err(|error| format!("cannot start the export: {error}"))?;
@@ -99,7 +100,8 @@ fn run(
 
 /// A session's handle on its export. Dropping it ends the export.
 pub(super) struct RunningExport {
-    // The receiver is dropped before the thread is woken, so that the thread sees the disconnect.
+    // Fields are dropped in order. `parts` must come first, so that the thread finds the queue
+    // closed when dropping `thread` wakes it.
     parts: Receiver<Part>,
     thread: Unparker,
     control: Arc<Control>,

@@ -19,7 +19,7 @@ const SILENT_US_MAX: u64 = 30_000_000;
 /// size of the stored data if that is more.
 const LOGGED_BYTES_MAX: u64 = 1 << 30;
 const STATES_LOGGED_MAX: u64 = 2;
-/// The delay before retrying when a snapshot that a follower needs could not be written.
+/// After a failed snapshot, this node writes none for a follower, a backup or an export for this long.
 const WRITE_AGAIN_AFTER_US: u64 = 10_000_000;
 
 /// For each node that fetches a snapshot from this node, the part of the log that is pinned (kept
@@ -30,6 +30,9 @@ pub(super) struct LogPins {
     /// The earliest time at which this node may write a snapshot for a lagging follower. It is
     /// `u64::MAX` while such a snapshot is being written.
     write_at_us: u64,
+    /// The index of the last snapshot that this node began for a backup or an export, unless a
+    /// snapshot has failed or was found damaged since.
+    requested: Option<Index>,
 }
 
 #[derive(Debug)]
@@ -59,6 +62,7 @@ impl LogPins {
     /// Records that this node failed to write a snapshot.
     pub fn write_failed(&mut self, now_us: u64) {
         self.write_at_us = now_us + WRITE_AGAIN_AFTER_US;
+        self.requested = None;
     }
 }
 
@@ -99,20 +103,23 @@ impl Driver {
         environment: &mut dyn Environment,
     ) {
         self.snapshots.remove(name);
+        self.log_pins.requested = None;
         self.write_own_snapshot(environment);
     }
 
-    /// Handles a backup's request for a snapshot at or after the index `oldest`.
+    /// Handles the request of a backup or an export for a snapshot at or after the index `oldest`.
     pub(super) fn on_own_snapshot_request(
         &mut self,
         oldest: Index,
         environment: &mut dyn Environment,
     ) {
-        let has_one = self.snapshots.newest().is_some_and(|name| name.index >= oldest);
-        if !has_one && self.applied.index >= oldest && !self.disk_nearly_full {
-            let was_writing = self.log_pins.write_at_us == u64::MAX;
+        let newest = self.snapshots.newest().map(|name| name.index).max(self.log_pins.requested);
+        if newest < Some(oldest) && self.dispatched >= oldest {
+            let write_at_us = self.log_pins.write_at_us;
             self.write_own_snapshot(environment);
-            if !was_writing {
+            let has_begun = self.log_pins.write_at_us != write_at_us;
+            if has_begun {
+                self.log_pins.requested = Some(self.dispatched);
                 self.snapshots.writes_for_backup(self.dispatched);
             }
         }

@@ -85,8 +85,8 @@ pub struct SnapshotDirectory {
     /// The complete snapshots, oldest first.
     pub(super) snapshots: Arc<Mutex<Vec<SnapshotInfo>>>,
     writing: Arc<AtomicBool>,
-    /// The last attempt to write a snapshot failed.
-    failed: Arc<AtomicBool>,
+    /// Why the last attempt to write a snapshot failed, or `None` if it succeeded.
+    failure: Arc<Mutex<Option<String>>>,
     failures: Arc<AtomicU64>,
     /// How many key changes the newest snapshot includes; see [`SnapshotDirectory::saved_changes`].
     saved: Arc<AtomicU64>,
@@ -120,7 +120,7 @@ impl SnapshotDirectory {
             highest_version: CLUSTER_VERSION,
             snapshots: Arc::default(),
             writing: Arc::default(),
-            failed: Arc::default(),
+            failure: Arc::default(),
             failures: Arc::default(),
             saved: Arc::default(),
             served: Arc::default(),
@@ -169,7 +169,12 @@ impl SnapshotDirectory {
     /// Returns whether the last attempt to write a snapshot failed. An attempt that was cancelled
     /// by a stop, or by the installation of a fetched snapshot, does not count.
     pub fn last_failed(&self) -> bool {
-        self.failed.load(Ordering::Relaxed)
+        self.failure.lock().is_some()
+    }
+
+    /// Returns the cause of the failure that [`SnapshotDirectory::last_failed`] reports.
+    pub fn last_failure(&self) -> Option<String> {
+        self.failure.lock().clone()
     }
 
     /// Returns the number of failed attempts to write a snapshot since the process started.
@@ -207,7 +212,7 @@ impl SnapshotDirectory {
         match &written {
             Err(SnapshotFileError::Stopped | SnapshotFileError::Store(StoreError::Replaced)) => (),
             written => {
-                self.failed.store(written.is_err(), Ordering::Relaxed);
+                *self.failure.lock() = written.as_ref().err().map(ToString::to_string);
                 self.failures.fetch_add(u64::from(written.is_err()), Ordering::Relaxed);
             }
         }

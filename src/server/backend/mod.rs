@@ -87,6 +87,10 @@ pub trait Backend: Send + Sync {
     /// earlier snapshot request is still in progress on this node.
     fn write_snapshot(&self) -> Result<(), ClientRefusal>;
 
+    /// Requests a snapshot that includes the log entry at `index`, from this node only. The request
+    /// may be ignored, so the caller repeats it until the snapshot exists.
+    fn write_own_snapshot(&self, _index: u64) {}
+
     /// Returns what serves this node's files to backups, if the node has files.
     fn backup_source(&self) -> Option<&Source> {
         None

@@ -13,7 +13,7 @@ use crate::node::backup::Source;
 use crate::node::runtime::Fatal;
 use crate::node::snapshot::SnapshotDirectory;
 use crate::node::{self, HandOverRequest, Handle, PeerOutbox, Role};
-use crate::paxos::{FollowerStatus, Membership};
+use crate::paxos::{FollowerStatus, Index, Membership};
 use crate::server::backend::long_reads::LongReads;
 use crate::server::backend::outcomes::Outcomes;
 use crate::server::blocking::phases::Permit;
@@ -224,6 +224,10 @@ impl Backend for NodeBackend {
         self.handle.serves(self.handle.store().applied())?;
         self.handle.write_snapshot();
         Ok(())
+    }
+
+    fn write_own_snapshot(&self, index: u64) {
+        self.handle.write_own_snapshot(Index(index));
     }
 
     fn backup_source(&self) -> Option<&Source> {

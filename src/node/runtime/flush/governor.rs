@@ -125,6 +125,13 @@ impl Governor {
         worked.mul_f64(times * (1.0 - urgency(self.filled(backlog))))
     }
 
+    /// Returns whether flushing can be put off without affecting clients: no writes are arriving,
+    /// and that is not because they are stalled.
+    pub fn can_wait(&self, backlog: &Backlog, now: Instant) -> bool {
+        let memtables = &backlog.memtables;
+        self.is_paused(now) && write_delay(memtables).is_zero() && !memtables.is_full()
+    }
+
     /// Returns whether the idle engine should release disk space now.
     pub fn should_release_space(&mut self, is_scarce: bool, now: Instant) -> bool {
         let every = if is_scarce || self.is_paused(now) { PAUSE } else { RELEASE_INTERVAL };
@@ -291,6 +298,18 @@ mod tests {
             let times = rests(applied, part, second);
             assert!((times - expected).abs() < 0.01, "{part}: {times}, not {expected}");
         }
+    }
+
+    #[test]
+    fn a_flush_can_wait_only_while_no_client_wants_to_write() {
+        let start = Instant::now();
+        let governor = Governor::new(5, SNAPSHOT_EVERY_BYTES, start);
+        let can_wait = |part, now| {
+            governor.can_wait(&Backlog { memtables: memtables(part), ..backlog(5) }, now)
+        };
+        assert!(can_wait(0.4, start + PAUSE));
+        assert!(!can_wait(0.4, start), "a write has just been applied");
+        assert!(!can_wait(0.7, start + PAUSE), "writes are stalled");
     }
 
     #[test]

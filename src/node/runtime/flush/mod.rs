@@ -77,6 +77,13 @@ impl Flusher<'_> {
             store.freeze_for_flush();
         }
         self.sync()?;
+        // A flush slows down a snapshot's scan of the engine, and a client may be waiting for it.
+        if self.context.snapshots.is_writing()
+            && self.governor.get_mut().can_wait(&backlog, Instant::now())
+        {
+            thread::sleep(IDLE_SLEEP);
+            return Ok(());
+        }
         let began = Instant::now();
         let has_space = backlog.budget_bytes >= store.flush_step_bytes() as u64;
         let progress = match has_space {

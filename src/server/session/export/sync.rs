@@ -84,8 +84,8 @@ pub fn run(
             Err(error) => return Ok(error.into()),
         },
     };
-    // A connection with an output limit queues replies up to that limit and is then closed, so the
-    // next chunk waits until the last one is sent.
+    // Wait until the previous chunk is sent. Otherwise the chunks for a slow client would pile up
+    // until the connection exceeds its output limit and is closed.
     if cx.client.connection().is_some_and(|connection| connection.output_bytes() > 0) {
         return Err(Wait::Park(None, Some(BACKLOG_POLL_INTERVAL)));
     }

@@ -1,5 +1,6 @@
-//! The course of one export: it waits for a snapshot that is recent enough, and then takes the parts
-//! of the file from the thread that converts that snapshot.
+//! The two stages of one export. It waits until this node has a snapshot that is recent enough, and
+//! then takes the parts of the file from the thread that converts that snapshot. The other nodes
+//! write no snapshot for it.
 
 use std::time::Duration;
 
@@ -37,6 +38,8 @@ pub struct Transfer {
     options: Options,
     /// The log index that the file must include.
     index: u64,
+    /// The number of this node's snapshots that had failed before the export began.
+    failures_before: u64,
     stage: Stage,
     /// When the client was last sent something.
     sent_us: u64,
@@ -50,11 +53,10 @@ impl Transfer {
         cx.backend.lease(index).map_err(refuse)?;
         cx.shared.exports.check_room().map_err(failure)?;
         let (info, now_us) = (cx.backend.info(), cx.now_us());
-        if info.snapshot_index < index {
-            cx.backend.write_snapshot().map_err(refuse)?;
-        }
-        let saving = Saving::new(&NodeInfo { applied_index: index, ..info }, now_us);
-        Ok(Transfer { options, index, stage: Stage::Saving(saving), sent_us: now_us })
+        cx.backend.write_own_snapshot(index);
+        let failures_before = info.snapshot_failures;
+        let stage = Stage::Saving(Saving::new(&NodeInfo { applied_index: index, ..info }, now_us));
+        Ok(Transfer { options, index, failures_before, stage, sent_us: now_us })
     }
 
     /// Returns the number of exported keys and an upper bound on their total. Both are 0 until the
@@ -92,10 +94,17 @@ impl Transfer {
     fn start_once_saved(&mut self, cx: Context) -> Result<(), Reply> {
         let Stage::Saving(saving) = &mut self.stage else { return Ok(()) };
         let refuse = |refusal| cx.refuse_read(refusal, None);
-        match saving.check(&cx.backend.info(), cx.now_us()) {
+        let info = cx.backend.info();
+        match saving.check(&info, cx.now_us()) {
+            SaveStep::Wait | SaveStep::Ask if info.snapshot_failures > self.failures_before => {
+                Err(not_written(cx))
+            }
             SaveStep::Wait => cx.check_master().map_err(refuse),
-            SaveStep::Ask => cx.backend.write_snapshot().map_err(refuse),
-            SaveStep::GiveUp => Err(NOT_WRITTEN),
+            SaveStep::Ask => {
+                cx.backend.write_own_snapshot(self.index);
+                Ok(())
+            }
+            SaveStep::GiveUp => Err(not_written(cx)),
             SaveStep::Done => {
                 let snapshots = cx.backend.snapshots().ok_or(NOT_WRITTEN)?;
                 let client = cx.client.connection().cloned();
@@ -105,6 +114,17 @@ impl Transfer {
             }
         }
     }
+}
+
+/// Returns the error for an export whose snapshot could not be written.
+fn not_written(cx: Context) -> Reply {
+    let Some(cause) = cx.backend.snapshots().and_then(|it| it.last_failure()) else {
+        return NOT_WRITTEN;
+    };
+    failure(format!(
+        "this node cannot write the snapshot that an export reads: {cause}; free disk space, or \
+         make another node the master with FAILOVER"
+    ))
 }
 
 fn failure(reason: String) -> Reply {
