@@ -20,15 +20,19 @@ const LINE_EVERY: Duration = Duration::from_secs(5);
 pub enum Unit {
     /// Bytes, shown as KiB, MiB and so on.
     Bytes,
-    /// Anything else, named in the plural, such as "keys".
+    /// Anything else, named with a regular plural, such as "keys" or "entries".
     Items(&'static str),
 }
 
 impl Unit {
-    /// Formats an amount with its unit, as in "1.50 MiB" or "12,000 keys".
+    /// Formats an amount with its unit, as in "1.50 MiB", "12,000 keys" or "1 key".
     pub fn amount(self, amount: u64) -> String {
         match self {
             Unit::Bytes => HumanBytes(amount).to_string(),
+            Unit::Items(name) if amount == 1 => match name.strip_suffix("ies") {
+                Some(stem) => format!("1 {stem}y"),
+                None => format!("1 {}", name.strip_suffix('s').unwrap_or(name)),
+            },
             Unit::Items(name) => format!("{} {name}", HumanCount(amount)),
         }
     }
@@ -149,6 +153,13 @@ fn describe(unit: Unit, done: u64, total: Option<u64>, rate: f64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn one_item_is_named_in_the_singular() {
+        let amounts = [("keys", 0), ("keys", 1), ("entries", 1), ("entries", 2)];
+        let texts = amounts.map(|(name, amount)| Unit::Items(name).amount(amount));
+        assert_eq!(texts, ["0 keys", "1 key", "1 entry", "2 entries"]);
+    }
 
     #[test]
     fn the_time_left_is_shown_only_if_it_is_known() {

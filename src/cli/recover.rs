@@ -11,6 +11,7 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 use anyhow::{Context, bail};
 
 use super::client::{ClientError, Connector};
+use super::progress::Unit;
 use super::status::query;
 use super::{RecoverArgs, print};
 use crate::config::Config;
@@ -166,9 +167,9 @@ fn describe(name: &str, own: &Survivor) -> String {
         format!("; its last write was at {}", humantime::format_rfc3339_seconds(time))
     });
     format!(
-        "{name} has {} entries in its log that it knows to be committed, and {} further entries{updated}.\n{name}: {}\n",
-        own.chosen,
-        own.rank.index.0 - own.chosen.0,
+        "{name} has {} in its log that it knows to be committed, and {}{updated}.\n{name}: {}\n",
+        Unit::Items("entries").amount(own.chosen.0),
+        Unit::Items("further entries").amount(own.rank.index.0 - own.chosen.0),
         survivors::rank_text(own.rank),
     )
 }

@@ -33,6 +33,8 @@ const DIRECTORY: &str = "/backup";
 const STEP_US_MAX: u64 = 40_000;
 /// One in this many steps samples a node's state.
 const STEPS_PER_SAMPLE: u32 = 60;
+/// The backup's own clock is far ahead, so the cluster's clock alone decides what is removed.
+const HOST_CLOCK_MS: u64 = u64::MAX;
 
 type State = Vec<(Vec<u8>, Vec<u8>)>;
 
@@ -96,7 +98,7 @@ impl World {
             self.step_backup(&mut backup, node, true);
             self.run_until(self.now_us + STEP_US_MAX);
         }
-        let committed = backup.archiver.as_mut().map(Archiver::commit);
+        let committed = backup.archiver.as_mut().map(|it| it.commit(HOST_CLOCK_MS));
         committed.expect("the archiver runs").expect("the disk works");
         backup.crash(true);
         let opened = Backup::open(Arc::new(backup.disk.clone()), Path::new(DIRECTORY));
@@ -156,7 +158,7 @@ impl World {
         match stepped {
             Ok(step) => {
                 step.snapshot.iter().for_each(|_| self.count("snapshot taken"));
-                return Some(step);
+                return step.snapshot_failure.is_none().then_some(step);
             }
             Err(BackupError::Node(_)) => self.count("node refused"),
             Err(BackupError::Compacted(_)) => {
@@ -260,7 +262,7 @@ impl Scenario {
             Ok(source.serve(&Request::parse(&args).expect("the request is valid")))
         })?;
         if commits {
-            archiver.commit()?;
+            archiver.commit(HOST_CLOCK_MS)?;
             self.committed = end(archiver);
         }
         Ok(step)

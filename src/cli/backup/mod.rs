@@ -3,6 +3,7 @@
 
 mod nodes;
 pub(super) mod restore;
+mod snapshot_retries;
 mod state;
 mod write;
 
@@ -109,7 +110,8 @@ fn verify(directory: &Path) -> anyhow::Result<Backup> {
         if errors.is_empty() {
             return Ok(backup);
         }
-        // The retention of a running backup may have removed the oldest files meanwhile.
+        // A running `backup --keep` may have removed the oldest files during the check. The backup
+        // then starts at a later index, and the check is repeated with the new manifest.
         let start = |backup: &Backup| backup.coverage().first().map(|range| range.from.index);
         if start(&open(directory)?) == start(&backup) {
             errors.iter().for_each(|error| print_line(&error.to_string()));

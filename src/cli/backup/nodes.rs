@@ -8,7 +8,7 @@ use resp::Reply;
 use super::BackupArgs;
 use crate::cli::client::{Client, ClientError, Connector, ServerUrl};
 use crate::config::Config;
-use crate::node::backup::{Request, SourceStatus};
+use crate::node::backup::{NO_SNAPSHOT, Request, SourceStatus};
 use crate::paxos::Index;
 
 /// How long a node may take to accept a connection, or to report its status.
@@ -24,9 +24,9 @@ pub struct Nodes {
     addresses: Vec<String>,
     current: usize,
     client: Option<Client>,
-    /// Why each node was left, since the last step that succeeded.
+    /// The reason for each node that has failed since the last successful step.
     failures: BTreeMap<String, String>,
-    /// Whether one of those failures needs a change of the credentials or of the nodes' release.
+    /// Whether one of those failures is permanent: wrong credentials, or a node that is too old.
     is_refused: bool,
 }
 
@@ -53,7 +53,8 @@ impl Nodes {
         &self.addresses[self.current]
     }
 
-    /// Sends a command to the node that is in use. An error reply counts as a failure.
+    /// Sends a command to the node that is in use, and learns the other nodes' addresses from its
+    /// status. Any error reply but [`NO_SNAPSHOT`] is returned as `Err`.
     pub fn call(&mut self, command: &[String]) -> Result<Reply, String> {
         let is_status = command == Request::Status.command();
         let called = self.try_call(command, if is_status { STATUS_TIMEOUT } else { DATA_TIMEOUT });
@@ -85,7 +86,9 @@ impl Nodes {
                     "this server does not know AK.BACKUP; upgrade it, or connect to another node";
                 Err(ClientError::Refused(advice.to_owned()))
             }
-            Reply::Error(text) => Err(self.connector.explain(&text)),
+            Reply::Error(text) if !text.starts_with(NO_SNAPSHOT) => {
+                Err(self.connector.explain(&text))
+            }
             reply => Ok(reply),
         }
     }
@@ -97,8 +100,8 @@ impl Nodes {
     }
 
     /// Returns an index that includes every write which was acknowledged before `status` was sent.
-    /// A replica's own chosen index lags a little, so it is the master's. The error is the reason
-    /// why the master cannot be asked.
+    /// If `status` is a replica's, its chosen index can lag, so the master is asked. The error is
+    /// the reason why that failed.
     pub fn chosen_in_cluster(&self, status: &SourceStatus) -> Result<Index, String> {
         let Some(master) = &status.master else { return Ok(status.chosen) };
         let reply = self.connect(master).and_then(|mut it| it.call(&Request::Status.command()));
@@ -117,15 +120,21 @@ impl Nodes {
         self.is_refused = false;
     }
 
-    /// Turns to the next node, because of `reason`. Returns whether that reason is news.
+    /// Records that the node in use has failed, and switches to the next one. Returns false if the
+    /// node had already failed for the same reason.
     pub fn leave(&mut self, reason: String) -> bool {
         let before = self.failures.insert(self.address().to_owned(), reason.clone());
-        self.client = None;
-        self.current = (self.current + 1) % self.addresses.len();
+        self.switch();
         before != Some(reason)
     }
 
-    /// Returns whether every node was left since the last success.
+    /// Closes the connection, and makes the next node the one in use.
+    pub fn switch(&mut self) {
+        self.client = None;
+        self.current = (self.current + 1) % self.addresses.len();
+    }
+
+    /// Returns whether every node has failed since the last successful step.
     pub fn have_all_failed(&self) -> bool {
         self.addresses.iter().all(|address| self.failures.contains_key(address))
     }
@@ -136,7 +145,7 @@ impl Nodes {
         self.is_refused
     }
 
-    /// Describes why each node was left.
+    /// Lists the nodes that have failed, with the reasons.
     pub fn describe_failures(&self) -> String {
         let lines = self.failures.iter().map(|(address, reason)| format!("{address}: {reason}"));
         lines.collect::<Vec<_>>().join("; ")

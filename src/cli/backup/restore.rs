@@ -26,7 +26,7 @@ use crate::server::startup::{ServerOptions, data_directory, expect_users};
 const SCRATCH: &str = "restoring";
 /// The subdirectories that a restore needs only while it runs.
 const TEMPORARY: [&str; 3] = [SCRATCH, STAGING, KEPT];
-/// The names of what a restore writes for the node.
+/// The files and directories that a restore writes for the node.
 const WRITTEN: [&str; 4] = ["log", "heads", CLUSTER_FILE, "has-users"];
 /// The names that an empty data directory may hold.
 const HARMLESS: [&str; 2] = ["lock", "lost+found"];
@@ -59,7 +59,7 @@ pub struct RestoreArgs {
     /// The data directory of a standalone node, as for `arakoon serve`.
     #[arg(long, default_value = "arakoon-data", conflicts_with = "config", value_parser = path_parser())]
     dir: PathBuf,
-    /// Accept a replay in which other commands panic than in the cluster.
+    /// Continue even if the commands that panic now differ from those that the cluster skipped.
     #[arg(long)]
     skip_failed_commands: bool,
     /// Leave out the users and passwords. The config's `[auth]` table then seeds them again.
@@ -71,7 +71,7 @@ pub struct RestoreArgs {
 pub fn run(args: &RestoreArgs) -> anyhow::Result<ExitCode> {
     let options = match (&args.config, &args.node) {
         (Some(file), Some(name)) => ServerOptions::for_node(Config::load(file)?, name, file)?,
-        // The directory does not record the address of a standalone node.
+        // Any address will do, because a standalone node's directory does not record it.
         _ => ServerOptions::standalone(Config::single(Ipv4Addr::LOCALHOST.into(), 0, &args.dir)),
     };
     let backup = BackupState::open_backup(&args.from, args.until)?;

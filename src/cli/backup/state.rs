@@ -17,7 +17,7 @@ const CACHE_BYTES: u64 = 64 << 20;
 pub struct BackupState {
     /// The state. `replayed.store.freeze()` returns its rows.
     pub replayed: Replayed,
-    /// It is the last field, so that the store is closed first.
+    /// The store's directory. It is the last field, so that it is removed after the store is closed.
     _scratch: Scratch,
 }
 
@@ -57,7 +57,7 @@ impl BackupState {
         let location = StoreLocation {
             engine: EngineChoice::Fjall { directory, cache_capacity_bytes: CACHE_BYTES },
             journal: Box::new(RealFile::new(scratch.0.join("store.journal"))),
-            // The store is never opened again, so nothing has to record whether it can be trusted.
+            // The control file only matters when a store is reopened, which this one never is.
             control_file: Box::new(MemoryFile::new()),
             boot_id: String::new(),
             boot_clock_ms: || 0,
@@ -70,7 +70,7 @@ impl BackupState {
                 ReplayProgress::Applied { entries, of } => {
                     ("replaying the log", "entries", entries, of)
                 }
-                ReplayProgress::PassedOver(error) => {
+                ReplayProgress::SnapshotSkipped(error) => {
                     return print_line(&format!(
                         "WARNING: starting from an older snapshot, because {error}"
                     ));

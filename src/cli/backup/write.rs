@@ -1,6 +1,7 @@
 //! `arakoon backup --to`: drives the archiver. It chooses the node, and decides when to commit,
 //! when a gap is final, and when the backup is complete.
 
+use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::Receiver;
@@ -11,6 +12,7 @@ use rustix::fs::Mode;
 
 use super::BackupArgs;
 use super::nodes::Nodes;
+use super::snapshot_retries::SnapshotRetries;
 use crate::cli::progress::{Progress, Unit, print_line};
 use crate::cli::{print, stop_signals};
 use crate::disk::RealDisk;
@@ -27,17 +29,20 @@ const POLL_EVERY: Duration = Duration::from_millis(100);
 const BUSY_BYTES: u64 = 256 << 10;
 /// How often `--follow` commits what it has fetched.
 const COMMIT_EVERY: Duration = Duration::from_secs(1);
-/// A node is left if it has not reached the master's chosen index within this time.
+/// The backup switches to another node if its node takes longer to reach the master's chosen index.
 const LAG_MAX: Duration = Duration::from_secs(10);
-/// How long a backup waits while no node serves it. Once `--follow` has a backup, it waits for ever.
+/// How long a backup waits while no node serves it. With `--follow`, it waits without a limit once
+/// the directory holds a complete backup.
 const NODES_PATIENCE: Duration = Duration::from_secs(15);
-/// How often `--follow` repeats its warning while no node serves it.
+/// How often `--follow` repeats a warning while its cause lasts.
 const WARN_EVERY: Duration = Duration::from_secs(60);
-/// How long a backup without `--follow` waits for a node to write a snapshot.
+/// A node that neither offers a snapshot nor reports a failure within this time counts as failed.
 const SNAPSHOT_PATIENCE: Duration = Duration::from_secs(3600);
 /// How long a stop may take to fetch the last entries.
 const STOP_PATIENCE: Duration = Duration::from_secs(5);
+/// See [`ArchiverOptions::snapshot_every_bytes`].
 const SNAPSHOT_EVERY_BYTES: u64 = 1 << 30;
+/// See [`ArchiverOptions::segment_bytes`].
 const SEGMENT_BYTES: u64 = 64 << 20;
 
 /// Writes or extends the backup in `directory`, and prints a summary.
@@ -65,23 +70,60 @@ pub fn run(args: &BackupArgs, directory: &Path) -> anyhow::Result<()> {
         warned_at: None,
         is_compacted: false,
         target: None,
+        retries: SnapshotRetries::default(),
+        snapshot_asked_at: None,
+        snapshot_warned_at: None,
     };
-    run.catch_up(args.follow)?;
+    let mut doubt = run.catch_up(args.follow)?;
     if args.follow {
         run.progress = None;
-        run.follow()?;
+        doubt = run.follow(doubt)?;
     }
     let Run { progress, fetched_bytes, .. } = run;
     drop(progress);
     // With `--follow`, the files were checked as they arrived, and a stop must be quick.
     let backup = if args.follow { super::open(directory)? } else { super::verify(directory)? };
+    let verdict = match (args.follow, doubt) {
+        (false, None) => "The backup is complete and verified.".to_owned(),
+        (true, None) => "The backup has every write up to the stop.".to_owned(),
+        (false, Some(doubt)) => format!("The files are verified, but the backup {doubt}."),
+        (true, Some(doubt)) => format!("The backup {doubt}."),
+    };
     print(&format!(
-        "{}Fetched {} in {:.1} s.{}\n",
+        "{}Fetched {} in {:.1} s. {verdict}\n",
         super::describe(&backup, directory),
         Unit::Bytes.amount(fetched_bytes),
         started.elapsed().as_secs_f64(),
-        if args.follow { "" } else { " The backup is complete and verified." },
     ))
+}
+
+/// Why a backup may lack writes that the cluster has acknowledged.
+#[derive(Clone, Copy)]
+enum Doubt {
+    /// A replica's chosen index had to stand in for the master's.
+    MasterUnreachable,
+    /// The backup was stopped before it had reached the cluster's chosen index.
+    NotCaughtUp,
+}
+
+/// Formats the rest of a sentence that begins with "the backup".
+impl fmt::Display for Doubt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let cause = match self {
+            Doubt::MasterUnreachable => "the master could not be reached",
+            Doubt::NotCaughtUp => "it was stopped before it had caught up",
+        };
+        write!(f, "may lack the latest writes, because {cause}")
+    }
+}
+
+/// The index that the backup must reach to have all writes that were acknowledged before `asked_at`.
+#[derive(Clone, Copy)]
+struct Target {
+    index: Index,
+    asked_at: Instant,
+    /// It is set if the index may be too low.
+    doubt: Option<Doubt>,
 }
 
 struct Run {
@@ -92,49 +134,52 @@ struct Run {
     fetched_bytes: u64,
     /// When a step last succeeded.
     served_at: Instant,
-    /// When the backup last said that no node serves it, if none has since.
+    /// When the backup last warned that no node serves it. A successful step clears it.
     warned_at: Option<Instant>,
-    /// Whether a node has compacted the next entry, since a step last succeeded.
+    /// Whether a node has replied, since the last successful step, that it has compacted the entry
+    /// which the backup needs next.
     is_compacted: bool,
-    /// The cluster's chosen index, and when it was asked for.
-    target: Option<(Index, Instant)>,
+    target: Option<Target>,
+    retries: SnapshotRetries,
+    /// Since when the backup has waited for a node to offer a snapshot.
+    snapshot_asked_at: Option<Instant>,
+    /// When the backup last warned that no node provides a snapshot.
+    snapshot_warned_at: Option<Instant>,
 }
 
 impl Run {
     /// Fetches and commits everything that the cluster had acknowledged when the backup began.
-    fn catch_up(&mut self, follows: bool) -> anyhow::Result<()> {
+    /// Returns the reason if that is not certain.
+    fn catch_up(&mut self, follows: bool) -> anyhow::Result<Option<Doubt>> {
         let had_backup = !self.archiver.coverage().is_empty();
-        let (mut goal, mut fetched_at) = (None, Instant::now());
+        let never_gives_up = follows && had_backup;
+        let mut goal = None;
         loop {
             let step = self.step()?;
             if step.is_some() {
-                goal = goal.or(self.target.map(|(index, _)| index));
+                goal = goal.or(self.target);
             }
-            let is_reached = goal.is_some() && self.archiver.restorable() >= goal;
-            if step.is_some() && is_reached && (follows || !self.archiver.is_taking_snapshot()) {
-                return Ok(self.archiver.commit()?);
+            // Without `--follow`, a snapshot that is due is completed, unless no node provides it.
+            let awaits_snapshot = self.archiver.is_taking_snapshot()
+                || step.as_ref().is_some_and(|it| it.snapshot_failure.is_some());
+            if let Some(goal) = goal.filter(|goal| self.has_reached(goal))
+                && step.is_some()
+                && (follows || !awaits_snapshot)
+            {
+                self.commit()?;
+                return Ok(goal.doubt);
             }
             let is_refused = self.nodes.is_refused() && self.nodes.have_all_failed();
-            let waits = follows && had_backup || self.served_at.elapsed() < NODES_PATIENCE;
+            let waits = never_gives_up || self.served_at.elapsed() < NODES_PATIENCE;
             if step.is_none() && (is_refused || !waits) {
                 bail!("no node serves the backup ({})", self.nodes.describe_failures());
             }
-            let fetched_bytes = step.map_or(0, |step| step.fetched_bytes);
-            if fetched_bytes > 0 && self.archiver.transfer().is_some() {
-                fetched_at = Instant::now();
+            if self.retries.is_paused() && self.archiver.restorable().is_none() && !never_gives_up {
+                bail!(self.retries.describe());
             }
-            if !follows
-                && self.archiver.is_taking_snapshot()
-                && fetched_at.elapsed() > SNAPSHOT_PATIENCE
-            {
-                bail!(
-                    "{} writes no snapshot; check its log and its free disk space",
-                    self.nodes.address()
-                );
-            }
-            if self.pause(fetched_bytes) {
+            if self.pause(step.map_or(0, |step| step.fetched_bytes)) {
                 match (follows, had_backup) {
-                    (true, true) => self.archiver.commit()?,
+                    (true, true) => self.commit()?,
                     (false, true) => bail!("interrupted; the backup is as it was before"),
                     (_, false) => bail!("interrupted before the backup was complete; run it again"),
                 }
@@ -144,46 +189,57 @@ impl Run {
     }
 
     /// Archives the log until a signal arrives, and then up to the cluster's chosen index.
-    fn follow(&mut self) -> anyhow::Result<()> {
-        self.note(&format!(
-            "the backup is complete; following the log of {}",
-            self.nodes.address()
-        ));
+    /// `doubt` is the result of [`Run::catch_up`], and the result is the same for the stop.
+    fn follow(&mut self, doubt: Option<Doubt>) -> anyhow::Result<Option<Doubt>> {
+        let state = doubt.map_or("is complete".to_owned(), |doubt| doubt.to_string());
+        self.note(&format!("the backup {state}; following the log of {}", self.nodes.address()));
         let mut committed_at = Instant::now();
         loop {
             let fetched_bytes = self.step()?.map_or(0, |step| step.fetched_bytes);
             if committed_at.elapsed() >= COMMIT_EVERY {
-                self.archiver.commit()?;
+                self.commit()?;
                 committed_at = Instant::now();
             }
             if self.pause(fetched_bytes) {
                 break;
             }
         }
-        self.archiver.commit()?;
+        self.commit()?;
         let stopped_at = Instant::now();
         self.target = None;
-        let has_all = loop {
+        let doubt = loop {
             let fetched_bytes = self.step()?.map(|step| step.fetched_bytes);
-            if self.target.is_some_and(|(index, _)| self.archiver.restorable() >= Some(index)) {
-                break true;
+            if let Some(target) = self.target.filter(|target| self.has_reached(target)) {
+                break target.doubt;
             }
             if stopped_at.elapsed() > STOP_PATIENCE || self.pause(fetched_bytes.unwrap_or(0)) {
-                break false;
+                self.note("WARNING: stopping without the cluster's latest entries");
+                break Some(Doubt::NotCaughtUp);
             }
         };
-        if !has_all {
-            self.note("WARNING: stopping without the cluster's latest entries");
-        }
-        Ok(self.archiver.commit()?)
+        self.commit()?;
+        Ok(doubt)
     }
 
-    /// Runs one step of the archiver. Returns `None` if the node failed, and turns to the next one.
+    fn has_reached(&self, target: &Target) -> bool {
+        self.archiver.restorable() >= Some(target.index)
+    }
+
+    fn commit(&mut self) -> Result<(), BackupError> {
+        self.archiver.commit(wall_ms())
+    }
+
+    /// Runs one step of the archiver. If the node fails, switches to the next one and returns `None`.
     fn step(&mut self) -> anyhow::Result<Option<Step>> {
+        self.archiver.pause_snapshots(self.retries.is_paused());
         let stepped = self.archiver.step(&mut |command| self.nodes.call(command));
         let reason = match stepped {
             Ok(step) => match self.check_lag(&step.status) {
-                Ok(()) => return Ok(Some(self.succeeded(step))),
+                Ok(()) => {
+                    self.succeeded(&step);
+                    self.check_snapshot(&step);
+                    return Ok(Some(step));
+                }
                 Err(reason) => reason,
             },
             Err(error @ BackupError::Compacted(_)) => {
@@ -209,6 +265,34 @@ impl Run {
         Ok(None)
     }
 
+    /// Switches to the next node if this one cannot provide the snapshot that is due.
+    fn check_snapshot(&mut self, step: &Step) {
+        if step.snapshot.is_some() {
+            (self.retries, self.snapshot_warned_at) = Default::default();
+        }
+        let is_waiting = self.archiver.is_taking_snapshot() && self.archiver.transfer().is_none();
+        let asked_at = self.snapshot_asked_at.take().unwrap_or_else(Instant::now);
+        let reason = match &step.snapshot_failure {
+            Some(reason) => reason,
+            None if asked_at.elapsed() > SNAPSHOT_PATIENCE => {
+                "it was not written within an hour; check the node's log"
+            }
+            None => {
+                self.snapshot_asked_at = is_waiting.then_some(asked_at);
+                return;
+            }
+        };
+        if self.retries.failed(self.nodes.address(), reason) {
+            self.note(&format!("cannot get a snapshot from {}: {reason}", self.nodes.address()));
+        }
+        self.nodes.switch();
+        let warned_recently = self.snapshot_warned_at.is_some_and(|at| at.elapsed() < WARN_EVERY);
+        if self.retries.is_paused() && !warned_recently {
+            self.snapshot_warned_at = Some(Instant::now());
+            self.note(&format!("WARNING: {}", self.retries.describe()));
+        }
+    }
+
     fn accept_gap(&mut self) {
         let after =
             self.archiver.restorable().map_or(String::new(), |it| format!(" after index {it}"));
@@ -220,17 +304,20 @@ impl Run {
         self.nodes.succeeded();
     }
 
-    /// Fails if the node has stayed behind the master for too long. It also renews the target.
+    /// Checks every [`LAG_MAX`] that the node has reached the target, and then asks the master for
+    /// a new target. Fails if the node has not reached it.
     fn check_lag(&mut self, status: &SourceStatus) -> Result<(), String> {
-        match self.target {
-            Some((_, asked_at)) if asked_at.elapsed() < LAG_MAX => return Ok(()),
-            Some((index, _)) if status.available < index => {
-                self.target = Some((index, Instant::now()));
+        match &mut self.target {
+            Some(target) if target.asked_at.elapsed() < LAG_MAX => return Ok(()),
+            Some(target) if status.available < target.index => {
+                target.asked_at = Instant::now();
                 return Err(format!("it stays behind the master, at index {}", status.available));
             }
             _ => {}
         }
-        let chosen = self.nodes.chosen_in_cluster(status).unwrap_or_else(|reason| {
+        let chosen = self.nodes.chosen_in_cluster(status);
+        let doubt = chosen.is_err().then_some(Doubt::MasterUnreachable);
+        let index = chosen.unwrap_or_else(|reason| {
             if self.target.is_none() {
                 self.note(&format!(
                     "WARNING: cannot ask the master for its last write ({reason}); relying on {}, which can lag",
@@ -239,11 +326,12 @@ impl Run {
             }
             status.chosen
         });
-        self.target = Some((chosen, Instant::now()));
+        self.target = Some(Target { index, asked_at: Instant::now(), doubt });
         Ok(())
     }
 
-    fn succeeded(&mut self, step: Step) -> Step {
+    /// Clears the record of failed nodes, and shows the progress of a successful step.
+    fn succeeded(&mut self, step: &Step) {
         if self.progress.is_none() && !self.nodes.describe_failures().is_empty() {
             self.note(&format!("following the log of {}", self.nodes.address()));
         }
@@ -264,7 +352,6 @@ impl Run {
             (None, Some(index)) => self.note(&format!("took a snapshot at index {index}")),
             (None, None) => {}
         }
-        step
     }
 
     /// Pauses unless the last step was busy. Returns whether a signal has asked for a stop.

@@ -47,7 +47,8 @@ pub struct ExportArgs {
     /// without an offset is UTC. Defaults to the end of the backup.
     #[arg(long, value_name = "TIME|INDEX", conflicts_with = "connect")]
     until: Option<Until>,
-    /// Accept a replay of the backup in which other commands panic than in the cluster.
+    /// Continue even if the backup's commands that panic now differ from those that the cluster
+    /// skipped.
     #[arg(long, conflicts_with = "connect")]
     skip_failed_commands: bool,
     /// The oldest server that must load the file. The expiry times of hash fields need redis-7.4,
@@ -88,8 +89,8 @@ pub fn run(args: &ExportArgs) -> anyhow::Result<ExitCode> {
     }
     print_line(&format!(
         "Exported {} and {} to {} ({}, for {}) in {:.1} s.",
-        counted(keys, "key", "keys"),
-        counted(libraries, "function library", "function libraries"),
+        Unit::Items("keys").amount(keys),
+        Unit::Items("function libraries").amount(libraries),
         output.name(),
         Unit::Bytes.amount(bytes),
         target.name(),
@@ -97,10 +98,6 @@ pub fn run(args: &ExportArgs) -> anyhow::Result<ExitCode> {
     ));
     print_line(&format!("The data is as of {} (index {index}).", format_time(time_ms)));
     Ok(ExitCode::SUCCESS)
-}
-
-fn counted(count: u64, singular: &'static str, plural: &'static str) -> String {
-    Unit::Items(if count == 1 { singular } else { plural }).amount(count)
 }
 
 fn start_progress() -> Progress {

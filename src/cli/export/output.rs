@@ -47,7 +47,8 @@ impl Output {
         let signals = stop_signals::watch()?;
         std::thread::spawn(move || {
             if signals.recv().is_ok() {
-                // The files may not exist. Whatever remains has a name that marks it as temporary.
+                // Errors are ignored: the files may not exist yet, and their names mark any that
+                // remain as temporary.
                 let _ = (partial.map(fs::remove_file), fs::remove_dir_all(scratch));
                 print_line("\narakoon: the export was interrupted");
                 std::process::exit(1);
@@ -105,7 +106,8 @@ impl Output {
 impl Drop for Output {
     fn drop(&mut self) {
         if let Some((partial, _)) = &self.renaming {
-            // The error that ended the export matters more, and the name marks the file as partial.
+            // A failed removal is not reported, so that it does not hide the error that ended the
+            // export. The file's name marks it as partial.
             let _ = fs::remove_file(partial);
         }
     }

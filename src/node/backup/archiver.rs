@@ -15,7 +15,8 @@ use super::manifest::{
     Chain, Coverage, Manifest, NEW_MANIFEST, SEGMENT_SUFFIX, SNAPSHOT_SUFFIX, Segment,
     SnapshotFile, real_ms, snapshot_name,
 };
-use super::protocol::{self, Offer, Request, SourceStatus, ballot_text, hash_text};
+use super::periods::Correction;
+use super::protocol::{self, NO_SNAPSHOT, Offer, Request, SourceStatus, ballot_text, hash_text};
 use super::reader::{Backup, in_snapshot, verify_snapshot};
 use super::records::Records;
 use super::replay::Marks;
@@ -27,8 +28,11 @@ use crate::snapshot::{SnapshotMeta, SnapshotReader, SnapshotWriter};
 /// This file exists until a directory has its first manifest. It shows that the other files are
 /// from an interrupted backup, and not from a complete one that has lost its manifest.
 const INCOMPLETE: &str = "incomplete";
-/// The file that the program locks; see `data_directory::lock`.
+/// The file that a running backup locks; see `data_directory::lock`.
 const LOCK: &str = "lock";
+/// The times that two healthy nodes report differ by less than this. A report that is further behind
+/// an earlier one shows that the cluster's clock was set back.
+const CLOCK_TOLERANCE_MS: u64 = 2_000;
 
 /// Sends a command to a node. An error is the reason why no reply came.
 pub type Call<'a> = &'a mut dyn FnMut(&[String]) -> Result<Reply, String>;
@@ -43,7 +47,8 @@ pub struct ArchiverOptions {
     pub snapshot_every_bytes: u64,
     /// The size at which a new file of entries begins.
     pub segment_bytes: u64,
-    /// How far before its end the backup must reach. Older files are removed. `None` keeps all.
+    /// How long a moment stays restorable. Files that only older moments need are removed. `None`
+    /// keeps all files.
     pub keep_ms: Option<u64>,
 }
 
@@ -56,6 +61,9 @@ pub struct Step {
     pub fetched_bytes: u64,
     /// The index of the snapshot that was completed in this step, if any.
     pub snapshot: Option<Index>,
+    /// The reason why the node could not provide the snapshot that is due. Another node may be able
+    /// to. The step has fetched entries nevertheless.
+    pub snapshot_failure: Option<String>,
 }
 
 /// Writes one backup directory. The caller must keep other archivers out of it. After an error
@@ -64,15 +72,20 @@ pub struct Archiver {
     disk: Arc<dyn Disk>,
     directory: PathBuf,
     options: ArchiverOptions,
-    /// What has been fetched. Only the last chain can lack its first snapshot.
+    /// Everything that has been fetched, committed or not. Its last chain has no snapshot while
+    /// the first one is being fetched.
     manifest: Manifest,
     /// The manifest on the disk.
     committed: Option<Manifest>,
-    /// The last segment of the last chain, if further entries go there.
+    /// The open file to which entries are appended. If it is `None`, the next entry begins a file.
     tail: Option<Arc<dyn DiskFile>>,
     transfer: Option<Transfer>,
-    /// The lowest index of the snapshot that is awaited from the node.
+    /// While a snapshot is requested and not offered yet: the index that it must include.
     awaited: Option<Index>,
+    /// The index of the last snapshot that was damaged or unreadable on a node.
+    damaged: Option<Index>,
+    /// See [`Archiver::pause_snapshots`].
+    pauses_snapshots: bool,
     /// Whether the last chain has ended at a gap, so that the next snapshot begins a new one.
     has_gap: bool,
 }
@@ -113,8 +126,8 @@ impl Archiver {
         } else if disk.open(&marker, Open::Read).is_err() {
             disk.open(&marker, Open::CreateNew).and_then(|it| it.sync()).map_err(at(&marker))?;
         }
-        // The previous process may have ended before it synced the rename of its manifest. The files
-        // that only the manifest before that one lists are about to be removed.
+        // The previous process may have renamed its manifest without syncing the directory. Sync it
+        // before removing files, or a power cut could bring back an older manifest that lists them.
         disk.sync_directory(directory).map_err(at(directory))?;
         let archiver = Archiver {
             disk,
@@ -125,6 +138,8 @@ impl Archiver {
             tail: None,
             transfer: None,
             awaited: None,
+            damaged: None,
+            pauses_snapshots: false,
             has_gap: false,
         };
         archiver.remove_unlisted()?;
@@ -136,7 +151,8 @@ impl Archiver {
         self.committed.as_ref().map(Manifest::coverage).unwrap_or_default()
     }
 
-    /// Returns the last index that was fetched, if a commit now would let a restore reach it.
+    /// Returns the last index that was fetched, or `None` while a restore to that index would need a
+    /// snapshot that is not fetched yet.
     pub fn restorable(&self) -> Option<Index> {
         let chain = self.manifest.chains.last().filter(|_| !self.has_gap)?;
         (chain.snapshots.last()?.index >= chain.skips_index).then_some(Index(chain.last_index))
@@ -150,6 +166,12 @@ impl Archiver {
     /// Returns the bytes fetched and the size of the snapshot that is being fetched.
     pub fn transfer(&self) -> Option<(u64, u64)> {
         self.transfer.as_ref().map(|it| (it.offset_bytes, it.offer.file_bytes))
+    }
+
+    /// Stops or resumes the requests for snapshots. Entries are fetched in either case.
+    pub fn pause_snapshots(&mut self, pauses: bool) {
+        self.pauses_snapshots = pauses;
+        self.awaited = self.awaited.filter(|_| !pauses);
     }
 
     /// Gives up the entries that the nodes have compacted. The next step begins a new chain. Call it
@@ -166,19 +188,25 @@ impl Archiver {
             return Err(BackupError::Node(obstacle.clone()));
         }
         self.check_cluster(&status)?;
-        self.begin_snapshot(call)?;
-        let mut fetched_bytes = self.fetch_snapshot(call)?;
-        let snapshot = self.adopt_snapshot()?;
+        let (mut fetched_bytes, snapshot, snapshot_failure) =
+            match self.step_snapshot(call, &status) {
+                Ok((fetched_bytes, snapshot)) => (fetched_bytes, snapshot, None),
+                Err(BackupError::NoSnapshot(reason)) => (0, None, Some(reason)),
+                Err(error) => return Err(error),
+            };
         fetched_bytes += self.fetch_entries(call, &status)?;
-        Ok(Step { status, fetched_bytes, snapshot })
+        Ok(Step { status, fetched_bytes, snapshot, snapshot_failure })
     }
 
     /// Makes everything that was fetched a durable part of the backup, and removes the files that
     /// are too old. It writes no manifest before the first snapshot is complete.
-    pub fn commit(&mut self) -> Result<(), BackupError> {
+    ///
+    /// `now_ms` is the time of day on this machine. A file must be too old both by that clock and by
+    /// the cluster's, so that one wrong clock cannot remove it.
+    pub fn commit(&mut self, now_ms: u64) -> Result<(), BackupError> {
         if let (Some(keep_ms), Some(last)) = (self.options.keep_ms, self.manifest.coverage().pop())
         {
-            self.manifest.forget_before(last.to.time_ms.saturating_sub(keep_ms));
+            self.manifest.retain(keep_ms, now_ms.min(last.to.time_ms));
         }
         let mut complete = self.manifest.clone();
         complete.chains.retain(|chain| !chain.snapshots.is_empty());
@@ -191,13 +219,15 @@ impl Archiver {
         self.remove_unlisted()
     }
 
+    /// Fails unless the node belongs to the cluster that this backup is of.
     fn check_cluster(&mut self, status: &SourceStatus) -> Result<(), BackupError> {
         let Manifest { cluster_id, cluster_identity, chains } = &mut self.manifest;
         if chains.is_empty() {
             (*cluster_id, *cluster_identity) = (status.cluster_id.clone(), None);
         }
         let identities = cluster_identity.as_ref().zip(status.identity.as_ref());
-        // Without an identity, a master that lacks entries of the backup reveals another cluster.
+        // A cluster of version 0 has no identity. If its master lacks entries that the backup
+        // holds, it is another cluster.
         let is_shorter = cluster_identity.is_none()
             && status.master.is_none()
             && chains.last().is_some_and(|chain| chain.last_index > status.chosen.0);
@@ -208,7 +238,8 @@ impl Archiver {
         if cluster_identity.is_some() && status.identity.is_none() {
             return Err(BackupError::Node("this node does not know its cluster's identity".into()));
         }
-        // A backup without an identity takes the node's only once their logs have been compared.
+        // A new backup records the node's identity now. An existing backup without an identity
+        // does so in `fetch_entries`, after it has checked that the node's log continues its own.
         if chains.is_empty() {
             cluster_identity.clone_from(&status.identity);
         }
@@ -224,7 +255,7 @@ impl Archiver {
         ))
     }
 
-    /// Returns the lowest index of the snapshot that the backup needs next, if it needs one.
+    /// Returns the index that the next snapshot must include, or `None` if no snapshot is due.
     fn snapshot_due(&self) -> Option<Index> {
         let Some(chain) = self.manifest.chains.last() else { return Some(Index(0)) };
         let newest = chain.snapshots.last()?;
@@ -236,18 +267,37 @@ impl Archiver {
         }
         let since = chain.segments.iter().filter(|it| it.first_index > newest.index);
         let bytes: u64 = since.map(|segment| segment.bytes).sum();
+        // The snapshot's time is in the future if the cluster's clock was ahead when it was taken.
+        let age_ms = chain.end_ms().abs_diff(newest.time_ms);
         let is_due = bytes > self.options.snapshot_every_bytes.max(newest.bytes.saturating_mul(4))
-            || chain.end_ms().saturating_sub(newest.time_ms) >= self.options.snapshot_every_ms;
+            || age_ms >= self.options.snapshot_every_ms;
         (is_due && chain.last_index > newest.index).then_some(Index(chain.last_index))
     }
 
-    fn begin_snapshot(&mut self, call: Call) -> Result<(), BackupError> {
-        if self.transfer.is_some() {
+    /// Begins or continues a snapshot. Returns the number of bytes that were fetched, and the
+    /// snapshot's index if it is now complete.
+    fn step_snapshot(
+        &mut self,
+        call: Call,
+        status: &SourceStatus,
+    ) -> Result<(u64, Option<Index>), BackupError> {
+        self.begin_snapshot(call, status)?;
+        Ok((self.fetch_snapshot(call)?, self.adopt_snapshot()?))
+    }
+
+    /// Requests a snapshot if one is due, and begins its transfer once the node offers it.
+    fn begin_snapshot(&mut self, call: Call, status: &SourceStatus) -> Result<(), BackupError> {
+        if self.transfer.is_some() || self.pauses_snapshots {
             return Ok(());
         }
-        // The awaited index stays fixed, or else a busy cluster would always be ahead of it.
+        // Repeat the same request until it is met. On a busy cluster, a snapshot would never
+        // include the index that is the latest when it is finished.
         self.awaited = self.awaited.or_else(|| self.snapshot_due());
-        let Some(oldest) = self.awaited else { return Ok(()) };
+        let Some(awaited) = self.awaited else { return Ok(()) };
+        // A node replaces a damaged file only if it is asked for a later index, which it must have
+        // applied. On an idle cluster, another node's snapshot at the same index has to do.
+        let later = self.damaged.map(Index::next).filter(|later| *later <= status.available);
+        let oldest = later.map_or(awaited, |later| later.max(awaited));
         let mut offer = match ask(call, &Request::Snapshot(oldest))? {
             Reply::Null => return Ok(()),
             reply => Offer::decode(&reply).filter(|it| it.index >= oldest).ok_or_else(malformed)?,
@@ -275,7 +325,8 @@ impl Archiver {
         Ok(())
     }
 
-    /// Drops the snapshot that is being fetched, with the chain that it was to begin.
+    /// Discards the snapshot that is being fetched. If it is the first of its chain, the chain is
+    /// discarded too.
     fn abandon_transfer(&mut self) {
         (self.transfer, self.awaited) = (None, None);
         if self.manifest.chains.pop_if(|chain| chain.snapshots.is_empty()).is_some() {
@@ -290,7 +341,13 @@ impl Archiver {
             return Ok(0);
         }
         let (index, hash) = (offer.index, offer.hash.clone());
-        match ask(call, &Request::Read { index, hash, offset_bytes: *offset_bytes })? {
+        let reply = match ask(call, &Request::Read { index, hash, offset_bytes: *offset_bytes }) {
+            Err(BackupError::NoSnapshot(reason)) => {
+                return Err(self.reject_snapshot(index, &reason));
+            }
+            reply => reply?,
+        };
+        match reply {
             Reply::Bulk(bytes) if (1..=left).contains(&(bytes.len() as u64)) => {
                 let path = self.directory.join(snapshot_name(index.0));
                 file.write_at(&bytes, *offset_bytes).map_err(at(&path))?;
@@ -301,15 +358,18 @@ impl Archiver {
                 self.abandon_transfer();
                 Ok(0)
             }
-            _ => Err(self.reject_snapshot(index, "it has another length than announced")),
+            _ => Err(self.reject_snapshot(index, "its length differs from the announced one")),
         }
     }
 
-    /// Drops a damaged snapshot, and awaits a later one, so that the node writes a new file.
+    /// Discards the snapshot that is being fetched because it is damaged, and returns the error.
     fn reject_snapshot(&mut self, index: Index, reason: &str) -> BackupError {
         self.abandon_transfer();
-        self.awaited = Some(index.next());
-        BackupError::Node(format!("its snapshot at index {index} is damaged: {reason}"))
+        self.damaged = Some(index);
+        BackupError::NoSnapshot(format!(
+            "the one at index {index} is damaged ({reason}); check the node's disk, and run BGSAVE \
+             on the master to replace it"
+        ))
     }
 
     /// Verifies a snapshot that is completely fetched, and adds it to the last chain once the chain
@@ -335,10 +395,12 @@ impl Archiver {
             Some((row, value)) if row == Meta::ROW => Meta::ahead_ms_in(&value)?,
             _ => 0,
         };
-        // A new segment lets the retention remove the entries before this snapshot.
+        // Begin a new file of entries, so that `keep_ms` can later remove the current one whole.
         self.close_tail()?;
         let chain = self.manifest.chains.last_mut().expect("a transfer belongs to a chain");
-        chain.ahead_ms.get_or_insert(ahead_ms);
+        if chain.snapshots.is_empty() {
+            chain.set_initial_offset(ahead_ms);
+        }
         chain.snapshots.push(SnapshotFile {
             index: offer.index.0,
             time_ms: real_ms(offer.stamp_ms, ahead_ms),
@@ -355,7 +417,7 @@ impl Archiver {
         let (after, mut fetched_bytes) = (Index(chain.last_index), 0);
         if after < status.available {
             let (ballot, records) = match ask(call, &Request::Log(after))? {
-                // A chain that has no snapshot yet can start over without a loss.
+                // No moment of a chain without a snapshot is committed, so it can begin again.
                 Reply::Null if chain.snapshots.is_empty() => {
                     self.abandon_transfer();
                     return Ok(0);
@@ -371,8 +433,11 @@ impl Archiver {
             fetched_bytes = records.len() as u64;
         }
         let chain = self.manifest.chains.last_mut().expect("the chain was found above");
-        if chain.last_index == status.available.0 {
-            chain.complete_ms = chain.complete_ms.max(status.complete_ms);
+        let is_slightly_behind =
+            (1..CLOCK_TOLERANCE_MS).contains(&chain.complete_ms.saturating_sub(status.complete_ms));
+        if chain.last_index == status.available.0 && status.complete_ms != 0 && !is_slightly_behind
+        {
+            chain.complete_ms = status.complete_ms;
         }
         Ok(fetched_bytes)
     }
@@ -392,7 +457,18 @@ impl Archiver {
         let written = self.write_records(&mut chain, first, last.index, bytes);
         for (index, Marks { stamp_ms, ahead_ms, confirms_skips }) in marks {
             chain.stamp_ms = chain.stamp_ms.max(stamp_ms);
-            chain.ahead_ms = ahead_ms.or(chain.ahead_ms);
+            if stamp_ms != 0 {
+                // The entry's time supersedes what the nodes have reported before it.
+                chain.complete_ms = 0;
+            }
+            if let Some(ahead_ms) = ahead_ms {
+                chain.corrections.push(Correction {
+                    index: index.0,
+                    before_ms: real_ms(chain.stamp_ms, chain.ahead_ms.unwrap_or(0)),
+                    after_ms: real_ms(chain.stamp_ms, ahead_ms),
+                });
+                chain.ahead_ms = Some(ahead_ms);
+            }
             if confirms_skips {
                 chain.skips_index = index.0;
             }
@@ -439,8 +515,8 @@ impl Archiver {
         Ok(())
     }
 
-    /// Creates a file whose index is beyond all of its kind in the manifest. A file of that name can
-    /// only be from an abandoned transfer.
+    /// Creates a file that the manifest does not list. If one of that name exists, an abandoned
+    /// transfer has left it, and it is replaced.
     fn create(&self, path: &Path) -> Result<Arc<dyn DiskFile>, BackupError> {
         if self.disk.open(path, Open::Read).is_ok() {
             self.disk.remove(path).map_err(at(path))?;
@@ -469,7 +545,10 @@ impl Archiver {
 
 fn ask(call: Call, request: &Request) -> Result<Reply, BackupError> {
     match call(&request.command()).map_err(BackupError::Node)? {
-        Reply::Error(text) => Err(BackupError::Node(text.into_owned())),
+        Reply::Error(text) => Err(match text.strip_prefix(NO_SNAPSHOT) {
+            Some(reason) => BackupError::NoSnapshot(reason.replace(char::is_control, " ")),
+            None => BackupError::Node(text.into_owned()),
+        }),
         reply => Ok(reply),
     }
 }
@@ -480,7 +559,8 @@ fn malformed() -> BackupError {
 
 /// Returns the file and the hash of the snapshot before a cluster's first entry.
 fn empty_snapshot(cluster_id: &str) -> (Vec<u8>, String) {
-    // The footer limits the length of the id, which a restore replaces anyway.
+    // A snapshot's footer cannot hold a very long id. Cutting it is harmless, because a restore
+    // writes the new cluster's id.
     let cluster_id = cluster_id.chars().take(1024).collect();
     let (mut bytes, meta) = (Vec::new(), SnapshotMeta { cluster_id, ..SnapshotMeta::default() });
     SnapshotWriter::new(&mut bytes, meta).and_then(|it| it.finish()).expect("writes to memory");

@@ -34,9 +34,12 @@ pub enum BackupError {
     /// The request cannot be carried out. The text says why, and what to do instead.
     #[error("{0}")]
     Refused(String),
-    /// The node cannot serve the backup now. Another node may, or this one later.
+    /// The node cannot serve the backup now. The caller can try another node, or this one later.
     #[error("{0}")]
     Node(String),
+    /// The node cannot provide a snapshot, but it still serves its log.
+    #[error("{0}")]
+    NoSnapshot(String),
     /// The node's log no longer holds the entry that the backup needs next.
     #[error("its log no longer holds entry {0}")]
     Compacted(Index),

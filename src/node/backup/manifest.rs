@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::error::{BackupError, at, damaged};
 use super::moment::Moment;
+use super::periods::Correction;
 use crate::disk::{Disk, Open};
 use crate::paxos::Index;
 
@@ -32,7 +33,8 @@ pub(super) struct Manifest {
     pub chains: Vec<Chain>,
 }
 
-/// A snapshot, all entries from there to the chain's end, and further snapshots on the way.
+/// A part of the log without gaps: a snapshot, all entries after it up to `last_index`, and any
+/// later snapshots in that range.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Chain {
     /// Oldest first. It is empty only in memory, while the first snapshot is being fetched.
@@ -44,9 +46,13 @@ pub(super) struct Chain {
     /// The replicated clock at `last_index`.
     pub stamp_ms: u64,
     /// The replicated clock's offset from real time at `last_index`. It is `None` until the first
-    /// snapshot or an entry has told it.
+    /// snapshot, or an entry that corrects the clock, has been fetched.
     pub ahead_ms: Option<i64>,
-    /// A time of day up to which the cluster had no entry after `last_index`, or 0.
+    /// The entries after the first snapshot that corrected the cluster's clock, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub corrections: Vec<Correction>,
+    /// The latest time of day at which `last_index` was known to be the cluster's last entry, or 0.
+    /// It lets the backup of an idle cluster cover the present.
     pub complete_ms: u64,
     /// The last entry that made the cluster skip commands which panicked, or 0. A replay may not
     /// panic in the same way, so the chain needs a snapshot at or after this entry.
@@ -105,6 +111,7 @@ impl Chain {
         let first = self.snapshots.first()?;
         let to = Moment { index: Index(self.last_index), time_ms: self.end_ms() };
         let time_ms = if first.time_ms == 0 { to.time_ms } else { first.time_ms };
+        let time_ms = time_ms.min(self.last_corrected_ms());
         let bytes = self.files().fold(0, |sum: u64, (_, bytes)| sum.saturating_add(bytes));
         let from = Moment { index: Index(first.index), time_ms };
         Some(Coverage { from, to, snapshots: self.snapshots.len(), bytes })
@@ -199,16 +206,23 @@ impl Manifest {
         disk.sync_directory(directory).map_err(at(directory))
     }
 
-    /// Drops the files that only moments before `oldest_ms` need. The last complete chain is kept.
-    pub fn forget_before(&mut self, oldest_ms: u64) {
-        let complete = self.chains.iter().filter(|chain| !chain.snapshots.is_empty()).count();
-        let older = &self.chains[..complete.saturating_sub(1)];
-        let expired = older.iter().take_while(|chain| chain.end_ms() < oldest_ms).count();
+    /// Drops the files that only moments more than `keep_ms` before `now_ms` need. The newest
+    /// snapshot and the entries after it are always kept.
+    pub fn retain(&mut self, keep_ms: u64, now_ms: u64) {
+        let oldest_ms = now_ms.saturating_sub(keep_ms);
+        let is_expired = |pair: &&[Coverage]| {
+            // A chain ends in the future if the cluster's clock was ahead. It has really ended
+            // before the next one began.
+            let end = if pair[0].to.time_ms > now_ms { pair[1].from } else { pair[0].to };
+            end.time_ms < oldest_ms
+        };
+        let expired = self.coverage().windows(2).take_while(is_expired).count();
         self.chains.drain(..expired);
         let Some(chain) = self.chains.first_mut() else { return };
-        let earlier = chain.snapshots.iter().take_while(|it| it.time_ms <= oldest_ms).count();
-        chain.snapshots.drain(..earlier.saturating_sub(1));
+        let needed = chain.snapshot_before(&chain.first_period_reaching(oldest_ms), oldest_ms);
+        chain.snapshots.drain(..needed);
         if let Some(first) = chain.snapshots.first() {
+            chain.corrections.retain(|correction| correction.index > first.index);
             chain.segments.retain(|segment| segment.last_index > first.index);
         }
     }

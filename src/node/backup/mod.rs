@@ -8,6 +8,7 @@
 //! | `source` | a node | Serves snapshots and chosen entries. |
 //! | `archiver` | `arakoon backup` | Fetches them, and keeps the directory. |
 //! | `manifest` | the tools | Lists the files and the moments that they cover. |
+//! | `periods` | the tools | Finds a time of day in a log whose clock was corrected. |
 //! | `reader` | the tools | Reads and verifies the files. |
 //! | `replay` | the tools | Rebuilds the state at a moment. |
 //! | [`restore`] | `arakoon restore` | Writes that state as the first node of a new cluster. |
@@ -18,6 +19,7 @@ mod archiver;
 mod error;
 mod manifest;
 mod moment;
+mod periods;
 mod protocol;
 mod reader;
 mod records;
@@ -29,7 +31,7 @@ pub use archiver::{Archiver, ArchiverOptions, Call, Step};
 pub use error::BackupError;
 pub use manifest::Coverage;
 pub use moment::{Moment, Until, format_time};
-pub use protocol::{Request, SourceStatus};
+pub use protocol::{NO_SNAPSHOT, Request, SourceStatus};
 pub use reader::Backup;
 pub use replay::{ReplayProgress, Replayed};
 pub use source::Source;

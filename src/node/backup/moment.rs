@@ -14,7 +14,7 @@ const TIME_MS_MAX: u64 = 253_402_300_799_999;
 pub struct Moment {
     /// The last entry that the state includes.
     pub index: Index,
-    /// The replicated clock less its known offset from real time, in ms since the epoch.
+    /// The time of day in ms since the epoch: the replicated clock minus its known offset.
     pub time_ms: u64,
 }
 

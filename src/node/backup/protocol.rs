@@ -10,13 +10,18 @@ use crate::paxos::{Ballot, Index};
 /// The most bytes in one string of a reply.
 pub(super) const CHUNK_BYTES: usize = 1 << 20;
 
+/// The start of the error reply of a node that cannot write or read a snapshot. The cause follows.
+/// Such a node still serves its log.
+pub const NO_SNAPSHOT: &str = "NOSNAPSHOT ";
+
 /// The arguments of `AK.BACKUP`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
     /// Asks for the [`SourceStatus`].
     Status,
     /// Asks for the description of the node's newest snapshot. If that is older than this index,
-    /// the reply is null and the node begins to write a new one.
+    /// the node begins to write a new one. The reply is then null, or a [`NO_SNAPSHOT`] error if
+    /// the node's last attempt has failed.
     Snapshot(Index),
     /// Asks for a part of a snapshot file. The reply is null if the node no longer has the file.
     Read {
@@ -71,14 +76,14 @@ pub struct SourceStatus {
     pub cluster_id: String,
     /// The cluster's identity. A cluster of version 0 has none.
     pub identity: Option<String>,
-    /// Why the node serves no backup now, if that is so.
+    /// The reason why the node cannot serve a backup now, or `None` if it can.
     pub obstacle: Option<String>,
     /// The last entry that the node serves.
     pub available: Index,
     /// The last entry that the node knows to be chosen.
     pub chosen: Index,
-    /// A time of day up to which the cluster has no entry after `available`, in ms since the epoch;
-    /// 0 if the node knows of later entries.
+    /// The entries up to `available` are all that the cluster had at this time of day, in ms since
+    /// the epoch. It is 0 if the node knows of later entries.
     pub complete_ms: u64,
     /// The client address of the master, if that is another node.
     pub master: Option<String>,

@@ -91,7 +91,7 @@ impl Backup {
         verify_snapshot(&*self.disk, &path, listed.index, &listed.hash)
     }
 
-    /// Passes the entries of a segment to `visit` until that breaks. Each is checked before.
+    /// Verifies each entry of a segment and passes it to `visit`, until `visit` returns `Break`.
     pub(super) fn read_segment(
         &self,
         segment: &Segment,
@@ -108,8 +108,8 @@ impl Backup {
         let mut last = None;
         while let Some(entry) = records.next_entry().map_err(explain)? {
             last = Some(entry.index.0);
-            // The file's checksum is compared before its last entry is used, in case that ends the
-            // reading.
+            // Compare the file's checksum before the last entry is visited. A comparison after the
+            // loop would be skipped if `visit` breaks at that entry.
             if records.offset == segment.bytes && records.checksum != segment.checksum {
                 return Err(damaged(&path, "its checksum differs from the manifest's"));
             }
@@ -119,7 +119,7 @@ impl Backup {
         }
         match last == Some(segment.last_index) {
             true => Ok(ControlFlow::Continue(())),
-            false => Err(damaged(&path, "it ends with another entry than the manifest says")),
+            false => Err(damaged(&path, "its last entry differs from the manifest's")),
         }
     }
 }
@@ -133,7 +133,7 @@ pub(super) fn verify_snapshot(
 ) -> Result<SnapshotReader<FileSource>, BackupError> {
     let reader = SnapshotReader::open(FileSource(open(disk, path)?)).map_err(in_snapshot(path))?;
     if reader.footer().meta.index != index || hash_text(&reader.footer().hash) != hash {
-        return Err(damaged(path, "it is another snapshot than the expected one"));
+        return Err(damaged(path, "its index or hash differs from the expected one"));
     }
     reader.verify().map_err(in_snapshot(path))?;
     Ok(reader)

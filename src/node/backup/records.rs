@@ -7,7 +7,8 @@ use bytes::{Buf, BufMut, Bytes};
 
 use crate::paxos::{Ballot, Entry, Incarnation, Index, NodeId, Value};
 
-/// The checksum, the payload's length, the index, the ballot and the kind.
+/// The size of a record's header: the checksum, the payload's length, the index, the ballot and the
+/// kind of entry.
 const HEADER_BYTES: usize = 4 + 4 + 8 + 17 + 1;
 const ESTABLISH: u8 = 0;
 const BATCH: u8 = 1;

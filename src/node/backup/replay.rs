@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use super::error::BackupError;
-use super::manifest::{Chain, SnapshotFile, real_ms, snapshot_name};
+use super::manifest::{Chain, real_ms, snapshot_name};
 use super::moment::{Moment, Until};
 use super::reader::{Backup, in_snapshot};
 use crate::command::batch::{Batch, BatchError, Item};
@@ -22,19 +22,19 @@ use crate::store::Store;
 #[derive(Clone, Copy, Debug)]
 pub enum ReplayProgress<'a> {
     /// A snapshot cannot be used, so the replay starts from the one before it.
-    PassedOver(&'a BackupError),
-    /// So many rows of the snapshot are loaded.
+    SnapshotSkipped(&'a BackupError),
+    /// The snapshot is being loaded.
     Loaded {
-        /// The rows so far.
+        /// The number of rows that are loaded.
         rows: u64,
-        /// The rows in the snapshot.
+        /// The number of rows in the snapshot.
         of: u64,
     },
-    /// So many entries after the snapshot are applied.
+    /// The entries after the snapshot are being applied.
     Applied {
-        /// The entries so far.
+        /// The number of entries that are applied.
         entries: u64,
-        /// The most entries that the replay can need.
+        /// An upper bound on the number of entries to apply.
         of: u64,
     },
 }
@@ -64,6 +64,7 @@ pub(super) struct Marks {
     pub stamp_ms: u64,
     /// The replicated clock's new offset from real time, if the entry sets it.
     pub ahead_ms: Option<i64>,
+    /// Whether the entry makes all nodes skip commands that have panicked.
     pub confirms_skips: bool,
 }
 
@@ -96,7 +97,8 @@ impl Backup {
     }
 
     /// Replaces the contents of `store` by the state at `until`, or else at the backup's end.
-    /// `skips_failed_commands` accepts a state for which other commands panicked than in the cluster.
+    /// The replay fails if the commands that panic in it differ from those that the cluster skipped,
+    /// unless `skips_failed_commands` is set.
     pub fn replay(
         &self,
         until: Option<Until>,
@@ -111,16 +113,22 @@ impl Backup {
         let users = UserTable::read(&store.read())?;
         let applied = Applied::read(&store.read(), position.index, &users)?;
         let mut applier = Applier::new(store.clone(), applied, Arc::new(users));
-        let last = match until {
-            Until::Index(index) => index,
-            Until::Time { .. } => Index(chain.last_index),
+        // The replay reaches at least the entry `least`, and at most the entry `last`.
+        let (least, last) = match until {
+            Until::Index(index) => (index, index),
+            Until::Time { time_ms, .. } => {
+                let period = chain.period_at(time_ms);
+                (Index(period.first_index), Index(period.last_index))
+            }
         };
         let mut apply = |entry: Entry| {
             let applied = applier.applied();
             if entry.index <= applied.index {
                 return Ok(ControlFlow::Continue(()));
             }
-            if let Until::Time { time_ms, .. } = until {
+            if let Until::Time { time_ms, .. } = until
+                && entry.index > least
+            {
                 let marks = Marks::of(&entry)?;
                 let ahead_ms = marks.ahead_ms.unwrap_or(applied.ahead_ms);
                 if real_ms(marks.stamp_ms.max(applied.stamp_ms), ahead_ms) > time_ms {
@@ -182,15 +190,18 @@ impl Backup {
         store: &Store,
         progress: &mut dyn FnMut(ReplayProgress),
     ) -> Result<Position, BackupError> {
-        let is_in_time = |snapshot: &&SnapshotFile| match until {
-            Until::Index(index) => snapshot.index <= index.0,
-            Until::Time { time_ms, .. } => snapshot.time_ms <= time_ms,
+        let mut number = match until {
+            // The chain covers `until`, so its first snapshot is not after it.
+            Until::Index(index) => {
+                chain.snapshots.iter().skip(1).take_while(|it| it.index <= index.0).count()
+            }
+            Until::Time { time_ms, .. } => {
+                chain.snapshot_before(&chain.period_at(time_ms), time_ms)
+            }
         };
-        // The chain covers `until`, so its first snapshot is in time.
-        let mut number = chain.snapshots.iter().skip(1).take_while(is_in_time).count();
         let reader = loop {
             match self.verified_snapshot(&chain.snapshots[number]) {
-                Err(error) if number > 0 => progress(ReplayProgress::PassedOver(&error)),
+                Err(error) if number > 0 => progress(ReplayProgress::SnapshotSkipped(&error)),
                 verified => break verified?,
             }
             number -= 1;

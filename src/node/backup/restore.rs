@@ -35,9 +35,10 @@ pub struct Destination {
 /// at `last`.
 ///
 /// A key's version contains the index of its last change. Clients may hold versions from the old
-/// cluster, which can have run beyond the backup, or from an earlier restore of the same backup. No
-/// cluster chooses an entry per microsecond, so the time in microseconds is above all of those. It
-/// is also below 2^53, so a script's numbers hold it exactly.
+/// cluster, which can have run beyond the backup, or from an earlier restore of the same backup. The
+/// new index must be above all of those. The current time in microseconds is, because a cluster
+/// chooses fewer than a million entries per second. That time is also below 2^53, so Lua's
+/// floating-point numbers represent it exactly.
 pub fn first_index(last: Index, now_ms: u64) -> Index {
     Index(last.0.saturating_add(INDEX_JUMP_MIN).max(now_ms.saturating_mul(1000)))
 }
@@ -70,7 +71,7 @@ pub fn write(
     {
         cluster.identity = old.identity;
     }
-    // The ballot is above all that the backup knows, as after a disaster recovery.
+    // The new ballot and incarnation must be higher than any in the backup, as after `arakoon recover`.
     let known = members(&replayed.store.read())?.into_iter().max();
     let incarnation = Incarnation(known.unwrap_or(0).saturating_add(1));
     let ballot = Ballot {

@@ -1,8 +1,8 @@
 //! The node's side of a backup: replies to `AK.BACKUP`.
 //!
-//! A backup pins no part of the log. Its client fetches the entries after a snapshot while it
-//! fetches the snapshot. The node only keeps a snapshot file open between two requests, so that a
-//! transfer can finish after newer snapshots have replaced the file.
+//! A backup never delays log compaction. The client therefore fetches a snapshot and the entries
+//! after it at the same time. The node's only state for a backup is the open snapshot file, which
+//! lets a transfer finish after newer snapshots have replaced that file.
 
 use std::io;
 use std::sync::Arc;
@@ -10,7 +10,9 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use resp::Reply;
 
-use super::protocol::{self, CHUNK_BYTES, Offer, Request, SourceStatus, ballot_text, hash_text};
+use super::protocol::{
+    self, CHUNK_BYTES, NO_SNAPSHOT, Offer, Request, SourceStatus, ballot_text, hash_text,
+};
 use super::records;
 use crate::disk::DiskFile;
 use crate::node::snapshot::{SnapshotDirectory, SnapshotInfo};
@@ -74,7 +76,10 @@ impl Source {
         };
         served.unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot read a file for a backup; check the disk");
-            Reply::error("ERR this node cannot read its files; see its log")
+            Reply::error(match request {
+                Request::Read { .. } => format!("{NO_SNAPSHOT}it cannot be read: {error}"),
+                _ => "ERR this node cannot read its files; see its log".to_owned(),
+            })
         })
     }
 
@@ -87,6 +92,7 @@ impl Source {
         drop(idle);
     }
 
+    /// Returns the reason why this node cannot serve a backup now, or `None` if it can.
     fn obstacle(&self, status: &Status) -> Option<&'static str> {
         if self.handle.counts().is_unconfirmed() {
             Some(
@@ -111,7 +117,7 @@ impl Source {
 
     fn status(&self, status: &Status, obstacle: Option<&str>) -> SourceStatus {
         let available = available(status);
-        // The store can be ahead of the published status, and clients may have seen its state.
+        // The published status can lag behind the store, whose writes may already be acknowledged.
         let chosen = status.chosen.max(Index(self.handle.store().applied()));
         let now_ms = self.handle.stamp_ms().saturating_add_signed(-status.ahead_ms);
         let delay_ms = if self.is_master() { 0 } else { REPLICA_DELAY_MS };
@@ -130,7 +136,7 @@ impl Source {
     }
 
     fn offer(&self, status: &Status, oldest: Index) -> Reply {
-        // A snapshot is of use only if the log continues from it.
+        // The backup also needs the entries after the snapshot, and the log starts after `base`.
         let oldest = oldest.max(status.base);
         match self.snapshots.newest().filter(|it| it.name.index >= oldest) {
             Some(SnapshotInfo { name, position, stamp_ms, size, .. }) => Offer {
@@ -145,8 +151,13 @@ impl Source {
                 Offer { ballot: ballot_text(Ballot::ZERO), ..Offer::default() }.encode()
             }
             None => {
+                let failure =
+                    self.snapshots.last_failure().filter(|_| !self.snapshots.is_writing());
+                // The cause of a failure may have been removed since, so the node tries again.
                 self.handle.write_own_snapshot(oldest);
-                Reply::Null
+                failure.map_or(Reply::Null, |cause| {
+                    Reply::error(format!("{NO_SNAPSHOT}it cannot be written: {cause}"))
+                })
             }
         }
     }
@@ -159,7 +170,8 @@ impl Source {
             (Some(held), _) => (held.name, held.file),
             (None, None) => return Ok(Reply::Null),
             (None, Some(name)) => match self.snapshots.open_file(name) {
-                Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Reply::Null),
+                // A newer snapshot has just replaced the file.
+                Err(_) if listed().is_none() => return Ok(Reply::Null),
                 file => (name, file?),
             },
         };
@@ -179,7 +191,8 @@ impl Source {
 
     fn entries(&self, status: &Status, after: Index) -> io::Result<Reply> {
         let last = available(status);
-        // Below `status.base`, the files can still hold entries that a snapshot has overruled.
+        // After a snapshot from another node is installed, the log's files can still hold entries
+        // up to `status.base` that were never chosen.
         if after < status.base {
             return Ok(Reply::Null);
         }
@@ -192,7 +205,7 @@ impl Source {
         let entries = match self.log.read(after.next(), last, LOG_BYTES) {
             Ok(entries) => entries,
             Err(LogError::Gone { .. }) => return Ok(Reply::Null),
-            // A segment that was compacted during the read may have been reused.
+            // The read failed because the segment was compacted and reused meanwhile.
             Err(_) if self.log.base().index > after => return Ok(Reply::Null),
             Err(error) => return Err(io::Error::other(error)),
         };
@@ -202,9 +215,11 @@ impl Source {
     }
 }
 
-/// Returns the last entry that a backup may take. It is chosen, so no later master replaces it. It
-/// is durable, so the log's files hold it and not an entry that it replaces. It is applied, so a
-/// command in it that panics has already stopped this node from serving backups.
+/// Returns the last entry that a backup may fetch. That entry must be:
+///
+/// - chosen, so that no later master replaces it;
+/// - durable, because until then the log's files may hold an older entry at its index;
+/// - applied, so that this node already refuses backups if a command in it panics.
 fn available(status: &Status) -> Index {
     match plants(Bug::BackupTakesUnchosen) {
         true => status.durable,

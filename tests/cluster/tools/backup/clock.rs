@@ -1,86 +1,143 @@
-//! A backup of a scripted node whose replicated clock is an hour ahead of the time of day.
+//! Backups of a cluster whose clock is wrong, or is corrected.
 
 use std::sync::Arc;
 
-use arakoon::command::batch::{encode_command, encode_real_time, seal};
 use arakoon::disk::RealDisk;
-use arakoon::node::backup::{Archiver, ArchiverOptions};
-use bytes::{BufMut, Bytes, BytesMut};
-use resp::Reply;
+use arakoon::node::backup::{Archiver, ArchiverOptions, Coverage, format_time};
 use test_support::Cluster;
 
 use super::arakoon;
+use super::scripted::ScriptedNode;
 
 /// 2031-05-17T14:00:00Z.
 const START_MS: u64 = 1_936_792_800_000;
-const AHEAD_MS: u64 = 3_600_000;
+const MINUTE_MS: u64 = 60_000;
+const YEAR_MS: u64 = 365 * 24 * 60 * MINUTE_MS;
+const NEVER: u64 = u64::MAX;
 
-/// Returns the record of an entry with one item, as `docs/formats.md` specifies it.
-fn record(index: u64, stamp_ms: u64, item: BytesMut) -> Reply {
-    let (batch, mut body) = (seal(stamp_ms, 0, 1, &[item]), Vec::new());
-    body.put_u32_le(batch.len() as u32);
-    body.put_u64_le(index);
-    body.put_bytes(0, 17);
-    body.put_u8(1);
-    body.put_slice(&batch);
-    Reply::bulk([&crc32c::crc32c(&body).to_le_bytes()[..], &body].concat())
+/// A backup that follows a scripted node, on a machine whose clock is right.
+struct Scene {
+    /// It only provides a directory for the commands to run in.
+    cluster: Cluster,
+    node: ScriptedNode,
+    archiver: Archiver,
+    now_ms: u64,
 }
 
-/// Replies as a master whose log corrects the clock at 14:00, and sets a key in each of the next
-/// three minutes.
-fn reply(command: &[String]) -> Reply {
-    let (ballot, zero) = (Reply::bulk("0.0.0"), Reply::Integer(0));
-    let entry = |minute: u64| {
-        let mut item = BytesMut::new();
-        match minute {
-            0 => encode_real_time(&mut item, AHEAD_MS as i64),
-            _ => encode_command(
-                &mut item,
-                0,
-                &["set", &minute.to_string(), ""].map(|it| Bytes::from(it.to_owned())),
-            ),
+impl Scene {
+    fn new(snapshot_every_ms: u64, keep_ms: Option<u64>) -> Scene {
+        let cluster = Cluster::stopped(1, "");
+        let directory = cluster.file().with_file_name("backup");
+        std::fs::create_dir(&directory).expect("create the directory");
+        let (snapshot_every_bytes, segment_bytes) = (NEVER, NEVER);
+        let options =
+            ArchiverOptions { snapshot_every_ms, snapshot_every_bytes, segment_bytes, keep_ms };
+        let archiver = Archiver::open(Arc::new(RealDisk), &directory, options).expect("opens");
+        let mut node = ScriptedNode::default();
+        node.stamp_ms = START_MS;
+        Scene { cluster, node, archiver, now_ms: START_MS }
+    }
+
+    /// Lets `count` minutes pass. Each ends with a write, which the backup then fetches.
+    fn minutes(&mut self, count: u64) {
+        for _ in 0..count {
+            self.now_ms += MINUTE_MS;
+            self.node.stamp_ms += MINUTE_MS;
+            self.node.write();
+            self.back_up();
         }
-        record(minute + 1, START_MS + AHEAD_MS + minute * 60_000, item)
-    };
-    Reply::Array(match command[1].as_str() {
-        "STATUS" => {
-            let (last, others) = (Reply::Integer(4), Reply::Array(Vec::new()));
-            vec![
-                Reply::bulk("id"),
-                Reply::Null,
-                Reply::Null,
-                last.clone(),
-                last,
-                zero,
-                Reply::Null,
-                others,
-            ]
+    }
+
+    fn back_up(&mut self) {
+        // The second step takes the snapshot that the entries of the first have made due.
+        for _ in 0..2 {
+            let step = self.archiver.step(&mut |command| Ok(self.node.reply(command)));
+            assert_eq!(step.expect("fetches").snapshot_failure, None);
         }
-        "SNAPSHOT" => vec![zero.clone(), ballot, zero.clone(), zero, Reply::bulk("")],
-        _ => std::iter::once(ballot).chain((0..4).map(entry)).collect(),
-    })
+        self.archiver.commit(self.now_ms).expect("commits");
+    }
+
+    fn coverage(&self) -> Coverage {
+        self.archiver.coverage()[0]
+    }
+
+    /// Asserts that a restore to this many minutes after the start gives `keys`.
+    #[track_caller]
+    fn assert_restores(&self, minutes: u64, keys: &str) {
+        let until = format_time(START_MS + minutes * MINUTE_MS);
+        let restore = format!("restore --from backup --dir {minutes} --until {until}");
+        arakoon(&self.cluster, &restore).succeeds_with(&[&format!("Restored {keys} as of")]);
+    }
 }
 
 #[test]
 fn moments_are_times_of_day() {
-    let cluster = Cluster::stopped(1, "");
-    let directory = cluster.file().with_file_name("backup");
-    std::fs::create_dir(&directory).expect("create the directory");
-    let never = u64::MAX;
-    let options = ArchiverOptions {
-        snapshot_every_ms: never,
-        snapshot_every_bytes: never,
-        segment_bytes: never,
-        keep_ms: None,
-    };
-    let mut archiver = Archiver::open(Arc::new(RealDisk), &directory, options).expect("opens");
-    archiver.step(&mut |command| Ok(reply(command))).expect("fetches");
-    archiver.commit().expect("commits");
-    arakoon(&cluster, "backup --list backup").succeeds_with(&["T14:00:00.000Z", "T14:03:00.000Z"]);
-    for (number, (until, keys)) in
-        [("14:02Z", 2), ("16:01:59.999+02:00", 1)].into_iter().enumerate()
-    {
-        let restore = format!("restore --from backup --dir {number} --until 2031-05-17T{until}");
-        arakoon(&cluster, &restore).succeeds_with(&[&format!("Restored {keys} keys")]);
+    let mut scene = Scene::new(NEVER, None);
+    scene.node.stamp_ms += 60 * MINUTE_MS;
+    scene.node.correct_clock(60 * MINUTE_MS as i64);
+    scene.minutes(3);
+    arakoon(&scene.cluster, "backup --list backup")
+        .succeeds_with(&["T14:00:00.000Z", "T14:03:00.000Z"]);
+    scene.assert_restores(2, "2 keys");
+    let restore = "restore --from backup --dir other --until 2031-05-17T16:01:59.999+02:00";
+    arakoon(&scene.cluster, restore).succeeds_with(&["Restored 1 key as of"]);
+}
+
+#[test]
+fn a_clock_that_is_briefly_ahead_removes_no_history() {
+    let mut scene = Scene::new(2 * MINUTE_MS, Some(10 * MINUTE_MS));
+    scene.minutes(6);
+    let from = scene.coverage().from;
+    scene.node.stamp_ms += YEAR_MS;
+    scene.minutes(2);
+    assert_eq!(scene.coverage().from, from);
+
+    scene.node.correct_clock(YEAR_MS as i64);
+    scene.back_up();
+    assert_eq!((scene.coverage().from, scene.coverage().to.time_ms), (from, scene.now_ms));
+
+    // Snapshots are taken and removed as before, also those with a time in the future.
+    for _ in 0..20 {
+        scene.minutes(1);
+        assert!(scene.coverage().from.time_ms <= from.time_ms.max(scene.now_ms - 10 * MINUTE_MS));
+    }
+    assert!(scene.coverage().from.time_ms >= scene.now_ms - 12 * MINUTE_MS);
+}
+
+#[test]
+fn the_end_of_an_idle_backup_returns_with_the_clock() {
+    let mut scene = Scene::new(NEVER, None);
+    scene.minutes(1);
+    for stamp_ms in [scene.now_ms + YEAR_MS, scene.now_ms + MINUTE_MS] {
+        scene.node.stamp_ms = stamp_ms;
+        scene.back_up();
+        assert_eq!(scene.coverage().to.time_ms, stamp_ms);
+    }
+}
+
+#[test]
+fn a_wrong_clock_on_the_machine_of_the_backup_removes_no_history() {
+    let mut scene = Scene::new(2 * MINUTE_MS, Some(10 * MINUTE_MS));
+    scene.now_ms += YEAR_MS;
+    scene.minutes(8);
+    assert_eq!(scene.coverage().from.index.0, 0);
+}
+
+#[test]
+fn times_before_and_after_a_wrong_clock_are_restored() {
+    for is_ahead in [true, false] {
+        let mut scene = Scene::new(NEVER, None);
+        scene.minutes(2);
+        match is_ahead {
+            true => scene.node.stamp_ms += YEAR_MS,
+            false => scene.node.correct_clock(YEAR_MS as i64),
+        }
+        scene.minutes(2);
+        scene.node.correct_clock(if is_ahead { YEAR_MS as i64 } else { 0 });
+        scene.minutes(2);
+        // The writes of the minutes 3 and 4 have wrong times, so they count as written at minute 4.
+        for (minutes, keys) in [(1, "1 key"), (3, "2 keys"), (4, "4 keys"), (5, "5 keys")] {
+            scene.assert_restores(minutes, keys);
+        }
     }
 }

@@ -44,7 +44,7 @@ fn a_backup_of_format_1_is_restored() {
     let (index, time) = moment.trim().split_once(' ').expect("an index and a time");
     let by_index = format!("restore --from backup --dir single --until {index}");
     arakoon(&cluster, &by_index).succeeds_with(&["Restored 5 keys"]);
-    arakoon(&cluster, "restore --from backup --dir last").succeeds_with(&["Restored 1 keys"]);
+    arakoon(&cluster, "restore --from backup --dir last").succeeds_with(&["Restored 1 key "]);
     let too_late = format!("{RESTORE} --until 2999-01-01T00:00");
     arakoon(&cluster, &too_late).fails_with(&["taken as UTC", "does not cover", "it covers 20"]);
     assert!(!cluster.dir(0).exists());
@@ -113,7 +113,7 @@ fn a_failed_restore_leaves_no_node_that_starts() {
     // An older snapshot stands in for a damaged one.
     std::fs::write(&last, original).expect("write");
     std::fs::write(files(&directory, "snapshot").pop().expect("a snapshot"), "").expect("write");
-    arakoon(&cluster, RESTORE).succeeds_with(&["older snapshot", "Restored 1 keys"]);
+    arakoon(&cluster, RESTORE).succeeds_with(&["older snapshot", "Restored 1 key "]);
     cluster.start_all();
     assert_eq!(ask(&cluster, &["GET", "after"]), Reply::bulk("flush"));
 }

@@ -3,6 +3,8 @@
 mod clock;
 mod files;
 mod procedure;
+mod scripted;
+mod unavailable;
 
 use std::fs::File;
 use std::path::PathBuf;
@@ -118,7 +120,7 @@ fn a_gap_is_reported_and_retention_drops_the_range_before_it() {
     let in_gap = format!("restore --from backup --dir other --until {}", before + 2);
     arakoon(&cluster, &in_gap).fails_with(&["does not cover index", ", and "]);
     let earlier = format!("restore --from backup --dir other --until {before}");
-    arakoon(&cluster, &earlier).succeeds_with(&["Restored 1 keys", "arakoon serve --dir other"]);
+    arakoon(&cluster, &earlier).succeeds_with(&["Restored 1 key ", "arakoon serve --dir other"]);
     arakoon(&cluster, &format!("{BACK_UP} --keep 1ms --snapshot-every 1ms")).succeeds_with(&[]);
     arakoon(&cluster, &earlier).fails_with(&["does not cover index"]);
     assert!(!cluster.file().with_file_name("backup/00000000000000000000.snapshot").exists());

@@ -1,0 +1,144 @@
+//! Backups and exports while a node cannot provide a snapshot, or the master cannot be reached.
+
+use std::net::TcpListener;
+
+use resp::Reply;
+use test_support::{Cluster, eventually, report_skipped};
+
+use super::{BACK_UP, Follower, arakoon, ask};
+
+/// Returns the command that backs up from `member` first.
+fn from(cluster: &Cluster, member: usize) -> String {
+    format!("backup --connect {} --to backup", cluster.address(member))
+}
+
+/// Restarts a node with the largest `disk_reserve`, so that its disk is too full for a snapshot.
+/// Returns false, and reports the test as skipped, if the disk is too large for that.
+fn restart_with_full_disk(cluster: &mut Cluster, member: usize) -> bool {
+    let disk = rustix::fs::statvfs(cluster.file()).expect("query the file system");
+    // A snapshot may use three quarters of the reserve.
+    if disk.f_bavail * disk.f_frsize > 250 << 30 {
+        report_skipped("the disk has more than 250 GiB free");
+        return false;
+    }
+    cluster.set_settings("disk_reserve = \"1024GiB\"");
+    cluster.stop(member);
+    cluster.start_node(member);
+    cluster.wait_until_healthy();
+    eventually("the node finds its disk full", || {
+        cluster.log(member).contains("nearly full").then_some(())
+    });
+    true
+}
+
+/// Makes all nodes write a snapshot, and flips a bit in that of the first node.
+fn damage_snapshot(cluster: &Cluster) {
+    ask(cluster, &["SET", "key", "value"]);
+    ask(cluster, &["SAVE"]);
+    let path = eventually("the node has a snapshot", || {
+        let files = std::fs::read_dir(cluster.dir(0).join("heads")).ok()?;
+        let mut paths = files.filter_map(|file| Some(file.ok()?.path()));
+        paths.find(|path| path.extension().is_some_and(|it| it == "head"))
+    });
+    let mut bytes = std::fs::read(&path).expect("read the snapshot");
+    bytes[40] ^= 1;
+    std::fs::write(path, bytes).expect("write the snapshot");
+}
+
+#[test]
+fn another_node_stands_in_for_one_with_a_full_disk() {
+    let mut cluster = Cluster::start();
+    ask(&cluster, &["SET", "key", "1"]);
+    arakoon(&cluster, BACK_UP).succeeds_with(&[]);
+    ask(&cluster, &["SET", "key", "2"]);
+    let full = cluster.replica();
+    if !restart_with_full_disk(&mut cluster, full) {
+        return;
+    }
+    let line = format!("{} --snapshot-every 1ms", from(&cluster, full));
+    let follower = Follower::start(&cluster, &format!("{line} --follow"));
+    follower.wait_for("it cannot be written: the disk is nearly full");
+    follower.wait_for("took a snapshot");
+    follower.stop();
+}
+
+#[test]
+fn the_log_is_saved_even_if_no_node_can_write_a_snapshot() {
+    let mut cluster = Cluster::single_node();
+    ask(&cluster, &["SET", "first", "1"]);
+    arakoon(&cluster, BACK_UP).succeeds_with(&[]);
+    ask(&cluster, &["SET", "second", "2"]);
+    if !restart_with_full_disk(&mut cluster, 0) {
+        return;
+    }
+    arakoon(&cluster, &format!("{BACK_UP} --snapshot-every 1ms")).succeeds_with(&[
+        "WARNING: no node can provide a snapshot",
+        "the disk is nearly full",
+        "complete and verified",
+    ]);
+    arakoon(&cluster, "restore --from backup --dir restored").succeeds_with(&["Restored 2 keys"]);
+}
+
+#[test]
+fn an_export_needs_a_snapshot_only_from_the_master() {
+    let cluster = Cluster::start_with("lease = \"2s\"");
+    let export = format!("export --connect {} --file dump.rdb", cluster.address(0));
+    arakoon(&cluster, &export).succeeds_with(&[]);
+    let has_snapshot = |member: &usize| cluster.log(*member).contains("snapshot written");
+    assert_eq!((0..3).filter(has_snapshot).count(), 1);
+}
+
+#[test]
+fn an_export_fails_with_the_cause_if_no_snapshot_can_be_written() {
+    let mut cluster = Cluster::single_node();
+    let export = format!("export --connect {} --file dump.rdb", cluster.address(0));
+    ask(&cluster, &["SET", "key", "value"]);
+    if restart_with_full_disk(&mut cluster, 0) {
+        arakoon(&cluster, &export).fails_with(&["the disk is nearly full", "FAILOVER"]);
+    }
+}
+
+#[test]
+fn another_node_stands_in_for_one_with_a_damaged_snapshot() {
+    let cluster = Cluster::start();
+    damage_snapshot(&cluster);
+    cluster.wait_until_healthy();
+    arakoon(&cluster, &from(&cluster, 0)).succeeds_with(&["is damaged", "complete and verified"]);
+}
+
+#[test]
+fn a_backup_fails_with_the_cause_if_the_only_snapshot_is_damaged_or_missing() {
+    let cluster = Cluster::single_node();
+    damage_snapshot(&cluster);
+    arakoon(&cluster, BACK_UP).fails_with(&["no node can provide a snapshot", "BGSAVE"]);
+    for file in std::fs::read_dir(cluster.dir(0).join("heads")).expect("list the snapshots") {
+        std::fs::remove_file(file.expect("a file").path()).expect("remove the snapshot");
+    }
+    arakoon(&cluster, BACK_UP).fails_with(&["no node can provide a snapshot", "cannot be read"]);
+    arakoon(&cluster, "backup --list backup").fails_with(&["no complete backup"]);
+    ask(&cluster, &["BGSAVE"]);
+    eventually("a backup succeeds", || arakoon(&cluster, BACK_UP).succeeded.then_some(()));
+}
+
+#[test]
+fn a_backup_without_the_master_does_not_claim_to_be_complete() {
+    // Every node advertises a port that accepts connections, but never replies.
+    let silent = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").expect("a free port"));
+    let mut cluster = Cluster::stopped(3, "lease = \"2s\"");
+    let mut config = std::fs::read_to_string(cluster.file()).expect("read the config");
+    for (member, listener) in silent.iter().enumerate() {
+        let client = format!("client = \"{}\"\n", cluster.address(member));
+        let advertised = listener.local_addr().expect("an address");
+        config = config.replace(&client, &format!("{client}advertise = \"{advertised}\"\n"));
+    }
+    std::fs::write(cluster.file(), config).expect("write the config");
+    cluster.start_all();
+    let replica = cluster.replica();
+    eventually("the replica serves backups", || {
+        let reply = cluster.call(replica, &["AK.BACKUP", "SNAPSHOT", "0"]).ok()?;
+        matches!(reply, Reply::Array(_)).then_some(())
+    });
+    let outcome = arakoon(&cluster, &from(&cluster, replica));
+    outcome.succeeds_with(&["may lack the latest writes, because the master could not be reached"]);
+    assert!(!outcome.has(&["complete"]), "{}", outcome.text);
+}
