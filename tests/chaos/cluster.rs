@@ -1,10 +1,11 @@
-//! The cluster under test: its node processes, its network and the status monitor.
+//! The cluster under test: its node processes, its network, the status monitor and the backup.
 
 use std::path::Path;
 
 use anyhow::Context;
 use test_support::{ClusterConfig, NodeConfig};
 
+use crate::backup::RunningBackup;
 use crate::monitor::Monitor;
 use crate::network::{self, Network};
 use crate::node::Node;
@@ -29,6 +30,7 @@ pub struct Cluster {
     pub nodes: Vec<Node>,
     pub network: Network,
     pub monitor: Monitor,
+    pub backup: RunningBackup,
 }
 
 impl Cluster {
@@ -58,7 +60,7 @@ impl Cluster {
         };
         config.write(&file)?;
         let monitor = Monitor::start((0..count).map(network::client_address).collect());
-        Ok(Cluster { nodes, network, monitor })
+        Ok(Cluster { nodes, network, monitor, backup: RunningBackup::new(directory) })
     }
 
     /// Starts a node that is down, and returns its clock drift in parts per million.
@@ -71,6 +73,7 @@ impl Cluster {
         for node in &mut self.nodes {
             node.poll()?;
         }
+        self.backup.poll()?;
         self.monitor.mismatch().map_or(Ok(()), Err)
     }
 

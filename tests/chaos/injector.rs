@@ -111,13 +111,14 @@ impl FaultInjector {
         }
     }
 
-    /// Starts the nodes, injects faults for `duration`, and heals the cluster. Returns early on a
+    /// Starts the nodes and the backup, injects faults for `duration`, and heals the cluster. Returns early on a
     /// violation.
     pub fn run(&mut self, duration: Duration) -> RunResult {
         for member_id in 0..self.cluster.nodes.len() {
             self.start(member_id)?;
         }
         self.heal("started")?;
+        self.cluster.backup.start()?;
         let end = Instant::now() + duration;
         let mut overlaps = false;
         // `None` means that the next fault is scheduled once all active faults have ended.

@@ -2,6 +2,7 @@
 //! that real clients receive. See `docs/testing.md` and `--help` for usage.
 
 mod arguments;
+mod backup;
 #[path = "../checker/mod.rs"]
 mod checker;
 mod clocks;
@@ -91,6 +92,15 @@ fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
             Ok(Err(violation)) => Err(Stop::Violation(violation)),
             Err(error) => Err(Stop::Failed(error)),
         };
+        if end.is_ok() {
+            match injector.cluster.backup.undo_flushall(arguments.nodes) {
+                Ok(summary) => injector.timeline.log(summary),
+                Err(error) => {
+                    let what = format!("{error:#}");
+                    end = Err(Stop::Violation(checker::Violation { check: "backup", what }));
+                }
+            }
+        }
         let logs = injector.cluster.read_logs();
         if let (Ok(()), Err(what)) = (&end, logs) {
             end = Err(Stop::Violation(checker::Violation { check: "process", what }));

@@ -18,9 +18,10 @@ const INSIDE_VARIABLE: &str = "ARAKOON_CHAOS_INSIDE";
 const NO_MOUNT_VARIABLE: &str = "ARAKOON_NO_MOUNT";
 
 /// The programs that a run needs, each with its Debian package.
-const PROGRAMS: [(&str, &str); 7] = [
+const PROGRAMS: [(&str, &str); 8] = [
     ("unshare", "util-linux"),
     ("nsenter", "util-linux"),
+    ("setpriv", "util-linux"),
     ("mount", "mount"),
     ("ip", "iproute2"),
     ("nft", "nftables"),
