@@ -36,15 +36,21 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// A node's peer port is its client port plus this offset, as in `arakoon dev`.
 const PEER_PORT_OFFSET: u16 = 500;
 
-/// Polls until `probe` returns a value. Panics after [`WAIT_TIMEOUT`], naming `condition`.
+/// Returns [`WAIT_TIMEOUT`], plus a millisecond for each key that `ARAKOON_SOURCE_KEYS` asks for.
+pub fn wait_timeout() -> Duration {
+    WAIT_TIMEOUT + Duration::from_millis(env_number("ARAKOON_SOURCE_KEYS", 0) as u64)
+}
+
+/// Polls until `probe` returns a value. Panics after [`wait_timeout`], naming `condition`.
 #[track_caller]
 pub fn eventually<T>(condition: &str, mut probe: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + WAIT_TIMEOUT;
+    let timeout = wait_timeout();
+    let deadline = Instant::now() + timeout;
     loop {
         if let Some(value) = probe() {
             return value;
         }
-        assert!(Instant::now() < deadline, "timed out after {WAIT_TIMEOUT:?}: {condition}");
+        assert!(Instant::now() < deadline, "timed out after {timeout:?}: {condition}");
         std::thread::sleep(POLL_INTERVAL);
     }
 }

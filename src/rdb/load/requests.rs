@@ -97,6 +97,8 @@ impl Requests {
             if (is_full || oversized_at.is_some())
                 && self.left > 0
                 && let Some(repeated) = repeated_arguments(&arguments)
+                // An oversized key has been dropped, so the next part could not repeat it.
+                && oversized_at.is_none_or(|at| at >= repeated.len())
             {
                 self.repeated = repeated.to_vec();
                 break;

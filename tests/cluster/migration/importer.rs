@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::NamedTempFile;
-use test_support::{Cluster, WAIT_TIMEOUT, env_number, program};
+use test_support::{Cluster, program, wait_timeout};
 
 /// A process that is killed on drop.
 pub struct Importer {
@@ -98,11 +98,10 @@ impl Importer {
         text
     }
 
-    /// Waits until the process ends or `is_done` returns true. Many keys get more time.
+    /// Waits until the process ends or `is_done` returns true.
     #[track_caller]
     fn wait(&mut self, is_done: impl Fn(&Importer) -> bool) {
-        let for_keys = Duration::from_millis(env_number("ARAKOON_SOURCE_KEYS", 0) as u64);
-        let deadline = Instant::now() + WAIT_TIMEOUT + for_keys;
+        let deadline = Instant::now() + wait_timeout();
         while !is_done(self) && self.child.try_wait().expect("check the process").is_none() {
             assert!(Instant::now() < deadline, "timed out: {}", self.text());
             std::thread::sleep(Duration::from_millis(10));

@@ -90,7 +90,7 @@ fn a_source_that_restarts_after_the_comparison_fails_the_cutover() {
         wait_for_copy(&cluster, &source);
         importer.signal(Signal::TERM);
         // This line follows the first comparison.
-        importer.wait_for("still being written to");
+        importer.wait_for("waits up to");
         importer.signal(Signal::STOP);
         writer.stop(&source);
         source.restart();
@@ -119,6 +119,20 @@ fn a_source_that_restarts_empty_never_replaces_the_copy() {
 }
 
 #[test]
+fn a_source_that_restarts_empty_and_is_written_to_does_not_replace_the_copy() {
+    let cluster = Cluster::single_node();
+    let mut source = Redis::start("");
+    source.run("DEBUG POPULATE 100");
+    let importer = Importer::follow(&cluster, &source.address(), "");
+    importer.signal(Signal::STOP);
+    source.restart();
+    source.run("SET new 1");
+    importer.signal(Signal::CONT);
+    importer.fails_with(&["the cluster has 100 keys, but the source only 1", "The copy is kept"]);
+    assert_eq!(ask(&cluster, "DBSIZE"), Reply::Integer(100));
+}
+
+#[test]
 fn a_snapshot_that_is_cut_off_is_requested_again() {
     let cluster = Cluster::single_node();
     let source =
@@ -126,7 +140,7 @@ fn a_snapshot_that_is_cut_off_is_requested_again() {
     source.run("DEBUG POPULATE 500 key 20000");
     let importer = Importer::start(&cluster, &source.address(), "--verify-keys 10");
     eventually("keys arrive", || (ask(&cluster, "DBSIZE") != Reply::Integer(0)).then_some(()));
-    source.run("CONFIG SET rdb-key-save-delay 0\nFLUSHALL\nSET last 1\nCLIENT KILL TYPE replica");
+    source.run("CONFIG SET rdb-key-save-delay 0\nFLUSHALL\nDEBUG POPULATE 500 other\nCLIENT KILL TYPE replica");
     importer.succeeds_with(&["starts again"]);
     assert_same_data(&cluster, &source);
 }

@@ -1,5 +1,7 @@
 //! Follows docs/migration.md: moving in, the cutover, and moving back.
 
+use std::time::Instant;
+
 use resp::Reply;
 use rustix::process::Signal;
 use test_support::{Cluster, env_number};
@@ -31,8 +33,10 @@ fn a_busy_server_moves_in_through_a_failover_and_moves_back() {
         cluster.kill(master);
         cluster.master();
         writer.wait_for_writes();
+        let restarted = Instant::now();
         cluster.start_node(master);
         cluster.wait_until_healthy();
+        println!("The killed master caught up in {:?}.", restarted.elapsed());
     };
     test_support::eventually("the copy has begun", || {
         let keys = cluster.call(cluster.master_now()?, &["DBSIZE"]).ok()?;

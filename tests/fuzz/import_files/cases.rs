@@ -233,5 +233,9 @@ fn large_values_are_split_or_skipped_in_bounded_memory() {
         let mut expected = vec!["0 RPUSH k +2"; 6];
         expected.push("0 SET s  oversized at 2");
         assert_lines(read_filled(parts), &expected);
+
+        let mut parts = vec![(b"*4\r\n$5\r\nRPUSH".to_vec(), 0), argument(LIMIT)];
+        parts.push((b"\r\n$1\r\na\r\n$1\r\nb\r\n".to_vec(), 0));
+        assert_lines(read_filled(parts), &["oversized at 1"]);
     });
 }

@@ -19,18 +19,19 @@ const QUIET_WAIT_MAX: Duration = Duration::from_secs(10);
 /// `replica` must have caught up since it last started again.
 pub(super) fn cut_over(replica: &mut Replica, source: &SourceArgs) -> anyhow::Result<String> {
     replica.begin_cutover();
-    let (began, mut has_warned) = (Instant::now(), false);
+    let mut warned_at: Option<Instant> = None;
     // The source's writes are counted for at least `QUIET`, which includes the comparison.
-    let (mut since, mut before) = (began, catch_up(replica)?);
+    let (mut since, mut before) = (Instant::now(), catch_up(replica)?);
     let mut report = verify(replica, source.verify_keys)?;
     let is_idle = loop {
         replica.follow(|| since.elapsed() >= QUIET)?;
         let after = catch_up(replica)?;
         let is_idle = after.writes == before.writes;
-        if is_idle || !source.follow || began.elapsed() > QUIET_WAIT_MAX {
+        if is_idle || !source.follow || warned_at.is_some_and(|at| at.elapsed() > QUIET_WAIT_MAX) {
             break is_idle;
         }
-        if !std::mem::replace(&mut has_warned, true) {
+        if warned_at.is_none() {
+            warned_at = Some(Instant::now());
             let time = humantime::format_duration(QUIET_WAIT_MAX);
             print_line(&format!(
                 "The source is still being written to. The cutover waits up to {time} for that to \
@@ -39,7 +40,7 @@ pub(super) fn cut_over(replica: &mut Replica, source: &SourceArgs) -> anyhow::Re
         }
         (since, before) = (Instant::now(), after);
     };
-    if has_warned && is_idle {
+    if warned_at.is_some() && is_idle {
         report = verify(replica, source.verify_keys)?;
     }
     let end = catch_up(replica)?;

@@ -6,7 +6,7 @@ use anyhow::{Context, bail};
 use bytes::Bytes;
 
 use super::replicated::ask_for_keys;
-use super::server::cluster_key_counts;
+use super::server::{KeyCounts, cluster_key_counts};
 use super::shards::Shard;
 use crate::cli::client::Master;
 use crate::cli::import::Sender;
@@ -171,25 +171,41 @@ impl Output {
     /// Deletes everything that has been imported, so that the copy can start again. Returns whether
     /// there was anything.
     ///
-    /// Fails with [`CopyKept`] if the source has lost all its keys, because the copy may then be the
-    /// only place that has them.
+    /// Fails with [`CopyKept`] if the source has lost most of its keys, because the copy may then be
+    /// the only place that has them.
     pub fn clear(&mut self, shards: &mut [Shard]) -> anyhow::Result<bool> {
         self.group = Group::default();
         self.flush()?;
-        let started = self.sender.as_mut().filter(|it| !it.confirmed().sources.is_empty());
-        let has_started = started.is_some();
-        if let Some(sender) = started {
-            if let Some(address) = Shard::find_emptied(shards)?
-                && !cluster_key_counts(sender.target()?)?.is_empty()
-            {
-                bail!(CopyKept(format!(
-                    "the source {address} is empty, as after a restart without its data"
-                )));
-            }
+        let has_started = self.sender.as_ref().is_some_and(|it| !it.confirmed().sources.is_empty());
+        if has_started && let Some(loss) = self.find_loss(shards)? {
+            bail!(CopyKept(format!("{loss}, as after a restart without its data")));
+        }
+        if has_started && let Some(sender) = &mut self.sender {
             sender.reset()?;
         }
         (self.translator, self.tally.keys, self.tally.skipped) = (Translator::default(), 0, 0);
         Ok(has_started)
+    }
+
+    /// Describes the loss if a shard has become empty, or if the source has fewer than half as many
+    /// keys as the cluster. A source that restarts without its data is rarely quite empty, because
+    /// its clients go on writing.
+    pub fn find_loss(&mut self, shards: &mut [Shard]) -> anyhow::Result<Option<String>> {
+        let Some(sender) = &mut self.sender else { return Ok(None) };
+        let total = |counts: KeyCounts| counts.values().map(|it| it.keys).sum::<u64>();
+        let (copied, mut left) = (total(cluster_key_counts(sender.target()?)?), 0);
+        if copied == 0 {
+            return Ok(None);
+        }
+        for shard in shards {
+            let keys = total(shard.info()?.key_counts());
+            if keys == 0 && (shard.had_keys || !shard.is_in_cluster()) {
+                return Ok(Some(format!("the source {} is empty", shard.server.address)));
+            }
+            left += keys;
+        }
+        Ok((left.saturating_mul(2) < copied)
+            .then(|| format!("the cluster has {copied} keys, but the source only {left}")))
     }
 
     /// Opens the data to clients.

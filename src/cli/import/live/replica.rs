@@ -158,7 +158,7 @@ impl<'a> Replica<'a> {
     /// Applies the source's stream exactly up to its current offsets, and returns the source's key
     /// counts at those offsets.
     pub fn catch_up(&mut self) -> anyhow::Result<Vec<KeyCounts>> {
-        let started = Instant::now();
+        let mut differs_since = None;
         'again: loop {
             while self.feeds.iter().any(|feed| feed.session.snapshot.is_some()) {
                 self.advance(&vec![0; self.feeds.len()])?;
@@ -172,7 +172,7 @@ impl<'a> Replica<'a> {
                 // The source has restarted or failed over, and the link has not reconnected yet.
                 if goal < feed.offset() || info.text("master_replid").is_some_and(|it| it != id) {
                     ensure!(
-                        started.elapsed() < PATIENCE,
+                        differs_since.get_or_insert_with(Instant::now).elapsed() < PATIENCE,
                         "INFO and PSYNC at {address} describe different servers; pass the address \
                          of the server itself instead of a proxy's"
                     );
@@ -182,6 +182,7 @@ impl<'a> Replica<'a> {
                 goals.push(goal);
                 counts.push(info.key_counts());
             }
+            differs_since = None;
             let offsets = |feeds: &[Feed]| feeds.iter().map(Feed::offset).sum::<u64>();
             let from = offsets(&self.feeds);
             let total = goals.iter().sum::<u64>() - from;
@@ -231,10 +232,10 @@ impl<'a> Replica<'a> {
     }
 
     /// Deletes the copy and starts again, because the shard `at` has sent a second snapshot. Fails
-    /// with [`CopyKept`] instead during the cutover, or if the source has lost all its keys.
+    /// with [`CopyKept`] instead during the cutover, or if the source has lost most of its keys.
     fn restart(&mut self, at: usize, session: Session) -> anyhow::Result<()> {
         let address = self.shards[at].server.address.clone();
-        if self.is_cutting_over || Shard::find_emptied(self.shards)?.is_some() {
+        if self.is_cutting_over || self.output.find_loss(self.shards)?.is_some() {
             // The copy may be kept, so it gets the writes that arrived before the link broke.
             if self.feeds[at].session.snapshot.is_none() {
                 self.apply_turn(at, u64::MAX)?;

@@ -32,7 +32,7 @@ pub(super) struct Shard {
     /// has its own copy of a library, and only one deletion can succeed here.
     pub owns_functions: bool,
     /// Whether [`Shard::info`] has ever shown a key.
-    had_keys: bool,
+    pub had_keys: bool,
 }
 
 impl Shard {
@@ -87,20 +87,6 @@ impl Shard {
     /// Returns the server's INFO, and records whether it has keys.
     pub fn info(&mut self) -> anyhow::Result<Info> {
         self.server.info().inspect(|info| self.had_keys |= !info.key_counts().is_empty())
-    }
-
-    /// Returns the address of a shard that has no keys although it had some, or although no other
-    /// shard has any either.
-    pub fn find_emptied(shards: &mut [Shard]) -> anyhow::Result<Option<String>> {
-        let mut are_all_empty = true;
-        for shard in &mut *shards {
-            let is_empty = shard.info()?.key_counts().is_empty();
-            if is_empty && shard.had_keys {
-                return Ok(Some(shard.server.address.clone()));
-            }
-            are_all_empty &= is_empty;
-        }
-        Ok(are_all_empty.then(|| shards[0].server.address.clone()))
     }
 
     pub fn is_in_cluster(&self) -> bool {
