@@ -347,8 +347,9 @@ impl Replica {
         }
         if self.following.ballot == ballot && !self.is_leader() {
             self.following.heard_until_us = 0;
-            // Give the nominated successor time to campaign first.
-            let first_us = self.settings.lease_us / 8;
+            // Give the nominated successor time to campaign first. It must sync its own promise
+            // before it sends `Prepare`, which takes long on a busy disk.
+            let first_us = self.settings.lease_us / 2;
             self.election_at_us = self.now_us + first_us + self.jitter_us();
         }
     }

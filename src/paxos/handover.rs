@@ -6,8 +6,8 @@
 //!
 //! The successor must still win an election, so safety does not depend on the nomination. A late or
 //! repeated `Nominate` only starts a pre-vote, which fails while another node leads. The other
-//! nodes wait briefly after a `Release` so that the successor has no rival. The successor retries
-//! quickly, in case its pre-vote arrived before the `Release`.
+//! nodes wait half a lease after a `Release` so that the successor has no rival. The successor
+//! retries quickly, in case its pre-vote arrived before the `Release`.
 
 use super::message::Message;
 use super::replica::{Replica, Role};

@@ -278,6 +278,23 @@ fn only_the_holder_releases_a_lease() {
     assert_eq!(willing(&mut replica, 3_000, NodeId(2)), Some(true));
 }
 
+/// A nominated successor is silent while it syncs its promise. The other nodes must not compete with
+/// it during a slow sync, but must campaign within a lease in case it has died.
+#[test]
+fn a_successor_has_half_a_lease_before_a_rival_campaigns() {
+    let mut replica = voter(1);
+    let (leader, ballot) = (NodeId(0), ballot(1, 0));
+    let (last, chosen) = (Index(0), Index(0));
+    let heartbeat = Message::Heartbeat { ballot, sent_at_us: 0, lease_us: LEASE_US, last, chosen };
+    replica.receive(0, leader, Incarnation(2), heartbeat);
+    replica.receive(0, leader, Incarnation(2), Message::Release { ballot });
+    let campaigns_at_us = (0..LEASE_US).step_by(1_000).find(|&now_us| {
+        replica.tick(now_us);
+        settle(&mut replica, now_us).iter().any(|(_, it)| matches!(it, Message::PreVote { .. }))
+    });
+    assert!(campaigns_at_us >= Some(LEASE_US / 2), "{campaigns_at_us:?}");
+}
+
 /// A node installs a snapshot while it is a candidate that has promised its own ballot. It has no
 /// leader to send an acknowledgement to.
 #[test]
