@@ -1,8 +1,5 @@
 //! Key specs, as in Redis 7: which arguments of a call are keys, and how the command accesses them.
 
-use std::iter::StepBy;
-use std::ops::Range;
-
 use bytes::Bytes;
 
 use super::super::parse::{integer, is};
@@ -175,7 +172,8 @@ impl KeySpec {
 
     /// Returns the argument positions in `call` of the keys that the key spec describes. `call`
     /// must have a valid number of arguments.
-    pub fn positions(&self, call: &[Bytes]) -> StepBy<Range<usize>> {
+    #[inline]
+    pub fn positions(&self, call: &[Bytes]) -> impl Iterator<Item = usize> + Clone + use<> {
         let begin = self.begin.position(call).filter(|begin| *begin < call.len());
         let (keys, step) = match (begin, self.find) {
             (None, _) => (0..0, 1),
@@ -192,7 +190,10 @@ impl KeySpec {
                 (begin + 1..begin + 1 + count * step, step)
             }
         };
-        (keys.start..keys.end.min(call.len())).step_by(step)
+        // `step_by` would divide, which is a third of the cost of checking a user's key patterns.
+        let end = keys.end.min(call.len());
+        std::iter::successors(Some(keys.start), move |at| Some(at + step))
+            .take_while(move |at| *at < end)
     }
 }
 
