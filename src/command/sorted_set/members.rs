@@ -254,7 +254,7 @@ pub(in crate::command) fn zadd(keyspace: &mut Keyspace, call: Add) -> Outcome {
             Some(old) => changed += i64::from(old != score),
         }
         if old != Some(score) {
-            set.set_score(member, score)?;
+            set.update_score(member, old, score)?;
         }
     }
     set.finish_as(if call.adds { "zincr" } else { "zadd" })?;

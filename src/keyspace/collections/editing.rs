@@ -262,10 +262,32 @@ impl<'k, 'a> Collection<'k, 'a> {
     /// Sets the score of a member of a sorted set, adding the member if needed. Returns the old
     /// score.
     pub fn set_score(&mut self, member: &[u8], score: f64) -> Result<Option<f64>, StoreError> {
-        assert!(!score.is_nan(), "a score must not be NaN");
         let old = self.score(member)?;
+        self.replace_score(member, old, score).map(|()| old)
+    }
+
+    /// Works like [`Collection::set_score`] for a member whose current score, `old`, the caller has
+    /// just read.
+    pub fn update_score(
+        &mut self,
+        member: &[u8],
+        old: Option<f64>,
+        score: f64,
+    ) -> Result<(), StoreError> {
+        // Earlier cluster versions read the score again, and charge a script for that read.
+        let old = if self.is_at_least(V2) { old } else { self.score(member)? };
+        self.replace_score(member, old, score)
+    }
+
+    fn replace_score(
+        &mut self,
+        member: &[u8],
+        old: Option<f64>,
+        score: f64,
+    ) -> Result<(), StoreError> {
+        assert!(!score.is_nan(), "a score must not be NaN");
         if old == Some(score) {
-            return Ok(old);
+            return Ok(());
         }
         if let Some(old) = old {
             self.change_first(Seek::Name(&scored(old, member)), Action::Remove)?;
@@ -286,7 +308,7 @@ impl<'k, 'a> Collection<'k, 'a> {
         } else if self.trees[0].level > 0 {
             self.create_member_index()?;
         }
-        Ok(old)
+        Ok(())
     }
 
     /// Removes a member of a sorted set, and returns its score if it existed.

@@ -78,6 +78,15 @@ impl<N: Nodes> Search<'_, N> {
     /// including the child found.
     fn find_child(&self, key: &SortKey, mut pass: impl FnMut(usize)) -> Result<Child, N::Error> {
         let (branch, mut number, mut found_at, mut at) = (self.branch, 0, 0, 0);
+        // Most separators are short and differ from the key early, so they need no full comparison.
+        while let Some([length @ ..0x80, start @ ..]) =
+            branch.get(at + 2 * U48_BYTES..).and_then(<[u8]>::first_chunk::<9>)
+            && key.is_certainly_after(*start, usize::from(*length))
+        {
+            pass(at);
+            let next = at + 2 * U48_BYTES + 1 + usize::from(*length);
+            (number, found_at, at) = (number + usize::from(at > 0), at, next);
+        }
         while at < branch.len() {
             let separator =
                 string_at(branch, at + 2 * U48_BYTES).ok_or_else(|| damaged("malformed branch"))?;

@@ -338,10 +338,10 @@ impl Edit<'_> {
             }
             (None, Order::Bytes) => {
                 while let Some(entry) = entry_at(leaf, at, self.layout)? {
-                    match leaf[entry.name.clone()].cmp(self.name) {
-                        std::cmp::Ordering::Less => at = entry.end(),
+                    match self.key.compare(leaf, entry.name.clone()) {
+                        std::cmp::Ordering::Greater => at = entry.end(),
                         std::cmp::Ordering::Equal => return Ok((at, Some(entry))),
-                        std::cmp::Ordering::Greater => break,
+                        std::cmp::Ordering::Less => break,
                     }
                 }
                 return Ok((at, None));

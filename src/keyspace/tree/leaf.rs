@@ -32,7 +32,7 @@ impl Entry {
 }
 
 /// Decodes the entry at the offset `at`. Returns `None` at the end of the leaf.
-#[inline]
+#[inline(always)]
 pub fn entry_at(leaf: &[u8], at: usize, layout: Layout) -> Result<Option<Entry>, StoreError> {
     if at == leaf.len() {
         return Ok(None);
