@@ -67,8 +67,8 @@ def parse():
         help='beside Redis, only loads with this in their names, such as "400 clients"')
     add("--engine", choices=["sled", "fjall"], default="sled")
     add("--cache", default="64MiB", help="each node's cache, or default [64MiB]")
-    add("--repetitions", type=int, help="[5; with --security 7; with --transfer 3]")
-    add("--seconds", type=int, help="of each measurement [5; with --security 1]")
+    add("--repetitions", type=int, help="[5; with --security 8; with --transfer 3]")
+    add("--seconds", type=int, help="of each measurement [5]")
     add("--short", action="store_true", help="one repetition of 2 s each")
     add("--program", type=Path, help="instead of a build of this tree as packages have it")
     add("--directory", type=Path, help="for data, on a real disk [Cargo's target directory]")
@@ -79,8 +79,8 @@ def parse():
     arguments = parser.parse_args()
     if arguments.baseline and not arguments.security:
         parser.error("--baseline needs --security")
-    arguments.repetitions = arguments.repetitions or (7 if arguments.security else 3 if arguments.transfer else 5)
-    arguments.seconds = arguments.seconds or (1 if arguments.security else 5)
+    arguments.repetitions = arguments.repetitions or (8 if arguments.security else 3 if arguments.transfer else 5)
+    arguments.seconds = arguments.seconds or 5
     if arguments.all:
         arguments.redis = arguments.etcd = arguments.background = True
         arguments.types = arguments.sizes = arguments.memory = arguments.waiting = True

@@ -1,15 +1,21 @@
 """Measures what a restricted user and TLS cost, as ratios to a cluster that has neither."""
 
 import contextlib
+import random
+import signal
 import statistics
+import subprocess
+import time
+from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 from cluster import Cluster
 from secure_cluster import USER, SecureCluster
 from speed.experiments import KEYS, Setting, say
-from speed.load import ArakoonBench, Workload, execute
+from speed.load import ArakoonBench, Workload
 from speed.processes import settle
 
 WORKLOADS = [
@@ -20,56 +26,98 @@ WORKLOADS = [
 ]
 # The lowest acceptable ratios to the baseline.
 USER_TARGET, TLS_TARGET = 0.95, 0.7
-# The longest wait before a run, while the previous cluster flushes. It keeps the whole comparison under four minutes.
-SETTLE_SECONDS_MAX = 0.5
+# The longest wait before a run, while the clusters flush.
+SETTLE_SECONDS_MAX = 3
+# The time in which all loads connect, including their TLS handshakes.
+WARMUP_SECONDS = 1
+# The time for which one load runs alone. The speed of a virtual machine can change severalfold from one second to the
+# next, so only short turns give all clusters the same machine.
+TURN_SECONDS = 0.05
 
 
 @dataclass
 class Side:
-    """One cluster of the comparison, and the rates of its runs by workload."""
+    """One kind of cluster in the comparison, and the rates of its runs by workload."""
 
     name: str
-    cluster: Cluster
-    load: ArakoonBench
-    target: float | None
+    start: Callable[[], Cluster]
+    target: float | None = None
     rates: dict[str, list[float]] = field(default_factory=dict)
 
-    def address(self) -> str:
-        return str(self.cluster.nodes[self.cluster.master()])
 
-    def measure(self, workload: Workload, errors_allowed: bool) -> float:
-        figures = self.load.figures(execute(self.load.command(self.address(), workload)))
-        if figures["errors"] and not errors_allowed:
-            raise SystemExit(f"{self.name}, {workload.name}: errors {figures['errors']}")
-        rate = float(figures["per_second"])
-        self.rates.setdefault(workload.name, []).append(rate)
-        return rate
-
-
-def start_sides(setting: Setting, baseline: Path | None, cleanup: contextlib.ExitStack) -> list[Side]:
-    """Starts and fills the clusters. The first is the baseline. All get their load from the program under test."""
-    sides: list[Side] = []
+def define_sides(setting: Setting, baseline: Path | None) -> list[Side]:
+    """Returns the kinds of cluster to compare. The first is the baseline."""
     shape: dict[str, Any] = {"parent": setting.directory, "engine": setting.engine, "cache": setting.cache}
+    sides = [Side("open, baseline program", partial(Cluster, baseline.resolve(), **shape))] if baseline else []
+    return [
+        *sides,
+        Side("open", partial(Cluster, setting.program, **shape)),
+        Side("restricted user", partial(SecureCluster, setting.program, tls=False, **shape), USER_TARGET),
+        Side("restricted user, TLS", partial(SecureCluster, setting.program, tls=True, **shape), TLS_TARGET),
+    ]
 
-    def add(name: str, cluster: Cluster, target: float | None = None) -> None:
-        cleanup.callback(cluster.stop)
-        options: list[str] = []
-        if isinstance(cluster, SecureCluster):
-            cluster.create_user("~key:*")
-            options = ["--user", USER, "--pass", cluster.user_password]
-            options += ["--tls", "--cacert", str(cluster.authority)] if cluster.tls else []
-        # The warm-up keeps the TLS handshakes out of the measurement.
-        warmup = 1 if "--tls" in options else 0
-        side = Side(name, cluster, ArakoonBench(setting.program, setting.seconds, warmup, KEYS, options), target)
-        ArakoonBench(setting.program, 1, 0, KEYS, [*options, "--clients", "1"]).fill(side.address())
-        sides.append(side)
 
-    if baseline:
-        add("open, baseline program", Cluster(baseline.resolve(), **shape))
-    add("open", Cluster(setting.program, **shape))
-    add("restricted user", SecureCluster(setting.program, tls=False, **shape), USER_TARGET)
-    add("restricted user, TLS", SecureCluster(setting.program, tls=True, **shape), TLS_TARGET)
-    return sides
+def master_address(cluster: Cluster) -> str:
+    return str(cluster.nodes[cluster.master()])
+
+
+def prepare(setting: Setting, cluster: Cluster) -> ArakoonBench:
+    """Fills the cluster, and returns its load generator, which is always the program under test."""
+    options: list[str] = []
+    if isinstance(cluster, SecureCluster):
+        cluster.create_user("~key:*")
+        options = ["--user", USER, "--pass", cluster.user_password]
+        options += ["--tls", "--cacert", str(cluster.authority)] if cluster.tls else []
+    ArakoonBench(setting.program, 1, 0, KEYS, [*options, "--clients", "1"]).fill(master_address(cluster))
+    return ArakoonBench(setting.program, setting.seconds, WARMUP_SECONDS, KEYS, options)
+
+
+def run_in_turns(commands: list[list[str]], seconds: float) -> list[str]:
+    """Starts the loads together, lets one run at a time after the warm-up, and returns their outputs."""
+    loads = [subprocess.Popen(it, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) for it in commands]
+    try:
+        time.sleep(WARMUP_SECONDS * 0.9)
+        for load in loads:
+            load.send_signal(signal.SIGSTOP)
+        deadline = time.monotonic() + seconds + 60
+        while time.monotonic() < deadline and any(load.poll() is None for load in loads):
+            # In a fixed order, one load would always follow the same cluster's background work.
+            for load in random.sample(loads, len(loads)):
+                load.send_signal(signal.SIGCONT)
+                time.sleep(TURN_SECONDS)
+                load.send_signal(signal.SIGSTOP)
+    finally:
+        for load in loads:
+            load.send_signal(signal.SIGCONT)
+    outputs = [load.communicate() for load in loads]
+    for load, (_, errors) in zip(loads, outputs, strict=True):
+        if load.returncode != 0:
+            raise SystemExit(f"A load has failed:\n{errors[-2000:]}")
+    return [output for output, _ in outputs]
+
+
+def measure_once(setting: Setting, sides: list[Side], repetition: int) -> None:
+    """Runs every workload on new clusters, because two clusters of one program can differ by a tenth all their life."""
+    first = repetition % len(sides)
+    sides = sides[first:] + sides[:first]
+    with contextlib.ExitStack() as cleanup:
+        clusters = []
+        for side in sides:
+            clusters.append(side.start())
+            cleanup.callback(clusters[-1].stop)
+        loads = [(prepare(setting, cluster), cluster) for cluster in clusters]
+        processes: list[Any] = [process for cluster in clusters for process in cluster.processes]
+        for workload in WORKLOADS:
+            settle([process.pid for process in processes], SETTLE_SECONDS_MAX)
+            commands = [load.command(master_address(cluster), workload) for load, cluster in loads]
+            for side, output in zip(sides, run_in_turns(commands, setting.seconds), strict=True):
+                figures = ArakoonBench.figures(output)
+                if figures["errors"] and not setting.errors_allowed:
+                    raise SystemExit(f"{side.name}, {workload.name}: errors {figures['errors']}")
+                # Each load has run for an equal share of the time.
+                rate = float(figures["per_second"]) * len(sides)
+                side.rates.setdefault(workload.name, []).append(rate)
+                say(f"{repetition + 1}: {workload.name}: {side.name} {rate:.0f}/s")
 
 
 def row(workload: Workload, side: Side, baseline: Side) -> list[str]:
@@ -77,30 +125,22 @@ def row(workload: Workload, side: Side, baseline: Side) -> list[str]:
     cells = [workload.name, side.name, f"{statistics.median(rates):,.0f}"]
     if side is baseline:
         return [*cells, "", "", ""]
-    ratio = statistics.median(rates) / statistics.median(base_rates)
     singles = [rate / base for rate, base in zip(rates, base_rates, strict=True)]
+    ratio = statistics.median(singles)
     verdict = "" if side.target is None else f"{side.target}: {'met' if ratio >= side.target else 'MISSED'}"
     return [*cells, f"{ratio:.2f}", f"{min(singles):.2f} to {max(singles):.2f}", verdict]
 
 
 def compare(setting: Setting, baseline: Path | None) -> dict[str, Any]:
     """Returns a table for `report.py`. `baseline` is another program to compare with, such as an earlier release."""
-    with contextlib.ExitStack() as cleanup:
-        sides = start_sides(setting, baseline, cleanup)
-        processes: list[Any] = [process for side in sides for process in side.cluster.processes]
-        pids = [process.pid for process in processes]
-        for repetition in range(setting.repetitions):
-            # The order rotates, so that no cluster always runs right after the same one's writes.
-            first = repetition % len(sides)
-            for workload in WORKLOADS:
-                for side in sides[first:] + sides[:first]:
-                    settle(pids, SETTLE_SECONDS_MAX)
-                    rate = side.measure(workload, setting.errors_allowed)
-                    say(f"{repetition + 1}: {workload.name}: {side.name} {rate:.0f}/s")
+    sides = define_sides(setting, baseline)
+    for repetition in range(setting.repetitions):
+        measure_once(setting, sides, repetition)
     return {
         "title": "A restricted user and TLS beside an open cluster",
         "headings": ["Load", "Cluster", "Commands /s", "Ratio", "Ratio of single runs", "Target"],
         "rows": [row(workload, side, sides[0]) for workload in WORKLOADS for side in sides],
-        "notes": f"Medians of {setting.repetitions} interleaved runs of {setting.seconds} s. "
+        "notes": f"Medians of {setting.repetitions} runs of {setting.seconds} s, in which the clusters take turns of "
+        f"{TURN_SECONDS * 1000:.0f} ms. "
         f'Ratios are to the cluster "{sides[0].name}". TLS covers both clients and peers.',
     }
