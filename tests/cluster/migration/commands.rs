@@ -145,6 +145,6 @@ fn commands_and_transactions_of_any_size_go_in_pieces() {
     assert_eq!(source.call(&push), Reply::Integer(40));
     wait_for_copy(&cluster, &source);
     assert!(importer.peak_mib() < 256, "the importer took {} MiB", importer.peak_mib());
-    importer.cut_over(&["1 large keys were compared without their content"]);
+    importer.cut_over(&["were compared without their content: 1."]);
     assert_eq!(ask(&cluster, "LLEN list"), Reply::Integer(40));
 }

@@ -102,10 +102,10 @@ pub(super) fn verify<C: Imported>(copy: &mut C, keys_max: u64) -> anyhow::Result
     let Sample { whole, large, changed } = sample;
     write!(report, "Compared the type, length, deadline and content of {whole} of {total} keys.")?;
     if large > 0 {
-        write!(report, " {large} large keys were compared without their content.")?;
+        write!(report, " Large keys that were compared without their content: {large}.")?;
     }
     if changed > 0 {
-        write!(report, " {changed} sampled keys changed meanwhile, and were not compared.")?;
+        write!(report, " Sampled keys that changed meanwhile and were not compared: {changed}.")?;
     }
     Ok(report)
 }
