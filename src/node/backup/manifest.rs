@@ -210,16 +210,18 @@ impl Manifest {
     /// snapshot and the entries after it are always kept.
     pub fn retain(&mut self, keep_ms: u64, now_ms: u64) {
         let oldest_ms = now_ms.saturating_sub(keep_ms);
-        let is_expired = |pair: &&[Coverage]| {
+        let is_expired = |pair: &&[Chain]| {
+            let Some(next) = pair[1].coverage() else { return false };
             // A chain ends in the future if the cluster's clock was ahead. It has really ended
-            // before the next one began.
-            let end = if pair[0].to.time_ms > now_ms { pair[1].from } else { pair[0].to };
-            end.time_ms < oldest_ms
+            // before the next one began. A clock that was set back makes the end look too early.
+            let end_ms = Some(pair[0].end_ms()).filter(|end_ms| *end_ms <= now_ms);
+            end_ms.unwrap_or(next.from.time_ms).max(pair[0].latest_replaced_ms(now_ms)) < oldest_ms
         };
-        let expired = self.coverage().windows(2).take_while(is_expired).count();
+        let expired = self.chains.windows(2).take_while(is_expired).count();
         self.chains.drain(..expired);
         let Some(chain) = self.chains.first_mut() else { return };
-        let needed = chain.snapshot_before(&chain.first_period_reaching(oldest_ms), oldest_ms);
+        let needed =
+            chain.snapshot_before(&chain.first_period_reaching(oldest_ms, now_ms), oldest_ms);
         chain.snapshots.drain(..needed);
         if let Some(first) = chain.snapshots.first() {
             chain.corrections.retain(|correction| correction.index > first.index);

@@ -38,8 +38,7 @@ impl Chain {
         }
     }
 
-    /// Returns the time at which the last period begins, or `u64::MAX` without a correction. All
-    /// earlier entries were really written before this time, whatever their own times say.
+    /// Returns the time at which the last period begins, or `u64::MAX` without a correction.
     pub fn last_corrected_ms(&self) -> u64 {
         self.corrections.last().map_or(u64::MAX, |last| last.after_ms)
     }
@@ -54,10 +53,26 @@ impl Chain {
     }
 
     /// Returns the oldest period that may hold a moment at or after `time_ms`.
-    pub fn first_period_reaching(&self, time_ms: u64) -> Period {
-        let corrected_ms = self.last_corrected_ms();
-        let reaches = |period: &Period| corrected_ms.min(*period.times_ms.end()) >= time_ms;
+    pub fn first_period_reaching(&self, time_ms: u64, now_ms: u64) -> Period {
+        let reaches = |period: &Period| match *period.times_ms.end() {
+            // Only an end in the future proves that the period's clock was ahead. Otherwise the
+            // correction itself may have set a wrong time.
+            end_ms if end_ms > now_ms => self.last_corrected_ms() >= time_ms,
+            end_ms => end_ms >= time_ms,
+        };
         self.periods().find(reaches).unwrap_or_else(|| self.period(self.corrections.len()))
+    }
+
+    /// Returns the latest time up to `now_ms` that the clock showed just before a correction.
+    pub fn latest_replaced_ms(&self, now_ms: u64) -> u64 {
+        let replaced = self.corrections.iter().map(|it| it.before_ms);
+        replaced.filter(|time_ms| *time_ms <= now_ms).max().unwrap_or(0)
+    }
+
+    /// Returns the index of a correction up to `index` at which the clock had already shown `time_ms`.
+    pub fn correction_after(&self, time_ms: u64, index: u64) -> Option<u64> {
+        let found = self.corrections.iter().find(|it| it.index <= index && it.before_ms >= time_ms);
+        found.map(|it| it.index)
     }
 
     /// Returns the position in `snapshots` of the newest one that is not after the time `time_ms` of

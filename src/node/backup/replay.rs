@@ -18,6 +18,10 @@ use crate::node::snapshot::position_of;
 use crate::paxos::{Entry, Index, Position, Value};
 use crate::store::Store;
 
+/// A time that occurred twice means the later occurrence, unless the last entry before that is older
+/// than this. The clock may then have been set back by mistake, and have jumped over the time later.
+const GAP_MS_MAX: u64 = 3_600_000;
+
 /// The progress of a replay.
 #[derive(Clone, Copy, Debug)]
 pub enum ReplayProgress<'a> {
@@ -155,6 +159,16 @@ impl Backup {
             }
         }
         let applied = applier.applied();
+        if let Until::Time { time_ms, .. } = until
+            && real_ms(applied.stamp_ms, applied.ahead_ms).saturating_add(GAP_MS_MAX) < time_ms
+            && let Some(correction) = chain.correction_after(time_ms, least.0)
+        {
+            return Err(BackupError::Refused(format!(
+                "the cluster's clock was set back, so {until} is ambiguous: it means either an \
+                 index below {correction} or the index {}; pass an index to --until",
+                applied.index.0
+            )));
+        }
         if applied.skipped.is_some() && !skips_failed_commands {
             return Err(BackupError::Skipped(applied.index));
         }

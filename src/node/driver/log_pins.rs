@@ -20,7 +20,9 @@ const SILENT_US_MAX: u64 = 30_000_000;
 const LOGGED_BYTES_MAX: u64 = 1 << 30;
 const STATES_LOGGED_MAX: u64 = 2;
 /// After a failed snapshot, this node writes none for a follower, a backup or an export for this long.
+/// Each further failure doubles the time, because an attempt on a nearly full disk uses up the reserve.
 const WRITE_AGAIN_AFTER_US: u64 = 10_000_000;
+const DOUBLINGS_MAX: u32 = 5;
 
 /// For each node that fetches a snapshot from this node, the part of the log that is pinned (kept
 /// from compaction).
@@ -30,6 +32,8 @@ pub(super) struct LogPins {
     /// The earliest time at which this node may write a snapshot for a lagging follower. It is
     /// `u64::MAX` while such a snapshot is being written.
     write_at_us: u64,
+    /// The number of snapshots that have failed since the last one that was written.
+    failures: u32,
     /// The index of the last snapshot that this node began for a backup or an export, unless a
     /// snapshot has failed or was found damaged since.
     requested: Option<Index>,
@@ -56,12 +60,13 @@ impl LogPins {
 
     /// Records that this node has written a snapshot.
     pub fn written(&mut self) {
-        self.write_at_us = 0;
+        (self.write_at_us, self.failures) = (0, 0);
     }
 
     /// Records that this node failed to write a snapshot.
     pub fn write_failed(&mut self, now_us: u64) {
-        self.write_at_us = now_us + WRITE_AGAIN_AFTER_US;
+        self.write_at_us = now_us + (WRITE_AGAIN_AFTER_US << self.failures.min(DOUBLINGS_MAX));
+        self.failures = self.failures.saturating_add(1);
         self.requested = None;
     }
 }

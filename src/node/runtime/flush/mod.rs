@@ -79,6 +79,7 @@ impl Flusher<'_> {
         self.sync()?;
         // A flush slows down a snapshot's scan of the engine, and a client may be waiting for it.
         if self.context.snapshots.is_writing()
+            && !self.context.disk_watch.is_scarce()
             && self.governor.get_mut().can_wait(&backlog, Instant::now())
         {
             thread::sleep(IDLE_SLEEP);

@@ -141,3 +141,20 @@ fn times_before_and_after_a_wrong_clock_are_restored() {
         }
     }
 }
+
+#[test]
+fn a_clock_that_was_set_back_by_mistake_neither_removes_history_nor_restores_a_wrong_moment() {
+    let mut scene = Scene::new(2 * MINUTE_MS, Some(30 * MINUTE_MS));
+    scene.minutes(6);
+    let first_index = scene.coverage().from.index;
+    scene.node.correct_clock(YEAR_MS as i64);
+    scene.minutes(1);
+    // After a restart with the right time, the clock jumps forward without a correction.
+    scene.node.stamp_ms += YEAR_MS;
+    scene.minutes(3);
+    assert_eq!(scene.coverage().from.index, first_index);
+    let until = format_time(START_MS + 3 * MINUTE_MS);
+    arakoon(&scene.cluster, &format!("restore --from backup --dir 3 --until {until}"))
+        .fails_with(&["is ambiguous", "pass an index"]);
+    scene.assert_restores(9, "9 keys");
+}

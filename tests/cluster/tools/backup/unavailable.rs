@@ -7,6 +7,9 @@ use test_support::{Cluster, eventually, report_skipped};
 
 use super::{BACK_UP, Follower, arakoon, ask};
 
+/// A replica that loses contact on a busy machine would make the backup choose another node.
+const LONG_LEASE: &str = "lease = \"2s\"";
+
 /// Returns the command that backs up from `member` first.
 fn from(cluster: &Cluster, member: usize) -> String {
     format!("backup --connect {} --to backup", cluster.address(member))
@@ -21,7 +24,7 @@ fn restart_with_full_disk(cluster: &mut Cluster, member: usize) -> bool {
         report_skipped("the disk has more than 250 GiB free");
         return false;
     }
-    cluster.set_settings("disk_reserve = \"1024GiB\"");
+    cluster.set_settings(&format!("{LONG_LEASE}\ndisk_reserve = \"1024GiB\""));
     cluster.stop(member);
     cluster.start_node(member);
     cluster.wait_until_healthy();
@@ -47,7 +50,7 @@ fn damage_snapshot(cluster: &Cluster) {
 
 #[test]
 fn another_node_stands_in_for_one_with_a_full_disk() {
-    let mut cluster = Cluster::start();
+    let mut cluster = Cluster::start_with(LONG_LEASE);
     ask(&cluster, &["SET", "key", "1"]);
     arakoon(&cluster, BACK_UP).succeeds_with(&[]);
     ask(&cluster, &["SET", "key", "2"]);
@@ -81,7 +84,7 @@ fn the_log_is_saved_even_if_no_node_can_write_a_snapshot() {
 
 #[test]
 fn an_export_needs_a_snapshot_only_from_the_master() {
-    let cluster = Cluster::start_with("lease = \"2s\"");
+    let cluster = Cluster::start_with(LONG_LEASE);
     let export = format!("export --connect {} --file dump.rdb", cluster.address(0));
     arakoon(&cluster, &export).succeeds_with(&[]);
     let has_snapshot = |member: &usize| cluster.log(*member).contains("snapshot written");
@@ -100,7 +103,7 @@ fn an_export_fails_with_the_cause_if_no_snapshot_can_be_written() {
 
 #[test]
 fn another_node_stands_in_for_one_with_a_damaged_snapshot() {
-    let cluster = Cluster::start();
+    let cluster = Cluster::start_with(LONG_LEASE);
     damage_snapshot(&cluster);
     cluster.wait_until_healthy();
     arakoon(&cluster, &from(&cluster, 0)).succeeds_with(&["is damaged", "complete and verified"]);
@@ -124,7 +127,7 @@ fn a_backup_fails_with_the_cause_if_the_only_snapshot_is_damaged_or_missing() {
 fn a_backup_without_the_master_does_not_claim_to_be_complete() {
     // Every node advertises a port that accepts connections, but never replies.
     let silent = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").expect("a free port"));
-    let mut cluster = Cluster::stopped(3, "lease = \"2s\"");
+    let mut cluster = Cluster::stopped(3, LONG_LEASE);
     let mut config = std::fs::read_to_string(cluster.file()).expect("read the config");
     for (member, listener) in silent.iter().enumerate() {
         let client = format!("client = \"{}\"\n", cluster.address(member));
