@@ -64,7 +64,7 @@ pub struct Summary {
     pub libraries: u64,
     /// The size of the file.
     pub bytes: u64,
-    /// A description of each kind of data that was left out because the target cannot hold it.
+    /// A description of each kind of data that was left out, such as what the target cannot hold.
     pub dropped: Vec<String>,
 }
 
@@ -104,8 +104,8 @@ pub fn write(
     control: &Control,
 ) -> Result<Summary, ExportError> {
     let open = |number| View::open(rows, number, 0, 0).map(|it| it.until(&control.is_cancelled));
-    let mut databases = Vec::new();
-    for (number, counts) in (0..).zip(Meta::read(rows)?.databases) {
+    let (meta, mut databases) = (Meta::read(rows)?, Vec::new());
+    for (number, counts) in (0..).zip(meta.databases) {
         if counts.keys > 0 && !options.only_functions {
             databases.push((number, counts, open(number)?));
             control.keys_total.fetch_add(counts.keys, Ordering::Relaxed);
@@ -115,7 +115,10 @@ pub fn write(
     let mut libraries = global.libraries()?;
     let with_deadlines = databases.iter().filter(|(_, counts, _)| counts.expiring_hashes > 0);
     let with_deadlines = with_deadlines.map(|(number, _, view)| (*number, view));
-    let dropped = unsupported::check(options, with_deadlines, &libraries)?;
+    let mut dropped = unsupported::check(options, with_deadlines, &libraries)?;
+    if meta.is_importing {
+        dropped.push("whatever the open import has not written yet".to_owned());
+    }
     libraries.retain(|_| options.target.has_functions());
 
     let time_ms = global.clock().real_ms(global.clock().now_ms);

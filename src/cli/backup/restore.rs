@@ -116,6 +116,12 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<ExitCode> {
         },
         next_steps(args, &options),
     ))?;
+    if meta.is_importing {
+        print(
+            "WARNING: an import was open at that moment, so the data may be incomplete, and clients \
+             cannot write. Resume the import, or end it with AK.IMPORT FINISH or ABORT.\n",
+        )?;
+    }
     Ok(ExitCode::SUCCESS)
 }
 

@@ -115,7 +115,7 @@ fn send_all(
 
 fn left_open(error: anyhow::Error) -> anyhow::Error {
     anyhow!(
-        "{error:#}. This run is incomplete. While the import is open, clients cannot write; run the \
-         command again to resume it, or end it with AK.IMPORT ABORT"
+        "{error:#}. This run is incomplete. While the import is open, clients cannot write; if the \
+         cause has passed, run the command again to resume it, or else end it with AK.IMPORT ABORT"
     )
 }

@@ -48,12 +48,16 @@ pub(super) fn read(path: &Path) -> Result<Vec<PathBuf>, Cause> {
     }
     let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&text);
     let (mut base, mut incremental) = (None, Vec::new());
-    for (number, line) in (1..).zip(text.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii)) {
+    let line_end = if text.contains(&b'\n') { b'\n' } else { b'\r' };
+    for (number, line) in (1..).zip(text.split(|byte| *byte == line_end).map(<[u8]>::trim_ascii)) {
         if line.is_empty() || line.starts_with(b"#") {
             continue;
         }
         let wrong = |why: &str| Cause::Refused(format!("line {number} of the manifest {why}"));
         let words = resp::split_words(line).map_err(|_| wrong("has unbalanced quotes"))?;
+        if words.iter().step_by(2).filter(|word| word.eq_ignore_ascii_case(b"file")).count() > 1 {
+            return Err(wrong("names several files"));
+        }
         let value = |name: &str| {
             let mut pairs = words.chunks_exact(2);
             let pair = pairs.find(|pair| pair[0].eq_ignore_ascii_case(name.as_bytes()));

@@ -175,6 +175,8 @@ fn a_manifest_orders_its_files() {
                     file \"a base\" seq 2 type b\r\ntype i seq 2 file tail";
     let expected = ["4 SET k v", "0 INCR a", "2 INCR b", "0 INCR c", "99 INCR d"];
     assert_lines(open(manifest), &expected);
+    assert_lines(open(&manifest.replace("\r\n", "\r").replace('\n', "\r")), &expected);
+    assert_lines(open("file tail seq 1 type i file empty seq 2 type i"), &["names several files"]);
     assert_lines(open("file gone seq 1 type i"), &["gone: No such file"]);
     assert_lines(open("file ../x seq 1 type i"), &["line 1 of the manifest names a file outside"]);
     assert_lines(open("file tail seq 1"), &["lacks the word \"type\""]);

@@ -13,7 +13,7 @@ use arakoon::node::backup::{Backup, Until};
 use resp::Reply;
 use test_support::{Cluster, run};
 
-use super::{RESTORE, arakoon, ask};
+use super::{BACK_UP, RESTORE, arakoon, ask};
 
 /// Returns a stopped node, and the fixture's directory beside its config.
 fn unpack() -> (Cluster, PathBuf) {
@@ -160,4 +160,15 @@ fn times_are_read_as_people_write_them() {
     ] {
         assert!(text.parse::<Until>().is_err(), "{text}");
     }
+}
+
+#[test]
+fn export_and_restore_warn_of_an_open_import() {
+    let cluster = Cluster::single_node();
+    ask(&cluster, &["AK.IMPORT", "BEGIN", "1", "source"]);
+    let export = format!("export --connect {} --file dump.rdb", cluster.address(0));
+    arakoon(&cluster, &export).succeeds_with(&["WARNING: left out whatever the open import"]);
+    arakoon(&cluster, BACK_UP).succeeds_with(&[]);
+    arakoon(&cluster, "restore --from backup --dir restored")
+        .succeeds_with(&["WARNING: an import was open"]);
 }
