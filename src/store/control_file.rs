@@ -20,6 +20,7 @@ use std::{fs, io};
 
 use rustix::time::{ClockId, clock_gettime};
 
+use super::engine::choice::can_open;
 use super::rows::StoreError;
 use super::small_file::{SmallFile, at};
 
@@ -211,7 +212,7 @@ impl ControlState {
         if !self.mark.is_empty() {
             return Some(RebuildReason::Marked(self.mark.clone()));
         }
-        if self.engine != engine {
+        if !can_open(engine, &self.engine) {
             return Some(RebuildReason::OtherEngine { before: self.engine.clone() });
         }
         let has_rebooted = self.boot_id != boot_id || self.boot_clock_ms > boot_clock_ms;

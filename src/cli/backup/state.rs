@@ -55,7 +55,7 @@ impl BackupState {
         let scratch = Scratch(scratch.to_path_buf());
         let directory = scratch.0.join("store");
         let location = StoreLocation {
-            engine: EngineChoice::Fjall { directory, cache_capacity_bytes: CACHE_BYTES },
+            engine: EngineChoice::fjall(directory, CACHE_BYTES),
             journal: Box::new(RealFile::new(scratch.0.join("store.journal"))),
             // The control file only matters when a store is reopened, which this one never is.
             control_file: Box::new(MemoryFile::new()),

@@ -115,7 +115,7 @@ fn engine(node: &NodeConfig, caches: &CacheSizes) -> EngineChoice {
         EngineKind::Sled => {
             EngineChoice::Sled { directory, cache_capacity_bytes, flush_every_ms: 500 }
         }
-        EngineKind::Fjall => EngineChoice::Fjall { directory, cache_capacity_bytes },
+        EngineKind::Fjall => EngineChoice::fjall(directory, cache_capacity_bytes),
     }
 }
 

@@ -4,11 +4,21 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use super::fjall::FjallEngine;
+use super::generations::{Generations, Opener, current_directory};
 use super::memory::MemoryEngine;
 use super::sled::SledEngine;
 use super::{Engine, delete_directory};
 use crate::store::rows::StoreError;
 use crate::store::small_file::at;
+
+/// The name of sled's format with value files. Releases that know only "sled" take it for another
+/// engine, and rebuild the store instead of misreading it.
+const SLED_WITH_VALUE_FILES: &str = "sled with value files";
+
+/// Returns whether the engine whose format is `name` can use files of the format `stored`.
+pub(in crate::store) fn can_open(name: &str, stored: &str) -> bool {
+    name == stored || (name, stored) == (SLED_WITH_VALUE_FILES, "sled")
+}
 
 /// The storage engine that a node uses, and its location. The nodes of a cluster may use different
 /// engines, because the snapshot format does not depend on the engine.
@@ -27,8 +37,10 @@ pub enum EngineChoice {
     Fjall {
         /// The engine owns this directory and may delete everything in it.
         directory: PathBuf,
-        /// The size of fjall's block cache. Its write buffers use additional memory.
+        /// The size of fjall's block cache.
         cache_capacity_bytes: u64,
+        /// The memory for fjall's write buffers, or `None` for its own limit of 320 MiB.
+        write_buffers_bytes: Option<u64>,
     },
     /// An in-memory engine that outlives the store but not the process. Used by simulation and
     /// tests.
@@ -45,10 +57,16 @@ impl EngineChoice {
         }
     }
 
-    /// Returns the engine's name, which the store records on disk in its metadata.
+    /// Returns a choice of the fjall engine in `directory`, with its own limit on write buffers.
+    pub fn fjall(directory: impl Into<PathBuf>, cache_capacity_bytes: u64) -> Self {
+        let directory = directory.into();
+        EngineChoice::Fjall { directory, cache_capacity_bytes, write_buffers_bytes: None }
+    }
+
+    /// Returns the name of the engine's file format, which the store records in its control file.
     pub fn name(&self) -> &'static str {
         match self {
-            EngineChoice::Sled { .. } => "sled",
+            EngineChoice::Sled { .. } => SLED_WITH_VALUE_FILES,
             EngineChoice::Fjall { .. } => "fjall",
             EngineChoice::Memory(_) => "memory",
         }
@@ -61,18 +79,21 @@ impl EngineChoice {
 
     /// Opens or creates the engine. A panic inside the engine is returned as an error.
     pub(in crate::store) fn open(&self) -> Result<Box<dyn Engine>, StoreError> {
-        Ok(match self {
-            EngineChoice::Sled { directory, cache_capacity_bytes, flush_every_ms } => {
-                let opened =
-                    SledEngine::open(directory.clone(), *cache_capacity_bytes, *flush_every_ms);
-                Box::new(opened.map_err(in_directory(directory))?)
+        let (directory, open): (_, Opener) = match *self {
+            EngineChoice::Sled { ref directory, cache_capacity_bytes, flush_every_ms } => {
+                let open = move |path| SledEngine::open(path, cache_capacity_bytes, flush_every_ms);
+                (directory, Box::new(move |path| Ok(Box::new(open(path)?))))
             }
-            EngineChoice::Fjall { directory, cache_capacity_bytes } => {
-                let opened = FjallEngine::open(directory.clone(), *cache_capacity_bytes);
-                Box::new(opened.map_err(in_directory(directory))?)
+            EngineChoice::Fjall { ref directory, cache_capacity_bytes, write_buffers_bytes } => {
+                let open = move |path| {
+                    let engine = FjallEngine::open(path, cache_capacity_bytes);
+                    engine.map(|engine| engine.with_write_buffers(write_buffers_bytes))
+                };
+                (directory, Box::new(move |path| Ok(Box::new(open(path)?))))
             }
-            EngineChoice::Memory(engine) => Box::new(engine.clone()),
-        })
+            EngineChoice::Memory(ref engine) => return Ok(Box::new(engine.clone())),
+        };
+        Ok(Box::new(Generations::open(directory.clone(), open).map_err(in_directory(directory))?))
     }
 
     /// Deletes the engine's files without opening it.
@@ -91,6 +112,11 @@ impl EngineChoice {
     /// must be rebuilt.
     pub(in crate::store) fn was_open_interrupted(&self) -> Result<bool, StoreError> {
         let EngineChoice::Sled { directory, .. } = self else { return Ok(false) };
+        let directory = &match current_directory(directory) {
+            // Opening the engine finds the same damage, and causes a rebuild.
+            Err(StoreError::Damaged(_)) => return Ok(false),
+            current => current?,
+        };
         let entries = match fs::read_dir(directory) {
             Ok(entries) => entries,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),

@@ -12,7 +12,7 @@ use std::fs;
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use std::thread;
 use std::time::Duration;
 
@@ -40,6 +40,10 @@ pub struct FjallEngine {
     files: RwLock<Option<Files>>,
     /// The number of compaction rounds that `reclaim_space` may still trigger to free disk space.
     reclaim_rounds: AtomicU8,
+    /// The memory for the write buffers, if it is below fjall's own limit.
+    write_buffers_bytes: Option<u64>,
+    /// The size of the batches since the adapter last began a new write buffer.
+    buffered_bytes: AtomicU64,
 }
 
 #[derive(Clone)]
@@ -75,6 +79,8 @@ const RECLAIM_ROUNDS: u8 = 2;
 /// The disk is considered full below this much free space, which is about what writing a table
 /// needs.
 const FREE_BYTES_MIN: u64 = 128 << 20;
+/// The approximate memory overhead per row in a write buffer.
+const BUFFERED_ROW_BYTES: usize = 100;
 const COMPACTION_WAIT: Duration = Duration::from_millis(10);
 const COMPACTION_WAITS_MAX: usize = 1000;
 
@@ -89,9 +95,34 @@ impl FjallEngine {
             cache_capacity_bytes,
             files: RwLock::new(None),
             reclaim_rounds: AtomicU8::new(0),
+            write_buffers_bytes: None,
+            buffered_bytes: AtomicU64::new(0),
         };
         *engine.files.write() = Some(engine.open_files()?);
         Ok(engine)
+    }
+
+    /// Limits the memory of the write buffers. fjall's own setting is fixed when the database is
+    /// created, so the adapter enforces this one.
+    pub(super) fn with_write_buffers(self, write_buffers_bytes: Option<u64>) -> Self {
+        FjallEngine { write_buffers_bytes, ..self }
+    }
+
+    /// Counts `changes` toward the write buffer. At half the limit, it waits a bounded time until
+    /// the previous buffer is written, and then begins a new one.
+    fn limit_write_buffers(&self, rows: &Keyspace, changes: &[Change]) -> fjall::Result<()> {
+        let Some(bytes_max) = self.write_buffers_bytes else { return Ok(()) };
+        let size = |(row, value): &Change| {
+            (row.len() + value.as_ref().map_or(0, Bytes::len) + BUFFERED_ROW_BYTES) as u64
+        };
+        let bytes = changes.iter().map(size).sum();
+        if self.buffered_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes < bytes_max / 2 {
+            return Ok(());
+        }
+        self.buffered_bytes.store(0, Ordering::Relaxed);
+        let waits = |_: &usize| rows.sealed_memtable_count() > 0;
+        (0..COMPACTION_WAITS_MAX).take_while(waits).for_each(|_| thread::sleep(COMPACTION_WAIT));
+        rows.rotate_memtable().map(drop)
     }
 
     fn open_files(&self) -> Result<Files, StoreError> {
@@ -246,7 +277,8 @@ impl Engine for FjallEngine {
                     None => batch.remove(&rows, &key[..]),
                 }
             }
-            batch.commit()
+            batch.commit()?;
+            self.limit_write_buffers(&rows, changes)
         })
     }
 

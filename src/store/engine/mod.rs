@@ -12,6 +12,7 @@
 pub(super) mod checksum;
 pub(super) mod choice;
 pub(super) mod fjall;
+mod generations;
 pub(super) mod guard;
 pub(super) mod memory;
 pub(super) mod sled;
@@ -72,6 +73,17 @@ pub trait Engine: Send + Sync {
         Ok(true)
     }
 
+    /// Does one bounded step of freeing the space of replaced and deleted data. Returns `false` if
+    /// there was nothing to do.
+    fn collect_garbage(&self) -> Result<bool, StoreError> {
+        Ok(false)
+    }
+
+    /// Returns the interface for replacing the engine's files with a copy, if the engine has one.
+    fn rewrite(&self) -> Option<&dyn Rewrite> {
+        None
+    }
+
     /// Returns an error if one of the engine's background threads has failed. This call is cheap.
     fn check(&self) -> Result<(), StoreError> {
         Ok(())
@@ -102,6 +114,26 @@ pub trait Ingest {
     /// change must set a row that is never deleted, such as the applied index. Otherwise compaction
     /// could drop all the new files, and the engine would replay older writes after a crash.
     fn ingest(&self, changes: &mut dyn Iterator<Item = Change>) -> Result<(), StoreError>;
+}
+
+/// Replaces the engine's files with a copy of some of its rows. The engine stays in use meanwhile,
+/// and repeats each batch on the copy. After an error, the caller must abandon the copy.
+pub trait Rewrite {
+    /// Returns the disk space that the engine's files take.
+    fn disk_bytes(&self) -> u64;
+
+    /// Begins an empty copy.
+    fn begin(&self) -> Result<(), StoreError>;
+
+    /// Adds rows to the copy. No batch may have been applied since they were read.
+    fn copy(&self, rows: &[Change]) -> Result<(), StoreError>;
+
+    /// Makes the copy the engine's contents, atomically and durably. [`Engine::collect_garbage`]
+    /// deletes the old files once no scan reads them.
+    fn commit(&self) -> Result<(), StoreError>;
+
+    /// Deletes the unfinished copy, if there is one.
+    fn abandon(&self) -> Result<(), StoreError>;
 }
 
 /// Deletes a directory recursively. A missing directory is not an error.

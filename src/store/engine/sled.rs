@@ -1,9 +1,10 @@
 //! The engine adapter for sled 0.34.
 //!
-//! The adapter works around three behaviours of sled:
+//! The adapter works around four behaviours of sled:
 //! - Its `flush` does not fsync, so [`Engine::sync`] also syncs the file `db`.
 //! - It panics on corruption, both when opening and later, so every call is guarded.
 //! - It clears a tree row by row, so [`Engine::wipe`] deletes and recreates the files instead.
+//! - Its memory grows with the size of the values, so [`large_values`] stores those elsewhere.
 //!
 //! Background flushing is enabled and compression is disabled.
 //!
@@ -11,9 +12,13 @@
 //! reports a failed writeback once to each descriptor that was open at the time, and sled's
 //! background thread only logs the error that it receives.
 
+mod large_values;
+#[cfg(test)]
+mod tests;
+mod value_files;
+
 use std::fs::{self, File};
 use std::io;
-use std::ops::Bound;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -21,6 +26,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use parking_lot::RwLock;
 
+use self::large_values::{FILE_BYTES, LIVE_BYTES_PREFIX, LargeValues};
 use super::guard;
 use super::{Engine, delete_directory, sync_tree};
 use crate::store::change::Change;
@@ -41,7 +47,7 @@ pub struct SledEngine {
 
 #[derive(Clone)]
 struct Files {
-    db: sled::Db,
+    rows: Arc<LargeValues>,
     /// A separate descriptor for syncing sled's data file. It is opened before sled writes
     /// anything, so that it sees every writeback error.
     data: Arc<File>,
@@ -71,8 +77,8 @@ impl SledEngine {
             .truncate(false)
             .write(true)
             .open(self.directory.join("db"))?;
-        let db = self.open_db()?;
-        Ok(Files { db, data: Arc::new(data) })
+        let rows = LargeValues::open(self.open_db()?, self.directory.join("values"), FILE_BYTES)?;
+        Ok(Files { rows: Arc::new(rows), data: Arc::new(data) })
     }
 
     fn open_db(&self) -> Result<sled::Db, StoreError> {
@@ -105,6 +111,12 @@ impl SledEngine {
     }
 }
 
+/// Returns an iterator over the rows with `first <= row < end`, without the adapter's own keys.
+fn range(db: &sled::Db, first: &[u8], end: Option<&[u8]>) -> Result<sled::Iter, StoreError> {
+    let end = end.map_or(LIVE_BYTES_PREFIX, |end| end.min(LIVE_BYTES_PREFIX));
+    guarded(|| Ok(db.range(first.min(end)..end)))
+}
+
 /// Returns whether the database is locked by another process or by a recently dropped instance.
 fn is_locked(error: &io::Error) -> bool {
     error.to_string().starts_with("could not acquire lock")
@@ -126,22 +138,16 @@ fn guarded<T>(call: impl FnOnce() -> sled::Result<T>) -> Result<T, StoreError> {
 
 impl Engine for SledEngine {
     fn apply(&self, changes: &[Change]) -> Result<(), StoreError> {
-        let Files { db, .. } = self.files()?;
-        let mut batch = sled::Batch::default();
-        for (row, value) in changes {
-            match value {
-                Some(value) => batch.insert(&row[..], &value[..]),
-                None => batch.remove(&row[..]),
-            }
-        }
-        guarded(|| db.apply_batch(batch))
+        self.files()?.rows.apply(changes)
     }
 
     fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
         let guard = self.files.read();
         let files = guard.as_ref().ok_or_else(|| StoreError::Engine("sled is closed".into()))?;
-        // Copy the value, because it may be a slice that keeps a whole page alive.
-        Ok(guarded(|| files.db.get(row))?.map(|value| Bytes::copy_from_slice(&value)))
+        match guarded(|| files.rows.db().get(row))? {
+            Some(stored) => files.rows.resolve(row, stored),
+            None => Ok(None),
+        }
     }
 
     fn scan(
@@ -154,28 +160,49 @@ impl Engine for SledEngine {
         if end.is_some_and(|end| end <= first) {
             return Ok(());
         }
-        let Files { db, .. } = self.files()?;
-        let high = end.map_or(Bound::Unbounded, Bound::Excluded);
-        let mut rows = guarded(|| Ok(db.range::<&[u8], _>((Bound::Included(first), high))))?;
+        let Files { rows, .. } = self.files()?;
+        let mut found = range(rows.db(), first, end)?;
         // Only the calls into sled are guarded, because a panic in the visitor is not corruption.
-        while let Some((row, value)) =
-            guarded(|| if reverse { rows.next_back() } else { rows.next() }.transpose())?
+        while let Some((row, stored)) =
+            guarded(|| if reverse { found.next_back() } else { found.next() }.transpose())?
         {
-            if !visit(&row, Bytes::copy_from_slice(&value)) {
+            if rows.resolve(&row, stored)?.is_some_and(|value| !visit(&row, value)) {
                 break;
             }
         }
         Ok(())
     }
 
+    /// Unlike the default, this reads no large values.
+    fn delete_range(
+        &self,
+        first: &[u8],
+        end: Option<&[u8]>,
+        rows_max: usize,
+    ) -> Result<usize, StoreError> {
+        let Files { rows, .. } = self.files()?;
+        let found = range(rows.db(), first, end)?.keys().take(rows_max);
+        let removal = |row: sled::IVec| (Bytes::copy_from_slice(&row), None);
+        let changes: Vec<Change> = guarded(|| found.map(|row| row.map(removal)).collect())?;
+        if !changes.is_empty() {
+            rows.apply(&changes)?;
+        }
+        Ok(changes.len())
+    }
+
     fn flush(&self) -> Result<(), StoreError> {
-        let Files { db, .. } = self.files()?;
-        guarded(|| db.flush()).map(|_| ())
+        let Files { rows, .. } = self.files()?;
+        guarded(|| rows.db().flush()).map(|_| ())
+    }
+
+    fn collect_garbage(&self) -> Result<bool, StoreError> {
+        self.files()?.rows.collect_garbage()
     }
 
     fn sync(&self) -> Result<(), StoreError> {
-        let Files { db, data } = self.files()?;
-        let flushed = guarded(|| db.flush());
+        let Files { rows, data } = self.files()?;
+        rows.sync()?;
+        let flushed = guarded(|| rows.db().flush());
         // If a sync fails, even because the disk is full, data that sled considers written has been
         // lost.
         data.sync_all().map_err(|error| {
@@ -192,25 +219,14 @@ impl Engine for SledEngine {
     }
 
     fn close(&self) -> Result<(), StoreError> {
-        let Files { data, .. } = self.files()?;
+        let Files { rows, data } = self.files()?;
+        rows.sync()?;
+        drop(rows);
         self.flush()?;
         self.close_files()?;
         data.sync_all().map_err(|error| {
             StoreError::Damaged(format!("cannot sync sled's data file: {error}"))
         })?;
         Ok(sync_tree(&self.directory)?)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_locked_database_is_not_reported_as_corrupt() {
-        let directory = tempfile::tempdir().expect("a directory");
-        let open = || SledEngine::open(directory.path().join("sled"), 1 << 20, 500);
-        let _first = open().expect("opens");
-        assert!(matches!(open(), Err(StoreError::Io(_))));
     }
 }

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use super::{Engine, Ingest};
+use super::{Engine, Ingest, Rewrite};
 use crate::store::change::Change;
 use crate::store::rows::StoreError;
 
@@ -75,6 +75,14 @@ impl WatchedEngine {
         running.fetch_sub(1, Relaxed);
         result
     }
+
+    fn watched_rewrite(
+        &self,
+        call: impl FnOnce(&dyn Rewrite) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        let unsupported = || StoreError::Engine("the engine cannot be rewritten".into());
+        self.watched(|engine| call(engine.rewrite().ok_or_else(unsupported)?))
+    }
 }
 
 impl Ingest for WatchedEngine {
@@ -90,6 +98,28 @@ impl Ingest for WatchedEngine {
             Some(ingest) => ingest.ingest(&mut changes),
             None => engine.apply(&changes.collect::<Vec<_>>()),
         })
+    }
+}
+
+impl Rewrite for WatchedEngine {
+    fn disk_bytes(&self) -> u64 {
+        self.engine.rewrite().map_or(0, Rewrite::disk_bytes)
+    }
+
+    fn begin(&self) -> Result<(), StoreError> {
+        self.watched_rewrite(|rewrite| rewrite.begin())
+    }
+
+    fn copy(&self, rows: &[Change]) -> Result<(), StoreError> {
+        self.watched_rewrite(|rewrite| rewrite.copy(rows))
+    }
+
+    fn commit(&self) -> Result<(), StoreError> {
+        self.watched_rewrite(|rewrite| rewrite.commit())
+    }
+
+    fn abandon(&self) -> Result<(), StoreError> {
+        self.watched_rewrite(|rewrite| rewrite.abandon())
     }
 }
 
@@ -110,6 +140,23 @@ impl Engine for WatchedEngine {
         visit: &mut dyn FnMut(&[u8], Bytes) -> bool,
     ) -> Result<(), StoreError> {
         self.engine.scan(first, end, reverse, visit)
+    }
+
+    fn delete_range(
+        &self,
+        first: &[u8],
+        end: Option<&[u8]>,
+        rows_max: usize,
+    ) -> Result<usize, StoreError> {
+        self.watched(|engine| engine.delete_range(first, end, rows_max))
+    }
+
+    fn collect_garbage(&self) -> Result<bool, StoreError> {
+        self.watched(|engine| engine.collect_garbage())
+    }
+
+    fn rewrite(&self) -> Option<&dyn Rewrite> {
+        self.engine.rewrite().map(|_| self as &dyn Rewrite)
     }
 
     fn flush(&self) -> Result<(), StoreError> {

@@ -13,6 +13,7 @@
 //! new applied index.
 
 pub(super) mod journal;
+mod reclaim;
 pub(super) mod state;
 
 use std::sync::Arc;
@@ -27,7 +28,7 @@ use crate::planted::{Bug, plants};
 use crate::store::change::Change;
 use crate::store::engine::checksum::add_checksum;
 use crate::store::engine::{Engine, Ingest};
-use crate::store::local_rows::{FLUSHING, MARKER, retired, retired_space, space_range};
+use crate::store::local_rows::{FLUSHING, MARKER, retired_space};
 use crate::store::memtable::changes::{ChangeRef, Changes, PREFETCH_ROWS};
 use crate::store::memtable::spill::SpilledMemtable;
 use crate::store::memtable::{FrozenChanges, FrozenMemtable};
@@ -68,7 +69,7 @@ pub enum FlushProgress {
     Idle,
     /// The call did part of a flush, and more work may remain.
     Worked,
-    /// Work other than flushing was done: discarded rows were deleted from the engine, or a
+    /// Work other than flushing was done: a step toward freeing the engine's disk space, or a
     /// memtable was spilled to a file.
     Maintenance,
     /// A flush completed. The engine holds the state at this index.
@@ -205,12 +206,13 @@ impl Flusher {
             return match self.start_memtables(shared, limits)? {
                 FlushProgress::Idle => match spill(shared, limits)? {
                     FlushProgress::Maintenance => Ok(FlushProgress::Maintenance),
-                    // Purge discarded rows even if `spill` found the disk full, because purging
-                    // frees disk space.
-                    none => match self.purge(shared)? {
-                        FlushProgress::Idle => Ok(none),
-                        purged => Ok(purged),
-                    },
+                    // Reclaim disk space even if `spill` found the disk full.
+                    none => {
+                        match self.reclaimer.step(shared, &mut self.retired, limits.bytes_max)? {
+                            FlushProgress::Idle => Ok(none),
+                            reclaimed => Ok(reclaimed),
+                        }
+                    }
                 },
                 started => Ok(started),
             };
@@ -305,21 +307,6 @@ impl Flusher {
         let memtables = memtables.len();
         self.current = Some(ActiveFlush { changes, memtables, memtables_bytes, end, done: 0 });
         Ok(FlushProgress::Worked)
-    }
-
-    /// Deletes from the engine one batch of rows whose key prefix has been discarded. This is safe
-    /// while read views exist: once the engine records the prefix as discarded, no view can see
-    /// those rows.
-    fn purge(&mut self, shared: &Shared) -> Result<FlushProgress, StoreError> {
-        let Some(&space) = self.retired.first() else { return Ok(FlushProgress::Idle) };
-        let (first, end) = space_range(space);
-        let rows_max = shared.options.flush_batch_rows;
-        let end = end.as_ref().map(|end| &end[..]);
-        if shared.engine.delete_range(&first, end, rows_max)? < rows_max {
-            shared.engine.apply(&[(retired(space), None)])?;
-            self.retired.remove(&space);
-        }
-        Ok(FlushProgress::Maintenance)
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::reclaim::Reclaimer;
 use crate::store::change::Change;
 use crate::store::engine::Engine;
 use crate::store::local_rows::{RETIRED_END, RETIRED_FIRST, retired_space};
@@ -15,6 +16,7 @@ pub(in crate::store) struct Flusher {
     /// The key prefixes whose data has been discarded, as recorded in the storage engine. Their
     /// rows may still have to be deleted.
     pub(super) retired: BTreeSet<u32>,
+    pub(super) reclaimer: Reclaimer,
 }
 
 /// A memtable flush whose changes are already in the journal and are being written to the storage
@@ -34,7 +36,7 @@ pub(super) struct ActiveFlush {
 
 impl Flusher {
     pub fn new(engine: &dyn Engine) -> Result<Self, StoreError> {
-        let mut flusher = Flusher::default();
+        let mut flusher = Flusher { reclaimer: Reclaimer::new(engine)?, ..Flusher::default() };
         engine.scan(RETIRED_FIRST, Some(RETIRED_END), false, &mut |row, _| {
             flusher.retired.extend(retired_space(row));
             true

@@ -74,10 +74,10 @@ fn sled_reports_a_failed_write_back() {
     let other = File::open(directory.join("db")).expect("the data file exists");
     let mut random = fastrand::Rng::with_seed(1);
     let change = |number: u32| {
-        let value: Vec<u8> = std::iter::repeat_with(|| random.u8(..)).take(2000).collect();
+        let value: Vec<u8> = std::iter::repeat_with(|| random.u8(..)).take(500).collect();
         (Bytes::copy_from_slice(&number.to_be_bytes()), Some(Bytes::from(value)))
     };
-    let changes: Vec<_> = (0..20_000).map(change).collect();
+    let changes: Vec<_> = (0..80_000).map(change).collect();
     // Whether sled sees the error here depends on the timing of the writeback.
     let _ = changes.chunks(1000).try_for_each(|changes| engine.apply(changes));
     let _ = engine.flush();
@@ -89,5 +89,16 @@ fn sled_reports_a_failed_write_back() {
         assert!(Instant::now() < deadline, "the error is reported repeatedly");
     }
     let synced = engine.sync();
+    assert!(matches!(synced, Err(StoreError::Damaged(_))), "{synced:?}");
+}
+
+#[test]
+fn a_failed_write_back_of_a_large_value_is_reported() {
+    let Some(disk) = OvercommittedDisk::mount() else { return };
+    let engine = SledEngine::open(disk.path().join("sled"), 1 << 20, 10).expect("opens");
+    let written = (0..40_u8).try_for_each(|number| {
+        engine.apply(&[(vec![number].into(), Some(vec![number + 1; 1 << 20].into()))])
+    });
+    let synced = written.and_then(|()| engine.sync());
     assert!(matches!(synced, Err(StoreError::Damaged(_))), "{synced:?}");
 }

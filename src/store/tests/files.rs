@@ -1,5 +1,7 @@
 //! Tests of the store on real files, with sled and with fjall.
 
+mod reclaim;
+
 use std::fs;
 
 use super::*;
@@ -13,7 +15,8 @@ fn sled(directory: &Path) -> EngineChoice {
 }
 
 fn fjall(directory: &Path) -> EngineChoice {
-    EngineChoice::Fjall { directory: directory.join("engine"), cache_capacity_bytes: 1 << 20 }
+    let (directory, write_buffers_bytes) = (directory.join("engine"), Some(16 << 20));
+    EngineChoice::Fjall { directory, cache_capacity_bytes: 1 << 20, write_buffers_bytes }
 }
 
 type Choice = fn(&Path) -> EngineChoice;
@@ -138,6 +141,23 @@ fn switching_engines_forces_a_rebuild() {
         assert_eq!(opened, Opened { applied: 0, rebuild_reason });
         assert_eq!(apply(&store, &["a"]), 1);
     }
+}
+
+#[test]
+fn sled_without_value_files_is_reused_and_then_recorded_as_another_engine() {
+    use crate::store::control_file::{ControlRead, ControlState};
+
+    let directory = synced(sled);
+    let file = RealFile::new(directory.path().join("store.trust"));
+    let read = || match ControlState::read(&file).expect("reads") {
+        ControlRead::Found(state) => state,
+        _ => panic!("the control file is unusable"),
+    };
+    ControlState { engine: "sled".into(), ..read() }.write(&file).expect("writes");
+    fs::remove_dir(directory.path().join("engine/values")).expect("removes");
+    assert_eq!(open(sled, directory.path()).1, Opened { applied: 3, rebuild_reason: None });
+    let for_older_releases = read().rebuild_reason("sled", "boot 1", 0);
+    assert!(matches!(for_older_releases, Some(RebuildReason::OtherEngine { .. })));
 }
 
 #[test]

@@ -1,0 +1,212 @@
+//! Frees the disk space of retired spaces, which are the row prefixes of flushed databases.
+//!
+//! If the retired rows are the smaller part of the store, they are *purged*: deleted in batches, so
+//! that the engine can reuse their space. Otherwise the store is *rewritten*: the other rows are
+//! copied to new files, and the old files are deleted. The engines know the size of neither part,
+//! so both are read in turns until the smaller one ends.
+//!
+//! No view can see the rows of a space that the engine records as retired. That record is removed
+//! last, so the work starts over after a crash.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use bytes::Bytes;
+
+use super::{BATCH_BYTES_MAX, FlushProgress, local_index};
+use crate::store::change::Change;
+use crate::store::engine::checksum::verify_checksum;
+use crate::store::engine::{Engine, Rewrite};
+use crate::store::local_rows::{SHRUNK, index_of, retired, space_range};
+use crate::store::rows::StoreError;
+use crate::store::shared::{Shared, Store};
+
+/// A rewrite must free about this much disk space.
+const FREED_BYTES_MIN: u64 = 16 << 20;
+/// Up to this many bytes of remaining rows are copied even if the retired rows are fewer. The
+/// files may still be large, because of keys that were deleted before the database was flushed.
+const SMALL_BYTES: u64 = 4 << 20;
+/// A rewrite is abandoned when less disk space than this is available to it.
+const FREE_BYTES_MIN: usize = 16 << 20;
+
+/// The unfinished work on retired spaces.
+#[derive(Default)]
+pub(in crate::store) struct Reclaimer {
+    /// The spaces that `phase` works on. Those that are retired meanwhile wait for the next round.
+    spaces: BTreeSet<u32>,
+    phase: Phase,
+    shrunk_at: u64,
+}
+
+#[derive(Default)]
+enum Phase {
+    Measure {
+        remaining: RowReader,
+        retired: RowReader,
+    },
+    Copy(RowReader),
+    #[default]
+    Purge,
+}
+
+/// Reads ranges of the engine's rows in batches.
+struct RowReader {
+    ranges: VecDeque<(Vec<u8>, Option<Vec<u8>>)>,
+    /// The size of the rows that have been read.
+    bytes: u64,
+}
+
+impl RowReader {
+    fn within(spaces: &BTreeSet<u32>) -> RowReader {
+        let ranges = spaces.iter().map(|space| space_range(*space));
+        let ranges = ranges.map(|(first, end)| (first.to_vec(), end.map(Vec::from)));
+        RowReader { ranges: ranges.collect(), bytes: 0 }
+    }
+
+    fn outside(spaces: &BTreeSet<u32>) -> RowReader {
+        let (mut ranges, mut next) = (VecDeque::new(), Some(Vec::new()));
+        for (first, end) in RowReader::within(spaces).ranges {
+            ranges.extend(std::mem::replace(&mut next, end).map(|from| (from, Some(first))));
+        }
+        ranges.extend(next.map(|from| (from, None)));
+        RowReader { ranges, bytes: 0 }
+    }
+
+    fn is_done(&self) -> bool {
+        self.ranges.is_empty()
+    }
+
+    fn read(&mut self, shared: &Shared) -> Result<Vec<Change>, StoreError> {
+        let Some((first, end)) = self.ranges.pop_front() else { return Ok(Vec::new()) };
+        let (mut rows, mut bytes, mut has_room) = (Vec::new(), 0, true);
+        shared.engine.scan(&first, end.as_deref(), false, &mut |row, value| {
+            bytes += row.len() + value.len();
+            rows.push((Bytes::copy_from_slice(row), Some(value)));
+            has_room = rows.len() < shared.options.flush_batch_rows && bytes < BATCH_BYTES_MAX;
+            has_room
+        })?;
+        self.bytes += bytes as u64;
+        if let Some((last, _)) = rows.last().filter(|_| !has_room) {
+            self.ranges.push_front(([last, &[0][..]].concat(), end));
+        }
+        Ok(rows)
+    }
+}
+
+impl Store {
+    /// Returns the log index at which flushing a database last removed most of the store's data, or
+    /// 0. Snapshots and log entries before that index mostly hold data that no longer exists.
+    pub fn shrunk_at(&self) -> u64 {
+        self.shared.flusher.lock().reclaimer.shrunk_at
+    }
+}
+
+impl Reclaimer {
+    pub fn new(engine: &dyn Engine) -> Result<Reclaimer, StoreError> {
+        let stored = engine.get(SHRUNK)?.map(|stored| verify_checksum(SHRUNK, &stored));
+        let shrunk_at = stored.transpose()?.and_then(|value| index_of(&value)).unwrap_or(0);
+        Ok(Reclaimer { shrunk_at, ..Reclaimer::default() })
+    }
+
+    /// Does one bounded step of work, and removes the spaces that are done from `all_retired`. No
+    /// flush may be in progress. `free_bytes` is the disk space that a rewrite may use.
+    pub fn step(
+        &mut self,
+        shared: &Shared,
+        all_retired: &mut BTreeSet<u32>,
+        free_bytes: usize,
+    ) -> Result<FlushProgress, StoreError> {
+        let rewrite = shared.engine.rewrite();
+        if self.spaces.is_empty() {
+            if all_retired.is_empty() {
+                let worked = shared.engine.collect_garbage()?;
+                return Ok(if worked { FlushProgress::Maintenance } else { FlushProgress::Idle });
+            }
+            self.spaces = all_retired.clone();
+            if rewrite.is_some_and(|rewrite| rewrite.disk_bytes() >= FREED_BYTES_MIN) {
+                let (remaining, retired) =
+                    (RowReader::outside(&self.spaces), RowReader::within(&self.spaces));
+                self.phase = Phase::Measure { remaining, retired };
+            }
+        }
+        self.phase = match (std::mem::take(&mut self.phase), rewrite) {
+            (Phase::Measure { remaining, retired }, Some(rewrite)) => {
+                self.measure(shared, rewrite, remaining, retired)?
+            }
+            (Phase::Copy(rows), Some(rewrite)) => copy(shared, rewrite, rows, free_bytes)?,
+            _ => self.purge(shared, all_retired).map(|()| Phase::Purge)?,
+        };
+        Ok(FlushProgress::Maintenance)
+    }
+
+    fn measure(
+        &mut self,
+        shared: &Shared,
+        rewrite: &dyn Rewrite,
+        mut remaining: RowReader,
+        mut retired: RowReader,
+    ) -> Result<Phase, StoreError> {
+        if !remaining.is_done() {
+            match remaining.bytes <= retired.bytes.max(SMALL_BYTES) {
+                true => remaining.read(shared)?,
+                false if retired.is_done() => return Ok(Phase::Purge),
+                false => retired.read(shared)?,
+            };
+            return Ok(Phase::Measure { remaining, retired });
+        }
+        if rewrite.disk_bytes() < 2 * remaining.bytes + FREED_BYTES_MIN {
+            return Ok(Phase::Purge);
+        }
+        let index = shared.memtables.read().flushed;
+        shared.engine.apply(&[local_index(SHRUNK, index)])?;
+        self.shrunk_at = index;
+        match rewrite.begin() {
+            Ok(()) => Ok(Phase::Copy(RowReader::outside(&self.spaces))),
+            Err(error) => abandon(rewrite, &error),
+        }
+    }
+
+    /// Deletes one batch of retired rows. After a rewrite none are left, and only the records of
+    /// their spaces are removed.
+    fn purge(
+        &mut self,
+        shared: &Shared,
+        all_retired: &mut BTreeSet<u32>,
+    ) -> Result<(), StoreError> {
+        let Some(&space) = self.spaces.first() else { return Ok(()) };
+        let (first, end) = space_range(space);
+        let rows_max = shared.options.flush_batch_rows;
+        let end = end.as_ref().map(|end| &end[..]);
+        if shared.engine.delete_range(&first, end, rows_max)? < rows_max {
+            shared.engine.apply(&[(retired(space), None)])?;
+            self.spaces.remove(&space);
+            all_retired.remove(&space);
+        }
+        Ok(())
+    }
+}
+
+/// Copies one batch of the remaining rows, or commits the copy if it is complete.
+fn copy(
+    shared: &Shared,
+    rewrite: &dyn Rewrite,
+    mut rows: RowReader,
+    free_bytes: usize,
+) -> Result<Phase, StoreError> {
+    if free_bytes < FREE_BYTES_MIN {
+        return abandon(rewrite, &"the disk has no space for a copy of the remaining data");
+    }
+    let next = match rows.is_done() {
+        true => rewrite.commit().map(|()| Phase::Purge),
+        false => rewrite.copy(&rows.read(shared)?).map(|()| Phase::Copy(rows)),
+    };
+    next.or_else(|error| abandon(rewrite, &error))
+}
+
+/// Falls back to purging. A failure of the copy does not affect the engine that is in use.
+fn abandon(rewrite: &dyn Rewrite, reason: &dyn std::fmt::Display) -> Result<Phase, StoreError> {
+    tracing::warn!(
+        %reason,
+        "the store's files cannot be shrunk now; new data will reuse the flushed database's space"
+    );
+    rewrite.abandon().map(|()| Phase::Purge)
+}

@@ -1,0 +1,152 @@
+//! Tests that the disk space of a flushed database is freed, whenever the process is killed.
+
+use std::os::unix::fs::MetadataExt;
+
+use super::*;
+
+const FLUSHED: u32 = 2;
+const FREED_BYTES: u64 = 4 << 20;
+
+fn disk_bytes(directory: &Path) -> u64 {
+    let bytes = |file: &std::path::PathBuf| fs::metadata(file).map_or(0, |it| it.blocks() * 512);
+    files(&directory.join("engine")).iter().map(bytes).sum()
+}
+
+fn put(store: &Store, space: u32, values: usize, value_bytes: usize) {
+    let mut entry = store.entry();
+    for number in 0..values {
+        entry.put(&row(space, &format!("{number:03}")), vec![number as u8; value_bytes].into());
+    }
+    entry.commit(store.applied() + 1);
+}
+
+/// Flushes all memtables, and stops before any other work.
+fn flush_only(store: &Store) {
+    store.freeze_for_flush();
+    while store.flushed() < store.applied() {
+        store.flush_step(&|| u64::MAX).expect("flushes");
+    }
+}
+
+/// Returns a store with a few rows on either side of a space of 20 MiB, which is then retired.
+fn with_retired_space(engine: Choice, directory: &Path) -> Store {
+    let (store, _) = open(engine, directory);
+    put(&store, FLUSHED - 1, 4, 10);
+    put(&store, FLUSHED, 20, 1 << 20);
+    put(&store, FLUSHED + 1, 4, 1000);
+    flush(&store);
+    retire(&store, FLUSHED);
+    store
+}
+
+fn retire(store: &Store, space: u32) {
+    let mut entry = store.entry();
+    entry.retire_space(space);
+    entry.commit(store.applied() + 1);
+    flush_only(store);
+}
+
+#[test]
+fn writes_during_a_rewrite_are_kept() {
+    for engine in BOTH {
+        let directory = tempfile::tempdir().expect("a directory");
+        let store = with_retired_space(engine, directory.path());
+        let (retired_at, mut model) = (store.applied(), exported(&store.freeze()));
+        for number in 0.. {
+            // The last row is replaced in each round, so that the copy reaches its end.
+            let mut entry = store.entry();
+            for row in [row(0, &number.to_string()), row(0, "replaced"), row(9, "replaced")] {
+                model.insert(row.clone(), number.to_string().into());
+                entry.put(&row, number.to_string().into());
+            }
+            let deleted = row(0, &(number - 2).to_string());
+            model.remove(&deleted);
+            entry.delete(&deleted);
+            entry.commit(store.applied() + 1);
+            flush_only(&store);
+            assert_eq!(exported(&store.freeze()), model);
+            if !store.flush_step(&|| u64::MAX).expect("reclaims").worked() {
+                break;
+            }
+        }
+        assert_eq!(all(&store.read()), model);
+        assert!(store.shrunk_at() >= retired_at);
+        assert!(directory.path().join("engine/generation-1").exists());
+        assert!(disk_bytes(directory.path()) < FREED_BYTES);
+        let shrunk_at = store.shrunk_at();
+        store.close(u64::MAX).expect("closes");
+        drop(store);
+        let (store, opened) = open(engine, directory.path());
+        assert_eq!((opened.rebuild_reason, store.shrunk_at()), (None, shrunk_at));
+        assert_eq!(all(&store.read()), model);
+    }
+}
+
+#[test]
+fn a_rewrite_can_be_interrupted_after_any_step() {
+    for engine in BOTH {
+        let directory = tempfile::tempdir().expect("a directory");
+        let mut store = with_retired_space(engine, directory.path());
+        let (applied, model) = (store.sync().expect("syncs"), exported(&store.freeze()));
+        // Each run starts over and gets one step further, until one has committed the copy.
+        for steps in 1.. {
+            let done = (0..steps).any(|_| !store.flush_step(&|| 0).expect("reclaims").worked());
+            drop(store);
+            let opened;
+            (store, opened) = open(engine, directory.path());
+            assert_eq!(opened, Opened { applied, rebuild_reason: None }, "after {steps} steps");
+            assert_eq!(exported(&store.freeze()), model);
+            if done {
+                assert!(steps > 5, "only {steps} steps");
+                break;
+            }
+        }
+        assert_eq!(all(&store.read()), model);
+        assert!(disk_bytes(directory.path()) < FREED_BYTES);
+    }
+}
+
+#[test]
+fn the_old_files_stay_until_a_scan_has_ended() {
+    for engine in BOTH {
+        let directory = tempfile::tempdir().expect("a directory");
+        let store = with_retired_space(engine, directory.path());
+        let (view, mut rows) = (store.freeze(), 0);
+        let mut visit = |_: &[u8], _: &Bytes| {
+            flush(&store);
+            rows += 1;
+            true
+        };
+        view.scan(&row(FLUSHED + 1, ""), None, false, &mut visit).expect("scans");
+        assert_eq!(rows, 4);
+        assert!(disk_bytes(directory.path()) > 20 << 20);
+        flush(&store);
+        assert!(disk_bytes(directory.path()) < FREED_BYTES);
+    }
+}
+
+#[test]
+fn a_small_database_beside_a_large_one_is_purged_in_place() {
+    for engine in BOTH {
+        let directory = tempfile::tempdir().expect("a directory");
+        let (store, _) = open(engine, directory.path());
+        put(&store, 1, 20, 1 << 20);
+        put(&store, FLUSHED, 4, 1000);
+        retire(&store, FLUSHED);
+        flush(&store);
+        assert_eq!((all(&store.read()).len(), store.shrunk_at()), (20, 0));
+        assert!(!directory.path().join("engine/generation").exists());
+    }
+}
+
+#[test]
+fn without_space_for_a_copy_the_rows_are_purged() {
+    for engine in BOTH {
+        let directory = tempfile::tempdir().expect("a directory");
+        let store = with_retired_space(engine, directory.path());
+        let limits = FlushLimits { log_durable: &|| 0, bytes_max: 1 << 20, pause: &|_| () };
+        while store.flush_step_within(&limits).expect("reclaims").worked() {}
+        assert_eq!((all(&store.read()).len(), store.shrunk_at()), (8, store.applied()));
+        assert!(!directory.path().join("engine/generation-1").exists());
+    }
+}
