@@ -240,6 +240,7 @@ fn note(status: &NodeInfo) -> String {
     if health.clock_off_ms != 0 {
         notes.push(format!("its clock is off by {} ms", health.clock_off_ms));
     }
+    notes.extend(health.cache_warning.clone());
     match status.state {
         _ if !notes.is_empty() => notes.join("; "),
         Some(NodeState::Loading) => "recovering its data from disk".to_owned(),
@@ -323,6 +324,13 @@ Master n1 at n1:4000.
             assert!(status.to_text().ends_with("differs; see the note for n2.\n"), "{field}");
             assert_eq!(status.to_json()["consistent"], false);
         }
+    }
+
+    #[test]
+    fn a_small_cache_is_noted_but_is_no_failure() {
+        let mut status = cluster(1);
+        status.nodes[1].report = Ok(Report::parse("part:replica\ncache_warning:raise `cache`\n"));
+        assert!(status.is_healthy() && status.to_text().contains("  raise `cache`\n"));
     }
 
     #[test]

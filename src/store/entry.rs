@@ -9,6 +9,7 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use parking_lot::RwLockReadGuard;
 
+use super::loader::Purpose;
 use super::local_rows::{LOCAL_FIRST, retired};
 use super::memtable::changes::{COPIED_BYTES_MAX, HashedKey};
 use super::memtable::empty_ranges::EmptyRanges;
@@ -53,15 +54,22 @@ fn is_before(written: &Option<Written>, savepoint: u32) -> bool {
     written.as_ref().is_none_or(|written| written.savepoint < savepoint)
 }
 
-/// A per-log-entry cache of values read from the engine that are too large for the row cache.
-/// Without it, each command that only reads such a row would load it again. The values cannot
-/// become stale: a row changes in the engine only when a memtable that holds it is flushed, and no
-/// other log entry can add to the memtables while this entry is being applied.
+/// A per-log-entry cache of values read from the engine. The values cannot become stale: a row
+/// changes in the engine only when a memtable that holds it is flushed, and no other log entry can
+/// add to the memtables while this entry is being applied.
 #[derive(Default)]
 struct Fetched {
+    /// The values that are too large for the row cache. Without them, each command that only reads
+    /// such a row would load it again.
     values: HashMap<Bytes, Bytes>,
     bytes: usize,
+    /// The rows that were loaded in parallel for the next commands.
+    loaded: HashMap<Bytes, Option<Bytes>>,
+    loaded_bytes: usize,
 }
+
+/// The rows in [`Fetched::loaded`] are dropped before the next load if they exceed this size.
+const LOADED_BYTES_MAX: usize = 4 << 20;
 
 /// The maximum total size of the values in [`Fetched`].
 const FETCHED_BYTES_MAX: usize = 128 << 20;
@@ -119,15 +127,47 @@ impl EntryRows {
         self.shared.memtables.read_recursive()
     }
 
-    /// Reads a row from the engine, or from this entry's cache of large values.
+    /// Reads a row that is in no memtable from the engine, or from [`Fetched`]. The row is not
+    /// added to the row cache, because it is about to be superseded. The caller should not hold the
+    /// memtables' lock: a flush would wait for the disk too, and all reads would queue behind it.
     fn fetch(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
         let mut fetched = self.fetched.borrow_mut();
         if let Some(value) = fetched.values.get(row) {
             return Ok(Some(value.clone()));
         }
-        let value = self.shared.get_from_engine(row)?;
+        let value = match fetched.loaded.get(row) {
+            Some(value) => value.clone(),
+            None => self.shared.get_from_engine(row)?,
+        };
         value.iter().for_each(|value| fetched.keep(row, value));
         Ok(value)
+    }
+
+    /// Loads those of `rows` that are not in memory in parallel, and waits for them.
+    fn load(&self, rows: &RowList) {
+        let mut fetched = self.fetched.borrow_mut();
+        if fetched.loaded_bytes > LOADED_BYTES_MAX {
+            (fetched.loaded, fetched.loaded_bytes) = Default::default();
+        }
+        let memtables = self.memtables();
+        let is_missing = |row: &&[u8]| {
+            self.changes.get(HashedKey::new(row)).is_none()
+                && !fetched.loaded.contains_key(*row)
+                && !fetched.values.contains_key(*row)
+                && self.shared.is_missing(&memtables, row)
+        };
+        let missing: Vec<_> = rows.iter().filter(is_missing).map(Bytes::copy_from_slice).collect();
+        if missing.len() < 2 {
+            return;
+        }
+        let Some(load) = self.shared.start_load(&memtables, missing, Purpose::Write) else {
+            return;
+        };
+        drop(memtables);
+        for (row, value) in load.wait() {
+            fetched.loaded_bytes += row.len() + value.as_ref().map_or(0, Bytes::len);
+            fetched.loaded.insert(row, value);
+        }
     }
 
     fn set(&mut self, row: &[u8], value: Option<Bytes>) {
@@ -160,8 +200,11 @@ impl Rows for EntryRows {
         if let Some(value) = self.changes.get(key) {
             return Ok(value.clone());
         }
-        let fetch = |row: &[u8]| self.fetch(row);
-        self.shared.get_for_write(&self.memtables(), key, fetch)
+        let found = self.shared.get_hashed(&self.memtables(), key);
+        match found {
+            Err(StoreError::NotInMemory) => self.fetch(row),
+            found => found,
+        }
     }
 
     fn peek(&self, row: &[u8], look: &mut dyn FnMut(&[u8])) -> Result<(), StoreError> {
@@ -171,8 +214,11 @@ impl Rows for EntryRows {
             look(value.as_deref());
             return Ok(());
         }
-        let fetch = |row: &[u8]| self.fetch(row);
-        self.shared.peek_for_write(&self.memtables(), key, fetch, look)
+        let found = self.shared.peek_in_memory(&self.memtables(), key, &mut look);
+        match found {
+            Err(StoreError::NotInMemory) => self.fetch(row).map(|value| look(value.as_deref())),
+            found => found,
+        }
     }
 
     fn scan(
@@ -231,6 +277,9 @@ impl RowsMut for EntryRows {
     fn expect(&mut self, rows: &RowList) {
         self.changes.reserve(rows.len());
         self.shared.prefetch_for_write(&self.memtables(), rows);
+        if self.shared.loads_in_background() {
+            self.load(rows);
+        }
     }
 
     fn declare_empty(&mut self, first: Bytes, last: Bytes) {

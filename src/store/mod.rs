@@ -6,7 +6,8 @@
 //! immutable), and frozen memtables are *flushed* to the engine, oldest first, by the caller of
 //! [`Store::flush_step`]; the store starts no threads. If a long-lived read view blocks flushing
 //! and memory runs low, memtables are spilled to files. Reads check the memtables from newest to
-//! oldest, then the row cache, then the engine.
+//! oldest, then the row cache, then the engine. While the engine waits for a disk, other threads
+//! load its rows (see [`Loads`]).
 //!
 //! Invariants:
 //! - A metadata row in the engine holds the engine's applied log index. During a flush, a redo
@@ -20,12 +21,15 @@
 //! of expiry or key counts, which the keyspace stores as rows. After a power failure the engine is
 //! rebuilt (see [`RebuildReason`]).
 
+mod cache_watch;
 mod change;
 mod control_file;
 mod engine;
+mod engine_reads;
 mod entry;
 mod flush;
 mod health;
+mod loader;
 mod local_rows;
 mod memtable;
 mod merge;
@@ -39,6 +43,7 @@ mod small_file;
 mod tests;
 mod view;
 
+pub use cache_watch::CacheShortage;
 pub use change::Change;
 pub use control_file::{RebuildReason, boot_clock_ms, boot_id};
 pub use engine::choice::EngineChoice;
@@ -50,6 +55,7 @@ pub use engine::{Engine, Ingest};
 pub use entry::EntryRows;
 pub use flush::{FlushLimits, FlushProgress};
 pub use health::record_engine_thread_panic;
+pub use loader::{Loads, Missed};
 pub use local_rows::LOCAL_SPACE;
 pub use memtable::bulk::{BULK_TAG, UNSCANNED_TAG};
 pub use memtable::changes::COPIED_BYTES_MAX;

@@ -254,6 +254,12 @@ impl RowCache {
         shard.add(slot);
     }
 
+    /// Returns whether the cache is at least nine tenths full.
+    pub fn is_full(&self) -> bool {
+        let bytes: usize = self.shards.iter().map(|shard| shard.read().bytes).sum();
+        bytes >= self.shard_bytes_max * self.shards.len() / 10 * 9
+    }
+
     /// Removes all rows.
     pub fn clear(&self) {
         self.shards.iter().for_each(|shard| *shard.write() = Shard::default());

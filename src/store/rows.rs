@@ -6,6 +6,8 @@
 
 use bytes::Bytes;
 
+use super::loader::{Loads, Missed};
+
 /// An error from the store. It is never sent to a client. `Io`, `Engine` and `Damaged` stop the
 /// node.
 #[derive(Debug, thiserror::Error)]
@@ -57,12 +59,23 @@ pub trait Rows {
     /// which may be slow. This is a hint that an implementation may ignore.
     fn disallow_engine_reads(&self) {}
 
+    /// If the engine's reads are slow, makes later reads of single rows fail with
+    /// [`StoreError::NotInMemory`] unless `loads` has the row. The caller must then end its read
+    /// with [`Rows::load_missed`]. This is a hint that an implementation may ignore.
+    fn defer_slow_reads(&self, _loads: &Loads) {}
+
+    /// Starts to load the rows that were read or touched since [`Rows::defer_slow_reads`] and are
+    /// not in memory, and adds that load to `loads`.
+    fn load_missed(&self, _loads: &mut Loads) -> Missed {
+        Missed::Nothing
+    }
+
     /// Makes later scans fail with [`StoreError::WouldWait`] instead of sorting many rows, which
     /// would block all writes. This is a hint that an implementation may ignore.
     fn disallow_sorting(&self) {}
 
-    /// Hints that these rows will be read soon, so that they can be prefetched into the CPU cache
-    /// together.
+    /// Hints that these rows will be read soon, so that they can be prefetched together: into
+    /// the CPU cache, or from a slow disk.
     fn touch(&self, _rows: &RowList) {}
 
     /// Visits the rows with `first <= row < end` in ascending order, or descending if `reverse` is

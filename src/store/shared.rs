@@ -2,15 +2,19 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::Instant;
 
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 
+use super::cache_watch::CacheWatch;
 use super::control_file::{ControlState, RebuildProgress};
 use super::engine::Engine;
 use super::engine::checksum::verify_checksum;
 use super::engine::watchdog::Calls;
+use super::engine_reads::EngineReads;
 use super::flush::state::Flusher;
+use super::loader::Loader;
 use super::memtable::Memtables;
 use super::memtable::changes::{ChangeRef, HashedKey, hash_of};
 use super::memtable::usage::{MemtableUsage, UsageCounters};
@@ -34,6 +38,9 @@ pub(super) struct Shared {
     /// updated when that memtable is flushed. The cache is modified only while `memtables` is
     /// locked.
     pub cache: Option<RowCache>,
+    pub cache_watch: Mutex<CacheWatch>,
+    pub engine_reads: EngineReads,
+    pub loader: Loader,
     pub memtables: RwLock<Memtables>,
     pub unflushed: Arc<UsageCounters>,
     /// The flush state. Lock order: acquire this lock before `memtables`.
@@ -70,7 +77,8 @@ impl Shared {
         self.get_hashed(memtables, HashedKey::new(row))
     }
 
-    fn get_hashed(
+    /// Like [`Shared::get_from_memory`], for a key that is already hashed.
+    pub fn get_hashed(
         &self,
         memtables: &Memtables,
         key: HashedKey,
@@ -116,48 +124,42 @@ impl Shared {
         self.cache.as_ref().and_then(|cache| cache.get(key))
     }
 
-    /// Passes a row's current value to `look`, for a caller that is about to modify the row. The
-    /// value is not added to the row cache, because it is about to be superseded and would only
-    /// evict another row. If the row is not in memory, `fetch` reads it from the storage engine
-    /// (see [`Shared::get_from_engine`]).
-    pub fn peek_for_write<R>(
+    /// Like [`Shared::get_from_memory`], but passes the value to `look` by reference.
+    pub fn peek_in_memory(
         &self,
         memtables: &Memtables,
         key: HashedKey,
-        fetch: impl FnOnce(&[u8]) -> Result<Option<Bytes>, StoreError>,
-        mut look: impl FnMut(Option<&[u8]>) -> R,
-    ) -> Result<R, StoreError> {
+        mut look: impl FnMut(Option<&[u8]>),
+    ) -> Result<(), StoreError> {
         if !memtables.ready {
             return Err(StoreError::Replaced);
         }
-        if let Some(result) = memtables.peek(key, |value| look(value.map(|it| &it[..])))? {
-            return Ok(result);
-        }
-        if let Some(result) = self.cache.as_ref().and_then(|cache| cache.peek(key, &mut look)) {
-            return Ok(result);
-        }
-        Ok(look(fetch(key.row())?.as_deref()))
+        memtables
+            .peek(key, |value| look(value.map(|it| &it[..])))?
+            .or_else(|| self.cache.as_ref()?.peek(key, &mut look))
+            .ok_or(StoreError::NotInMemory)
     }
 
-    /// Returns a row's current value without caching it, for a caller that is about to modify the
-    /// row.
-    pub fn get_for_write(
-        &self,
-        memtables: &Memtables,
-        key: HashedKey,
-        fetch: impl FnOnce(&[u8]) -> Result<Option<Bytes>, StoreError>,
-    ) -> Result<Option<Bytes>, StoreError> {
-        match self.get_hashed(memtables, key) {
-            Err(StoreError::NotInMemory) => fetch(key.row()),
-            known => known,
-        }
+    /// Returns whether a row would have to be read from the engine.
+    pub fn is_missing(&self, memtables: &Memtables, row: &[u8]) -> bool {
+        let found = self.peek_in_memory(memtables, HashedKey::new(row), |_| ());
+        matches!(found, Err(StoreError::NotInMemory))
     }
 
-    /// Reads a row from the engine and verifies its checksum.
+    /// Reads a row from the engine and verifies its checksum. Corruption is recorded.
     pub fn get_from_engine(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        self.record_corruption(self.read_engine(row))
+    }
+
+    /// Like [`Shared::get_from_engine`], but does not record corruption.
+    pub fn read_engine(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        let began = Instant::now();
         crate::planted::delay_read_if_planted(row);
-        let stored = self.record_corruption(self.engine.get(row))?;
-        self.record_corruption(stored.map(|stored| verify_checksum(row, &stored)).transpose())
+        let stored = self.engine.get(row)?;
+        let took = began.elapsed();
+        let value = stored.map(|stored| verify_checksum(row, &stored)).transpose()?;
+        self.engine_reads.record(took, value.as_ref().map(Bytes::len));
+        Ok(value)
     }
 
     /// Caches a row's current value. The caller must hold the `memtables` lock.

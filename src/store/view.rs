@@ -1,13 +1,14 @@
 //! Read views: a short-lived view that holds the store's lock, and a long-lived ("frozen") view
 //! that keeps showing the state at one log index while writes continue.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::RwLockReadGuard;
 
+use super::loader::{Loads, Missed, Purpose};
 use super::local_rows::{
     LOCAL_FIRST, LOCAL_SPACE, RETIRED_END, RETIRED_FIRST, retired_space, space_range,
 };
@@ -36,6 +37,15 @@ pub struct ReadView<'a> {
     memtables: RwLockReadGuard<'a, Memtables>,
     may_wait: Cell<bool>,
     may_sort: Cell<bool>,
+    deferred: RefCell<Option<Deferred>>,
+}
+
+/// The state of a view that leaves its engine reads to other threads.
+struct Deferred {
+    loads: Loads,
+    /// Whether the read may start another load.
+    may_load: bool,
+    missed: Vec<Bytes>,
 }
 
 impl ReadView<'_> {
@@ -51,10 +61,36 @@ impl Rows for ReadView<'_> {
     }
 
     fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        match self.may_wait.get() {
-            true => self.shared.get(&self.memtables, row),
-            false => self.shared.get_from_memory(&self.memtables, row),
+        let mut deferred = self.deferred.borrow_mut();
+        if self.may_wait.get() && deferred.is_none() {
+            return self.shared.get(&self.memtables, row);
         }
+        match (self.shared.get_from_memory(&self.memtables, row), &mut *deferred) {
+            (Err(StoreError::NotInMemory), Some(deferred)) => {
+                let value = deferred.loads.get(&self.memtables, row);
+                if value.is_none() && self.may_wait.get() {
+                    deferred.missed.push(Bytes::copy_from_slice(row));
+                }
+                value.ok_or(StoreError::NotInMemory)
+            }
+            (found, _) => found,
+        }
+    }
+
+    fn defer_slow_reads(&self, loads: &Loads) {
+        if !loads.is_empty() || self.shared.loads_in_background() {
+            let (loads, may_load) = (loads.clone(), loads.may_grow());
+            *self.deferred.borrow_mut() = Some(Deferred { loads, may_load, missed: Vec::new() });
+        }
+    }
+
+    fn load_missed(&self, loads: &mut Loads) -> Missed {
+        let deferred = self.deferred.take().filter(|deferred| !deferred.missed.is_empty());
+        let Some(Deferred { may_load, missed, .. }) = deferred else { return Missed::Nothing };
+        let start = || self.shared.start_load(&self.memtables, missed, Purpose::Read);
+        let Some(load) = may_load.then(start).flatten() else { return Missed::TooMany };
+        loads.push(load);
+        Missed::Loading
     }
 
     fn disallow_engine_reads(&self) {
@@ -67,6 +103,13 @@ impl Rows for ReadView<'_> {
 
     fn touch(&self, rows: &RowList) {
         self.shared.touch(&self.memtables, rows);
+        if let Some(Deferred { loads, may_load: true, missed }) = &mut *self.deferred.borrow_mut() {
+            let is_missing = |row: &&[u8]| {
+                self.shared.is_missing(&self.memtables, row)
+                    && loads.get(&self.memtables, row).is_none()
+            };
+            missed.extend(rows.iter().filter(is_missing).map(Bytes::copy_from_slice));
+        }
     }
 
     fn scan(
@@ -115,7 +158,13 @@ impl Store {
     pub fn read(&self) -> ReadView<'_> {
         let memtables = self.shared.memtables.read();
         let [may_wait, may_sort] = [true, true].map(Cell::new);
-        ReadView { shared: &self.shared, memtables, may_wait, may_sort }
+        ReadView {
+            shared: &self.shared,
+            memtables,
+            may_wait,
+            may_sort,
+            deferred: RefCell::default(),
+        }
     }
 
     /// Returns a long-lived view of the current state. Panics during a rebuild. Only the thread

@@ -1,4 +1,5 @@
-//! The housekeeping thread: prepares log segments and monitors the free space on the disk.
+//! The housekeeping thread: prepares log segments, and monitors the free space on the disk and the
+//! row cache.
 
 use std::sync::atomic::Ordering;
 use std::thread;
@@ -12,6 +13,9 @@ use crate::transaction_log::{LogError, SegmentPreparer};
 /// Spare log segments are preallocated once nothing has been appended for this long.
 const IDLE_AFTER: Duration = Duration::from_millis(300);
 
+/// A row cache that is too small is logged at most once in this time.
+const CACHE_WARNING_INTERVAL: Duration = Duration::from_secs(3600);
+
 pub(super) fn run(
     preparer: &SegmentPreparer,
     data_directory: &DataDirectory,
@@ -19,7 +23,15 @@ pub(super) fn run(
 ) {
     let (mut appended, mut since, mut is_scarce) = (0, Instant::now(), true);
     let mut was_log_full = false;
+    let mut cache_warned_at: Option<Instant> = None;
     while !context.stopping.load(Ordering::SeqCst) {
+        context.store.watch_cache(Instant::now());
+        if let Some(shortage) = context.store.cache_shortage()
+            && cache_warned_at.is_none_or(|at| at.elapsed() >= CACHE_WARNING_INTERVAL)
+        {
+            tracing::warn!("node is slow: {shortage}");
+            cache_warned_at = Some(Instant::now());
+        }
         if std::mem::replace(&mut appended, preparer.appended()) != appended {
             since = Instant::now();
         }

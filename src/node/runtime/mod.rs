@@ -6,6 +6,7 @@
 //! | log | appends, syncs and compacts the log | its job queue | `Saved`, `Compacted` |
 //! | apply | writes to the store and replies to clients | `StoreJob` | `Applied`, `SnapshotInstalled` |
 //! | read | reads old log entries; serves and stores snapshot chunks | `ReadJob` | `Read`, `SnapshotChunkStored` |
+//! | load | 16 threads that read rows from a slow disk for clients and the apply thread | the store's queue | |
 //! | snapshot | writes snapshots at a throttled pace | `FrozenState` | `SnapshotWritten`, `SnapshotFailed` |
 //! | flush | flushes memtables to the engine | a timer | |
 //! | housekeeping | prepares log segments and monitors free space | a timer | `DiskNearlyFull`, `LogFull` |
@@ -60,6 +61,9 @@ use crate::paxos::{Incarnation, Index, NodeId};
 
 pub use self::outbox::{Outbox, PeerOutbox};
 pub use self::report::Fatal;
+
+/// The number of rows that a node reads from a slow disk at once.
+const LOAD_THREADS: usize = 16;
 
 /// The dependencies and settings that a node needs besides its recovered state.
 pub struct NodeDependencies {
@@ -165,6 +169,10 @@ impl Node {
         spawn("apply", Box::new(move || apply_thread::run(applier, &shared)))?;
         let (shared, outbox) = (context.clone(), outbox_mutex.clone());
         spawn("read", Box::new(move || read_thread::run(&reader, &shared, &outbox)))?;
+        for _ in 0..LOAD_THREADS {
+            let store = context.store.clone();
+            spawn("load", Box::new(move || store.serve_loads()))?;
+        }
         let shared = context.clone();
         spawn("snapshot", Box::new(move || snapshot_thread::run(&shared)))?;
         let shared = context.clone();
@@ -235,6 +243,7 @@ impl Node {
         self.context.store_jobs.close();
         self.context.read_jobs.close();
         self.context.frozen.close();
+        self.context.store.stop_loading();
         for worker in self.workers {
             worker.join().expect("a panic ends the process");
         }

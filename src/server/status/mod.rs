@@ -278,6 +278,8 @@ pub struct Health {
     /// The difference between this node's wall clock and the replicated clock that timestamps log
     /// entries, in ms. Small differences are reported as 0.
     pub clock_off_ms: i64,
+    /// If the row cache is far too small for the load, a sentence that says so, with the remedy.
+    pub cache_warning: Option<String>,
 }
 
 impl Health {

@@ -4,6 +4,7 @@
 mod failed_write_back;
 mod files;
 mod flush;
+mod loading;
 mod random;
 mod recovery;
 mod sorting;

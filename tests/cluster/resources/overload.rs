@@ -84,6 +84,46 @@ fn a_disk_read_that_takes_four_leases_does_not_cost_the_lease() {
     assert_eq!(wire.info("ballot"), ballot);
 }
 
+/// Each read of a cold key takes two seconds, so the reads of one step would take 16 s in a row.
+#[test]
+#[cfg(feature = "planted-bugs")]
+fn reads_from_a_slow_disk_run_in_parallel_and_delay_no_other_client() {
+    let mut cluster = Cluster::single_node();
+    let keys: Vec<String> = (0..17).map(|number| format!("{number}-cold")).collect();
+    let mset = |keys: &[String]| {
+        let pairs: Vec<String> = keys.iter().map(|key| format!("{key} {key}")).collect();
+        format!("MSET {}", pairs.join(" "))
+    };
+    assert_eq!(Wire::to_master(&cluster).ask(&mset(&keys)), Reply::OK);
+    // After a graceful restart the keys are on disk only.
+    cluster.stop_all();
+    cluster.set_environment(&[("ARAKOON_PLANTED_SLOW_READ", "-cold")]);
+    cluster.start_node(0);
+    cluster.wait_until_healthy();
+    let mut wire = Wire::to_master(&cluster);
+    let value = |key: &String| Reply::bulk(key.clone());
+    // This read shows the node that its disk is slow.
+    assert_eq!(wire.ask("GET 16-cold"), value(&keys[16]));
+
+    let (mut single, mut many) = (wire.another(&cluster), wire.another(&cluster));
+    let began = Instant::now();
+    single.send("GET 0-cold");
+    many.send(&format!("MGET {}", keys[1..8].join(" ")));
+    for count in 1..=20 {
+        assert_eq!(wire.ask("INCR hot"), Reply::Integer(count));
+        assert_eq!(wire.ask("GET hot"), Reply::bulk(count.to_string()));
+    }
+    assert!(began.elapsed().as_secs() < 2, "the other client waited for the disk");
+    assert_eq!(single.reply(), value(&keys[0]));
+    assert_eq!(many.reply(), Reply::Array(keys[1..8].iter().map(value).collect()));
+    assert!((2..8).contains(&began.elapsed().as_secs()), "reads: {:?}", began.elapsed());
+
+    let (count, began) = (wire.ask("DBSIZE"), Instant::now());
+    assert_eq!(wire.ask(&mset(&keys[8..16])), Reply::OK);
+    assert!((2..8).contains(&began.elapsed().as_secs()), "writes: {:?}", began.elapsed());
+    assert_eq!(wire.ask("DBSIZE"), count, "the write found its keys");
+}
+
 #[test]
 fn many_long_reads_are_queued_instead_of_refused() {
     let cluster = Cluster::single_node();

@@ -11,6 +11,9 @@ use crate::keyspace::View;
 use crate::planted::{Bug, panic_if_planted, plants};
 use crate::server::session::context::{Handled, Lookahead};
 
+/// The number of a command's keys that are prefetched together.
+const PREFETCHED_KEYS_MAX: usize = 1024;
+
 /// Runs a read command. If `lookahead` is given, short reads queued behind it may be executed on
 /// the same view of the store.
 pub fn run(
@@ -52,6 +55,8 @@ pub fn run(
         let view = view.with_quota(budget).with_caller(caller.as_ref().map(Caller::as_any));
         if let Some(run) = &run {
             run.prefetch_rows(&view);
+        } else if args.len() > 2 && call.keys().nth(1).is_some() {
+            view.touch(call.keys().take(PREFETCHED_KEYS_MAX).map(|key| &key[..]));
         }
         let _running = scripts::register_running(cx, call, &view, budget);
         let reply = read(&view, args);

@@ -4,6 +4,9 @@
 //! examines more rows than [`BRIEF`] allows is restarted off the shared I/O thread, on a
 //! point-in-time ("frozen") view that does not block writes.
 //!
+//! While the store waits for a disk, a read that misses the cache does not wait with it. The session
+//! sleeps until other threads have loaded the rows, and then repeats the read and the lease check.
+//!
 //! Expiry follows the replicated clock, the time that log entries carry. If a read finds a key that
 //! has expired by the current time but not by the replicated clock, the session advances the
 //! replicated clock with a log entry and reads again. When that is impossible (READONLY mode, a
@@ -22,7 +25,7 @@ use crate::node::panics::contain;
 use crate::server::ClientRefusal;
 use crate::server::session::context::{Context, Handled, Response, Wait};
 use crate::server::statistics::counters::Counters;
-use crate::store::{Rows, StoreError};
+use crate::store::{Loads, Missed, Rows, StoreError};
 
 /// How many times a read tries to advance the replicated clock past a key's expiry time. After
 /// that, the read treats the key as still present. One attempt is enough, unless a new master's
@@ -128,6 +131,8 @@ struct Retry {
 /// The state of a session's reads.
 pub struct Reader {
     retry: Option<Retry>,
+    /// The rows that were loaded from disk for the current read.
+    loads: Loads,
     pub(super) ahead: ReadAhead,
     random: fastrand::Rng,
     /// The random seed of the current request, see [`Reader::seed`].
@@ -143,6 +148,7 @@ impl Reader {
     pub fn new(seed: u64) -> Reader {
         Reader {
             retry: None,
+            loads: Loads::default(),
             ahead: ReadAhead::default(),
             random: fastrand::Rng::with_seed(seed),
             seed: None,
@@ -156,7 +162,7 @@ impl Reader {
     }
 
     pub fn end_request(&mut self) {
-        (self.retry, self.seed) = (None, None);
+        (self.retry, self.seed, self.loads) = (None, None, Loads::default());
     }
 
     pub fn end_turn(&mut self, counters: &Counters) {
@@ -231,9 +237,10 @@ impl Reader {
                 Some(refusal) => return Err(NoResult::Refused(refusal.clone())),
             }
         }
-        let result = read_on_suitable_view(cx, now_ms, read);
-        if matches!(result, Err(NoResult::Retry(_))) {
-            self.retry = retry;
+        let result = read_on_suitable_view(cx, now_ms, &mut self.loads, read);
+        match result {
+            Err(NoResult::Retry(_)) => self.retry = retry,
+            _ => self.loads = Loads::default(),
         }
         let (value, observed, view_index) = result?;
         // The view may hold writes that were made after the user lost the right to read them, so
@@ -274,14 +281,26 @@ fn only_stops_writes(refusal: &ClientRefusal) -> bool {
 fn read_on_suitable_view<T>(
     cx: Context,
     now_ms: u64,
+    loads: &mut Loads,
     read: &mut ReadAt<T>,
 ) -> Result<(T, Observed, u64), NoResult> {
+    if loads.is_pending() {
+        return Err(await_load(cx, loads));
+    }
     let mut result = None;
     let mut read_briefly = |result: &mut Option<_>| {
+        let mut missed = Missed::Nothing;
         let viewed = cx.backend.with_rows(&mut |rows| {
             rows.disallow_sorting();
+            rows.defer_slow_reads(loads);
             *result = Some(read(rows, now_ms, BRIEF));
+            missed = rows.load_missed(loads);
         });
+        match missed {
+            Missed::Nothing => {}
+            Missed::Loading => return Err(await_load(cx, loads)),
+            Missed::TooMany => *result = Some(Err(StoreError::NotInMemory)),
+        }
         viewed.map_err(NoResult::Refused)
     };
     let mut view_index = read_briefly(&mut result)?;
@@ -291,7 +310,7 @@ fn read_on_suitable_view<T>(
     }
     let is_too_long = |result: &Option<Result<(T, Observed), StoreError>>| match result {
         Some(Ok((_, observed))) => observed.exceeded == Some(Exceeded::Steps),
-        other => matches!(other, Some(Err(StoreError::WouldWait))),
+        other => matches!(other, Some(Err(StoreError::WouldWait | StoreError::NotInMemory))),
     };
     if is_too_long(&result) && !cx.client.is_killed() {
         cx.require_long_step().map_err(NoResult::Retry)?;
@@ -303,6 +322,14 @@ fn read_on_suitable_view<T>(
     let result = result.ok_or(NoResult::Refused(ClientRefusal::Loading))?;
     let (value, observed) = result.map_err(NoResult::Failed)?;
     Ok((value, observed, view_index))
+}
+
+/// Makes the session sleep until the rows that its read needs are loaded.
+fn await_load(cx: Context, loads: &Loads) -> NoResult {
+    if let Some(connection) = cx.client.connection().cloned() {
+        loads.when_finished(move || connection.call());
+    }
+    NoResult::Retry(Wait::Park(None, None))
 }
 
 /// Runs a long read on a point-in-time view, after waiting for any other long read to finish.

@@ -1,0 +1,84 @@
+//! Measures the point reads that reach the engine, to tell whether they wait for a disk and how
+//! much time the row cache's misses cost.
+
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
+
+use super::row_cache::CACHED_VALUE_BYTES_MAX;
+
+/// Reads are slow if they take longer than this on average. A read from the kernel's page cache
+/// takes a tenth of it, which is less than it costs to pass the read to another thread.
+const SLOW: Duration = Duration::from_micros(100);
+/// The moving average follows about this many reads.
+const AVERAGED_READS: u64 = 256;
+/// A longer read enters the average with this duration, so that one pause is soon forgotten.
+const DURATION_MAX: Duration = Duration::from_millis(50);
+
+/// The statistics of an engine's point reads.
+#[derive(Default)]
+pub(super) struct EngineReads {
+    /// The moving average of their duration. Concurrent updates may overwrite each other.
+    mean_ns: AtomicU64,
+    misses: AtomicU64,
+    misses_ns: AtomicU64,
+}
+
+impl EngineReads {
+    /// Records one read. `value_bytes` is the length of the value, if the row exists.
+    pub fn record(&self, took: Duration, value_bytes: Option<usize>) {
+        let took_ns = took.min(DURATION_MAX).as_nanos() as u64;
+        let mean_ns = self.mean_ns.load(Relaxed);
+        self.mean_ns.store((mean_ns * (AVERAGED_READS - 1) + took_ns) / AVERAGED_READS, Relaxed);
+        if value_bytes.is_some_and(|bytes| bytes <= CACHED_VALUE_BYTES_MAX) {
+            self.misses.fetch_add(1, Relaxed);
+            self.misses_ns.fetch_add(took_ns, Relaxed);
+        }
+    }
+
+    /// Returns the totals since the store was opened.
+    pub fn misses(&self) -> Misses {
+        let took = Duration::from_nanos(self.misses_ns.load(Relaxed));
+        Misses { count: self.misses.load(Relaxed), took }
+    }
+
+    pub fn are_slow(&self) -> bool {
+        self.mean_ns.load(Relaxed) > SLOW.as_nanos() as u64
+    }
+}
+
+/// The reads that a larger row cache could have served. Reads of absent rows and of values that are
+/// too large for the cache are not among them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Misses {
+    pub count: u64,
+    pub took: Duration,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reads_are_slow_only_while_they_wait_for_a_disk() {
+        let reads = EngineReads::default();
+        let after = |count: usize, us: u64| {
+            (0..count).for_each(|_| reads.record(Duration::from_micros(us), None));
+            reads.are_slow()
+        };
+        assert!(!after(1000, 20), "the page cache");
+        assert!(!after(1, 8000), "the scheduler paused one read");
+        assert!(after(100, 500), "a disk");
+        assert!(!after(1000, 20), "the page cache again");
+        assert!(after(1, 2_000_000), "a disk that hangs");
+        assert!(!after(1000, 20));
+    }
+
+    #[test]
+    fn only_rows_that_the_cache_could_hold_count_as_misses() {
+        let reads = EngineReads::default();
+        for value_bytes in [None, Some(CACHED_VALUE_BYTES_MAX), Some(CACHED_VALUE_BYTES_MAX + 1)] {
+            reads.record(Duration::from_micros(7), value_bytes);
+        }
+        assert_eq!(reads.misses(), Misses { count: 1, took: Duration::from_micros(7) });
+    }
+}

@@ -1,0 +1,241 @@
+//! Loads rows from a slow disk in parallel, on threads that hold no lock of the store meanwhile.
+//!
+//! While the engine's reads are slow, a read that misses the memtables and the row cache fails
+//! instead of waiting. Its caller starts a load of the missing rows, and repeats the whole read on
+//! a new view when they have arrived. A log entry loads the rows that it is about to change in the
+//! same way, and waits for them.
+//!
+//! A row changes in the engine only while a memtable holds it, and memtables are dropped only when
+//! the [`Epoch`] changes. So a loaded value is current if no memtable holds its row, and the epoch
+//! is the one in which the row was found missing.
+//!
+//! The node provides the threads. Without any, as in the simulator, every read goes to the engine
+//! directly, and nothing depends on timing.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Weak};
+
+use bytes::Bytes;
+use parking_lot::{Condvar, Mutex};
+
+use super::memtable::Memtables;
+use super::memtable::changes::HashedKey;
+use super::shared::{Shared, Store};
+
+/// A read may start this many loads. It is repeated after each, so its work grows quadratically.
+const LOADS_MAX: usize = 32;
+/// Once a load, or the loads of one read, hold this many bytes, no further rows are loaded.
+const BYTES_MAX: usize = 16 << 20;
+
+/// Identifies the state of the engine between two flushes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Epoch {
+    generation: u64,
+    flushed: u64,
+}
+
+impl Epoch {
+    fn of(memtables: &Memtables) -> Epoch {
+        Epoch { generation: memtables.generation, flushed: memtables.flushed }
+    }
+}
+
+/// The use of the rows of a load.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// A client reads the rows, so they are added to the row cache.
+    Read,
+    /// A log entry is about to change the rows. All writes wait for it, so it is served first.
+    Write,
+}
+
+/// Rows that are requested together.
+pub(super) struct Load {
+    epoch: Epoch,
+    purpose: Purpose,
+    state: Mutex<LoadState>,
+    finished: Condvar,
+}
+
+#[derive(Default)]
+struct LoadState {
+    values: HashMap<Bytes, Option<Bytes>>,
+    bytes: usize,
+    /// The number of rows that are queued or being read.
+    pending: usize,
+    /// Whether a read failed. The caller meets the error when it reads the row directly.
+    has_failed: bool,
+    on_finished: Option<Box<dyn FnOnce() + Send>>,
+}
+
+impl Load {
+    /// Waits for the load to finish, and takes its values. Some rows may be missing from them.
+    pub fn wait(&self) -> HashMap<Bytes, Option<Bytes>> {
+        let mut state = self.state.lock();
+        self.finished.wait_while(&mut state, |state| state.pending > 0);
+        std::mem::take(&mut state.values)
+    }
+
+    fn load_row(&self, shared: &Shared, row: Bytes) {
+        // The engine may change the row during this read, so an error does not prove corruption.
+        let is_wanted = self.state.lock().bytes < BYTES_MAX;
+        let result = is_wanted.then(|| shared.read_engine(&row));
+        if let (Some(Ok(value)), Purpose::Read) = (&result, self.purpose) {
+            let memtables = shared.memtables.read();
+            let is_in_no_memtable =
+                matches!(memtables.peek(HashedKey::new(&row), |_| ()), Ok(None));
+            if is_in_no_memtable && Epoch::of(&memtables) == self.epoch {
+                shared.cache_row(&row, value.as_ref());
+            }
+        }
+        let mut state = self.state.lock();
+        match result {
+            Some(Ok(value)) => {
+                state.bytes += row.len() + value.as_ref().map_or(0, Bytes::len);
+                state.values.insert(row, value);
+            }
+            Some(Err(_)) => state.has_failed = true,
+            None => {}
+        }
+        state.pending -= 1;
+        if state.pending == 0 {
+            let on_finished = state.on_finished.take();
+            drop(state);
+            self.finished.notify_all();
+            on_finished.into_iter().for_each(|call| call());
+        }
+    }
+}
+
+/// The rows that were loaded for the earlier attempts of one read. They are kept here because the
+/// row cache may refuse or evict them before the next attempt. Dropping them cancels their load.
+#[derive(Clone, Default)]
+pub struct Loads(Vec<Arc<Load>>);
+
+impl Loads {
+    /// Returns whether the latest load is still running.
+    pub fn is_pending(&self) -> bool {
+        self.0.last().is_some_and(|load| load.state.lock().pending > 0)
+    }
+
+    /// Calls `wake` when the latest load has finished, or at once if it already has.
+    pub fn when_finished(&self, wake: impl FnOnce() + Send + 'static) {
+        match self.0.last().map(|load| load.state.lock()).filter(|state| state.pending > 0) {
+            Some(mut state) => state.on_finished = Some(Box::new(wake)),
+            None => wake(),
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(super) fn push(&mut self, load: Arc<Load>) {
+        self.0.push(load);
+    }
+
+    /// Returns whether the read may start another load.
+    pub(super) fn may_grow(&self) -> bool {
+        let mut bytes = 0;
+        self.0.len() < LOADS_MAX
+            && self.0.iter().all(|load| {
+                let state = load.state.lock();
+                bytes += state.bytes;
+                bytes < BYTES_MAX && !state.has_failed
+            })
+    }
+
+    /// Returns the value of a row that none of `memtables` holds, if a current one was loaded.
+    pub(super) fn get(&self, memtables: &Memtables, row: &[u8]) -> Option<Option<Bytes>> {
+        let mut current = self.0.iter().filter(|load| load.epoch == Epoch::of(memtables));
+        current.find_map(|load| load.state.lock().values.get(row).cloned())
+    }
+}
+
+/// What became of the rows that a read did not find in memory. See [`super::Rows::load_missed`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Missed {
+    /// There were none, so the read's result is valid.
+    Nothing,
+    /// They are being loaded. The read must be repeated when the load has finished.
+    Loading,
+    /// The read needs too many rows, or a load failed. It must be repeated on a view that may wait.
+    TooMany,
+}
+
+/// The queue of rows for the loading threads.
+#[derive(Default)]
+pub(super) struct Loader {
+    queue: Mutex<Queue>,
+    arrived: Condvar,
+    pub has_threads: AtomicBool,
+}
+
+#[derive(Default)]
+struct Queue {
+    rows: VecDeque<(Weak<Load>, Bytes)>,
+    is_closed: bool,
+}
+
+impl Shared {
+    /// Returns whether rows should be loaded by other threads instead of being read directly.
+    pub fn loads_in_background(&self) -> bool {
+        self.engine_reads.are_slow() && self.loader.has_threads.load(Relaxed)
+    }
+
+    /// Starts to load rows that none of `memtables` holds. Returns `None` if loading has stopped.
+    pub fn start_load(
+        &self,
+        memtables: &Memtables,
+        mut rows: Vec<Bytes>,
+        purpose: Purpose,
+    ) -> Option<Arc<Load>> {
+        rows.sort_unstable();
+        rows.dedup();
+        let state = Mutex::new(LoadState { pending: rows.len(), ..LoadState::default() });
+        let load = Load { epoch: Epoch::of(memtables), purpose, state, finished: Condvar::new() };
+        let load = Arc::new(load);
+        let mut queue = Some(self.loader.queue.lock()).filter(|queue| !queue.is_closed)?;
+        for row in rows {
+            match purpose {
+                Purpose::Read => queue.rows.push_back((Arc::downgrade(&load), row)),
+                Purpose::Write => queue.rows.push_front((Arc::downgrade(&load), row)),
+            }
+            self.loader.arrived.notify_one();
+        }
+        Some(load)
+    }
+
+    /// Loads the first queued row. Returns false if there is none.
+    pub fn load_next(&self) -> bool {
+        let Some((load, row)) = self.loader.queue.lock().rows.pop_front() else { return false };
+        if let Some(load) = load.upgrade() {
+            load.load_row(self, row);
+        }
+        true
+    }
+}
+
+impl Store {
+    /// Loads rows for other threads until [`Store::stop_loading`] is called. The number of threads
+    /// that call this is the number of reads that the disk gets at once.
+    pub fn serve_loads(&self) {
+        let Loader { queue, arrived, has_threads } = &self.shared.loader;
+        has_threads.store(true, Relaxed);
+        loop {
+            while self.shared.load_next() {}
+            let mut queue = queue.lock();
+            arrived.wait_while(&mut queue, |queue| queue.rows.is_empty() && !queue.is_closed);
+            if queue.rows.is_empty() {
+                return has_threads.store(false, Relaxed);
+            }
+        }
+    }
+
+    /// Makes [`Store::serve_loads`] return once the queued rows are loaded.
+    pub fn stop_loading(&self) {
+        self.shared.loader.queue.lock().is_closed = true;
+        self.shared.loader.arrived.notify_all();
+    }
+}
