@@ -2,7 +2,8 @@
 //!
 //! The engine is not the source of truth. Anything it loses is rebuilt from the snapshot and the
 //! transaction log. An engine must provide these guarantees:
-//! - A batch is applied atomically.
+//! - A batch that changes one of the store's internal rows is applied atomically. Any other batch
+//!   may be split into several, because those rows mark the state as incomplete meanwhile.
 //! - After the process is killed, the engine holds a prefix of the batches that includes everything
 //!   up to the last [`Engine::flush`].
 //!
@@ -29,7 +30,7 @@ use crate::store::rows::StoreError;
 
 /// An ordered map of byte strings.
 pub trait Engine: Send + Sync {
-    /// Applies all changes atomically. A row occurs at most once in a batch.
+    /// Applies a batch, atomically if it changes an internal row. A row occurs at most once in it.
     fn apply(&self, changes: &[Change]) -> Result<(), StoreError>;
 
     /// Returns the value of a row.

@@ -164,7 +164,7 @@ impl Engine for SledEngine {
         let mut found = range(rows.db(), first, end)?;
         // Only the calls into sled are guarded, because a panic in the visitor is not corruption.
         while let Some((row, stored)) =
-            guarded(|| if reverse { found.next_back() } else { found.next() }.transpose())?
+            rows.scan_step(|| if reverse { found.next_back() } else { found.next() }.transpose())?
         {
             if rows.resolve(&row, stored)?.is_some_and(|value| !visit(&row, value)) {
                 break;

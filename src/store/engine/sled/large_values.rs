@@ -18,12 +18,13 @@ use std::io;
 use std::path::PathBuf;
 
 use bytes::Bytes;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 
 use super::guarded;
 use super::value_files::{Pointer, RecordScan, Records, ValueFiles};
 use crate::store::change::Change;
 use crate::store::engine::guard;
+use crate::store::local_rows::LOCAL_FIRST;
 use crate::store::rows::StoreError;
 
 /// The size of the largest value that is stored in sled itself.
@@ -46,6 +47,8 @@ pub(super) struct LargeValues {
     files: ValueFiles,
     file_bytes: u64,
     writer: Mutex<Writer>,
+    /// Keeps a step of a scan from meeting a page that single writes are splitting or merging.
+    single_writes: RwLock<()>,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -65,6 +68,20 @@ struct Writer {
     unsynced_bytes: u64,
     /// The file whose live values are being copied.
     collected: Option<RecordScan>,
+}
+
+/// A key and what sled stores for it. `None` removes the key.
+type Write = (sled::IVec, Option<sled::IVec>);
+
+fn batch(writes: Vec<Write>) -> sled::Batch {
+    let mut batch = sled::Batch::default();
+    for (key, value) in writes {
+        match value {
+            Some(value) => batch.insert(key, value),
+            None => batch.remove(key),
+        }
+    }
+    batch
 }
 
 fn failed(error: io::Error) -> StoreError {
@@ -103,12 +120,21 @@ impl LargeValues {
         }
         match live.first_key_value() {
             Some((file, _)) => Err(damaged(*file, "is missing")),
-            None => Ok(LargeValues { db, files, file_bytes, writer: Mutex::new(writer) }),
+            None => {
+                let (writer, single_writes) = (Mutex::new(writer), RwLock::new(()));
+                Ok(LargeValues { db, files, file_bytes, writer, single_writes })
+            }
         }
     }
 
     pub fn db(&self) -> &sled::Db {
         &self.db
+    }
+
+    /// Runs one step of a scan, between two batches.
+    pub fn scan_step<T>(&self, step: impl FnOnce() -> sled::Result<T>) -> Result<T, StoreError> {
+        let _between_batches = self.single_writes.read();
+        guarded(step)
     }
 
     /// Returns the value of `row`, for which sled returned `stored`.
@@ -129,7 +155,7 @@ impl LargeValues {
         Ok(Some(Bytes::copy_from_slice(&stored)))
     }
 
-    /// Applies the changes atomically. While the files hold more garbage than live values, it also
+    /// Applies a batch of changes. While the files hold more garbage than live values, it also
     /// collects garbage in proportion to what it wrote, so that constant writes cannot outrun that.
     pub fn apply(&self, changes: &[Change]) -> Result<(), StoreError> {
         let writer = &mut *self.writer.lock();
@@ -163,7 +189,7 @@ impl LargeValues {
         }
         let mut records = Records::new(writer.newest, writer.usage_of(writer.newest).bytes);
         let mut changed = BTreeMap::new();
-        let mut batch = sled::Batch::default();
+        let mut writes: Vec<Write> = Vec::with_capacity(changes.len());
         for (row, value) in changes {
             // A store of small values has no pointers, and is spared this lookup.
             if writer.total.live_bytes > 0
@@ -173,14 +199,14 @@ impl LargeValues {
                 usage.live_bytes = (usage.live_bytes.checked_sub(old.record_bytes(row)))
                     .ok_or_else(|| damaged(old.file, "has more values than sled has counted"))?;
             }
-            match value {
-                None => batch.remove(&row[..]),
-                Some(value) if is_inline(row, value) => batch.insert(&row[..], &value[..]),
+            let stored = match value {
+                None => None,
+                Some(value) if is_inline(row, value) => Some(value[..].into()),
                 Some(value) => {
-                    let pointer = records.push(row, value).map_err(failed)?;
-                    batch.insert(&row[..], &pointer.encode(row)[..]);
+                    Some(records.push(row, value).map_err(failed)?.encode(row)[..].into())
                 }
-            }
+            };
+            writes.push((row[..].into(), stored));
         }
         if records.bytes() > 0 {
             let file = match &mut writer.newest_file {
@@ -194,12 +220,13 @@ impl LargeValues {
             usage.live_bytes += records.bytes();
         }
         for (file, usage) in &changed {
-            match usage.live_bytes {
-                0 => batch.remove(live_bytes_key(*file)),
-                bytes => batch.insert(live_bytes_key(*file), &bytes.to_le_bytes()[..]),
-            }
+            let count = (usage.live_bytes > 0).then(|| usage.live_bytes.to_le_bytes()[..].into());
+            writes.push((live_bytes_key(*file).into(), count));
         }
-        guarded(|| self.db.apply_batch(batch))?;
+        match changed.is_empty() && changes.iter().all(|(row, _)| row[..] < LOCAL_FIRST[..]) {
+            true => self.write_singly(writes)?,
+            false => guarded(|| self.db.apply_batch(batch(writes)))?,
+        }
         for (file, usage) in &changed {
             writer.set_usage(*file, *usage);
         }
@@ -210,6 +237,19 @@ impl LargeValues {
             writer.sync()?;
         }
         Ok(records.bytes())
+    }
+
+    /// Writes rows one by one. sled's atomic batch blocks all reads until it has loaded every page
+    /// that it changes. It also writes in random order, which leaves pages in several fragments,
+    /// and each fragment costs a later read two system calls.
+    fn write_singly(&self, writes: Vec<Write>) -> Result<(), StoreError> {
+        let _no_scan_steps = self.single_writes.write();
+        guarded(|| {
+            writes.into_iter().try_for_each(|(row, value)| match value {
+                Some(value) => self.db.insert(row, value).map(drop),
+                None => self.db.remove(row).map(drop),
+            })
+        })
     }
 
     /// Removes a file that has no live bytes.

@@ -159,3 +159,33 @@ fn a_missing_or_truncated_value_file_is_damage() {
         assert!(matches!(open(directory.path()), Err(StoreError::Damaged(_))));
     }
 }
+
+#[test]
+fn untouched_rows_are_found_while_their_pages_are_split_and_merged() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let engine = open(directory.path()).expect("opens");
+    let row = |number: u16| Bytes::copy_from_slice(&number.to_be_bytes());
+    let rows = |is_kept: bool| (0..1000).filter(move |it| (it % 50 == 0) == is_kept).map(row);
+    let kept: Vec<Change> = rows(true).map(|row| (row.clone(), Some(row))).collect();
+    engine.apply(&kept).expect("applies");
+    std::thread::scope(|scope| {
+        let writer = scope.spawn(|| {
+            for round in 0..8 {
+                let change = |row: Bytes| (row.clone(), (round % 2 == 0).then_some(row));
+                let changes: Vec<Change> = rows(false).map(change).collect();
+                changes.chunks(200).for_each(|batch| engine.apply(batch).expect("applies"));
+            }
+        });
+        for reverse in [false, true].into_iter().cycle() {
+            for (row, value) in kept.iter().cycle().take(200) {
+                assert_eq!(engine.get(row).expect("reads"), *value);
+            }
+            let scanned = all(&engine, reverse);
+            assert!(kept.iter().all(|(row, _)| scanned.contains_key(row)));
+            if writer.is_finished() {
+                break;
+            }
+        }
+    });
+    assert_eq!(all(&engine, false).len(), kept.len());
+}
