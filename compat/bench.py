@@ -16,6 +16,7 @@
     compat/bench --all                      all of these
     compat/bench --security                 a restricted user and TLS beside an open cluster; not part of --all
     compat/bench --transfer                 import and export of a million keys; not part of --all
+    compat/bench --sustained                new 1 KiB values for 150 s; not part of --all
     compat/bench --short                    a quick look, never a verdict
 
 Prints medians, ratios and whether the targets are met. Servers that are compared run at the same
@@ -35,7 +36,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 from cluster import build, target_directory
-from speed import by_size, by_type, experiments, held_up, memory, plot, report, security, transfer
+from speed import by_size, by_type, experiments, held_up, memory, plot, report, security, sustained, transfer
 from speed.load import WORKLOADS, ArakoonBench, RedisBenchmark, syncs_per_second
 
 MANY_KEYS = 10_000_000
@@ -60,6 +61,8 @@ def parse():
     add("--all", action="store_true", help="all of these")
     add("--security", action="store_true", help="only this: a restricted user and TLS beside an open cluster")
     add("--transfer", type=int, nargs="?", const=transfer.KEYS, metavar="KEYS", help=f"import and export [{transfer.KEYS}]")
+    add("--sustained", type=int, nargs="?", const=sustained.SECONDS, metavar="SECONDS",
+        help=f"new values without pause [{sustained.SECONDS}]")
     add("--baseline", type=Path, metavar="PROGRAM", help="for --security: the program of the open cluster to compare with")
     add("--load", choices=[ArakoonBench.name, RedisBenchmark.name], default=ArakoonBench.name,
         help="load generator beside Redis")
@@ -89,7 +92,8 @@ def parse():
         arguments.keys = arguments.keys or MANY_KEYS
         arguments.delay = arguments.delay or 1.0
     others = (arguments.gap or arguments.follower or arguments.keys or arguments.background or arguments.transfer
-              or arguments.delay or arguments.types or arguments.sizes or arguments.memory or arguments.waiting)
+              or arguments.delay or arguments.types or arguments.sizes or arguments.memory or arguments.waiting
+              or arguments.sustained)
     if arguments.security and (arguments.redis or arguments.etcd or others):
         parser.error("--security cannot be combined with other measurements")
     if not (arguments.etcd or others or arguments.security):
@@ -162,6 +166,8 @@ def measure(arguments):
             results["tables"] += [security.compare(setting, arguments.baseline)]
         if arguments.transfer:
             results["tables"] += [transfer.measure(setting, arguments.transfer)]
+        if arguments.sustained:
+            results["tables"] += [sustained.measure(setting, arguments.sustained)]
         if arguments.types:
             results["types"] = by_type.beside_redis(setting, experiments.in_turns)
         if arguments.sizes:
