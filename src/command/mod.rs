@@ -19,6 +19,7 @@ pub mod admission;
 pub mod apply;
 pub mod arakoon;
 pub mod batch;
+pub mod batch_keys;
 pub mod collection;
 pub mod connection;
 pub mod delete_only;

@@ -14,6 +14,7 @@ use crate::node::message::SnapshotId;
 pub(super) fn run(mut applier: Applier, context: &ThreadContext) {
     let mut jobs = Vec::new();
     while context.store_jobs.take(&mut jobs) {
+        super::prefetch::load_keys(&context.store, &jobs);
         for job in jobs.drain(..) {
             let done = match job {
                 StoreJob::Apply(job) => apply(&mut applier, job, context),

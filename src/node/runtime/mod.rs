@@ -23,6 +23,7 @@ mod job_queue;
 mod log_thread;
 mod outbox;
 mod pacer;
+mod prefetch;
 mod read_thread;
 mod report;
 mod shared;
