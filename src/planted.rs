@@ -118,6 +118,10 @@ pub enum Bug {
     RepliesSwapped,
     /// A read does not wait for the writes before it on its connection.
     ReadOvertakesWrite,
+    /// A read between pipelined writes runs at the end of its entry instead of at its place.
+    TentativeReadRunsLast,
+    /// The writes behind a returned tentative item are applied although their session repeats them.
+    ReturnedWritesApplied,
     /// A memtable flush writes the applied index together with the first rows instead of the last
     /// rows.
     IndexBeforeRows,

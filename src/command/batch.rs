@@ -18,6 +18,8 @@
 //!  11 user:          name string, then an item of kind 1 or 2; follows the seed, if any; from
 //!                    cluster version 2 on. An item without it belongs to `default`.
 //!  12 seed users:    number of users, each {name string, rules string}; from cluster version 2 on
+//!  13 tentative:     the number of later items of the same pipeline u16, then an item of kind 1 or
+//!                    2; precedes the level, if any; from cluster version 2 on
 //! arguments:   number, then that many strings; the first is the command name
 //! string:      number of bytes, then the bytes
 //! ```
@@ -50,6 +52,7 @@ const SEED: u8 = 9;
 const CONFIRM_SKIPS: u8 = 10;
 const USER: u8 = 11;
 const SEED_USERS: u8 = 12;
+const TENTATIVE: u8 = 13;
 
 /// The maximum number of expired keys that one clock operation in the log (`Item::Clock`) deletes.
 pub const EXPIRED_PER_CLOCK_MAX: u16 = 1000;
@@ -152,6 +155,19 @@ pub enum BatchError {
     /// The entry's payload cannot be decoded.
     #[error("the log entry is corrupt: {0}")]
     Damaged(&'static str),
+}
+
+/// Marks the next command or transaction as tentative; see `apply/tentative.rs`. The mark precedes
+/// the level, needs cluster version 2, and must be completed by [`set_following`].
+pub fn encode_tentative(out: &mut BytesMut) {
+    out.put_u8(TENTATIVE);
+    out.put_u16(0);
+}
+
+/// Sets how many items of the same pipeline follow the tentative item with which `items` begins.
+pub fn set_following(items: &mut [u8], following: u16) {
+    assert_eq!(items[0], TENTATIVE, "the item is not tentative");
+    items[1..3].copy_from_slice(&following.to_be_bytes());
 }
 
 /// Appends the level (the version of command semantics) of the next command or transaction. Level 1
@@ -335,6 +351,12 @@ impl Batch {
         self.items.script_seed
     }
 
+    /// If the most recently decoded operation is tentative, returns how many items of its pipeline
+    /// follow it.
+    pub fn following(&self) -> Option<u16> {
+        self.items.following
+    }
+
     /// Takes the name of the user that the most recently decoded operation names; see
     /// [`encode_user`].
     pub fn take_user(&mut self) -> Option<Bytes> {
@@ -348,6 +370,7 @@ impl Batch {
 pub struct Items {
     rest: Bytes,
     left: u32,
+    following: Option<u16>,
     level: u8,
     script_seed: Option<u64>,
     user: Option<Bytes>,
@@ -356,7 +379,7 @@ pub struct Items {
 impl Items {
     /// Starts decoding `count` operations.
     pub fn new(items: Bytes, count: u32) -> Items {
-        Items { rest: items, left: count, level: 1, script_seed: None, user: None }
+        Items { rest: items, left: count, following: None, level: 1, script_seed: None, user: None }
     }
 
     /// Decodes the next command, transaction or internal operation, or returns `None` after the
@@ -370,6 +393,11 @@ impl Items {
         }
         self.left -= 1;
         let mut kind = self.u8()?;
+        self.following = None;
+        if kind == TENTATIVE {
+            self.following = Some(u16::from_be_bytes([self.u8()?, self.u8()?]));
+            kind = self.u8()?;
+        }
         self.level = 1;
         if kind == LEVEL {
             self.level = self.u8()?;
@@ -395,6 +423,9 @@ impl Items {
                 let watches = self.many(|items| items.watch())?;
                 let calls = self.many(|items| items.call())?;
                 Item::Transaction { watches, calls }
+            }
+            _ if self.following.is_some() => {
+                return Err(BatchError::Damaged("a tentative item that no client has sent"));
             }
             CLOCK => Item::Clock { expired_keys_max: EXPIRED_PER_CLOCK_MAX },
             SHORT_CLOCK => {
@@ -431,6 +462,17 @@ impl Items {
             self.next_item()?;
         }
         Ok(self.rest)
+    }
+
+    /// Returns the number of operations before the first tentative one at or after position `from`,
+    /// and their encoding.
+    pub fn before_tentative(mut self, from: u32) -> Result<(u32, Bytes), BatchError> {
+        let (all, mut count) = (self.rest.clone(), 0);
+        while self.left > 0 && (count < from || self.rest.first() != Some(&TENTATIVE)) {
+            self.next_item()?;
+            count += 1;
+        }
+        Ok((count, all.slice(..all.len() - self.rest.len())))
     }
 
     fn watch(&mut self) -> Result<Watch, BatchError> {

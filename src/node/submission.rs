@@ -14,7 +14,8 @@ use crate::command::users::Denied;
 /// The result of applying the commands that one client submitted together.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SubmissionReplies {
-    /// One reply per item (a command or a transaction).
+    /// One reply per item (a command or a transaction). If there are fewer, the first item without
+    /// a reply is tentative, and neither it nor a later one was applied.
     pub replies: Vec<Reply>,
     /// The replies that still lack the number of deleted elements, which a background range
     /// deletion is counting. Each reply is identified by its position among the submitted commands.
@@ -24,6 +25,8 @@ pub struct SubmissionReplies {
     pub time_ms: u64,
     /// The commands that were denied when they were applied, for ACL LOG.
     pub denials: Vec<Denied>,
+    /// The keyspace hits and misses of the tentative reads.
+    pub lookups: (u64, u64),
 }
 
 /// The replies to the writes that a client submitted, or the reason why there are none.

@@ -437,6 +437,11 @@ pub fn requests(op: usize, kind: &Kind) -> Vec<Vec<Bytes>> {
         // The value comes from the client's cache. This GET of an unrelated key only proves that
         // the node is still the master.
         Kind::GetCached { .. } => one(call("GET", [text("nothing")])),
+        // The further keys make the read too long to run between the writes of a log entry.
+        Kind::GetBoth { keys } if op.is_multiple_of(8) => {
+            let absent = std::iter::repeat_n(text("x"), 2000);
+            one(call("MGET", [list_key(keys.0), list_key(keys.1)].into_iter().chain(absent)))
+        }
         Kind::GetBoth { keys } | Kind::Stale { keys } => {
             one(call("MGET", [list_key(keys.0), list_key(keys.1)]))
         }
@@ -541,9 +546,11 @@ pub fn classify_replies(kind: &Kind, replies: Vec<Reply>) -> Response {
             break;
         }
     }
-    if let (Kind::ReadAppend { .. }, Reply::Array(replies)) = (kind, &mut last) {
-        // Drop any further replies. They belong to the commands that `over_limits` adds to exceed
-        // the server's limits.
+    if let (Kind::ReadAppend { .. } | Kind::GetBoth { .. }, Reply::Array(replies)) =
+        (kind, &mut last)
+    {
+        // Drop any further replies. They belong to commands or keys that only serve to exceed the
+        // server's limits.
         replies.truncate(2);
     }
     let Reply::Error(error) = &last else { return Response::Reply(last) };

@@ -12,6 +12,7 @@ mod limits;
 mod logins;
 mod lua;
 mod page;
+mod pipelines;
 mod programs;
 mod read_ahead;
 mod replicated_results;

@@ -6,6 +6,7 @@ use std::collections::VecDeque;
 use arakoon::keyspace::ClusterRecord;
 use arakoon::node::Outcome;
 use bytes::{Bytes, BytesMut};
+use fastrand::Rng;
 use resp::Reply;
 
 use crate::checker::cache::Cache;
@@ -69,6 +70,37 @@ fn is_append(kind: &Kind) -> bool {
     matches!(kind, Kind::Append { .. } | Kind::AppendBoth { .. } | Kind::ReadAppend { .. })
 }
 
+/// Returns whether the operation is certain not to write, so that it must never get UNCERTAIN.
+fn only_reads(kind: &Kind) -> bool {
+    matches!(
+        kind,
+        Kind::Get { .. }
+            | Kind::GetBothInTransaction { .. }
+            | Kind::Count { .. }
+            | Kind::GetOnce { .. }
+            | Kind::Read { .. }
+            | Kind::GetExpiring { .. }
+    )
+}
+
+/// Returns the operations that follow `first` in its pipeline. Some writes are followed by reads and
+/// writes of the same lists, so that each read has only one correct place.
+fn mixed_sequel(first: &Kind, rng: &mut Rng) -> Vec<Kind> {
+    let Kind::AppendBoth { keys } = *first else { return Vec::new() };
+    let mut sequel = Vec::new();
+    for _ in 0..rng.usize(..3) {
+        let key = if rng.bool() { keys.0 } else { keys.1 };
+        sequel.push(match rng.u8(..6) {
+            0..2 => Kind::Get { key },
+            2..4 => Kind::GetBoth { keys },
+            4 => Kind::GetBothInTransaction { keys },
+            _ => Kind::ReadAppend { keys },
+        });
+        sequel.push(Kind::Append { key });
+    }
+    sequel
+}
+
 fn encode(requests: &[Vec<Bytes>], out: &mut BytesMut) {
     for request in requests {
         resp::encode_request(request, out);
@@ -94,11 +126,15 @@ impl World {
             let kind = plan.workload.choose(*now_us, workload_state, history, rng);
             // The operation after a WATCH or SCAN depends on its reply, so the pipeline ends here.
             let ends = matches!(kind, Kind::Watch { .. } | Kind::Scan { .. });
-            let op = self.history.invoke(client, kind, self.now_us);
-            let requests = requests(op, &self.history.ops[op].kind);
-            encode(&requests, &mut out);
-            let pending = Pending { op: Some(op), replies: Vec::new(), expected: requests.len() };
-            self.clients[client].pending.push_back(pending);
+            let sequel = mixed_sequel(&kind, rng);
+            for kind in std::iter::once(kind).chain(sequel) {
+                let op = self.history.invoke(client, kind, self.now_us);
+                let requests = requests(op, &self.history.ops[op].kind);
+                encode(&requests, &mut out);
+                let pending =
+                    Pending { op: Some(op), replies: Vec::new(), expected: requests.len() };
+                self.clients[client].pending.push_back(pending);
+            }
             if ends {
                 break;
             }
@@ -161,6 +197,9 @@ impl World {
                 let kind = &self.history.ops[op].kind;
                 let response = classify_replies(kind, replies);
                 let response = self.clients[client].workload_state.cache.resolve(kind, response);
+                if only_reads(kind) && matches!(response, Response::Unknown) {
+                    self.violate("replies", format!("the read {op} got UNCERTAIN"));
+                }
                 self.complete_operation(op, response);
             }
             None if matches!(replies[0], Reply::Error(_)) => {

@@ -51,6 +51,8 @@ const BUGS: &[Bug] = &[
     Bug::ReplyOfClockItemSent,
     Bug::RepliesSwapped,
     Bug::ReadOvertakesWrite,
+    Bug::TentativeReadRunsLast,
+    Bug::ReturnedWritesApplied,
     Bug::IndexBeforeRows,
     Bug::IndexBehindRows,
     Bug::SnapshotAheadOfItsRows,
@@ -205,7 +207,9 @@ fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::WatchComparedEarly
         | Bug::ReplyOfClockItemSent
         | Bug::RepliesSwapped
-        | Bug::ReadOvertakesWrite => {
+        | Bug::ReadOvertakesWrite
+        | Bug::TentativeReadRunsLast
+        | Bug::ReturnedWritesApplied => {
             plan.clients = 7;
             plan.think_us = 3_000;
             plan

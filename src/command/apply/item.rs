@@ -36,7 +36,7 @@ const LIBRARY_LOAD_STEPS: u64 = 40_000;
 pub(super) type Verdict = Result<Reply, Reply>;
 
 impl Applying<'_> {
-    pub(super) fn command(&mut self, call: &Call) -> Result<Reply, ApplyError> {
+    pub(super) fn command(&mut self, call: &Call) -> Result<Verdict, ApplyError> {
         self.part = 0;
         self.atomically(|applying| applying.run_for_client(call, DeniedIn::TopLevel))
     }
@@ -47,7 +47,7 @@ impl Applying<'_> {
         &mut self,
         watches: &[Watch],
         calls: &[Call],
-    ) -> Result<Reply, ApplyError> {
+    ) -> Result<Verdict, ApplyError> {
         self.atomically(|applying| {
             let scans = |call| spec_of(call).is_some_and(|spec| spec.does(Behaviour::Scans));
             applying.keyspace.begin_transaction(calls.iter().any(scans));
@@ -79,7 +79,7 @@ impl Applying<'_> {
     fn atomically(
         &mut self,
         run: impl FnOnce(&mut Self) -> Result<Verdict, ApplyError>,
-    ) -> Result<Reply, ApplyError> {
+    ) -> Result<Verdict, ApplyError> {
         let pending_counts = self.pending_counts.len();
         self.keyspace.begin_item();
         let verdict = run(self)?;
@@ -88,7 +88,7 @@ impl Applying<'_> {
         if !keep {
             self.pending_counts.truncate(pending_counts);
         }
-        Ok(verdict.unwrap_or_else(|error| error))
+        Ok(verdict)
     }
 
     fn run_for_client(&mut self, call: &Call, context: DeniedIn) -> Result<Verdict, ApplyError> {
@@ -136,7 +136,14 @@ impl Applying<'_> {
             Action::Write { apply, .. } => apply(keyspace, &call.args),
             Action::Read(read) => {
                 keyspace.note_read(spec.keys_of(&call.args));
-                read(&keyspace.view(), &call.args)
+                let view = keyspace.view();
+                let reply = read(&view, &call.args);
+                self.lookups = view.hits_and_misses();
+                // A tentative read must not be answered with whatever fitted into its allowance.
+                match view.exceeded().and(keyspace.budget().allowance()) {
+                    Some(_) => reply.and(Err(StoreError::OverBudget)),
+                    None => reply,
+                }
             }
             Action::Connection(_) => {
                 keyspace.publish(admitted.message().ok_or_else(|| unknown(call))?);

@@ -2,7 +2,7 @@
 //!
 //! The result depends only on the entry and the stored rows, so it is the same on every node. A
 //! command's error is an ordinary reply. `item.rs` runs one command or transaction, and
-//! `version_1.rs` does so for older cluster versions.
+//! `version_1.rs` does so for older cluster versions. `tentative.rs` runs the reads of pipelines.
 //!
 //! All changes and replies of an entry stay in memory until the entry is fully applied. Once the
 //! entry's budget is used up, its remaining commands are deferred: they do not run, and the master
@@ -11,15 +11,18 @@
 mod import;
 mod item;
 mod rights;
+mod tentative;
 mod version_1;
 
 use std::cell::Cell;
+use std::convert::identity;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use resp::Reply;
 
 use self::rights::Rights;
+pub use self::tentative::TentativeOutcome;
 use self::version_1::SharedBudget;
 use super::acl::Metered;
 use super::admission::{Admitted, Origin, Reason, Rejection, Resolved, admit};
@@ -32,6 +35,7 @@ use super::users::{Denied, Seed, UserTable};
 use crate::keyspace::{
     Changed, ClusterRecord, EventClasses, Keyspace, Published, ReadError, ReadyKey, V2, Version,
 };
+use crate::planted::{Bug, plants};
 use crate::store::{RowList, Rows, RowsMut, StoreError};
 
 /// The maximum number of rows that background range deletions examine for each `Item::Clock`, the
@@ -92,6 +96,8 @@ pub struct Effects {
     pub users: Option<Arc<UserTable>>,
     /// The commands that were denied for lack of rights, in order.
     pub denials: Vec<Denied>,
+    /// The outcome for each pipeline that has tentative items, in order.
+    pub tentative: Vec<TentativeOutcome>,
 }
 
 /// A reply that is null until the deletion of a large key range finishes, and then becomes the
@@ -231,6 +237,8 @@ pub fn apply_batch_observed(
         part: 0,
         pending_counts: Vec::new(),
         held_bytes: 0,
+        tentative: Vec::new(),
+        lookups: (0, 0),
         shared: SharedBudget::new(undo_each_command),
     };
     // Cap the preallocation. A `Reply` takes more memory than the smallest encoded operation, so a
@@ -243,8 +251,9 @@ pub fn apply_batch_observed(
     let mut expired_keys = 0;
     let mut first = true;
     let mut next = Next::default();
+    let mut late_reads = Vec::new();
     'items: while next.read(&mut batch, &mut applying.keyspace)? {
-        for NextItem { level, script_seed, user, item } in next.items.drain(..) {
+        for NextItem { following, level, script_seed, user, item } in next.items.drain(..) {
             if !std::mem::take(&mut first) {
                 if has_budgets && applying.is_entry_full() {
                     break 'items;
@@ -260,21 +269,35 @@ pub fn apply_batch_observed(
             progress.running.set(Some(replies.len()));
             let begun = applying.rights.begin_item(replies.len(), user.as_ref());
             replies.push(match item {
+                _ if applying.is_returned(replies.len()) => Reply::Null,
                 _ if progress.skipped.contains(&replies.len()) => {
                     applying.keyspace.skip_item(replies.len())?;
                     changes_skips = true;
                     Reply::error(FAILED_AFTER_CHANGE)
                 }
                 _ if let Err(deleted) = begun => deleted,
+                Item::Command(call)
+                    if plants(Bug::TentativeReadRunsLast)
+                        && following.is_some()
+                        && spec_of(&call).is_some_and(|spec| !spec.is_write()) =>
+                {
+                    late_reads.push((replies.len(), call));
+                    Reply::Null
+                }
+                item if has_budgets && let Some(following) = following => {
+                    applying.tentative_item(&item, replies.len(), following)?
+                }
                 Item::ConfirmSkips { digest } => {
                     applying.keyspace.confirm_skips(digest)?;
                     (changes_skips, snapshot_requested) = (true, true);
                     Reply::OK
                 }
-                Item::Command(call) if has_budgets => applying.command(&call)?,
+                Item::Command(call) if has_budgets => {
+                    applying.command(&call)?.unwrap_or_else(identity)
+                }
                 Item::Command(call) => applying.command_v1(&call)?,
                 Item::Transaction { watches, calls } if has_budgets => {
-                    applying.transaction(&watches, &calls)?
+                    applying.transaction(&watches, &calls)?.unwrap_or_else(identity)
                 }
                 Item::Transaction { watches, calls } => {
                     applying.transaction_v1(&watches, &calls)?
@@ -310,6 +333,9 @@ pub fn apply_batch_observed(
             applying.pending_counts[later..].iter_mut().for_each(|later| later.item = item);
         }
     }
+    for (position, call) in late_reads {
+        replies[position] = applying.command(&call)?.unwrap_or_else(identity);
+    }
     let changes = applying.keyspace.changes();
     let expired_fields = applying.keyspace.expired_fields();
     let (filled, swapped) = applying.keyspace.take_ready_keys();
@@ -338,6 +364,7 @@ pub fn apply_batch_observed(
         changed,
         users,
         denials,
+        tentative: applying.tentative,
     })
 }
 
@@ -350,6 +377,8 @@ struct Next {
 }
 
 struct NextItem {
+    /// See [`Batch::following`].
+    following: Option<u16>,
     level: u8,
     script_seed: Option<u64>,
     user: Option<Bytes>,
@@ -372,7 +401,8 @@ impl Next {
                 _ => {}
             }
             let (level, script_seed) = (batch.level(), batch.script_seed());
-            self.items.push(NextItem { level, script_seed, user: batch.take_user(), item });
+            let (following, user) = (batch.following(), batch.take_user());
+            self.items.push(NextItem { following, level, script_seed, user, item });
         }
         if self.rows.len() > 1 {
             keyspace.expect(&self.rows);
@@ -426,6 +456,9 @@ struct Applying<'a> {
     /// It covers all finished commands and transactions, even those that were rolled back, and
     /// counts against the entry's memory limit.
     held_bytes: u64,
+    tentative: Vec<TentativeOutcome>,
+    /// The keyspace hits and misses of the last read command.
+    lookups: (u64, u64),
     /// The limits that all commands of the entry share. Used only below cluster version 2.
     shared: SharedBudget,
 }

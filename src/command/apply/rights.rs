@@ -69,6 +69,11 @@ impl Rights {
         }
     }
 
+    /// Drops the denials of the running item.
+    pub(super) fn forget_denials_of_item(&mut self) {
+        self.denials.retain(|denied| denied.item != self.item);
+    }
+
     /// Parses the users that the finished item has written.
     pub(super) fn end_item(&mut self, keyspace: &mut Keyspace) -> Result<(), StoreError> {
         if let Some(mut names) = keyspace.take_written_users() {

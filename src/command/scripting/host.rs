@@ -136,6 +136,11 @@ fn read_for_script(
     view: &View,
     args: &[Bytes],
 ) -> Result<Reply, StoreError> {
+    // A script that is expected to be short must not make every node sort its memtables.
+    if spec.does(Behaviour::Scans) && view.item_budget().is_some_and(|it| it.allowance().is_some())
+    {
+        return Err(StoreError::OverBudget);
+    }
     if !spec.does(Behaviour::HasCursor) {
         return run_read(read, view, args);
     }

@@ -44,7 +44,7 @@ pub(super) struct Job<'a> {
 
 pub(super) fn run_from_log(keyspace: &mut Keyspace, job: &Job) -> Outcome {
     let limits = keyspace.script_limits()?;
-    let whole = Limits::new(limits.instructions, limits.memory_bytes as usize);
+    let whole = lua_limits(keyspace.budget(), limits);
     let seed = keyspace.next_script_seed();
     let first_step = prepare_budget(keyspace.budget(), job, limits);
     // As in Redis, a script keeps what it wrote before it raised an error.
@@ -78,6 +78,12 @@ pub(super) fn run_from_log(keyspace: &mut Keyspace, job: &Job) -> Outcome {
         }
         Err((_, Some(failure))) => Err(failure),
     }
+}
+
+/// Returns the interpreter's limits for a script in a log entry.
+fn lua_limits(budget: &Budget, limits: ScriptLimits) -> Limits {
+    let allowed = budget.allowance().map_or(u64::MAX, |it| it.steps * STEP_COST);
+    Limits::new(limits.instructions.min(allowed), limits.memory_bytes as usize)
 }
 
 /// Increases the work and memory limits of the enclosing command or transaction, so that a single
@@ -173,7 +179,7 @@ pub(super) fn run_read_only(view: &View, job: &Job) -> Outcome {
 /// thread's Lua interpreter; see [`Limits::conservative`].
 fn run_read_only_from_log(view: &View, budget: &Budget, job: &Job) -> Outcome {
     let limits = view.script_limits()?;
-    let whole = Limits::new(limits.instructions, limits.memory_bytes as usize);
+    let whole = lua_limits(budget, limits);
     let first_step = prepare_budget(budget, job, limits);
     let (checkpoint, quota) = (budget.checkpoint(), view.left());
     let attempt = |engine: &mut Engine, lua_limits| {

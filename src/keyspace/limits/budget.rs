@@ -47,6 +47,15 @@ pub enum Limit {
     RowSize(usize),
 }
 
+/// Limits that replace the usual ones for a command or transaction that is expected to be short.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Allowance {
+    /// The most work, in steps.
+    pub steps: u64,
+    /// The most bytes of written rows, replies and published messages.
+    pub bytes: u64,
+}
+
 /// The limits of the running command or transaction, and what it has used.
 #[derive(Clone, Copy, Debug)]
 struct Usage {
@@ -67,6 +76,7 @@ pub struct Budget {
     /// The limits and usage of the running command or transaction. It is `None` if no limits apply:
     /// below cluster version 2, and for background work that the master proposes itself.
     usage: Cell<Option<Usage>>,
+    allowance: Cell<Option<Allowance>>,
     exceeded: Cell<Option<Limit>>,
     has_stopped_script: Cell<bool>,
     is_transaction: bool,
@@ -89,8 +99,19 @@ pub struct Checkpoint {
 impl Budget {
     /// Starts to enforce the limits for a new command or transaction.
     pub(in crate::keyspace) fn begin_item(&mut self) {
-        let (first_step, steps_max, bytes_max) = (self.steps(), ITEM_STEPS_MAX, ITEM_BYTES_MAX);
-        self.usage.set(Some(Usage { first_step, steps_max, bytes: 0, bytes_max }));
+        let usual = Allowance { steps: ITEM_STEPS_MAX, bytes: ITEM_BYTES_MAX };
+        let Allowance { steps: steps_max, bytes: bytes_max } = self.allowance().unwrap_or(usual);
+        self.usage.set(Some(Usage { first_step: self.steps(), steps_max, bytes: 0, bytes_max }));
+    }
+
+    /// Sets the limits of the following commands and transactions. `None` restores the usual ones.
+    pub fn set_allowance(&self, allowance: Option<Allowance>) {
+        self.allowance.set(allowance);
+    }
+
+    /// Returns the limits that [`Budget::set_allowance`] has set.
+    pub fn allowance(&self) -> Option<Allowance> {
+        self.allowance.get()
     }
 
     /// Stops enforcing limits, and returns the bytes that the command or transaction held in
@@ -122,8 +143,12 @@ impl Budget {
         self.is_enforced() && (self.is_transaction || self.is_in_script.get())
     }
 
-    /// Raises the limits of the running command or transaction to at least these values.
+    /// Raises the limits of the running command or transaction to at least these values, unless it
+    /// has an [`Allowance`].
     pub fn raise_limits(&self, steps_max: u64, bytes_max: u64) {
+        if self.allowance().is_some() {
+            return;
+        }
         self.usage.set(self.usage.get().map(|usage| Usage {
             steps_max: usage.steps_max.max(steps_max),
             bytes_max: usage.bytes_max.max(bytes_max),

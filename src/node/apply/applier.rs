@@ -346,7 +346,8 @@ impl Applier {
         waiters: Vec<Waiter>,
     ) -> Vec<(Waiter, SubmissionReplies)> {
         let time_ms = effects.stamp_ms.saturating_add_signed(-effects.ahead_ms);
-        let Effects { mut replies, pending_counts, denials, .. } = effects;
+        let Effects { mut replies, pending_counts, denials, tentative, .. } = effects;
+        let mut tentative = tentative.into_iter().peekable();
         let mut denials = denials.into_iter().peekable();
         if plants(Bug::RepliesSwapped) {
             replies.reverse();
@@ -354,7 +355,7 @@ impl Applier {
         let (mut replies, mut pending_counts) =
             (replies.into_iter(), pending_counts.into_iter().peekable());
         let (mut first, mut complete) = (0, Vec::with_capacity(waiters.len()));
-        for waiter in waiters {
+        for mut waiter in waiters {
             let count = waiter.count as usize;
             let part: Vec<Reply> = replies.by_ref().take(count).collect();
             let mut answers =
@@ -364,6 +365,15 @@ impl Applier {
             }
             while let Some(denied) = denials.next_if(|denied| denied.item < first + count) {
                 answers.denials.push(Denied { item: denied.item - first, ..denied });
+            }
+            while let Some(outcome) = tentative.next_if(|it| it.end <= first + count) {
+                answers.lookups = outcome.lookups;
+                if let Some(position) = outcome.returned_from {
+                    answers.replies.truncate(position - first);
+                }
+            }
+            if answers.replies.len() < count {
+                deferred::return_tentative(&mut waiter, answers.replies.len() as u32);
             }
             first += count;
             match waiter.is_finished_by(answers.replies.len()) {
@@ -438,6 +448,7 @@ impl Applier {
             changed: Changed::default(),
             users: None,
             denials: Vec::new(),
+            tentative: Vec::new(),
         })
     }
 

@@ -8,6 +8,8 @@
 //! The deferred commands are proposed in parts. Each part has at most twice as many commands as the
 //! previous entry executed. The log therefore grows linearly, even if every command uses up the
 //! work limit of an entry.
+//!
+//! A tentative item is never proposed again. It goes back to its session, with the items behind it.
 
 use std::sync::Arc;
 
@@ -27,6 +29,15 @@ use crate::planted::{Bug, plants};
 /// batch is proposed in later log entries. The replies are sent together, so a short pipeline of
 /// commands with large replies could otherwise use unlimited memory.
 const HELD_BYTES_MAX: usize = 512 << 20;
+
+/// Shortens a submission of which `applied` items have run, so that it ends before its next
+/// tentative item.
+pub(super) fn return_tentative(waiter: &mut Waiter, applied: u32) {
+    if waiter.remainder.is_none() {
+        let kept = Items::new(waiter.items.clone(), waiter.count).before_tentative(applied);
+        (waiter.count, waiter.items) = kept.expect("a session encoded these items");
+    }
+}
 
 /// Returns the next commands to propose for a client's batch that is split across log entries.
 /// `done` holds the replies from the previous entry. Returns `None` if the client already has its

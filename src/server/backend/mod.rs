@@ -130,8 +130,8 @@ pub struct Synced {
 }
 
 /// A client's writes, ready to be proposed. They consist of *items*: commands or transactions
-/// encoded by `command::batch`. The outcome is either one reply per item or one error for all
-/// items.
+/// encoded by `command::batch`. The outcome is either [`crate::node::SubmissionReplies`] or one
+/// error for all items.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClientSubmission {
     /// The encoded items (such as commands and transactions), concatenated.

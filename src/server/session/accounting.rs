@@ -6,6 +6,7 @@
 //! threshold is low.
 //!
 //! A write is timed until its result arrives, so its duration includes disk syncs and replication.
+//! So is a read that is batched between pipelined writes.
 //! A transaction's duration is attributed to EXEC, and its commands only add to their call counts.
 
 use bytes::Bytes;
@@ -53,6 +54,8 @@ enum Status {
 #[derive(Default)]
 pub struct Accounting {
     status: Status,
+    /// Whether the current request was counted when it was handled before.
+    was_counted: bool,
     /// The index of the current request's command in the table of command statistics.
     index: usize,
     /// Whether the current request is timed individually, not together with consecutive calls of
@@ -92,8 +95,15 @@ impl Accounting {
         self.end_run(cx, None);
     }
 
-    pub fn begin_request(&mut self) {
-        self.status = Status::Unknown;
+    /// `was_counted` says that the request has been handled and counted before.
+    pub fn begin_request(&mut self, was_counted: bool) {
+        (self.status, self.was_counted) = (Status::Unknown, was_counted);
+    }
+
+    /// Returns whether the current request has been counted, rather than left to EXEC or to the
+    /// outcome of its batch.
+    pub fn is_counted(&self) -> bool {
+        self.was_counted || !matches!(self.status, Status::Queued | Status::Batched)
     }
 
     /// Starts to time a command. Consecutive calls of the same fast command share one measurement.
@@ -144,7 +154,9 @@ impl Accounting {
     /// Counts the reply to the current request, if it is an error.
     pub fn count_reply(&mut self, counters: &Counters, reply: &Reply) {
         let Reply::Error(text) = reply else { return };
-        counters.error(text);
+        if !self.was_counted {
+            counters.error(text);
+        }
         if self.status == Status::Ran {
             self.status = if is_refusal(text) { Status::Rejected } else { Status::Failed };
         }
@@ -154,6 +166,7 @@ impl Accounting {
     pub fn end_command(&mut self, cx: Context, args: &[Bytes], is_last: bool) {
         let counters = cx.shared.stats.counters();
         match self.status {
+            _ if self.was_counted => (),
             Status::Ran | Status::Failed => {
                 if self.status == Status::Failed {
                     counters.failed(self.index);

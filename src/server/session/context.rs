@@ -242,6 +242,11 @@ impl<'a> Lookahead<'a> {
         Lookahead { requests, origin }
     }
 
+    /// Returns the queued requests, starting with the current one, without any check.
+    pub fn requests(&self) -> &'a VecDeque<Request> {
+        self.requests
+    }
+
     /// Returns whether another request follows the current one.
     pub fn has_more(&self) -> bool {
         self.requests.len() > 1

@@ -15,7 +15,7 @@ use resp::{Reply, Request};
 use super::commands::user_changes::{self, Prepared};
 use super::commands::{self, cluster, debug, subscribe};
 use super::context::{Context, Handled, Lookahead, Response, Wait};
-use super::data::{DataContext, read, scripts, write};
+use super::data::{DataContext, read, scripts, tentative, write};
 use super::export::Exporting;
 use super::parked::{blocked, save, wait};
 use super::reply_mode::ReplyMode;
@@ -26,7 +26,7 @@ use crate::command::admission::{
 };
 use crate::command::connection::{Connection, Server};
 use crate::command::parse::is;
-use crate::command::spec::{Kind, Spec};
+use crate::command::spec::{Behaviour, Kind, Spec};
 use crate::command::users::{Change, DeniedIn};
 use crate::planted::{Bug, plants};
 use crate::server::ClientRefusal;
@@ -94,8 +94,17 @@ pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Reque
     if cluster::scans_all_keys(call) {
         cx.require_long_step()?;
     }
+    if flushes_scripts(&state.transaction, call.spec()) {
+        // An earlier EVALSHA that is handled again must still find its script in the cache.
+        state.pipeline.require_no_tentative()?;
+    }
     state.pipeline.join_phase(access_to_awaited_keys(cx, &state.transaction, call))?;
     run(cx, state, call, Lookahead::new(requests, origin))
+}
+
+fn flushes_scripts(transaction: &TransactionState, spec: &Spec) -> bool {
+    let flushes = |spec: &Spec| spec.does(Behaviour::FlushesScripts);
+    flushes(spec) || transaction.has_queued(flushes)
 }
 
 /// Batches or queues a request that changes users. Returns `None` if it would change nothing, and
@@ -150,19 +159,31 @@ fn run(cx: Context, state: &mut SessionState, call: Admitted, lookahead: Lookahe
     let SessionState { pipeline, reader, tracking, transaction, parking, accounting, .. } = state;
     let data = &mut DataContext { cx, pipeline, reader, tracking };
     let spec = call.spec();
+    let batch_tentatively = |data: &mut DataContext| {
+        transaction.has_no_watches().then(|| tentative::batch(data, call, lookahead))?
+    };
     match call.action() {
         Action::Write { .. } | Action::Read(_) if spec.waits(call.args()).is_some() => {
             blocked::run(data, parking, call)
         }
-        Action::Write { check, .. } if spec.runs_lua() => write::run_script(data, call, check),
+        Action::Write { check, .. } if spec.runs_lua() && scripts::should_try_on_view(cx, call) => {
+            batch_tentatively(data).map_or_else(|| write::try_script(data, call, check), Ok)
+        }
         Action::Write { check, .. } => write::run(data, call, check),
         Action::Read(function) => {
+            if !plants(Bug::ReadOvertakesWrite)
+                && let Some(batched) = batch_tentatively(data)
+            {
+                return Ok(batched);
+            }
             // A command that is timed individually must not also execute the reads queued behind
             // it, or its duration would include theirs.
             let lookahead = Some(lookahead).filter(|_| !accounting.is_timed_alone());
             read::run(data, call, function, lookahead)
         }
-        Action::Connection(Connection::Exec) => transaction::exec::run(data, transaction, call),
+        Action::Connection(Connection::Exec) => {
+            transaction::exec::run(data, transaction, call, lookahead)
+        }
         Action::Connection(Connection::Watch) => transaction.watch(data, &call.args()[1..]),
         Action::Connection(command) => run_session_command(cx, state, call, command, lookahead),
     }
@@ -269,6 +290,8 @@ fn handle_rejection(cx: Context, state: &mut SessionState, rejection: Rejection)
             return state.publisher.next_reply(cx);
         }
         Reason::NotLoggedIn | Reason::Denied => {
+            // ACL LOG must count the denial only once.
+            state.pipeline.require_no_tentative()?;
             let is_queued = state.transaction.is_open();
             let place = if is_queued { DeniedIn::Transaction } else { DeniedIn::TopLevel };
             let response = deny(cx, state, call, reply)?;

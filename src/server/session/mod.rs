@@ -2,7 +2,8 @@
 //! the replicated log.
 //!
 //! Requests are handled in order. Consecutive writes are submitted to the log as one batch, called
-//! a submission. A request that depends on those writes stays in the caller's queue until their
+//! a submission. Reads between those writes join it as tentative items (`data/tentative.rs`,
+//! `rewind`). Any other request that depends on the writes stays in the caller's queue until their
 //! results have arrived. So replies are strictly in order, and a client reads its own writes.
 //!
 //! One request passes through these modules:
@@ -32,6 +33,7 @@ mod parked;
 mod pipeline;
 mod reply_mode;
 mod respond;
+mod rewind;
 mod rights;
 mod state;
 mod transaction;
@@ -172,8 +174,8 @@ impl Session {
         turn::run(cx, Responder { shared, client, rights, state: &mut self.state, out }, requests)
     }
 
-    /// Encodes the replies to the batch that was submitted to the log. `outcome` has one reply for
-    /// each command, transaction or clock update in the batch.
+    /// Encodes the replies to the batch that was submitted to the log. The caller must then call
+    /// [`Session::handle`], even if its queue is empty, because the log may have returned requests.
     pub fn complete(
         &mut self,
         outcome: Result<SubmissionReplies, ClientRefusal>,

@@ -4,6 +4,7 @@ use bytes::{Bytes, BytesMut};
 use resp::Reply;
 
 use super::context::{Context, Wait};
+use super::rewind::{Checkpoint, Rewind};
 use super::transaction::layout::Layout;
 use crate::command::admission::Admitted;
 use crate::command::batch::{self, Watch};
@@ -67,6 +68,7 @@ pub struct Pipeline {
     /// The settings of this node that change if the last item of the batch succeeds.
     settings: NewSettings,
     in_flight: Option<ClientSubmission>,
+    pub rewind: Rewind,
 }
 
 impl Pipeline {
@@ -78,6 +80,11 @@ impl Pipeline {
     /// Fails unless all earlier requests have been replied to.
     pub fn require_empty(&self) -> Result<(), Wait> {
         if self.is_empty() { Ok(()) } else { Err(Wait::Submission) }
+    }
+
+    /// Fails if the current request might be handled twice, because it follows a tentative item.
+    pub fn require_no_tentative(&self) -> Result<(), Wait> {
+        if self.rewind.has_checkpoints() { Err(Wait::Submission) } else { Ok(()) }
     }
 
     /// Returns whether the batch holds anything that has not been submitted to the log.
@@ -127,7 +134,22 @@ impl Pipeline {
         self.pending.push(Pending::Clock);
     }
 
-    /// Adds a write command to the batch. `seed` is the random seed, if the command runs a script.
+    /// Makes the next command or transaction a tentative item. `seed` is the random seed of its
+    /// scripts.
+    pub fn mark_tentative(&mut self, cx: Context, seed: Option<u64>, may_write: bool) {
+        self.rewind.push(Checkpoint {
+            item: self.count,
+            offset: self.items.len(),
+            pending: self.pending.len(),
+            db: cx.client.db(),
+            seed,
+            may_write,
+            transaction: None,
+        });
+        batch::encode_tentative(&mut self.items);
+    }
+
+    /// Adds a command to the batch. `seed` is the random seed, if the command runs a script.
     /// `estimate` is the estimated size of the command's result in bytes.
     pub fn push_command(
         &mut self,
@@ -191,6 +213,10 @@ impl Pipeline {
         let mut tracking_clients = TrackingClients::default();
         if let Some(tracking_client) = tracking_client {
             tracking_clients.push(0, count, tracking_client);
+        }
+        for Checkpoint { item, offset, .. } in self.rewind.checkpoints() {
+            let following = u16::try_from(count - item - 1).expect("PENDING_MAX limits the items");
+            batch::set_following(&mut self.items[*offset..], following);
         }
         let items = std::mem::take(&mut self.items).freeze();
         self.in_flight.insert(ClientSubmission { items, count, charge, tracking_clients }).clone()

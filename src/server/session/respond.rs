@@ -8,6 +8,7 @@ use super::commands::admin;
 use super::context::{Context, Handled, Response, Wait, log_failure, refusal_reply};
 use super::parked::counted::{CountProgress, IncompleteReply};
 use super::pipeline::Pending;
+use super::rewind::Checkpoint;
 use super::rights::Rights;
 use super::state::SessionState;
 use super::transaction::layout::Layout;
@@ -18,6 +19,7 @@ use crate::planted::{Bug, plants};
 use crate::server::blocking::queues::Found;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::clients::state::ClientState;
+use crate::server::parameters::NewSettings;
 use crate::server::statistics::acl_log::Denied;
 use crate::server::statistics::monitors::Monitor;
 use crate::server::{ClientRefusal, ClientSubmission, Shared};
@@ -120,9 +122,24 @@ impl Responder<'_> {
     /// Handles the `outcome` of the batch of writes that was in flight, and encodes the replies
     /// that were waiting for it.
     pub fn complete(&mut self, outcome: Result<SubmissionReplies, ClientRefusal>) {
-        let (submission, pending) = self.state.pipeline.complete();
+        let (mut submission, mut pending) = self.state.pipeline.complete();
         self.state.deletion_slots.release();
-        let settings = self.state.pipeline.take_settings();
+        let mut settings = self.state.pipeline.take_settings();
+        let outcome = match outcome {
+            Err(ClientRefusal::Uncertain) if self.state.pipeline.rewind.has_checkpoints() => {
+                Ok(self.uncertain_replies(submission.count))
+            }
+            outcome => outcome,
+        };
+        // A read may succeed where writes are refused, so a refusal returns the tentative items too.
+        let settled = outcome.as_ref().map_or(0, |answers| answers.replies.len());
+        if let Some(checkpoint) = self.state.pipeline.rewind.end_submission(settled) {
+            submission.items.truncate(checkpoint.offset);
+            submission.count = checkpoint.item;
+            pending.truncate(checkpoint.pending);
+            settings = NewSettings::default();
+            self.restore(checkpoint);
+        }
         let (shared, client, accounting) = (self.shared, self.client, &mut self.state.accounting);
         match outcome {
             Ok(answers) => {
@@ -135,6 +152,7 @@ impl Responder<'_> {
                     Ok(&answers.replies),
                     &submission,
                 );
+                shared.stats.counters().looked_up(answers.lookups.0, answers.lookups.1);
                 let has_failed =
                     |reply: &Reply| matches!(reply, Reply::Error(_) | Reply::NullArray);
                 if !settings.is_empty() && !answers.replies.last().is_some_and(has_failed) {
@@ -151,8 +169,24 @@ impl Responder<'_> {
         }
     }
 
+    /// Returns the errors for a submission of `count` items whose outcome is unknown. Its reads
+    /// cannot be repeated, because they might then see the writes behind them.
+    fn uncertain_replies(&self, count: u32) -> SubmissionReplies {
+        let mut replies = vec![ClientRefusal::Uncertain.reply(None); count as usize];
+        for read in self.state.pipeline.rewind.checkpoints().filter(|it| !it.may_write) {
+            replies[read.item as usize] = ClientRefusal::Uncertain.for_read().reply(None);
+        }
+        SubmissionReplies { replies, ..SubmissionReplies::default() }
+    }
+
+    fn restore(&mut self, checkpoint: Checkpoint) {
+        self.client.select(checkpoint.db);
+        self.state.reader.repeat_request(checkpoint.seed);
+        self.state.transaction = checkpoint.transaction.map(|it| *it).unwrap_or_default();
+    }
+
     fn send_replies(&mut self, mut pending: Vec<Pending>, answers: SubmissionReplies) {
-        let SubmissionReplies { replies, pending_counts, time_ms, denials } = answers;
+        let SubmissionReplies { replies, pending_counts, time_ms, denials, .. } = answers;
         for denied in denials {
             log_failure(self.shared, self.client, Denied::command(denied.context, &denied.denial));
         }

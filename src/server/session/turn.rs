@@ -10,6 +10,7 @@ use super::context::{Context, Response, Wait};
 use super::dispatch::dispatch;
 use super::monitor;
 use super::respond::Responder;
+use super::rewind::Recorded;
 use super::state::SessionState;
 use crate::server::ClientSubmission;
 use crate::server::clients::limits::OUTPUT_TURN_BYTES;
@@ -20,6 +21,8 @@ const TIME_SLICE_US: u64 = 2_000;
 /// How long a session may run before it yields while it is batching writes. Yielding early would
 /// split the batch and cost an extra log entry.
 const BATCHING_TIME_SLICE_US: u64 = 20_000;
+/// While a session is batching writes, it reads the clock once for this many requests.
+const BATCHED_PER_CLOCK_READ: usize = 8;
 
 /// What the connection must do next when the session stops handling requests.
 #[derive(Debug, PartialEq, Eq)]
@@ -44,7 +47,8 @@ pub enum Step {
 pub fn run(cx: Context, mut responder: Responder, requests: &mut VecDeque<Request>) -> Step {
     let is_in_flight = responder.state.pipeline.is_in_flight();
     assert!(!is_in_flight, "client {} has a submission in flight", cx.client.id());
-    let queued_before = requests.len();
+    responder.state.pipeline.rewind.begin_turn(requests);
+    let new_before = responder.state.pipeline.rewind.count_new(requests);
     responder.state.accounting.begin_turn();
     cx.rights.confirm(cx.shared, cx.client, cx.backend);
     let step = handle_requests(cx, &mut responder, requests);
@@ -53,7 +57,7 @@ pub fn run(cx: Context, mut responder: Responder, requests: &mut VecDeque<Reques
     let state = responder.state;
     state.reader.end_turn(cx.shared.stats.counters());
     state.accounting.end_turn(cx);
-    cx.shared.stats.count_commands((queued_before - requests.len()) as u64);
+    cx.shared.stats.count_commands((new_before - state.pipeline.rewind.count_new(requests)) as u64);
     cx.client.set_queued(state.transaction.queued_count());
     step
 }
@@ -90,7 +94,8 @@ fn handle_requests(
             return if state.pipeline.has_items() { submit(cx, state) } else { Step::Close };
         }
         state.reply_mode.begin_request();
-        state.accounting.begin_request();
+        let recorded = state.pipeline.rewind.recorded();
+        state.accounting.begin_request(recorded.in_statistics);
         state.reader.begin_request();
         // Collect the commands to show to MONITOR before running the request, because EXEC consumes
         // the transaction's queue.
@@ -109,7 +114,8 @@ fn handle_requests(
         responder.respond(response);
 
         let state = &mut *responder.state;
-        if let Some(commands) = monitored {
+        if let Some(mut commands) = monitored {
+            commands.retain(|_| !recorded.in_monitor);
             let mut script_calls = state.reader.take_script_calls();
             // A script that was submitted to the log runs again when it is applied, and MONITOR
             // shows the commands that it calls then. Drop the calls from this first run, so that
@@ -128,9 +134,14 @@ fn handle_requests(
         if !ends_submission {
             responder.unpark();
         }
-        requests.pop_front();
 
         let state = &mut *responder.state;
+        let recorded = Recorded {
+            in_statistics: state.accounting.is_counted(),
+            in_monitor: recorded.in_monitor || state.accounting.was_run(),
+        };
+        let request = requests.pop_front().expect("the handled request is still queued");
+        state.pipeline.rewind.end_request(request, recorded);
         // Replies are suppressed for a whole batch at a time, so a write that follows CLIENT REPLY
         // SKIP must be alone in its batch.
         let skips_write = state.reply_mode.end_request() && state.pipeline.has_items();
@@ -138,7 +149,9 @@ fn handle_requests(
             return submit(cx, state);
         }
         let is_output_full = responder.out.len() >= OUTPUT_TURN_BYTES;
-        if is_output_full || !requests.is_empty() && has_slice_ended(cx, state, began_us) {
+        if is_output_full
+            || !requests.is_empty() && has_slice_ended(cx, state, began_us, requests.len())
+        {
             break;
         }
     }
@@ -173,8 +186,12 @@ fn begin_wait(cx: Context, responder: &mut Responder, wait: Wait) -> Option<Step
 }
 
 /// Returns whether the session has used up its time slice. Returns false without reading the clock
-/// while the session still holds replies to pipelined reads that it executed early.
-fn has_slice_ended(cx: Context, state: &SessionState, began_us: u64) -> bool {
+/// while the session still holds replies to pipelined reads that it executed early. `queued` is the
+/// number of requests that are left.
+fn has_slice_ended(cx: Context, state: &SessionState, began_us: u64, queued: usize) -> bool {
+    if state.pipeline.has_items() && !queued.is_multiple_of(BATCHED_PER_CLOCK_READ) {
+        return false;
+    }
     let slice_us = if state.pipeline.has_items() { BATCHING_TIME_SLICE_US } else { TIME_SLICE_US };
     !state.reader.has_replies_ahead() && cx.now_us().saturating_sub(began_us) >= slice_us
 }

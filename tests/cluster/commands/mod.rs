@@ -4,6 +4,7 @@ mod administration;
 mod blocked_clients;
 mod blocking_failover;
 mod keyspace_notifications;
+mod pipelines;
 mod pubsub;
 mod ranges;
 mod scripts;

@@ -225,12 +225,15 @@ impl OneNode {
     }
 
     /// Applies submitted commands immediately. They are split over several log entries if they
-    /// exceed the work limit of one.
+    /// exceed the work limit of one. A tentative item that has not run is returned.
     pub fn propose(
         &self,
-        submission: ClientSubmission,
+        mut submission: ClientSubmission,
     ) -> Result<SubmissionReplies, ClientRefusal> {
         let mut answers = self.apply_entry(submission.clone())?;
+        let items = batch::Items::new(submission.items, submission.count);
+        (submission.count, submission.items) =
+            items.before_tentative(answers.replies.len() as u32).expect("a session encoded them");
         while answers.replies.len() < submission.count as usize {
             let done = answers.replies.len() as u32;
             let items = batch::Items::new(submission.items.clone(), submission.count).skip(done);
@@ -257,7 +260,7 @@ impl OneNode {
         node.rows.index = None;
         let mode = Mode::read(&node.rows, Replies::Wanted).expect("a map cannot fail");
         let mode = Mode { notes_reads: submission.tracking_clients.tracks_any_reads(), ..mode };
-        let effects =
+        let mut effects =
             apply_batch_as(index, &entry, &mut node.rows, mode).expect("a map cannot fail");
         node.rows.index = Some(index);
         node.changes += effects.changes;
@@ -271,12 +274,16 @@ impl OneNode {
             index,
         }));
         node.changed.push((effects.changed, submission.tracking_clients));
-        let time_ms = effects.stamp_ms;
+        let (time_ms, tentative) = (effects.stamp_ms, effects.tentative.first());
+        if let Some(position) = tentative.and_then(|it| it.returned_from) {
+            effects.replies.truncate(position);
+        }
         Ok(SubmissionReplies {
             replies: effects.replies,
             pending_counts: effects.pending_counts,
             time_ms,
             denials: effects.denials,
+            lookups: tentative.map_or((0, 0), |it| it.lookups),
         })
     }
 }

@@ -1,7 +1,8 @@
 //! Commands that read or write the keyspace.
 //!
 //! A read runs on a view of the applied state ([`read`], `reader`). A write is batched for the log
-//! ([`mod@write`]), unless a dry run shows that it changes nothing ([`dry_run`]).
+//! ([`mod@write`]), unless a dry run shows that it changes nothing ([`dry_run`]). A read between
+//! pipelined writes is batched with them ([`tentative`]).
 
 mod ahead;
 pub mod dry_run;
@@ -9,6 +10,7 @@ pub mod read;
 pub mod reader;
 pub mod scan;
 pub mod scripts;
+pub mod tentative;
 pub mod tracking;
 pub mod write;
 

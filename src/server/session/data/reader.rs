@@ -194,6 +194,11 @@ impl Reader {
         *self.seed.get_or_insert_with(|| self.random.u64(..))
     }
 
+    /// Sets the random seed of the next request, which has been handled before.
+    pub fn repeat_request(&mut self, seed: Option<u64>) {
+        (self.retry, self.seed) = (None, seed);
+    }
+
     pub fn take_script_calls(&mut self) -> trace::Calls {
         std::mem::take(&mut self.script_calls)
     }

@@ -28,15 +28,12 @@ pub fn unless_deleting(
 
 /// Runs a script that may write. The script is treated as read-only until its first write, so one
 /// that writes nothing can succeed even while the node refuses writes.
-pub fn run_script(data: &mut DataContext, call: Admitted, check: Check) -> Handled {
-    let cx = data.cx;
-    if scripts::should_try_on_view(cx, call) {
-        data.pipeline.require_empty()?;
-        if let Some(handled) = dry_run::handle(data, call) {
-            return handled;
-        }
-        scripts::remember_writer(cx, call);
+pub fn try_script(data: &mut DataContext, call: Admitted, check: Check) -> Handled {
+    data.pipeline.require_empty()?;
+    if let Some(handled) = dry_run::handle(data, call) {
+        return handled;
     }
+    scripts::remember_writer(data.cx, call);
     run(data, call, check)
 }
 
@@ -50,7 +47,7 @@ pub fn run(data: &mut DataContext, call: Admitted, check: Check) -> Handled {
         return Ok(error.into());
     }
     // Try a dry run, which executes the command without the log to see whether it writes. Scripts
-    // are excluded, because `run_script` has already tried those that might be read-only.
+    // are excluded, because `try_script` has already tried those that might be read-only.
     if data.pipeline.is_empty()
         && !spec.runs_lua()
         && let Some(handled) = dry_run::handle(data, call)

@@ -17,12 +17,17 @@ use crate::planted::{Bug, plants};
 use crate::server::Backend;
 use crate::server::parameters::NewSettings;
 use crate::server::session::commands::cluster;
-use crate::server::session::context::{Handled, Response};
+use crate::server::session::context::{Context, Handled, Lookahead, Response};
 use crate::server::session::data::write::unless_deleting;
-use crate::server::session::data::{DataContext, scripts, sort_rows};
+use crate::server::session::data::{DataContext, scripts, sort_rows, tentative};
 use crate::server::session::pipeline::TransactionItem;
 
-pub fn run(data: &mut DataContext, state: &mut TransactionState, exec: Admitted) -> Handled {
+pub fn run(
+    data: &mut DataContext,
+    state: &mut TransactionState,
+    exec: Admitted,
+    lookahead: Lookahead,
+) -> Handled {
     let Some(transaction) = &mut state.open else {
         return Ok(Reply::error("ERR EXEC without MULTI").into());
     };
@@ -32,6 +37,10 @@ pub fn run(data: &mut DataContext, state: &mut TransactionState, exec: Admitted)
         Ok(Reply::error("EXECABORT Transaction discarded because an earlier WATCH failed.").into())
     } else if let Err(error) = transaction.check_rights(data.cx) {
         Ok(error.into())
+    } else if state.watches.is_unused() && is_tentative(data, transaction, lookahead) {
+        batch_tentatively(data, transaction, exec);
+        data.pipeline.rewind.keep_transaction(std::mem::take(state));
+        Ok(Response::Batched { is_last: false })
     } else {
         run_queued(data, transaction, &state.watches, exec)
     };
@@ -42,6 +51,42 @@ pub fn run(data: &mut DataContext, state: &mut TransactionState, exec: Admitted)
     handled
 }
 
+/// Returns whether a transaction can run on a view, because no command is expected to write.
+fn may_only_read(cx: Context, transaction: &Transaction) -> bool {
+    let mut writes = transaction.calls().filter(|call| call.spec().is_write());
+    writes.all(|call| call.spec().runs_lua() && scripts::should_try_on_view(cx, call))
+}
+
+/// Returns whether a transaction joins the batch as a tentative item, because it would otherwise
+/// split a pipeline into further rounds of consensus.
+fn is_tentative(data: &mut DataContext, transaction: &Transaction, lookahead: Lookahead) -> bool {
+    if !data.pipeline.has_items() && !lookahead.has_more() {
+        return false;
+    }
+    let saves_round = match may_only_read(data.cx, transaction) {
+        true => tentative::is_between_writes(data, lookahead),
+        false => {
+            transaction.any(|spec| !spec.is_write())
+                && (data.pipeline.has_items() || tentative::is_before_write(data, lookahead))
+        }
+    };
+    saves_round
+        && transaction.failed.is_empty()
+        && transaction.bytes <= tentative::ARGUMENT_BYTES_MAX
+        && !transaction.any(|spec| !tentative::is_suitable(spec))
+        && !transaction.changes_users()
+        && tentative::is_possible(data)
+}
+
+fn batch_tentatively(data: &mut DataContext, transaction: &Transaction, exec: Admitted) {
+    let (cx, db) = (data.cx, data.cx.client.db());
+    let seed = transaction.any(Spec::runs_lua).then(|| data.reader.seed());
+    let item = TransactionItem { level: level(transaction), seed, watches: &[], estimate: 0 };
+    let calls = transaction.calls().map(|call| (db, call.args()));
+    data.pipeline.mark_tentative(cx, seed, transaction.any(Spec::is_write));
+    data.pipeline.push_transaction(cx, exec, item, calls, Layout::of_logged(db, transaction));
+}
+
 fn run_queued(
     data: &mut DataContext,
     transaction: &Transaction,
@@ -50,9 +95,7 @@ fn run_queued(
 ) -> Handled {
     let cx = data.cx;
     let only_writes = !transaction.any(|spec| !spec.is_write()) && transaction.failed.is_empty();
-    let mut writes = transaction.calls().filter(|call| call.spec().is_write());
-    let tries_view =
-        writes.all(|call| call.spec().runs_lua() && scripts::should_try_on_view(cx, call));
+    let tries_view = may_only_read(cx, transaction);
     if transaction.calls().any(cluster::scans_all_keys) {
         cx.require_long_step()?;
     }
@@ -92,7 +135,7 @@ fn run_queued(
     if only_writes {
         let db = cx.client.db();
         let calls = transaction.calls().map(|call| (db, call.args()));
-        data.pipeline.push_transaction(cx, exec, item, calls, Layout::of_writes(db, transaction));
+        data.pipeline.push_transaction(cx, exec, item, calls, Layout::of_logged(db, transaction));
         data.pipeline.change_on_success(settings);
         let is_last = transaction.any(|spec| spec.does(Behaviour::RepliesLater))
             || transaction.changes_users();

@@ -64,9 +64,9 @@ impl Source {
 }
 
 impl Layout {
-    /// Returns the layout of the EXEC reply for a transaction that has only writes. All of its
-    /// replies come from applying the log entry.
-    pub(super) fn of_writes(db: u8, transaction: &Transaction) -> Layout {
+    /// Returns the layout of the EXEC reply for a transaction whose replies all come from applying
+    /// the log entry.
+    pub(super) fn of_logged(db: u8, transaction: &Transaction) -> Layout {
         let logged = transaction.calls().map(|call| call.stats_index()).collect();
         Layout { sources: Vec::new(), db_before: db, logged, time_ms: 0 }
     }
@@ -152,8 +152,8 @@ impl Layout {
         }
     }
 
-    /// Undoes the SELECT commands of a transaction that did not run. Does nothing if the
-    /// transaction has only writes: it then contains no SELECT, and a SELECT sent after its EXEC
+    /// Undoes the SELECT commands of a transaction that did not run. Does nothing if all
+    /// its commands are logged: it then contains no SELECT, and a SELECT sent after its EXEC
     /// may already have taken effect.
     pub fn restore_db(&self, client: &ClientState) {
         if !self.sources.is_empty() {

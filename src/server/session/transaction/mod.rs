@@ -152,6 +152,11 @@ impl TransactionState {
         self.open.is_some()
     }
 
+    /// Returns whether no key is watched and no WATCH has failed.
+    pub fn has_no_watches(&self) -> bool {
+        self.watches.is_unused()
+    }
+
     /// Returns the number of queued commands; `None` outside of a transaction.
     pub fn queued_count(&self) -> Option<usize> {
         self.open.as_ref().map(Transaction::len)

@@ -74,6 +74,11 @@ impl Watches {
         self.failed = true;
     }
 
+    /// Returns whether no key is watched and no WATCH has failed.
+    pub fn is_unused(&self) -> bool {
+        self.versions.is_empty() && !self.failed
+    }
+
     /// Returns whether a WATCH has failed.
     pub fn has_failed(&self) -> bool {
         self.failed

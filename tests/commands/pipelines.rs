@@ -1,0 +1,247 @@
+//! Reads between pipelined writes share their log entry, without any effect on the replies.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use arakoon::command::apply::{Replies, apply_batch};
+use arakoon::command::batch;
+use arakoon::keyspace::V1;
+use arakoon::server::{ClientRefusal, ClientSubmission, Session, Shared, Step};
+use bytes::BytesMut;
+use proptest::collection::vec;
+use proptest::prelude::*;
+use resp::{Reply, Request};
+
+use crate::support::client::{Client, is_error, request, turn};
+use crate::support::node::OneNode;
+
+const READING_SCRIPT: &str = "EVAL return(redis.call('get','a')) 0";
+/// A script that takes too many instructions for a tentative item.
+const LONG_SCRIPT: &str = "EVAL for\ti=1,1e5\tdo\tend;return(redis.call('get','a')) 0";
+/// A read whose reply is too large for a tentative item.
+const LARGE_READ: &str = "MGET large large large a";
+
+/// Returns the requests of a pipeline whose commands are separated by a semicolon and a space.
+fn requests(commands: &str) -> Vec<Request> {
+    commands.split("; ").map(request).collect()
+}
+
+fn repeated(commands: &str, times: usize) -> Vec<Request> {
+    (0..times).flat_map(|_| requests(commands)).collect()
+}
+
+fn client() -> Client {
+    let mut client = Client::new();
+    assert_eq!(client.run("SETRANGE large 400000 x"), Reply::Integer(400_001));
+    client
+}
+
+fn one_by_one(client: &mut Client, requests: &[Request]) -> Vec<Reply> {
+    requests.iter().flat_map(|it| client.send(vec![it.clone()]).1).collect()
+}
+
+/// Returns the counters of INFO that do not depend on time.
+fn statistics(client: &mut Client) -> Vec<String> {
+    let Reply::Bulk(text) = client.run("INFO everything") else { panic!("INFO failed") };
+    let names = ["cmdstat_", "errorstat_", "keyspace_", "total_commands", "total_error"];
+    let text = String::from_utf8_lossy(&text);
+    let lines = text.lines().filter(|line| names.iter().any(|name| line.starts_with(name)));
+    lines
+        .flat_map(|it| it.split(','))
+        .filter(|it| !it.starts_with("usec"))
+        .map(Into::into)
+        .collect()
+}
+
+#[test]
+fn a_mixed_pipeline_is_one_submission() {
+    for middle in [
+        "GET a",
+        "TTL a; PING; SELECT 1; GET a; SELECT 0",
+        "RPUSH list x; LRANGE list 0 -1",
+        "MULTI; GET a; EXISTS b; EXEC",
+        "MULTI; GET a; INCR b; EXEC",
+        READING_SCRIPT,
+        "EVAL_RO return(redis.call('get','a')) 0",
+    ] {
+        let pipeline = repeated(&format!("INCR a; {middle}; INCR a"), 50);
+        let (submissions, replies) = client().send(pipeline.clone());
+        assert_eq!(replies, one_by_one(&mut client(), &pipeline), "{middle}");
+        assert_eq!(submissions.len(), 1, "{middle}");
+    }
+}
+
+#[test]
+fn reads_before_the_first_write_and_behind_the_last_are_not_logged() {
+    let (submissions, _) = client().send(requests("GET a; INCR a; GET a; INCR a; GET a; GET a"));
+    assert_eq!(submissions.iter().map(|it| it.count).collect::<Vec<_>>(), [3]);
+}
+
+#[test]
+fn a_read_waits_below_version_2_and_with_tracking() {
+    let (mut old, mut tracking) = (client(), client());
+    old.node.set_version(V1);
+    assert_eq!(tracking.run("CLIENT TRACKING ON"), Reply::OK);
+    for client in [&mut old, &mut tracking] {
+        let (submissions, replies) = client.send(requests("INCR a; GET a; INCR a"));
+        assert_eq!(replies, [Reply::Integer(1), Reply::bulk("1"), Reply::Integer(2)]);
+        assert_eq!(submissions.iter().map(|it| it.count).collect::<Vec<_>>(), [1, 1]);
+    }
+}
+
+#[test]
+fn a_long_read_runs_outside_of_the_log_and_before_the_next_write() {
+    let mut client = client();
+    client.run_with("RPUSH list", &vec!["x"; 100_000]);
+    let mut pipeline = requests("RPUSH list y; LRANGE list 0 -1; DEL list");
+    pipeline.extend(repeated("INCR a; GET a", 200));
+    let (submissions, replies) = client.send(pipeline);
+    assert!(matches!(&replies[1], Reply::Array(list) if list.len() == 100_001));
+    assert_eq!((&replies[2], &replies[402]), (&Reply::Integer(1), &Reply::bulk("200")));
+    assert_eq!(client.node.0.lock().long_reads, 1);
+    assert!(submissions.len() <= 3, "{} submissions", submissions.len());
+}
+
+#[test]
+fn many_large_reads_log_a_linear_number_of_items() {
+    let pipeline = repeated("INCR a; MGET large large large", 100);
+    let (submissions, replies) = client().send(pipeline);
+    assert_eq!(replies[198], Reply::Integer(100));
+    let items: u32 = submissions.iter().map(|it| it.count).sum();
+    assert!(items < 4 * 200, "{items} items");
+}
+
+#[test]
+fn the_reads_of_one_submission_hold_a_few_mebibytes() {
+    let (submissions, _) = client().send(repeated("INCR a; GET large", 40));
+    let replies = client().node.propose(submissions[0].clone()).expect("applies").replies;
+    let bytes: usize = replies.iter().map(Reply::memory_bytes).sum();
+    assert!((3 << 20..5 << 20).contains(&bytes), "{bytes} bytes");
+}
+
+#[test]
+fn a_replica_returns_the_same_items_and_applies_those_of_other_clients() {
+    for long in [LARGE_READ, LONG_SCRIPT, "EVAL return(redis.call('keys','*')) 0"] {
+        let first = |commands: &str| client().send(requests(commands)).0.remove(0);
+        let parts = [first(&format!("INCR a; {long}; INCR a")), first("INCR b; GET a; INCR b")];
+        let entry = batch::seal(1, 0, 6, &parts.map(|it| it.items));
+        let (master, replica) = (client(), client());
+        let apply = |client: &Client, replies| {
+            apply_batch(9, &entry, &mut client.node.0.lock().rows, replies).expect("applies")
+        };
+        let effects = apply(&master, Replies::Wanted);
+        let returned: Vec<_> = effects.tentative.iter().map(|it| it.returned_from).collect();
+        assert_eq!(returned, [Some(1), None], "{long}");
+        assert_eq!(effects.replies[4], Reply::bulk("1"));
+        assert_eq!(apply(&replica, Replies::Unwanted).tentative, effects.tentative);
+        for mut client in [master, replica] {
+            assert_eq!(client.run("MGET a b"), Reply::Array(["1", "2"].map(Reply::bulk).to_vec()));
+        }
+    }
+}
+
+#[test]
+fn a_read_never_gets_uncertain() {
+    let mut client = client();
+    client.node.0.lock().outcome = Some(ClientRefusal::Uncertain);
+    let commands = "INCR a; GET a; MULTI; GET a; EXEC; MULTI; GET a; INCR a; EXEC; INCR a";
+    let code = |reply: &Reply| match reply {
+        Reply::Error(text) | Reply::Simple(text) => text.split(' ').next().map(str::to_owned),
+        _ => None,
+    };
+    let codes: Vec<_> = client.send(requests(commands)).1.iter().filter_map(code).collect();
+    assert_eq!(
+        codes.join(" "),
+        "UNCERTAIN CLUSTERDOWN OK QUEUED CLUSTERDOWN OK QUEUED QUEUED UNCERTAIN UNCERTAIN"
+    );
+}
+
+#[test]
+fn reads_succeed_between_refused_writes() {
+    let mut client = client();
+    client.run("SET a 7");
+    client.node.0.lock().outcome = Some(ClientRefusal::Misconf("the disk is full".into()));
+    for pair in client.send(repeated("INCR a; GET a", 3)).1.chunks(2) {
+        assert!(is_error(&pair[0], "MISCONF") && pair[1] == Reply::bulk("7"), "{pair:?}");
+    }
+}
+
+#[test]
+fn a_script_flush_does_not_overtake_a_repeated_evalsha() {
+    let mut client = client();
+    client.run("EVAL return(1) 0");
+    let name = arakoon::lua::name_of(b"return(1)").escape_ascii().to_string();
+    let commands = format!("INCR a; {LARGE_READ}; EVALSHA {name} 0; SCRIPT FLUSH; INCR a");
+    assert_eq!(client.send(requests(&commands)).1[2], Reply::Integer(1));
+}
+
+#[test]
+fn monitor_shows_a_repeated_request_once() {
+    let (node, shared) = (OneNode::new(1), Arc::new(Shared::new(0)));
+    let send = |session: &mut Session, commands: &str| -> Vec<ClientSubmission> {
+        let (mut queue, mut out) = (VecDeque::from(requests(commands)), BytesMut::new());
+        let mut submissions = Vec::new();
+        loop {
+            match turn(session, &mut queue, &mut out, &node) {
+                Step::Submit(submission) => {
+                    submissions.push(submission.clone());
+                    session.complete(node.propose(submission), &mut out);
+                }
+                _ if queue.is_empty() => return submissions,
+                _ => (),
+            }
+        }
+    };
+    let [mut monitor, mut session] =
+        [1, 2].map(|id| Session::new(shared.clone(), id, String::new(), String::new()));
+    send(&mut monitor, "MONITOR");
+    let commands = format!("SETRANGE large 400000 x; {LARGE_READ}; PING; INCR a");
+    assert_eq!(send(&mut session, &commands).len(), 2);
+    let mut lines = BytesMut::new();
+    monitor.deliver(&mut lines);
+    let lines = String::from_utf8_lossy(&lines);
+    let names: Vec<_> = lines.lines().filter_map(|line| line.split('"').nth(1)).collect();
+    assert_eq!(names, ["SETRANGE", "MGET", "PING", "INCR"]);
+}
+
+fn commands() -> impl Strategy<Value = &'static str> {
+    let common = vec!["INCR a", "INCR b", "GET a", "MGET a b", "LLEN a", "SELECT 0"];
+    let rare = vec![
+        LARGE_READ,
+        READING_SCRIPT,
+        LONG_SCRIPT,
+        "EVAL return(redis.call('incr','b')) 0",
+        "MULTI; GET a; GET b; EXEC",
+        "MULTI; GET a; INCR b; EXEC",
+        "MULTI; INCR a; MGET large large large; EXEC",
+        "MULTI; INCR a; SELECT 1; GET a; EXEC",
+        "MULTI; AK.ASSERT a never; INCR b; EXEC",
+        "MULTI",
+        "EXEC",
+        "DISCARD",
+        "WATCH a",
+        "UNWATCH",
+        "SELECT 1",
+        "PING",
+        "NOSUCH",
+        "GET",
+        "KEYS a",
+        "DEL a",
+    ];
+    prop_oneof![prop::sample::select(common), prop::sample::select(rare)]
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(64))]
+
+    #[test]
+    fn a_pipeline_has_the_replies_and_statistics_of_single_requests(
+        commands in vec(commands(), 1..40),
+    ) {
+        let pipeline = requests(&format!("{}; DISCARD", commands.join("; ")));
+        let (mut together, mut alone) = (client(), client());
+        let replies = together.send(pipeline.clone()).1;
+        prop_assert!(replies == one_by_one(&mut alone, &pipeline));
+        prop_assert_eq!(statistics(&mut together), statistics(&mut alone));
+    }
+}
