@@ -53,6 +53,8 @@ pub(super) struct Input {
     pub requests: VecDeque<Request>,
     /// The size of the next read.
     read_bytes: usize,
+    /// Whether the last read was so long that more input has probably arrived.
+    was_read_long: bool,
     /// Whether `buffer` was enlarged in advance, based on the length header of an argument.
     has_announced: bool,
     /// The share of the node-wide preallocation limit that was reserved to enlarge `buffer` for a
@@ -80,6 +82,7 @@ impl Input {
             queued_bytes: 0,
             requests: VecDeque::new(),
             read_bytes: READ_BYTES_MIN,
+            was_read_long: false,
             has_announced: false,
             announced: None,
             is_idle: false,
@@ -133,6 +136,15 @@ impl Input {
             // memory be freed when they are dropped.
             self.buffer = BytesMut::new();
         }
+    }
+
+    /// Returns whether the decoded requests are probably only the start of a pipeline, and more of
+    /// them fit into this turn.
+    pub fn expects_more_requests(&self) -> bool {
+        self.was_read_long
+            && self.undecodable.is_none()
+            && (2..TURN_REQUESTS).contains(&self.requests.len())
+            && self.decoded_bytes + self.undecoded_bytes() < READ_BYTES_MAX
     }
 
     /// Returns how many bytes were received and not decoded.
@@ -208,6 +220,7 @@ impl Input {
     /// Records a read of `count` bytes.
     pub fn record_read(&mut self, count: usize) {
         (self.announced, self.is_idle) = (None, false);
+        self.was_read_long = count >= READ_BYTES_MIN && self.is_authenticated;
         if count >= self.read_bytes && self.is_authenticated {
             // The read filled the buffer, so more input is probably waiting.
             self.read_bytes = (self.read_bytes * 4).min(READ_BYTES_MAX);

@@ -201,7 +201,8 @@ impl<H: ConnectionHandler> Connection<H> {
             return Err(End::Graceful);
         }
         state.check_login()?;
-        state.input.decode();
+        self.decode_pipeline().await?;
+        let state = &mut *self.state;
         if !state.input.requests.is_empty() {
             state.registration.client().touch();
             state.publish_input_size();
@@ -248,6 +249,21 @@ impl<H: ConnectionHandler> Connection<H> {
                 Ok(Next::Turn)
             }
         }
+    }
+
+    /// Decodes the input. If that is the start of a long pipeline, also takes whatever else has
+    /// arrived, so that the pipeline's writes share one round of consensus. It never waits.
+    async fn decode_pipeline(&mut self) -> Result<(), End> {
+        let Connection { stream, state } = self;
+        state.input.decode();
+        while state.input.expects_more_requests() {
+            let read =
+                poll_fn(|context| Poll::Ready(pin!(state.input.read_ahead(stream)).poll(context)));
+            let Poll::Ready(count) = read.await else { break };
+            state.record_read(count?);
+            state.input.decode();
+        }
+        Ok(())
     }
 
     /// Writes replies, and awaits the futures that the handler returns, until the handler is idle.
