@@ -17,6 +17,7 @@
     compat/bench --security                 a restricted user and TLS beside an open cluster; not part of --all
     compat/bench --transfer                 import and export of a million keys; not part of --all
     compat/bench --sustained                new 1 KiB values for 150 s; not part of --all
+    compat/bench --pipelines [--delay 5ms]  one client's pipelines of writes and reads; not part of --all
     compat/bench --short                    a quick look, never a verdict
 
 Prints medians, ratios and whether the targets are met. Servers that are compared run at the same
@@ -36,7 +37,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 from cluster import build, target_directory
-from speed import by_size, by_type, experiments, held_up, memory, plot, report, security, sustained, transfer
+from speed import by_size, by_type, experiments, held_up, memory, pipelines, plot, report, security, sustained, transfer
 from speed.load import WORKLOADS, ArakoonBench, RedisBenchmark, syncs_per_second
 
 MANY_KEYS = 10_000_000
@@ -63,6 +64,7 @@ def parse():
     add("--transfer", type=int, nargs="?", const=transfer.KEYS, metavar="KEYS", help=f"import and export [{transfer.KEYS}]")
     add("--sustained", type=int, nargs="?", const=sustained.SECONDS, metavar="SECONDS",
         help=f"new values without pause [{sustained.SECONDS}]")
+    add("--pipelines", action="store_true", help="one client's pipelines of writes and reads; --delay applies to them")
     add("--baseline", type=Path, metavar="PROGRAM", help="for --security: the program of the open cluster to compare with")
     add("--load", choices=[ArakoonBench.name, RedisBenchmark.name], default=ArakoonBench.name,
         help="load generator beside Redis")
@@ -93,7 +95,7 @@ def parse():
         arguments.delay = arguments.delay or 1.0
     others = (arguments.gap or arguments.follower or arguments.keys or arguments.background or arguments.transfer
               or arguments.delay or arguments.types or arguments.sizes or arguments.memory or arguments.waiting
-              or arguments.sustained)
+              or arguments.sustained or arguments.pipelines)
     if arguments.security and (arguments.redis or arguments.etcd or others):
         parser.error("--security cannot be combined with other measurements")
     if not (arguments.etcd or others or arguments.security):
@@ -177,7 +179,9 @@ def measure(arguments):
         if arguments.waiting:
             results["tables"] += [held_up.by_large_commands(setting, experiments.say),
                                   held_up.by_waiting_clients(setting, experiments.say)]
-        if arguments.delay:
+        if arguments.pipelines:
+            results["tables"] += [pipelines.measure(setting, arguments.delay)]
+        if arguments.delay and (arguments.all or not arguments.pipelines):
             results["network"] = experiments.over_a_network(setting, arguments.delay)
     return results
 
