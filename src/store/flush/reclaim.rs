@@ -34,7 +34,7 @@ pub(in crate::store) struct Reclaimer {
     /// The spaces that `phase` works on. Those that are retired meanwhile wait for the next round.
     spaces: BTreeSet<u32>,
     phase: Phase,
-    shrunk_at: u64,
+    shrunk_at: Option<u64>,
 }
 
 #[derive(Default)]
@@ -93,17 +93,18 @@ impl RowReader {
 }
 
 impl Store {
-    /// Returns the log index at which flushing a database last removed most of the store's data, or
-    /// 0. Snapshots and log entries before that index mostly hold data that no longer exists.
-    pub fn shrunk_at(&self) -> u64 {
-        self.shared.flusher.lock().reclaimer.shrunk_at
+    /// Returns the log index at which flushing a database last removed most of the store's data.
+    /// Snapshots and log entries before that index mostly hold data that no longer exists. The call
+    /// does not block, so it also returns `None` while a flush step is running.
+    pub fn shrunk_at(&self) -> Option<u64> {
+        self.shared.flusher.try_lock()?.reclaimer.shrunk_at
     }
 }
 
 impl Reclaimer {
     pub fn new(engine: &dyn Engine) -> Result<Reclaimer, StoreError> {
         let stored = engine.get(SHRUNK)?.map(|stored| verify_checksum(SHRUNK, &stored));
-        let shrunk_at = stored.transpose()?.and_then(|value| index_of(&value)).unwrap_or(0);
+        let shrunk_at = stored.transpose()?.and_then(|value| index_of(&value));
         Ok(Reclaimer { shrunk_at, ..Reclaimer::default() })
     }
 
@@ -158,7 +159,7 @@ impl Reclaimer {
         }
         let index = shared.memtables.read().flushed;
         shared.engine.apply(&[local_index(SHRUNK, index)])?;
-        self.shrunk_at = index;
+        self.shrunk_at = Some(index);
         match rewrite.begin() {
             Ok(()) => Ok(Phase::Copy(RowReader::outside(&self.spaces))),
             Err(error) => abandon(rewrite, &error),

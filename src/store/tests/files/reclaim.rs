@@ -70,7 +70,7 @@ fn writes_during_a_rewrite_are_kept() {
             }
         }
         assert_eq!(all(&store.read()), model);
-        assert!(store.shrunk_at() >= retired_at);
+        assert!(store.shrunk_at() >= Some(retired_at));
         assert!(directory.path().join("engine/generation-1").exists());
         assert!(disk_bytes(directory.path()) < FREED_BYTES);
         let shrunk_at = store.shrunk_at();
@@ -134,7 +134,7 @@ fn a_small_database_beside_a_large_one_is_purged_in_place() {
         put(&store, FLUSHED, 4, 1000);
         retire(&store, FLUSHED);
         flush(&store);
-        assert_eq!((all(&store.read()).len(), store.shrunk_at()), (20, 0));
+        assert_eq!((all(&store.read()).len(), store.shrunk_at()), (20, None));
         assert!(!directory.path().join("engine/generation").exists());
     }
 }
@@ -146,7 +146,7 @@ fn without_space_for_a_copy_the_rows_are_purged() {
         let store = with_retired_space(engine, directory.path());
         let limits = FlushLimits { log_durable: &|| 0, bytes_max: 1 << 20, pause: &|_| () };
         while store.flush_step_within(&limits).expect("reclaims").worked() {}
-        assert_eq!((all(&store.read()).len(), store.shrunk_at()), (8, store.applied()));
+        assert_eq!((all(&store.read()).len(), store.shrunk_at()), (8, Some(store.applied())));
         assert!(!directory.path().join("engine/generation-1").exists());
     }
 }
