@@ -1,7 +1,7 @@
 //! The cluster's config file, and the settings of a node that runs without one.
 //!
 //! The file has one `[cluster]` table and one `[[node]]` table for each member. All nodes must list
-//! the same members; only per-node tuning such as `cache`, `engine` and `io_threads` may differ
+//! the same members; only per-node tuning such as `memory`, `cache` and `engine` may differ
 //! between their files. The order of the tables determines the member ids when the cluster is
 //! bootstrapped.
 //!
@@ -44,6 +44,8 @@ pub const UPGRADE_AFTER_DEFAULT: Duration = Duration::from_secs(600);
 pub const NODES_MAX: usize = 7;
 
 const MIB: u64 = 1024 * 1024;
+/// The lowest value of [`NodeConfig::memory_bytes`].
+pub const MEMORY_BYTES_MIN: u64 = 256 * MIB;
 /// The default for [`ClusterConfig::snapshot_every_bytes`].
 pub const SNAPSHOT_EVERY_BYTES_DEFAULT: u64 = 256 * MIB;
 /// The default for [`ClusterConfig::log_segment_bytes`].
@@ -115,8 +117,10 @@ pub struct NodeConfig {
     /// The node's data center. Either all nodes have a zone or none has. With zones, a write is
     /// acknowledged only once it is on disk in every zone.
     pub zone: Option<String>,
-    /// The size of the row cache in bytes, from which the engine's cache and the memtables are
-    /// sized. `None` uses a share of the machine's memory.
+    /// The memory of the whole process in bytes, from which its caches and memtables are sized.
+    /// `None` uses the node's share of the machine or control group.
+    pub memory_bytes: Option<u64>,
+    /// The size of the row cache in bytes. `None` derives it from the node's memory.
     pub cache_bytes: Option<u64>,
     /// The storage engine.
     pub engine: EngineKind,
@@ -231,6 +235,7 @@ impl Config {
                 peer: String::new(),
                 dir: dir.to_path_buf(),
                 zone: None,
+                memory_bytes: None,
                 cache_bytes: None,
                 engine: EngineKind::Sled,
                 io_threads: None,

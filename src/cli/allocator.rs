@@ -13,10 +13,22 @@ const PURGE_DELAY: &str = "MIMALLOC_PURGE_DELAY";
 /// pages, which slows all lookups.
 const PURGE_DELAY_MS: &str = "10000";
 
-/// Re-executes the program with `MIMALLOC_PURGE_DELAY` set, unless it is set already. No files are
-/// open yet, and the pid stays the same. If the exec fails, the allocator keeps its default delay.
-pub fn keep_freed_memory() {
-    if std::env::var_os(PURGE_DELAY).is_some() {
+/// The environment variable that lets mimalloc use transparent huge pages.
+const HUGE_PAGES: &str = "MIMALLOC_ALLOW_THP";
+/// A node with at most this much memory returns freed memory at once and uses no huge pages.
+/// Under writes, the two would otherwise add more than 100 MiB.
+const SMALL_BYTES_MAX: u64 = 2 << 30;
+
+/// Re-executes the program with the allocator's settings for a node with `memory_bytes`, unless
+/// they are set already. No files are open yet, and the pid stays the same. If the exec fails, the
+/// allocator keeps its defaults.
+pub fn configure(memory_bytes: Option<u64>) {
+    let mut variables = match memory_bytes {
+        Some(..=SMALL_BYTES_MAX) => vec![(PURGE_DELAY, "10"), (HUGE_PAGES, "0")],
+        _ => vec![(PURGE_DELAY, PURGE_DELAY_MS)],
+    };
+    variables.retain(|(name, _)| std::env::var_os(name).is_none());
+    if variables.is_empty() {
         return;
     }
     let mut arguments = std::env::args_os();
@@ -27,5 +39,5 @@ pub fn keep_freed_memory() {
         return;
     }
     let mut command = Command::new(program);
-    drop(command.arg0(name).args(arguments).env(PURGE_DELAY, PURGE_DELAY_MS).exec());
+    drop(command.arg0(name).args(arguments).envs(variables).exec());
 }

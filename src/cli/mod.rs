@@ -235,8 +235,8 @@ pub struct StatusArgs {
 /// Runs the program.
 pub fn main() -> ExitCode {
     let program = Program::try_parse().unwrap_or_else(|error| exit_with_usage(&error));
-    if matches!(program.command, Command::Serve(_)) {
-        allocator::keep_freed_memory();
+    if let Command::Serve(args) = &program.command {
+        allocator::configure(serve::memory_bytes(args));
     }
     let result = match program.command {
         Command::Serve(args) => {

@@ -68,6 +68,15 @@ async fn serve(options: &ServerOptions, host: &Host) -> anyhow::Result<Ended> {
     Ok(server.run(async || stop_signals.next().await).await)
 }
 
+/// Returns the node's memory, or `None` if its config is invalid. A config in a pipe also gives
+/// `None`, because it can be read only once.
+pub fn memory_bytes(args: &ServeArgs) -> Option<u64> {
+    if args.config.as_ref().is_some_and(|file| !file.is_file()) {
+        return None;
+    }
+    Some(open::memory_bytes(&options(args).ok()?))
+}
+
 /// Reads the config file, or builds the config of a standalone node from the flags.
 fn options(args: &ServeArgs) -> anyhow::Result<ServerOptions> {
     let mut options = match (&args.config, &args.node) {

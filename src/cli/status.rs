@@ -148,6 +148,7 @@ impl ClusterStatus {
             }
             Some((MemberInfo { name, client, .. }, _)) => format!("\nMaster {name} at {client}.\n"),
         };
+        text += &self.memory();
         let inconsistent = self.inconsistent().join(", ");
         if !inconsistent.is_empty() {
             text += &format!("The nodes' data differs; see the note for {inconsistent}.\n");
@@ -161,6 +162,16 @@ impl ClusterStatus {
         }
         let nodes = self.nodes.iter().map(|node| (node.member.name.as_str(), node.status()));
         text + &versions::describe(&nodes.collect::<Vec<_>>()) + &security::describe(&self.named())
+    }
+
+    /// Returns a line with each node's memory. Older releases do not report it.
+    fn memory(&self) -> String {
+        let node = |(name, status): (&str, &NodeInfo)| {
+            let [used, limit] = [status.memory_bytes, status.memory_limit_bytes].map(bytes_text);
+            (status.memory_limit_bytes > 0).then(|| format!("{name} {used} of {limit}"))
+        };
+        let nodes: Vec<String> = self.named().into_iter().filter_map(node).collect();
+        if nodes.is_empty() { String::new() } else { format!("Memory: {}.\n", nodes.join(", ")) }
     }
 
     fn row(&self, node: &QueriedNode) -> Vec<String> {
@@ -237,6 +248,9 @@ fn note(status: &NodeInfo) -> String {
         notes.push(format!("catching up: fetching a snapshot, {received} of {total}"));
     }
     notes.extend(health.trouble.clone().or_else(|| health.writes_refused.clone()));
+    if (1..status.memory_bytes).contains(&status.memory_limit_bytes) {
+        notes.push("it uses more than its `memory`; raise that, or lower `cache`".to_owned());
+    }
     if health.clock_off_ms != 0 {
         notes.push(format!("its clock is off by {} ms", health.clock_off_ms));
     }
@@ -331,6 +345,19 @@ Master n1 at n1:4000.
         let mut status = cluster(1);
         status.nodes[1].report = Ok(Report::parse("part:replica\ncache_warning:raise `cache`\n"));
         assert!(status.is_healthy() && status.to_text().contains("  raise `cache`\n"));
+    }
+
+    #[test]
+    fn memory_is_shown_and_an_excess_is_noted() {
+        for (used, shown, is_noted) in [(1024, "1.0KiB", false), (3072, "3.0KiB", true)] {
+            let mut status = cluster(1);
+            let report =
+                format!("part:replica\nmemory_used_bytes:{used}\nmemory_limit_bytes:2048\n");
+            status.nodes[1].report = Ok(Report::parse(&report));
+            let text = status.to_text();
+            assert!(text.ends_with(&format!("Memory: n2 {shown} of 2.0KiB.\n")), "{text}");
+            assert_eq!(text.contains("more than its `memory`"), is_noted, "{text}");
+        }
     }
 
     #[test]

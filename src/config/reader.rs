@@ -45,6 +45,7 @@ const NODE_KEYS: &[&str] = &[
     "peer",
     "dir",
     "zone",
+    "memory",
     "cache",
     "engine",
     "io_threads",
@@ -258,6 +259,7 @@ impl<'a> Reader<'a> {
                 }
             },
         };
+        let (memory_bytes, cache_bytes) = self.memory_and_cache(table)?;
         Ok(NodeConfig {
             tls: self.node_tls(tls, table, &name, seen)?,
             name,
@@ -266,14 +268,25 @@ impl<'a> Reader<'a> {
             peer,
             dir: self.file.parent().unwrap_or(Path::new("")).join(dir),
             zone,
-            cache_bytes: match table.get("cache") {
-                None => None,
-                Some(_) => Some(self.bytes(table, "cache", 0, MIB..=TIB)?),
-            },
+            memory_bytes,
+            cache_bytes,
             engine,
             io_threads: self.io_threads(table)?,
             has_keep_awake: self.has_flag(table, "keep_awake")?,
         })
+    }
+
+    fn memory_and_cache(&self, table: &Table<'a>) -> Checked<(Option<u64>, Option<u64>)> {
+        let size = |key, allowed| table.get(key).map(|_| self.bytes(table, key, 0, allowed));
+        let memory = size("memory", super::MEMORY_BYTES_MIN..=16 * TIB).transpose()?;
+        let cache = size("cache", MIB..=TIB).transpose()?;
+        match (memory, cache, table.get("cache")) {
+            (Some(memory), Some(cache), Some(value)) if cache > memory / 2 => Err(self.error(
+                value.span(),
+                "cache is more than half of memory; lower or remove cache, or raise memory".into(),
+            )),
+            _ => Ok((memory, cache)),
+        }
     }
 
     fn io_threads(&self, table: &Table<'a>) -> Checked<Option<u8>> {
@@ -387,7 +400,8 @@ impl<'a> Reader<'a> {
     ) -> Checked<u64> {
         let Some(value) = table.get(key) else { return Ok(default) };
         let invalid = |what: String| {
-            self.error(value.span(), format!("{key} {what}; write for example \"64MiB\""))
+            let example = if key == "memory" { "4GiB" } else { "64MiB" };
+            self.error(value.span(), format!("{key} {what}; write for example \"{example}\""))
         };
         let Some(text) = self.string_value(key, value)? else {
             return Err(invalid("must be a string with a unit".to_string()));

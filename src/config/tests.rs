@@ -68,6 +68,22 @@ fn optional_keys_are_read() {
 }
 
 #[test]
+fn memory_must_be_large_enough_for_a_node_and_its_cache() {
+    let text = DEMO.replace("dir = ", "memory = \"2GiB\"\ncache = \"1GiB\"\ndir = ");
+    assert_eq!(parse(&text).expect("the cache fits").nodes[0].memory_bytes, Some(2 << 30));
+    refused(
+        ("dir =", "memory = \"1GiB\"\ncache = \"513MiB\"\ndir ="),
+        "etc/demo.toml:10: cache is more than half of memory; lower or remove cache, or raise memory",
+    );
+    let error = parse(&text.replace("2GiB", "255MiB")).expect_err("too little").to_string();
+    assert!(
+        error.starts_with("etc/demo.toml:9: memory \"255MiB\" is not between 256MiB"),
+        "{error}"
+    );
+    assert!(error.ends_with("write for example \"4GiB\""), "{error}");
+}
+
+#[test]
 fn leases_out_of_bounds_or_without_unit_are_refused() {
     let example = "; write for example \"500ms\" or \"2s\"";
     for (lease, message) in [
@@ -91,7 +107,7 @@ fn unknown_keys_are_refused_with_a_suggestion() {
     refused(
         ("dir =", "password = \"x\"\ndir ="),
         "etc/demo.toml:9: unknown key \"password\" in [[node]]; valid keys are name, client, \
-         advertise, peer, dir, zone, cache, engine, io_threads, keep_awake, tls_name",
+         advertise, peer, dir, zone, memory, cache, engine, io_threads, keep_awake, tls_name",
     );
     refused(
         ("[cluster]", "[clutser]"),

@@ -2,13 +2,21 @@
 
 use std::path::PathBuf;
 
+use super::shared::Store;
+
 /// The memory limits and batch sizes of a store. The defaults are suitable unless memory is scarce.
 #[derive(Clone, Debug)]
 pub struct StoreOptions {
+    /// The memory of the process from which the other limits were derived, or 0. It is only
+    /// reported.
+    pub memory_bytes: u64,
     /// The size at which the active memtable is frozen.
     pub memtable_bytes: usize,
     /// The memory limit for all memtables together. See [`super::MemtableUsage`].
     pub memtables_bytes_max: usize,
+    /// Memtables are flushed together up to this total size, or up to the size of two full
+    /// memtables if that is larger. A flush may hold a copy of them.
+    pub combined_bytes_max: usize,
     /// The directory to which memtables are spilled when memory runs low and a long-lived view
     /// prevents their flush. The files are unlinked at once, so no cleanup is needed. With `None`,
     /// such memtables stay in memory, and writes stall at the memory limit.
@@ -22,7 +30,7 @@ pub struct StoreOptions {
     pub ingest_rows_min: usize,
 }
 
-/// The lower bound on the memtables' memory limit, regardless of the size of the row cache.
+/// The memtables' memory limit beside a small row cache.
 const MEMTABLES_BYTES_MIN: usize = 512 << 20;
 
 /// The upper bound on the memtables' memory limit. It bounds the log that a restart must replay.
@@ -45,12 +53,31 @@ impl StoreOptions {
         let half = usize::try_from(cache_bytes / 2).unwrap_or(usize::MAX);
         let memtables_bytes_max = half.clamp(MEMTABLES_BYTES_MIN, MEMTABLES_BYTES_MAX);
         StoreOptions {
+            memory_bytes: 0,
             memtable_bytes: memtables_bytes_max / MEMTABLES,
             memtables_bytes_max,
+            combined_bytes_max: MEMTABLES_BYTES_MIN / 4,
             spill_directory: None,
             cache_bytes,
             flush_batch_rows: 256,
             ingest_rows_min: 16 << 10,
         }
+    }
+
+    /// Lowers the memtables' memory limit to `bytes`, if it is higher.
+    pub fn with_memtables_at_most(self, bytes: usize) -> StoreOptions {
+        StoreOptions {
+            memtable_bytes: self.memtable_bytes.min(bytes / MEMTABLES),
+            memtables_bytes_max: self.memtables_bytes_max.min(bytes),
+            combined_bytes_max: self.combined_bytes_max.min(bytes / 4),
+            ..self
+        }
+    }
+}
+
+impl Store {
+    /// Returns the limits with which the store was opened.
+    pub fn options(&self) -> &StoreOptions {
+        &self.shared.options
     }
 }

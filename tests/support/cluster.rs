@@ -149,6 +149,12 @@ impl Cluster {
         self.config.write(&self.file).expect("write the config");
     }
 
+    /// Rewrites the config file with these further lines in each `[[node]]` table.
+    pub fn set_node_settings(&mut self, settings: &str) {
+        self.config.nodes.iter_mut().for_each(|node| node.settings = settings.to_owned());
+        self.config.write(&self.file).expect("write the config");
+    }
+
     /// Sets how the methods of the cluster connect to its nodes from now on.
     pub fn set_access(&mut self, access: Access) {
         self.access = access;

@@ -57,6 +57,8 @@ impl NodeBackend {
             clients_max: self.clients_max as u64,
             disk_used_bytes: self.disk_used_bytes(),
             disk_free_bytes: RealDisk.bytes_free(&self.directory).unwrap_or(0),
+            memory_limit_bytes: store.options().memory_bytes,
+            cache_limit_bytes: store.options().cache_bytes,
             directory: self.directory.display().to_string(),
             debug_command: self.cluster.debug_command,
             events: counts.events(),

@@ -1,43 +1,95 @@
-//! Chooses the sizes of a node's caches.
+//! Divides a node's memory among its caches and buffers.
+//!
+//! The limits that are chosen here add up to about half of the memory. The rest is for what they
+//! do not count: the copies that a flush makes, memory that the allocator cannot reuse, and the
+//! engine's index.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::config::{EngineKind, NodeConfig};
+use crate::config::{Config, EngineKind, NodeConfig};
+use crate::store::StoreOptions;
 
-/// By default, the row cache gets the node's memory divided by this number.
-const ROW_CACHE_DIVISOR: u64 = 8;
-/// The default size of the storage engine's cache, in bytes. It is small, because the row cache
-/// serves repeated reads, and a larger engine cache does not speed up flushes.
-const ENGINE_BYTES: u64 = 8 << 20;
+const MIB: u64 = 1 << 20;
+/// The memory of the parts that have fixed limits: the program, the log's cache, the entries in
+/// flight, the buffers of snapshots and catch-up, and the pages that sled has yet to evict.
+const FIXED_BYTES: u64 = 128 * MIB;
+/// The memtables and the engine's cache get this much, however little memory is left.
+const MEMTABLES_BYTES_MIN: u64 = 16 * MIB;
+const ENGINE_CACHE_BYTES_MIN: u64 = 4 * MIB;
+/// The size of fjall's write buffers when they are all full.
+const FJALL_WRITE_BUFFERS_BYTES: u64 = 320 * MIB;
 /// The memory that is assumed if the machine does not report any, in bytes.
 const UNKNOWN_BYTES: u64 = 1 << 30;
 
-/// The sizes of a node's caches.
-#[derive(Debug, PartialEq, Eq)]
-pub struct CacheSizes {
-    pub rows_bytes: u64,
-    pub engine_bytes: u64,
+/// The limits on the parts of a node's memory.
+#[derive(Debug)]
+pub struct MemoryPlan {
+    /// The whole memory, the row cache and the memtables.
+    pub store: StoreOptions,
+    pub engine_cache_bytes: u64,
+    /// The limit on fjall's write buffers, if its own is too high.
+    pub write_buffers_bytes: Option<u64>,
 }
 
-impl CacheSizes {
-    /// Returns the configured sizes, or else defaults based on this node's share of the machine's
-    /// memory.
-    pub fn of(node: &NodeConfig, nodes_on_machine: usize) -> CacheSizes {
-        let Some(rows_bytes) = node.cache_bytes else {
-            let node_bytes = usable_bytes() / nodes_on_machine as u64;
-            return CacheSizes {
-                rows_bytes: node_bytes / ROW_CACHE_DIVISOR,
-                engine_bytes: ENGINE_BYTES,
-            };
+impl MemoryPlan {
+    /// Returns the plan for the configured memory, or else for the node's share of the machine or
+    /// control group.
+    pub fn of(config: &Config, node: &NodeConfig) -> MemoryPlan {
+        let share = || usable_bytes() / config.nodes_on_machine(node).max(1) as u64;
+        MemoryPlan::divide(node.memory_bytes.unwrap_or_else(share), node.cache_bytes, node.engine)
+    }
+
+    fn divide(total_bytes: u64, cache_bytes: Option<u64>, engine: EngineKind) -> MemoryPlan {
+        let free_bytes = total_bytes.saturating_sub(FIXED_BYTES);
+        // The row cache gets nearly a third of a large memory, and less of a small one.
+        let default_bytes = (total_bytes.saturating_sub(512 * MIB) / 3).max(free_bytes / 6);
+        let rows_bytes = cache_bytes.unwrap_or(default_bytes.max(MIB));
+        // The allocator needs a quarter more than the row cache counts.
+        let left_bytes = free_bytes.saturating_sub(rows_bytes + rows_bytes / 4);
+        // A sixteenth of the row cache holds the engine's index pages. Beside a cache that was set
+        // low, the engine also caches rows. sled's pages take up to four times what it counts.
+        let index_bytes = (rows_bytes / 16).clamp(16 * MIB, 512 * MIB);
+        let (engine_cache_bytes, engine_cache_bytes_max) = match (engine, cache_bytes) {
+            (_, None) => (index_bytes, left_bytes / 24),
+            (EngineKind::Sled, Some(bytes)) => {
+                (index_bytes.max(64 * MIB).min(bytes), left_bytes / 24)
+            }
+            (EngineKind::Fjall, Some(bytes)) => {
+                ((bytes / 4).max(64 * MIB).min(bytes), left_bytes / 6)
+            }
         };
-        let engine_bytes = match node.engine {
-            EngineKind::Sled => rows_bytes,
-            // fjall caches file blocks. Its cache is capped so that scans cannot fill a second
-            // cache as large as the row cache.
-            EngineKind::Fjall => rows_bytes.min((rows_bytes / 4).max(64 << 20)),
+        let store = match engine {
+            // A flush writes to sled row by row, so larger memtables would not help.
+            EngineKind::Sled => StoreOptions { cache_bytes: rows_bytes, ..StoreOptions::default() },
+            EngineKind::Fjall => StoreOptions::with_cache(rows_bytes),
         };
-        CacheSizes { rows_bytes, engine_bytes }
+        let memtables_bytes = (left_bytes / 5).max(MEMTABLES_BYTES_MIN);
+        MemoryPlan {
+            store: StoreOptions { memory_bytes: total_bytes, ..store }
+                .with_memtables_at_most(memtables_bytes.try_into().unwrap_or(usize::MAX)),
+            engine_cache_bytes: engine_cache_bytes
+                .min(engine_cache_bytes_max.max(ENGINE_CACHE_BYTES_MIN)),
+            write_buffers_bytes: Some(memtables_bytes / 2)
+                .filter(|bytes| *bytes < FJALL_WRITE_BUFFERS_BYTES),
+        }
+    }
+
+    /// Returns a warning if the node may need more memory than it has.
+    pub fn warning(&self) -> Option<String> {
+        let StoreOptions { memory_bytes, cache_bytes, .. } = self.store;
+        let (total_mib, cache_mib) = (memory_bytes / MIB, cache_bytes / MIB);
+        if memory_bytes < crate::config::MEMORY_BYTES_MIN {
+            return Some(format!(
+                "this node has {total_mib} MiB of memory, and may need 256 MiB under load; add memory"
+            ));
+        }
+        (cache_bytes > memory_bytes / 2).then(|| {
+            format!(
+                "cache ({cache_mib} MiB) is more than half of this node's memory ({total_mib} MiB), \
+                 so the node may exceed that; lower or remove cache, or set memory"
+            )
+        })
     }
 }
 
@@ -80,24 +132,41 @@ fn limit_files(groups: &str) -> Vec<PathBuf> {
 
 #[cfg(test)]
 mod tests {
-    use crate::config::Config;
-
     use super::*;
 
+    /// Returns the row cache, the memtables and the engine's cache, in MiB.
+    fn parts(total_mib: u64, cache_mib: Option<u64>, engine: EngineKind) -> [u64; 3] {
+        let plan = MemoryPlan::divide(total_mib * MIB, cache_mib.map(|mib| mib * MIB), engine);
+        [plan.store.cache_bytes, plan.store.memtables_bytes_max as u64, plan.engine_cache_bytes]
+            .map(|bytes| bytes / MIB)
+    }
+
     #[test]
-    fn the_default_is_a_part_of_the_machines_memory() {
-        let config = Config::single("127.0.0.1".parse().expect("an address"), 4000, Path::new("d"));
-        let mut node = config.nodes[0].clone();
-        let (one, three) = (CacheSizes::of(&node, 1), CacheSizes::of(&node, 3));
-        assert_eq!(three.rows_bytes, usable_bytes() / 3 / ROW_CACHE_DIVISOR);
-        assert!(one.rows_bytes > 2 * three.rows_bytes);
-        node.cache_bytes = Some(1 << 30);
-        assert_eq!(
-            CacheSizes::of(&node, 3),
-            CacheSizes { rows_bytes: 1 << 30, engine_bytes: 1 << 30 }
-        );
-        node.engine = EngineKind::Fjall;
-        assert_eq!(CacheSizes::of(&node, 3).engine_bytes, 256 << 20);
+    fn the_parts_are_those_of_the_manual() {
+        assert_eq!(parts(256, None, EngineKind::Sled), [21, 20, 4]);
+        assert_eq!(parts(1024, None, EngineKind::Sled), [170, 136, 16]);
+        assert_eq!(parts(8192, None, EngineKind::Sled), [2560, 512, 160]);
+        assert_eq!(parts(8192, None, EngineKind::Fjall), [2560, 972, 160]);
+    }
+
+    #[test]
+    fn a_configured_cache_is_kept_and_the_other_parts_get_the_rest() {
+        assert_eq!(parts(8192, Some(32), EngineKind::Sled), [32, 512, 32]);
+        assert_eq!(parts(8192, Some(1024), EngineKind::Fjall), [1024, 512, 256]);
+        assert_eq!(parts(1024, Some(512), EngineKind::Sled), [512, 51, 10]);
+        assert_eq!(parts(1024, Some(4096), EngineKind::Sled), [4096, 16, 4]);
+        let warns = |total, cache| MemoryPlan::divide(total, cache, EngineKind::Sled).warning();
+        assert_eq!(warns(1 << 30, Some(1 << 29)), None);
+        assert!(warns(1 << 30, Some(1 << 30)).is_some() && warns(0, None).is_some());
+    }
+
+    #[test]
+    fn the_default_is_the_nodes_share_of_the_machine() {
+        let mut config = Config::single([127, 0, 0, 1].into(), 4000, Path::new("d"));
+        config.nodes = vec![config.nodes[0].clone(); 3];
+        config.nodes[1].memory_bytes = Some(1 << 30);
+        let total = |node| MemoryPlan::of(&config, &config.nodes[node]).store.memory_bytes;
+        assert_eq!([total(0), total(1)], [usable_bytes() / 3, 1 << 30]);
     }
 
     #[test]

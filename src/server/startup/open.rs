@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use anyhow::Context;
 
-use super::cache_sizes::CacheSizes;
+use super::cache_sizes::MemoryPlan;
 use super::{ClusterIdentity, ServerOptions};
 use crate::config::{EngineKind, NodeConfig};
 use crate::disk::{Disk, RealDisk};
@@ -19,6 +19,11 @@ use crate::transaction_log;
 /// Returns a new incarnation number: the time in milliseconds, followed by 20 random bits.
 pub fn new_incarnation() -> Incarnation {
     Incarnation(clock::wall_ms() << 20 | fastrand::u64(..1 << 20))
+}
+
+/// Returns the node's `memory` setting, or its default.
+pub fn memory_bytes(options: &ServerOptions) -> u64 {
+    MemoryPlan::of(&options.config, options.node()).store.memory_bytes
 }
 
 /// Opens the data of a stopped node. It uses the member list stored in that data, even if the
@@ -93,49 +98,46 @@ fn open_on(
     early_stop: &EarlyStop,
 ) -> anyhow::Result<OpenedNode> {
     let node = options.node();
-    let caches = CacheSizes::of(node, options.config.nodes_on_machine(node));
+    let memory = MemoryPlan::of(&options.config, node);
+    if let Some(warning) = memory.warning() {
+        tracing::warn!("{warning}");
+    }
     let log_directory = node.dir.join("log");
     disk.create_directory(&log_directory)
         .with_context(|| format!("cannot create {}", log_directory.display()))?;
     let location = StoreLocation {
-        engine: engine(node, &caches),
+        engine: engine(node, &memory),
         journal: Box::new(RealFile::new(node.dir.join("store.journal"))),
         control_file: Box::new(RealFile::new(log_directory.join("store.trust"))),
         boot_id: boot_id().context("cannot read the machine's boot id")?,
         boot_clock_ms,
     };
-    let settings = settings(options, &caches, early_stop);
+    let settings = settings(options, memory.store, early_stop);
     let (fresh, seed, now_us) = (new_incarnation(), fastrand::u64(..), clock::boot_us());
     Ok(startup::open(disk, &node.dir, location, settings, fresh, above, seed, now_us)?)
 }
 
-fn engine(node: &NodeConfig, caches: &CacheSizes) -> EngineChoice {
-    let (directory, cache_capacity_bytes) = (node.dir.join("store"), caches.engine_bytes);
+fn engine(node: &NodeConfig, memory: &MemoryPlan) -> EngineChoice {
+    let (directory, cache_capacity_bytes) = (node.dir.join("store"), memory.engine_cache_bytes);
     match node.engine {
         EngineKind::Sled => {
             EngineChoice::Sled { directory, cache_capacity_bytes, flush_every_ms: 500 }
         }
-        EngineKind::Fjall => EngineChoice::fjall(directory, cache_capacity_bytes),
+        EngineKind::Fjall => {
+            let write_buffers_bytes = memory.write_buffers_bytes;
+            EngineChoice::Fjall { directory, cache_capacity_bytes, write_buffers_bytes }
+        }
     }
 }
 
-fn settings(options: &ServerOptions, caches: &CacheSizes, early_stop: &EarlyStop) -> NodeSettings {
+fn settings(options: &ServerOptions, store: StoreOptions, early_stop: &EarlyStop) -> NodeSettings {
     let (config, node) = (&options.config, options.node());
     let lease_us = config.cluster.lease.as_micros() as u64;
     let membership = options.membership.clone();
     NodeSettings {
         paxos: Settings::for_membership(&membership, lease_us),
         membership,
-        store: StoreOptions {
-            spill_directory: Some(node.dir.join("spill")),
-            ..match node.engine {
-                // A flush writes to sled row by row, so larger memtables would not help.
-                EngineKind::Sled => {
-                    StoreOptions { cache_bytes: caches.rows_bytes, ..StoreOptions::default() }
-                }
-                EngineKind::Fjall => StoreOptions::with_cache(caches.rows_bytes),
-            }
-        },
+        store: StoreOptions { spill_directory: Some(node.dir.join("spill")), ..store },
         log: transaction_log::Options::with_segment_bytes(config.cluster.log_segment_bytes),
         snapshot_every_bytes: config.cluster.snapshot_every_bytes,
         versions: VersionSettings {

@@ -139,6 +139,10 @@ pub struct NodeInfo {
     pub uptime_ms: u64,
     /// The resident memory of the process, in bytes.
     pub memory_bytes: u64,
+    /// The `memory` setting or its default, in bytes.
+    pub memory_limit_bytes: u64,
+    /// The `cache` setting or its default, in bytes.
+    pub cache_limit_bytes: u64,
     /// The peak of the resident memory, in bytes.
     pub memory_peak_bytes: u64,
     /// The memory of the machine, in bytes.

@@ -54,10 +54,6 @@ const INGEST_CHUNK_ROWS: usize = 1024;
 /// apply thread does not wait long for the lock.
 const CACHE_CHUNK_ROWS: usize = 16;
 
-/// Memtables are flushed together up to this total size, or up to the size of two full memtables if
-/// that is larger. A single memtable is flushed regardless of its size.
-const COMBINED_BYTES_MAX: usize = 128 << 20;
-
 /// Memtables whose flush is blocked by a long-lived read view are spilled to disk once this
 /// fraction of the memtable memory limit is in use, which is before write stalls begin.
 const SPILL_THRESHOLD: f64 = 0.5;
@@ -263,7 +259,7 @@ impl Flusher {
             // Allow for two full memtables, each of which is slightly larger than the threshold at
             // which it was frozen.
             let two_bytes = shared.options.memtable_bytes / 4 * 9;
-            let bytes_max = COMBINED_BYTES_MAX.max(two_bytes).min(limits.bytes_max);
+            let bytes_max = shared.options.combined_bytes_max.max(two_bytes).min(limits.bytes_max);
             let mut bytes = 0;
             let together = memtables.frozen.iter().take_while(|memtable| {
                 let first = bytes == 0;

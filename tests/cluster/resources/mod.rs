@@ -1,6 +1,7 @@
-//! Limits on memory, processor time and connections.
+//! Limits on memory, disk space, processor time and connections.
 
 mod budgets;
 pub mod idle_cpu;
+mod large_values;
 pub mod limits;
 mod overload;

@@ -51,9 +51,13 @@ fn memory_doctor(backend: &dyn Backend) -> String {
         "The process uses {used} MiB, {unflushed} MiB of it for \
          memtables.\n"
     );
-    if info.memory_total_bytes > 0 && info.memory_bytes > info.memory_total_bytes / 10 * 8 {
+    if info.memory_limit_bytes > 0 && info.memory_bytes > info.memory_limit_bytes {
         text.push_str(
-            "That is more than 80% of the machine's memory: lower `cache` in the config file.\n",
+            "That is more than the node's `memory`: raise it in the config file, or lower `cache`.\n",
+        );
+    } else if info.memory_total_bytes > 0 && info.memory_bytes > info.memory_total_bytes / 10 * 8 {
+        text.push_str(
+            "That is more than 80% of the machine's memory: lower `memory` in the config file.\n",
         );
     } else {
         text.push_str("The machine has enough free memory.\n");
