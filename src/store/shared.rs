@@ -13,6 +13,7 @@ use super::engine::Engine;
 use super::engine::checksum::verify_checksum;
 use super::engine::watchdog::Calls;
 use super::engine_reads::EngineReads;
+use super::flush::FlushProgress;
 use super::flush::state::Flusher;
 use super::loader::Loader;
 use super::memtable::Memtables;
@@ -217,6 +218,9 @@ impl Shared {
     }
 }
 
+/// A store that is closing takes at most this many steps to free disk space.
+const CLOSING_MAINTENANCE_STEPS_MAX: u32 = 256;
+
 /// A handle to a node's row store. Clones share the same store.
 #[derive(Clone)]
 pub struct Store {
@@ -305,7 +309,16 @@ impl Store {
     /// [`Store::flush_step`]). The store must not be used afterwards.
     pub fn close(&self, log_durable: u64) -> Result<(), StoreError> {
         self.freeze_for_flush();
-        while self.flush_step(&|| log_durable)?.worked() {}
+        // A stop must be quick, so a large purge or rewrite is left to the next start.
+        let mut maintenance_steps_left = CLOSING_MAINTENANCE_STEPS_MAX;
+        loop {
+            match self.flush_step(&|| log_durable)? {
+                FlushProgress::Maintenance if maintenance_steps_left == 0 => break,
+                FlushProgress::Maintenance => maintenance_steps_left -= 1,
+                progress if progress.worked() => {}
+                _ => break,
+            }
+        }
         self.sync()?;
         self.shared.record_corruption(self.shared.engine.close())?;
         self.shared.update_control_file(|control| control.clean_stop = true)

@@ -64,7 +64,10 @@ impl MemoryPlan {
             EngineKind::Sled => StoreOptions { cache_bytes: rows_bytes, ..StoreOptions::default() },
             EngineKind::Fjall => StoreOptions::with_cache(rows_bytes),
         };
-        let memtables_bytes = (left_bytes / 5).max(MEMTABLES_BYTES_MIN);
+        // A configured cache may take most of the memory, but must not starve the other parts.
+        let configured_bytes = cache_bytes.unwrap_or(0);
+        let memtables_bytes = (left_bytes / 5).max(configured_bytes / 4).max(MEMTABLES_BYTES_MIN);
+        let engine_cache_bytes_max = engine_cache_bytes_max.max(configured_bytes / 32);
         MemoryPlan {
             store: StoreOptions { memory_bytes: total_bytes, ..store }
                 .with_memtables_at_most(memtables_bytes.try_into().unwrap_or(usize::MAX)),
@@ -153,8 +156,8 @@ mod tests {
     fn a_configured_cache_is_kept_and_the_other_parts_get_the_rest() {
         assert_eq!(parts(8192, Some(32), EngineKind::Sled), [32, 512, 32]);
         assert_eq!(parts(8192, Some(1024), EngineKind::Fjall), [1024, 512, 256]);
-        assert_eq!(parts(1024, Some(512), EngineKind::Sled), [512, 51, 10]);
-        assert_eq!(parts(1024, Some(4096), EngineKind::Sled), [4096, 16, 4]);
+        assert_eq!(parts(1024, Some(512), EngineKind::Sled), [512, 128, 16]);
+        assert_eq!(parts(1024, Some(4096), EngineKind::Sled), [4096, 512, 128]);
         let warns = |total, cache| MemoryPlan::divide(total, cache, EngineKind::Sled).warning();
         assert_eq!(warns(1 << 30, Some(1 << 29)), None);
         assert!(warns(1 << 30, Some(1 << 30)).is_some() && warns(0, None).is_some());

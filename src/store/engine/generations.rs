@@ -176,8 +176,11 @@ impl Rewrite for Generations {
         let generation = copy.as_ref().ok_or_else(abandoned)?.generation.clone();
         generation.engine.sync()?;
         let number = format!("{}\n", generation.number);
-        RealFile::new(self.root.join(GENERATION)).replace(number.as_bytes())?;
+        // From here on the file may name the copy, so the copy must never be deleted.
         *copy = None;
+        RealFile::new(self.root.join(GENERATION)).replace(number.as_bytes()).map_err(|error| {
+            StoreError::Damaged(format!("cannot switch to the rewritten files: {error}"))
+        })?;
         let replaced = std::mem::replace(&mut *self.current.write(), generation);
         self.replaced.lock().push(replaced);
         Ok(())

@@ -27,6 +27,10 @@ const FREED_BYTES_MIN: u64 = 16 << 20;
 const SMALL_BYTES: u64 = 4 << 20;
 /// A rewrite is abandoned when less disk space than this is available to it.
 const FREE_BYTES_MIN: usize = 16 << 20;
+/// A rewrite begins only if this many times the size of its rows is free. The engine's files are
+/// larger than the rows, and the log and the flushes need space meanwhile.
+const COPY_SPACE_FACTOR: u64 = 4;
+const NO_SPACE: &str = "the disk has no space for a copy of the remaining data";
 
 /// The unfinished work on retired spaces.
 #[derive(Default)]
@@ -131,7 +135,7 @@ impl Reclaimer {
         }
         self.phase = match (std::mem::take(&mut self.phase), rewrite) {
             (Phase::Measure { remaining, retired }, Some(rewrite)) => {
-                self.measure(shared, rewrite, remaining, retired)?
+                self.measure(shared, rewrite, remaining, retired, free_bytes)?
             }
             (Phase::Copy(rows), Some(rewrite)) => copy(shared, rewrite, rows, free_bytes)?,
             _ => self.purge(shared, all_retired).map(|()| Phase::Purge)?,
@@ -145,6 +149,7 @@ impl Reclaimer {
         rewrite: &dyn Rewrite,
         mut remaining: RowReader,
         mut retired: RowReader,
+        free_bytes: usize,
     ) -> Result<Phase, StoreError> {
         if !remaining.is_done() {
             match remaining.bytes <= retired.bytes.max(SMALL_BYTES) {
@@ -160,6 +165,9 @@ impl Reclaimer {
         let index = shared.memtables.read().flushed;
         shared.engine.apply(&[local_index(SHRUNK, index)])?;
         self.shrunk_at = Some(index);
+        if (free_bytes as u64) < remaining.bytes.saturating_mul(COPY_SPACE_FACTOR) {
+            return abandon(rewrite, &NO_SPACE);
+        }
         match rewrite.begin() {
             Ok(()) => Ok(Phase::Copy(RowReader::outside(&self.spaces))),
             Err(error) => abandon(rewrite, &error),
@@ -194,10 +202,14 @@ fn copy(
     free_bytes: usize,
 ) -> Result<Phase, StoreError> {
     if free_bytes < FREE_BYTES_MIN {
-        return abandon(rewrite, &"the disk has no space for a copy of the remaining data");
+        return abandon(rewrite, &NO_SPACE);
     }
     let next = match rows.is_done() {
-        true => rewrite.commit().map(|()| Phase::Purge),
+        true => match rewrite.commit() {
+            // The next start may open either the copy or the old files, so neither can be kept current.
+            Err(error @ StoreError::Damaged(_)) => return Err(error),
+            committed => committed.map(|()| Phase::Purge),
+        },
         false => rewrite.copy(&rows.read(shared)?).map(|()| Phase::Copy(rows)),
     };
     next.or_else(|error| abandon(rewrite, &error))

@@ -45,7 +45,7 @@ pub struct ReadAhead {
     /// The results for the requests after the current one, in order.
     later: VecDeque<Prefetched>,
     /// The number of upcoming requests that must be executed one by one, because reading ahead
-    /// stopped at a row that could not be read without waiting.
+    /// stopped at large replies, or at a row that could not be read without waiting.
     alone: usize,
 }
 
@@ -107,6 +107,8 @@ impl ReadAhead {
             bytes += reply.memory_bytes();
             self.later.push_back(Prefetched { reply, lookups });
             if bytes >= BYTES_MAX {
+                // The values are large, so another run would load them all again and use only a few.
+                self.alone = run.0.len() - 1 - self.later.len();
                 break;
             }
         }

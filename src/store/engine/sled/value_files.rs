@@ -14,8 +14,6 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::RwLock;
 
-use crate::store::small_file::at;
-
 const HEADER_BYTES: usize = 8;
 /// The most files that are kept open for reading.
 const OPEN_FILES_MAX: usize = 192;
@@ -173,8 +171,8 @@ impl ValueFiles {
         }
         // The file is opened under the lock, so that `remove` cannot miss the descriptor.
         let mut open = self.open.write();
-        let path = self.path(file);
-        let opened = Arc::new(File::open(&path).map_err(at(&path))?);
+        // The error keeps its number, which tells a lack of descriptors from a lost file.
+        let opened = Arc::new(File::open(self.path(file))?);
         if let Some(evicted) = open.keys().next().copied().filter(|_| open.len() >= OPEN_FILES_MAX)
         {
             open.remove(&evicted);
