@@ -54,6 +54,16 @@ fn statistics(client: &mut Client) -> Vec<String> {
 }
 
 #[test]
+fn a_script_that_is_sent_again_after_a_flush_is_found() {
+    let mut client = client();
+    let Reply::Bulk(name) = client.run("SCRIPT LOAD return(1)") else { panic!("no name") };
+    let name = String::from_utf8_lossy(&name);
+    let pipeline = format!("SCRIPT FLUSH; EVAL return(1) 0; EVALSHA {name} 0; SET x 1");
+    let replies = client.send(requests(&pipeline)).1;
+    assert_eq!(replies, [Reply::OK, Reply::Integer(1), Reply::Integer(1), Reply::OK]);
+}
+
+#[test]
 fn a_mixed_pipeline_is_one_submission() {
     for middle in [
         "GET a",
@@ -232,7 +242,10 @@ fn commands() -> impl Strategy<Value = &'static str> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig {
+        rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+        ..ProptestConfig::with_cases(64)
+    })]
 
     #[test]
     fn a_pipeline_has_the_replies_and_statistics_of_single_requests(

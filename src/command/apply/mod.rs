@@ -238,6 +238,7 @@ pub fn apply_batch_observed(
         pending_counts: Vec::new(),
         held_bytes: 0,
         tentative: Vec::new(),
+        tentative_steps_left: tentative::ENTRY_STEPS,
         lookups: (0, 0),
         shared: SharedBudget::new(undo_each_command),
     };
@@ -411,7 +412,7 @@ impl Next {
     }
 
     fn add(&mut self, call: &Call, keyspace: &Keyspace) {
-        let Some(spec) = spec_of(call).filter(|spec| spec.is_write()) else { return };
+        let Some(spec) = spec_of(call) else { return };
         let free = PREFETCH_ROWS.saturating_sub(self.rows.len());
         for key in spec.keys_of(&call.args).take(free) {
             keyspace.add_to_prefetch(&mut self.rows, call.db, key);
@@ -457,6 +458,7 @@ struct Applying<'a> {
     /// counts against the entry's memory limit.
     held_bytes: u64,
     tentative: Vec<TentativeOutcome>,
+    tentative_steps_left: u64,
     /// The keyspace hits and misses of the last read command.
     lookups: (u64, u64),
     /// The limits that all commands of the entry share. Used only below cluster version 2.

@@ -20,6 +20,9 @@ use crate::planted::{Bug, plants};
 const ITEM_ALLOWANCE: Allowance = Allowance { steps: 2_000, bytes: 1 << 20 };
 /// The budget that the tentative items of one pipeline share within an entry.
 const PIPELINE_ALLOWANCE: Allowance = Allowance { steps: 20_000, bytes: 4 << 20 };
+/// The steps that all tentative items of an entry share. Their rows may be on disk, and every writer
+/// waits while they are read.
+pub(super) const ENTRY_STEPS: u64 = 40_000;
 
 /// What became of the tentative items of one pipeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,7 +59,7 @@ impl Applying<'_> {
             left: PIPELINE_ALLOWANCE,
         });
         let allowance = Allowance {
-            steps: ITEM_ALLOWANCE.steps.min(outcome.left.steps),
+            steps: ITEM_ALLOWANCE.steps.min(outcome.left.steps).min(self.tentative_steps_left),
             bytes: ITEM_ALLOWANCE.bytes.min(outcome.left.bytes),
         };
         let (checkpoint, steps, bytes) =
@@ -83,6 +86,8 @@ impl Applying<'_> {
                 Reply::Null
             }
         };
+        let spent = self.keyspace.steps().saturating_sub(steps);
+        self.tentative_steps_left = self.tentative_steps_left.saturating_sub(spent);
         self.tentative.push(outcome);
         Ok(reply)
     }

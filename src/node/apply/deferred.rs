@@ -97,6 +97,7 @@ fn append(answers: &mut SubmissionReplies, more: SubmissionReplies) {
     let moved = |denied: Denied| Denied { item: denied.item + before, ..denied };
     answers.denials.extend(more.denials.into_iter().map(moved));
     answers.replies.extend(more.replies);
+    answers.lookups = (answers.lookups.0 + more.lookups.0, answers.lookups.1 + more.lookups.1);
     answers.time_ms = answers.time_ms.max(more.time_ms);
 }
 

@@ -68,7 +68,9 @@ pub fn run(data: &mut DataContext, call: Admitted, check: Check) -> Handled {
     }
     data.pipeline.push_command(cx, call, seed, estimate);
     data.tracking.track_in_log();
-    Ok(Response::Batched { is_last: spec.does(Behaviour::RepliesLater) })
+    // A later EVALSHA must see the flush, because the stored scripts decide how it is logged.
+    let is_last = spec.does(Behaviour::RepliesLater) || spec.does(Behaviour::FlushesScripts);
+    Ok(Response::Batched { is_last })
 }
 
 /// Estimates the size of a command's result in bytes. Earlier commands that have not been applied

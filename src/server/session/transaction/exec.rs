@@ -138,6 +138,7 @@ fn run_queued(
         data.pipeline.push_transaction(cx, exec, item, calls, Layout::of_logged(db, transaction));
         data.pipeline.change_on_success(settings);
         let is_last = transaction.any(|spec| spec.does(Behaviour::RepliesLater))
+            || transaction.any(|spec| spec.does(Behaviour::FlushesScripts))
             || transaction.changes_users();
         return Ok(Response::Batched { is_last });
     }
