@@ -365,6 +365,7 @@ pub fn node_settings(plan: &Plan, node: usize) -> NodeSettings {
             cache_bytes: if plan.seed.is_multiple_of(2) { 64 << 10 } else { 0 },
             flush_batch_rows: 7,
             ingest_rows_min: 5,
+            ..StoreOptions::default()
         },
         log: Options { segment_bytes: plan.segment_bytes, first_segment_bytes: 16 << 10 },
         snapshot_every_bytes: plan.snapshot_every_bytes,
