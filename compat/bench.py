@@ -18,6 +18,8 @@
     compat/bench --transfer                 import and export of a million keys; not part of --all
     compat/bench --sustained                new 1 KiB values for 150 s; not part of --all
     compat/bench --pipelines [--delay 5ms]  one client's pipelines of writes and reads; not part of --all
+    compat/bench --confined                 5 GB in control groups of 1 GiB, as root; not part of --all
+    compat/bench --flushall                 disk space after FLUSHALL; not part of --all
     compat/bench --short                    a quick look, never a verdict
 
 Prints medians, ratios and whether the targets are met. Servers that are compared run at the same
@@ -37,7 +39,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 from cluster import build, target_directory
-from speed import by_size, by_type, experiments, held_up, memory, pipelines, plot, report, security, sustained, transfer
+from speed import by_size, by_type, experiments, held_up, memory, pipelines, plot, report, resources, security, sustained, transfer
 from speed.load import WORKLOADS, ArakoonBench, RedisBenchmark, syncs_per_second
 
 MANY_KEYS = 10_000_000
@@ -65,6 +67,12 @@ def parse():
     add("--sustained", type=int, nargs="?", const=sustained.SECONDS, metavar="SECONDS",
         help=f"new values without pause [{sustained.SECONDS}]")
     add("--pipelines", action="store_true", help="one client's pipelines of writes and reads; --delay applies to them")
+    add("--confined", type=int, nargs="?", const=resources.DATA_MB, metavar="MB",
+        help=f"this much data within limited memory [{resources.DATA_MB}]")
+    add("--group", type=int, default=resources.GROUP_MIB, metavar="MIB",
+        help=f"for --confined: each node's control group [{resources.GROUP_MIB}]")
+    add("--flushall", type=int, nargs="?", const=resources.FLUSHED_MB, metavar="MB",
+        help=f"disk space after FLUSHALL of this much data [{resources.FLUSHED_MB}]")
     add("--baseline", type=Path, metavar="PROGRAM", help="for --security: the program of the open cluster to compare with")
     add("--load", choices=[ArakoonBench.name, RedisBenchmark.name], default=ArakoonBench.name,
         help="load generator beside Redis")
@@ -95,7 +103,7 @@ def parse():
         arguments.delay = arguments.delay or 1.0
     others = (arguments.gap or arguments.follower or arguments.keys or arguments.background or arguments.transfer
               or arguments.delay or arguments.types or arguments.sizes or arguments.memory or arguments.waiting
-              or arguments.sustained or arguments.pipelines)
+              or arguments.sustained or arguments.pipelines or arguments.confined or arguments.flushall)
     if arguments.security and (arguments.redis or arguments.etcd or others):
         parser.error("--security cannot be combined with other measurements")
     if not (arguments.etcd or others or arguments.security):
@@ -170,6 +178,10 @@ def measure(arguments):
             results["tables"] += [transfer.measure(setting, arguments.transfer)]
         if arguments.sustained:
             results["tables"] += [sustained.measure(setting, arguments.sustained)]
+        if arguments.confined:
+            results["tables"] += [resources.within_memory(setting, arguments.group, arguments.confined)]
+        if arguments.flushall:
+            results["tables"] += [resources.after_flushall(setting, arguments.flushall)]
         if arguments.types:
             results["types"] = by_type.beside_redis(setting, experiments.in_turns)
         if arguments.sizes:
