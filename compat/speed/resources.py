@@ -231,7 +231,7 @@ def after_flushall(setting: Setting, data_mb: int) -> dict[str, Any]:
         began, is_freed = time.monotonic(), False
         while not is_freed and time.monotonic() < began + FREED_SECONDS_MAX:
             time.sleep(1)
-            is_freed = all(used(seat) <= FREED_MIB_MAX << 20 for seat in seats)
+            is_freed = all(used(seat, "store") <= FREED_MIB_MAX << 20 for seat in seats)
         rows.append(row(f"after {time.monotonic() - began:.0f} s"))
     finally:
         cluster.stop()
@@ -239,5 +239,5 @@ def after_flushall(setting: Setting, data_mb: int) -> dict[str, Any]:
         "title": f"Disk after FLUSHALL of {data_mb:,} MB ({setting.engine})",
         "headings": ["Largest of three nodes", "Store MiB", "Snapshots MiB", "Log MiB", "Directory MiB"],
         "rows": rows,
-        "notes": f"At most {FREED_MIB_MAX} MiB within {FREED_SECONDS_MAX} s: {'met' if is_freed else 'MISSED'}.",
+        "notes": f"A store of {FREED_MIB_MAX} MiB within {FREED_SECONDS_MAX} s: {'met' if is_freed else 'MISSED'}.",
     }

@@ -132,9 +132,6 @@ pub enum Input {
     DiskNearlyFull(bool),
     /// Whether the log is about to run out of space, so that even deletions must be refused.
     LogFull(bool),
-    /// Flushing a database removed most of the data at or before this index, so older snapshots
-    /// should be replaced.
-    Shrunk(Index),
     /// An operator's request to let the cluster skip logged commands that panic when applied, even
     /// if an earlier master may have acknowledged them.
     SkipFailedCommands,

@@ -17,9 +17,6 @@ pub(super) const MARKER: &[u8] = b"\xff\xff\xff\xffapplied";
 /// that the engine will have after the flush, as a little-endian u64.
 pub(super) const FLUSHING: &[u8] = b"\xff\xff\xff\xffdraining";
 
-/// The key of the row that stores the result of `Store::shrunk_at`, as a little-endian u64.
-pub(super) const SHRUNK: &[u8] = b"\xff\xff\xff\xffshrunk";
-
 const RETIRED: &[u8] = b"\xff\xff\xff\xffretired";
 
 /// The exclusive upper bound of the keys that [`retired`] returns: their common prefix with the

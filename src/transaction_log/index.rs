@@ -205,15 +205,6 @@ impl LogIndex {
         self.segments.range(..keep_from.min(newest)).map(|(id, _)| *id).collect()
     }
 
-    /// Returns the id of the segment that holds the entry at `index`, and the index after that
-    /// segment's last entry. Returns `None` if the log does not hold the entry.
-    pub fn segment_of(&self, index: Index) -> Option<(u64, Index)> {
-        let at = self.records.partition_point(|location| location.first <= index).checked_sub(1)?;
-        let segment = self.records.get(at).filter(|_| index <= self.last)?.segment;
-        let next = self.records.partition_point(|location| location.segment <= segment);
-        Some((segment, self.records.get(next).map_or(self.last.next(), |location| location.first)))
-    }
-
     /// Removes the oldest segment and its entries from the index. Reads in progress keep the file
     /// open.
     pub fn drop_oldest(&mut self, id: u64) -> Segment {

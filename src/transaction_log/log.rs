@@ -26,8 +26,6 @@ const SEGMENT_BYTES_MAX: u64 = 1 << 30;
 /// The size of the log segment that a cluster version upgrade starts. It is small, because client
 /// writes must wait while the new file is filled with zeros.
 const RAISE_SEGMENT_BYTES: u64 = 2 << 20;
-/// The size of the segment that [`TransactionLog::end_segment_of`] starts, for the same reason.
-const RESTART_SEGMENT_BYTES: u64 = 4 << 20;
 /// A write buffer larger than this is freed after use.
 const BUFFER_BYTES_KEPT: usize = 4 << 20;
 /// An upper bound on the size of a segment's first record, which repeats the Paxos state: 256
@@ -295,33 +293,6 @@ impl TransactionLog {
             log.active.cluster_version = version;
             log.begin_segment(log.active.segment.length_bytes.min(RAISE_SEGMENT_BYTES))
         })
-    }
-
-    /// Ends the active segment if it holds the entry at `index`, so that it can be compacted without
-    /// waiting for further writes. The segment sizes then start over, as in a new log. Nothing
-    /// happens if the segment is small, or if the disk may lack the space for another one.
-    ///
-    /// # Errors
-    /// See [`TransactionLog::append_all`].
-    pub fn end_segment_of(&mut self, index: Index) -> Result<(), LogError> {
-        let segment = self.index.read().segment_of(index);
-        let needed_bytes = 2 * self.preparer.next_bytes();
-        if segment.is_none_or(|(id, _)| id != self.active.id)
-            || self.active.segment.length_bytes <= RESTART_SEGMENT_BYTES
-            || !self.disk.bytes_free(&self.directory).is_ok_and(|free| free >= needed_bytes)
-        {
-            return Ok(());
-        }
-        self.guarded(|log| {
-            log.preparer.remove_prepared()?;
-            log.begin_segment(RESTART_SEGMENT_BYTES)
-        })
-    }
-
-    /// Returns the index after the last entry of the segment that holds the entry at `index`, or
-    /// `None` if the log does not hold that entry.
-    pub fn index_after_segment_of(&self, index: Index) -> Option<Index> {
-        self.index.read().segment_of(index).map(|(_, after)| after)
     }
 
     /// Returns the position before the first entry.

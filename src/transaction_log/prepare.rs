@@ -249,25 +249,8 @@ impl SegmentPreparer {
     /// # Errors
     /// [`LogError::Io`].
     pub fn remove_spares(&self) -> Result<(), LogError> {
-        self.remove_spares_above(1)
-    }
-
-    /// Deletes all files that are kept or prepared for future segments.
-    ///
-    /// # Errors
-    /// [`LogError::Io`].
-    pub fn remove_prepared(&self) -> Result<(), LogError> {
-        let Shared { disk, path, next, .. } = &*self.shared;
-        let mut next = next.lock();
-        if next.take().is_some() {
-            disk.remove(path).map_err(|e| LogError::io("remove", path, e))?;
-        }
-        self.remove_spares_above(0)
-    }
-
-    fn remove_spares_above(&self, count: usize) -> Result<(), LogError> {
         let mut spares = self.shared.spares.lock();
-        while spares.all.len() > count
+        while spares.all.len() > 1
             && let Some(Spare { path, .. }) = spares.all.pop()
         {
             self.shared.disk.remove(&path).map_err(|e| LogError::io("remove", &path, e))?;

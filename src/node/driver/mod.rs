@@ -421,10 +421,6 @@ impl Driver {
             Input::Compacted(base) => self.replica.compact(base.min(self.replica.chosen())),
             Input::DiskNearlyFull(full) => self.disk_nearly_full = full,
             Input::LogFull(full) => self.log_full = full,
-            Input::Shrunk(index) => {
-                self.snapshots.shrunk(index);
-                self.compact_log(environment);
-            }
             Input::SkipFailedCommands => self.skips.confirms_any = true,
             Input::Stop => self.stopping_since_us = self.stopping_since_us.or(Some(now_us)),
             Input::WriteSnapshot => self.snapshots.want(self.replica.is_leader()),

@@ -116,7 +116,6 @@ impl Driver {
             self.replica.propose(Value::Batch(payload)).expect("the caller has checked leadership");
         if asks_for_snapshot {
             self.snapshots.proposed(position.index);
-            self.snapshots.delay_replacement(self.now_us);
         }
         self.flush(environment);
     }

@@ -8,7 +8,6 @@ use std::time::{Duration, Instant};
 use super::disk_watch::{DataDirectory, DiskUsage};
 use super::shared::{IDLE_SLEEP, ThreadContext};
 use crate::node::environment::Input;
-use crate::paxos::Index;
 use crate::transaction_log::{LogError, SegmentPreparer};
 
 /// Spare log segments are preallocated once nothing has been appended for this long.
@@ -23,7 +22,7 @@ pub(super) fn run(
     context: &ThreadContext,
 ) {
     let (mut appended, mut since, mut is_scarce) = (0, Instant::now(), true);
-    let (mut was_log_full, mut shrunk_at) = (false, 0);
+    let mut was_log_full = false;
     let mut cache_warned_at: Option<Instant> = None;
     while !context.stopping.load(Ordering::SeqCst) {
         context.store.watch_cache(Instant::now());
@@ -75,12 +74,6 @@ pub(super) fn run(
         let is_log_full = lacks_segment && preparer.is_active_nearly_full();
         if std::mem::replace(&mut was_log_full, is_log_full) != is_log_full {
             context.inbox.push(Input::LogFull(is_log_full));
-        }
-        // Let the log and the snapshots drop the data of a flushed database.
-        if let Some(index) = context.store.shrunk_at().filter(|index| *index > shrunk_at) {
-            shrunk_at = index;
-            context.log_writer.shrunk(Index(index));
-            context.inbox.push(Input::Shrunk(Index(index)));
         }
         if worked {
             continue;

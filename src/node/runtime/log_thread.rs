@@ -20,7 +20,6 @@ enum Job {
     Save(Vec<Save>),
     Compact(Index),
     Mark(u16),
-    EndSegment(Index),
 }
 
 /// The transaction log of a running node, and its job queue.
@@ -33,15 +32,13 @@ pub(super) struct LogWriter {
     keep_bytes: u64,
     /// The highest log index for which compaction was requested. Entries below it may be dropped.
     below: AtomicU64,
-    /// The entries up to this index mostly hold the data of a flushed database.
-    shrunk_at: AtomicU64,
 }
 
 impl LogWriter {
     /// Creates the writer. Compaction keeps at least `keep_bytes` of the log for lagging followers.
     pub fn new(log: TransactionLog, inbox: Arc<Inbox>, fatal: Fatal, keep_bytes: u64) -> LogWriter {
         let (log, jobs, below) = (Mutex::new(log), JobQueue::default(), AtomicU64::new(0));
-        LogWriter { log, jobs, inbox, fatal, keep_bytes, below, shrunk_at: AtomicU64::new(0) }
+        LogWriter { log, jobs, inbox, fatal, keep_bytes, below }
     }
 
     /// Returns the last index in the log. Call it after [`LogWriter::run`] has returned.
@@ -66,13 +63,6 @@ impl LogWriter {
     /// [`TransactionLog::require_cluster_version`].
     pub fn mark(&self, cluster_version: u16) {
         self.jobs.push(Job::Mark(cluster_version));
-    }
-
-    /// Records that flushing a database removed most of the data at or before `index`. The entries
-    /// up to there are then not kept for lagging followers, because a snapshot is smaller.
-    pub fn shrunk(&self, index: Index) {
-        self.shrunk_at.store(index.0, Ordering::SeqCst);
-        self.jobs.push(Job::EndSegment(index));
     }
 
     /// Repeats the last compaction request. Call it after the store has synced more entries, since
@@ -101,19 +91,17 @@ impl LogWriter {
 
     fn work(&self, jobs: impl Iterator<Item = Job>, store: &Store) -> Result<(), LogError> {
         let mut saves = Vec::new();
-        let (mut compact, mut ended) = (None, None);
+        let mut compact = None;
         let mut cluster_version = 0;
         for job in jobs {
             match job {
                 Job::Save(more) => saves.extend(more),
                 Job::Compact(below) => compact = compact.max(Some(below)),
                 Job::Mark(version) => cluster_version = version,
-                Job::EndSegment(index) => ended = Some(index),
             }
         }
         let mut log = self.log.lock();
         log.require_cluster_version(cluster_version)?;
-        ended.map_or(Ok(()), |index| log.end_segment_of(index))?;
         self.append(&mut log, &saves)?;
         compact.map_or(Ok(()), |below| self.drop_below(&mut log, below, store))
     }
@@ -127,8 +115,7 @@ impl LogWriter {
     }
 
     /// Compacts the log by dropping entries before index `below`. Keeps the entries that the store
-    /// has not synced yet, and at least `keep_bytes` for lagging followers unless they are
-    /// obsolete (see [`LogWriter::shrunk`]).
+    /// has not synced yet, and at least `keep_bytes` for lagging followers.
     fn drop_below(
         &self,
         log: &mut TransactionLog,
@@ -137,8 +124,6 @@ impl LogWriter {
     ) -> Result<(), LogError> {
         let before = log.base().index;
         let (mut low, mut high) = (before.0, below.0.min(store.synced() + 1));
-        let obsolete = log.index_after_segment_of(Index(self.shrunk_at.load(Ordering::SeqCst)));
-        low = low.max(obsolete.map_or(0, |after| after.0.min(high)));
         // Binary search for the highest index from which the log still holds `keep_bytes`.
         while low < high {
             let middle = low.midpoint(high) + 1;
@@ -151,9 +136,6 @@ impl LogWriter {
             log.compact(Index(low))?;
             if log.base().index > before {
                 self.inbox.push(Input::Compacted(log.base().index));
-                if obsolete.is_some() {
-                    log.preparer().remove_prepared()?;
-                }
             }
         }
         Ok(())

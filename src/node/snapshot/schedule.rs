@@ -16,10 +16,6 @@ const RETRY_DOUBLINGS_MAX: u32 = 6;
 /// When the data set is large, the interval between snapshots grows by at most this factor.
 const INTERVAL_FACTOR_MAX: u64 = 4;
 
-/// The delay between the two snapshots that replace those of a flushed database. In that time each
-/// idle node flushes its store, and ends the log segment that holds the old data.
-const REPLACEMENT_DELAY_US: u64 = 35_000_000;
-
 /// The consensus loop's record of this node's snapshots and of the hashes of the other nodes'
 /// snapshots.
 #[derive(Debug)]
@@ -39,10 +35,6 @@ pub(in crate::node) struct SnapshotSchedule {
     retry_at_us: Option<u64>,
     /// The number of consecutive snapshots that have failed.
     failures: u32,
-    /// Snapshots before this index mostly hold the data of a flushed database.
-    shrunk_at: Option<Index>,
-    /// The earliest time at which such a snapshot is replaced.
-    replace_at_us: u64,
     digests: Vec<(NodeId, SnapshotId)>,
     /// A log index, and two nodes whose snapshots at that index differ.
     mismatch: Option<(Index, [NodeId; 2])>,
@@ -63,8 +55,6 @@ impl SnapshotSchedule {
             for_backup: None,
             retry_at_us: None,
             failures: 0,
-            shrunk_at: None,
-            replace_at_us: 0,
             digests: Vec::new(),
             mismatch: None,
         }
@@ -77,8 +67,8 @@ impl SnapshotSchedule {
     }
 
     /// Returns whether the leader should propose a snapshot: a snapshot was requested, a retry is
-    /// due, the log has grown enough, or a database was flushed. Failures are retried because the
-    /// log cannot be compacted without a snapshot, so a full disk would stay full.
+    /// due, or the log has grown enough. Failures are retried because the log cannot be compacted
+    /// without a snapshot, so a full disk would stay full.
     ///
     /// A large state must not be rewritten constantly. So the log must also have grown by half the
     /// size of the newest snapshot file, and by the uncompressed size of the state. The second
@@ -89,27 +79,6 @@ impl SnapshotSchedule {
         self.wanted
             || self.retry_at_us.is_some_and(|at_us| at_us <= now_us)
             || self.since_bytes >= self.every_bytes.max(of_state).max(newest.file_bytes / 2)
-            || self.is_replacement_due(now_us)
-    }
-
-    /// Returns whether a snapshot should be written because the retained snapshots or the log still
-    /// hold the data of a flushed database.
-    fn is_replacement_due(&self, now_us: u64) -> bool {
-        let is_kept = |shrunk_at| self.log_needed_from().is_none_or(|from| from <= shrunk_at);
-        self.shrunk_at.is_some_and(is_kept)
-            && self.outstanding.is_none()
-            && self.retry_at_us.is_none()
-            && now_us >= self.replace_at_us
-    }
-
-    /// Records that flushing a database removed most of the data at or before `index`.
-    pub fn shrunk(&mut self, index: Index) {
-        self.shrunk_at = Some(index);
-    }
-
-    /// Delays the next snapshot that only serves to replace an older one.
-    pub fn delay_replacement(&mut self, now_us: u64) {
-        self.replace_at_us = now_us + REPLACEMENT_DELAY_US;
     }
 
     /// Requests a snapshot now, if this node is the leader and has no request outstanding. Only one
@@ -234,25 +203,6 @@ mod tests {
         assert_eq!(schedule.log_needed_from(), Some(Index(11)));
         schedule.written(NodeId(0), name(30, 3), SnapshotSize::default());
         assert_eq!(schedule.log_needed_from(), Some(Index(21)));
-    }
-
-    #[test]
-    fn the_snapshots_of_a_flushed_database_are_replaced_by_two_new_ones() {
-        for old in [&[][..], &[5], &[5, 10]] {
-            let local = old.iter().map(|index| (name(*index, 1), SnapshotSize::default()));
-            let mut schedule = SnapshotSchedule::new(local.collect(), 100, 0);
-            assert!(!schedule.due(0));
-            schedule.shrunk(Index(15));
-            for (index, now_us) in [(16, 0), (17, REPLACEMENT_DELAY_US)] {
-                assert!(schedule.due(now_us), "{old:?}");
-                schedule.proposed(Index(index));
-                schedule.delay_replacement(now_us);
-                assert!(!schedule.due(u64::MAX), "the request is outstanding");
-                schedule.written(NodeId(0), name(index, 2), SnapshotSize::default());
-                assert!(!schedule.due(now_us + REPLACEMENT_DELAY_US - 1));
-            }
-            assert!(!schedule.due(u64::MAX), "{old:?}");
-        }
     }
 
     #[test]

@@ -6,11 +6,11 @@
 //! passes what the server needs as a [`Host`].
 
 mod addresses;
-mod cache_sizes;
 mod callbacks;
 mod cluster_identity;
 pub mod data_directory;
 mod load;
+mod memory_plan;
 pub mod open;
 mod peer_links;
 pub mod survivors;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use anyhow::Context;
 
-use super::cache_sizes::MemoryPlan;
+use super::memory_plan::MemoryPlan;
 use super::{ClusterIdentity, ServerOptions};
 use crate::config::{EngineKind, NodeConfig};
 use crate::disk::{Disk, RealDisk};

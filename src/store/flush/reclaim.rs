@@ -12,13 +12,12 @@ use std::collections::{BTreeSet, VecDeque};
 
 use bytes::Bytes;
 
-use super::{BATCH_BYTES_MAX, FlushProgress, local_index};
+use super::{BATCH_BYTES_MAX, FlushProgress};
 use crate::store::change::Change;
-use crate::store::engine::checksum::verify_checksum;
-use crate::store::engine::{Engine, Rewrite};
-use crate::store::local_rows::{SHRUNK, index_of, retired, space_range};
+use crate::store::engine::Rewrite;
+use crate::store::local_rows::{retired, space_range};
 use crate::store::rows::StoreError;
-use crate::store::shared::{Shared, Store};
+use crate::store::shared::Shared;
 
 /// A rewrite must free about this much disk space.
 const FREED_BYTES_MIN: u64 = 16 << 20;
@@ -38,7 +37,6 @@ pub(in crate::store) struct Reclaimer {
     /// The spaces that `phase` works on. Those that are retired meanwhile wait for the next round.
     spaces: BTreeSet<u32>,
     phase: Phase,
-    shrunk_at: Option<u64>,
 }
 
 #[derive(Default)]
@@ -96,22 +94,7 @@ impl RowReader {
     }
 }
 
-impl Store {
-    /// Returns the log index at which flushing a database last removed most of the store's data.
-    /// Snapshots and log entries before that index mostly hold data that no longer exists. The call
-    /// does not block, so it also returns `None` while a flush step is running.
-    pub fn shrunk_at(&self) -> Option<u64> {
-        self.shared.flusher.try_lock()?.reclaimer.shrunk_at
-    }
-}
-
 impl Reclaimer {
-    pub fn new(engine: &dyn Engine) -> Result<Reclaimer, StoreError> {
-        let stored = engine.get(SHRUNK)?.map(|stored| verify_checksum(SHRUNK, &stored));
-        let shrunk_at = stored.transpose()?.and_then(|value| index_of(&value));
-        Ok(Reclaimer { shrunk_at, ..Reclaimer::default() })
-    }
-
     /// Does one bounded step of work, and removes the spaces that are done from `all_retired`. No
     /// flush may be in progress. `free_bytes` is the disk space that a rewrite may use.
     pub fn step(
@@ -144,7 +127,7 @@ impl Reclaimer {
     }
 
     fn measure(
-        &mut self,
+        &self,
         shared: &Shared,
         rewrite: &dyn Rewrite,
         mut remaining: RowReader,
@@ -162,9 +145,6 @@ impl Reclaimer {
         if rewrite.disk_bytes() < 2 * remaining.bytes + FREED_BYTES_MIN {
             return Ok(Phase::Purge);
         }
-        let index = shared.memtables.read().flushed;
-        shared.engine.apply(&[local_index(SHRUNK, index)])?;
-        self.shrunk_at = Some(index);
         if (free_bytes as u64) < remaining.bytes.saturating_mul(COPY_SPACE_FACTOR) {
             return abandon(rewrite, &NO_SPACE);
         }

@@ -36,7 +36,7 @@ pub(super) struct ActiveFlush {
 
 impl Flusher {
     pub fn new(engine: &dyn Engine) -> Result<Self, StoreError> {
-        let mut flusher = Flusher { reclaimer: Reclaimer::new(engine)?, ..Flusher::default() };
+        let mut flusher = Flusher::default();
         engine.scan(RETIRED_FIRST, Some(RETIRED_END), false, &mut |row, _| {
             flusher.retired.extend(retired_space(row));
             true

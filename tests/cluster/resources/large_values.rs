@@ -78,30 +78,19 @@ fn reading_large_values_does_not_keep_them_in_memory() {
 }
 
 #[test]
-fn flushall_frees_the_store_the_snapshots_and_the_log_across_restarts() {
+fn flushall_frees_the_store_across_restarts() {
     let mut cluster = Cluster::start();
+    let store_mib = |cluster: &Cluster, member| disk_mib(&cluster.dir(member).join("store"));
     write(&cluster, 0..600);
-    cluster.redis_cli(cluster.master(), &["bgsave"]);
-    let snapshots = |cluster: &Cluster| -> Option<Vec<u64>> {
-        (0..3).map(|member| cluster.report(member)?.number("head_index")).collect()
-    };
-    let all_have_a_snapshot_after = |cluster: &Cluster, index: u64| {
-        eventually("every node has a newer snapshot", || {
-            snapshots(cluster)?.into_iter().min().filter(|oldest| *oldest > index)
-        })
-    };
-    let mut snapshot = all_have_a_snapshot_after(&cluster, 0);
-    assert!((0..3).all(|member| disk_mib(cluster.dir(member)) > 58));
+    cluster.wait_until_healthy();
+    restart(&mut cluster);
+    assert!((0..3).all(|member| store_mib(&cluster, member) > 58));
     assert_eq!(cluster.redis_cli(cluster.master(), &["flushall"]), "OK");
     write(&cluster, 1000..1003);
-    // A restart also ends the delay between the two snapshots that replace the old ones.
-    for _ in 0..2 {
-        restart(&mut cluster);
-        snapshot = all_have_a_snapshot_after(&cluster, snapshot);
-    }
+    cluster.wait_until_healthy();
     restart(&mut cluster);
     for member in 0..3 {
-        eventually("the directory shrinks", || (disk_mib(cluster.dir(member)) < 20).then_some(()));
+        eventually("the store shrinks", || (store_mib(&cluster, member) < 10).then_some(()));
     }
     cluster.kill_all();
     cluster.start_all();

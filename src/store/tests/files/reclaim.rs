@@ -51,7 +51,7 @@ fn writes_during_a_rewrite_are_kept() {
     for engine in BOTH {
         let directory = tempfile::tempdir().expect("a directory");
         let store = with_retired_space(engine, directory.path());
-        let (retired_at, mut model) = (store.applied(), exported(&store.freeze()));
+        let mut model = exported(&store.freeze());
         for number in 0.. {
             // The last row is replaced in each round, so that the copy reaches its end.
             let mut entry = store.entry();
@@ -70,14 +70,12 @@ fn writes_during_a_rewrite_are_kept() {
             }
         }
         assert_eq!(all(&store.read()), model);
-        assert!(store.shrunk_at() >= Some(retired_at));
         assert!(directory.path().join("engine/generation-1").exists());
         assert!(disk_bytes(directory.path()) < FREED_BYTES);
-        let shrunk_at = store.shrunk_at();
         store.close(u64::MAX).expect("closes");
         drop(store);
         let (store, opened) = open(engine, directory.path());
-        assert_eq!((opened.rebuild_reason, store.shrunk_at()), (None, shrunk_at));
+        assert_eq!(opened.rebuild_reason, None);
         assert_eq!(all(&store.read()), model);
     }
 }
@@ -134,7 +132,7 @@ fn a_small_database_beside_a_large_one_is_purged_in_place() {
         put(&store, FLUSHED, 4, 1000);
         retire(&store, FLUSHED);
         flush(&store);
-        assert_eq!((all(&store.read()).len(), store.shrunk_at()), (20, None));
+        assert_eq!(all(&store.read()).len(), 20);
         assert!(!directory.path().join("engine/generation").exists());
     }
 }
@@ -146,7 +144,7 @@ fn without_space_for_a_copy_the_rows_are_purged() {
         let store = with_retired_space(engine, directory.path());
         let limits = FlushLimits { log_durable: &|| 0, bytes_max: 1 << 20, pause: &|_| () };
         while store.flush_step_within(&limits).expect("reclaims").worked() {}
-        assert_eq!((all(&store.read()).len(), store.shrunk_at()), (8, Some(store.applied())));
+        assert_eq!(all(&store.read()).len(), 8);
         assert!(!directory.path().join("engine/generation-1").exists());
     }
 }
