@@ -22,7 +22,6 @@ mod housekeeping;
 mod job_queue;
 mod log_thread;
 mod outbox;
-mod pacer;
 mod prefetch;
 mod read_thread;
 mod report;
@@ -30,6 +29,7 @@ mod shared;
 mod snapshot_thread;
 mod thread_environment;
 
+use std::cell::Cell;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -205,7 +205,7 @@ impl Node {
             pause_detector: PauseDetector::new(start.settings.lease_us),
             disruptions: DisruptionMarker::of_machine(),
             next_pause_check_us: 0,
-            pacer: Default::default(),
+            proposed_at_us: Cell::default(),
             backlog: Default::default(),
             master_changed: dependencies.master_changed,
         };

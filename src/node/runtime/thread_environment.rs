@@ -1,12 +1,12 @@
 //! The [`Environment`] of a real (not simulated) node. It passes jobs from the consensus thread to
 //! the worker threads.
 
-use std::cell::RefCell;
+use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use super::flush::write_delay;
 use super::outbox::Outbox;
-use super::pacer::Pacer;
 use super::shared::{ReadJob, StoreJob, ThreadContext};
 use crate::node::clock;
 use crate::node::clock::{DisruptionMarker, PauseDetector};
@@ -40,7 +40,8 @@ pub(super) struct ThreadEnvironment {
     pub(super) pause_detector: PauseDetector,
     pub(super) disruptions: DisruptionMarker,
     pub(super) next_pause_check_us: u64,
-    pub(super) pacer: RefCell<Pacer>,
+    /// The time at which an entry with client writes was last proposed.
+    pub(super) proposed_at_us: Cell<u64>,
     /// The store's unflushed data, and the time at which its size was last seen to change.
     pub(super) backlog: (MemtableUsage, u64),
     pub(super) master_changed: Arc<dyn Fn(Option<NodeId>) + Send + Sync>,
@@ -116,7 +117,10 @@ impl Environment for ThreadEnvironment {
     }
 
     fn admits_writes(&self) -> bool {
-        self.pacer.borrow_mut().admits(clock::boot_us(), &self.context.store.unflushed())
+        let unflushed = self.context.store.unflushed();
+        let delay_us = write_delay(&unflushed).as_micros() as u64;
+        let is_early = || clock::boot_us() < self.proposed_at_us.get() + delay_us;
+        !unflushed.is_full() && (delay_us == 0 || !is_early())
     }
 
     fn store_makes_progress(&mut self) -> bool {
@@ -128,7 +132,7 @@ impl Environment for ThreadEnvironment {
     }
 
     fn note_writes_proposed(&self) {
-        self.pacer.borrow_mut().note_proposed(clock::boot_us());
+        self.proposed_at_us.set(clock::boot_us());
     }
 
     fn peer_version(&self, node: NodeId) -> Option<u16> {
