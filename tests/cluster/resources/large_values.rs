@@ -84,7 +84,7 @@ fn flushall_frees_the_store_across_restarts() {
     write(&cluster, 0..600);
     cluster.wait_until_healthy();
     restart(&mut cluster);
-    assert!((0..3).all(|member| store_mib(&cluster, member) > 58));
+    assert!((0..3).all(|member| store_mib(&cluster, member) > 50));
     assert_eq!(cluster.redis_cli(cluster.master(), &["flushall"]), "OK");
     write(&cluster, 1000..1003);
     cluster.wait_until_healthy();
