@@ -16,7 +16,7 @@ export const sentinel = {
 export const nodeRedis = {
   name,
   sentinelRootNodes: nodes,
-  scanInterval: 200,
+  scanInterval: 1000,
   maxCommandRediscovers: 100,
   nodeClientOptions: { socket: { connectTimeout: 500, reconnectStrategy: 50 } },
   sentinelClientOptions: { socket: { connectTimeout: 500 } },

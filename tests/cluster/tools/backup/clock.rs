@@ -142,17 +142,26 @@ fn times_before_and_after_a_wrong_clock_are_restored() {
     }
 }
 
-#[test]
-fn a_clock_that_was_set_back_by_mistake_neither_removes_history_nor_restores_a_wrong_moment() {
-    let mut scene = Scene::new(2 * MINUTE_MS, Some(30 * MINUTE_MS));
+/// Returns a backup of ten minutes. The clock is a year behind in the seventh.
+fn set_back_by_mistake(snapshot_every_ms: u64) -> Scene {
+    let mut scene = Scene::new(snapshot_every_ms, Some(30 * MINUTE_MS));
     scene.minutes(6);
-    let first_index = scene.coverage().from.index;
     scene.node.correct_clock(YEAR_MS as i64);
     scene.minutes(1);
     // After a restart with the right time, the clock jumps forward without a correction.
     scene.node.stamp_ms += YEAR_MS;
     scene.minutes(3);
-    assert_eq!(scene.coverage().from.index, first_index);
+    scene
+}
+
+#[test]
+fn a_clock_that_was_set_back_by_mistake_removes_no_history() {
+    assert_eq!(set_back_by_mistake(2 * MINUTE_MS).coverage().from.index.0, 0);
+}
+
+#[test]
+fn a_time_before_a_clock_was_set_back_by_mistake_is_refused() {
+    let scene = set_back_by_mistake(NEVER);
     let until = format_time(START_MS + 3 * MINUTE_MS);
     arakoon(&scene.cluster, &format!("restore --from backup --dir 3 --until {until}"))
         .fails_with(&["is ambiguous", "pass an index"]);
