@@ -342,9 +342,9 @@ pub fn of(seed: u64, name: &str) -> Plan {
 /// goes on to later seeds.
 fn first_seed(bug: Bug) -> u64 {
     match bug {
-        Bug::AcceptsLowerBallot => 618,
-        Bug::PromisesDuringLease => 137,
-        Bug::NominatesWhileServing => 341,
+        Bug::AcceptsLowerBallot => 791,
+        Bug::PromisesDuringLease => 188,
+        Bug::NominatesWhileServing => 380,
         _ => 0,
     }
 }
