@@ -19,12 +19,13 @@ def workloads(write, read):
     field, number = "field:__rand_int__", "__rand_int__"
     return [
         workload("LPUSH", ["lpush", "list", VALUE], 0.6),
-        workload("LPUSH", ["lpush", "list", VALUE], 0.5, 16),
+        workload("LPUSH", ["lpush", "list", VALUE], 0.6, 16),
         workload("RPOP", ["rpop", "full"], 0.6),
         workload("SADD", ["sadd", "set", number], 0.6),
         workload("HSET", ["hset", "hash", field, VALUE], 0.6),
         workload("HSET", ["hset", "hash", field, VALUE], 0.5, 16),
         workload("ZADD", ["zadd", "sorted", number, field], 0.6),
+        workload("ZADD", ["zadd", "sorted", number, field], 0.6, 16),
         workload("XADD", ["xadd", "stream", "*", "field", VALUE], 0.6),
         workload("HGET", ["hget", "hash", field], 0.7),
         workload("LRANGE of 100", ["lrange", "full", "0", "99"], 0.7),
