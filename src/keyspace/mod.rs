@@ -89,7 +89,9 @@ pub use keys::meta::{DATABASES, Database, Meta, ReplicatedClock};
 pub use keys::range::{KeyRange, after_prefix, next_key};
 pub use keys::range_removal::Removed;
 pub use keys::removal_record::{BOUND_BYTES_MAX, REMOVALS_MAX, Removal};
-pub use limits::budget::{Allowance, Budget, ITEM_BYTES_MAX, ITEM_STEPS_MAX, Limit, ROW_BYTES_MAX};
+pub use limits::budget::{
+    Budget, ITEM_BYTES_MAX, ITEM_STEPS_MAX, Limit, ROW_BYTES_MAX, TentativeBudget,
+};
 pub use limits::read_quota::{Exceeded, ReadError, ReadQuota};
 pub use limits::slices::part_of;
 pub use random::Random;

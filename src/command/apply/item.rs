@@ -139,8 +139,8 @@ impl Applying<'_> {
                 let view = keyspace.view();
                 let reply = read(&view, &call.args);
                 self.lookups = view.hits_and_misses();
-                // A tentative read must not be answered with whatever fitted into its allowance.
-                match view.exceeded().and(keyspace.budget().allowance()) {
+                // A tentative read must not be answered with whatever fitted into its budget.
+                match view.exceeded().and(keyspace.budget().tentative_budget()) {
                     Some(_) => reply.and(Err(StoreError::OverBudget)),
                     None => reply,
                 }

@@ -12,14 +12,14 @@ use resp::Reply;
 use super::item::Verdict;
 use super::{ApplyError, Applying};
 use crate::command::batch::Item;
-use crate::keyspace::Allowance;
+use crate::keyspace::TentativeBudget;
 use crate::planted::{Bug, plants};
 
 /// The budget of one tentative item. More work than this would cost more on all nodes than the
 /// round of consensus that it saves.
-const ITEM_ALLOWANCE: Allowance = Allowance { steps: 2_000, bytes: 1 << 20 };
+const ITEM_BUDGET: TentativeBudget = TentativeBudget { steps: 2_000, bytes: 1 << 20 };
 /// The budget that the tentative items of one pipeline share within an entry.
-const PIPELINE_ALLOWANCE: Allowance = Allowance { steps: 20_000, bytes: 4 << 20 };
+const PIPELINE_BUDGET: TentativeBudget = TentativeBudget { steps: 20_000, bytes: 4 << 20 };
 /// The steps that all tentative items of an entry share. Their rows may be on disk, and every writer
 /// waits while they are read.
 pub(super) const ENTRY_STEPS: u64 = 40_000;
@@ -34,7 +34,7 @@ pub struct TentativeOutcome {
     pub returned_from: Option<usize>,
     /// The keyspace hits and misses of the reads that were kept.
     pub lookups: (u64, u64),
-    left: Allowance,
+    left: TentativeBudget,
 }
 
 impl Applying<'_> {
@@ -56,15 +56,15 @@ impl Applying<'_> {
             end,
             returned_from: None,
             lookups: (0, 0),
-            left: PIPELINE_ALLOWANCE,
+            left: PIPELINE_BUDGET,
         });
-        let allowance = Allowance {
-            steps: ITEM_ALLOWANCE.steps.min(outcome.left.steps).min(self.tentative_steps_left),
-            bytes: ITEM_ALLOWANCE.bytes.min(outcome.left.bytes),
+        let tentative_budget = TentativeBudget {
+            steps: ITEM_BUDGET.steps.min(outcome.left.steps).min(self.tentative_steps_left),
+            bytes: ITEM_BUDGET.bytes.min(outcome.left.bytes),
         };
         let (checkpoint, steps, bytes) =
             (self.keyspace.budget().checkpoint(), self.keyspace.steps(), self.held_bytes);
-        let reply = match self.run_within(item, allowance)? {
+        let reply = match self.run_within(item, tentative_budget)? {
             Ok(reply) => {
                 let left = &mut outcome.left;
                 left.steps = left.steps.saturating_sub(self.keyspace.steps() - steps);
@@ -79,7 +79,7 @@ impl Applying<'_> {
                 // The work of a script that was stopped can differ between nodes, so the entry is
                 // charged a fixed amount.
                 self.keyspace.budget().restore(&checkpoint);
-                self.keyspace.budget().spend(allowance.steps);
+                self.keyspace.budget().spend(tentative_budget.steps);
                 self.held_bytes = bytes;
                 self.rights.forget_denials_of_item();
                 outcome.returned_from.get_or_insert(position);
@@ -92,15 +92,19 @@ impl Applying<'_> {
         Ok(reply)
     }
 
-    fn run_within(&mut self, item: &Item, allowance: Allowance) -> Result<Verdict, ApplyError> {
+    fn run_within(
+        &mut self,
+        item: &Item,
+        tentative_budget: TentativeBudget,
+    ) -> Result<Verdict, ApplyError> {
         self.lookups = (0, 0);
-        self.keyspace.budget().set_allowance(Some(allowance));
+        self.keyspace.budget().set_tentative_budget(Some(tentative_budget));
         let verdict = match item {
             Item::Command(call) => self.command(call),
             Item::Transaction { watches, calls } => self.transaction(watches, calls),
             _ => unreachable!("the decoder accepts only tentative commands and transactions"),
         };
-        self.keyspace.budget().set_allowance(None);
+        self.keyspace.budget().set_tentative_budget(None);
         verdict
     }
 }

@@ -137,7 +137,8 @@ fn read_for_script(
     args: &[Bytes],
 ) -> Result<Reply, StoreError> {
     // A script that is expected to be short must not make every node sort its memtables.
-    if spec.does(Behaviour::Scans) && view.item_budget().is_some_and(|it| it.allowance().is_some())
+    if spec.does(Behaviour::Scans)
+        && view.item_budget().is_some_and(|it| it.tentative_budget().is_some())
     {
         return Err(StoreError::OverBudget);
     }

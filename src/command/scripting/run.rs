@@ -82,7 +82,7 @@ pub(super) fn run_from_log(keyspace: &mut Keyspace, job: &Job) -> Outcome {
 
 /// Returns the interpreter's limits for a script in a log entry.
 fn lua_limits(budget: &Budget, limits: ScriptLimits) -> Limits {
-    let allowed = budget.allowance().map_or(u64::MAX, |it| it.steps * STEP_COST);
+    let allowed = budget.tentative_budget().map_or(u64::MAX, |it| it.steps * STEP_COST);
     Limits::new(limits.instructions.min(allowed), limits.memory_bytes as usize)
 }
 

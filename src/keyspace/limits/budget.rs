@@ -49,7 +49,7 @@ pub enum Limit {
 
 /// Limits that replace the usual ones for a command or transaction that is expected to be short.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Allowance {
+pub struct TentativeBudget {
     /// The most work, in steps.
     pub steps: u64,
     /// The most bytes of written rows, replies and published messages.
@@ -76,7 +76,7 @@ pub struct Budget {
     /// The limits and usage of the running command or transaction. It is `None` if no limits apply:
     /// below cluster version 2, and for background work that the master proposes itself.
     usage: Cell<Option<Usage>>,
-    allowance: Cell<Option<Allowance>>,
+    tentative_budget: Cell<Option<TentativeBudget>>,
     exceeded: Cell<Option<Limit>>,
     has_stopped_script: Cell<bool>,
     is_transaction: bool,
@@ -99,19 +99,20 @@ pub struct Checkpoint {
 impl Budget {
     /// Starts to enforce the limits for a new command or transaction.
     pub(in crate::keyspace) fn begin_item(&mut self) {
-        let usual = Allowance { steps: ITEM_STEPS_MAX, bytes: ITEM_BYTES_MAX };
-        let Allowance { steps: steps_max, bytes: bytes_max } = self.allowance().unwrap_or(usual);
+        let usual = TentativeBudget { steps: ITEM_STEPS_MAX, bytes: ITEM_BYTES_MAX };
+        let TentativeBudget { steps: steps_max, bytes: bytes_max } =
+            self.tentative_budget().unwrap_or(usual);
         self.usage.set(Some(Usage { first_step: self.steps(), steps_max, bytes: 0, bytes_max }));
     }
 
     /// Sets the limits of the following commands and transactions. `None` restores the usual ones.
-    pub fn set_allowance(&self, allowance: Option<Allowance>) {
-        self.allowance.set(allowance);
+    pub fn set_tentative_budget(&self, tentative_budget: Option<TentativeBudget>) {
+        self.tentative_budget.set(tentative_budget);
     }
 
-    /// Returns the limits that [`Budget::set_allowance`] has set.
-    pub fn allowance(&self) -> Option<Allowance> {
-        self.allowance.get()
+    /// Returns the limits that [`Budget::set_tentative_budget`] has set.
+    pub fn tentative_budget(&self) -> Option<TentativeBudget> {
+        self.tentative_budget.get()
     }
 
     /// Stops enforcing limits, and returns the bytes that the command or transaction held in
@@ -144,9 +145,9 @@ impl Budget {
     }
 
     /// Raises the limits of the running command or transaction to at least these values, unless it
-    /// has an [`Allowance`].
+    /// has a [`TentativeBudget`].
     pub fn raise_limits(&self, steps_max: u64, bytes_max: u64) {
-        if self.allowance().is_some() {
+        if self.tentative_budget().is_some() {
             return;
         }
         self.usage.set(self.usage.get().map(|usage| Usage {

@@ -41,7 +41,7 @@ struct Generation {
 struct UnfinishedCopy {
     generation: Generation,
     /// The size of the changes that may still be repeated on the copy.
-    allowance_bytes: u64,
+    mirror_budget_bytes: u64,
 }
 
 /// An engine that implements [`Rewrite`]. Only reads may run concurrently with other calls.
@@ -141,8 +141,8 @@ impl Generations {
     /// Repeats changes on the copy, if there is one.
     fn mirror(&self, changes: &[Change]) -> Result<(), StoreError> {
         let keeps_up = self.copy.lock().as_mut().is_none_or(|copy| {
-            copy.allowance_bytes = copy.allowance_bytes.saturating_sub(bytes_of(changes));
-            copy.allowance_bytes > 0 && copy.generation.engine.apply(changes).is_ok()
+            copy.mirror_budget_bytes = copy.mirror_budget_bytes.saturating_sub(bytes_of(changes));
+            copy.mirror_budget_bytes > 0 && copy.generation.engine.apply(changes).is_ok()
         });
         if keeps_up { Ok(()) } else { self.abandon() }
     }
@@ -160,14 +160,14 @@ impl Rewrite for Generations {
         let engine = (self.open)(directory(&self.root, number))?.into();
         let generation = Generation { number, engine };
         *self.copy.lock() =
-            Some(UnfinishedCopy { generation, allowance_bytes: MIRRORED_BYTES_MAX });
+            Some(UnfinishedCopy { generation, mirror_budget_bytes: MIRRORED_BYTES_MAX });
         Ok(())
     }
 
     fn copy(&self, rows: &[Change]) -> Result<(), StoreError> {
         let mut copy = self.copy.lock();
         let copy = copy.as_mut().ok_or_else(abandoned)?;
-        copy.allowance_bytes += bytes_of(rows);
+        copy.mirror_budget_bytes += bytes_of(rows);
         copy.generation.engine.apply(rows)
     }
 
