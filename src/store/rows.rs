@@ -4,6 +4,8 @@
 //! journal and the engine handle only rows. The first four bytes of a row key are its *space*; the
 //! `keyspace` module assigns them.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 
 use super::loader::{Loads, Missed};
@@ -110,6 +112,15 @@ pub struct RowList {
 }
 
 impl RowList {
+    /// Returns an empty list with room for this many short keys.
+    pub fn with_capacity(rows: usize) -> RowList {
+        const SHORT_KEY_BYTES: usize = 32;
+        RowList {
+            bytes: Vec::with_capacity(rows * SHORT_KEY_BYTES),
+            ends: Vec::with_capacity(rows),
+        }
+    }
+
     /// Appends the key that is the concatenation of `parts`.
     pub fn add(&mut self, parts: &[&[u8]]) {
         parts.iter().for_each(|part| self.bytes.extend_from_slice(part));
@@ -139,11 +150,39 @@ impl RowList {
     }
 }
 
+/// A value that is given as an older value with one range replaced.
+#[derive(Clone, Debug)]
+pub struct Splice {
+    /// The older value.
+    pub old: Bytes,
+    /// The range of `old` that is replaced.
+    pub range: Range<usize>,
+    /// The bytes that replace the range.
+    pub new: Vec<u8>,
+}
+
+impl Splice {
+    /// Returns the parts whose concatenation is the value.
+    pub fn parts(&self) -> [&[u8]; 3] {
+        [&self.old[..self.range.start], &self.new, &self.old[self.range.end..]]
+    }
+
+    /// Returns the length of the value.
+    pub fn value_bytes(&self) -> usize {
+        self.old.len() - self.range.len() + self.new.len()
+    }
+}
+
 /// The rows as modified by one log entry. Reads through it see its own changes. Other readers see
 /// none of them until the entry is committed.
 pub trait RowsMut: Rows {
     /// Sets a row. A value that is a slice of a larger buffer is copied.
     fn put(&mut self, row: &[u8], value: Bytes);
+    /// Sets a row like [`RowsMut::put`]. If the older value is the one that this log entry has last
+    /// written to the row, an implementation may edit that value instead of copying it.
+    fn splice(&mut self, row: &[u8], splice: Splice) {
+        self.put(row, splice.parts().concat().into());
+    }
     /// Removes a row if it exists.
     fn delete(&mut self, row: &[u8]);
     /// Hints that these rows will be modified soon, so that they can be prefetched. See
