@@ -252,7 +252,7 @@ impl Store {
             memory_bytes: bytes.memory.load(Ordering::Relaxed),
             memory_bytes_max: self.shared.options.memtables_bytes_max,
             changes_bytes: bytes.changes.load(Ordering::Relaxed),
-            written_bytes: bytes.written.load(Ordering::Relaxed),
+            releasing_bytes: bytes.releasing.load(Ordering::Relaxed),
         }
     }
 

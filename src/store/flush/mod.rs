@@ -14,24 +14,23 @@
 
 pub(super) mod journal;
 mod reclaim;
+mod spilling;
 pub(super) mod state;
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 
 use self::journal::Journal;
-use self::state::{ActiveFlush, Flusher};
+use self::spilling::spill_blocked;
+use self::state::{ActiveFlush, Flusher, Progress};
 use crate::planted::{Bug, plants};
 use crate::store::change::Change;
 use crate::store::engine::checksum::add_checksum;
 use crate::store::engine::{Engine, Ingest};
 use crate::store::local_rows::{FLUSHING, MARKER, retired_space};
 use crate::store::memtable::changes::{ChangeRef, Changes, PREFETCH_ROWS};
-use crate::store::memtable::spill::SpilledMemtable;
-use crate::store::memtable::{FrozenChanges, FrozenMemtable};
 use crate::store::rows::StoreError;
 use crate::store::shared::{Shared, Store};
 use crate::store::small_file::is_full_disk;
@@ -53,10 +52,6 @@ const INGEST_CHUNK_ROWS: usize = 1024;
 /// The number of flushed rows added to the row cache per lock acquisition. It is small so that the
 /// apply thread does not wait long for the lock.
 const CACHE_CHUNK_ROWS: usize = 16;
-
-/// Memtables whose flush is blocked by a long-lived read view are spilled to disk once this
-/// fraction of the memtable memory limit is in use, which is before write stalls begin.
-const SPILL_THRESHOLD: f64 = 0.5;
 
 /// The result of one call to [`Store::flush_step`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -199,10 +194,11 @@ impl Store {
 impl Flusher {
     fn step(&mut self, shared: &Shared, limits: &FlushLimits) -> Result<FlushProgress, StoreError> {
         let Some(mut current) = self.current.take() else {
+            self.spend_spill_credit(shared, limits)?;
             return match self.start_memtables(shared, limits)? {
-                FlushProgress::Idle => match spill(shared, limits)? {
+                FlushProgress::Idle => match spill_blocked(shared, limits)? {
                     FlushProgress::Maintenance => Ok(FlushProgress::Maintenance),
-                    // Reclaim disk space even if `spill` found the disk full.
+                    // Reclaim disk space even if spilling found the disk full.
                     none => {
                         match self.reclaimer.step(shared, &mut self.retired, limits.bytes_max)? {
                             FlushProgress::Idle => Ok(none),
@@ -220,7 +216,7 @@ impl Flusher {
         shared.engine.flush()?;
         shared.journal.remove()?;
         let rows = current.changes.iter().map(|(row, _)| &row[..]);
-        Ok(self.finish(shared, rows, current.memtables, current.end))
+        Ok(self.finish(shared, rows, current.memtables, current.progress, current.end))
     }
 
     /// Drops the `count` oldest memtables, which the engine now holds.
@@ -229,13 +225,15 @@ impl Flusher {
         shared: &Shared,
         rows: impl Iterator<Item = &'a [u8]>,
         count: usize,
+        progress: Progress,
         end: u64,
     ) -> FlushProgress {
         self.retired.extend(rows.filter_map(retired_space));
         // Freeing the memtables is slow, so they are dropped after the lock is released.
         let mut memtables = shared.memtables.write();
         let gone: Vec<_> = (0..count).map_while(|_| memtables.pop_oldest()).collect();
-        shared.unflushed.written.store(0, Ordering::Relaxed);
+        self.spill_credit_bytes += progress.earned_bytes();
+        shared.unflushed.releasing.store(self.spill_credit_bytes, Ordering::Relaxed);
         drop(memtables);
         drop(gone);
         FlushProgress::Flushed(end)
@@ -280,17 +278,22 @@ impl Flusher {
             None => memtable.changes.in_memory().map(Changes::sorted).unwrap_or_default(),
         });
         let changes: Vec<ChangeRef> = sorted.reduce(merged).unwrap_or_default();
-        let memtables_bytes = memtables.iter().map(|memtable| memtable.changes_bytes).sum();
+        let in_memory = memtables.iter().filter(|memtable| memtable.changes.in_memory().is_some());
+        let progress = Progress {
+            changes_bytes: memtables.iter().map(|memtable| memtable.changes_bytes).sum(),
+            memory_bytes: in_memory.map(|memtable| memtable.changes_bytes).sum(),
+            credit_bytes: self.spill_credit_bytes,
+        };
         if let Some(engine) = ingester_for(shared, &changes) {
-            match ingest(shared, engine, &changes, (end, memtables_bytes), limits.pause) {
+            match ingest(shared, engine, &changes, (end, progress), limits.pause) {
                 Err(StoreError::Io(error)) if is_full_disk(&error) => {
-                    shared.unflushed.written.store(0, Ordering::Relaxed);
+                    progress.report(&shared.unflushed, 0, changes.len());
                     return Ok(FlushProgress::DiskFull);
                 }
                 ingested => ingested?,
             }
             let rows = changes.iter().map(|change| change.row);
-            return Ok(self.finish(shared, rows, memtables.len(), end));
+            return Ok(self.finish(shared, rows, memtables.len(), progress, end));
         }
         let changes: Vec<Change> = changes.iter().map(ChangeRef::copy).collect();
         match shared.journal.write(&journal::encode(from, end, &changes)) {
@@ -301,7 +304,7 @@ impl Flusher {
             written => written?,
         }
         let memtables = memtables.len();
-        self.current = Some(ActiveFlush { changes, memtables, memtables_bytes, end, done: 0 });
+        self.current = Some(ActiveFlush { changes, memtables, progress, end, done: 0 });
         Ok(FlushProgress::Worked)
     }
 }
@@ -331,7 +334,7 @@ impl ActiveFlush {
             cache_flushed(shared, &rows.iter().map(change_ref).collect::<Vec<_>>());
         }
         self.done = done;
-        report_progress(shared, self.memtables_bytes, done, self.changes.len());
+        self.progress.report(&shared.unflushed, done, self.changes.len());
         Ok(complete)
     }
 }
@@ -345,20 +348,12 @@ fn ingester_for<'a>(shared: &'a Shared, changes: &[ChangeRef]) -> Option<&'a dyn
     (many && longest <= engine.row_bytes_max()).then_some(engine)
 }
 
-/// Publishes flush progress: `rows` out of `all` rows have been written to the engine. `bytes` is
-/// the size of the memtables being flushed.
-fn report_progress(shared: &Shared, bytes: usize, rows: usize, all: usize) {
-    let written_bytes = bytes as f64 * rows as f64 / all.max(1) as f64;
-    shared.unflushed.written.store(written_bytes as usize, Ordering::Relaxed);
-}
-
 /// Writes `changes` and the new applied index `end` to the engine in one atomic bulk ingestion.
-/// `memtables_bytes` is the size of the memtables that the changes come from.
 fn ingest(
     shared: &Shared,
     engine: &dyn Ingest,
     changes: &[ChangeRef],
-    (end, memtables_bytes): (u64, usize),
+    (end, progress): (u64, Progress),
     pause: &dyn Fn(Duration),
 ) -> Result<(), StoreError> {
     let mut began = Instant::now();
@@ -377,7 +372,7 @@ fn ingest(
         bytes += changes.iter().map(ChangeRef::bytes).sum::<usize>();
         if number % (INGEST_CHUNK_ROWS / PREFETCH_ROWS) == 0 || bytes >= BATCH_BYTES_MAX {
             bytes = 0;
-            report_progress(shared, memtables_bytes, number * PREFETCH_ROWS, all);
+            progress.report(&shared.unflushed, number * PREFETCH_ROWS, all);
             pause();
         }
         changes.iter().for_each(ChangeRef::touch);
@@ -415,41 +410,6 @@ fn merged<'a>(older: Vec<ChangeRef<'a>>, newer: Vec<ChangeRef<'a>>) -> Vec<Chang
     }
     all.extend(older);
     all
-}
-
-/// If memtables use too much memory, spills to a file the oldest memtable whose flush is blocked by
-/// a long-lived read view. Returns `Idle` if there is nothing to spill.
-fn spill(shared: &Shared, limits: &FlushLimits) -> Result<FlushProgress, StoreError> {
-    let Some(directory) = &shared.options.spill_directory else { return Ok(FlushProgress::Idle) };
-    let memtable = {
-        let memtables = shared.memtables.read();
-        let taken_bytes = shared.unflushed.memory.load(Ordering::Relaxed);
-        if taken_bytes as f64 <= SPILL_THRESHOLD * shared.options.memtables_bytes_max as f64 {
-            return Ok(FlushProgress::Idle);
-        }
-        let Some(pinned) = memtables.pins.keys().next() else { return Ok(FlushProgress::Idle) };
-        let waits = |memtable: &&Arc<FrozenMemtable>| {
-            memtable.end > *pinned && matches!(memtable.changes, FrozenChanges::Memory(_))
-        };
-        let Some(memtable) = memtables.frozen.iter().find(waits) else {
-            return Ok(FlushProgress::Idle);
-        };
-        memtable.clone()
-    };
-    let FrozenChanges::Memory(changes) = &memtable.changes else { return Ok(FlushProgress::Idle) };
-    if memtable.changes_bytes > limits.bytes_max {
-        return Ok(FlushProgress::DiskFull);
-    }
-    let spilled = match SpilledMemtable::write(directory, changes) {
-        // The spill file is already unlinked, so the partly written data needs no cleanup.
-        Err(StoreError::Io(error)) if is_full_disk(&error) => return Ok(FlushProgress::DiskFull),
-        written => written?,
-    };
-    let bytes = spilled.memory_bytes();
-    let changes = FrozenChanges::Spilled(spilled);
-    let FrozenMemtable { end, changes_bytes, .. } = *memtable;
-    shared.memtables.write().replace(FrozenMemtable { changes, end, bytes, changes_bytes });
-    Ok(FlushProgress::Maintenance)
 }
 
 #[test]

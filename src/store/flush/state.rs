@@ -1,11 +1,13 @@
 //! The state that is kept between calls to `Store::flush_step`.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 
 use super::reclaim::Reclaimer;
 use crate::store::change::Change;
 use crate::store::engine::Engine;
 use crate::store::local_rows::{RETIRED_END, RETIRED_FIRST, retired_space};
+use crate::store::memtable::usage::UsageCounters;
 use crate::store::rows::StoreError;
 
 /// The store's unfinished background work: the current memtable flush, and the deletion of
@@ -17,6 +19,8 @@ pub(in crate::store) struct Flusher {
     /// rows may still have to be deleted.
     pub(super) retired: BTreeSet<u32>,
     pub(super) reclaimer: Reclaimer,
+    /// The size of the memtables that may be spilled because older spilled ones have been flushed.
+    pub(super) spill_credit_bytes: usize,
 }
 
 /// A memtable flush whose changes are already in the journal and are being written to the storage
@@ -26,12 +30,37 @@ pub(super) struct ActiveFlush {
     pub(super) changes: Vec<Change>,
     /// The number of memtables being flushed.
     pub(super) memtables: usize,
-    /// The in-memory size of the memtables being flushed.
-    pub(super) memtables_bytes: usize,
+    pub(super) progress: Progress,
     /// The engine's applied index after this flush.
     pub(super) end: u64,
     /// The number of changes already applied to the engine.
     pub(super) done: usize,
+}
+
+/// The sizes from which a flush computes its progress.
+#[derive(Clone, Copy)]
+pub(super) struct Progress {
+    /// The in-memory size of the memtables being flushed, including the spilled ones.
+    pub(super) changes_bytes: usize,
+    /// The size of those memtables that are not spilled.
+    pub(super) memory_bytes: usize,
+    /// [`Flusher::spill_credit_bytes`] before the flush.
+    pub(super) credit_bytes: usize,
+}
+
+impl Progress {
+    /// Returns the size of the memtables that may be spilled in return for this flush. It is half
+    /// of the spilled bytes that the flush writes, so that the spilled backlog keeps shrinking.
+    pub fn earned_bytes(&self) -> usize {
+        (self.changes_bytes - self.memory_bytes) / 2
+    }
+
+    /// Publishes that `rows` out of `all` rows have been written to the engine.
+    pub fn report(&self, usage: &UsageCounters, rows: usize, all: usize) {
+        let part = rows as f64 / all.max(1) as f64;
+        let bytes = ((self.memory_bytes + self.earned_bytes()) as f64 * part) as usize;
+        usage.releasing.store(self.credit_bytes + bytes, Ordering::Relaxed);
+    }
 }
 
 impl Flusher {

@@ -360,11 +360,13 @@ impl Changes {
     }
 
     /// Returns all rows in ascending order.
+    #[cfg(test)]
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = (&[u8], &Option<Bytes>)> {
         self.range(&[], None)
     }
 
     /// Returns all keys in ascending order.
+    #[cfg(test)]
     pub fn keys(&self) -> impl Iterator<Item = &[u8]> {
         self.order().iter().map(|place| &*place.row)
     }

@@ -12,7 +12,7 @@ use std::path::Path;
 
 use bytes::Bytes;
 
-use super::changes::Changes;
+use super::changes::{ChangeRef, Changes};
 use crate::store::change::{Change, decode_changes, encode_change};
 use crate::store::rows::StoreError;
 
@@ -42,15 +42,16 @@ impl SpilledMemtable {
             OpenOptions::new().read(true).write(true).create(true).truncate(true).open(&path)?;
         fs::remove_file(&path)?;
         let mut blocks = Vec::new();
-        let mut row_hashes: Vec<u32> = changes.keys().map(crc32c::crc32c).collect();
+        let rows = changes.sorted();
+        let mut row_hashes: Vec<u32> = rows.iter().map(|it| crc32c::crc32c(it.row)).collect();
         row_hashes.sort_unstable();
         let mut offset = 0;
         let mut block = Vec::with_capacity(BLOCK_BYTES * 2);
         let mut first = None;
-        let mut rows = changes.iter().peekable();
-        while let Some((row, value)) = rows.next() {
+        let mut rows = rows.into_iter().peekable();
+        while let Some(ChangeRef { row, value, .. }) = rows.next() {
             first.get_or_insert(row);
-            encode_change(&mut block, row, value.as_ref());
+            encode_change(&mut block, row, value);
             if block.len() < BLOCK_BYTES && rows.peek().is_some() {
                 continue;
             }

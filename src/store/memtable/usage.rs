@@ -13,9 +13,9 @@ pub struct MemtableUsage {
     /// The size of all unflushed changes, including those spilled to temporary files. It
     /// approximates their size on disk.
     pub changes_bytes: usize,
-    /// The part of [`MemtableUsage::changes_bytes`] that a flush in progress has already written.
-    /// It is still in memory, because a memtable is freed only when its flush is complete.
-    pub written_bytes: usize,
+    /// The part of [`MemtableUsage::memory_bytes`] that will soon be freed: the rows that the
+    /// running flush has already written, and those that may be spilled in return for its work.
+    pub releasing_bytes: usize,
 }
 
 impl MemtableUsage {
@@ -36,5 +36,5 @@ impl MemtableUsage {
 pub(in crate::store) struct UsageCounters {
     pub memory: AtomicUsize,
     pub changes: AtomicUsize,
-    pub written: AtomicUsize,
+    pub releasing: AtomicUsize,
 }

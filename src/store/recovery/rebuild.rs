@@ -84,7 +84,7 @@ impl Store {
             let mut memtables = shared.memtables.write();
             memtables.ready = false;
             memtables.clear();
-            shared.unflushed.written.store(0, Ordering::Relaxed);
+            shared.unflushed.releasing.store(0, Ordering::Relaxed);
             shared.clear_cache();
         }
         flusher.reset();

@@ -179,10 +179,8 @@ pub fn memory_urgency(memtables: &MemtableUsage) -> f64 {
 /// Returns the minimum time between two log entries with client writes. This delay slows writes
 /// down as the memtables fill.
 pub fn write_delay(memtables: &MemtableUsage) -> Duration {
-    // Count the bytes of changes that are held in memory and not yet written to the engine.
-    let lacking_bytes = memtables.changes_bytes.saturating_sub(memtables.written_bytes);
-    let filled =
-        lacking_bytes.min(memtables.memory_bytes) as f64 / memtables.memory_bytes_max.max(1) as f64;
+    let staying_bytes = memtables.memory_bytes.saturating_sub(memtables.releasing_bytes);
+    let filled = staying_bytes as f64 / memtables.memory_bytes_max.max(1) as f64;
     let excess = (filled - STALL_THRESHOLD) / (FULL_STALL_THRESHOLD - STALL_THRESHOLD);
     DELAY_MAX.mul_f64(excess.clamp(0.0, 1.0).powi(3))
 }
@@ -200,7 +198,7 @@ mod tests {
             memory_bytes,
             memory_bytes_max: MEMORY_BYTES,
             changes_bytes: memory_bytes,
-            written_bytes: 0,
+            releasing_bytes: 0,
         }
     }
 
@@ -347,10 +345,10 @@ mod tests {
                 }
             }
             let worked_us = now_us - began_us;
-            memtables.written_bytes = (worked_us.saturating_sub(2_000_000) * 25) as usize;
+            memtables.releasing_bytes = (worked_us.saturating_sub(2_000_000) * 25) as usize;
             if worked_us >= PIECE_US {
                 began_us = now_us;
-                memtables.written_bytes = 0;
+                memtables.releasing_bytes = 0;
                 memtables.memory_bytes -= PIECE_BYTES.min(memtables.memory_bytes);
                 memtables.changes_bytes = memtables.memory_bytes;
             }
