@@ -13,7 +13,7 @@
 //! directly, and nothing depends on timing.
 
 use std::collections::{HashMap, VecDeque};
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
@@ -27,6 +27,9 @@ use super::shared::{Shared, Store};
 const LOADS_MAX: usize = 32;
 /// Once a load, or the loads of one read, hold this many bytes, no further rows are loaded.
 const BYTES_MAX: usize = 16 << 20;
+/// A load that holds more than this may use only three quarters of the limit for all clients, so
+/// that large reads cannot crowd out small ones.
+const SMALL_BYTES_MAX: usize = 64 << 10;
 
 /// Identifies the state of the engine between two flushes.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -56,6 +59,16 @@ pub(super) struct Load {
     purpose: Purpose,
     state: Mutex<LoadState>,
     finished: Condvar,
+    /// See [`Loader::held_bytes`].
+    held_bytes: Arc<AtomicUsize>,
+}
+
+impl Drop for Load {
+    fn drop(&mut self) {
+        if self.purpose == Purpose::Read {
+            self.held_bytes.fetch_sub(self.state.get_mut().bytes, Relaxed);
+        }
+    }
 }
 
 #[derive(Default)]
@@ -64,9 +77,17 @@ struct LoadState {
     bytes: usize,
     /// The number of rows that are queued or being read.
     pending: usize,
-    /// Whether a read failed. The caller meets the error when it reads the row directly.
+    /// Whether a read failed, or its row found no room. The caller must then read the row directly,
+    /// and meets any error there.
     has_failed: bool,
     on_finished: Option<Box<dyn FnOnce() + Send>>,
+}
+
+impl LoadState {
+    /// Returns whether further rows are worth reading.
+    fn takes_rows(&self) -> bool {
+        self.bytes < BYTES_MAX && !self.has_failed
+    }
 }
 
 impl Load {
@@ -77,9 +98,19 @@ impl Load {
         std::mem::take(&mut state.values)
     }
 
+    /// Counts a row of `bytes` toward the limit for all clients, and returns whether it fits. The load
+    /// already holds `own_bytes`. Loads for log entries are exempt, because only one runs at a time.
+    fn reserve(&self, shared: &Shared, own_bytes: usize, bytes: usize) -> bool {
+        let quarters = if own_bytes + bytes <= SMALL_BYTES_MAX { 4 } else { 3 };
+        let bytes_max = shared.options.loaded_bytes_max / 4 * quarters;
+        let add = |held: usize| Some(held + bytes).filter(|held| *held <= bytes_max);
+        self.purpose == Purpose::Write
+            || self.held_bytes.fetch_update(Relaxed, Relaxed, add).is_ok()
+    }
+
     fn load_row(&self, shared: &Shared, row: Bytes) {
         // The engine may change the row during this read, so an error does not prove corruption.
-        let is_wanted = self.state.lock().bytes < BYTES_MAX;
+        let is_wanted = self.state.lock().takes_rows();
         let result = is_wanted.then(|| shared.read_engine(&row));
         if let (Some(Ok(value)), Purpose::Read) = (&result, self.purpose) {
             let memtables = shared.memtables.read();
@@ -92,8 +123,13 @@ impl Load {
         let mut state = self.state.lock();
         match result {
             Some(Ok(value)) => {
-                state.bytes += row.len() + value.as_ref().map_or(0, Bytes::len);
-                state.values.insert(row, value);
+                let bytes = row.len() + value.as_ref().map_or(0, Bytes::len);
+                if self.reserve(shared, state.bytes, bytes) {
+                    state.bytes += bytes;
+                    state.values.insert(row, value);
+                } else {
+                    state.has_failed = true;
+                }
             }
             Some(Err(_)) => state.has_failed = true,
             None => {}
@@ -170,6 +206,8 @@ pub(super) struct Loader {
     queue: Mutex<Queue>,
     arrived: Condvar,
     pub has_threads: AtomicBool,
+    /// The size of the rows in all loads for clients.
+    held_bytes: Arc<AtomicUsize>,
 }
 
 #[derive(Default)]
@@ -194,8 +232,8 @@ impl Shared {
         rows.sort_unstable();
         rows.dedup();
         let state = Mutex::new(LoadState { pending: rows.len(), ..LoadState::default() });
-        let load = Load { epoch: Epoch::of(memtables), purpose, state, finished: Condvar::new() };
-        let load = Arc::new(load);
+        let (epoch, held_bytes) = (Epoch::of(memtables), self.loader.held_bytes.clone());
+        let load = Arc::new(Load { epoch, purpose, state, finished: Condvar::new(), held_bytes });
         let mut queue = Some(self.loader.queue.lock()).filter(|queue| !queue.is_closed)?;
         for row in rows {
             match purpose {
@@ -226,7 +264,7 @@ impl Store {
     /// Loads rows for other threads until [`Store::stop_loading`] is called. The number of threads
     /// that call this is the number of reads that the disk gets at once.
     pub fn serve_loads(&self) {
-        let Loader { queue, arrived, has_threads } = &self.shared.loader;
+        let Loader { queue, arrived, has_threads, .. } = &self.shared.loader;
         has_threads.store(true, Relaxed);
         loop {
             while self.shared.load_next() {}

@@ -23,6 +23,9 @@ pub struct StoreOptions {
     pub spill_directory: Option<PathBuf>,
     /// The size of the row cache, or 0 to disable it.
     pub cache_bytes: u64,
+    /// The limit on the rows that all clients together hold after loading them from a slow disk. A
+    /// read that finds no room waits for its turn on a view that may block.
+    pub loaded_bytes_max: usize,
     /// The maximum number of rows in one atomic write to the engine.
     pub flush_batch_rows: usize,
     /// A flush of at least this many rows writes them directly to new engine files (bulk
@@ -59,17 +62,20 @@ impl StoreOptions {
             combined_bytes_max: MEMTABLES_BYTES_MIN / 4,
             spill_directory: None,
             cache_bytes,
+            loaded_bytes_max: MEMTABLES_BYTES_MIN / 4,
             flush_batch_rows: 256,
             ingest_rows_min: 16 << 10,
         }
     }
 
-    /// Lowers the memtables' memory limit to `bytes`, if it is higher.
+    /// Lowers the memtables' memory limit to `bytes`, if it is higher, and the limits that follow
+    /// from it.
     pub fn with_memtables_at_most(self, bytes: usize) -> StoreOptions {
         StoreOptions {
             memtable_bytes: self.memtable_bytes.min(bytes / MEMTABLES),
             memtables_bytes_max: self.memtables_bytes_max.min(bytes),
             combined_bytes_max: self.combined_bytes_max.min(bytes / 4),
+            loaded_bytes_max: self.loaded_bytes_max.min(bytes / 4),
             ..self
         }
     }

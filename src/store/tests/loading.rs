@@ -113,6 +113,31 @@ fn a_read_that_keeps_missing_is_sent_to_a_view_that_may_wait() {
 }
 
 #[test]
+fn loaded_rows_have_a_limit_across_readers_that_leaves_room_for_small_reads() {
+    const LARGE_BYTES: usize = 100_000;
+    let options = StoreOptions { cache_bytes: 0, loaded_bytes_max: 4 * LARGE_BYTES, ..options() };
+    let (store, _) = Persistent::default().open_with(options, "1");
+    let mut entry = store.entry();
+    entry.put(&row(1, "large"), vec![0; LARGE_BYTES - row(1, "large").len()].into());
+    entry.put(&row(1, "small"), "1".into());
+    entry.commit(1);
+    flush(&store);
+    store.shared.loader.has_threads.store(true, Ordering::Relaxed);
+    slow_down(&store);
+    let load = |name: &str| {
+        let mut loads = Loads::default();
+        assert_eq!(attempt(&store, &mut loads, &[name]), Err(Missed::Loading));
+        assert!(store.shared.load_next());
+        attempt(&store, &mut loads, &[name]).map(|_| loads)
+    };
+    let mut held: Vec<Loads> = (0..3).map(|_| load("large").expect("fits")).collect();
+    assert_eq!(load("large").err(), Some(Missed::TooMany));
+    assert!(load("small").is_ok());
+    held.pop();
+    assert!(load("large").is_ok(), "a finished read frees its share");
+}
+
+#[test]
 fn an_entry_reads_its_expected_rows_once_and_sees_its_own_changes() {
     let store = slow_store(0, &["a", "b"]);
     let mut rows = RowList::default();
