@@ -44,6 +44,8 @@ pub struct FjallEngine {
     write_buffers_bytes: Option<u64>,
     /// The size of the batches since the adapter last began a new write buffer.
     buffered_bytes: AtomicU64,
+    /// The size of all batches and ingestions so far.
+    written_bytes: AtomicU64,
 }
 
 #[derive(Clone)]
@@ -81,6 +83,9 @@ const RECLAIM_ROUNDS: u8 = 2;
 const FREE_BYTES_MIN: u64 = 128 << 20;
 /// The approximate memory overhead per row in a write buffer.
 const BUFFERED_ROW_BYTES: usize = 100;
+/// A scan takes a new iterator once this many bytes have been written since it took the last one.
+/// While an iterator is open, fjall frees no write buffer and no replaced table.
+const ITERATOR_WRITTEN_BYTES_MAX: u64 = 4 << 20;
 const COMPACTION_WAIT: Duration = Duration::from_millis(10);
 const COMPACTION_WAITS_MAX: usize = 1000;
 
@@ -97,6 +102,7 @@ impl FjallEngine {
             reclaim_rounds: AtomicU8::new(0),
             write_buffers_bytes: None,
             buffered_bytes: AtomicU64::new(0),
+            written_bytes: AtomicU64::new(0),
         };
         *engine.files.write() = Some(engine.open_files()?);
         Ok(engine)
@@ -108,14 +114,10 @@ impl FjallEngine {
         FjallEngine { write_buffers_bytes, ..self }
     }
 
-    /// Counts `changes` toward the write buffer. At half the limit, it waits a bounded time until
+    /// Counts `bytes` toward the write buffer. At half the limit, it waits a bounded time until
     /// the previous buffer is written, and then begins a new one.
-    fn limit_write_buffers(&self, rows: &Keyspace, changes: &[Change]) -> fjall::Result<()> {
+    fn limit_write_buffers(&self, rows: &Keyspace, bytes: u64) -> fjall::Result<()> {
         let Some(bytes_max) = self.write_buffers_bytes else { return Ok(()) };
-        let size = |(row, value): &Change| {
-            (row.len() + value.as_ref().map_or(0, Bytes::len) + BUFFERED_ROW_BYTES) as u64
-        };
-        let bytes = changes.iter().map(size).sum();
         if self.buffered_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes < bytes_max / 2 {
             return Ok(());
         }
@@ -224,6 +226,11 @@ fn split(encoded: &[u8]) -> Result<(&[u8], &[u8]), StoreError> {
     encoded.split_at_checked(u32::from_le_bytes(*length) as usize).ok_or_else(cut)
 }
 
+/// Returns the approximate size of a change in a write buffer.
+fn buffered_bytes((row, value): &Change) -> u64 {
+    (row.len() + value.as_ref().map_or(0, Bytes::len) + BUFFERED_ROW_BYTES) as u64
+}
+
 fn is_long(key: &[u8]) -> bool {
     key.len() > PLAIN_BYTES
 }
@@ -237,7 +244,8 @@ impl Ingest for FjallEngine {
         let Files { rows, database } = self.files()?;
         self.guarded(|| {
             let mut ingestion = rows.start_ingestion()?;
-            for (row, value) in changes {
+            let mut bytes = 0;
+            for (row, value) in changes.inspect(|change| bytes += buffered_bytes(change)) {
                 match value {
                     Some(value) => ingestion.write(&row[..], &value[..])?,
                     None => ingestion.write_tombstone(&row[..])?,
@@ -248,6 +256,7 @@ impl Ingest for FjallEngine {
             // stale writes. That cannot happen, because the row that holds the applied log index is
             // never deleted.
             ingestion.finish()?;
+            self.written_bytes.fetch_add(bytes, Ordering::Relaxed);
             self.reclaim_rounds.store(RECLAIM_ROUNDS, Ordering::Relaxed);
             let journal_grows = database.journal_disk_space()? > JOURNAL_BYTES_MAX;
             if journal_grows || rows.l0_table_count() >= L0_BACKLOG {
@@ -278,7 +287,9 @@ impl Engine for FjallEngine {
                 }
             }
             batch.commit()?;
-            self.limit_write_buffers(&rows, changes)
+            let bytes = changes.iter().map(buffered_bytes).sum();
+            self.written_bytes.fetch_add(bytes, Ordering::Relaxed);
+            self.limit_write_buffers(&rows, bytes)
         })
     }
 
@@ -318,8 +329,11 @@ impl Engine for FjallEngine {
                 Bound::Included(&after_all_long[..])
             }
         };
-        let mut found =
-            self.guarded(|| Ok(rows.range::<&[u8], _>((Bound::Included(low), high))))?;
+        let iterator = |low: Bound<&[u8]>, high: Bound<&[u8]>| {
+            let written_bytes = self.written_bytes.load(Ordering::Relaxed);
+            self.guarded(|| Ok((rows.range::<&[u8], _>((low, high)), written_bytes)))
+        };
+        let (mut found, mut written_bytes) = iterator(Bound::Included(low), high)?;
         let within = |row: &[u8]| row >= first && end.is_none_or(|end| row < end);
         // Collects long keys with the same prefix, which fjall returns in hash order.
         let mut long: Vec<Vec<u8>> = Vec::new();
@@ -347,6 +361,13 @@ impl Engine for FjallEngine {
             let next = if reverse { found.next_back() } else { found.next() };
             next.map(|row| row.into_inner()).transpose()
         })? {
+            let written_since = self.written_bytes.load(Ordering::Relaxed) - written_bytes;
+            if written_since >= ITERATOR_WRITTEN_BYTES_MAX {
+                (found, written_bytes) = match reverse {
+                    false => iterator(Bound::Excluded(&key), high)?,
+                    true => iterator(Bound::Included(low), Bound::Excluded(&key))?,
+                };
+            }
             let prefix = &key[..key.len().min(PLAIN_BYTES)];
             let other = long.first().is_some_and(|row| &row[..PLAIN_BYTES] != prefix);
             if (other || !is_long(&key)) && !visit_long(&mut long, visit)? {

@@ -213,3 +213,33 @@ fn corruption_found_by_a_compaction_is_reported() {
     assert!(matches!(error, StoreError::Damaged(_)), "{error}");
     assert!(matches!(fjall.apply(&[row(1)]), Err(StoreError::Damaged(_))));
 }
+
+#[test]
+fn a_scan_beside_many_writes_releases_old_versions_and_visits_each_row_once() {
+    for reverse in [false, true] {
+        let directory = tempfile::tempdir().expect("a directory");
+        let fjall = FjallEngine::open(directory.path().join("fjall"), 1 << 20).expect("opens");
+        let long = |last: u8| [&[2; PLAIN_BYTES][..], &[last]].concat();
+        let mut names = [vec![0], vec![1], long(1), long(2), vec![3], vec![4]];
+        let set_all = |version: u8| {
+            let set = |name: &Vec<u8>| (name.clone().into(), Some(vec![version].into()));
+            let large = (vec![9].into(), Some(vec![0; ITERATOR_WRITTEN_BYTES_MAX as usize].into()));
+            let changes: Vec<Change> = names.iter().map(set).chain([large]).collect();
+            fjall.apply(&changes).expect("applies");
+        };
+        set_all(0);
+        let (mut visited, mut last_version) = (Vec::new(), 0);
+        let mut visit = |row: &[u8], value: Bytes| {
+            visited.push(row.to_vec());
+            last_version = value[0];
+            set_all(visited.len() as u8);
+            true
+        };
+        fjall.scan(&[0], Some(&[4, 0]), reverse, &mut visit).expect("scans");
+        if reverse {
+            names.reverse();
+        }
+        assert!(visited == names, "{} rows", visited.len());
+        assert!(last_version > 0, "the scan kept its first version alive");
+    }
+}
