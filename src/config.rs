@@ -26,6 +26,7 @@ mod tls;
 
 pub use auth::{AuthConfig, PasswordSource, Secret, read_bounded};
 pub use output_limits::{OutputLimit, OutputLimits};
+pub use reader::parse_memory;
 pub use text::refuse_shell_expansion;
 pub use tls::{
     Choice, ClientCertificates, ClientTlsMode, KeyPairFiles, NodeTlsConfig, PeerTlsMode,

@@ -13,7 +13,7 @@ use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand};
 
 use self::client::{ClientArgs, mask_credentials};
-use crate::config::refuse_shell_expansion;
+use crate::config::{parse_memory, refuse_shell_expansion};
 
 mod allocator;
 mod background_writer;
@@ -140,6 +140,10 @@ pub struct ServeArgs {
         value_parser = path_parser()
     )]
     pub dir: PathBuf,
+    /// The memory of a standalone node, such as 4GiB, from which its caches are sized. Defaults to
+    /// that of the machine or control group.
+    #[arg(long, value_name = "SIZE", conflicts_with = "config", value_parser = parse_memory)]
+    pub memory: Option<u64>,
     /// Behave like Redis without cluster mode. The same as `redis_cluster = false` in the config
     /// file.
     #[arg(long)]
@@ -328,6 +332,10 @@ mod tests {
         assert!(parse("arakoon serve --config c.toml --node n1").is_ok());
         assert!(parse("arakoon serve --config c.toml").is_err());
         assert!(parse("arakoon serve --node n1").is_err());
+        assert!(parse("arakoon serve --memory 256MiB").is_ok());
+        for rest in ["255MiB", "4", "4GB", "1GiB --config c.toml --node n1"] {
+            assert!(parse(&format!("arakoon serve --memory {rest}")).is_err(), "{rest}");
+        }
         assert!(parse("arakoon serve --config c.toml --node n1 --port 4000").is_err());
         assert!(parse("arakoon status").is_err());
         assert!(parse("arakoon status --config c.toml --connect h:1").is_err());

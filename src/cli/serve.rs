@@ -81,7 +81,11 @@ pub fn memory_bytes(args: &ServeArgs) -> Option<u64> {
 fn options(args: &ServeArgs) -> anyhow::Result<ServerOptions> {
     let mut options = match (&args.config, &args.node) {
         (Some(file), Some(name)) => ServerOptions::for_node(Config::load(file)?, name, file)?,
-        _ => ServerOptions::standalone(Config::single(args.bind, args.port, &args.dir)),
+        _ => {
+            let mut config = Config::single(args.bind, args.port, &args.dir);
+            config.nodes[0].memory_bytes = args.memory;
+            ServerOptions::standalone(config)
+        }
     };
     options.config.cluster.redis_cluster &= !args.no_redis_cluster;
     Ok(ServerOptions { skip_failed_commands: args.skip_failed_commands, ..options })
@@ -150,6 +154,7 @@ mod tests {
             bind: "127.0.0.1".parse().expect("an address"),
             port: 4000,
             dir: "arakoon-data".into(),
+            memory: None,
             no_redis_cluster: false,
             exit_with_parent: None,
         }
@@ -160,6 +165,12 @@ mod tests {
         let options = options(&args(None, None)).expect("the defaults are valid");
         assert!(options.standalone);
         assert_eq!(options.node().client, "127.0.0.1:4000");
+    }
+
+    #[test]
+    fn a_standalone_node_takes_its_memory_from_the_flag() {
+        let args = ServeArgs { memory: Some(300 << 20), ..args(None, None) };
+        assert_eq!(memory_bytes(&args), Some(300 << 20));
     }
 
     #[test]

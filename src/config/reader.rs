@@ -61,6 +61,8 @@ const KIB: u64 = 1024;
 const MIB: u64 = 1024 * KIB;
 const GIB: u64 = 1024 * MIB;
 const TIB: u64 = 1024 * GIB;
+/// The allowed values of `memory`.
+const MEMORY_BYTES: std::ops::RangeInclusive<u64> = super::MEMORY_BYTES_MIN..=16 * TIB;
 
 /// The upper bound of `io_threads`, which is the same as in Redis.
 const IO_THREADS_MAX: u8 = 128;
@@ -278,7 +280,7 @@ impl<'a> Reader<'a> {
 
     fn memory_and_cache(&self, table: &Table<'a>) -> Checked<(Option<u64>, Option<u64>)> {
         let size = |key, allowed| table.get(key).map(|_| self.bytes(table, key, 0, allowed));
-        let memory = size("memory", super::MEMORY_BYTES_MIN..=16 * TIB).transpose()?;
+        let memory = size("memory", MEMORY_BYTES).transpose()?;
         let cache = size("cache", MIB..=TIB).transpose()?;
         match (memory, cache, table.get("cache")) {
             (Some(memory), Some(cache), Some(value)) if cache > memory / 2 => Err(self.error(
@@ -605,6 +607,16 @@ struct Seen(HashMap<(&'static str, String), usize>);
 
 fn preferred_name(key: &str) -> &str {
     ALIASES.iter().find(|(_, older)| *older == key).map_or(key, |(preferred, _)| preferred)
+}
+
+/// Parses a value for `memory` that was given on the command line.
+pub fn parse_memory(text: &str) -> Result<u64, String> {
+    let bytes = parse_bytes(text).ok_or("write a size in MiB or GiB, for example 4GiB")?;
+    let [least, most] = [*MEMORY_BYTES.start(), *MEMORY_BYTES.end()].map(format_bytes);
+    match MEMORY_BYTES.contains(&bytes) {
+        true => Ok(bytes),
+        false => Err(format!("the memory must be between {least} and {most}")),
+    }
 }
 
 fn parse_bytes(text: &str) -> Option<u64> {
