@@ -74,6 +74,7 @@ def parse():
     add("--flushall", type=int, nargs="?", const=resources.FLUSHED_MB, metavar="MB",
         help=f"disk space after FLUSHALL of this much data [{resources.FLUSHED_MB}]")
     add("--baseline", type=Path, metavar="PROGRAM", help="for --security: the program of the open cluster to compare with")
+    add("--user-only", action="store_true", help="for --security: compare only the restricted user without TLS")
     add("--load", choices=[ArakoonBench.name, RedisBenchmark.name], default=ArakoonBench.name,
         help="load generator beside Redis")
     add("--only", default="", metavar="TEXT",
@@ -90,8 +91,8 @@ def parse():
     add("--page", action="store_true", help="print Markdown")
     add("--plot", type=Path, metavar="FILE.svg", help="draw the ratios")
     arguments = parser.parse_args()
-    if arguments.baseline and not arguments.security:
-        parser.error("--baseline needs --security")
+    if (arguments.baseline or arguments.user_only) and not arguments.security:
+        parser.error("--baseline and --user-only need --security")
     arguments.repetitions = arguments.repetitions or (8 if arguments.security else 3 if arguments.transfer else 5)
     arguments.seconds = arguments.seconds or 5
     if arguments.all:
@@ -173,7 +174,7 @@ def measure(arguments):
             results["background"] = experiments.beside_background(setting)
         results["tables"] = []
         if arguments.security:
-            results["tables"] += [security.compare(setting, arguments.baseline)]
+            results["tables"] += [security.compare(setting, arguments.baseline, user_only=arguments.user_only)]
         if arguments.transfer:
             results["tables"] += [transfer.measure(setting, arguments.transfer)]
         if arguments.sustained:

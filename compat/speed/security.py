@@ -1,6 +1,7 @@
 """Measures what a restricted user and TLS cost, as ratios to a cluster that has neither."""
 
 import contextlib
+import math
 import random
 import signal
 import statistics
@@ -45,16 +46,14 @@ class Side:
     rates: dict[str, list[float]] = field(default_factory=dict)
 
 
-def define_sides(setting: Setting, baseline: Path | None) -> list[Side]:
+def define_sides(setting: Setting, baseline: Path | None, *, user_only: bool) -> list[Side]:
     """Returns the kinds of cluster to compare. The first is the baseline."""
     shape: dict[str, Any] = {"parent": setting.directory, "engine": setting.engine, "cache": setting.cache}
     sides = [Side("open, baseline program", partial(Cluster, baseline.resolve(), **shape))] if baseline else []
-    return [
-        *sides,
-        Side("open", partial(Cluster, setting.program, **shape)),
-        Side("restricted user", partial(SecureCluster, setting.program, tls=False, **shape), USER_TARGET),
-        Side("restricted user, TLS", partial(SecureCluster, setting.program, tls=True, **shape), TLS_TARGET),
-    ]
+    sides.append(Side("open", partial(Cluster, setting.program, **shape)))
+    user = Side("restricted user", partial(SecureCluster, setting.program, tls=False, **shape), USER_TARGET)
+    tls = Side("restricted user, TLS", partial(SecureCluster, setting.program, tls=True, **shape), TLS_TARGET)
+    return [sides[0], user] if user_only else [*sides, user, tls]
 
 
 def master_address(cluster: Cluster) -> str:
@@ -120,25 +119,33 @@ def measure_once(setting: Setting, sides: list[Side], repetition: int) -> None:
                 say(f"{repetition + 1}: {workload.name}: {side.name} {rate:.0f}/s")
 
 
+def median_interval(values: list[float]) -> str:
+    """Returns the range that holds the true median with a confidence of 95%, whatever the distribution is."""
+    count, ordered = len(values), sorted(values)
+    # The median is below the value at `rank` only if at most `rank` of the values fell below it.
+    ranks = [rank for rank in range(count) if sum(math.comb(count, it) for it in range(rank + 1)) <= 0.025 * 2**count]
+    return f"{ordered[ranks[-1]]:.2f} to {ordered[-1 - ranks[-1]]:.2f}" if ranks else "too few runs"
+
+
 def row(workload: Workload, side: Side, baseline: Side) -> list[str]:
     rates, base_rates = side.rates[workload.name], baseline.rates[workload.name]
     cells = [workload.name, side.name, f"{statistics.median(rates):,.0f}"]
     if side is baseline:
-        return [*cells, "", "", ""]
+        return [*cells, "", "", "", ""]
     singles = [rate / base for rate, base in zip(rates, base_rates, strict=True)]
     ratio = statistics.median(singles)
     verdict = "" if side.target is None else f"{side.target}: {'met' if ratio >= side.target else 'MISSED'}"
-    return [*cells, f"{ratio:.2f}", f"{min(singles):.2f} to {max(singles):.2f}", verdict]
+    return [*cells, f"{ratio:.2f}", median_interval(singles), f"{min(singles):.2f} to {max(singles):.2f}", verdict]
 
 
-def compare(setting: Setting, baseline: Path | None) -> dict[str, Any]:
+def compare(setting: Setting, baseline: Path | None, *, user_only: bool) -> dict[str, Any]:
     """Returns a table for `report.py`. `baseline` is another program to compare with, such as an earlier release."""
-    sides = define_sides(setting, baseline)
+    sides = define_sides(setting, baseline, user_only=user_only)
     for repetition in range(setting.repetitions):
         measure_once(setting, sides, repetition)
     return {
         "title": "A restricted user and TLS beside an open cluster",
-        "headings": ["Load", "Cluster", "Commands /s", "Ratio", "Ratio of single runs", "Target"],
+        "headings": ["Load", "Cluster", "Commands /s", "Ratio", "95% interval", "Ratio of single runs", "Target"],
         "rows": [row(workload, side, sides[0]) for workload in WORKLOADS for side in sides],
         "notes": f"Medians of {setting.repetitions} runs of {setting.seconds} s, in which the clusters take turns of "
         f"{TURN_SECONDS * 1000:.0f} ms. "

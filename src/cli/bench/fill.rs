@@ -13,8 +13,8 @@ use super::{BenchArgs, mix, replies};
 use crate::cli::client::ClientError;
 use crate::net::Stream;
 
-/// The maximum number of keys in one MSET.
-const KEYS_MAX: u64 = 50;
+/// The maximum number of keys in one MSET. Each MSET waits for a round of consensus.
+const KEYS_MAX: u64 = 1000;
 /// The maximum total size of the values in one MSET, unless a single value is larger.
 const BYTES_MAX: u64 = 1024 * 1024;
 /// Writing the initial keys fails after this long without progress. The timeout is longer than an
