@@ -16,6 +16,8 @@ use crate::reply::Reply;
 
 /// The longest inline command or header line in bytes, as in Redis.
 const LINE_BYTES_MAX: usize = 64 * 1024;
+/// The length of a header such as `$1024`, with its carriage return.
+const SHORT_HEADER_BYTES: usize = 6;
 /// The most arguments in a request of a client that has not logged in, as in Redis.
 const UNAUTHENTICATED_ARGUMENTS_MAX: usize = 10;
 /// The longest argument of a client that has not logged in, in bytes, as in Redis.
@@ -324,7 +326,10 @@ impl RequestDecoder {
     }
 
     fn find(&mut self, byte: u8, buffer: &BytesMut) -> Option<usize> {
-        let found = memchr::memchr(byte, &buffer[self.scanned..]);
+        let rest = &buffer[self.scanned..];
+        // A header is usually so short that a plain loop finds its end faster than `memchr`.
+        let near = rest.iter().take(SHORT_HEADER_BYTES).position(|it| *it == byte);
+        let found = near.or_else(|| memchr::memchr(byte, rest));
         self.scanned = found.map_or(buffer.len(), |offset| self.scanned + offset);
         found.map(|_| self.scanned)
     }
@@ -335,9 +340,14 @@ impl RequestDecoder {
     }
 
     fn finish(&mut self, buffer: &mut BytesMut) -> Request {
-        let bytes = buffer.split_to(self.position).freeze();
-        let arguments =
-            self.arguments.drain(..).map(|(start, end)| bytes.slice(start..end)).collect();
+        let mut bytes = buffer.split_to(self.position).freeze();
+        let mut arguments = Vec::with_capacity(self.arguments.len());
+        let (start, end) = self.arguments.pop().expect("a request has at least one argument");
+        arguments.extend(self.arguments.drain(..).map(|(start, end)| bytes.slice(start..end)));
+        // The last argument takes over the request's reference to the buffer.
+        bytes.truncate(end);
+        bytes.advance(start);
+        arguments.push(bytes);
         // An idle connection must not keep the capacity that one large request needed.
         self.arguments.shrink_to(16);
         self.advance_to(0);

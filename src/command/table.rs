@@ -114,13 +114,10 @@ pub fn find_with_index(name: &[u8]) -> Option<(usize, &'static Spec)> {
     if name.len() > NAME_BYTES_MAX {
         return None;
     }
-    let mut buffer = [0; NAME_BYTES_MAX];
-    let lower = &mut buffer[..name.len()];
-    lower.copy_from_slice(name);
-    lower.make_ascii_lowercase();
-    let mut index = hash(lower);
+    let lower = || name.iter().map(u8::to_ascii_lowercase);
+    let mut index = hash(lower());
     while let Some(spec) = slots[index % SLOTS] {
-        if spec.name.as_bytes() == lower {
+        if spec.name.len() == name.len() && spec.name.bytes().zip(lower()).all(|(a, b)| a == b) {
             return Some((index % SLOTS, spec));
         }
         index += 1;
@@ -130,7 +127,12 @@ pub fn find_with_index(name: &[u8]) -> Option<(usize, &'static Spec)> {
 
 /// Returns the table index of a call's subcommand, or `index` if the call has no subcommand.
 /// `index` and `spec` may describe either the parent command or the subcommand itself.
+#[inline]
 pub fn index_of_call(index: usize, spec: &Spec, args: &[Bytes]) -> usize {
+    if spec.more.subcommands.is_empty() { index } else { index_of_subcommand(index, spec, args) }
+}
+
+fn index_of_subcommand(index: usize, spec: &Spec, args: &[Bytes]) -> usize {
     let asked = spec.of_call(args);
     if std::ptr::eq(asked, spec) {
         return index;
@@ -151,6 +153,7 @@ pub fn index_of(spec: &Spec) -> Option<usize> {
 }
 
 /// Returns the command spec at `index` in the command table.
+#[inline]
 pub fn at(index: usize) -> Option<&'static Spec> {
     let lookup = LOOKUP.get_or_init(build_lookup);
     match index.checked_sub(SLOTS) {
@@ -168,7 +171,7 @@ fn build_lookup() -> Lookup {
     let mut slots = vec![None; SLOTS].into_boxed_slice();
     for spec in all() {
         assert!(spec.name.len() <= NAME_BYTES_MAX, "the command name {} is too long", spec.name);
-        let mut index = hash(spec.name.as_bytes());
+        let mut index = hash(spec.name.bytes());
         while slots[index % SLOTS].is_some() {
             index += 1;
         }
@@ -178,10 +181,9 @@ fn build_lookup() -> Lookup {
 }
 
 /// Hashes a name with FNV-1a, and XORs the high 16 bits into the low ones.
-fn hash(name: &[u8]) -> usize {
-    let hash = name
-        .iter()
-        .fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193));
+fn hash(name: impl Iterator<Item = u8>) -> usize {
+    let hash =
+        name.fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
     (hash ^ (hash >> 16)) as usize
 }
 

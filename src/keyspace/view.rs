@@ -83,6 +83,7 @@ pub(super) struct ScriptState {
 impl<'a> View<'a> {
     /// Opens a view of a logical database, whose number must be below [`super::DATABASES`]. All
     /// random choices are derived from `seed`.
+    #[inline]
     pub fn open(
         rows: &'a dyn Rows,
         database: u8,
@@ -94,6 +95,7 @@ impl<'a> View<'a> {
         Ok(View { is_importing, ..View::of(rows, database, clock, now_ms, seed, &removals) })
     }
 
+    #[inline]
     pub(super) fn of(
         rows: &'a dyn Rows,
         database: Database,
@@ -357,7 +359,8 @@ impl<'a> View<'a> {
 
     /// Prefetches keys that are about to be read. See [`Rows::touch`].
     pub fn touch<'k>(&self, keys: impl Iterator<Item = &'k [u8]>) {
-        let mut rows = RowList::default();
+        const USUAL_KEYS_MAX: usize = 32;
+        let mut rows = RowList::with_capacity(USUAL_KEYS_MAX);
         keys.for_each(|key| rows.add(&[&prefix(self.database.space, TAG_KEY), key]));
         self.rows.touch(&rows);
     }

@@ -8,6 +8,8 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use rustix::io::Errno;
+use rustix::net::{SendFlags, send};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
@@ -148,7 +150,12 @@ impl AsyncWrite for Stream {
     ) -> Poll<io::Result<usize>> {
         let Stream { socket, tls } = self.get_mut();
         match tls {
-            None => Pin::new(socket).poll_write(context, bytes),
+            // The socket nearly always has room. Tokio is asked only if it has not, because its
+            // bookkeeping costs a hundredth of a short request.
+            None => match send(&*socket, bytes, SendFlags::NOSIGNAL) {
+                Err(Errno::AGAIN | Errno::INTR) => Pin::new(socket).poll_write(context, bytes),
+                sent => Poll::Ready(Ok(sent?)),
+            },
             Some(tls) => tls.poll_write(socket, context, bytes),
         }
     }

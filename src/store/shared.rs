@@ -114,9 +114,8 @@ impl Shared {
     }
 
     fn prefetch_values(&self, memtables: &Memtables, rows: &RowList, cached_value_bytes: usize) {
-        let hashes: Vec<u64> = rows.iter().map(hash_of).collect();
-        let left = memtables.touch(&hashes);
-        if let Some(cache) = &self.cache {
+        let left = memtables.touch(rows.iter().map(hash_of).collect());
+        if let Some(cache) = self.cache.as_ref().filter(|_| !left.is_empty()) {
             cache.touch(&left, cached_value_bytes);
         }
     }

@@ -8,6 +8,10 @@ use super::limits::{MATCH_STEPS_MAX, MATCH_STEPS_PER_WORK_STEP};
 use crate::command::glob;
 use crate::command::spec::KeyFlag;
 
+/// A literal prefix up to this length is compared byte by byte, which is faster than a call to
+/// `memcmp`.
+const SHORT_LITERAL_BYTES_MAX: usize = 8;
+
 /// What a key pattern grants, or what a command needs on a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Permission {
@@ -71,9 +75,15 @@ impl Pattern {
         self.text.split_at(self.literal_bytes)
     }
 
+    #[inline]
     fn matches(&self, name: &[u8], budget: &mut Budget) -> bool {
         let (literal, rest) = self.parts();
-        match name.strip_prefix(literal) {
+        let is_literal = |front: &[u8]| match literal.len() {
+            ..=SHORT_LITERAL_BYTES_MAX => literal.iter().zip(front).all(|(a, b)| a == b),
+            _ => front == literal,
+        };
+        let parts = name.split_at_checked(literal.len()).filter(|(front, _)| is_literal(front));
+        match parts.map(|(_, tail)| tail) {
             None => false,
             // In Redis, only the empty pattern matches the empty name.
             Some(_) if name.is_empty() => rest.is_empty(),
@@ -128,6 +138,7 @@ impl Patterns {
     }
 
     /// Returns whether a single pattern matches `name` and grants all that is needed.
+    #[inline]
     pub(super) fn allow(&self, name: &[u8], needed: Permission, budget: &mut Budget) -> bool {
         self.any(needed, budget, |pattern, budget| pattern.matches(name, budget))
     }
@@ -146,6 +157,7 @@ impl Patterns {
         })
     }
 
+    #[inline]
     fn any(
         &self,
         needed: Permission,

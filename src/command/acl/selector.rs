@@ -10,7 +10,7 @@ use super::patterns::{Budget, Patterns, Permission};
 use super::rules::Cause;
 use crate::command::connection::Connection;
 use crate::command::parse::is;
-use crate::command::spec::{Flag, KeyFlag, Kind, Spec};
+use crate::command::spec::{Begin, Find, Flag, KeyFlag, KeySpec, Kind, Spec};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Selector {
@@ -112,7 +112,24 @@ impl Selector {
         args: &'a [Bytes],
         budget: &mut Budget,
     ) -> Result<(), Refusal<'a>> {
-        for keys in spec.keys.iter().filter(|keys| !matches!(keys.flags, [KeyFlag::NotKey])) {
+        let key_specs = match spec.keys {
+            // Most commands have one key at a fixed position, which needs no search.
+            [
+                keys @ KeySpec {
+                    begin: Begin::Index(position),
+                    find: Find::Range { last: 0, .. },
+                    ..
+                },
+            ] if *position < args.len() && !matches!(keys.flags, [KeyFlag::NotKey]) => {
+                let needed = Permission::needed_for(keys.flags_for(args));
+                if !self.keys.allow(&args[*position], needed, budget) {
+                    return Err(refusal(DenialReason::Key, args, *position));
+                }
+                &[]
+            }
+            key_specs => key_specs,
+        };
+        for keys in key_specs.iter().filter(|keys| !matches!(keys.flags, [KeyFlag::NotKey])) {
             let needed = Permission::needed_for(keys.flags_for(args));
             for position in keys.positions(args) {
                 if !self.keys.allow(&args[position], needed, budget) {

@@ -160,9 +160,14 @@ pub(in crate::command) fn string_of(stored: &Stored) -> Result<Bytes, Reply> {
     }
 }
 
+/// Works like [`string_of`], and is faster.
+fn into_string(stored: Stored) -> Result<Bytes, Reply> {
+    if stored.header.kind == Type::String { Ok(stored.into_content()) } else { Err(WRONG_TYPE) }
+}
+
 fn get(view: &View, args: &[Bytes]) -> Outcome {
     match view.find(&args[1])? {
-        Some(stored) => Ok(Reply::Bulk(string_of(&stored)?)),
+        Some(stored) => Ok(Reply::Bulk(into_string(stored)?)),
         None => Ok(Reply::Null),
     }
 }
@@ -170,7 +175,7 @@ fn get(view: &View, args: &[Bytes]) -> Outcome {
 fn mget(view: &View, args: &[Bytes]) -> Outcome {
     let mut values = Vec::with_capacity(args.len() - 1);
     for key in &args[1..] {
-        let value = view.find(key)?.and_then(|stored| string_of(&stored).ok());
+        let value = view.find(key)?.and_then(|stored| into_string(stored).ok());
         view.answer(value.as_ref().map_or(0, Bytes::len))?;
         values.push(value.map_or(Reply::Null, Reply::Bulk));
     }

@@ -251,4 +251,10 @@ impl Stored {
     pub fn content(&self) -> Bytes {
         self.row.slice(self.header.bytes()..)
     }
+
+    /// Works like [`Stored::content`], without the allocation that sharing the row may need.
+    pub fn into_content(mut self) -> Bytes {
+        self.row.advance(self.header.bytes());
+        self.row
+    }
 }

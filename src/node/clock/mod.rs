@@ -17,5 +17,5 @@ pub use pause::PauseDetector;
 pub(super) use replicated::REPORTED_OFFSET_MS;
 pub use replicated::{StampClock, StampFloor};
 pub use system::{
-    Reading, TEST_DRIFT_VARIABLE, boot_and_wall_us, boot_us, test_drift_ppm, wall_ms,
+    Reading, TEST_DRIFT_VARIABLE, boot_and_wall_us, boot_us, test_drift_ppm, uptime_us, wall_ms,
 };

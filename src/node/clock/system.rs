@@ -61,6 +61,13 @@ pub fn boot_us() -> u64 {
     }
 }
 
+/// Returns a monotonic time in microseconds for statistics and clients' timeouts. It reads one
+/// system clock where [`boot_us`] reads three. Time daemons can change its rate, so leases must not
+/// use it, and it cannot be compared with the boot clock.
+pub fn uptime_us() -> u64 {
+    (OFFSET_US + read_us(ClockId::Boottime)).max(0) as u64
+}
+
 /// Returns the drift that a test has set for this process' boot clock, in parts per million.
 pub fn test_drift_ppm() -> Option<i64> {
     std::env::var(TEST_DRIFT_VARIABLE).ok()?.parse().ok()

@@ -20,31 +20,33 @@ const STAY: u8 = 0;
 const FINISH: u8 = 1;
 const KILL: u8 = 2;
 
-/// The part of one connection that other threads can see.
+/// The part of one connection that other threads can see. The fields that every request uses come
+/// first, so that they share one CPU cache line.
 #[derive(Debug)]
+#[repr(C, align(64))]
 pub struct Client {
-    id: u64,
-    address: SocketAddr,
-    created: Instant,
-    is_tls: OnceLock<bool>,
     /// When the last request arrived, by [`coarse_ms`].
     last_used_ms: AtomicU64,
-
     /// Whether the connection stays open ([`STAY`]), closes gracefully ([`FINISH`]) or closes at
     /// once ([`KILL`]). The value never decreases.
     leaving: AtomicU8,
     /// Whether another thread has woken the connection's task to handle a message or an event.
     called: AtomicBool,
+    /// The connection should release unused buffer space.
+    idle_signal: AtomicBool,
     /// The bytes that were received but not handled yet.
     received_bytes: AtomicUsize,
     /// The free space in the input buffer, in bytes.
     room_bytes: AtomicUsize,
     /// The bytes of replies that have not been written to the socket.
     output_bytes: AtomicUsize,
-    /// The connection should release unused buffer space.
-    idle_signal: AtomicBool,
     /// The waker of the connection's task.
     waiting: AtomicWaker,
+
+    id: u64,
+    address: SocketAddr,
+    created: Instant,
+    is_tls: OnceLock<bool>,
 }
 
 impl Client {
@@ -137,7 +139,7 @@ impl Client {
 
     /// Returns whether the connection was asked to release buffer space, and clears that flag.
     pub(in crate::server) fn take_rest(&self) -> bool {
-        self.idle_signal.swap(false, Ordering::SeqCst)
+        self.idle_signal.load(Ordering::Relaxed) && self.idle_signal.swap(false, Ordering::SeqCst)
     }
 
     pub(in crate::server) fn must_finish(&self) -> bool {

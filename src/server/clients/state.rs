@@ -50,15 +50,12 @@ pub(in crate::server) struct Labels {
     pub library_version: String,
 }
 
+/// The fields that every request uses come first, so that they share one CPU cache line.
 #[derive(Debug, Default)]
+#[repr(C, align(64))]
 pub(in crate::server) struct ClientState {
-    id: u64,
-    address: String,
-    local_address: String,
-    connection: OnceLock<Arc<Client>>,
-    mailbox: Arc<Mailbox>,
-    labels: Mutex<Labels>,
-    login: Mutex<Login>,
+    /// Whether the client has ever changed its subscriptions. If not, the mailbox need not be read.
+    may_be_subscribed: AtomicBool,
     /// One bit for each [`ClientFlag`].
     flags: AtomicU8,
     db: AtomicU8,
@@ -75,6 +72,14 @@ pub(in crate::server) struct ClientState {
     queued: AtomicUsize,
     /// One more than the last command's index in the command table; 0 before the first command.
     last_command: AtomicUsize,
+
+    id: u64,
+    address: String,
+    local_address: String,
+    connection: OnceLock<Arc<Client>>,
+    mailbox: Arc<Mailbox>,
+    labels: Mutex<Labels>,
+    login: Mutex<Login>,
 }
 
 impl ClientState {
@@ -107,6 +112,12 @@ impl ClientState {
     }
 
     pub fn mailbox(&self) -> &Arc<Mailbox> {
+        &self.mailbox
+    }
+
+    /// Returns the mailbox to a caller that may add subscriptions to it.
+    pub fn mailbox_for_subscribing(&self) -> &Arc<Mailbox> {
+        self.may_be_subscribed.store(true, Ordering::Relaxed);
         &self.mailbox
     }
 
@@ -160,7 +171,7 @@ impl ClientState {
     }
 
     pub fn is_subscribed(&self) -> bool {
-        self.mailbox.has_subscriptions()
+        self.may_be_subscribed.load(Ordering::Relaxed) && self.mailbox.has_subscriptions()
     }
 
     /// Returns whether the client is a RESP2 subscriber. Such a client may only use pub/sub

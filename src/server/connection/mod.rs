@@ -113,7 +113,7 @@ struct State<H: ConnectionHandler> {
     out: BytesMut,
     /// Earlier replies that have not been written yet.
     backlog: Backlog,
-    /// Whether bytes were written to the stream since it was last flushed.
+    /// Whether TLS may hold bytes that were written since the stream was last flushed.
     needs_flush: bool,
     /// When the connection began to wait, without progress, for the client to take pending replies.
     /// The write timeout counts from this time. Every read and write resets it to `None`.
@@ -351,6 +351,7 @@ impl<H: ConnectionHandler> Connection<H> {
             });
             let Poll::Ready(written) = written.await else { break };
             let count = state.record_write(written)?;
+            state.needs_flush = self.stream.is_tls();
             state.out.advance(count);
         }
         state.backlog.push(&mut state.out);
@@ -363,7 +364,7 @@ impl<H: ConnectionHandler> Connection<H> {
                 written?;
             }
         }
-        while self.state.backlog.bytes() > self.state.backlog_bytes_max() {
+        while self.state.is_backlog_full() {
             self.transfer(usize::MAX).await?;
         }
         Ok(())
@@ -476,8 +477,10 @@ impl<H: ConnectionHandler> State<H> {
     /// if there is nothing to do.
     fn poll_write(&mut self, stream: &mut Stream, context: &mut Context) -> Poll<Result<(), End>> {
         let Some(bytes) = self.backlog.front() else { return self.poll_flush(stream, context) };
+        let is_tls = stream.is_tls();
         Pin::new(stream).poll_write(context, bytes).map(|written| {
             let count = self.record_write(written)?;
+            self.needs_flush = is_tls;
             self.backlog.advance(count);
             if let Sending::Closed(since) = &mut self.sending {
                 *since = Instant::now();
@@ -505,9 +508,12 @@ impl<H: ConnectionHandler> State<H> {
     fn record_write(&mut self, written: io::Result<usize>) -> Result<usize, End> {
         let count @ 1.. = written? else { return Err(End::Immediate) };
         self.handler.on_written(count);
-        self.needs_flush = true;
         self.progress_at = None;
         Ok(count)
+    }
+
+    fn is_backlog_full(&self) -> bool {
+        self.backlog.bytes() > 0 && self.backlog.bytes() > self.backlog_bytes_max()
     }
 
     /// Returns how many bytes of unsent replies may be queued before the connection stops handling

@@ -240,7 +240,7 @@ fn start_shared(
     host: &Host,
 ) -> anyhow::Result<Arc<Shared>> {
     let shared = Shared::new(incarnation.0 ^ clock::boot_us())
-        .with_clocks(clock::boot_us, clock::wall_ms)
+        .with_clocks(clock::uptime_us, clock::wall_ms)
         .with_tls(tls)
         .with_users(users)
         .with_exposed(exposed)

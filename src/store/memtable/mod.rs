@@ -19,7 +19,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use bytes::Bytes;
 
 use self::bulk::{is_bulk, may_be_bulk};
-use self::changes::{ChangeRef, Changes, HashedKey, OwnedChange, PREFETCH_ROWS};
+use self::changes::{COPIED_BYTES_MAX, ChangeRef, Changes, HashedKey, OwnedChange, PREFETCH_ROWS};
 use self::empty_ranges::EmptyRanges;
 use self::entry_changes::EntryChanges;
 use self::spill::SpilledMemtable;
@@ -319,9 +319,14 @@ impl Memtables {
         }
     }
 
-    /// Looks up a row. Returns `None` if no memtable has it, and `Some(None)` for a tombstone.
+    /// Looks up a row. Returns `None` if no memtable has it, and `Some(None)` for a tombstone. A
+    /// short value is copied, because its reference count would cost one more CPU cache miss.
     pub fn get(&self, key: HashedKey) -> Result<Option<Option<Bytes>>, StoreError> {
-        self.peek(key, |value| value.cloned())
+        let owned = |value: &Bytes| match value.len() {
+            ..=COPIED_BYTES_MAX => Bytes::copy_from_slice(value),
+            _ => value.clone(),
+        };
+        self.peek(key, |value| value.map(owned))
     }
 
     /// Like `get`, but passes the value by reference, which is cheaper than cloning it.
@@ -373,17 +378,16 @@ impl Memtables {
     /// Prefetches the rows with these hashes from the in-memory memtables, and returns the hashes
     /// that were not found. It reads all table slots first and then all rows, because the CPU
     /// overlaps cache misses only if the loads are independent.
-    pub fn touch(&self, hashes: &[u64]) -> Vec<u64> {
+    pub fn touch(&self, hashes: Vec<u64>) -> Vec<u64> {
         let frozen = self.frozen.iter().rev().filter_map(|memtable| memtable.changes.in_memory());
-        let mut left = hashes.to_vec();
+        let (mut found, mut left) = (Vec::with_capacity(hashes.len()), hashes);
         for changes in std::iter::once(&self.active).chain(frozen) {
-            let mut found = Vec::with_capacity(left.len());
             left.retain(|hash| {
                 let changed = changes.with_hash(*hash);
                 found.extend(changed);
                 changed.is_none()
             });
-            found.into_iter().for_each(OwnedChange::touch);
+            found.drain(..).for_each(OwnedChange::touch);
             if left.is_empty() {
                 break;
             }

@@ -26,7 +26,7 @@ pub fn change(broker: &Broker, client: &ClientState, call: Admitted) -> Vec<Repl
         _ => unreachable!("{} does not change subscriptions", call.spec().name),
     };
     let (subscriptions, mailbox, names) =
-        (broker.subscriptions(), client.mailbox(), &call.args()[1..]);
+        (broker.subscriptions(), client.mailbox_for_subscribing(), &call.args()[1..]);
     // UNSUBSCRIBE without names ends all subscriptions of its kind.
     let all = if names.is_empty() { mailbox.names(kind) } else { Vec::new() };
     let reply = |name: Reply| {

@@ -127,7 +127,9 @@ impl<'a> Run<'a> {
             Action::Read(read) if is_short(call) => Some((read, call)),
             _ => None,
         });
-        Some(Run(reads.collect())).filter(|run| run.0.len() > 1)
+        let mut run = Vec::with_capacity(lookahead.requests().len().min(READS_MAX));
+        run.extend(reads);
+        (run.len() > 1).then_some(Run(run))
     }
 
     /// Hints to the store that the keys of all these pipelined reads are needed soon, so that it

@@ -96,7 +96,11 @@ impl Parking {
     }
 
     /// Ends the session's wait, and unregisters the session from everything that could wake it.
+    #[inline]
     pub fn unpark(&mut self, shared: &Shared, client: &ClientState) {
+        if self.parked.is_none() && self.registered.is_none() {
+            return;
+        }
         if let Some(parked) = self.parked.take() {
             if let Parked::Blocked(call) = parked {
                 shared.blocked.leave(call.id);
