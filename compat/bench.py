@@ -18,6 +18,7 @@
     compat/bench --transfer                 import and export of a million keys; not part of --all
     compat/bench --sustained                new 1 KiB values for 150 s; not part of --all
     compat/bench --pipelines [--delay 5ms]  one client's pipelines of writes and reads; not part of --all
+    compat/bench --features                 writes with AK.ONCE or a feed beside plain ones; not part of --all
     compat/bench --confined                 5 GB in control groups of 1 GiB, as root; not part of --all
     compat/bench --flushall                 disk space after FLUSHALL; not part of --all
     compat/bench --short                    a quick look, never a verdict
@@ -39,7 +40,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 from cluster import build, target_directory
-from speed import by_size, by_type, experiments, held_up, memory, pipelines, plot, report, resources, security, sustained, transfer
+from speed import by_size, by_type, experiments, features, held_up, memory, pipelines, plot, report, resources, security, sustained, transfer
 from speed.load import WORKLOADS, ArakoonBench, RedisBenchmark, syncs_per_second
 
 MANY_KEYS = 10_000_000
@@ -67,6 +68,7 @@ def parse():
     add("--sustained", type=int, nargs="?", const=sustained.SECONDS, metavar="SECONDS",
         help=f"new values without pause [{sustained.SECONDS}]")
     add("--pipelines", action="store_true", help="one client's pipelines of writes and reads; --delay applies to them")
+    add("--features", action="store_true", help="writes with AK.ONCE or a feed beside plain ones")
     add("--confined", type=int, nargs="?", const=resources.DATA_MB, metavar="MB",
         help=f"this much data within limited memory [{resources.DATA_MB}]")
     add("--group", type=int, default=resources.GROUP_MIB, metavar="MIB",
@@ -81,8 +83,8 @@ def parse():
         help='beside Redis, only loads with this in their names, such as "400 clients"')
     add("--engine", choices=["sled", "fjall"], default="sled")
     add("--cache", default="64MiB", help="each node's cache, or default [64MiB]")
-    add("--repetitions", type=int, help="[5; with --security 8; with --transfer 3]")
-    add("--seconds", type=int, help="of each measurement [5]")
+    add("--repetitions", type=int, help="[5; with --security 8; with --transfer or --features 3]")
+    add("--seconds", type=int, help="of each measurement [5; with --features 3]")
     add("--short", action="store_true", help="one repetition of 2 s each")
     add("--program", type=Path, help="instead of a build of this tree as packages have it")
     add("--directory", type=Path, help="for data, on a real disk [Cargo's target directory]")
@@ -93,6 +95,9 @@ def parse():
     arguments = parser.parse_args()
     if (arguments.baseline or arguments.user_only) and not arguments.security:
         parser.error("--baseline and --user-only need --security")
+    if arguments.features:
+        arguments.repetitions = arguments.repetitions or features.REPETITIONS
+        arguments.seconds = arguments.seconds or features.SECONDS
     arguments.repetitions = arguments.repetitions or (8 if arguments.security else 3 if arguments.transfer else 5)
     arguments.seconds = arguments.seconds or 5
     if arguments.all:
@@ -104,7 +109,7 @@ def parse():
         arguments.delay = arguments.delay or 1.0
     others = (arguments.gap or arguments.follower or arguments.keys or arguments.background or arguments.transfer
               or arguments.delay or arguments.types or arguments.sizes or arguments.memory or arguments.waiting
-              or arguments.sustained or arguments.pipelines or arguments.confined or arguments.flushall)
+              or arguments.features or arguments.sustained or arguments.pipelines or arguments.confined or arguments.flushall)
     if arguments.security and (arguments.redis or arguments.etcd or others):
         parser.error("--security cannot be combined with other measurements")
     if not (arguments.etcd or others or arguments.security):
@@ -179,6 +184,8 @@ def measure(arguments):
             results["tables"] += [transfer.measure(setting, arguments.transfer)]
         if arguments.sustained:
             results["tables"] += [sustained.measure(setting, arguments.sustained)]
+        if arguments.features:
+            results["tables"] += [features.measure(setting)]
         if arguments.confined:
             results["tables"] += [resources.within_memory(setting, arguments.group, arguments.confined)]
         if arguments.flushall:

@@ -224,6 +224,12 @@ pub enum Bug {
     ImportExpires,
     /// An importer sends the commands of a source's transaction in separate requests.
     TransactionSplit,
+    /// The ids of AK.ONCE expire sooner than a failover takes.
+    OnceIdExpiresEarly,
+    /// A feed gets no entry when a key expires.
+    FeedMissesExpiry,
+    /// A script with the flag `atomic` keeps its writes after an error.
+    AtomicScriptKeepsWrites,
 }
 
 #[cfg(feature = "planted-bugs")]

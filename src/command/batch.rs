@@ -20,6 +20,8 @@
 //!  12 seed users:    number of users, each {name string, rules string}; from cluster version 2 on
 //!  13 tentative:     the number of later items of the same pipeline u16, then an item of kind 1 or
 //!                    2; precedes the level, if any; from cluster version 2 on
+//!  14 once:          hash of the id, hash of the request, 16 bytes each, then an item of kind 1 or
+//!                    2; follows the user, if any; from cluster version 2 on
 //! arguments:   number, then that many strings; the first is the command name
 //! string:      number of bytes, then the bytes
 //! ```
@@ -35,7 +37,7 @@
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
-use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, DATABASES, UserRow, Version};
+use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, DATABASES, OnceId, UserRow, Version};
 
 const VERSION: u8 = 1;
 const HEADER_BYTES: usize = 1 + 8 + 8 + 4;
@@ -53,6 +55,7 @@ const CONFIRM_SKIPS: u8 = 10;
 const USER: u8 = 11;
 const SEED_USERS: u8 = 12;
 const TENTATIVE: u8 = 13;
+const ONCE: u8 = 14;
 
 /// The maximum number of expired keys that one clock operation in the log (`Item::Clock`) deletes.
 pub const EXPIRED_PER_CLOCK_MAX: u16 = 1000;
@@ -77,6 +80,15 @@ pub struct Watch {
     pub key: Bytes,
     /// The key's version (the log position of its last change) when WATCH ran.
     pub version: Version,
+}
+
+/// Marks a command or transaction that was sent with AK.ONCE.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OnceMark {
+    /// Identifies the id and its user.
+    pub id: OnceId,
+    /// A hash of the commands and their database, which a repeat must have too.
+    pub request: [u8; 16],
 }
 
 /// One command as it was sent, and the database its connection had selected.
@@ -195,6 +207,14 @@ pub fn encode_seed(out: &mut BytesMut, seed: u64) {
 pub fn encode_user(out: &mut BytesMut, name: &[u8]) {
     out.put_u8(USER);
     put_string(out, name);
+}
+
+/// Appends the mark of AK.ONCE for the next command or transaction. It follows the user, and needs
+/// cluster version 2.
+pub fn encode_once(out: &mut BytesMut, mark: &OnceMark) {
+    out.put_u8(ONCE);
+    out.put_slice(&mark.id);
+    out.put_slice(&mark.request);
 }
 
 /// Appends a command.
@@ -362,6 +382,11 @@ impl Batch {
     pub fn take_user(&mut self) -> Option<Bytes> {
         self.items.user.take()
     }
+
+    /// Returns the mark of the most recently decoded operation, if it was sent with AK.ONCE.
+    pub fn once(&self) -> Option<OnceMark> {
+        self.items.once
+    }
 }
 
 /// A decoder for a sequence of encoded commands and transactions. Its input does not include the
@@ -374,12 +399,14 @@ pub struct Items {
     level: u8,
     script_seed: Option<u64>,
     user: Option<Bytes>,
+    once: Option<OnceMark>,
 }
 
 impl Items {
     /// Starts decoding `count` operations.
     pub fn new(items: Bytes, count: u32) -> Items {
-        Items { rest: items, left: count, following: None, level: 1, script_seed: None, user: None }
+        let (following, script_seed, user, once) = (None, None, None, None);
+        Items { rest: items, left: count, following, level: 1, script_seed, user, once }
     }
 
     /// Decodes the next command, transaction or internal operation, or returns `None` after the
@@ -417,6 +444,15 @@ impl Items {
             self.user = Some(self.string()?);
             kind = self.u8()?;
         }
+        self.once = None;
+        if kind == ONCE {
+            let mut hash = || self.rest.try_get_u128().map(u128::to_be_bytes);
+            let (Ok(id), Ok(request)) = (hash(), hash()) else {
+                return Err(BatchError::Damaged("truncated id"));
+            };
+            self.once = Some(OnceMark { id, request });
+            kind = self.u8()?;
+        }
         let item = match kind {
             COMMAND => Item::Command(self.call()?),
             TRANSACTION => {
@@ -426,6 +462,9 @@ impl Items {
             }
             _ if self.following.is_some() => {
                 return Err(BatchError::Damaged("a tentative item that no client has sent"));
+            }
+            _ if self.once.is_some() => {
+                return Err(BatchError::Damaged("an id on an item that no client has sent"));
             }
             CLOCK => Item::Clock { expired_keys_max: EXPIRED_PER_CLOCK_MAX },
             SHORT_CLOCK => {

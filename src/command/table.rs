@@ -52,6 +52,8 @@ pub fn all() -> impl Iterator<Item = &'static Spec> {
         arakoon::ranges::COMMANDS,
         arakoon::assertions::COMMANDS,
         arakoon::import::COMMANDS,
+        arakoon::once::COMMANDS,
+        arakoon::feeds::COMMANDS,
         generic::expiry::COMMANDS,
         generic::scan::COMMANDS,
         scripting::COMMANDS,

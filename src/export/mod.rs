@@ -116,6 +116,10 @@ pub fn write(
     let with_deadlines = databases.iter().filter(|(_, counts, _)| counts.expiring_hashes > 0);
     let with_deadlines = with_deadlines.map(|(number, _, view)| (*number, view));
     let mut dropped = unsupported::check(options, with_deadlines, &libraries)?;
+    dropped.extend(unsupported::remove_atomic(options, &global, &mut libraries)?);
+    if meta.has_feeds && !options.only_functions {
+        dropped.push("the definitions of feeds, whose streams are exported".to_owned());
+    }
     if meta.is_importing {
         dropped.push("whatever the open import has not written yet".to_owned());
     }

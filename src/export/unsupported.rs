@@ -1,5 +1,7 @@
 //! Finds the data that a target cannot hold, before anything is written.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 
 use super::{ExportError, Options, each_key, values};
@@ -51,6 +53,31 @@ pub(super) fn check<'v, 'a: 'v>(
         target.name(),
         found.join(" and ")
     )))
+}
+
+/// Removes the libraries that have a function with the flag `atomic`, because Redis and Valkey would
+/// refuse the whole file. Returns their description, or fails if the options do not allow that.
+pub(super) fn remove_atomic(
+    options: Options,
+    view: &View,
+    libraries: &mut Vec<(Bytes, Bytes)>,
+) -> Result<Option<String>, ExportError> {
+    if libraries.is_empty() || !options.target.has_functions() {
+        return Ok(None);
+    }
+    let functions = view.functions()?.into_iter().filter(|(_, function)| function.is_atomic());
+    let atomic: BTreeSet<Bytes> = functions.map(|(library, _)| library).collect();
+    libraries.retain(|(name, _)| !atomic.contains(name));
+    let mut names = Names::default();
+    atomic.iter().for_each(|name| names.add(name, 0));
+    match names.describe("", "library with atomic functions", "libraries with atomic functions") {
+        Some(found) if !options.drops_unsupported => Err(ExportError::Unsupported(format!(
+            "a file for {} cannot hold {found}; load the code again without the flag 'atomic', or \
+             run arakoon export with --drop-unsupported to leave it out",
+            options.target.name()
+        ))),
+        found => Ok(found),
+    }
 }
 
 /// The number of some keys or libraries, and the names of the first few.

@@ -9,6 +9,7 @@
 //! - `tree`: the B+ trees that hold the elements of collections and streams.
 //! - `limits`: the budget of a logged command or transaction, and the quota of a read.
 //! - `effects`: messages, keyspace events and key accesses that an entry reports.
+//! - `feeds`: streams that get an entry for every change of some keys.
 //! - `scripting`: stored scripts, function libraries and script limits.
 //!
 //! An *item* is one command or transaction of a log entry. A *clock entry* is a log entry that the
@@ -33,6 +34,9 @@
 //! | 0 | `A` | name | a user's rules |
 //! | 0 | `V` | | [`UserSummary`]: the totals of the users |
 //! | 0 | `I` | | [`ImportRecord`]: the latest import |
+//! | 0 | `E` | none, or database and stream | all [`Feed`]s, or one's [`FeedPosition`] |
+//! | 0 | `O` | none, or a number | [`OnceQueue`]: the ids of AK.ONCE by age |
+//! | 0 | `K` | [`OnceId`] | the stored reply of AK.ONCE |
 //! | 0 | `R` | version | [`Removal`]: a range of deleted keys whose rows still exist |
 //! | 0 | `F` | version | the key count of a finished range removal |
 //! | 1.. | `K` | key | [`Header`], then a string's bytes or a collection's roots |
@@ -59,9 +63,11 @@
 mod cluster;
 mod collections;
 mod effects;
+mod feeds;
 mod import;
 mod keys;
 mod limits;
+mod once;
 mod random;
 mod row_keys;
 mod scripting;
@@ -82,6 +88,7 @@ pub use effects::key_accesses::{Changed, KeyAccess};
 pub use effects::key_events::Published;
 pub use effects::key_events::{EventClass, EventClasses, KeyEvent};
 pub use effects::messages::ChannelMessage;
+pub use feeds::{Feed, FeedPosition};
 pub use import::{ImportPosition, ImportRecord, ImportState};
 pub use keys::header::{FieldDeadlines, HEADER_BYTES, Header, Stored, Type, Version};
 pub use keys::mean_ttl::mean_ttl_ms;
@@ -94,6 +101,7 @@ pub use limits::budget::{
 };
 pub use limits::read_quota::{Exceeded, ReadError, ReadQuota};
 pub use limits::slices::part_of;
+pub use once::{OnceId, OnceQueue};
 pub use random::Random;
 pub use scripting::libraries::Function;
 pub use scripting::script_limits::ScriptLimits;

@@ -9,11 +9,13 @@ use super::cluster::{ClusterRecord, V1};
 use super::collections::garbage_queue::GarbageQueue;
 use super::effects::key_accesses::AccessRecorder;
 use super::effects::key_events::{EventClass, EventClasses, Published};
+use super::feeds::{Feeds, FeedsSavepoint};
 use super::keys::header::{FieldDeadlines, Header, Stored, Type, Version};
 use super::keys::meta::{DATABASES, Database, Meta, ReplicatedClock};
 use super::keys::removal_record::{Removal, hiding_removal};
 use super::limits::budget::Budget;
 use super::limits::metered_rows::MeteredRows;
+use super::once::OnceChanges;
 use super::row_keys::{TAG_KEY, deadline_row, prefix, with_key_row};
 use super::tree::{Content, Id, Location};
 use super::view::View;
@@ -76,6 +78,8 @@ pub struct Keyspace<'a> {
     pub(super) caller: Option<Rc<dyn Any>>,
     /// See [`Keyspace::has_opened_import`].
     pub(super) has_opened_import: bool,
+    pub(super) feeds: Feeds,
+    pub(super) once: OnceChanges,
 }
 
 /// The state that a rollback restores.
@@ -86,6 +90,7 @@ struct Savepoint {
     ready_keys: usize,
     published: usize,
     events: EventClasses,
+    feeds: FeedsSavepoint,
 }
 
 /// A key that blocked clients should check again: a list, sorted set or stream that has grown, or a
@@ -120,6 +125,7 @@ impl<'a> Keyspace<'a> {
         let (database, changes, parts, bounded) = (0, 0, Vec::new(), false);
         let (cluster_version, buffer, collections) = (0, BytesMut::new(), 0);
         let garbage_before = meta.garbage;
+        let feeds = if meta.has_feeds { Feeds::read(&*rows)? } else { Feeds::default() };
         Ok(Keyspace {
             rows: MeteredRows { unmetered: rows, budget: Budget::default(), script_writes: None },
             meta,
@@ -146,6 +152,8 @@ impl<'a> Keyspace<'a> {
             written_users: None,
             caller: None,
             has_opened_import: false,
+            feeds,
+            once: OnceChanges::new(meta.once),
         })
     }
 
@@ -153,6 +161,8 @@ impl<'a> Keyspace<'a> {
     /// end of the log entry.
     pub fn finish(mut self) -> Meta {
         assert!(self.parts.is_empty(), "the entry ended with an open savepoint");
+        assert!(!self.has_feed_events(), "the entry ended before its feeds had all changes");
+        self.write_once_queue();
         if self.has_opened_import {
             self.allow_past_deadlines();
         }
@@ -220,7 +230,13 @@ impl<'a> Keyspace<'a> {
             ready_keys: self.ready_keys.len(),
             published: self.published.len(),
             events: self.events,
+            feeds: self.feeds.savepoint(),
         });
+    }
+
+    /// Returns the state of the feeds at each open savepoint.
+    pub(super) fn savepoints_of_feeds(&self) -> impl Iterator<Item = &FeedsSavepoint> {
+        self.parts.iter().map(|savepoint| &savepoint.feeds)
     }
 
     /// Returns whether the changes that are made now can still be rolled back.
@@ -242,6 +258,7 @@ impl<'a> Keyspace<'a> {
         self.ready_keys.truncate(before.ready_keys);
         self.published.truncate(before.published);
         self.events = before.events;
+        self.feeds.roll_back(before.feeds);
     }
 
     /// Returns whether no range deletion was in progress when the current command or transaction
@@ -488,11 +505,14 @@ impl<'a> Keyspace<'a> {
     }
 
     /// Swaps the contents of two databases.
-    pub fn swap_databases(&mut self, one: u8, other: u8) {
+    pub fn swap_databases(&mut self, one: u8, other: u8) -> Result<(), StoreError> {
         self.changes += 1;
-        self.meta.databases.swap(usize::from(one), usize::from(other));
         self.note_all_changed();
         self.swapped = true;
+        self.replace_databases(
+            |db| one != other && (db == one || db == other),
+            |keyspace| keyspace.meta.databases.swap(usize::from(one), usize::from(other)),
+        )
     }
 
     /// Deletes an existing key, and emits the `del` event.
@@ -509,15 +529,19 @@ impl<'a> Keyspace<'a> {
     }
 
     /// Flushes the selected database in constant time.
-    pub fn flush_database(&mut self) {
+    pub fn flush_database(&mut self) -> Result<(), StoreError> {
         self.changes += 1;
-        self.empty(self.database);
+        let selected = self.selected();
+        self.replace_databases(|db| db == selected, |keyspace| keyspace.empty(selected.into()))
     }
 
     /// Flushes all databases in constant time.
-    pub fn flush_all(&mut self) {
+    pub fn flush_all(&mut self) -> Result<(), StoreError> {
         self.changes += 1;
-        (0..DATABASES).for_each(|database| self.empty(database));
+        self.replace_databases(
+            |_| true,
+            |keyspace| (0..DATABASES).for_each(|db| keyspace.empty(db)),
+        )
     }
 
     pub(super) fn selected_mut(&mut self) -> &mut Database {
@@ -599,6 +623,7 @@ impl<'a> Keyspace<'a> {
         if matches!(header.kind, Type::List | Type::SortedSet) && header.size > before {
             self.signal_ready(key, header.kind, header.size);
         }
+        self.record_set(key, &header, content);
         let value = header.encode(content, &mut self.buffer);
         with_key_row(space, key, |row| self.rows.put(row, value));
     }
@@ -639,6 +664,7 @@ impl<'a> Keyspace<'a> {
 
     pub(super) fn remove_row(&mut self, database: usize, key: &[u8], header: &Header) {
         self.note_changed(key);
+        self.record_removal(database, key, header);
         if header.kind == Type::Stream {
             let (db, key) = (database as u8, Bytes::copy_from_slice(key));
             self.ready_keys.push(ReadyKey {

@@ -15,8 +15,8 @@ use super::interpreter::{Interpreter, VALUE_COST, function, pay};
 use super::redis::{self, refuse};
 
 /// The names of the function flags, in bit order.
-const FLAGS: [&str; 5] =
-    ["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"];
+pub const FLAGS: [&str; 6] =
+    ["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys", "atomic"];
 
 /// A function that a library registered.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -25,8 +25,7 @@ pub struct Registered {
     pub name: String,
     /// The optional description.
     pub description: Option<Vec<u8>>,
-    /// Flag bits, from the lowest: `no-writes`, `allow-oom`, `allow-stale`, `no-cluster`,
-    /// `allow-cross-slot-keys`.
+    /// One bit for each of [`FLAGS`], from the lowest.
     pub flags: u8,
 }
 

@@ -29,7 +29,7 @@ use resp::Reply;
 use sha1::{Digest, Sha1};
 
 pub use self::engine::Engine;
-pub use self::libraries::Registered;
+pub use self::libraries::{FLAGS, Registered};
 pub use self::limits::{Limits, Stop};
 
 /// A script's name: the SHA-1 digest of its source, as 40 hexadecimal digits.

@@ -322,8 +322,9 @@ static SETTINGS: &[Setting] = &[
     fixed("min-replicas-to-write", replicas_to_write),
     fixed("min-slaves-to-write", replicas_to_write),
     fixed("no-appendfsync-on-rewrite", no),
-    // CONFIG SET changes this setting on all nodes through a log entry, not through this table.
+    // CONFIG SET changes these settings on all nodes through a log entry, not through this table.
     fixed("notify-keyspace-events", |sources| sources.node.events.to_string()),
+    fixed("once-ttl-seconds", |sources| sources.node.once_ttl_seconds.to_string()),
     fixed("oom-score-adj", no),
     immutable("pidfile", nothing),
     fixed("port", |sources| hello::host_and_port(&sources.node.address).1.to_owned()),

@@ -39,6 +39,7 @@ pub fn is_secret_setting(name: &[u8]) -> bool {
 fn words_before_inner_command(args: &[Bytes]) -> Option<usize> {
     match args {
         [name, subcommand, _, _, ..] if is(name, "ACL") && is(subcommand, "DRYRUN") => Some(3),
+        [name, _, _, ..] if is(name, "AK.ONCE") => Some(2),
         [name, subcommand, _, ..] if is(name, "COMMAND") => {
             (is(subcommand, "GETKEYS") || is(subcommand, "GETKEYSANDFLAGS")).then_some(2)
         }

@@ -4,6 +4,7 @@
 //! or a timeout leaves the outcome unknown. The clients have different timeouts: short ones find a
 //! new master quickly, and long ones receive a node's late replies.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -22,6 +23,7 @@ use crate::checker::{
     History, Kind, Response, Role, Violation, Workload, WorkloadState, operation,
 };
 use crate::connection::Connection;
+use crate::exactly_once;
 use crate::network::client_address;
 use crate::timeline::Clock;
 
@@ -51,14 +53,16 @@ pub struct Record {
     pub violation: Option<Violation>,
     pub refused: u64,
     pub unknown: u64,
+    /// What the clients of `exactly_once.rs` have checked.
+    pub retries: BTreeMap<&'static str, u64>,
 }
 
 /// The state that the clients share with the runner.
 pub struct Shared {
     pub clock: Clock,
     record: Mutex<Record>,
-    nodes: usize,
-    seed: u64,
+    pub nodes: usize,
+    pub seed: u64,
     stop: AtomicBool,
     /// The node that acknowledged the last write.
     master: AtomicUsize,
@@ -71,6 +75,10 @@ pub struct Shared {
 impl Shared {
     pub fn record(&self) -> MutexGuard<'_, Record> {
         self.record.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn is_stopped(&self) -> bool {
+        self.stop.load(Ordering::Relaxed)
     }
 
     pub fn master(&self) -> usize {
@@ -104,7 +112,7 @@ pub struct Load {
 
 impl Load {
     /// Starts the regular clients. It also starts clients that do stale reads and clients that use
-    /// client-side caching, each a quarter as many.
+    /// client-side caching, each a quarter as many, and the clients that retry with AK.ONCE.
     pub fn start(runtime: &Runtime, clock: Clock, arguments: &Arguments) -> Load {
         let (nodes, seed) = (arguments.nodes, arguments.seed());
         let main = usize::from(arguments.clients);
@@ -129,6 +137,10 @@ impl Load {
                 };
                 runtime.spawn(Client::new(number, role, shared.clone()).run())
             })
+            .chain(
+                (0..exactly_once::CLIENTS)
+                    .map(|it| runtime.spawn(exactly_once::run(it, shared.clone()))),
+            )
             .collect();
         Load { shared, clients }
     }
@@ -170,7 +182,7 @@ impl Client {
     }
 
     async fn run(mut self) {
-        while !self.shared.stop.load(Ordering::Relaxed) {
+        while !self.shared.is_stopped() {
             let pause_ms_max = match self.connection.take() {
                 Some(connection) => self.run_operation(connection).await,
                 None => self.connect().await,

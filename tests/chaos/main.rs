@@ -9,6 +9,7 @@ mod clocks;
 mod cluster;
 mod connection;
 mod disk;
+mod exactly_once;
 mod faults;
 mod final_state;
 mod html;
@@ -86,6 +87,10 @@ fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let mut end = injector.run(arguments.duration());
     load.stop(&runtime);
     let mut record = shared.record();
+    injector.timeline.log(format!("retrying clients: {:?}", record.retries));
+    if let (Ok(()), Some(violation)) = (&end, record.violation.clone()) {
+        end = Err(Stop::Violation(violation));
+    }
     if end.is_ok() {
         end = match final_state::check(&mut record, arguments.nodes) {
             Ok(Ok(())) => Ok(()),

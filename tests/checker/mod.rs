@@ -5,6 +5,7 @@
 
 pub mod cache;
 pub mod consumers;
+pub mod exactly_once;
 pub mod expiry;
 pub mod graph;
 pub mod history;

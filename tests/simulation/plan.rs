@@ -168,6 +168,8 @@ pub struct Plan {
     pub users: Option<FirstUsers>,
     /// Whether the run is the scenario of `import/` instead of the usual workload.
     pub imports: bool,
+    /// Whether the run is the scenario of `exactly_once.rs` instead of the usual workload.
+    pub retries: bool,
     #[cfg(feature = "planted-bugs")]
     pub planted: Option<arakoon::planted::Bug>,
 }
@@ -235,6 +237,7 @@ impl Plan {
             backup: false,
             users: None,
             imports: false,
+            retries: false,
             #[cfg(feature = "planted-bugs")]
             planted: None,
         };

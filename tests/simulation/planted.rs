@@ -99,6 +99,9 @@ const BUGS: &[Bug] = &[
     Bug::OffsetApartFromData,
     Bug::ImportExpires,
     Bug::TransactionSplit,
+    Bug::OnceIdExpiresEarly,
+    Bug::FeedMissesExpiry,
+    Bug::AtomicScriptKeepsWrites,
 ];
 
 /// Returns the simulation parameters for `seed`, adjusted so that the run is likely to trigger
@@ -311,6 +314,9 @@ fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::PasswordInLog => Plan { member_count: 3, ..crate::users::plan(seed) },
         Bug::OffsetApartFromData | Bug::ImportExpires | Bug::TransactionSplit => {
             crate::import::plan(seed)
+        }
+        Bug::OnceIdExpiresEarly | Bug::FeedMissesExpiry | Bug::AtomicScriptKeepsWrites => {
+            crate::exactly_once::plan(seed)
         }
         Bug::BackupTakesUnchosen | Bug::RestoreKeepsIdentity => {
             Plan { member_count: 3, ..crate::backup::plan(seed) }

@@ -24,7 +24,7 @@ pub struct RunResult {
     pub undecided: usize,
     pub scans: usize,
     pub stalled_steps: u64,
-    /// What the scenario with users or with an import has checked.
+    /// What a scenario with clients of its own has checked.
     pub counts: crate::users::Counts,
     trace: String,
     plan: String,

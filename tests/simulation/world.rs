@@ -318,6 +318,9 @@ impl World {
         if self.plan.imports {
             return self.run_import();
         }
+        if self.plan.retries {
+            return self.run_retries();
+        }
         let faults_us = self.plan.faults_us;
         if self.plan.disaster {
             self.run_with_disaster();

@@ -12,6 +12,7 @@ use super::patterns::{Budget, Permission};
 use super::rules::{Cause, RuleError, check_name, join_selectors};
 use super::selector::{Refusal, Selector};
 use crate::command::admission::Resolved;
+use crate::command::arakoon::once;
 use crate::command::parse::{is, shown, wrong_arity};
 use crate::command::table;
 
@@ -241,6 +242,14 @@ impl User {
 
     /// Returns the reply of ACL DRYRUN for `args`, which begin with the command's name.
     pub fn dry_run(&self, args: &[Bytes]) -> Reply {
+        let verdict = self.dry_run_unwrapped(args);
+        match Resolved::find(args).map(|call| once::wrapped(call.spec(), args)) {
+            Some(wrapped @ [_, ..]) if verdict == Reply::OK => self.dry_run_unwrapped(wrapped),
+            _ => verdict,
+        }
+    }
+
+    fn dry_run_unwrapped(&self, args: &[Bytes]) -> Reply {
         let is_known = |call: &Resolved| call.spec().more.subcommands.is_empty() || args.len() == 1;
         let Some(call) = Resolved::find(args).filter(is_known) else {
             let name = args.first().map(|name| shown(name)).unwrap_or_default();
@@ -262,6 +271,16 @@ impl User {
     pub fn may_read_key(&self, key: &[u8]) -> bool {
         let mut budget = Budget::default();
         self.all_selectors().any(|it| it.keys.allow(key, Permission::READ, &mut budget))
+    }
+
+    /// Returns whether one selector grants read permission on all keys with `prefix`, and write
+    /// permission on `destination`.
+    pub fn may_copy_prefix(&self, prefix: &[u8], destination: &[u8]) -> bool {
+        let (mut budget, write) = (Budget::default(), Permission { read: false, write: true });
+        self.all_selectors().any(|it| {
+            it.keys.allow_prefix(prefix, Permission::READ, &mut budget)
+                && it.keys.allow(destination, write, &mut budget)
+        })
     }
 
     /// Returns whether some selector grants read permission on all keys.

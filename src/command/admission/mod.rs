@@ -31,6 +31,7 @@ pub use self::client::{ClientMode, NodePolicy};
 pub(super) use self::script::NOT_ALLOWED;
 pub use self::script::ScriptMode;
 use super::acl::{Denial, Metered, User};
+use super::arakoon::once;
 use super::connection::Connection;
 use super::outcome::{Apply, Check, DryRun, Read};
 use super::spec::{Flag, Kind, Spec};
@@ -94,6 +95,19 @@ pub fn admit<'a>(args: &'a [Bytes], origin: Origin) -> Result<Admitted<'a>, Reje
         }
     }
     Ok(Admitted(call))
+}
+
+/// Admits the write that `wrapper`, a call of AK.ONCE outside of a transaction, wraps. The write is
+/// counted as AK.ONCE in the statistics.
+pub fn admit_wrapped<'a>(
+    wrapper: Admitted<'a>,
+    origin: Origin,
+) -> Result<Admitted<'a>, Rejection<'a>> {
+    let malformed = |reply| wrapper.rejected(Reason::Malformed, reply);
+    once::check_wrapper(wrapper.args).map_err(malformed)?;
+    let call = admit(once::wrapped(wrapper.spec, wrapper.args), origin)?;
+    once::check_wrapped(call.spec, call.args).map_err(malformed)?;
+    Ok(call.counted_as(wrapper))
 }
 
 /// Admits the logged form of a request that changes users, which makes it a write. The request

@@ -74,6 +74,8 @@ fn check_version(spec: &Spec, args: &[Bytes], mode: ScriptMode) -> Result<(), (R
         return Err((Reason::Unknown, UNKNOWN));
     }
     match spec.check_arity(args).map(|()| spec.min_version(args)) {
+        // An older node refuses such a command before it looks at the options.
+        _ if spec.has(Flag::NoScript) => Ok(()),
         Ok(needed) if is_too_new(needed) => Err((Reason::NeedsVersion(needed), SYNTAX)),
         _ => Ok(()),
     }

@@ -17,9 +17,10 @@ use super::{
 };
 use crate::command::acl::Metered;
 use crate::command::admission::{Action, Rejection};
-use crate::command::batch::{Call, Watch};
+use crate::command::arakoon::feeds::update_streams_for;
+use crate::command::batch::{Call, Item, Watch};
 use crate::command::limits::{is_limit_error, over_budget, rolled_back};
-use crate::command::scripting::LuaCall;
+use crate::command::scripting::{self, LuaCall};
 use crate::command::spec::Behaviour;
 use crate::command::users::{Caller, DeniedIn};
 use crate::keyspace::{ITEM_BYTES_MAX, Limit};
@@ -36,6 +37,15 @@ const LIBRARY_LOAD_STEPS: u64 = 40_000;
 pub(super) type Verdict = Result<Reply, Reply>;
 
 impl Applying<'_> {
+    /// Runs an item that the decoder has found to be a command or a transaction.
+    pub(super) fn client_item(&mut self, item: &Item) -> Result<Verdict, ApplyError> {
+        match item {
+            Item::Command(call) => self.command(call),
+            Item::Transaction { watches, calls } => self.transaction(watches, calls),
+            _ => unreachable!("the decoder accepts marks only on commands and transactions"),
+        }
+    }
+
     pub(super) fn command(&mut self, call: &Call) -> Result<Verdict, ApplyError> {
         self.part = 0;
         self.atomically(|applying| applying.run_for_client(call, DeniedIn::TopLevel))
@@ -119,6 +129,7 @@ impl Applying<'_> {
         };
         let spec = admitted.spec();
         let keyspace = &mut self.keyspace;
+        update_streams_for(keyspace, spec, &call.args)?;
         keyspace.select(call.db);
         let (changes, script) = (keyspace.changes(), LuaCall::of(spec, &call.args));
         let is_script = script.is_some();
@@ -127,6 +138,8 @@ impl Applying<'_> {
             caller = Caller::of(self.rights.user_of_scripts()).map(Rc::new);
             keyspace.set_caller(caller.clone().map(|caller| caller as _));
             (self.on_script)(script);
+        } else if spec.does(Behaviour::NeedsCaller) {
+            keyspace.set_caller(Some(Rc::new(Caller::new(self.rights.user_of_scripts()))));
         }
         if spec.does(Behaviour::LoadsFunctions) {
             keyspace.budget().spend(LIBRARY_LOAD_STEPS);
@@ -164,6 +177,14 @@ impl Applying<'_> {
         }
         // As in Redis, a script keeps what it wrote before it raised an error.
         let must_not_fail = keyspace.changes() != changes && !is_script;
+        // The rollback leaves the id of AK.ONCE free for a retry after the script is loaded.
+        if self.is_once && is_script && matches!(result, Ok(Reply::Error(_))) {
+            match scripting::is_missing(&keyspace.view(), spec, &call.args) {
+                Ok(true) => return Ok(Err(result?)),
+                Ok(false) => {}
+                Err(error) => return self.enforce_limits(Err(error.into_store_error()), true),
+            }
+        }
         Ok(match self.enforce_limits(result, is_script)? {
             Ok(Reply::Error(text)) if must_not_fail => {
                 tracing::error!(command = spec.name, error = %text, "a command returned an error after changing data, so its changes were rolled back; please report this bug");

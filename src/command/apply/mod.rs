@@ -2,7 +2,8 @@
 //!
 //! The result depends only on the entry and the stored rows, so it is the same on every node. A
 //! command's error is an ordinary reply. `item.rs` runs one command or transaction, and
-//! `version_1.rs` does so for older cluster versions. `tentative.rs` runs the reads of pipelines.
+//! `version_1.rs` does so for older cluster versions. `tentative.rs` runs the reads of pipelines,
+//! and `once.rs` the requests of AK.ONCE.
 //!
 //! All changes and replies of an entry stay in memory until the entry is fully applied. Once the
 //! entry's budget is used up, its remaining commands are deferred: they do not run, and the master
@@ -10,6 +11,7 @@
 
 mod import;
 mod item;
+mod once;
 mod rights;
 mod tentative;
 mod version_1;
@@ -26,7 +28,8 @@ pub use self::tentative::TentativeOutcome;
 use self::version_1::SharedBudget;
 use super::acl::Metered;
 use super::admission::{Admitted, Origin, Reason, Rejection, Resolved, admit};
-use super::batch::{Batch, BatchError, Call, Item, LEVEL_BOUNDED, Watch};
+use super::arakoon::feeds::may_reach_stream;
+use super::batch::{Batch, BatchError, Call, Item, LEVEL_BOUNDED, OnceMark, Watch};
 use super::limits::{ENTRY_BYTES_MAX, ENTRY_STEPS_MAX};
 use super::outcome::{FAILED_AFTER_CHANGE, NOT_COUNTED};
 use super::scripting::LuaCall;
@@ -235,6 +238,7 @@ pub fn apply_batch_observed(
         wanted: replies,
         level: 1,
         part: 0,
+        is_once: false,
         pending_counts: Vec::new(),
         held_bytes: 0,
         tentative: Vec::new(),
@@ -254,13 +258,14 @@ pub fn apply_batch_observed(
     let mut next = Next::default();
     let mut late_reads = Vec::new();
     'items: while next.read(&mut batch, &mut applying.keyspace)? {
-        for NextItem { following, level, script_seed, user, item } in next.items.drain(..) {
+        for NextItem { following, level, script_seed, user, once, item } in next.items.drain(..) {
             if !std::mem::take(&mut first) {
                 if has_budgets && applying.is_entry_full() {
                     break 'items;
                 }
                 applying.keyspace.next_item();
             }
+            applying.update_feeds_for(&item)?;
             applying.level = level;
             applying.keyspace.seed_scripts(script_seed);
             applying.keyspace.bound(has_budgets || level >= LEVEL_BOUNDED);
@@ -285,6 +290,7 @@ pub fn apply_batch_observed(
                     late_reads.push((replies.len(), call));
                     Reply::Null
                 }
+                item if has_budgets && let Some(mark) = once => applying.once(&mark, &item)?,
                 item if has_budgets && let Some(following) = following => {
                     applying.tentative_item(&item, replies.len(), following)?
                 }
@@ -308,6 +314,7 @@ pub fn apply_batch_observed(
                     expired_keys += applying.keyspace.delete_expired(limit)?;
                     removal_ended |= applying.keyspace.continue_removals(REMOVED_PER_CLOCK_MAX)?;
                     applying.keyspace.collect_garbage()?;
+                    applying.keyspace.delete_expired_once_ids(expired_keys_max)?;
                     Reply::OK
                 }
                 Item::Snapshot => {
@@ -337,6 +344,7 @@ pub fn apply_batch_observed(
     for (position, call) in late_reads {
         replies[position] = applying.command(&call)?.unwrap_or_else(identity);
     }
+    applying.keyspace.append_feed_events()?;
     let changes = applying.keyspace.changes();
     let expired_fields = applying.keyspace.expired_fields();
     let (filled, swapped) = applying.keyspace.take_ready_keys();
@@ -383,6 +391,7 @@ struct NextItem {
     level: u8,
     script_seed: Option<u64>,
     user: Option<Bytes>,
+    once: Option<OnceMark>,
     item: Item,
 }
 
@@ -402,8 +411,9 @@ impl Next {
                 _ => {}
             }
             let (level, script_seed) = (batch.level(), batch.script_seed());
-            let (following, user) = (batch.following(), batch.take_user());
-            self.items.push(NextItem { following, level, script_seed, user, item });
+            let (following, user, once) = (batch.following(), batch.take_user(), batch.once());
+            once.iter().for_each(|mark| keyspace.add_once_id_to_prefetch(&mut self.rows, &mark.id));
+            self.items.push(NextItem { following, level, script_seed, user, once, item });
         }
         if self.rows.len() > 1 {
             keyspace.expect(&self.rows);
@@ -452,6 +462,8 @@ struct Applying<'a> {
     level: u8,
     /// The position of the running command in its transaction.
     part: usize,
+    /// Whether the running command or transaction was sent with AK.ONCE.
+    is_once: bool,
     pending_counts: Vec<PendingCount>,
     /// The total size of the changes and replies that this log entry has produced so far, in bytes.
     /// It covers all finished commands and transactions, even those that were rolled back, and
@@ -470,6 +482,26 @@ impl Applying<'_> {
         self.held_bytes >= ENTRY_BYTES_MAX
             || self.keyspace.steps() >= ENTRY_STEPS_MAX
             || self.keyspace.has_opened_import()
+    }
+
+    /// Appends the changes of earlier items to their feeds if `item` could see one of the streams.
+    /// That must happen before the item's savepoint, so that its rollback cannot undo it.
+    fn update_feeds_for(&mut self, item: &Item) -> Result<(), StoreError> {
+        if !self.keyspace.has_feed_events() {
+            return Ok(());
+        }
+        let reaches = |call: &Call| {
+            let valid = spec_of(call).filter(|spec| spec.check_arity(&call.args).is_ok());
+            valid.is_none_or(|spec| may_reach_stream(&self.keyspace, spec, &call.args))
+        };
+        let may_see = match item {
+            Item::Command(call) => reaches(call),
+            Item::Transaction { watches, calls } => {
+                !watches.is_empty() || calls.iter().any(reaches)
+            }
+            _ => true,
+        };
+        if may_see { self.keyspace.append_feed_events() } else { Ok(()) }
     }
 
     /// Returns whether every watched key still has the version that WATCH saw.

@@ -12,7 +12,7 @@ use resp::Reply;
 use crate::command::acl::{DEFAULT_USER, Denial, User};
 use crate::command::parse::shown;
 use crate::command::users::{Denied, DeniedIn, UserTable};
-use crate::keyspace::Keyspace;
+use crate::keyspace::{Feed, Keyspace};
 use crate::planted::{Bug, plants};
 use crate::store::StoreError;
 
@@ -74,7 +74,8 @@ impl Rights {
         self.denials.retain(|denied| denied.item != self.item);
     }
 
-    /// Parses the users that the finished item has written.
+    /// Parses the users that the finished item has written, and ends the feeds for which they no
+    /// longer have the rights.
     pub(super) fn end_item(&mut self, keyspace: &mut Keyspace) -> Result<(), StoreError> {
         if let Some(mut names) = keyspace.take_written_users() {
             names.sort_unstable();
@@ -82,6 +83,11 @@ impl Rights {
             Arc::make_mut(&mut self.table).refresh(keyspace, &names)?;
             self.user = self.table.default_user().clone();
             self.has_changed = true;
+            let is_allowed = |feed: &Feed| {
+                let owner = self.table.get(&feed.owner);
+                owner.is_some_and(|owner| owner.may_copy_prefix(&feed.prefix, &feed.stream))
+            };
+            keyspace.drop_feeds(|it| names.binary_search(&it.owner).is_ok() && !is_allowed(it))?;
         }
         Ok(())
     }

@@ -99,11 +99,7 @@ impl Applying<'_> {
     ) -> Result<Verdict, ApplyError> {
         self.lookups = (0, 0);
         self.keyspace.budget().set_tentative_budget(Some(tentative_budget));
-        let verdict = match item {
-            Item::Command(call) => self.command(call),
-            Item::Transaction { watches, calls } => self.transaction(watches, calls),
-            _ => unreachable!("the decoder accepts only tentative commands and transactions"),
-        };
+        let verdict = self.client_item(item);
         self.keyspace.budget().set_tentative_budget(None);
         verdict
     }

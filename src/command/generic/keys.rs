@@ -253,11 +253,11 @@ fn flush_mode(args: &[Bytes]) -> Result<(), Reply> {
 }
 
 fn flushdb(keyspace: &mut Keyspace, (): ()) -> Outcome {
-    keyspace.flush_database();
+    keyspace.flush_database()?;
     Ok(Reply::OK)
 }
 
 fn flushall(keyspace: &mut Keyspace, (): ()) -> Outcome {
-    keyspace.flush_all();
+    keyspace.flush_all()?;
     Ok(Reply::OK)
 }

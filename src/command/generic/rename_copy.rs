@@ -227,6 +227,6 @@ fn two_databases(args: &[Bytes]) -> Result<(u8, u8), Reply> {
 }
 
 fn swapdb(keyspace: &mut Keyspace, (one, other): (u8, u8)) -> Outcome {
-    keyspace.swap_databases(one, other);
+    keyspace.swap_databases(one, other)?;
     Ok(Reply::OK)
 }

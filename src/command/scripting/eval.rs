@@ -6,12 +6,12 @@ use resp::Reply;
 use super::run::{Job, MAY_WRITE, run_from_log, run_on_view, run_read_only, with_engine};
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{NOT_AN_INTEGER, integer};
-use crate::keyspace::{Keyspace, View};
+use crate::keyspace::{Keyspace, V2, View};
 use crate::lua::{Name, Program, name_of};
 
 /// Returns an error if a script has an invalid shebang or does not compile.
 pub fn check(script: &Bytes) -> Result<(), Reply> {
-    let (_, body) = header_of(script)?;
+    let (_, body) = header_of(script, true)?;
     with_engine(|engine| engine.check(body))
 }
 
@@ -34,8 +34,14 @@ impl<'a> Call<'a> {
         Ok(Call { script: &args[1], keys, arguments })
     }
 
-    fn job(&self, name: &'a Name, script: &'a [u8], read_only: bool) -> Result<Job<'a>, Reply> {
-        let (has_no_writes, text) = header_of(script)?;
+    /// `is_v2` says whether the script runs under cluster version 2 or later.
+    fn job(
+        &self,
+        (name, script): (&'a Name, &'a [u8]),
+        read_only: bool,
+        is_v2: bool,
+    ) -> Result<Job<'a>, Reply> {
+        let (Flags { has_no_writes, is_atomic }, text) = header_of(script, is_v2)?;
         if read_only && !has_no_writes && script.starts_with(b"#!") {
             return Err(Reply::error(MAY_WRITE));
         }
@@ -44,14 +50,29 @@ impl<'a> Call<'a> {
             keys: self.keys,
             arguments: self.arguments,
             read_only: read_only || has_no_writes,
+            is_atomic,
         })
     }
 }
 
-/// Parses the optional shebang line. Returns whether it has the flag `no-writes`, and the body. The
-/// body starts with the line break, so that line numbers stay correct.
-fn header_of(script: &[u8]) -> Result<(bool, &[u8]), Reply> {
-    let Some(rest) = script.strip_prefix(b"#!") else { return Ok((false, script)) };
+/// The flags of a shebang line that have an effect.
+#[derive(Default)]
+pub(super) struct Flags {
+    has_no_writes: bool,
+    is_atomic: bool,
+}
+
+/// Returns the cluster version that the flags of a script need, if `args[position]` is one.
+pub(super) fn version_of_flags(args: &[Bytes], position: usize) -> u16 {
+    let header = args.get(position).and_then(|script| header_of(script, true).ok());
+    if header.is_some_and(|(flags, _)| flags.is_atomic) { V2 } else { 0 }
+}
+
+/// Parses the optional shebang line, and returns its flags and the body. The body starts with the
+/// line break, so that line numbers stay correct. The flag `atomic` is unknown unless `is_v2` is set.
+pub(super) fn header_of(script: &[u8], is_v2: bool) -> Result<(Flags, &[u8]), Reply> {
+    let mut found = Flags::default();
+    let Some(rest) = script.strip_prefix(b"#!") else { return Ok((found, script)) };
     let end = rest.iter().position(|byte| *byte == b'\n');
     let end = end.ok_or_else(|| Reply::error("ERR Invalid script shebang"))?;
     let line = String::from_utf8_lossy(&rest[..end]).into_owned();
@@ -65,14 +86,14 @@ fn header_of(script: &[u8]) -> Result<(bool, &[u8]), Reply> {
             )));
         }
     }
-    let mut read_only = false;
     for word in words {
         let Some(flags) = word.strip_prefix("flags=") else {
             return Err(Reply::error(format!("ERR Unknown lua shebang option: {word}")));
         };
         for flag in flags.split(',').filter(|flag| !flag.is_empty()) {
             match flag {
-                "no-writes" => read_only = true,
+                "no-writes" => found.has_no_writes = true,
+                "atomic" if is_v2 => found.is_atomic = true,
                 "allow-oom" | "allow-stale" | "no-cluster" | "allow-cross-slot-keys" => {}
                 _ => {
                     let text = format!("ERR Unexpected flag in script shebang: {flag}");
@@ -81,7 +102,7 @@ fn header_of(script: &[u8]) -> Result<(bool, &[u8]), Reply> {
             }
         }
     }
-    Ok((read_only, &rest[end..]))
+    Ok((found, &rest[end..]))
 }
 
 fn no_script() -> Reply {
@@ -89,12 +110,13 @@ fn no_script() -> Reply {
 }
 
 pub(super) fn eval(keyspace: &mut Keyspace, call: Call) -> Outcome {
-    run_from_log(keyspace, &call.job(&name_of(call.script), call.script, false)?)
+    let name = name_of(call.script);
+    run_from_log(keyspace, &call.job((&name, call.script), false, keyspace.is_at_least(V2))?)
 }
 
 pub(super) fn evalsha(keyspace: &mut Keyspace, call: Call) -> Outcome {
     let (name, script) = cached_script(&keyspace.view(), call.script)?;
-    run_from_log(keyspace, &call.job(&name, &script, false)?)
+    run_from_log(keyspace, &call.job((&name, &script), false, keyspace.is_at_least(V2))?)
 }
 
 /// Looks up a cached script by its SHA1.
@@ -110,7 +132,7 @@ fn cached_script(view: &View, name: &Bytes) -> Result<(Name, Bytes), Failure> {
 pub(super) fn writes_nothing(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
     let call = Call::parse(args)?;
     let name = name_of(call.script);
-    run_on_view(view, &call.job(&name, call.script, false)?)
+    run_on_view(view, &call.job((&name, call.script), false, view.is_at_least(V2))?)
 }
 
 /// Tries to run EVALSHA as a read, without going through the log. Returns `None` if the script
@@ -118,16 +140,19 @@ pub(super) fn writes_nothing(view: &View, args: &[Bytes]) -> Result<Option<Reply
 pub(super) fn named_writes_nothing(view: &View, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
     let call = Call::parse(args)?;
     let (name, script) = cached_script(view, call.script)?;
-    run_on_view(view, &call.job(&name, &script, false)?)
+    run_on_view(view, &call.job((&name, &script), false, view.is_at_least(V2))?)
 }
 
 pub(super) fn eval_ro(view: &View, args: &[Bytes]) -> Outcome {
     let call = Call::parse(args)?;
-    run_read_only(view, &call.job(&name_of(call.script), call.script, true)?)
+    run_read_only(
+        view,
+        &call.job((&name_of(call.script), call.script), true, view.is_at_least(V2))?,
+    )
 }
 
 pub(super) fn evalsha_ro(view: &View, args: &[Bytes]) -> Outcome {
     let call = Call::parse(args)?;
     let (name, script) = cached_script(view, call.script)?;
-    run_read_only(view, &call.job(&name, &script, true)?)
+    run_read_only(view, &call.job((&name, &script), true, view.is_at_least(V2))?)
 }

@@ -12,6 +12,7 @@ use super::trace;
 use crate::command::admission::{
     Action, Admitted, NOT_ALLOWED, Origin, Reason, Rejection, ScriptMode, admit,
 };
+use crate::command::arakoon::feeds::update_streams_for;
 use crate::command::connection::Connection;
 use crate::command::limits::{in_version_1, is_limit_error};
 use crate::command::outcome::{FAILED_AFTER_CHANGE, Failure, NOT_COUNTED, Read, run_read};
@@ -237,6 +238,7 @@ impl<'k, 'a> FromLog<'k, 'a> {
 
     fn run(&mut self, call: Admitted) -> Result<Reply, Failure> {
         let (spec, args) = (call.spec(), call.args());
+        update_streams_for(self.keyspace, spec, args)?;
         match call.action() {
             Action::Write { .. } if self.read_only => Ok(Reply::error(READ_ONLY)),
             Action::Write { check, apply } => {

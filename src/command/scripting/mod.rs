@@ -15,14 +15,17 @@ use bytes::Bytes;
 use resp::Reply;
 
 pub use self::eval::check;
-use self::eval::{Call, eval, eval_ro, evalsha, evalsha_ro, named_writes_nothing, writes_nothing};
+use self::eval::{
+    Call, eval, eval_ro, evalsha, evalsha_ro, header_of, named_writes_nothing, version_of_flags,
+    writes_nothing,
+};
 use super::connection::Connection;
 use super::outcome::{Outcome, help_reply};
 use super::parse::{SYNTAX, is};
 use super::spec::access::{CHANGE, READ};
 use super::spec::{Behaviour, Cost, Flag, Group, KeySpec, Kind, More, Spec, read_kind, write_kind};
 use super::v1_texts;
-use crate::keyspace::{Keyspace, V2, View};
+use crate::keyspace::{Keyspace, ReadError, V2, View};
 use crate::lua;
 
 /// A call of a script or a function.
@@ -45,8 +48,19 @@ impl LuaCall {
     }
 }
 
-const BY_TEXT: More =
-    More { dry_run: Some(writes_nothing), behaviours: &[Behaviour::RunsScript], ..More::NONE };
+/// Returns whether a call names a script or function that is not loaded.
+pub fn is_missing(view: &View, spec: &Spec, args: &[Bytes]) -> Result<bool, ReadError> {
+    Ok(spec.does(Behaviour::RunsNamedScript)
+        && view.script(&args[1].to_ascii_lowercase())?.is_none()
+        || spec.does(Behaviour::RunsFunction) && view.function(&args[1])?.is_none())
+}
+
+const BY_TEXT: More = More {
+    dry_run: Some(writes_nothing),
+    behaviours: &[Behaviour::RunsScript],
+    min_version: |args| version_of_flags(args, 1),
+    ..More::NONE
+};
 const BY_NAME: More = More {
     dry_run: Some(named_writes_nothing),
     behaviours: &[Behaviour::RunsNamedScript],
@@ -95,7 +109,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "script numkeys [key ...] [arg ...]",
         summary: "Runs a Lua script that is not allowed to write.",
         complexity: "Depends on the script",
-        more: More { behaviours: &[Behaviour::RunsScript], ..More::NONE },
+        more: More { dry_run: None, ..BY_TEXT },
     },
     Spec {
         name: "evalsha_ro",
@@ -140,7 +154,11 @@ static SUBCOMMANDS: &[Spec] = &[
         syntax: "script",
         summary: "Caches a script on all nodes, and returns its SHA1.",
         complexity: "O(N) for a script of N bytes",
-        more: More { behaviours: &[Behaviour::LoadsScript], ..More::NONE },
+        more: More {
+            behaviours: &[Behaviour::LoadsScript],
+            min_version: |args| version_of_flags(args, 2),
+            ..More::NONE
+        },
     },
     Spec {
         name: "script|exists",
@@ -240,6 +258,7 @@ fn script_text(args: &[Bytes]) -> Result<&Bytes, Reply> {
 }
 
 fn load(keyspace: &mut Keyspace, script: &Bytes) -> Outcome {
+    header_of(script, keyspace.is_at_least(V2))?;
     let name = lua::name_of(script);
     keyspace.store_script(&name, script)?;
     Ok(Reply::bulk(name.to_vec()))

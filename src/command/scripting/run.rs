@@ -11,6 +11,7 @@ use crate::command::limits::ENTRY_STEPS_MAX;
 use crate::command::outcome::{Failure, Outcome};
 use crate::keyspace::{Budget, Exceeded, Keyspace, ReadQuota, ScriptLimits, V2, View};
 use crate::lua::{Engine, Limits, Program, Stop};
+use crate::planted::{Bug, plants};
 
 /// This many Lua instructions are charged to a read's work limit like reading one row. Reading a
 /// row takes about as long as this many of the fastest instructions.
@@ -40,9 +41,24 @@ pub(super) struct Job<'a> {
     pub keys: &'a [Bytes],
     pub arguments: &'a [Bytes],
     pub read_only: bool,
+    /// Whether an error as the script's reply undoes its writes and messages.
+    pub is_atomic: bool,
 }
 
 pub(super) fn run_from_log(keyspace: &mut Keyspace, job: &Job) -> Outcome {
+    if !job.is_atomic || plants(Bug::AtomicScriptKeepsWrites) {
+        return run_keeping_writes(keyspace, job);
+    }
+    keyspace.begin_savepoint();
+    let outcome = run_keeping_writes(keyspace, job);
+    match outcome {
+        Ok(Reply::Error(_)) | Err(_) => keyspace.rollback_savepoint(),
+        Ok(_) => keyspace.release_savepoint(),
+    }
+    outcome
+}
+
+fn run_keeping_writes(keyspace: &mut Keyspace, job: &Job) -> Outcome {
     let limits = keyspace.script_limits()?;
     let whole = lua_limits(keyspace.budget(), limits);
     let seed = keyspace.next_script_seed();
@@ -147,7 +163,7 @@ pub(super) fn run_on_view(view: &View, job: &Job) -> Result<Option<Reply>, Failu
     // transaction share.
     let steps = view.left().steps.min(steps.saturating_sub(used / INSTRUCTIONS_PER_STEP));
     view.allow(ReadQuota { steps, ..view.left() });
-    if ended.is_err() {
+    if ended.is_err() || job.is_atomic && matches!(ended, Ok(Reply::Error(_))) {
         view.take_published();
     }
     match (ended, host.stop_reason()) {

@@ -8,20 +8,29 @@ use resp::Reply;
 
 use super::ADMIN;
 use crate::command::outcome::Outcome;
-use crate::command::parse::{is, memory_bytes};
+use crate::command::parse::{integer, is, memory_bytes};
 use crate::command::spec::{Behaviour, Cost, Group, More, Spec, write_kind};
-use crate::keyspace::{EventClasses, Keyspace, ScriptLimits};
+use crate::keyspace::{EventClasses, Keyspace, ScriptLimits, V2};
 
 /// A parsed change to a setting.
 enum Change {
     Events(EventClasses),
     ScriptLimit(fn(&mut ScriptLimits) -> &mut u64, u64),
+    OnceTtl(u64),
 }
 
 type Parse = fn(&[u8]) -> Result<Change, String>;
 
+const ONCE_TTL: &str = "once-ttl-seconds";
+/// The longest time for which the ids of AK.ONCE can be kept: 30 days.
+const ONCE_TTL_SECONDS_MAX: i64 = 30 * 24 * 60 * 60;
+
 /// The cluster-wide settings, with the parsers of their values.
-const SETTINGS: [(&str, Parse); 4] = [
+const SETTINGS: [(&str, Parse); 5] = [
+    (ONCE_TTL, |text| match integer(text) {
+        Some(seconds @ 1..=ONCE_TTL_SECONDS_MAX) => Ok(Change::OnceTtl(seconds as u64)),
+        _ => Err(format!("argument must be between 1 and {ONCE_TTL_SECONDS_MAX} inclusive")),
+    }),
     ("notify-keyspace-events", |letters| {
         let known = EventClasses::LETTERS;
         let classes = EventClasses::parse(letters).map(Change::Events);
@@ -63,7 +72,11 @@ static SET_CLUSTER_SETTING: Spec = Spec {
     syntax: "(parameter value) ...",
     summary: "Changes a cluster-wide setting.",
     complexity: "O(1)",
-    more: More { behaviours: &[Behaviour::NeedsV1], ..More::NONE },
+    more: More {
+        behaviours: &[Behaviour::NeedsV1],
+        min_version: |args| if args.iter().any(|word| is(word, ONCE_TTL)) { V2 } else { 0 },
+        ..More::NONE
+    },
 };
 
 /// If `args` names a cluster-wide setting, returns the command spec that runs CONFIG SET as a
@@ -98,6 +111,7 @@ fn change(args: &[Bytes]) -> Result<Change, Reply> {
 fn apply(keyspace: &mut Keyspace, change: Change) -> Outcome {
     match change {
         Change::Events(classes) => keyspace.store_event_classes(classes),
+        Change::OnceTtl(seconds) => keyspace.set_once_ttl(seconds),
         Change::ScriptLimit(field, number) => {
             let mut limits = keyspace.script_limits()?;
             *field(&mut limits) = number;

@@ -86,6 +86,12 @@ pub enum Behaviour {
     ChangesDatabase,
     /// The arguments hold the commands of an import, which run if the handler replies OK.
     AppliesGroups,
+    /// The command makes the write in its arguments, or the transaction that it begins, run at most
+    /// once.
+    RunsOnce,
+    /// The handler gets its user as the caller of the keyspace or view. On a view, a user that may
+    /// do everything is left out.
+    NeedsCaller,
 }
 
 named! {

@@ -55,9 +55,12 @@ pub struct Caller {
 impl Caller {
     /// Returns a caller, or `None` if the user may do everything and so needs no checks.
     pub fn of(user: &Arc<User>) -> Option<Caller> {
-        let caller =
-            || Caller { user: user.clone(), steps: Cell::new(0), denials: RefCell::default() };
-        (!user.is_unrestricted()).then(caller)
+        (!user.is_unrestricted()).then(|| Caller::new(user))
+    }
+
+    /// Returns a caller, even if the user may do everything.
+    pub fn new(user: &Arc<User>) -> Caller {
+        Caller { user: user.clone(), steps: Cell::new(0), denials: RefCell::default() }
     }
 
     /// Returns the caller in the form that a view takes.

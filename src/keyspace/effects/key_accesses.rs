@@ -57,7 +57,7 @@ impl Changed {
 pub(in crate::keyspace) struct AccessRecorder {
     pub changed: Changed,
     /// See [`KeyAccess::item`].
-    pub(super) item: Option<u32>,
+    pub item: Option<u32>,
     /// Whether reads are recorded as well as changes.
     pub(super) notes_reads: bool,
     pub(super) read_bytes: ReadBytes,

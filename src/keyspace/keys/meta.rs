@@ -7,6 +7,7 @@
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 use super::header::Version;
+use crate::keyspace::OnceQueue;
 use crate::keyspace::collections::garbage_queue::GarbageQueue;
 use crate::store::{Rows, StoreError};
 
@@ -39,6 +40,10 @@ const WITH_EXPIRING_HASHES: u8 = 0x80;
 const EXPIRING_HASHES_BYTES: usize = DATABASES * 8;
 /// A flag in the meta row's format byte, set while an import is open.
 const IMPORTING: u8 = 0x40;
+/// A flag in the meta row's format byte, set while there are feeds.
+const WITH_FEEDS: u8 = 0x20;
+/// A flag in the meta row's format byte, set while the queue of AK.ONCE has a row.
+const WITH_ONCE_QUEUE: u8 = 0x10;
 const DATABASE_BYTES: usize = 4 + 8 + 8 + 8;
 const DATABASES_AT: usize = 1 + 8 + 4;
 const ROW_BYTES: usize = DATABASES_AT + DATABASES * DATABASE_BYTES;
@@ -131,6 +136,10 @@ pub struct Meta {
     pub garbage: GarbageQueue,
     /// Whether an import is open. Clients cannot write then, and nothing expires.
     pub is_importing: bool,
+    /// Whether there are feeds.
+    pub has_feeds: bool,
+    /// The queue of the ids of AK.ONCE, which is stored in a separate row.
+    pub once: OnceQueue,
 }
 
 impl Meta {
@@ -155,7 +164,9 @@ impl Meta {
             true => (0, 0),
             false => (rest.get_u32(), rest.get_u64()),
         };
-        let is_importing = checked.is_importing;
+        let (is_importing, has_feeds) = (checked.is_importing, row[0] & WITH_FEEDS != 0);
+        let has_once_queue = row[0] & WITH_ONCE_QUEUE != 0;
+        let once = if has_once_queue { OnceQueue::read(rows)? } else { OnceQueue::default() };
         Ok(Meta {
             clock_ms,
             next_space,
@@ -165,6 +176,8 @@ impl Meta {
             ahead_ms,
             garbage,
             is_importing,
+            has_feeds,
+            once,
         })
     }
 
@@ -213,6 +226,8 @@ impl Meta {
             ahead_ms,
             garbage,
             is_importing: false,
+            has_feeds: false,
+            once: OnceQueue::default(),
         }
     }
 
@@ -234,6 +249,8 @@ impl Meta {
             (_, Some(_)) => FORMAT_LISTED,
         };
         let format = format | if self.is_importing { IMPORTING } else { 0 };
+        let format = format | if self.has_feeds { WITH_FEEDS } else { 0 };
+        let format = format | if self.once != OnceQueue::default() { WITH_ONCE_QUEUE } else { 0 };
         row.put_u8(format | if with_hashes { WITH_EXPIRING_HASHES } else { 0 });
         row.put_u64(self.clock_ms);
         row.put_u32(self.next_space);
@@ -268,13 +285,14 @@ impl Meta {
         space
     }
 
-    /// Returns a lower bound on the time at which background work is due: expiring keys, continuing
-    /// a range deletion or collecting garbage. Returns `None` if there is no such work.
+    /// Returns a lower bound on the time at which background work is due: expiring keys or ids,
+    /// continuing a range deletion or collecting garbage. Returns `None` if there is no such work.
     pub fn earliest_deadline_ms(&self) -> Option<u64> {
         let removals = (self.removals > 0).then_some(self.removals_due_ms);
         let deadlines = self.databases.iter().map(|database| database.earliest_ms);
         let deadlines = deadlines.filter(|_| !self.is_importing);
-        let earliest = deadlines.chain(removals).chain(self.garbage.due_ms()).min();
+        let earliest =
+            deadlines.chain(removals).chain(self.garbage.due_ms()).chain(self.once.due_ms()).min();
         earliest.filter(|earliest| *earliest != u64::MAX)
     }
 }
@@ -302,7 +320,7 @@ impl<'a> Checked<'a> {
             if first & WITH_EXPIRING_HASHES == 0 { 0 } else { EXPIRING_HASHES_BYTES };
         let row_bytes = whole.len().checked_sub(hashes_bytes).ok_or_else(damaged)?;
         let (row, expiring_hashes) = whole.split_at(row_bytes);
-        let format = first & !(WITH_EXPIRING_HASHES | IMPORTING);
+        let format = first & !(WITH_EXPIRING_HASHES | IMPORTING | WITH_FEEDS | WITH_ONCE_QUEUE);
         let checked =
             Checked { format, is_importing: first & IMPORTING != 0, row, expiring_hashes };
         if checked.is_well_formed() { Ok(checked) } else { Err(damaged()) }

@@ -93,6 +93,7 @@ impl Keyspace<'_> {
         // version, so they stay visible.
         self.version.place += 1;
         self.changes += 1;
+        self.record_range_removal(&range);
         let (version, clock_ms) = (self.version, self.meta.clock_ms);
         let (stepped_ms, removed, finished_ms, bounded) = (clock_ms, 0, 0, self.bounded);
         let range = if bounded { self.shrink_to_last_row(space, range)? } else { range };

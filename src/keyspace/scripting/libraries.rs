@@ -16,6 +16,7 @@ use crate::store::{RowsMut, StoreError};
 
 const LIBRARY: u8 = b'B';
 const FUNCTION: u8 = b'U';
+const ATOMIC: u8 = 0x20;
 const DESCRIBED: u8 = 0x80;
 
 /// A function of a library.
@@ -25,7 +26,7 @@ pub struct Function {
     pub name: Bytes,
     /// The description that was registered with the function.
     pub description: Option<Bytes>,
-    /// The function's flags, below 0x80. The keyspace does not interpret them.
+    /// The function's flags, below 0x80.
     pub flags: u8,
 }
 
@@ -38,6 +39,11 @@ fn function_row(name: &[u8]) -> Vec<u8> {
 }
 
 impl Function {
+    /// Returns whether the function has the flag `atomic`, which Redis does not know.
+    pub fn is_atomic(&self) -> bool {
+        self.flags & ATOMIC != 0
+    }
+
     fn encode(&self, library: &[u8]) -> Bytes {
         let mut out = BytesMut::new();
         out.put_u8(self.flags | if self.description.is_some() { DESCRIBED } else { 0 });

@@ -15,12 +15,14 @@ use crate::store::StoreError;
 /// When at least `1 / PASS_RATIO` of a group's pending entries are removed, one pass over the whole
 /// list is used instead of a lookup for each entry.
 const PASS_RATIO: u64 = 32;
-/// The largest number of pending entries that are added one by one. Larger batches can be added in
-/// bulk.
+/// The largest number of entries or pending entries that are added one by one. Larger batches can be
+/// added in bulk.
 const ONE_BY_ONE_MAX: usize = 16;
 /// When many pending entries are added, they are merged into the tree in batches of about this many
 /// bytes.
 const MERGED_BYTES: usize = 256 << 10;
+/// When many entries are appended, they are merged into the tree in batches of this many.
+const MERGED_ENTRIES: usize = 256;
 
 impl Collection<'_, '_> {
     /// Sets an element in one of the stream's trees, selected by the index `tree`. Returns whether
@@ -76,6 +78,28 @@ impl Collection<'_, '_> {
     pub fn append(&mut self, id: StreamId, fields: &[Bytes]) -> Result<(), StoreError> {
         self.appended = self.appended.saturating_add(1);
         self.put_element(0, &id.bytes(), &encode_fields(fields)).map(drop)
+    }
+
+    /// Appends entries in ascending order of their ids. Each comes with its fields as they are
+    /// stored.
+    pub(in crate::keyspace) fn append_encoded(
+        &mut self,
+        entries: Vec<(StreamId, Vec<u8>)>,
+    ) -> Result<(), StoreError> {
+        self.appended = self.appended.saturating_add(entries.len() as u64);
+        if entries.len() <= ONE_BY_ONE_MAX {
+            let mut all = entries.iter();
+            return all.try_for_each(|(id, it)| self.put_element(0, &id.bytes(), it).map(drop));
+        }
+        let mut all = entries.into_iter().map(|(id, fields)| (id.bytes().to_vec(), fields));
+        while all.len() > 0 {
+            let batch: Vec<Element> = all.by_ref().take(MERGED_ENTRIES).collect();
+            let changed = self.trees[0].merge(&batch, &self.keyspace.rows, &mut self.cache)?;
+            self.bytes = self.bytes.saturating_add_signed(changed.bytes);
+            self.count += batch.len() as u64;
+        }
+        self.touch();
+        Ok(())
     }
 
     /// Fills a stream that has no entries. The ids are given as [`StreamId::number`], and must be

@@ -192,9 +192,9 @@ fn apply(keyspace: &mut Keyspace, action: &Action, value: &[u8]) {
         }
         Action::Flush { db } => {
             keyspace.select(*db);
-            keyspace.flush_database();
+            keyspace.flush_database().unwrap();
         }
-        Action::Swap => keyspace.swap_databases(0, 1),
+        Action::Swap => keyspace.swap_databases(0, 1).unwrap(),
         Action::Undone(action) => {
             keyspace.begin_savepoint();
             apply(keyspace, action, value);

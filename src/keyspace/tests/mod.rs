@@ -132,7 +132,7 @@ fn flushing_leaves_only_the_meta_row_and_a_new_space() {
         set(keyspace, b"a", b"1", 20);
         set(keyspace, b"b", b"1", 0);
     });
-    let meta = change(&mut rows, 2, 10, |keyspace| keyspace.flush_all());
+    let meta = change(&mut rows, 2, 10, |keyspace| keyspace.flush_all().unwrap());
     assert_eq!(rows.0.len(), 1);
     assert_eq!((meta.databases[0].space, meta.next_space), (17, 18));
     assert_eq!(meta.earliest_deadline_ms(), None);

@@ -175,7 +175,7 @@ fn a_rollback_leaves_no_trace() {
         keyspace.begin_savepoint();
         set(keyspace, b"a", b"1", 20);
         keyspace.remove_range(KeyRange::all(), 1000).unwrap();
-        keyspace.flush_all();
+        keyspace.flush_all().unwrap();
         keyspace.rollback_savepoint();
         assert_eq!(keyspace.changes(), 0);
     });
@@ -195,7 +195,7 @@ fn two_removals_in_a_flushed_database_count_each_key_once() {
             }
         });
     }
-    change(&mut rows, 4, 10, |keyspace| keyspace.flush_all());
+    change(&mut rows, 4, 10, |keyspace| keyspace.flush_all().unwrap());
     for index in 5..20 {
         change(&mut rows, index, index * 10, |keyspace| {
             keyspace.continue_removals(2).unwrap();
@@ -290,11 +290,11 @@ fn act(keyspace: &mut Keyspace, model: &mut Model, action: &Action) -> Option<(V
         }
         Action::Flush { db } => {
             keyspace.select(db);
-            keyspace.flush_database();
+            keyspace.flush_database().unwrap();
             model[usize::from(db)].clear();
         }
         Action::Swap => {
-            keyspace.swap_databases(0, 1);
+            keyspace.swap_databases(0, 1).unwrap();
             model.swap(0, 1);
         }
         Action::Undo(ref action) => {

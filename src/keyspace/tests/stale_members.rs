@@ -155,11 +155,11 @@ fn operate(
             model.remove(&key);
         }
         22 => {
-            keyspace.flush_database();
+            keyspace.flush_database().unwrap();
             model.retain(|other, _| other.0 != key.0);
         }
         _ => {
-            keyspace.swap_databases(0, 1);
+            keyspace.swap_databases(0, 1).unwrap();
             let swapped = std::mem::take(model).into_iter();
             model.extend(swapped.map(|(key, members)| ((1 - key.0, key.1), members)));
         }

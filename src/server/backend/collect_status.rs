@@ -68,7 +68,9 @@ impl NodeBackend {
         // store again.
         let script_limits = ScriptLimits::read(&store.read()).unwrap_or_default();
         let memtables_bytes = store.unflushed().memory_bytes as u64;
-        let base = NodeInfo { script_limits, memtables_bytes, ..base };
+        let once = Meta::read(&store.read()).map(|meta| meta.once).unwrap_or_default();
+        let once_ttl_seconds = once.ttl_seconds;
+        let base = NodeInfo { script_limits, once_ttl_seconds, memtables_bytes, ..base };
         let Some(status) = status else { return base };
         let keys = Meta::read(&store.read())
             .map_or(0, |meta| meta.databases.iter().map(|database| database.keys).sum());

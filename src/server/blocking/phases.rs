@@ -41,7 +41,8 @@ impl Access {
     ) -> Option<Access> {
         use KeyFlag::{Access as Reads, Insert, Overwrite, Remove, Update};
         let (mut adds, mut removes, mut hasher) = (false, false, DefaultHasher::new());
-        for (db, spec, args) in calls.filter(|(_, spec, _)| spec.is_write()) {
+        let changes_keys = |spec: &Spec| spec.is_write() && !spec.does(Behaviour::RunsOnce);
+        for (db, spec, args) in calls.filter(|(_, spec, _)| changes_keys(spec)) {
             // FLUSHALL, SWAPDB, MOVE and scripts without KEYS reach keys that their arguments do
             // not name.
             let mut touches =

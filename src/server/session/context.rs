@@ -10,7 +10,7 @@ use resp::{Reply, Request};
 use super::rights::Rights;
 use crate::command::acl::Denial;
 use crate::command::admission::{Admitted, NodePolicy, Origin, admit};
-use crate::command::spec::{Group, Spec};
+use crate::command::spec::{Behaviour, Group, Spec};
 use crate::command::users::{Caller, DeniedIn};
 use crate::config::Allowed;
 use crate::server::backend::refusal;
@@ -99,9 +99,9 @@ impl Context<'_> {
     }
 
     /// Returns the caller for the scripts that a command runs on a view. It is `None` if the command
-    /// runs no script, or if the user may do everything.
+    /// needs none, or if the user may do everything.
     pub fn caller(&self, spec: &Spec) -> Option<Caller> {
-        if spec.group != Group::Scripting {
+        if spec.group != Group::Scripting && !spec.does(Behaviour::NeedsCaller) {
             return None;
         }
         Caller::of(self.rights.user().as_ref().expect("scripts are admitted only after a login"))

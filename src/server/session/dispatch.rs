@@ -23,6 +23,7 @@ use super::state::SessionState;
 use super::transaction::{self, TransactionState};
 use crate::command::admission::{
     Action, Admitted, ClientMode, Origin, Reason, Rejection, Resolved, admit, admit_logged_form,
+    admit_wrapped,
 };
 use crate::command::connection::{Connection, Server};
 use crate::command::parse::is;
@@ -56,6 +57,13 @@ pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Reque
     let call = match admit(args, origin) {
         Ok(call) => call,
         Err(rejection) => return handle_rejection(cx, state, without_secrets(rejection, args)),
+    };
+    let is_wrapper = call.spec().does(Behaviour::RunsOnce) && !mode.in_transaction;
+    let call = match if is_wrapper { admit_wrapped(call, origin) } else { Ok(call) } {
+        Ok(call) => call,
+        Err(rejection) => {
+            return handle_rejection(cx, state, without_secrets(rejection, &args[2..]));
+        }
     };
     cx.client.set_last_command(call.table_index());
     if cx.rights.must_wait(&call, || cx.is_read_only()) {
@@ -99,6 +107,11 @@ pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Reque
         state.pipeline.require_no_tentative()?;
     }
     state.pipeline.join_phase(access_to_awaited_keys(cx, &state.transaction, call))?;
+    if is_wrapper && let Action::Write { check, .. } = call.action() {
+        let SessionState { pipeline, reader, tracking, .. } = state;
+        let data = &mut DataContext { cx, pipeline, reader, tracking };
+        return write::run_once(data, call, check, &args[1]);
+    }
     run(cx, state, call, Lookahead::new(requests, origin))
 }
 

@@ -7,7 +7,7 @@ use super::context::{Context, Wait};
 use super::rewind::{Checkpoint, Rewind};
 use super::transaction::layout::Layout;
 use crate::command::admission::Admitted;
-use crate::command::batch::{self, Watch};
+use crate::command::batch::{self, OnceMark, Watch};
 use crate::command::parse::command_bytes;
 use crate::command::size_estimate::ENTRY_ESTIMATE_MAX;
 use crate::node::{TrackingClient, TrackingClients};
@@ -47,6 +47,7 @@ pub struct TransactionItem<'a> {
     pub level: u8,
     /// The random seed for the transaction's scripts, if it has any.
     pub seed: Option<u64>,
+    pub once: Option<OnceMark>,
     pub watches: &'a [Watch],
     /// The estimated size of the transaction's results, in bytes.
     pub estimate: usize,
@@ -156,9 +157,11 @@ impl Pipeline {
         cx: Context,
         call: Admitted,
         seed: Option<u64>,
+        once: Option<OnceMark>,
         estimate: usize,
     ) {
         self.begin_item(cx, call.spec().level(call.args()), seed, estimate);
+        once.iter().for_each(|mark| batch::encode_once(&mut self.items, mark));
         batch::encode_command(&mut self.items, cx.client.db(), call.args());
         self.largest = self.largest.max(estimate).max(command_bytes(call.args()));
         self.pending.push(Pending::Command(call.stats_index()));
@@ -175,6 +178,7 @@ impl Pipeline {
         layout: Layout,
     ) {
         self.begin_item(cx, item.level, item.seed, item.estimate);
+        item.once.iter().for_each(|mark| batch::encode_once(&mut self.items, mark));
         batch::encode_transaction(&mut self.items, item.watches, calls);
         self.pending.push(Pending::Transaction(layout, exec.stats_index()));
     }

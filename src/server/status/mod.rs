@@ -171,6 +171,9 @@ pub struct NodeInfo {
     /// The limits of a script. Only CONFIG GET shows them.
     #[serde(skip)]
     pub script_limits: ScriptLimits,
+    /// How long the ids of AK.ONCE are kept. Only CONFIG GET shows it.
+    #[serde(skip)]
+    pub once_ttl_seconds: u64,
 }
 
 impl NodeInfo {

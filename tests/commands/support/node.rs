@@ -4,7 +4,7 @@ use arakoon::command::apply::{Mode, apply_batch_as};
 use arakoon::command::{Replies, batch};
 use arakoon::config::Allowed;
 use arakoon::keyspace::{
-    CLUSTER_VERSION, Changed, ClusterRecord, EventClasses, Identity, Published, ReadyKey,
+    CLUSTER_VERSION, Changed, ClusterRecord, EventClasses, Identity, Meta, Published, ReadyKey,
     ScriptLimits,
 };
 use arakoon::node::{AppliedUsers, SubmissionReplies, TrackingClients};
@@ -147,6 +147,7 @@ impl Backend for OneNode {
             debug_command: node.debug_command,
             events: node.events,
             script_limits: ScriptLimits::read(&node.rows).expect("read the script limits"),
+            once_ttl_seconds: Meta::read(&node.rows).expect("read the metadata").once.ttl_seconds,
             clients_max: 16_000,
             ..NodeInfo::default()
         }

@@ -229,7 +229,7 @@ fn begin(keyspace: &mut Keyspace, Begin { run, name, merge, replace }: Begin) ->
 }
 
 fn delete_data(keyspace: &mut Keyspace) -> Result<(), StoreError> {
-    keyspace.flush_all();
+    keyspace.flush_all()?;
     keyspace.delete_libraries()
 }
 

@@ -38,6 +38,7 @@ struct Found {
     name: String,
     library: Bytes,
     read_only: bool,
+    is_atomic: bool,
 }
 
 impl Found {
@@ -48,6 +49,7 @@ impl Found {
             name: String::from_utf8_lossy(&function.name).into_owned(),
             library: view.library(&library)?.ok_or_else(not_found)?,
             read_only: function.flags & NO_WRITES != 0,
+            is_atomic: function.is_atomic(),
         })
     }
 
@@ -57,6 +59,7 @@ impl Found {
             keys: call.keys,
             arguments: call.arguments,
             read_only: self.read_only,
+            is_atomic: self.is_atomic,
         }
     }
 }

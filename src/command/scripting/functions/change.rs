@@ -6,7 +6,7 @@ use resp::Reply;
 use super::library::Library;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{is, shown};
-use crate::keyspace::Keyspace;
+use crate::keyspace::{Function, Keyspace, V2};
 use crate::rdb;
 
 /// A call of FUNCTION LOAD.
@@ -26,12 +26,24 @@ impl Load {
 }
 
 pub(super) fn load(keyspace: &mut Keyspace, Load { library, replace }: Load) -> Outcome {
+    check_flags(keyspace, &library)?;
     if !replace && keyspace.view().library(&library.name)?.is_some() {
         let name = shown(&library.name);
         return Err(Reply::error(format!("ERR Library '{name}' already exists")).into());
     }
     all_or_nothing(keyspace, |keyspace| put(keyspace, &library))?;
     Ok(Reply::Bulk(library.name))
+}
+
+/// Refuses the flag `atomic` below cluster version 2, as older nodes do. The spec cannot state that
+/// version, because only running the library's code shows its flags.
+fn check_flags(keyspace: &Keyspace, library: &Library) -> Result<(), Reply> {
+    match keyspace.is_at_least(V2) || !library.functions.iter().any(Function::is_atomic) {
+        true => Ok(()),
+        false => Err(Reply::error(
+            "ERR the flag 'atomic' needs cluster version 2; send AK.UPGRADE once all nodes support it",
+        )),
+    }
 }
 
 /// Installs a library, replacing any with the same name.
@@ -137,6 +149,7 @@ pub(super) fn bytes_of_dump(args: &[Bytes]) -> usize {
 }
 
 pub(super) fn restore(keyspace: &mut Keyspace, Restore { libraries, policy }: Restore) -> Outcome {
+    libraries.iter().try_for_each(|library| check_flags(keyspace, library))?;
     all_or_nothing(keyspace, |keyspace| {
         if policy == Policy::Flush {
             keyspace.delete_libraries()?;

@@ -24,6 +24,7 @@ use crate::command::spec::{
 };
 use crate::command::v1_texts;
 use crate::keyspace::{Function, V2, View};
+use crate::lua::FLAGS;
 use crate::rdb;
 
 /// The specs of the commands in this module.
@@ -226,10 +227,6 @@ const HELP: &[&str] = &[
     "HELP",
     "    Print this help.",
 ];
-
-/// The flags of functions, in the order of their bits.
-const FLAGS: [&str; 5] =
-    ["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"];
 
 fn help(view: &View, _: &[Bytes]) -> Outcome {
     Ok(help_reply(if view.is_at_least(V2) { HELP } else { v1_texts::FUNCTION_HELP }))

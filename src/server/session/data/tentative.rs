@@ -19,10 +19,11 @@ pub const ARGUMENT_BYTES_MAX: usize = 64 << 10;
 
 /// Returns whether a command can be a tentative item or a part of one. Its reply must not depend on
 /// the session or the node. It must not scan keys, which would make the replicas sort their
-/// memtables.
+/// memtables. A transaction with AK.ONCE is not suitable, because its id must be looked up.
 pub fn is_suitable(spec: &Spec) -> bool {
     !matches!(spec.kind, Kind::Connection(_))
         && !spec.does(Behaviour::Scans)
+        && !spec.does(Behaviour::RunsOnce)
         && (spec.group != Group::Scripting || spec.runs_lua())
 }
 
@@ -61,7 +62,7 @@ pub fn batch(data: &mut DataContext, call: Admitted, lookahead: Lookahead) -> Op
     joins.then(|| {
         let seed = spec.runs_lua().then(|| data.reader.seed());
         data.pipeline.mark_tentative(data.cx, seed, spec.is_write());
-        data.pipeline.push_command(data.cx, call, seed, 0);
+        data.pipeline.push_command(data.cx, call, seed, None, 0);
         Response::Batched { is_last: false }
     })
 }

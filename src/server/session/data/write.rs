@@ -4,6 +4,8 @@
 use super::reader::{BRIEF, PANICKED};
 use super::{DataContext, dry_run, scripts, sort_rows};
 use crate::command::admission::Admitted;
+use crate::command::arakoon::once;
+use crate::command::batch::OnceMark;
 use crate::command::delete_only::adds_nothing;
 use crate::command::outcome::Check;
 use crate::command::parse::{check_command, command_bytes};
@@ -38,6 +40,32 @@ pub fn try_script(data: &mut DataContext, call: Admitted, check: Check) -> Handl
 }
 
 pub fn run(data: &mut DataContext, call: Admitted, check: Check) -> Handled {
+    run_marked(data, call, check, None)
+}
+
+/// Runs a write that AK.ONCE wraps. It always enters the log, because even a reply that changes
+/// nothing must be stored.
+pub fn run_once(data: &mut DataContext, call: Admitted, check: Check, id: &[u8]) -> Handled {
+    run_marked(data, call, check, Some(once_mark(data.cx, id, std::iter::once(call))))
+}
+
+/// Returns the mark for the commands that this client sends under the id `id` of AK.ONCE.
+pub fn once_mark<'a>(
+    cx: Context,
+    id: &[u8],
+    calls: impl Iterator<Item = Admitted<'a>>,
+) -> OnceMark {
+    let user = cx.rights.user();
+    let name = user.as_ref().expect("writes are admitted only after a login").name();
+    once::mark(name, id, cx.client.db(), calls.map(|call| (call.spec(), call.args())))
+}
+
+fn run_marked(
+    data: &mut DataContext,
+    call: Admitted,
+    check: Check,
+    once: Option<OnceMark>,
+) -> Handled {
     let (cx, spec, args) = (data.cx, call.spec(), call.args());
     if let Err(refusal) = unless_deleting(cx.check_writable(), || adds_nothing(spec)) {
         return Ok(cx.refuse(&refusal, call.first_key()).into());
@@ -50,6 +78,7 @@ pub fn run(data: &mut DataContext, call: Admitted, check: Check) -> Handled {
     // are excluded, because `try_script` has already tried those that might be read-only.
     if data.pipeline.is_empty()
         && !spec.runs_lua()
+        && once.is_none()
         && let Some(handled) = dry_run::handle(data, call)
     {
         return handled;
@@ -66,7 +95,7 @@ pub fn run(data: &mut DataContext, call: Admitted, check: Check) -> Handled {
     if spec.is_bounded(args) {
         estimate = estimate.max(largest);
     }
-    data.pipeline.push_command(cx, call, seed, estimate);
+    data.pipeline.push_command(cx, call, seed, once, estimate);
     data.tracking.track_in_log();
     // A later EVALSHA must see the flush, because the stored scripts decide how it is logged.
     let is_last = spec.does(Behaviour::RepliesLater) || spec.does(Behaviour::FlushesScripts);

@@ -18,7 +18,7 @@ use crate::server::Backend;
 use crate::server::parameters::NewSettings;
 use crate::server::session::commands::cluster;
 use crate::server::session::context::{Context, Handled, Lookahead, Response};
-use crate::server::session::data::write::unless_deleting;
+use crate::server::session::data::write::{once_mark, unless_deleting};
 use crate::server::session::data::{DataContext, scripts, sort_rows, tentative};
 use crate::server::session::pipeline::TransactionItem;
 
@@ -81,7 +81,8 @@ fn is_tentative(data: &mut DataContext, transaction: &Transaction, lookahead: Lo
 fn batch_tentatively(data: &mut DataContext, transaction: &Transaction, exec: Admitted) {
     let (cx, db) = (data.cx, data.cx.client.db());
     let seed = transaction.any(Spec::runs_lua).then(|| data.reader.seed());
-    let item = TransactionItem { level: level(transaction), seed, watches: &[], estimate: 0 };
+    let item =
+        TransactionItem { level: level(transaction), seed, once: None, watches: &[], estimate: 0 };
     let calls = transaction.calls().map(|call| (db, call.args()));
     data.pipeline.mark_tentative(cx, seed, transaction.any(Spec::is_write));
     data.pipeline.push_transaction(cx, exec, item, calls, Layout::of_logged(db, transaction));
@@ -127,6 +128,7 @@ fn run_queued(
     let item = TransactionItem {
         level: level(transaction),
         seed: transaction.any(Spec::runs_lua).then(|| data.reader.seed()),
+        once: transaction.once_id().map(|id| once_mark(cx, id, transaction.calls())),
         watches: &watches,
         estimate: transaction.estimate + unbounded.unwrap_or(0),
     };

@@ -29,10 +29,11 @@ use super::data::write::{estimate_result, unless_deleting};
 use super::data::{DataContext, scripts};
 use crate::command::acl::Budget;
 use crate::command::admission::{Admitted, OwnedCall};
+use crate::command::arakoon::once;
 use crate::command::connection::Connection;
 use crate::command::delete_only::adds_nothing;
 use crate::command::parse::{check_command, command_bytes, parse_db};
-use crate::command::spec::{Kind, Spec};
+use crate::command::spec::{Behaviour, Kind, Spec};
 use crate::command::users::{Change, DeniedIn};
 use crate::keyspace::{ReadError, View};
 use crate::server::parameters::NewSettings;
@@ -74,6 +75,17 @@ impl Transaction {
 
     fn first_key(&self) -> Option<&[u8]> {
         self.calls().find_map(|call| call.first_key())
+    }
+
+    /// Returns the id if the transaction begins with AK.ONCE.
+    fn once_id(&self) -> Option<&[u8]> {
+        let first = self.calls().next().filter(|call| call.spec().does(Behaviour::RunsOnce))?;
+        Some(&first.args()[1])
+    }
+
+    /// Returns the spec of the first queued command.
+    fn first_spec(&self) -> Option<&'static Spec> {
+        self.calls().next().map(|call| call.spec())
     }
 
     /// Returns the number of replies that EXEC will have.
@@ -251,8 +263,9 @@ impl TransactionState {
     pub fn queue_invalid(&mut self, call: Admitted, error: Reply) -> Response {
         let open = self.open.as_mut().expect("commands are queued only inside MULTI");
         open.bytes += command_bytes(call.args());
-        if let Err(too_large) = check_command(open.bytes) {
-            return self.abort(None, too_large).into();
+        let checked = once::check_queued(open.first_spec(), call.spec(), call.args());
+        if let Err(error) = checked.and_then(|()| check_command(open.bytes)) {
+            return self.abort(None, error).into();
         }
         open.failed.insert(open.len(), error);
         Response::Queued
@@ -309,6 +322,7 @@ impl TransactionState {
 /// Checks a command before it is queued, and adds its size to the transaction's totals.
 fn check_queued(cx: Context, open: &mut Transaction, call: Admitted) -> Result<(), Reply> {
     let (spec, args) = (call.spec(), call.args());
+    once::check_queued(open.first_spec(), spec, args)?;
     if spec.changes_subscriptions() && args.len() != 2 {
         return Err(Reply::error(format!(
             "ERR {} takes exactly one name in transactions: EXEC has one reply for each command",

@@ -1,0 +1,192 @@
+//! Records the changes of keys for the feeds that cover them.
+//!
+//! Every change of a key's row passes through here, as does every change that affects keys without
+//! touching their rows: a flush, a swap of databases and a large range deletion. The command that
+//! causes an event is charged for it.
+
+use bytes::Bytes;
+
+use super::Feed;
+use crate::keyspace::keys::removal_record::hiding_removal;
+use crate::keyspace::limits::read_quota::steps_of;
+use crate::keyspace::tree::put_string;
+use crate::keyspace::{Header, KeyRange, Keyspace, ReadError, ReadStream, Type, Version};
+use crate::planted::{Bug, plants};
+use crate::store::StoreError;
+
+/// The steps that an event costs besides those for its size. All nodes must use the same value.
+const EVENT_STEPS: u64 = 2;
+/// The memory that an event takes besides its fields. All nodes must use the same value.
+const EVENT_BYTES: usize = 128;
+/// Room for the names of the fields and for their short values.
+const SHORT_FIELDS_BYTES: usize = 96;
+
+/// A change that waits to be appended to a stream.
+pub(super) struct FeedEvent {
+    /// The feed's position in the list of all feeds.
+    pub feed: usize,
+    /// The encoded names and values of the entry's fields, except for `seq`.
+    pub fields: Vec<u8>,
+    /// The consumer groups that the stream must have before the entry is appended.
+    pub groups: Vec<Bytes>,
+    /// Whether the event says that the feed has ended.
+    pub is_last: bool,
+}
+
+impl FeedEvent {
+    fn new(feed: usize, key: &[u8], event: &str, Version { index, place }: Version) -> FeedEvent {
+        let fields = Vec::with_capacity(SHORT_FIELDS_BYTES + key.len());
+        FeedEvent { feed, fields, groups: Vec::new(), is_last: false }
+            .with("key", key)
+            .with("event", event.as_bytes())
+            .with("version", format!("{index}-{place}").as_bytes())
+    }
+
+    fn of_set(number: usize, feed: &Feed, key: &[u8], header: &Header, value: &[u8]) -> FeedEvent {
+        let event = FeedEvent::new(number, key, "set", header.version)
+            .with("type", header.kind.name().as_bytes());
+        match feed.with_values && header.kind == Type::String {
+            true => event.with("value", value),
+            false => event,
+        }
+    }
+
+    pub fn with(mut self, name: &str, value: &[u8]) -> FeedEvent {
+        // The reserve leaves room for `seq`, so that a long value is not copied again.
+        if value.len() > SHORT_FIELDS_BYTES / 4 {
+            self.fields.reserve_exact(value.len() + SHORT_FIELDS_BYTES);
+        }
+        put_string(&mut self.fields, name.as_bytes());
+        put_string(&mut self.fields, value);
+        self
+    }
+}
+
+/// Returns whether `key` is the stream of a feed. No feed reports such a key, so that feeds cannot
+/// feed each other.
+fn is_stream_of_feed(all: &[Feed], database: usize, key: &[u8]) -> bool {
+    all.iter().any(|feed| usize::from(feed.db) == database && feed.stream == key)
+}
+
+impl Keyspace<'_> {
+    /// Records that a key of the selected database was created or changed.
+    pub(in crate::keyspace) fn record_set(&mut self, key: &[u8], header: &Header, content: &[u8]) {
+        self.record_for_key(self.database, key, |number, feed| {
+            FeedEvent::of_set(number, feed, key, header, content)
+        });
+    }
+
+    /// Records that the row of a key is about to be deleted.
+    pub(in crate::keyspace) fn record_removal(&mut self, db: usize, key: &[u8], header: &Header) {
+        if self.feeds.all.is_none() {
+            return;
+        }
+        let has_expired = header.gone_at(self.expired_until_ms());
+        // A large range deletion has already reported the keys that it hides.
+        if hiding_removal(&self.removals, self.meta.databases[db].space, key, header).is_some()
+            || has_expired && plants(Bug::FeedMissesExpiry)
+        {
+            return;
+        }
+        let (event, version) = (if has_expired { "expired" } else { "del" }, self.version);
+        self.record_for_key(db, key, |number, _| FeedEvent::new(number, key, event, version));
+    }
+
+    /// Records that all keys of a range of the selected database have been hidden. Each feed learns
+    /// only the part of the range that lies within its prefix.
+    pub(in crate::keyspace) fn record_range_removal(&mut self, range: &KeyRange) {
+        let (Some(all), db) = (self.feeds.all.clone(), self.selected()) else { return };
+        for (number, feed) in all.iter().enumerate().filter(|(_, feed)| feed.db == db) {
+            let covered = KeyRange::of_prefix(&feed.prefix);
+            let first = (&covered.first).max(&range.first);
+            let event = FeedEvent::new(number, first, "delrange", self.version);
+            match covered.end.iter().chain(&range.end).min() {
+                Some(end) if end <= first => {}
+                Some(end) => self.record(event.with("end", end)),
+                None => self.record(event),
+            }
+        }
+    }
+
+    /// Calls `change`, which flushes or swaps the databases for which `is_replaced` is true. Their
+    /// feeds get the event `flush`, and then `set` for each key that they now cover.
+    pub(in crate::keyspace) fn replace_databases(
+        &mut self,
+        is_replaced: impl Fn(u8) -> bool,
+        change: impl FnOnce(&mut Self),
+    ) -> Result<(), StoreError> {
+        let (all, selected) = (self.feeds.all.clone(), self.selected());
+        let all = all.as_deref().unwrap_or_default();
+        let affected = || all.iter().enumerate().filter(|(_, feed)| is_replaced(feed.db));
+        for (number, feed) in affected() {
+            self.select(feed.db);
+            let groups = self.groups_of(&feed.stream)?;
+            let event = FeedEvent::new(number, &feed.prefix, "flush", self.version);
+            self.record(FeedEvent { groups, ..event });
+        }
+        change(self);
+        for (number, feed) in affected() {
+            self.select(feed.db);
+            self.record_all_keys(all, number).map_err(ReadError::into_store_error)?;
+        }
+        self.select(selected);
+        Ok(())
+    }
+
+    /// Records the last event of the feed at position `number`.
+    pub(super) fn record_end(&mut self, number: usize) {
+        let event = FeedEvent::new(number, &self.feeds()[number].prefix, "drop", self.version);
+        self.record(FeedEvent { is_last: true, ..event });
+    }
+
+    fn groups_of(&mut self, stream: &[u8]) -> Result<Vec<Bytes>, StoreError> {
+        let Some(stored) = self.find(stream)?.filter(|it| it.header.kind == Type::Stream) else {
+            return Ok(Vec::new());
+        };
+        let groups = self.collection(stream, Type::Stream, Some(&stored))?.groups()?;
+        Ok(groups.into_iter().map(|(name, _)| name).collect())
+    }
+
+    /// Records `set` for every key of the selected database that the feed `all[number]` covers.
+    fn record_all_keys(&mut self, all: &[Feed], number: usize) -> Result<(), ReadError> {
+        let (feed, mut events) = (&all[number], Vec::new());
+        let view = self.view();
+        if view.keys() > 0 {
+            view.scan(&KeyRange::of_prefix(&feed.prefix), false, &mut |key, header, value| {
+                if !is_stream_of_feed(all, self.database, key) {
+                    let event = FeedEvent::of_set(number, feed, key, header, value);
+                    self.charge_event(&event);
+                    events.push(event);
+                }
+                true
+            })?;
+        }
+        self.feeds.events.append(&mut events);
+        Ok(())
+    }
+
+    fn record_for_key(&mut self, db: usize, key: &[u8], event: impl Fn(usize, &Feed) -> FeedEvent) {
+        let Some(all) = self.feeds.all.clone() else { return };
+        let covers = |feed: &Feed| usize::from(feed.db) == db && key.starts_with(&feed.prefix);
+        let mut covering = all.iter().enumerate().filter(|(_, feed)| covers(feed)).peekable();
+        if covering.peek().is_none() || is_stream_of_feed(&all, db, key) {
+            return;
+        }
+        for (number, feed) in covering {
+            // A command that has exceeded its budget is rolled back, so it needs no more events.
+            if self.budget().exceeded().is_none() {
+                self.record(event(number, feed));
+            }
+        }
+    }
+
+    fn record(&mut self, event: FeedEvent) {
+        self.charge_event(&event);
+        self.feeds.events.push(event);
+    }
+
+    fn charge_event(&self, event: &FeedEvent) {
+        self.budget().spend(EVENT_STEPS + steps_of(&event.fields));
+        self.budget().hold((EVENT_BYTES + event.fields.len()) as u64);
+    }
+}

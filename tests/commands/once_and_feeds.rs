@@ -1,0 +1,167 @@
+//! AK.ONCE, feeds and atomic scripts, where a golden script cannot show it: sizes, stored rows,
+//! replicas, exports and the cluster version.
+
+use arakoon::command::{Replies, apply_batch, batch};
+use arakoon::export::{self, Control, Options};
+use arakoon::keyspace::{Meta, V1};
+use arakoon::store::Rows;
+use bytes::{Bytes, BytesMut};
+use resp::Reply;
+
+use crate::support::client::{Client, is_error, request};
+use crate::support::map::MapRows;
+
+const ATOMIC_SCRIPT: &str = "#!lua flags=atomic\nreturn redis.call('incr', 'n')";
+const ATOMIC_LIBRARY: &str = "#!lua name=undoing
+redis.register_function{function_name = 'f', flags = {'atomic'}, callback = function() end}";
+
+fn all_rows(rows: &MapRows) -> Vec<(Vec<u8>, Bytes)> {
+    let mut all = Vec::new();
+    let scanned = rows.scan(b"", None, false, &mut |row, value| {
+        all.push((row.to_vec(), value.clone()));
+        true
+    });
+    scanned.map(|()| all).expect("a map cannot fail")
+}
+
+#[test]
+fn a_reply_is_kept_up_to_one_mebibyte_and_the_write_never_runs_twice() {
+    let mut client = Client::new();
+    for (length, is_kept) in [((1 << 20) - 64, true), ((1 << 20) - 63, false)] {
+        let (value, call) = (vec![b'x'; length], format!("ak.once {length} getdel k"));
+        client.run_with("set k", &[&value]);
+        assert!(client.run(&call) == Reply::bulk(value.clone()));
+        client.run("set k new");
+        let repeated = client.run(&call);
+        assert_eq!(repeated == Reply::bulk(value), is_kept);
+        assert_eq!(is_error(&repeated, "APPLIED"), !is_kept);
+        assert_eq!(client.run("get k"), Reply::bulk("new"));
+    }
+}
+
+#[test]
+fn expired_ids_are_deleted_in_bounded_steps_and_leave_no_row() {
+    let mut client = Client::new();
+    client.run("set n 0");
+    let count_rows = |client: &Client| all_rows(&client.node.0.lock().rows).len();
+    let before = count_rows(&client);
+    client.send((0..3000).map(|id| request(&format!("ak.once {id} incr n"))).collect());
+    let due_ms = |client: &Client| {
+        Meta::read(&client.node.0.lock().rows).expect("a map cannot fail").earliest_deadline_ms()
+    };
+    assert_eq!(due_ms(&client), Some(1_600_100));
+    client.node.0.lock().stamp_ms = 1_600_000;
+    client.node.propose_clock();
+    assert!((1900..2100).contains(&(count_rows(&client) - before)));
+    (0..2).for_each(|_| client.node.propose_clock());
+    assert_eq!((count_rows(&client), due_ms(&client)), (before, None));
+    assert_eq!(client.run("ak.once 0 incr n"), Reply::Integer(3001));
+}
+
+#[test]
+fn a_node_without_clients_stores_the_same_replies() {
+    let mut client = Client::new();
+    let mut replica = client.node.0.lock().rows.clone();
+    let lines = "ak.feed create f prefix k,ak.once a incr k,multi,ak.once b,get k,incr k,exec";
+    let (submissions, _) = client.send(lines.split(',').map(request).collect());
+    for (index, it) in (1..).zip(submissions) {
+        let entry = batch::seal(1_000_000, 0, it.count, &[it.items]);
+        apply_batch(index, &entry, &mut replica, Replies::Unwanted).expect("a map cannot fail");
+    }
+    assert_eq!(all_rows(&replica), all_rows(&client.node.0.lock().rows));
+}
+
+#[test]
+fn a_feed_keeps_its_order_and_its_length_for_any_number_and_size_of_changes() {
+    let (mut client, mut rng) = (Client::new(), fastrand::Rng::with_seed(54));
+    client.run("ak.feed create f prefix k values maxlen 700");
+    let mut values = Vec::new();
+    for count in [1, 16, 17, 255, 256, 257, 3000, 1, 40] {
+        let longest = if count > 1000 { 20 } else { 9000 };
+        let new: Vec<_> = (0..count).map(|_| "v".repeat(rng.usize(1..longest))).collect();
+        client.run_with("mset", &new.iter().flat_map(|it| ["k", it]).collect::<Vec<_>>());
+        values.extend(new);
+        client.verify();
+        let Reply::Array(entries) = client.run("xrange f - +") else { panic!("not a stream") };
+        assert_eq!(entries.len(), values.len().min(700));
+        for (entry, (before, value)) in entries.iter().rev().zip(values.iter().enumerate().rev()) {
+            let Reply::Array(parts) = entry else { panic!("not an entry") };
+            let end = ["value", value, "seq", &(before + 1).to_string()].map(str::to_owned);
+            assert!(matches!(&parts[1], Reply::Array(all) if all.ends_with(&end.map(Reply::bulk))));
+        }
+    }
+}
+
+#[test]
+fn the_limits_of_feeds_refuse_without_a_change() {
+    let mut client = Client::new();
+    let long = "x".repeat(1025);
+    assert!(is_error(&client.run(&format!("ak.feed create {long} prefix k")), "1024 bytes"));
+    assert!(is_error(&client.run(&format!("ak.feed create f prefix {long}")), "1024 bytes"));
+    for number in 0..256 {
+        assert_eq!(client.run(&format!("ak.feed create f{number} prefix k values")), Reply::OK);
+    }
+    assert!(is_error(&client.run("ak.feed create more prefix k"), "256 feeds"));
+    assert!(is_error(&client.run_with("set k", &[vec![0; 2 << 20]]), "512 MiB"));
+    assert_eq!(client.run("exists k more"), Reply::Integer(0));
+    client.run("set k small");
+    assert_eq!([client.run("xlen f0"), client.run("xlen f255")], [1, 1].map(Reply::Integer));
+    (0..256).for_each(|number| drop(client.run(&format!("ak.feed drop f{number}"))));
+    let rows = all_rows(&client.node.0.lock().rows);
+    assert!(!rows.iter().any(|(row, _)| row.starts_with(b"\0\0\0\0E")));
+}
+
+#[test]
+fn an_export_names_what_redis_cannot_hold() {
+    let mut client = Client::new();
+    client.run("ak.feed create f prefix k");
+    client.run_with("function load", &[ATOMIC_LIBRARY]);
+    let export = |drops_unsupported| {
+        let options = Options { drops_unsupported, ..Options::default() };
+        export::write(&client.node.0.lock().rows, options, &mut Vec::new(), &Control::default())
+    };
+    assert!(export(false).is_err_and(|error| error.to_string().contains("\"undoing\"")));
+    let summary = export(true).expect("the rest can be exported");
+    assert_eq!((summary.keys, summary.libraries, summary.dropped.len()), (1, 0, 2));
+}
+
+#[test]
+fn nothing_new_enters_the_log_of_an_older_cluster() {
+    let mut client = Client::new();
+    client.node.set_version(V1);
+    for (line, last) in [
+        ("ak.once id incr", "n"),
+        ("ak.feed create f prefix", "k"),
+        ("config set once-ttl-seconds", "5"),
+        ("script load", ATOMIC_SCRIPT),
+    ] {
+        assert!(is_error(&client.run_with(line, &[last]), "needs cluster version 2"), "{line}");
+    }
+    assert!(is_error(&client.run_with("eval", &[ATOMIC_SCRIPT, "0"]), "needs cluster version 2"));
+    assert_eq!(client.node.0.lock().submissions, 0);
+}
+
+/// An older master logs these calls without understanding them, and its nodes refuse them.
+#[test]
+fn an_older_cluster_applies_new_flags_and_commands_as_older_nodes_do() {
+    let client = Client::new();
+    client.node.set_version(V1);
+    let nested = |call: &str| format!("return redis.pcall({call})");
+    for (args, error) in [
+        (&["eval", ATOMIC_SCRIPT, "0"][..], "Unexpected flag"),
+        (&["script", "load", ATOMIC_SCRIPT], "Unexpected flag"),
+        (&["function", "load", ATOMIC_LIBRARY], "needs cluster version 2"),
+        (&["eval", &nested("'ak.once', 'id', 'incr', 'n'"), "0"], "Unknown Redis command"),
+        (&["eval", &nested("'ak.feed', 'list'"), "0"], "Unknown Redis command"),
+        (&["eval", &nested("'eval', '#!lua flags=atomic\\n', 0"), "0"], "not allowed"),
+        (&["eval", &nested("'config', 'set', 'once-ttl-seconds', 5"), "0"], "not allowed"),
+    ] {
+        let args: Vec<Bytes> = args.iter().map(|it| Bytes::from(it.to_string())).collect();
+        let mut items = BytesMut::new();
+        batch::encode_level(&mut items, batch::LEVEL_BOUNDED);
+        batch::encode_command(&mut items, 0, &args);
+        let (entry, rows) = (batch::seal(1, 0, 1, &[items]), &mut client.node.0.lock().rows);
+        let effects = apply_batch(1, &entry, rows, Replies::Wanted).expect("a map cannot fail");
+        assert!(is_error(&effects.replies[0], error), "{args:?}: {:?}", effects.replies);
+    }
+}
