@@ -3,11 +3,10 @@
 
 use std::cell::RefCell;
 use std::collections::HashMap;
-use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use parking_lot::RwLockReadGuard;
 
 use super::loader::Purpose;
@@ -19,7 +18,7 @@ use super::memtable::inline_key::InlineKey;
 use super::memtable::{MemtableRef, Memtables};
 use super::merge::scan_merged;
 use super::row_cache::CACHED_VALUE_BYTES_MAX;
-use super::rows::{RowList, Rows, RowsMut, Splice, StoreError};
+use super::rows::{RowList, Rows, RowsMut, StoreError};
 use super::shared::{Shared, Store};
 use super::view::{clamp, skip_tombstones};
 
@@ -32,10 +31,9 @@ pub struct EntryRows {
     savepoints: Vec<Savepoint>,
     /// The number of savepoints created so far.
     savepoints_begun: u32,
-    /// The undo log, which restores each row to its state before an open savepoint. Nothing follows
-    /// a row's [`Undo::Restore`] in the same savepoint, because a script may write it a million
-    /// times.
-    undo_log: Vec<(InlineKey, Undo)>,
+    /// The undo log: the state of each row before its first write in an open savepoint. A row is
+    /// recorded once per savepoint, because a script may write it a million times.
+    undo_log: Vec<(InlineKey, Option<Written>)>,
     fetched: RefCell<Fetched>,
     empty: EmptyRanges,
     retired: Vec<u32>,
@@ -49,29 +47,12 @@ struct Savepoint {
     begin: usize,
 }
 
-/// How to undo one write to a row.
-enum Undo {
-    /// Restores the previous write, or the row's absence from the entry's changes.
-    Restore(Option<Written>),
-    /// Reverts an edit in place, which leaves the row's [`Written::savepoint`] as it was.
-    Splice { savepoint: u32, range: Range<usize>, old: Vec<u8> },
+/// Returns whether the row has not been written since `savepoint` was opened, so that it needs an
+/// undo record. A write with a higher savepoint number was made in a savepoint nested in
+/// `savepoint`.
+fn is_before(written: &Option<Written>, savepoint: u32) -> bool {
+    written.as_ref().is_none_or(|written| written.savepoint < savepoint)
 }
-
-impl Undo {
-    /// Returns whether `savepoint` needs this record, which it does unless it has already replaced
-    /// the row. A write with a higher savepoint number was made in a savepoint nested in it.
-    fn is_needed_by(&self, savepoint: u32) -> bool {
-        match self {
-            Undo::Restore(None) => savepoint > 0,
-            Undo::Restore(Some(Written { savepoint: written, .. }))
-            | Undo::Splice { savepoint: written, .. } => *written < savepoint,
-        }
-    }
-}
-
-/// An edit in place adds an undo record only while the undo log is shorter than this. Afterwards the
-/// row is copied once, and its later edits in that savepoint need no records.
-const SPLICE_RECORDS_MAX: usize = 16;
 
 /// A per-log-entry cache of values read from the engine. The values cannot become stale: a row
 /// changes in the engine only when a memtable that holds it is flushed, and no other log entry can
@@ -190,43 +171,12 @@ impl EntryRows {
     }
 
     fn set(&mut self, row: &[u8], value: Option<Bytes>) {
-        let savepoint = self.innermost_savepoint();
-        let undo = Undo::Restore(self.changes.insert(row, Written { value, savepoint }));
-        if undo.is_needed_by(savepoint) {
-            self.undo_log.push((InlineKey::new(row), undo));
+        let savepoint = self.savepoints.last().map_or(0, |savepoint| savepoint.number);
+        let before = self.changes.insert(row, Written { value, savepoint });
+        if savepoint > 0 && is_before(&before, savepoint) {
+            self.undo_log.push((InlineKey::new(row), before));
         }
     }
-
-    /// Returns the number of the innermost open savepoint, or 0 if there is none.
-    fn innermost_savepoint(&self) -> u32 {
-        self.savepoints.last().map_or(0, |savepoint| savepoint.number)
-    }
-}
-
-/// Replaces `range` of a value with `new`. The value's buffer is reused if nothing else refers to it.
-fn splice_value(value: &mut Bytes, range: Range<usize>, new: &[u8]) {
-    let (before, after) = (value.len(), value.len() - range.len() + new.len());
-    *value = match std::mem::take(value).try_into_mut() {
-        Ok(mut buffer) if after <= buffer.capacity() && after >= buffer.capacity() / 2 => {
-            if new.len() != range.len() {
-                buffer.resize(before.max(after), 0);
-                buffer.copy_within(range.end..before, range.start + new.len());
-                buffer.truncate(after);
-            }
-            buffer[range.start..range.start + new.len()].copy_from_slice(new);
-            buffer.freeze()
-        }
-        other => {
-            // A row that one entry has written twice will probably be written again, so it gets
-            // room to grow.
-            let mut buffer = BytesMut::with_capacity(after.next_power_of_two());
-            let old = other.map_or_else(|shared| shared, BytesMut::freeze);
-            for part in [&old[..range.start], new, &old[range.end..]] {
-                buffer.extend_from_slice(part);
-            }
-            buffer.freeze()
-        }
-    };
 }
 
 /// Copies a long value that is a slice of a log entry, because the slice would keep the whole entry
@@ -315,24 +265,6 @@ impl RowsMut for EntryRows {
         self.set(row, Some(owned(value)));
     }
 
-    fn splice(&mut self, row: &[u8], splice: Splice) {
-        let innermost = self.innermost_savepoint();
-        let has_room = self.undo_log.len() < SPLICE_RECORDS_MAX;
-        let editable = self.changes.value_mut(row).filter(|(value, savepoint)| {
-            std::ptr::eq(&value[..], &splice.old[..]) && (has_room || *savepoint >= innermost)
-        });
-        let Some((value, savepoint)) = editable else {
-            return self.put(row, splice.parts().concat().into());
-        };
-        let Splice { old, range, new } = splice;
-        if savepoint < innermost {
-            let (range, old) = (range.start..range.start + new.len(), old[range.clone()].to_vec());
-            self.undo_log.push((InlineKey::new(row), Undo::Splice { savepoint, range, old }));
-        }
-        drop(old);
-        splice_value(value, range, &new);
-    }
-
     fn delete(&mut self, row: &[u8]) {
         assert!(
             *row < LOCAL_FIRST[..],
@@ -376,7 +308,7 @@ impl RowsMut for EntryRows {
         // Move the undo records to the enclosing savepoint. Skip the rows that the enclosing
         // savepoint wrote itself, because it already has older undo records for them.
         if let Some(outer) = outer {
-            let new: Vec<_> = undo_log.filter(|(_, undo)| undo.is_needed_by(outer)).collect();
+            let new: Vec<_> = undo_log.filter(|(_, before)| is_before(before, outer)).collect();
             self.undo_log.extend(new);
         }
     }
@@ -385,14 +317,10 @@ impl RowsMut for EntryRows {
         let Some(Savepoint { begin, .. }) = self.savepoints.pop() else {
             panic!("no savepoint to roll back")
         };
-        for (row, undo) in self.undo_log.drain(begin..).rev() {
-            match undo {
-                Undo::Restore(Some(written)) => drop(self.changes.insert(&row, written)),
-                Undo::Restore(None) => self.changes.remove_last(&row),
-                Undo::Splice { range, old, .. } => {
-                    let (value, _) = self.changes.value_mut(&row).expect("later writes are undone");
-                    splice_value(value, range, &old);
-                }
+        for (row, before) in self.undo_log.drain(begin..).rev() {
+            match before {
+                Some(written) => drop(self.changes.insert(&row, written)),
+                None => self.changes.remove_last(&row),
             }
         }
     }
@@ -428,64 +356,6 @@ mod tests {
         rows.rollback_savepoint();
         let found = [0, 1, 9].map(|number| rows.get(&row(number)).expect("reads"));
         assert_eq!(found, [Some(value(0)), None, None]);
-    }
-
-    #[test]
-    fn edits_in_place_are_rolled_back_like_other_writes_and_change_no_earlier_result() {
-        let (store, _) =
-            Store::open(StoreOptions::default(), StoreLocation::in_memory()).expect("opens");
-        let mut model: [Option<Vec<u8>>; 3] = Default::default();
-        let mut in_place = 0;
-        for index in 1..=100 {
-            let mut random = fastrand::Rng::with_seed(index);
-            let (mut rows, mut saved, mut held) = (store.entry(), Vec::new(), Vec::new());
-            for _ in 0..300 {
-                let at = random.usize(..model.len());
-                let row = [0, 0, 0, 1, at as u8];
-                match (random.u8(..20), rows.get(&row).expect("reads")) {
-                    (0..3, _) => {
-                        rows.begin_savepoint();
-                        saved.push(model.clone());
-                    }
-                    (3 | 4, _) => saved.pop().into_iter().for_each(|_| rows.release_savepoint()),
-                    (5 | 6, _) => saved.pop().into_iter().for_each(|before| {
-                        rows.rollback_savepoint();
-                        model = before;
-                    }),
-                    (7, _) => {
-                        rows.delete(&row);
-                        model[at] = None;
-                    }
-                    (8, _) | (_, None) => {
-                        let value: Vec<u8> = (0..700).map(|_| random.u8(..)).collect();
-                        rows.put(&row, value.clone().into());
-                        model[at] = Some(value);
-                    }
-                    (9, Some(value)) => held.push((value.to_vec(), value)),
-                    (choice, Some(old)) => {
-                        // An older value that is not the row's own must not be edited in place.
-                        let old = if choice == 10 { vec![1; old.len()].into() } else { old };
-                        let start = random.usize(..=old.len());
-                        let range = start..random.usize(start..=old.len().min(start + 9));
-                        let new = vec![random.u8(..); random.usize(..10)];
-                        let (address, splice) = (old.as_ptr(), Splice { old, range, new });
-                        model[at] = Some(splice.parts().concat());
-                        rows.splice(&row, splice);
-                        let value = rows.get(&row).expect("reads").expect("exists");
-                        in_place += usize::from(value.as_ptr() == address);
-                    }
-                }
-                for (at, expected) in model.iter().enumerate() {
-                    let found = rows.get(&[0, 0, 0, 1, at as u8]).expect("reads");
-                    assert_eq!(found.as_deref(), expected.as_deref(), "entry {index}");
-                }
-                assert!(rows.undo_log.len() <= SPLICE_RECORDS_MAX + 3 * saved.len());
-            }
-            assert!(held.iter().all(|(copy, value)| copy == value), "entry {index}");
-            saved.iter().for_each(|_| rows.release_savepoint());
-            rows.commit(index);
-        }
-        assert!(in_place > 5000, "only {in_place} edits were made in place");
     }
 
     #[test]

@@ -63,7 +63,7 @@ pub use memtable::usage::MemtableUsage;
 pub use options::StoreOptions;
 pub use recovery::rebuild::Rebuild;
 pub use recovery::{Opened, StoreLocation};
-pub use rows::{RowList, Rows, RowsMut, Splice, StoreError};
+pub use rows::{RowList, Rows, RowsMut, StoreError};
 pub use shared::Store;
 pub use small_file::{MemoryFile, RealFile, SmallFile};
 pub use view::{FrozenView, ReadView};

@@ -4,8 +4,6 @@
 //! journal and the engine handle only rows. The first four bytes of a row key are its *space*; the
 //! `keyspace` module assigns them.
 
-use std::ops::Range;
-
 use bytes::Bytes;
 
 use super::loader::{Loads, Missed};
@@ -150,39 +148,11 @@ impl RowList {
     }
 }
 
-/// A value that is given as an older value with one range replaced.
-#[derive(Clone, Debug)]
-pub struct Splice {
-    /// The older value.
-    pub old: Bytes,
-    /// The range of `old` that is replaced.
-    pub range: Range<usize>,
-    /// The bytes that replace the range.
-    pub new: Vec<u8>,
-}
-
-impl Splice {
-    /// Returns the parts whose concatenation is the value.
-    pub fn parts(&self) -> [&[u8]; 3] {
-        [&self.old[..self.range.start], &self.new, &self.old[self.range.end..]]
-    }
-
-    /// Returns the length of the value.
-    pub fn value_bytes(&self) -> usize {
-        self.old.len() - self.range.len() + self.new.len()
-    }
-}
-
 /// The rows as modified by one log entry. Reads through it see its own changes. Other readers see
 /// none of them until the entry is committed.
 pub trait RowsMut: Rows {
     /// Sets a row. A value that is a slice of a larger buffer is copied.
     fn put(&mut self, row: &[u8], value: Bytes);
-    /// Sets a row like [`RowsMut::put`]. If the older value is the one that this log entry has last
-    /// written to the row, an implementation may edit that value instead of copying it.
-    fn splice(&mut self, row: &[u8], splice: Splice) {
-        self.put(row, splice.parts().concat().into());
-    }
     /// Removes a row if it exists.
     fn delete(&mut self, row: &[u8]);
     /// Hints that these rows will be modified soon, so that they can be prefetched. See

@@ -5,8 +5,8 @@ use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::budget::Budget;
-use super::read_quota::{steps_of, steps_of_length};
-use crate::store::{RowList, Rows, RowsMut, Splice, StoreError};
+use super::read_quota::steps_of;
+use crate::store::{RowList, Rows, RowsMut, StoreError};
 
 /// The shortest value that counts towards a script's limit on written bytes. Shorter values need no
 /// tracking, because the limits on arguments and work already bound their total size.
@@ -49,13 +49,6 @@ impl MeteredRows<'_> {
     fn count(&self, value: &[u8]) {
         self.budget.spend(steps_of(value));
     }
-
-    /// Charges for setting a row to a value of `bytes` bytes.
-    fn count_write(&mut self, row: &[u8], bytes: usize) {
-        self.budget.spend(steps_of_length(bytes));
-        self.budget.write_row(row, Some(bytes));
-        self.script_writes.iter_mut().for_each(|script_writes| script_writes.set(row, bytes));
-    }
 }
 
 impl Rows for MeteredRows<'_> {
@@ -96,13 +89,10 @@ impl Rows for MeteredRows<'_> {
 
 impl RowsMut for MeteredRows<'_> {
     fn put(&mut self, row: &[u8], value: Bytes) {
-        self.count_write(row, value.len());
+        self.count(&value);
+        self.budget.write_row(row, Some(value.len()));
+        self.script_writes.iter_mut().for_each(|script_writes| script_writes.set(row, value.len()));
         self.unmetered.put(row, value);
-    }
-
-    fn splice(&mut self, row: &[u8], splice: Splice) {
-        self.count_write(row, splice.value_bytes());
-        self.unmetered.splice(row, splice);
     }
 
     fn delete(&mut self, row: &[u8]) {

@@ -69,10 +69,5 @@ pub(in crate::keyspace) const STEP_BYTES: usize = 8 << 10;
 /// Returns the work charged for reading a row with this value: one step, plus one for each
 /// `STEP_BYTES` of the value.
 pub(in crate::keyspace) fn steps_of(value: &[u8]) -> u64 {
-    steps_of_length(value.len())
-}
-
-/// Works like [`steps_of`], for a value of `bytes` bytes.
-pub(super) fn steps_of_length(bytes: usize) -> u64 {
-    1 + (bytes / STEP_BYTES) as u64
+    1 + (value.len() / STEP_BYTES) as u64
 }

@@ -152,7 +152,7 @@ pub fn by_rank(branch: &[u8], rank: u64, after: bool) -> Result<(Child, u64), St
 
 /// The encoded length of a child pointer without a separator key. Lists are indexed by position, so
 /// all their child pointers have this length.
-pub const LIST_CHILD_BYTES: usize = 2 * U48_BYTES + 1;
+const LIST_CHILD_BYTES: usize = 2 * U48_BYTES + 1;
 
 /// Skips the leading children of `branch` that have no separator key (as in a list) and whose
 /// elements all come before `rank`. Returns the offset after them and the remaining rank. These

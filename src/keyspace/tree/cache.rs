@@ -99,7 +99,6 @@ impl Cache {
             let row = self.location.row(node);
             match data {
                 Some(Data::Owned(bytes)) => rows.put(&row, Bytes::from(bytes)),
-                Some(Data::Spliced(spliced)) => rows.splice(&row, spliced.0),
                 Some(Data::Shared(_)) => {}
                 None => rows.delete(&row),
             }

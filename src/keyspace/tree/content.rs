@@ -5,7 +5,7 @@ use bytes::{Buf, BufMut, Bytes};
 
 use super::branch::children;
 use super::cache::read;
-use super::leaf::{put_length, string_at};
+use super::leaf::{put_string, string_at};
 use super::node::Data;
 use super::{Id, Location, U48_BYTES, damaged, read_u48, u48};
 use crate::store::{Rows, StoreError};
@@ -167,10 +167,7 @@ impl Content {
     /// Encodes the collection's content for storage in its key's row.
     pub fn encode(&self) -> Vec<u8> {
         if let ([Root { level: 0, node }], None) = (&self.trees[..], self.allocation) {
-            let mut out = Vec::with_capacity(1 + node.len());
-            out.push(SMALL);
-            node.append_to(&mut out);
-            return out;
+            return [&[SMALL], &node[..]].concat();
         }
         let Allocation { id, next_node } =
             self.allocation.unwrap_or(Allocation { id: Id::default(), next_node: 0 });
@@ -186,8 +183,7 @@ impl Content {
         }
         for Root { level, node } in &self.trees {
             out.put_u8(*level);
-            put_length(&mut out, node.len());
-            node.append_to(&mut out);
+            put_string(&mut out, node);
         }
         out
     }

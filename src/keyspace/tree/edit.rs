@@ -8,8 +8,7 @@
 use std::ops::Range;
 
 use super::branch::{
-    LIST_CHILD_BYTES, OwnedChild, Search, Separator, by_rank, child_at, children, concatenate,
-    encode,
+    OwnedChild, Search, Separator, by_rank, child_at, children, concatenate, encode,
 };
 use super::cache::{Cache, CachedNodes};
 use super::content::Root;
@@ -128,12 +127,14 @@ impl Root {
     /// Replaces a root that has only one child with that child, unless the child is too large to be
     /// stored inline in the key's row.
     pub(super) fn shrink(&mut self, cache: &mut Cache, rows: &dyn Rows) -> Result<(), StoreError> {
-        // The first child has no separator, so a longer branch has several children.
-        while self.level > 0 && self.node.len() <= LIST_CHILD_BYTES {
+        while self.level > 0 {
             let Some(child) = child_at(&self.node, 0, 0)? else {
                 self.level = 0;
                 return Ok(());
             };
+            if child.separator.end != self.node.len() {
+                return Ok(());
+            }
             let node = cache.take(rows, child.node)?;
             if node.len() > NODE_BYTES_MAX {
                 cache.put(child.node, node);

@@ -120,17 +120,13 @@ fn long_string_at(node: &[u8], at: usize) -> Option<Range<usize>> {
 
 /// Appends a string with its length prefix.
 pub fn put_string(out: &mut Vec<u8>, string: &[u8]) {
-    put_length(out, string.len());
-    out.extend_from_slice(string);
-}
-
-/// Appends the length prefix of a string.
-pub fn put_length(out: &mut Vec<u8>, mut length: usize) {
+    let mut length = string.len();
     while length >= 0x80 {
         out.push(length as u8 | 0x80);
         length >>= 7;
     }
     out.push(length as u8);
+    out.extend_from_slice(string);
 }
 
 pub fn length_bytes(length: usize) -> usize {

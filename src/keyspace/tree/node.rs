@@ -1,13 +1,11 @@
 //! The bytes of a tree node, and the trait through which trees read their nodes.
 
-use std::cell::OnceCell;
 use std::ops::{Deref, Range};
 
 use bytes::Bytes;
 
-use super::NODE_BYTES_MAX;
 use crate::keyspace::limits::slices::part_of;
-use crate::store::{Splice, StoreError};
+use crate::store::StoreError;
 
 /// A source of tree nodes.
 pub trait Nodes {
@@ -18,54 +16,21 @@ pub trait Nodes {
     fn node(&self, node: u64) -> Result<Node<'_>, Self::Error>;
 }
 
-/// The bytes of a node. They are copied when a changed node is read or changed again.
+/// The bytes of a node, copied on the first write.
 #[derive(Clone, Debug)]
 pub enum Data {
     /// The bytes as they are in the store.
     Shared(Bytes),
-    /// The stored bytes with one change, and the result once it has been read. Most commands change
-    /// a node once and do not read it again, so the store can edit its own copy in place.
-    Spliced(Box<(Splice, OnceCell<Vec<u8>>)>),
     /// Modified bytes.
     Owned(Vec<u8>),
 }
 
 impl Data {
-    /// Returns the number of bytes, without copying them.
-    pub fn len(&self) -> usize {
-        match self {
-            Data::Spliced(spliced) => spliced.0.value_bytes(),
-            _ => self.deref().len(),
-        }
-    }
-
-    /// Returns whether the node has no bytes.
-    pub fn is_empty(&self) -> bool {
-        self.len() == 0
-    }
-
-    /// Appends the bytes to `out`.
-    pub fn append_to(&self, out: &mut Vec<u8>) {
-        match self {
-            Data::Spliced(it) => it.0.parts().iter().for_each(|part| out.extend_from_slice(part)),
-            _ => out.extend_from_slice(self),
-        }
-    }
-
     /// Replaces the bytes in `range` with `new`.
     pub fn splice(&mut self, range: Range<usize>, new: &[u8]) {
         match self {
-            Data::Shared(old) if old.len().max(new.len()) <= NODE_BYTES_MAX => {
-                let splice = Splice { old: std::mem::take(old), range, new: new.to_vec() };
-                *self = Data::Spliced(Box::new((splice, OnceCell::new())));
-            }
             Data::Shared(old) => {
                 *self = Data::Owned([&old[..range.start], new, &old[range.end..]].concat());
-            }
-            Data::Spliced(spliced) => {
-                let (first, result) = &mut **spliced;
-                *self = Data::Owned(result.take().unwrap_or_else(|| first.parts().concat()));
-                self.splice(range, new);
             }
             Data::Owned(bytes) => {
                 let (before, after) = (bytes.len(), range.start + new.len());
@@ -88,7 +53,7 @@ impl Data {
     pub fn as_node(&self) -> Node<'_> {
         match self {
             Data::Shared(bytes) => Node::Shared(bytes.clone()),
-            Data::Spliced(_) | Data::Owned(_) => Node::Owned(self),
+            Data::Owned(bytes) => Node::Owned(bytes),
         }
     }
 }
@@ -105,7 +70,6 @@ impl Deref for Data {
     fn deref(&self) -> &[u8] {
         match self {
             Data::Shared(bytes) => bytes,
-            Data::Spliced(spliced) => spliced.1.get_or_init(|| spliced.0.parts().concat()),
             Data::Owned(bytes) => bytes,
         }
     }

@@ -108,7 +108,7 @@ impl Pass<'_, '_> {
             } else {
                 shrunk_bytes = (removed > 0).then_some(node.len());
                 // Cache only changed B-tree nodes, so that only those to be written take memory.
-                if !matches!(node, Data::Shared(_)) {
+                if matches!(node, Data::Owned(_)) {
                     self.cache.put(child.node, node);
                 }
                 kept.push(child);

@@ -99,14 +99,6 @@ impl EntryChanges {
         found.map(|it| &it.of(&self.rows).value)
     }
 
-    /// Returns a row's value for editing, and its [`Written::savepoint`]. Returns `None` if the row
-    /// is unchanged or deleted.
-    pub fn value_mut(&mut self, row: &[u8]) -> Option<(&mut Bytes, u32)> {
-        let key = HashedKey::new(row);
-        let found = self.index.find(key.known_hash(), |it| key.is(it.of(&self.rows)))?;
-        Some((self.rows[found.at as usize].value.as_mut()?, found.savepoint))
-    }
-
     /// Returns the rows with `first <= row < end` in ascending order.
     pub fn range<'a>(
         &'a self,
