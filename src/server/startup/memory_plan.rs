@@ -19,6 +19,9 @@ const MEMTABLES_BYTES_MIN: u64 = 16 * MIB;
 const ENGINE_CACHE_BYTES_MIN: u64 = 4 * MIB;
 /// The size of fjall's write buffers when they are all full.
 const FJALL_WRITE_BUFFERS_BYTES: u64 = 320 * MIB;
+/// With fjall, a quarter of the memory is set aside, but at most this much. fjall's short-lived
+/// copies of values lie between cached rows, and the allocator cannot return the gaps.
+const FJALL_RESERVE_BYTES_MAX: u64 = 256 * MIB;
 /// The memory that is assumed if the machine does not report any, in bytes.
 const UNKNOWN_BYTES: u64 = 1 << 30;
 
@@ -41,9 +44,13 @@ impl MemoryPlan {
     }
 
     fn divide(total_bytes: u64, cache_bytes: Option<u64>, engine: EngineKind) -> MemoryPlan {
-        let free_bytes = total_bytes.saturating_sub(FIXED_BYTES);
+        let shared_bytes = match engine {
+            EngineKind::Sled => total_bytes,
+            EngineKind::Fjall => total_bytes - (total_bytes / 4).min(FJALL_RESERVE_BYTES_MAX),
+        };
+        let free_bytes = shared_bytes.saturating_sub(FIXED_BYTES);
         // The row cache gets nearly a third of a large memory, and less of a small one.
-        let default_bytes = (total_bytes.saturating_sub(512 * MIB) / 3).max(free_bytes / 6);
+        let default_bytes = (shared_bytes.saturating_sub(512 * MIB) / 3).max(free_bytes / 6);
         let rows_bytes = cache_bytes.unwrap_or(default_bytes.max(MIB));
         // The allocator needs a quarter more than the row cache counts.
         let left_bytes = free_bytes.saturating_sub(rows_bytes + rows_bytes / 4);
@@ -149,7 +156,8 @@ mod tests {
         assert_eq!(parts(256, None, EngineKind::Sled), [21, 20, 4]);
         assert_eq!(parts(1024, None, EngineKind::Sled), [170, 136, 16]);
         assert_eq!(parts(8192, None, EngineKind::Sled), [2560, 512, 160]);
-        assert_eq!(parts(8192, None, EngineKind::Fjall), [2560, 972, 160]);
+        assert_eq!(parts(1024, None, EngineKind::Fjall), [106, 101, 16]);
+        assert_eq!(parts(8192, None, EngineKind::Fjall), [2474, 942, 154]);
     }
 
     #[test]
