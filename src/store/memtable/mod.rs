@@ -133,7 +133,7 @@ impl<'a> MemtableRef<'a> {
                 Ok(found.ok().map(|at| changes[at].value.cloned()))
             }
             MemtableRef::Entry(changes) => Ok(changes.get(key).cloned()),
-            MemtableRef::Spilled(spilled) => spilled.get(key.row()),
+            MemtableRef::Spilled(spilled) => spilled.get(key),
         }
     }
 

@@ -12,7 +12,7 @@ use std::path::Path;
 
 use bytes::Bytes;
 
-use super::changes::{ChangeRef, Changes};
+use super::changes::{ChangeRef, Changes, HashedKey};
 use crate::store::change::{Change, decode_changes, encode_change};
 use crate::store::rows::StoreError;
 
@@ -33,6 +33,29 @@ pub(in crate::store) struct SpilledMemtable {
     row_hashes: Vec<u32>,
 }
 
+fn short_hash(key: HashedKey) -> u32 {
+    (key.known_hash() >> 32) as u32
+}
+
+/// Returns whether the sorted `hashes` include `hash`. They are spread evenly, so interpolation gets
+/// close in a few steps. A binary search has several times as many CPU cache misses, and a new key
+/// is looked up in every spilled memtable.
+fn contains(hashes: &[u32], hash: u32) -> bool {
+    const INTERPOLATIONS: usize = 3;
+    let Some(last) = hashes.len().checked_sub(1) else { return false };
+    let (mut at, mut found) = (0_usize, 0);
+    for _ in 0..INTERPOLATIONS {
+        let distance = ((i64::from(hash) - i64::from(found)) * hashes.len() as i64) >> 32;
+        at = at.saturating_add_signed(distance as isize).min(last);
+        found = hashes[at];
+    }
+    let nearest = match found < hash {
+        true => hashes[at..].iter().find(|other| **other >= hash),
+        false => hashes[..=at].iter().rfind(|other| **other <= hash),
+    };
+    nearest == Some(&hash)
+}
+
 impl SpilledMemtable {
     /// Writes the changes to an unlinked file in `directory`.
     pub fn write(directory: &Path, changes: &Changes) -> Result<Self, StoreError> {
@@ -43,7 +66,7 @@ impl SpilledMemtable {
         fs::remove_file(&path)?;
         let mut blocks = Vec::new();
         let rows = changes.sorted();
-        let mut row_hashes: Vec<u32> = rows.iter().map(|it| crc32c::crc32c(it.row)).collect();
+        let mut row_hashes: Vec<u32> = rows.iter().map(|it| short_hash(it.key())).collect();
         row_hashes.sort_unstable();
         let mut offset = 0;
         let mut block = Vec::with_capacity(BLOCK_BYTES * 2);
@@ -89,10 +112,11 @@ impl SpilledMemtable {
     }
 
     /// Looks up a row. Returns `None` if the memtable lacks it, and `Some(None)` for a tombstone.
-    pub fn get(&self, row: &[u8]) -> Result<Option<Option<Bytes>>, StoreError> {
-        if self.row_hashes.binary_search(&crc32c::crc32c(row)).is_err() {
+    pub fn get(&self, key: HashedKey) -> Result<Option<Option<Bytes>>, StoreError> {
+        if !contains(&self.row_hashes, short_hash(key)) {
             return Ok(None);
         }
+        let row = key.row();
         let Some(block) = self.blocks[..self.blocks_to(row)].last() else { return Ok(None) };
         let mut changes = self.read(block)?;
         let found = changes.binary_search_by(|(other, _)| other[..].cmp(row));
@@ -125,5 +149,18 @@ impl SpilledMemtable {
                 Err(error) => vec![Err(error)],
             },
         )
+    }
+}
+
+#[test]
+fn interpolation_agrees_with_a_binary_search() {
+    let mut random = fastrand::Rng::with_seed(1);
+    for (count, highest) in [(0, 9), (1, u32::MAX), (50, 20), (5_000, 1 << 20), (5_000, u32::MAX)] {
+        let mut hashes: Vec<u32> = (0..count).map(|_| random.u32(..=highest)).collect();
+        hashes.sort_unstable();
+        let near = hashes.iter().flat_map(|it| [it.wrapping_sub(1), *it, it.wrapping_add(1)]);
+        for hash in near.step_by(1 + count / 1_000 * 2).chain([0, u32::MAX]) {
+            assert_eq!(contains(&hashes, hash), hashes.binary_search(&hash).is_ok(), "{hash}");
+        }
     }
 }
