@@ -77,14 +77,6 @@ impl Rows for ReadView<'_> {
         }
     }
 
-    fn peek(&self, row: &[u8], look: &mut dyn FnMut(&[u8])) -> Result<(), StoreError> {
-        let mut look = |value: Option<&[u8]>| value.into_iter().for_each(&mut *look);
-        match self.shared.peek_in_memory(&self.memtables, HashedKey::new(row), &mut look) {
-            Err(StoreError::NotInMemory) => self.get(row).map(|value| look(value.as_deref())),
-            found => found,
-        }
-    }
-
     fn defer_slow_reads(&self, loads: &Loads) {
         if !loads.is_empty() || self.shared.loads_in_background() {
             let (loads, may_load) = (loads.clone(), loads.may_grow());

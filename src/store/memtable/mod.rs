@@ -320,10 +320,11 @@ impl Memtables {
     }
 
     /// Looks up a row. Returns `None` if no memtable has it, and `Some(None)` for a tombstone. A
-    /// short value is copied, because its reference count would cost one more CPU cache miss.
+    /// key's short value is copied, because its reference count would cost one more CPU cache miss.
+    /// Metadata rows are read so often that theirs is in the CPU cache.
     pub fn get(&self, key: HashedKey) -> Result<Option<Option<Bytes>>, StoreError> {
         let owned = |value: &Bytes| match value.len() {
-            ..=COPIED_BYTES_MAX => Bytes::copy_from_slice(value),
+            ..=COPIED_BYTES_MAX if is_bulk(key.row()) => Bytes::copy_from_slice(value),
             _ => value.clone(),
         };
         self.peek(key, |value| value.map(owned))
