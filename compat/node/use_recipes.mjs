@@ -46,6 +46,7 @@ async function configure(count) {
   const values = ["MSET", "node:config:a", count, "node:config:b", count, `node:config:${count}`, ""];
   await recipes.transactionOnce(client, values, ["DEL", `node:config:${count - 1}`]);
   if (count % 20 === 0) await recipes.once(client, "XTRIM", "feed:node:config:", "MAXLEN", 1);
+  if (count % 20 === 10) await recipes.once(client, "AK.FEED", "DROP", "feed:node:config:");
 }
 
 // Returns the last value that the watcher has seen.
@@ -64,6 +65,7 @@ async function followConfiguration() {
 const watcher = followConfiguration();
 const steps = [increment, configure, useLock, useLock, leadForTwoSteps, leadForTwoSteps];
 const [increments, configured] = await Promise.all(steps.map(repeat));
-await recipes.once(client, "SET", "node:config:end", 1);
+// The watcher must notice the last change without its entry.
+await recipes.transactionOnce(client, ["SET", "node:config:end", 1], ["DEL", "feed:node:config:"]);
 console.log(JSON.stringify({ increments, configured, watched: await watcher }));
 process.exit(0);

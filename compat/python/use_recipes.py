@@ -62,6 +62,8 @@ def configure(count: int) -> None:
     recipes.transaction_once(client, values, ("DEL", f"python:config:{count - 1}"))
     if count % 20 == 0:
         recipes.once(client, "XTRIM", "feed:python:config:", "MAXLEN", 1)
+    if count % 20 == 10:
+        recipes.once(client, "AK.FEED", "DROP", "feed:python:config:")
 
 
 def follow_configuration() -> int:
@@ -87,5 +89,6 @@ with ThreadPoolExecutor(7) as pool:
     try:
         increments, configured, *_ = [worker.result() for worker in workers]
     finally:
-        recipes.once(client, "SET", "python:config:end", 1)
+        # The watcher must notice the last change without its entry.
+        recipes.transaction_once(client, ("SET", "python:config:end", 1), ("DEL", "feed:python:config:"))
     print(json.dumps({"increments": increments, "configured": configured, "watched": watcher.result()}))

@@ -111,6 +111,47 @@ fn the_limits_of_feeds_refuse_without_a_change() {
     assert!(!rows.iter().any(|(row, _)| row.starts_with(b"\0\0\0\0E")));
 }
 
+/// Returns the `seq` of each entry of the stream `f0`.
+fn numbers_in_first_feed(client: &mut Client) -> Vec<Reply> {
+    let Reply::Array(entries) = client.run("xrange f0 - +") else { panic!("not a stream") };
+    let last = |reply| match reply {
+        Reply::Array(mut parts) => parts.pop().expect("an entry has fields"),
+        other => panic!("not an array: {other:?}"),
+    };
+    entries.into_iter().map(last).map(last).collect()
+}
+
+#[test]
+fn expiry_appends_a_bounded_amount_in_each_log_entry_and_misses_no_key() {
+    for lines in ["set KEY 1 px 5", "hset KEY a 1 b 1,hpexpire KEY 5 fields 1 a"] {
+        let mut client = Client::new();
+        // The entries for each key take 9 MiB, so two keys exceed the bound.
+        for number in 0..3 {
+            let key = format!("k{number}{}", "x".repeat(1 << 20));
+            lines.split(',').for_each(|line| drop(client.run(&line.replace("KEY", &key))));
+        }
+        (0..9).for_each(|number| drop(client.run(&format!("ak.feed create f{number} prefix k"))));
+        client.node.0.lock().stamp_ms += 10;
+        for entries in [2, 3, 3] {
+            client.node.propose_clock();
+            assert_eq!(client.run("xlen f8"), Reply::Integer(entries), "{lines}");
+        }
+        assert_eq!(numbers_in_first_feed(&mut client), ["1", "2", "3"].map(Reply::bulk));
+    }
+}
+
+#[test]
+fn an_expired_key_whose_entries_exceed_the_memory_of_a_write_leaves_a_gap() {
+    let mut client = Client::new();
+    client.run(&format!("set k{} 1 px 5", "x".repeat(2 << 20)));
+    (0..256).for_each(|number| drop(client.run(&format!("ak.feed create f{number} prefix k"))));
+    client.node.0.lock().stamp_ms += 10;
+    client.node.propose_clock();
+    client.run("set k 1");
+    assert_eq!(numbers_in_first_feed(&mut client), [Reply::bulk("2")]);
+    assert_eq!(client.run("dbsize"), Reply::Integer(257));
+}
+
 #[test]
 fn an_export_names_what_redis_cannot_hold() {
     let mut client = Client::new();

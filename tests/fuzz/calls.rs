@@ -4,7 +4,7 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use arakoon::command::describe::syntax::{self, Argument, Form};
-use arakoon::command::spec::{Flag, Group};
+use arakoon::command::spec::{Behaviour, Flag, Group};
 use arakoon::command::{Kind, Spec, table};
 use bytes::Bytes;
 
@@ -40,6 +40,9 @@ pub fn commands() -> Vec<&'static Spec> {
 
 /// Returns a call with random arguments of the command that `spec` describes.
 pub fn call(values: &mut Values, spec: &'static Spec) -> Call {
+    if spec.does(Behaviour::RunsOnce) {
+        return once(values, &commands());
+    }
     loop {
         let mut call = Builder::new(values, spec).build();
         if !is_session_command(spec) && call.len() > 2 && values.one_in(20) {
@@ -49,6 +52,29 @@ pub fn call(values: &mut Values, spec: &'static Spec) -> Call {
             return call;
         }
     }
+}
+
+/// Returns AK.ONCE with an id that is rarely used twice.
+pub fn once_prefix(values: &mut Values) -> Call {
+    vec![text("ak.once"), text(values.rng.u16(..))]
+}
+
+/// Returns a call of AK.ONCE that wraps a random write.
+pub fn once(values: &mut Values, commands: &[&'static Spec]) -> Call {
+    loop {
+        let spec = pick_data_command(values, commands);
+        if spec.is_write() && !spec.does(Behaviour::RunsOnce) {
+            return [once_prefix(values), call(values, spec)].concat();
+        }
+    }
+}
+
+/// Returns a call that creates a feed for the keys of one type. Its stream is one of the keys that
+/// other calls use as streams.
+pub fn feed(values: &mut Values) -> Call {
+    let options = values.pick(&["", "values", "maxlen 3", "values maxlen 500"]);
+    let prefix = format!("prefix {}: {options}", values.pick(&TYPES));
+    [words("ak.feed create"), vec![values.short_key("stream")], words(&prefix)].concat()
 }
 
 /// Replaces, removes or repeats one argument.
@@ -93,6 +119,7 @@ impl Builder<'_> {
             Group::Geo => "geo",
             Group::HyperLogLog => "hll",
             Group::Stream => "stream",
+            _ if spec.name.starts_with("ak.feed|") => "stream",
             _ => values.pick(&TYPES),
         };
         let repeats = match () {
@@ -252,5 +279,6 @@ pub fn pick_data_command(values: &mut Values, commands: &[&'static Spec]) -> &'s
 
 /// Returns whether the call passes the checks that a transaction makes when it queues a command.
 pub fn is_well_formed(call: &[Bytes]) -> bool {
-    table::find(&call[0]).is_some_and(|spec| spec.check_arity(call).is_ok())
+    table::find(&call[0])
+        .is_some_and(|spec| spec.check_arity(call).is_ok() && !spec.does(Behaviour::RunsOnce))
 }

@@ -66,6 +66,12 @@ pub fn script(values: &mut Values) -> Bytes {
     text(script.replace('N', &String::from_utf8_lossy(&number)))
 }
 
+/// Returns `script`, in some cases with the flag `atomic`.
+pub fn sometimes_atomic(values: &mut Values, script: &[u8]) -> Bytes {
+    let header = if values.extreme(5) { "#!lua flags=atomic\n" } else { "" };
+    [header.as_bytes(), script].concat().into()
+}
+
 /// Returns the source of a Redis function library with one function, whose body is `body`.
 pub fn library(body: &str) -> String {
     format!("#!lua name={FUNCTION}\nredis.register_function('{FUNCTION}', function() {body} end)")
@@ -84,7 +90,8 @@ pub fn wrap(values: &mut Values, call: Call) -> Call {
         () if values.extreme(30) => 30,
         () => 1,
     };
-    [text("eval"), text(RECORDING), text(1), record, text(times)].into_iter().chain(call).collect()
+    let script = sometimes_atomic(values, RECORDING.as_bytes());
+    [text("eval"), script, text(1), record, text(times)].into_iter().chain(call).collect()
 }
 
 /// Returns an EVAL command that runs `calls`, with one argument of each call made oversized. That

@@ -12,7 +12,7 @@ use test_support::Client;
 
 use crate::calls::{self, Call};
 use crate::scripts;
-use crate::values::{Values, text, words};
+use crate::values::{Inputs, Values, text, words};
 
 /// The timeout for a reply. It is generous because three unoptimized nodes may share one busy
 /// processor.
@@ -81,6 +81,15 @@ impl Sender {
             35..55 => self.transaction(),
             55..60 => self.several_calls(),
             60..65 => return self.send_session_command(),
+            // Older releases have neither AK.ONCE nor feeds.
+            65..72 if self.values.inputs == Inputs::Extreme => {
+                let once = |_| vec![calls::once(&mut self.values, &self.commands); 2];
+                (0..10).flat_map(once).collect()
+            }
+            72..75 if self.values.inputs == Inputs::Extreme => {
+                let create = calls::feed(&mut self.values);
+                vec![vec![text("ak.feed"), text("drop"), create[2].clone()], create]
+            }
             _ => return self.send_counted_commands(),
         };
         self.send(&calls).map(drop)
@@ -113,7 +122,8 @@ impl Sender {
     }
 
     fn straining_script(&mut self) -> Call {
-        vec![text("eval"), scripts::script(&mut self.values), text(0)]
+        let script = scripts::script(&mut self.values);
+        vec![text("eval"), scripts::sometimes_atomic(&mut self.values, &script), text(0)]
     }
 
     /// Returns a random pipeline length. On a slow disk, pipelines complete many more calls than
@@ -182,6 +192,9 @@ impl Sender {
     fn transaction(&mut self) -> Vec<Call> {
         let watch = self.values.one_in(5).then(|| vec![text("watch"), self.values.key("list")]);
         let mut calls: Vec<Call> = watch.into_iter().chain([words("multi")]).collect();
+        if self.values.extreme(4) {
+            calls.push(calls::once_prefix(&mut self.values));
+        }
         // Leave out malformed calls, because even one would abort the transaction before it reaches
         // the log.
         calls.extend(self.several_calls().into_iter().filter(|call| calls::is_well_formed(call)));

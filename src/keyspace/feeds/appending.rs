@@ -27,7 +27,7 @@ impl Keyspace<'_> {
         }
         debug_assert!(self.savepoints_of_feeds().all(|savepoint| savepoint.events == 0));
         let all = self.feeds.all.clone().expect("only feeds have events");
-        let mut events = take(&mut self.feeds.events);
+        let mut events = self.feeds.take_events();
         events.sort_by_key(|event| event.feed);
         let command = (self.database, self.changes, self.accesses.item.take());
         let meters = (take(&mut self.rows.budget), self.rows.script_writes.take());
@@ -41,14 +41,20 @@ impl Keyspace<'_> {
         appended
     }
 
-    /// Creates the stream of a feed of the selected database, unless its key exists.
-    pub(super) fn create_feed_stream(&mut self, feed: &Feed) -> Result<(), StoreError> {
-        if self.find_header(&feed.stream)?.is_some() {
-            return Ok(());
+    /// Creates the stream of a feed of the selected database. If the stream exists, the feed's
+    /// position moves behind its entries, so that a consumer that starts there does not read them.
+    pub(super) fn prepare_feed_stream(&mut self, feed: &Feed) -> Result<(), StoreError> {
+        let (position, stored) = (feed.read_position(&self.rows)?, self.find(&feed.stream)?);
+        let mut stream = self.collection(&feed.stream, Type::Stream, stored.as_ref())?;
+        if stored.is_none() {
+            stream.put_state(StreamState::default())?;
+            return stream.finish();
         }
-        let mut stream = self.collection(&feed.stream, Type::Stream, None)?;
-        stream.put_state(StreamState::default())?;
-        stream.finish()
+        let last = stream.state()?.last;
+        if last > position.last {
+            feed.write_position(&mut self.rows, FeedPosition { last, ..position });
+        }
+        Ok(())
     }
 
     /// Appends events to one feed's stream, which is created if it is missing. If the key holds
@@ -79,7 +85,7 @@ fn append_all(
     now_ms: u64,
 ) -> Result<StreamId, StoreError> {
     let (mut state, mut entries) = (stream.state()?, Vec::with_capacity(events.len()));
-    for (seq, event) in (seq + 1..).zip(events) {
+    for (seq, event) in (seq + 1..).zip(events).filter(|(_, event)| !event.is_lost()) {
         for name in &event.groups {
             if stream.group(name)?.is_none()
                 && let Some(next_group) = state.next_group.checked_add(1)
@@ -89,8 +95,8 @@ fn append_all(
                 state.next_group = next_group;
             }
         }
-        // A client's XADD can use up all ids.
-        let Some(next) = last.max(state.last).next() else { break };
+        // A client's XADD can use up all ids. They begin anew once that stream has been deleted.
+        let Some(next) = last.max(state.last).next().or(state.last.next()) else { break };
         last = next.max(StreamId { ms: now_ms, sequence: 0 });
         state = StreamState { last, added: (state.added + 1).min(COUNTER_MAX), ..state };
         entries.push((last, event.with("seq", seq.to_string().as_bytes()).fields));

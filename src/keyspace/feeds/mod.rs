@@ -3,7 +3,7 @@
 //! ```text
 //! row:    space 0, tag `E`                  all feeds; absent while there are none
 //! value:  format u8 = 1, then the list of `Feed` in postcard's encoding
-//! row:    space 0, tag `E`, db u8, stream   a feed's `FeedPosition`; absent before its first entry
+//! row:    space 0, tag `E`, db u8, stream   a feed's `FeedPosition`; absent while it is zero
 //! value:  seq u64, last id u128
 //! ```
 //!
@@ -24,6 +24,9 @@ use crate::store::{Rows, RowsMut, StoreError};
 
 const ROW: [u8; 5] = [0, 0, 0, 0, b'E'];
 const FORMAT: u8 = 1;
+/// The memory of waiting changes at which background expiry stops. It has no budget, and each key
+/// can cause an entry in every feed. All nodes must use the same value.
+const EXPIRY_EVENT_BYTES_MAX: u64 = 16 << 20;
 
 /// The definition of a feed. Its database and stream identify it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,7 +51,7 @@ pub struct Feed {
 pub struct FeedPosition {
     /// The number of the latest change. Changes are numbered from 1 without gaps.
     pub seq: u64,
-    /// The id of the latest entry.
+    /// The id after which the entry of the next change will follow.
     pub last: StreamId,
 }
 
@@ -90,26 +93,46 @@ pub(super) struct Feeds {
     all: Option<Rc<[Feed]>>,
     /// The changes that have not been appended to their streams yet.
     events: Vec<FeedEvent>,
+    /// The memory that those changes take.
+    event_bytes: u64,
 }
 
 /// The state of the feeds that a rollback restores.
 pub(super) struct FeedsSavepoint {
     all: Option<Rc<[Feed]>>,
     events: usize,
+    event_bytes: u64,
 }
 
 impl Feeds {
     pub(super) fn read(rows: &dyn Rows) -> Result<Feeds, StoreError> {
-        Ok(Feeds { all: Some(read_feeds(rows)?.into()), events: Vec::new() })
+        Ok(Feeds { all: Some(read_feeds(rows)?.into()), ..Feeds::default() })
     }
 
     pub(super) fn savepoint(&self) -> FeedsSavepoint {
-        FeedsSavepoint { all: self.all.clone(), events: self.events.len() }
+        let (events, event_bytes) = (self.events.len(), self.event_bytes);
+        FeedsSavepoint { all: self.all.clone(), events, event_bytes }
     }
 
     pub(super) fn roll_back(&mut self, savepoint: FeedsSavepoint) {
-        self.all = savepoint.all;
+        (self.all, self.event_bytes) = (savepoint.all, savepoint.event_bytes);
         self.events.truncate(savepoint.events);
+    }
+
+    fn push(&mut self, event: FeedEvent) {
+        self.event_bytes += event.memory_bytes();
+        self.events.push(event);
+    }
+
+    fn take_events(&mut self) -> Vec<FeedEvent> {
+        self.event_bytes = 0;
+        std::mem::take(&mut self.events)
+    }
+
+    /// Returns whether so many changes wait that background expiry must leave its remaining keys to
+    /// a later log entry.
+    pub(super) fn are_full(&self) -> bool {
+        self.event_bytes >= EXPIRY_EVENT_BYTES_MAX
     }
 }
 
@@ -139,7 +162,7 @@ impl Keyspace<'_> {
             None => all.push(feed.clone()),
         }
         self.store_feeds(all);
-        self.create_feed_stream(&feed)
+        self.prepare_feed_stream(&feed)
     }
 
     /// Removes the feeds for which `ends` is true, and returns their number. Each gets a last entry.

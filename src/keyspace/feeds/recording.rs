@@ -10,7 +10,9 @@ use super::Feed;
 use crate::keyspace::keys::removal_record::hiding_removal;
 use crate::keyspace::limits::read_quota::steps_of;
 use crate::keyspace::tree::put_string;
-use crate::keyspace::{Header, KeyRange, Keyspace, ReadError, ReadStream, Type, Version};
+use crate::keyspace::{
+    Header, ITEM_BYTES_MAX, KeyRange, Keyspace, ReadError, ReadStream, Type, Version,
+};
 use crate::planted::{Bug, plants};
 use crate::store::StoreError;
 
@@ -49,6 +51,19 @@ impl FeedEvent {
             true => event.with("value", value),
             false => event,
         }
+    }
+
+    /// Returns an event that gets a number but no entry, so that consumers see a gap.
+    fn lost(feed: usize) -> FeedEvent {
+        FeedEvent { feed, fields: Vec::new(), groups: Vec::new(), is_last: false }
+    }
+
+    pub fn is_lost(&self) -> bool {
+        self.fields.is_empty()
+    }
+
+    pub fn memory_bytes(&self) -> u64 {
+        (EVENT_BYTES + self.fields.len()) as u64
     }
 
     pub fn with(mut self, name: &str, value: &[u8]) -> FeedEvent {
@@ -161,7 +176,7 @@ impl Keyspace<'_> {
                 true
             })?;
         }
-        self.feeds.events.append(&mut events);
+        events.into_iter().for_each(|event| self.feeds.push(event));
         Ok(())
     }
 
@@ -172,21 +187,28 @@ impl Keyspace<'_> {
         if covering.peek().is_none() || is_stream_of_feed(&all, db, key) {
             return;
         }
+        // Background expiry cannot be refused, but must not take more memory than a command may.
+        let is_too_large = !self.budget().is_enforced()
+            && key.len() as u64 * covering.clone().count() as u64 > ITEM_BYTES_MAX;
         for (number, feed) in covering {
             // A command that has exceeded its budget is rolled back, so it needs no more events.
             if self.budget().exceeded().is_none() {
-                self.record(event(number, feed));
+                self.record(if is_too_large {
+                    FeedEvent::lost(number)
+                } else {
+                    event(number, feed)
+                });
             }
         }
     }
 
     fn record(&mut self, event: FeedEvent) {
         self.charge_event(&event);
-        self.feeds.events.push(event);
+        self.feeds.push(event);
     }
 
     fn charge_event(&self, event: &FeedEvent) {
         self.budget().spend(EVENT_STEPS + steps_of(&event.fields));
-        self.budget().hold((EVENT_BYTES + event.fields.len()) as u64);
+        self.budget().hold(event.memory_bytes());
     }
 }

@@ -30,8 +30,8 @@ struct IndexScan {
 
 impl Keyspace<'_> {
     /// Deletes expired keys and hash fields, and updates each database's earliest expiry time. It
-    /// does at most as much work as deleting `limit` keys would take. Returns the number of deleted
-    /// keys.
+    /// does at most as much work as deleting `limit` keys would take, and stops early if the keys
+    /// cause too many entries in feeds. Returns the number of deleted keys.
     pub fn delete_expired(&mut self, limit: usize) -> Result<usize, StoreError> {
         let clock_ms = self.expired_until_ms();
         let (mut deleted, mut left) = (0, limit);
@@ -70,9 +70,14 @@ impl Keyspace<'_> {
         limit: usize,
     ) -> Result<(usize, u64), StoreError> {
         let space = self.meta.databases[database].space;
-        let IndexScan { expired, next_ms } =
+        let IndexScan { mut expired, mut next_ms } =
             self.scan_index(space, TAG_DEADLINE, from_ms, limit)?;
+        let mut deleted = 0;
         for (deadline_ms, key) in &expired {
+            if self.feeds.are_full() {
+                next_ms = *deadline_ms;
+                break;
+            }
             let row = self.rows.get(&key_row(space, key))?.unwrap_or_default();
             let header = Header::decode(&row)?;
             assert_eq!(
@@ -80,7 +85,9 @@ impl Keyspace<'_> {
                 "the expiry index disagrees with key {key:?}"
             );
             self.remove_gone(database, key, &header)?;
+            deleted += 1;
         }
+        expired.truncate(deleted);
         if let Some((deadline_ms, key)) = expired.last().filter(|_| !self.has_savepoint()) {
             // No row will be added to the expiry index at or before `last`: new expiry times are
             // later than the current log entry's timestamp, and timestamps never decrease. An import
@@ -88,7 +95,7 @@ impl Keyspace<'_> {
             let last = deadline_row(space, *deadline_ms, key);
             self.rows.declare_empty(Bytes::copy_from_slice(&prefix(space, TAG_DEADLINE)), last);
         }
-        Ok((expired.len(), next_ms))
+        Ok((deleted, next_ms))
     }
 
     /// Deletes expired fields of one database. Returns their number and the next expiry time.
@@ -103,7 +110,7 @@ impl Keyspace<'_> {
         for (deadline_ms, key) in
             self.scan_index(space, TAG_FIELD_DEADLINE, from_ms, limit)?.expired
         {
-            if left == 0 {
+            if left == 0 || self.feeds.are_full() {
                 break;
             }
             let row = self.rows.get(&key_row(space, &key))?.unwrap_or_default();
@@ -121,7 +128,7 @@ impl Keyspace<'_> {
                 self.delete_fields_of(database, &key, &stored, left)?
             };
         }
-        // If `limit` was reached, a hash may still have expired fields. That hash is then still
+        // If the loop ended early, a hash may still have expired fields. That hash is then still
         // first in the index of expiring fields.
         let next_ms = self.first_ms(space, TAG_FIELD_DEADLINE, from_ms)?;
         Ok((limit - left, next_ms))

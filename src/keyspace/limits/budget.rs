@@ -158,7 +158,7 @@ impl Budget {
     }
 
     /// Returns whether a command or transaction is running under limits.
-    pub(super) fn is_enforced(&self) -> bool {
+    pub(in crate::keyspace) fn is_enforced(&self) -> bool {
         self.usage.get().is_some()
     }
 
