@@ -3,7 +3,7 @@
 //! The file has one `[cluster]` table and one `[[node]]` table for each member. All nodes must list
 //! the same members; only per-node tuning such as `memory`, `cache` and `engine` may differ
 //! between their files. The order of the tables determines the member ids when the cluster is
-//! bootstrapped.
+//! bootstrapped. Once the members have been changed, the log defines them instead of the file.
 //!
 //! Every error is reported with the file, the line and a suggested fix. The file is read only at
 //! startup, so a change requires a restart.
@@ -14,9 +14,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::keyspace::EventClasses;
-use crate::paxos::{Member, Membership, NodeId};
+use crate::paxos::{Member, MemberRole, Membership, NodeId};
 
+mod addresses;
 mod auth;
+mod joined;
 mod output_limits;
 mod reader;
 #[cfg(test)]
@@ -24,7 +26,9 @@ mod tests;
 mod text;
 mod tls;
 
+pub use addresses::{check_address, check_name, is_unspecified};
 pub use auth::{AuthConfig, PasswordSource, Secret, read_bounded};
+pub use joined::joined_config;
 pub use output_limits::{OutputLimit, OutputLimits};
 pub use reader::parse_memory;
 pub use text::refuse_shell_expansion;
@@ -99,6 +103,41 @@ pub struct ClusterConfig {
     pub events: EventClasses,
     /// The limits on a client's pending output, until CONFIG SET changes them on a node.
     pub output_limits: OutputLimits,
+    /// Whether replicas serve the reads of clients that have not sent READONLY.
+    pub replica_reads: ReplicaReads,
+    /// What happens to writes when all nodes of a zone are lost.
+    pub on_zone_loss: OnZoneLoss,
+    /// The zone to which the master returns whenever it can.
+    pub preferred_zone: Option<String>,
+}
+
+/// How a replica replies to the reads of a client that has not sent READONLY.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ReplicaReads {
+    /// It redirects the client to the master.
+    #[default]
+    Redirect,
+    /// It serves the read linearizably.
+    Consistent,
+}
+
+impl Choice for ReplicaReads {
+    const WORDS: &[(Self, &str)] =
+        &[(Self::Redirect, "redirect"), (Self::Consistent, "consistent")];
+}
+
+/// What happens to writes when all nodes of a zone are lost.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum OnZoneLoss {
+    /// Writes are refused until the zone returns.
+    #[default]
+    Stop,
+    /// If the cluster has a witness, writes are acknowledged without that zone.
+    Continue,
+}
+
+impl Choice for OnZoneLoss {
+    const WORDS: &[(Self, &str)] = &[(Self::Stop, "stop"), (Self::Continue, "continue")];
 }
 
 /// One `[[node]]` table.
@@ -118,6 +157,8 @@ pub struct NodeConfig {
     /// The node's data center. Either all nodes have a zone or none has. With zones, a write is
     /// acknowledged only once it is on disk in every zone.
     pub zone: Option<String>,
+    /// Whether the node is a voter with data or a witness.
+    pub role: MemberRole,
     /// The memory of the whole process in bytes, from which its caches and memtables are sized.
     /// `None` uses the node's share of the machine or control group.
     pub memory_bytes: Option<u64>,
@@ -228,6 +269,9 @@ impl Config {
                 redis_cluster: true,
                 events: EventClasses::NONE,
                 output_limits: OutputLimits::default(),
+                replica_reads: ReplicaReads::default(),
+                on_zone_loss: OnZoneLoss::default(),
+                preferred_zone: None,
             },
             nodes: vec![NodeConfig {
                 name: "n1".to_string(),
@@ -236,6 +280,7 @@ impl Config {
                 peer: String::new(),
                 dir: dir.to_path_buf(),
                 zone: None,
+                role: MemberRole::Voter,
                 memory_bytes: None,
                 cache_bytes: None,
                 engine: EngineKind::Sled,
@@ -271,6 +316,8 @@ impl Config {
             zone: node.zone.clone(),
             client_address: node.advertised().to_owned(),
             peer_address: node.peer.clone(),
+            role: node.role,
+            ..Member::default()
         };
         let members = self.nodes.iter().map(member).collect();
         Some(Membership::new(self.cluster.id.clone(), members, own_id))
@@ -291,6 +338,18 @@ impl Config {
             warnings.push(
                 "keep_awake is obsolete and has no effect; remove it from the config".to_owned(),
             );
+        }
+        let has = |is_wanted: &dyn Fn(&NodeConfig) -> bool| {
+            nodes == 1 || self.nodes.iter().any(is_wanted)
+        };
+        let ClusterConfig { on_zone_loss, preferred_zone, .. } = &self.cluster;
+        if *on_zone_loss == OnZoneLoss::Continue && !has(&|node| node.role == MemberRole::Witness) {
+            warnings.push("on_zone_loss has no effect until the cluster has a witness".to_owned());
+        }
+        if let Some(zone) =
+            preferred_zone.as_ref().filter(|_| !has(&|node| node.zone == *preferred_zone))
+        {
+            warnings.push(format!("preferred_zone has no effect until a node has the zone {zone}"));
         }
         warnings.extend(self.tls.warning());
         warnings

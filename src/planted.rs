@@ -222,6 +222,38 @@ pub enum Bug {
     OffsetApartFromData,
     /// Keys and fields expire while an import is open.
     ImportExpires,
+    /// A leader changes the members before its own Establish entry is chosen.
+    MembersBeforeEstablish,
+    /// A leader proposes a member list and an admission without waiting for the other to be chosen.
+    MembersBesideAdmit,
+    /// A leader proposes a member list while an earlier one is not chosen yet.
+    TwoVotesChange,
+    /// A candidate leads without counting its promises under the member list of the adopted log.
+    PromisesNotRecounted,
+    /// A member list stays in force after its entry was truncated.
+    TruncatedMembersStay,
+    /// A node that installs a snapshot does not take over its member list.
+    SnapshotLacksMembers,
+    /// A leader changes the members although its lease rests on the grants of an earlier list.
+    LeaseOutlivesMembers,
+    /// The replies of members without a vote count toward a majority.
+    LearnerCounts,
+    /// A new member gets the id of a removed one.
+    MemberIdReused,
+    /// An empty node that knows a member list bootstraps a cluster with itself as a voter.
+    JoinerBootstraps,
+    /// A witness compacts entries as soon as they are chosen.
+    WitnessCompactsEarly,
+    /// A voter ignores a witness that has a newer member list.
+    WitnessHintIgnored,
+    /// A leader suspends a lost zone only after its own Establish entry is chosen.
+    ZoneSuspensionWaitsForEstablish,
+    /// A replica serves a read by a read index that it requested before the read arrived.
+    ReadIndexReused,
+    /// A node that leads without a lease tells replicas its read index.
+    ReadIndexWithoutLease,
+    /// Replicas that serve consistent reads can apply an entry before the master does.
+    ReplicaAppliesBeforeMaster,
     /// An importer sends the commands of a source's transaction in separate requests.
     TransactionSplit,
     /// The ids of AK.ONCE expire sooner than a failover takes.

@@ -10,7 +10,7 @@ use std::process::ExitCode;
 
 use anyhow::Context;
 use clap::builder::{PathBufValueParser, TypedValueParser};
-use clap::{Args, Parser, Subcommand};
+use clap::{ArgGroup, Args, Parser, Subcommand};
 
 use self::client::{ClientArgs, mask_credentials};
 use crate::config::{parse_memory, refuse_shell_expansion};
@@ -24,6 +24,7 @@ pub mod dev;
 mod export;
 pub mod import;
 pub mod logging;
+mod member;
 mod open_files;
 pub mod progress;
 mod recover;
@@ -50,6 +51,9 @@ Examples:
     arakoon status --config cluster.toml
     arakoon status --connect 127.0.0.1:4000 --json
     arakoon status --connect rediss://db1:4000 --cacert ca.crt --user ops --pass-file ops.txt
+
+  Add a member to a running cluster (prints the command for the new machine):
+    arakoon member add n4 --client 10.0.0.4:4000 --peer 10.0.0.4:4500 --connect 10.0.0.1:4000
 
   Create the certificates for TLS, and print the lines to add to the config file:
     arakoon tls init --config cluster.toml
@@ -92,13 +96,16 @@ struct Program {
 
 #[derive(Subcommand, Debug)]
 enum Command {
-    /// Run one node, either standalone or as a member of the cluster in a config file.
+    /// Run one node: standalone, from a config file, or as a new member of a running cluster.
     Serve(ServeArgs),
     /// Run a whole cluster on this machine, with one process per node.
     Dev(DevArgs),
     /// Show each node's role and progress. Exits with 0 only if there is a master with a quorum and
     /// no node's data differs.
     Status(StatusArgs),
+    /// List, add, remove, promote or replace the members of a running cluster.
+    #[command(subcommand)]
+    Member(member::MemberCommand),
     /// Start a new cluster from one surviving node, after a majority of the nodes was permanently
     /// lost.
     Recover(RecoverArgs),
@@ -119,20 +126,31 @@ enum Command {
 
 /// Arguments of `arakoon serve`.
 #[derive(Args, Debug)]
+#[command(group = ArgGroup::new("cluster").args(["config", "join"]).multiple(true))]
+#[command(group = ArgGroup::new("credentials").multiple(true).requires("join")
+    .args(["user", "pass", "pass_file", "tls", "cacert", "cert", "key", "sni", "insecure"]))]
 pub struct ServeArgs {
     /// The cluster's config file.
     #[arg(long, value_name = "FILE", requires = "node", value_parser = path_parser())]
     pub config: Option<PathBuf>,
-    /// The name of this node in the config file.
-    #[arg(long, value_name = "NAME", requires = "config")]
+    /// The name of this node in the config file or in the cluster that it joins.
+    #[arg(long, value_name = "NAME", requires = "cluster")]
     pub node: Option<String>,
+    /// Run as a member that `arakoon member add` has added. SERVER is the client address or URL of any
+    /// member with data, and is contacted only at the first start. Without --config, the node copies the
+    /// cluster's settings to DIR/node.toml.
+    #[arg(long, value_name = "SERVER", requires = "node")]
+    pub join: Option<String>,
+    /// The directory with the TLS files of a node that joins without --config.
+    #[arg(long, value_name = "DIR", requires = "join", conflicts_with = "config", value_parser = path_parser())]
+    pub tls_dir: Option<PathBuf>,
     /// The address on which a standalone node listens for clients.
-    #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1", conflicts_with = "config")]
+    #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1", conflicts_with = "cluster")]
     pub bind: IpAddr,
     /// The port on which a standalone node listens for clients.
-    #[arg(long, default_value_t = 4000, conflicts_with = "config")]
+    #[arg(long, default_value_t = 4000, conflicts_with = "cluster")]
     pub port: u16,
-    /// The data directory of a standalone node.
+    /// The data directory of a node without --config.
     #[arg(
         long,
         default_value = "arakoon-data",
@@ -142,7 +160,7 @@ pub struct ServeArgs {
     pub dir: PathBuf,
     /// The memory of a standalone node, such as 4GiB, from which its caches are sized. Defaults to
     /// that of the machine or control group.
-    #[arg(long, value_name = "SIZE", conflicts_with = "config", value_parser = parse_memory)]
+    #[arg(long, value_name = "SIZE", conflicts_with = "cluster", value_parser = parse_memory)]
     pub memory: Option<u64>,
     /// Behave like Redis without cluster mode. The same as `redis_cluster = false` in the config
     /// file.
@@ -155,6 +173,9 @@ pub struct ServeArgs {
     /// Exit when this parent process exits. `dev` uses it so that no node is left running.
     #[arg(long, value_name = "PID", hide = true)]
     pub exit_with_parent: Option<i32>,
+    /// How to connect to the node that --join names.
+    #[command(flatten)]
+    pub client: ClientArgs,
 }
 
 /// Arguments of `arakoon recover`.
@@ -248,6 +269,7 @@ pub fn main() -> ExitCode {
         }
         Command::Dev(args) => dev::run(&args, program.log.as_deref()),
         Command::Status(args) => status::run(&args),
+        Command::Member(command) => member::run(&command),
         Command::Recover(args) => {
             logging::start(program.log.as_deref()).and_then(|()| recover::run(&args))
         }
@@ -337,6 +359,14 @@ mod tests {
             assert!(parse(&format!("arakoon serve --memory {rest}")).is_err(), "{rest}");
         }
         assert!(parse("arakoon serve --config c.toml --node n1 --port 4000").is_err());
+        assert!(parse("arakoon serve --join h:1 --node n4 --dir d").is_ok());
+        assert!(parse("arakoon serve --join h:1 --node n4 --port 4000").is_err());
+        assert!(parse("arakoon serve --join h:1").is_err());
+        assert!(parse("arakoon serve --join h:1 --node n4 --tls --pass x").is_ok());
+        // These options would not protect the server, as their names might suggest.
+        assert!(parse("arakoon serve --pass x").is_err());
+        assert!(parse("arakoon serve --config c.toml --node n1 --tls").is_err());
+        assert!(parse("arakoon member update n1 --connect h:1").is_err());
         assert!(parse("arakoon status").is_err());
         assert!(parse("arakoon status --config c.toml --connect h:1").is_err());
         assert!(parse("arakoon dev --nodes 8").is_err());

@@ -23,6 +23,7 @@ use crate::paxos::Index;
 use crate::server::NodeInfo;
 use crate::server::startup::survivors::{self, Others};
 use crate::server::startup::{ClusterIdentity, ServerOptions, data_directory, open};
+use crate::server::status::MemberInfo;
 use crate::transaction_log;
 
 /// How long a node may take to accept the connection and reply. It is long, so that a busy node is
@@ -73,6 +74,12 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
         ))?;
     }
     let stored = ClusterIdentity::read(dir)?;
+    if survivors::is_witness(options.node(), stored.as_ref())
+        || options.membership.own().is_witness()
+    {
+        bail!("{name} is a witness, which has no data; recover another node");
+    }
+    refuse_unlisted_survivors(&args.client.for_config(config)?, config, stored.as_ref())?;
     let next = format!(
         "Next, start {name}, and start the other nodes with empty directories. They copy the data from {name}, \
          and the cluster serves clients once all of them are running.\n"
@@ -121,6 +128,39 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
         kept.display()
     ))?;
     Ok(ExitCode::SUCCESS)
+}
+
+/// Fails if a member that the config does not list may be running, because it could be the master
+/// or hold later writes.
+fn refuse_unlisted_survivors(
+    connector: &Connector,
+    config: &Config,
+    stored: Option<&ClusterIdentity>,
+) -> anyhow::Result<()> {
+    let Some((list, _)) = stored.and_then(|stored| stored.list.as_ref()) else { return Ok(()) };
+    let unlisted = list
+        .iter()
+        .map(|(_, it)| it)
+        .filter(|it| !it.is_witness() && config.node(&it.name).is_none());
+    let unlisted: Vec<MemberInfo> = unlisted
+        .map(|it| MemberInfo {
+            name: it.name.clone(),
+            client: it.client_address.clone(),
+            ..MemberInfo::default()
+        })
+        .collect();
+    let reports = query::fetch_all(connector, &unlisted, REPLY_TIMEOUT);
+    match unlisted
+        .iter()
+        .zip(reports)
+        .find(|(_, report)| !matches!(report, Err(ClientError::Unreachable(_))))
+    {
+        Some((MemberInfo { name, client, .. }, _)) => bail!(
+            "the member {name} is running at {client}, but the config does not list it; add it, so that \
+             its log is compared. Nothing was changed"
+        ),
+        None => Ok(()),
+    }
 }
 
 /// Queries every node of the config. Returns each node's status, or `None` if it gave none, and an
@@ -179,7 +219,7 @@ pub(super) fn new_cluster(options: &ServerOptions) -> NewCluster {
     let (identity, members) = (Identity(fastrand::u128(..)), options.membership.names());
     NewCluster {
         identity,
-        cluster_file: ClusterIdentity { identity, members: members.clone() }.encode(),
+        cluster_file: ClusterIdentity::new(identity, members.clone()).encode(),
         members,
         member_id: options.membership.own_id(),
         skips_failed_commands: false,

@@ -1,6 +1,7 @@
 //! `arakoon serve`: runs a [`Server`] in this process, and handles signals, panics and the exit
 //! code.
 
+mod join;
 mod restart;
 mod signals;
 
@@ -27,6 +28,9 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<ExitCode> {
     if let Some(parent) = args.exit_with_parent {
         exit_with_parent(parent)?;
     }
+    if let (Some(server), Some(name)) = (&args.join, &args.node) {
+        join::prepare(args, server, name)?;
+    }
     let options = options(args)?;
     for warning in options.config.warnings() {
         tracing::warn!("{warning}");
@@ -47,6 +51,12 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<ExitCode> {
         .context("cannot start Tokio")?;
     match runtime.block_on(serve(&options, &host))? {
         Ended::Stopped => Ok(ExitCode::SUCCESS),
+        Ended::Removed => {
+            tracing::warn!(
+                "this node has been removed from its cluster, and exits; you can delete its directory"
+            );
+            Ok(ExitCode::SUCCESS)
+        }
         Ended::Superseded(above) => {
             open::prepare_restart(&options, above)?;
             Err(restart::exec_self()).context("cannot restart the process")
@@ -79,7 +89,8 @@ pub fn memory_bytes(args: &ServeArgs) -> Option<u64> {
 
 /// Reads the config file, or builds the config of a standalone node from the flags.
 fn options(args: &ServeArgs) -> anyhow::Result<ServerOptions> {
-    let mut options = match (&args.config, &args.node) {
+    let file = args.join.as_ref().map(|_| join::config_file(args)).or(args.config.clone());
+    let mut options = match (&file, &args.node) {
         (Some(file), Some(name)) => ServerOptions::for_node(Config::load(file)?, name, file)?,
         _ => {
             let mut config = Config::single(args.bind, args.port, &args.dir);
@@ -157,6 +168,9 @@ mod tests {
             memory: None,
             no_redis_cluster: false,
             exit_with_parent: None,
+            join: None,
+            tls_dir: None,
+            client: Default::default(),
         }
     }
 

@@ -3,6 +3,7 @@
 //! Each row shows what that node reports about itself. Only the lag uses another node's data: it is
 //! measured against the master's chosen index.
 
+mod members;
 pub(super) mod query;
 mod security;
 mod versions;
@@ -60,7 +61,14 @@ pub fn run(args: &StatusArgs) -> anyhow::Result<ExitCode> {
         }
         (None, None) => bail!("pass --config FILE or --connect HOST:PORT"),
     };
-    let reports = query::fetch_all(&connector, &members, query::REPLY_TIMEOUT);
+    let mut reports = query::fetch_all(&connector, &members, query::REPLY_TIMEOUT);
+    let members = match members::changed(&members, &reports) {
+        Some(present) => {
+            reports = query::fetch_all(&connector, &present, query::REPLY_TIMEOUT);
+            present
+        }
+        None => members,
+    };
     let nodes = members.into_iter().zip(reports);
     let nodes = nodes.map(|(member, report)| QueriedNode { member, report }).collect();
     let status = ClusterStatus { nodes };
@@ -76,12 +84,15 @@ pub fn run(args: &StatusArgs) -> anyhow::Result<ExitCode> {
 fn members_from(connector: &Connector, address: &str) -> anyhow::Result<Vec<MemberInfo>> {
     let report = Report::fetch(connector, address, query::REPLY_TIMEOUT)
         .with_context(|| format!("cannot get the cluster's members from {address}"))?;
-    let NodeInfo { state, name, members, .. } = report.status;
+    let NodeInfo { state, name, members, is_witness, .. } = report.status;
     if state.is_none() {
         bail!("{address} replies, but is not an Arakoon node");
     }
+    if is_witness {
+        bail!("{address} is a witness, which does not list the members; connect to another node");
+    }
     if members.is_empty() {
-        return Ok(vec![MemberInfo { name, client: address.to_owned(), peer: String::new() }]);
+        return Ok(vec![MemberInfo { name, client: address.to_owned(), ..MemberInfo::default() }]);
     }
     Ok(members)
 }
@@ -148,6 +159,7 @@ impl ClusterStatus {
             }
             Some((MemberInfo { name, client, .. }, _)) => format!("\nMaster {name} at {client}.\n"),
         };
+        text += &members::describe(&self.named());
         text += &self.memory();
         let inconsistent = self.inconsistent().join(", ");
         if !inconsistent.is_empty() {
@@ -220,6 +232,7 @@ impl ClusterStatus {
             "master": self.master().map(|(member, _)| member.name.as_str()),
             "quorum": self.has_quorum(),
             "import": self.open_import(),
+            "suspended_zones": members::suspended_zones(&self.named()),
             "consistent": self.inconsistent().is_empty(),
             "cluster_version": versions::cluster_version(self.reachable().map(|(_, it)| it)),
             "warnings": security::warnings(&self.named()),
@@ -258,6 +271,7 @@ fn note(status: &NodeInfo) -> String {
     match status.state {
         _ if !notes.is_empty() => notes.join("; "),
         Some(NodeState::Loading) => "recovering its data from disk".to_owned(),
+        Some(NodeState::Learner) if members::is_permanent_learner(status) => String::new(),
         Some(NodeState::Learner) => "gets a vote once it has caught up".to_owned(),
         Some(NodeState::Leader) => "elected, but not serving clients".to_owned(),
         _ => String::new(),
@@ -284,7 +298,7 @@ mod tests {
             member: MemberInfo {
                 name: name.to_owned(),
                 client: format!("{name}:4000"),
-                peer: String::new(),
+                ..MemberInfo::default()
             },
             report: report.map(Report::parse).map_err(|text| ClientError::Other(text.to_owned())),
         };

@@ -36,6 +36,7 @@ pub enum Connection {
     Upgrade,
     Stats,
     Backup,
+    Member,
     Export(Export),
     Server(Server),
     Cluster,

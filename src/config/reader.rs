@@ -16,6 +16,7 @@ use toml::de::{DeTable, DeValue};
 
 use self::tls::TlsTable;
 use super::OutputLimits;
+use super::addresses::{check_listening_address, check_name, is_unspecified};
 use super::text::{Lookalike, refuse_shell_expansion};
 use super::{
     Allowed, ClusterConfig, Config, ConfigError, DISK_RESERVE_BYTES_DEFAULT, EngineKind,
@@ -23,6 +24,7 @@ use super::{
     NODES_MAX, NodeConfig, SNAPSHOT_EVERY_BYTES_DEFAULT, UPGRADE_AFTER_DEFAULT,
 };
 use crate::keyspace::EventClasses;
+use crate::paxos::MemberRole;
 
 const TOP_KEYS: &[&str] = &["cluster", "node", "auth", "tls"];
 const CLUSTER_KEYS: &[&str] = &[
@@ -37,6 +39,9 @@ const CLUSTER_KEYS: &[&str] = &[
     "notify_keyspace_events",
     "client_output_buffer_limit",
     "upgrade_after",
+    "replica_reads",
+    "on_zone_loss",
+    "preferred_zone",
 ];
 const NODE_KEYS: &[&str] = &[
     "name",
@@ -45,6 +50,7 @@ const NODE_KEYS: &[&str] = &[
     "peer",
     "dir",
     "zone",
+    "role",
     "memory",
     "cache",
     "engine",
@@ -66,9 +72,6 @@ const MEMORY_BYTES: std::ops::RangeInclusive<u64> = super::MEMORY_BYTES_MIN..=16
 
 /// The upper bound of `io_threads`, which is the same as in Redis.
 const IO_THREADS_MAX: u8 = 128;
-
-/// The longest node name, cluster id or zone, in bytes.
-const NAME_BYTES_MAX: usize = 64;
 
 pub(super) fn read(file: &Path, text: &str) -> Result<Config, ConfigError> {
     Reader { file, text }.config()
@@ -167,6 +170,9 @@ impl<'a> Reader<'a> {
             redis_cluster: self.flag(table, "redis_cluster", true)?,
             events: self.events(table)?,
             output_limits: self.output_limits(table)?,
+            replica_reads: self.choice(table, "replica_reads")?,
+            on_zone_loss: self.choice(table, "on_zone_loss")?,
+            preferred_zone: self.zone(table, "preferred_zone")?,
         })
     }
 
@@ -245,10 +251,7 @@ impl<'a> Reader<'a> {
             return Err(self.error(span, format!("dir \"{dir}\" {why}")));
         }
         self.require_unique(seen, "dir", dir, span)?;
-        let zone = match table.get("zone") {
-            None => None,
-            Some(_) => Some(self.name(table, "zone", "dc1")?.0),
-        };
+        let (zone, role) = (self.zone(table, "zone")?, self.role(table)?);
         let engine = match table.get("engine") {
             None => EngineKind::Sled,
             Some(_) => match self.required(table, "engine", "sled")? {
@@ -270,11 +273,28 @@ impl<'a> Reader<'a> {
             peer,
             dir: self.file.parent().unwrap_or(Path::new("")).join(dir),
             zone,
+            role,
             memory_bytes,
             cache_bytes,
             engine,
             io_threads: self.io_threads(table)?,
             has_keep_awake: self.has_flag(table, "keep_awake")?,
+        })
+    }
+
+    fn zone(&self, table: &Table<'a>, key: &str) -> Checked<Option<String>> {
+        table.get(key).map(|_| Ok(self.name(table, key, "dc1")?.0)).transpose()
+    }
+
+    fn role(&self, table: &Table<'a>) -> Checked<MemberRole> {
+        if table.get("role").is_none() {
+            return Ok(MemberRole::Voter);
+        }
+        let (word, span) = self.required(table, "role", "witness")?;
+        MemberRole::parse(word).filter(|role| *role != MemberRole::Learner).ok_or_else(|| {
+            let advice =
+                "write \"voter\" or \"witness\"; learners are added with `arakoon member add`";
+            self.error(span, format!("invalid role \"{word}\"; {advice}"))
         })
     }
 
@@ -421,19 +441,12 @@ impl<'a> Reader<'a> {
         Ok(bytes)
     }
 
-    /// Reads a required name. It may contain only letters, digits, `-`, `_` and `.`, because it
-    /// appears in logs, tables and INFO.
+    /// Reads a required name.
     fn name(&self, table: &Table<'a>, key: &str, example: &str) -> Checked<(String, Range<usize>)> {
         let (text, span) = self.required(table, key, example)?;
-        let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
-        if text.is_empty() || text.len() > NAME_BYTES_MAX || !text.chars().all(plain) {
-            return Err(self.error(
-                span,
-                format!(
-                    "{key} {text:?} is not 1 to {NAME_BYTES_MAX} letters, digits, '-', '_' or \
-                     '.'; write for example \"{example}\""
-                ),
-            ));
+        if let Err(why) = check_name(text) {
+            let message = format!("{key} {text:?} {why}; write for example \"{example}\"");
+            return Err(self.error(span, message));
         }
         Ok((text.to_string(), span))
     }
@@ -452,23 +465,7 @@ impl<'a> Reader<'a> {
                 format!("{key} \"{text}\" {why}; write host:port, for example \"{example}\""),
             )
         };
-        let Some((host, port)) = text.rsplit_once(':') else {
-            return Err(invalid("has no port"));
-        };
-        let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
-        let host_is_well_formed = match bare {
-            Some(bare) => bare.parse::<std::net::Ipv6Addr>().is_ok(),
-            None => {
-                !host.is_empty()
-                    && host.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c))
-            }
-        };
-        if !host_is_well_formed {
-            return Err(invalid("has no valid host"));
-        }
-        if !port.parse::<u16>().is_ok_and(|port| port > 0) {
-            return Err(invalid("has no port between 1 and 65535"));
-        }
+        check_listening_address(text).map_err(invalid)?;
         Ok((text.to_string(), span))
     }
 
@@ -594,13 +591,6 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Returns whether a well-formed address has the wildcard host 0.0.0.0 or `::`.
-fn is_unspecified(address: &str) -> bool {
-    let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
-    let host = host.trim_start_matches('[').trim_end_matches(']');
-    host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_unspecified())
-}
-
 /// The names, addresses and directories seen so far, with their line numbers.
 #[derive(Default)]
 struct Seen(HashMap<(&'static str, String), usize>);
@@ -632,7 +622,7 @@ fn parse_bytes(text: &str) -> Option<u64> {
     number.checked_mul(unit)
 }
 
-fn format_bytes(bytes: u64) -> String {
+pub(super) fn format_bytes(bytes: u64) -> String {
     for (unit, name) in [(GIB, "GiB"), (MIB, "MiB"), (KIB, "KiB")] {
         if bytes >= unit && bytes.is_multiple_of(unit) {
             return format!("{}{name}", bytes / unit);

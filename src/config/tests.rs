@@ -107,7 +107,7 @@ fn unknown_keys_are_refused_with_a_suggestion() {
     refused(
         ("dir =", "password = \"x\"\ndir ="),
         "etc/demo.toml:9: unknown key \"password\" in [[node]]; valid keys are name, client, \
-         advertise, peer, dir, zone, memory, cache, engine, io_threads, keep_awake, tls_name",
+         advertise, peer, dir, zone, role, memory, cache, engine, io_threads, keep_awake, tls_name",
     );
     refused(
         ("[cluster]", "[clutser]"),

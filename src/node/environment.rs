@@ -7,13 +7,17 @@
 
 use std::sync::Arc;
 
+use super::member_request::MemberRequest;
 use super::message::{NodeMessage, SnapshotChunk, SnapshotId};
+use super::read_index::ReadWaiter;
 use super::snapshot::{SnapshotInfo, SnapshotSize};
 use super::status::Status;
 use super::submission::{Submission, Waiter};
 use crate::command::users::UserTable;
 use crate::keyspace::{ClusterRecord, Identity, Meta, Seeded, Skipped};
-use crate::paxos::{Entry, Incarnation, Index, NodeId, Position, ReadRequest, Save, SaveId};
+use crate::paxos::{
+    Entry, Incarnation, Index, MemberList, NodeId, Position, ReadRequest, Save, SaveId,
+};
 use crate::store::{Rows, StoreError};
 
 /// A batch of committed (in Paxos terms, chosen) log entries to apply to the store.
@@ -155,6 +159,12 @@ pub enum Input {
     /// Requests an immediate upgrade to this cluster version. It takes effect only if this node
     /// leads and all members support the version.
     RaiseVersion(u16),
+    /// Requests that this master changes the members.
+    ChangeMembers(Box<MemberRequest>),
+    /// Another node has reported this chosen member list in a handshake.
+    MembersHeard(Box<MemberList>),
+    /// A client's read on this replica needs a read index from the master.
+    AwaitReadIndex(ReadWaiter),
 }
 
 /// How far the store has applied the log, and the parts of its state that the consensus loop needs.

@@ -10,6 +10,8 @@ use super::apply::AppliedCounts;
 use super::clock::StampFloor;
 use super::environment::{HandOverRequest, Input};
 use super::inbox::Inbox;
+use super::member_request::MemberRequest;
+use super::read_index::ReadWaiter;
 use super::refusal::Refusal;
 use super::status::Status;
 use super::submission::Submission;
@@ -185,6 +187,16 @@ impl Handle {
     /// Asks the master to raise the cluster version to `version` now.
     pub fn raise_version(&self, version: u16) {
         self.inbox.push(Input::RaiseVersion(version));
+    }
+
+    /// Asks this master to change the members.
+    pub fn change_members(&self, request: MemberRequest) {
+        self.inbox.push(Input::ChangeMembers(Box::new(request)));
+    }
+
+    /// Asks for a read index from the master, on behalf of a read that has already arrived.
+    pub fn await_read_index(&self, waiter: ReadWaiter) {
+        self.inbox.push(Input::AwaitReadIndex(waiter));
     }
 
     /// Allows the cluster to skip commands that panic; see [`Input::SkipFailedCommands`].

@@ -4,6 +4,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use super::read_index::ReadIndex;
 use crate::paxos;
 use crate::peers::decode;
 
@@ -90,6 +91,19 @@ pub enum NodeMessage {
         /// data, which may be outdated, from opening the node.
         incarnation: paxos::Incarnation,
     },
+    /// Asks the master for a read index (`driver/replica_reads.rs`).
+    ReadIndexRequest {
+        /// The number that the reply must echo.
+        id: u64,
+    },
+    /// The reply to [`NodeMessage::ReadIndexRequest`].
+    ReadIndexReply {
+        /// The number from the request.
+        id: u64,
+        /// The master's ballot and its read index, or `None` if its config does not allow reads on
+        /// replicas.
+        granted: Option<(paxos::Ballot, ReadIndex)>,
+    },
 }
 
 /// Identifies a snapshot. Snapshots of the same index have the same hash on all nodes.
@@ -169,9 +183,10 @@ mod tests {
             chosen: paxos::Index(400),
             time_ms: 7,
             chosen_ballot: None,
+            base_ballot: None,
         });
         let frame = promise.encode();
-        let (last, older) = frame.split_last().expect("it has bytes");
-        assert_eq!((*last, NodeMessage::decode(older)), (0, Some(promise)));
+        let (older, added) = frame.split_at(frame.len() - 2);
+        assert_eq!((added, NodeMessage::decode(older)), (&[0, 0][..], Some(promise)));
     }
 }

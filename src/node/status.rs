@@ -1,12 +1,14 @@
 //! The node status that the consensus driver publishes for client sessions, `INFO`, `ROLE` and
 //! `arakoon status`.
 
+use std::sync::Arc;
+
 use super::clock::StampFloor;
 use super::message::SnapshotId;
 use super::refusal::Refusal;
 use super::version_gate::MemberVersions;
 use crate::keyspace::Identity;
-use crate::paxos::{Ballot, FollowerStatus, Incarnation, Index, NodeId, Rank};
+use crate::paxos::{Ballot, FollowerStatus, Incarnation, Index, Membership, NodeId, Rank};
 
 /// A node's role, as `docs/paxos.md` defines it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,9 +20,11 @@ pub enum Role {
     Leader,
     /// The node follows a leader and votes for its entries.
     Replica,
-    /// Receives entries without voting: a node with a new disk that has not been admitted as a
-    /// voter yet.
+    /// Receives entries without voting: a learner, a member that is joining, or a node with a new disk
+    /// that has not been admitted yet.
     Learner,
+    /// The node votes, but has no data.
+    Witness,
     /// The node waits to join or bootstrap its cluster.
     Joining,
 }
@@ -33,6 +37,7 @@ impl Role {
             Role::Leader => "leader",
             Role::Replica => "replica",
             Role::Learner => "learner",
+            Role::Witness => "witness",
             Role::Joining => "joining",
         }
     }
@@ -77,6 +82,10 @@ pub struct CatchUp {
 pub struct Status {
     /// The node's role.
     pub role: Role,
+    /// The cluster's members.
+    pub membership: Arc<Membership>,
+    /// The zones that may lack acknowledged writes, because they were lost.
+    pub suspended_zones: Vec<String>,
     /// Reads and writes are served while the boot clock is below this time; 0 if the node does not
     /// serve.
     pub serving_until_us: u64,

@@ -22,7 +22,7 @@ pub struct VersionSettings {
 /// The cluster versions that the members support, as known to one node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MemberVersions {
-    /// The highest cluster version that each member supports, by member id. It is `None` for a
+    /// The highest cluster version that each member supports, in the order of their ids. It is `None` for a
     /// member that is not connected.
     pub highest: Vec<Option<u16>>,
     /// The time until the version that all members support is adopted automatically. `None`:

@@ -9,6 +9,8 @@
 //! joins as a learner. It votes again once its log holds the chosen entry that admits its new
 //! incarnation.
 //!
+//! A node that knows a member list never bootstraps, because its cluster exists.
+//!
 //! After `arakoon recover`, one node has data but no cluster. The other nodes fetch that data as a
 //! snapshot, and a new cluster is bootstrapped once all logs start at the same position.
 //!
@@ -17,6 +19,7 @@
 //! therefore reveals whether it belongs to the old or the new cluster. This works even for an empty
 //! node, which has no cluster identity to compare.
 
+use super::member_list::IDS_MAX;
 use super::message::Message;
 use super::replica::{Deferred, Event, Replica};
 use super::types::{Ballot, Incarnation, Index, NodeId, Position};
@@ -63,6 +66,8 @@ impl Replica {
                 "the cluster was rebuilt by `arakoon recover`; this empty node forgets the old members and joins the new cluster"
             );
             self.state.members.clear();
+            self.state.member_list = None;
+            self.refresh_members();
             self.following.start(self.state.promised);
             self.save_state();
         }
@@ -164,12 +169,25 @@ impl Replica {
         }
         self.bootstrap.empty.push((from, incarnation, base));
         if base.index > self.log.base().index && !self.restart_if_below(base) {
-            return self.event(Event::SnapshotNeeded { from });
+            if self.is_witness() {
+                self.skip_to(base, &[], None);
+            } else if !self.is_witness_by_list(from) {
+                self.event(Event::SnapshotNeeded { from });
+            }
+            return;
         }
         self.bootstrap_if_all_are_empty();
     }
 
     fn bootstrap_if_all_are_empty(&mut self) {
+        if self.state.member_list.is_some() {
+            if plants(Bug::JoinerBootstraps) {
+                let mut members = vec![Incarnation(0); usize::from(self.settings.node.0)];
+                members.push(self.settings.incarnation);
+                self.join_cluster(members);
+            }
+            return;
+        }
         let own = self.log.base();
         let ready = self.bootstrap.empty.iter().filter(|(.., base)| *base == own).count();
         if self.settings.node != NodeId(0) || ready + 1 < self.settings.member_count {
@@ -187,15 +205,24 @@ impl Replica {
         self.after_saves(Deferred::Bootstrapped { announce: true });
     }
 
+    /// Returns whether `members` can be the incarnations of this cluster's members.
+    pub(super) fn fits_members(&self, members: &[Incarnation]) -> bool {
+        match self.state.member_list {
+            Some(_) => (1..=IDS_MAX).contains(&members.len()),
+            None => members.len() == self.settings.member_count,
+        }
+    }
+
     pub(super) fn join_cluster(&mut self, members: Vec<Incarnation>) {
-        if !self.state.members.is_empty() || members.len() != self.settings.member_count {
+        if !self.state.members.is_empty() || !self.fits_members(&members) {
             return;
         }
         if self.origin().is_some_and(|origin| predate_recovery(&members, origin)) {
             return;
         }
         self.bootstrap.empty.clear();
-        let (known, me) = (members[usize::from(self.settings.node.0)], self.settings.incarnation);
+        let known = members.get(usize::from(self.settings.node.0)).copied().unwrap_or_default();
+        let me = self.settings.incarnation;
         if known > me {
             return self.event(Event::Superseded { above: known });
         }

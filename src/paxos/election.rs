@@ -11,6 +11,7 @@
 //! cannot hear the leader would keep raising the ballot and depose a working leader.
 
 use super::log::Holds;
+use super::member_list::{Member, MemberList};
 use super::message::Message;
 use super::quorum::NodeSet;
 use super::replica::{Deferred, Event, ReadRequest, Reader, Replica, Role};
@@ -28,7 +29,7 @@ pub(super) enum Campaign {
     Adopt {
         ballot: Ballot,
         promises: Vec<ReceivedPromise>,
-        best: ReceivedPromise,
+        best: Box<ReceivedPromise>,
         resend_at_us: u64,
     },
 }
@@ -46,6 +47,8 @@ pub(super) struct ReceivedPromise {
     /// The ballot of the entry at the sender's highest chosen index, `chosen`. It is `None` if the
     /// sender runs cluster version 0.
     pub chosen_ballot: Option<Ballot>,
+    /// The ballot of the entry at `base`, if the sender cannot lead.
+    pub base_ballot: Option<Ballot>,
     /// The time on the sender's replicated clock (by which keys expire) when this promise arrived,
     /// at `heard_us`. It is 0 if that clock was not synchronized.
     pub time_ms: u64,
@@ -70,7 +73,7 @@ impl ReceivedPromise {
 impl Replica {
     /// Returns a random delay of up to a quarter of a lease, so that candidates rarely collide.
     pub(super) fn jitter_us(&mut self) -> u64 {
-        match self.settings.member_count {
+        match self.members.list.voters().len() {
             1 => 0,
             _ => self.random.u64(0..(self.settings.lease_us / 4).max(10_000)),
         }
@@ -95,18 +98,47 @@ impl Replica {
                 *resend_at_us = self.now_us + self.settings.resend_us();
                 match to {
                     Some(node) => self.send(node, message),
-                    None => self.broadcast(&message),
+                    None => self.send_to_voters(&message),
                 }
             }
         }
         let has_cluster = !self.state.members.is_empty();
-        if self.now_us >= self.election_at_us && has_cluster && !self.catching_up && self.willing()
-        {
+        if self.now_us < self.election_at_us || !has_cluster {
+            return;
+        }
+        if self.is_witness() {
+            self.send_hint();
+        } else if !self.catching_up && self.may_campaign() {
             self.pre_vote();
         }
     }
 
-    /// Returns whether this node may promise a new ballot now. It must be a voter, be past its wait
+    fn may_lead_under(&self, list: &MemberList) -> bool {
+        !self.is_witness() && list.get(self.settings.node).is_some_and(Member::is_data_voter)
+    }
+
+    /// Returns whether this node may start an election now.
+    pub(super) fn may_campaign(&self) -> bool {
+        let mut lists = std::iter::once(&self.members.list).chain(&self.members.hint);
+        self.willing() && !self.is_removed() && lists.any(|list| self.may_lead_under(list))
+    }
+
+    /// Returns whether an election needs `node`. Other members are left alone, because a promise
+    /// would make them reject their leader.
+    fn is_elector(&self, node: NodeId) -> bool {
+        let mut lists = std::iter::once(&self.members.list).chain(&self.members.hint);
+        lists.any(|list| list.get(node).is_some_and(Member::votes))
+    }
+
+    fn send_to_voters(&mut self, message: &Message) {
+        for to in self.others() {
+            if self.is_elector(to) {
+                self.send(to, message.clone());
+            }
+        }
+    }
+
+    /// Returns whether this node may promise a new ballot now. It must be admitted, be past its wait
     /// after a restart, and neither hold nor have granted an unexpired lease.
     pub(super) fn willing(&self) -> bool {
         let leads = match &self.role {
@@ -128,7 +160,7 @@ impl Replica {
             true => self.now_us + self.settings.lease_us / 100,
             false => self.now_us + self.settings.lease_us / 16 + 10_000 + jitter_us,
         };
-        self.broadcast(&Message::PreVote { attempt: self.attempts });
+        self.send_to_voters(&Message::PreVote { attempt: self.attempts });
         self.prepare_if_quorum_is_willing();
     }
 
@@ -158,7 +190,8 @@ impl Replica {
 
     fn prepare_if_quorum_is_willing(&mut self) {
         let Role::Candidate(Campaign::PreVote { willing }) = &self.role else { return };
-        if !self.quorums.prepare(*willing) || !self.willing() {
+        let is_quorum = self.members.quorums.prepare(*willing) || self.is_hinted_majority(*willing);
+        if !is_quorum || !self.may_campaign() {
             return;
         }
         // A node never reuses a ballot while it keeps its disk. The new round exceeds every round
@@ -184,7 +217,7 @@ impl Replica {
             && *current == ballot
         {
             promises.push(own);
-            self.broadcast(&Message::Prepare { ballot });
+            self.send_to_voters(&Message::Prepare { ballot });
             self.adopt_if_promised();
         }
     }
@@ -198,6 +231,7 @@ impl Replica {
             base: self.log.base().index,
             chosen: self.chosen,
             chosen_ballot: self.log.ballot_at(self.chosen),
+            base_ballot: (!self.may_lead_under(&self.members.list)).then(|| self.log.base().ballot),
             time_ms: self.time_ms,
             heard_us: self.now_us,
         }
@@ -226,10 +260,26 @@ impl Replica {
         if self.following.matched > Index(0) {
             return; // The ballot's leader already replicates to this node, so it has won.
         }
-        let ReceivedPromise { accepted, last, base, chosen, chosen_ballot, time_ms, .. } =
-            self.own_promise();
-        let promise =
-            Message::Promise { ballot, accepted, last, base, chosen, time_ms, chosen_ballot };
+        let ReceivedPromise {
+            accepted,
+            last,
+            base,
+            chosen,
+            chosen_ballot,
+            base_ballot,
+            time_ms,
+            ..
+        } = self.own_promise();
+        let promise = Message::Promise {
+            ballot,
+            accepted,
+            last,
+            base,
+            chosen,
+            time_ms,
+            chosen_ballot,
+            base_ballot,
+        };
         if plants(Bug::PromiseBeforeDisk) {
             return self.send(from, promise);
         }
@@ -254,13 +304,22 @@ impl Replica {
             return;
         };
         let set = promises.iter().map(|promise| promise.node).collect();
-        if !self.is_prepare_quorum(set) {
+        if !self.is_prepare_quorum(set) && !self.is_hinted_majority(set) {
             return;
         }
         let (ballot, promises, own) = (*ballot, promises.clone(), self.own_promise());
         let best = promises.iter().copied().max_by_key(ReceivedPromise::rank).unwrap_or(own);
         if best.rank() <= own.rank() || plants(Bug::AdoptsOwnLog) {
             return self.lead_if_promises_still_count(ballot, &promises);
+        }
+        // Everything that a node has compacted is chosen.
+        for promise in &promises {
+            if promise.base_ballot.is_some_and(|it| self.log.ballot_at(promise.base) == Some(it)) {
+                self.advance_chosen(promise.base);
+            }
+        }
+        if best.base > self.chosen && best.base_ballot.is_some() {
+            return self.copy_missing_entries(ballot, promises);
         }
         if best.base > self.chosen {
             // The most up-to-date node has compacted the entries that this candidate needs. Only a
@@ -270,22 +329,51 @@ impl Replica {
             self.election_at_us = self.now_us + 2 * self.settings.lease_us + self.jitter_us();
             return self.send(best.node, Message::Nominate { ballot });
         }
-        self.following.matched = self.chosen;
         if best.last.index <= self.chosen {
             // The other node's log is more up to date by ballot and index, but it holds only chosen
             // entries that this node already has. There is nothing to fetch.
+            self.following.matched = self.chosen;
             self.truncate_after(self.chosen);
             return self.lead_if_promises_still_count(ballot, &promises);
         }
+        self.fetch_log(ballot, promises, best);
+    }
+
+    /// Handles a best log that starts after this candidate's chosen entries, on a node that cannot
+    /// lead. The candidate copies another log that is ahead of its own, and then campaigns again.
+    /// Without such a log, it waits for more promises, or for a node that holds the entries to lead.
+    fn copy_missing_entries(&mut self, ballot: Ballot, promises: Vec<ReceivedPromise>) {
+        let own = self.own_promise();
+        let helps = |promise: &ReceivedPromise| {
+            promise.rank() > own.rank()
+                && promise.base <= self.chosen
+                && self.log.holds(promise.last) == Holds::No
+                && promise.last.index > self.chosen
+        };
+        match promises.iter().copied().filter(helps).max_by_key(ReceivedPromise::rank) {
+            Some(source) => self.fetch_log(ballot, promises, source),
+            None => {
+                self.election_at_us = self.now_us + 2 * self.settings.lease_us + self.jitter_us()
+            }
+        }
+    }
+
+    fn fetch_log(&mut self, ballot: Ballot, promises: Vec<ReceivedPromise>, best: ReceivedPromise) {
+        self.following.matched = self.chosen;
         let resend_at_us = self.now_us + self.settings.resend_us();
         self.send(best.node, Message::Fetch { ballot, from: self.chosen.next() });
-        self.role = Role::Candidate(Campaign::Adopt { ballot, promises, best, resend_at_us });
+        self.role = Role::Candidate(Campaign::Adopt {
+            ballot,
+            promises,
+            best: Box::new(best),
+            resend_at_us,
+        });
     }
 
     fn is_prepare_quorum(&self, set: NodeSet) -> bool {
         let almost_quorum =
-            plants(Bug::MinorityElects) && set.len() >= self.settings.member_count / 2;
-        self.quorums.prepare(set) || almost_quorum
+            plants(Bug::MinorityElects) && set.len() >= self.members.list.voters().len() / 2;
+        self.members.quorums.prepare(set) || almost_quorum
     }
 
     pub(super) fn on_fetch(&mut self, from: NodeId, ballot: Ballot, first: Index) {
@@ -324,7 +412,7 @@ impl Replica {
         let Role::Candidate(Campaign::Adopt { ballot: current, best, .. }) = &self.role else {
             return;
         };
-        let (current, best) = (*current, *best);
+        let (current, best) = (*current, **best);
         let expected = self.following.matched;
         if ballot != current || best.node != from || previous.index != expected {
             return;
@@ -348,11 +436,16 @@ impl Replica {
         else {
             unreachable!("checked above")
         };
+        if promises.iter().any(|it| it.node != self.settings.node && it.rank() > best.rank()) {
+            // The copied log only closes the gap to the best one; see `copy_missing_entries`.
+            self.election_at_us = self.now_us + self.jitter_us();
+            return;
+        }
         self.lead_if_promises_still_count(ballot, &promises);
     }
 
-    /// Becomes the leader if the promises still form a quorum after discarding promises from
-    /// members that have since lost their disks.
+    /// Becomes the leader if the promises form a quorum of the member list in the copied log, after
+    /// discarding promises from members that have since lost their disks.
     ///
     /// A member that replaces its disk rejoins as a new incarnation, which an `Admit` entry makes a
     /// voter. The log copied during the election may hold such an entry for a member that has
@@ -364,7 +457,10 @@ impl Replica {
             promise.incarnation >= self.latest_incarnation(promise.node)
         };
         let current = promises.iter().filter(is_current).map(|promise| promise.node).collect();
-        if !self.is_prepare_quorum(current) {
+        self.forget_hint();
+        let skips_recount = plants(Bug::PromisesNotRecounted) && self.members.list.epoch > 0;
+        let is_elected = self.is_prepare_quorum(current) || skips_recount;
+        if !is_elected || !self.may_lead_under(&self.members.list) {
             self.role = Role::Follower;
             self.election_at_us = self.now_us + self.jitter_us();
             return;

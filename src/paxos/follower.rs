@@ -8,6 +8,7 @@
 
 use super::election::contiguous;
 use super::log::Holds;
+use super::member_list::MemberList;
 use super::message::{Message, is_plausible_position};
 use super::replica::{Deferred, Event, Replica, Role};
 use super::types::{Ballot, Entry, Incarnation, Index, NodeId, Position};
@@ -21,7 +22,11 @@ pub(super) struct FollowerState {
     pub matched: Index,
     /// The index at which the leader's log ended when it was elected. `None` until the first
     /// `Accept` or `Behind` message arrives.
-    adopted: Option<Index>,
+    pub adopted: Option<Index>,
+    /// An index that the leader has reported as chosen outside of this protocol.
+    announced: Index,
+    /// A witness needs only the entries after this index, according to the leader.
+    pub witness_needs_after: Index,
     /// The end of the lease granted to `granted_to`.
     pub granted_until_us: u64,
     granted_to: Ballot,
@@ -61,7 +66,7 @@ impl FollowerState {
 impl Replica {
     /// Accepts `from` as the leader, unless `ballot` is outdated or its leader has released its
     /// lease. Returns whether the sender's message should be processed.
-    fn follow(&mut self, from: NodeId, ballot: Ballot) -> bool {
+    pub(super) fn follow(&mut self, from: NodeId, ballot: Ballot) -> bool {
         self.round_seen = self.round_seen.max(ballot.round);
         let promised = self.state.promised;
         if ballot.node != from || ballot == self.following.released {
@@ -78,6 +83,7 @@ impl Replica {
             self.promise(ballot);
         }
         self.role = Role::Follower;
+        self.forget_hint();
         if self.following.ballot != ballot {
             self.following.start(ballot);
         }
@@ -120,8 +126,16 @@ impl Replica {
         self.following.matched = self.following.matched.max(end);
         self.following.conflict.take_if(|index| *index <= end && end > self.log.base().index);
         self.raise_accepted(ballot);
-        self.advance_chosen(chosen.min(self.following.matched));
+        self.advance_chosen(chosen.max(self.following.announced).min(self.following.matched));
         self.send_accepted(from, ballot);
+    }
+
+    /// Tells the replica that the leader of `ballot` knows all entries up to `index` to be chosen.
+    pub fn note_chosen(&mut self, ballot: Ballot, index: Index) {
+        if matches!(self.role, Role::Follower) && self.following.ballot == ballot {
+            self.following.announced = self.following.announced.max(index);
+            self.advance_chosen(index.min(self.following.matched));
+        }
     }
 
     /// Returns whether `entries` differ from the immutable part of this log: the chosen entries,
@@ -262,8 +276,15 @@ impl Replica {
         let index = self.durable().min(self.following.matched.max(known_match));
         let vote = self.votes_under(ballot);
         let disk_is_healthy = Some(self.disk_stall_us() <= self.settings.lease_us);
-        let reply =
-            Message::HeartbeatReply { ballot, sent_at_us, granted, index, vote, disk_is_healthy };
+        let reply = Message::HeartbeatReply {
+            ballot,
+            sent_at_us,
+            granted,
+            index,
+            vote,
+            disk_is_healthy,
+            is_catching_up: Some(self.catching_up),
+        };
         // Renewing a lease needs no disk write. Only the promise and the longest lease duration
         // ever granted must be durable.
         if self.state_is_durable() {
@@ -278,23 +299,37 @@ impl Replica {
             return;
         }
         self.following.adopted = Some(adopted);
-        if self.now_us >= self.following.snapshot_asked_until_us {
+        if self.now_us >= self.following.snapshot_asked_until_us && !self.is_witness() {
             self.following.snapshot_asked_until_us = self.now_us + self.settings.lease_us;
             self.event(Event::SnapshotNeeded { from });
         }
     }
 
     /// Tells the replica that a snapshot at `position` is on disk. `members` holds each member's
-    /// incarnation (the number that identifies its data directory), as listed in the snapshot.
-    /// Returns false if the replica ignores the snapshot, for example because `position` is already
+    /// incarnation (the number that identifies its data directory), as listed in the snapshot, and
+    /// `list` is the snapshot's member list. Returns false if the replica ignores the snapshot, for example because `position` is already
     /// known to be chosen.
     pub fn snapshot_installed(
         &mut self,
         now_us: u64,
         position: Position,
         members: &[Incarnation],
+        list: Option<&MemberList>,
     ) -> bool {
         self.tick(now_us);
+        self.skip_to(position, members, list)
+    }
+
+    /// Continues the log after the chosen `position`; see [`Replica::snapshot_installed`].
+    pub(super) fn skip_to(
+        &mut self,
+        position: Position,
+        members: &[Incarnation],
+        list: Option<&MemberList>,
+    ) -> bool {
+        if let Some(list) = list.filter(|_| !plants(Bug::SnapshotLacksMembers)) {
+            self.learn_members(list);
+        }
         // The snapshot written by `arakoon recover` lists no members. Nodes may receive it until
         // the new cluster writes a snapshot of its own.
         let is_origin = members.is_empty();
@@ -314,7 +349,7 @@ impl Replica {
             return is_new;
         }
         let follows = matches!(self.role, Role::Follower) && self.following.ballot > Ballot::ZERO;
-        let fits = is_origin || members.len() == self.settings.member_count;
+        let fits = is_origin || self.fits_members(members);
         if !follows || position.index <= self.chosen || !fits {
             return false;
         }

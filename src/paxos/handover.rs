@@ -18,8 +18,7 @@ impl Replica {
     /// Steps down and nominates the follower with the longest matching log, which campaigns
     /// immediately.
     pub fn hand_over(&mut self, reason: &'static str) {
-        let Role::Leader(leading) = &self.role else { return };
-        match leading.successor(self.now_us) {
+        match self.successor() {
             Some(successor) => self.hand_over_to(successor, reason),
             None => self.step_down(reason),
         }
@@ -51,15 +50,14 @@ impl Replica {
         }
         self.end_grant(ballot);
         self.nominated_until_us = self.now_us + self.settings.lease_us / 4;
-        if self.willing() {
+        if self.may_campaign() {
             self.pre_vote();
         }
     }
 
-    /// Starts an election immediately, unless this node follows a live leader or is not yet allowed
-    /// to vote (to make a Paxos promise).
+    /// Starts an election immediately, unless this node follows a live leader or may not campaign.
     pub fn campaign(&mut self) {
-        if self.leader().is_none() && self.willing() && !self.state.members.is_empty() {
+        if self.leader().is_none() && self.may_campaign() && !self.state.members.is_empty() {
             self.pre_vote();
         }
     }

@@ -5,6 +5,7 @@
 //! unresponsive follower gets only heartbeats. A follower that has missed entries is probed with
 //! one chunk at a time. A follower whose next entry has been compacted is told to fetch a snapshot.
 
+use super::member_list::{Member, MemberState};
 use super::message::Message;
 use super::progress::{Flow, Progress};
 use super::quorum::NodeSet;
@@ -31,6 +32,8 @@ pub(super) struct HeartbeatGrant {
     pub granted: bool,
     /// Whether the follower's disk completes its syncs in time.
     pub disk_is_healthy: bool,
+    /// Whether the follower has many chosen entries left to apply.
+    pub is_catching_up: bool,
 }
 
 /// The state that only a leader has.
@@ -38,8 +41,8 @@ pub(super) struct HeartbeatGrant {
 pub(super) struct LeaderState {
     pub ballot: Ballot,
     /// The last index of the log that this leader started with after its election.
-    adopted: Index,
-    progress: Vec<Progress>,
+    pub adopted: Index,
+    pub progress: Vec<Progress>,
     pub lease_until_us: u64,
     /// Lease grants for heartbeats sent before this time are ignored, because the clock may have
     /// stopped since then.
@@ -47,13 +50,18 @@ pub(super) struct LeaderState {
     heartbeat_at_us: u64,
     elected_at_us: u64,
     /// The last time at which an entry was chosen, or at which no entry was pending.
-    chosen_at_us: u64,
+    pub chosen_at_us: u64,
     /// The peak number of bytes in flight to any one follower since `chosen_at_us`. The current
     /// number would understate the followers' work, because it drops whenever entries are resent.
     pending_bytes: usize,
     /// The index up to which the leader's own log is durable. The leader's own vote counts up to
     /// here.
-    own: Index,
+    pub own: Index,
+    /// The highest index up to which this leader has let the witnesses compact their logs.
+    pub witnesses_compact_to: Index,
+    /// The chosen index at the last two samples, the older first. A sample is taken twice per lease.
+    chosen_samples: [Index; 2],
+    sample_at_us: u64,
     /// The total size of the values proposed under this ballot. The leader uses its growth to pace
     /// the entries that it sends to lagging followers.
     pub proposed_bytes: u64,
@@ -76,14 +84,10 @@ impl LeaderState {
         }
     }
 
-    /// Returns the best node to take over as leader. Of the voters that have replied within the
-    /// last second, it is the one with the longest matching log.
-    pub fn successor(&self, now_us: u64) -> Option<NodeId> {
-        self.progress
-            .iter()
-            .filter(|progress| progress.votes && now_us < progress.heard_at_us + 1_000_000)
-            .max_by_key(|progress| progress.matched)
-            .map(|progress| progress.node)
+    /// Returns an index that was chosen between half a lease and a lease ago. In a leadership's
+    /// first lease, that is the end of the adopted log.
+    pub fn recently_chosen(&self) -> Index {
+        self.chosen_samples[0]
     }
 }
 
@@ -94,8 +98,12 @@ pub struct FollowerStatus {
     pub node: NodeId,
     /// The follower's durable log matches the leader's up to this index.
     pub matched: Index,
+    /// Whether the follower's present incarnation is admitted.
+    pub is_admitted: bool,
     /// Whether the follower's votes count.
     pub votes: bool,
+    /// Whether the follower can take over as the leader: it votes, holds all data, and is not leaving.
+    pub may_lead: bool,
     /// The microseconds since the follower's last reply.
     pub silent_us: u64,
     /// Whether the follower needs a snapshot, because its next entry has been compacted.
@@ -139,6 +147,9 @@ impl Replica {
             chosen_at_us: now_us,
             pending_bytes: 0,
             own: Index(0),
+            witnesses_compact_to: Index(0),
+            chosen_samples: [last.index; 2],
+            sample_at_us: now_us,
             proposed_bytes: 0,
         };
         self.role = Role::Leader(Box::new(leading));
@@ -156,6 +167,30 @@ impl Replica {
         self.event(Event::Elected { ballot, establish, time_ms });
         self.own_vote();
         self.tick_leader();
+    }
+
+    /// Makes the leader's records of its followers match the members, if this node is the leader.
+    pub(super) fn track_followers(&mut self) {
+        let Role::Leader(leading) = &mut self.role else { return };
+        leading.progress.retain(|progress| self.members.others.contains(progress.node));
+        let tracked = leading.progress.iter().map(|progress| progress.node).collect();
+        for node in self.members.others.without(tracked).iter() {
+            let next = self.log.last().index.next();
+            leading.progress.push(Progress::new(node, Incarnation(0), next, self.now_us));
+        }
+    }
+
+    /// Returns the best node to take over as leader. Of those that can and have replied within the
+    /// last second, it is the one with the longest matching log.
+    pub(super) fn successor(&self) -> Option<NodeId> {
+        let Role::Leader(leading) = &self.role else { return None };
+        let is_eligible = |progress: &&Progress| {
+            progress.votes
+                && self.now_us < progress.heard_at_us + 1_000_000
+                && self.members.list.get(progress.node).is_some_and(Member::is_data_voter)
+        };
+        let eligible = leading.progress.iter().filter(is_eligible);
+        eligible.max_by_key(|progress| progress.matched).map(|progress| progress.node)
     }
 
     /// Arranges for the leader's own vote to be counted as soon as all entries appended so far are
@@ -212,7 +247,12 @@ impl Replica {
         if self.disk_stall_us() > 2 * lease_us {
             return self.hand_over("its disk has stalled");
         }
+        let chosen = self.chosen;
         let Some(leading) = self.leading() else { return };
+        if now_us >= leading.sample_at_us {
+            leading.sample_at_us = now_us + lease_us / 2;
+            leading.chosen_samples = [leading.chosen_samples[1], chosen.max(leading.adopted)];
+        }
         let alive_at_us = leading.lease_until_us.max(leading.elected_at_us);
         if now_us > alive_at_us + 2 * lease_us {
             return self.step_down("it has lost its quorum");
@@ -228,7 +268,9 @@ impl Replica {
             return;
         }
         self.resend();
+        self.adjust_zones();
         self.admit_learners();
+        self.advance_members();
     }
 
     fn stuck_timeout_us(&self) -> u64 {
@@ -272,7 +314,8 @@ impl Replica {
             true => Vec::new(),
             false => {
                 let silent = leading.progress.iter().filter(|progress| !heard(progress));
-                silent.map(|progress| progress.node).collect()
+                let voters = self.members.list.voters();
+                silent.map(|progress| progress.node).filter(|node| voters.contains(*node)).collect()
             }
         }
     }
@@ -289,16 +332,27 @@ impl Replica {
                 voting.insert(progress.node);
             }
         }
-        self.quorums.accept(voting, holding)
+        self.members.quorums.accept(voting, holding)
     }
 
     fn heartbeat(&mut self) {
         let (now_us, every_us) = (self.now_us, self.settings.heartbeat_us());
-        let (lease_us, chosen, last) = (self.settings.lease_us, self.chosen, self.log.last().index);
+        let (lease_us, chosen, last) =
+            (self.settings.lease_us, self.announced(), self.log.last().index);
+        let witness_needs_after = self.held_without_witnesses();
         let Some(leading) = self.leading() else { return };
         leading.heartbeat_at_us = now_us + every_us;
+        leading.witnesses_compact_to =
+            leading.witnesses_compact_to.max(witness_needs_after.unwrap_or_default());
         let ballot = leading.ballot;
-        self.broadcast(&Message::Heartbeat { ballot, sent_at_us: now_us, lease_us, last, chosen });
+        self.broadcast(&Message::Heartbeat {
+            ballot,
+            sent_at_us: now_us,
+            lease_us,
+            last,
+            chosen,
+            witness_needs_after,
+        });
         self.renew_lease();
     }
 
@@ -334,7 +388,7 @@ impl Replica {
         index: Index,
         vote: bool,
     ) {
-        let HeartbeatGrant { sent_at_us, granted, disk_is_healthy } = grant;
+        let HeartbeatGrant { sent_at_us, granted, disk_is_healthy, is_catching_up } = grant;
         let last = self.log.last().index;
         let member = self.is_member(from, incarnation);
         let from_reply = plants(Bug::LeaseFromReply);
@@ -348,7 +402,7 @@ impl Replica {
             let at_us = if from_reply { now_us } else { sent_at_us };
             progress.granted_us = progress.granted_us.max(Some(at_us));
         }
-        progress.disk_is_healthy = disk_is_healthy;
+        (progress.disk_is_healthy, progress.is_catching_up) = (disk_is_healthy, is_catching_up);
         progress.votes |= vote;
         progress.note_round_trip(now_us - sent_at_us);
         // If the follower reports a lower index than before, it has restarted and no longer knows
@@ -366,7 +420,7 @@ impl Replica {
     }
 
     fn send_empty_accept(&mut self, to: NodeId, ballot: Ballot, previous: Position) {
-        let chosen = self.chosen;
+        let chosen = self.announced();
         let Role::Leader(leading) = &self.role else { return };
         let adopted = leading.adopted;
         let entries = Vec::new();
@@ -386,36 +440,39 @@ impl Replica {
         matches!(&self.role, Role::Leader(leading) if leading.ballot == ballot)
     }
 
-    /// Returns whether `incarnation` is the one that the cluster has admitted as a voter for this
-    /// member. Only its votes and lease grants count.
+    /// Returns whether `incarnation` is the one that the cluster has admitted for this member. Only its
+    /// votes and lease grants can count.
     fn is_member(&self, node: NodeId, incarnation: Incarnation) -> bool {
         self.state.members.get(usize::from(node.0)) == Some(&incarnation)
     }
 
-    fn votes_for_us(&self, progress: &Progress) -> bool {
+    pub(super) fn is_admitted(&self, progress: &Progress) -> bool {
         progress.votes && self.is_member(progress.node, progress.incarnation)
     }
 
-    /// Extends the lease. The lease starts at the send time of the newest heartbeat for which a
-    /// quorum has granted it, and is shortened to allow for clock drift.
+    /// Extends the lease as far as the grants allow.
     fn renew_lease(&mut self) {
-        let me = self.settings.node;
-        let span_us = self.settings.shortened(self.settings.lease_us);
-        let quorums = self.quorums.clone();
-        let now_us = self.now_us;
-        let Some(leading) = self.leading() else { return };
-        let mut grants: Vec<(u64, NodeId)> = vec![(now_us, me)];
+        let until_us = self.granted_until_us();
+        if let Some(leading) = self.leading() {
+            leading.lease_until_us = leading.lease_until_us.max(until_us);
+        }
+    }
+
+    /// Returns until when a quorum of the present members has granted the lease, or 0. A lease starts
+    /// at the send time of its heartbeat, and is shortened to allow for clock drift.
+    pub(super) fn granted_until_us(&self) -> u64 {
+        let Role::Leader(leading) = &self.role else { return 0 };
+        let mut grants: Vec<(u64, NodeId)> = vec![(self.now_us, self.settings.node)];
         let granted = |progress: &Progress| Some((progress.granted_us?, progress.node));
         grants.extend(leading.progress.iter().filter_map(granted));
         grants.sort_by(|a, b| b.cmp(a));
         let mut set = NodeSet::EMPTY;
-        for (at_us, node) in grants {
-            set.insert(node);
-            if quorums.lease(set) {
-                leading.lease_until_us = leading.lease_until_us.max(at_us + span_us);
-                break;
-            }
-        }
+        let oldest_needed = grants.into_iter().find(|(_, node)| {
+            set.insert(*node);
+            self.members.quorums.lease(set)
+        });
+        oldest_needed
+            .map_or(0, |(at_us, _)| at_us + self.settings.shortened(self.settings.lease_us))
     }
 
     /// Drops the leader's lease and asks the followers for a new one. Call this when the clock may
@@ -501,7 +558,7 @@ impl Replica {
         let Role::Leader(leading) = &self.role else { return };
         let mut holders: Vec<(Index, NodeId, bool)> = vec![(leading.own, me, true)];
         for progress in &leading.progress {
-            let votes = self.votes_for_us(progress);
+            let votes = self.is_admitted(progress);
             holders.push((progress.matched, progress.node, votes));
         }
         holders.sort_by(|a, b| b.cmp(a));
@@ -511,7 +568,7 @@ impl Replica {
             if votes {
                 voting.insert(node);
             }
-            if self.quorums.accept(voting, holding) {
+            if self.members.quorums.accept(voting, holding) {
                 if index > chosen {
                     self.advance_chosen(index);
                     self.stuck_count = 0;
@@ -553,7 +610,14 @@ impl Replica {
                 let until_us = self.now_us + self.settings.lease_us / 2;
                 progress.flow = Flow::Probe { waiting_until_us: until_us };
                 progress.behind = true;
-                return self.send(progress.node, Message::Behind { ballot, adopted });
+                let message = match self.is_witness_by_list(progress.node) {
+                    true => {
+                        progress.skipped_to = self.chosen;
+                        self.skip_message(ballot, adopted)
+                    }
+                    false => Message::Behind { ballot, adopted },
+                };
+                return self.send(progress.node, message);
             }
             match self.log.cached(progress.next, self.settings.chunk_bytes_max) {
                 Some(entries) => self.send_accept(sender, progress, entries),
@@ -576,7 +640,7 @@ impl Replica {
         let bytes: usize = entries.iter().map(|entry| entry.value.size_bytes()).sum();
         let end = Index(previous.index.0 + entries.len() as u64);
         progress.sent(end, bytes, proposed_bytes, self.now_us, &self.settings);
-        let chosen = self.chosen;
+        let chosen = self.announced();
         let accept = Message::Accept { ballot, previous, entries, chosen, adopted };
         self.send(progress.node, accept);
     }
@@ -620,10 +684,11 @@ impl Replica {
         self.role = Role::Leader(leading);
     }
 
-    /// Proposes an Admit entry, which makes a learner a voter, once the learner has caught up. Only
-    /// one such entry is pending at a time.
+    /// Proposes an Admit entry for a new incarnation that has caught up. It waits until all other
+    /// admissions and member lists are chosen.
     fn admit_learners(&mut self) {
-        if self.log.admissions().iter().any(|(index, ..)| *index > self.chosen) {
+        let waits_for_members = self.has_unchosen_members() && !plants(Bug::MembersBesideAdmit);
+        if self.has_unchosen_admission() || waits_for_members {
             return;
         }
         let chosen = self.chosen;
@@ -643,10 +708,16 @@ impl Replica {
     /// Returns the state of all followers, or an empty list if this node is not the leader.
     pub fn followers(&self) -> Vec<FollowerStatus> {
         let Role::Leader(leading) = &self.role else { return Vec::new() };
+        let is = |progress: &Progress, predicate: fn(&Member) -> bool| {
+            self.is_admitted(progress)
+                && self.members.list.get(progress.node).is_some_and(predicate)
+        };
         let status = |progress: &Progress| FollowerStatus {
             node: progress.node,
             matched: progress.matched,
-            votes: self.votes_for_us(progress),
+            is_admitted: self.is_admitted(progress),
+            votes: is(progress, Member::votes),
+            may_lead: is(progress, |it| it.is_data_voter() && it.state == MemberState::Active),
             silent_us: self.now_us - progress.heard_at_us,
             behind: progress.behind,
             in_flight_bytes: progress.in_flight_bytes,

@@ -8,6 +8,7 @@
 
 use std::collections::VecDeque;
 
+use super::member_list::MemberList;
 use super::types::{Ballot, Entry, Incarnation, Index, NodeId, Position, Value};
 
 /// Whether a log contains the entry at a position, which is an index and a ballot.
@@ -32,6 +33,8 @@ pub(super) struct Log {
     /// The `Admit` entries after `base`, in log order. Each gives voting rights to a new
     /// incarnation of a member, that is, to a member that started with an empty disk.
     admissions: Vec<(Index, NodeId, Incarnation)>,
+    /// The `Members` entries after `base`, in log order.
+    member_lists: Vec<(Index, MemberList)>,
 }
 
 impl Log {
@@ -40,11 +43,12 @@ impl Log {
         last: Index,
         runs: Vec<(Index, Ballot)>,
         admissions: Vec<(Index, NodeId, Incarnation)>,
+        member_lists: Vec<(Index, MemberList)>,
     ) -> Log {
         assert!(base.index <= last, "last {last} below base {}", base.index);
         assert!(runs.windows(2).all(|pair| pair[0].0 < pair[1].0), "ballot runs out of order");
         assert_eq!(runs.is_empty(), base.index == last, "ballot runs do not match the entries");
-        Log { base, last, runs, cache: VecDeque::new(), cache_bytes: 0, admissions }
+        Log { base, last, runs, cache: VecDeque::new(), cache_bytes: 0, admissions, member_lists }
     }
 
     pub fn base(&self) -> Position {
@@ -86,8 +90,12 @@ impl Log {
         if self.last().ballot != entry.ballot || self.runs.is_empty() {
             self.runs.push((entry.index, entry.ballot));
         }
-        if let Value::Admit { node, incarnation } = entry.value {
-            self.admissions.push((entry.index, node, incarnation));
+        match &entry.value {
+            Value::Admit { node, incarnation } => {
+                self.admissions.push((entry.index, *node, *incarnation));
+            }
+            Value::Members(list) => self.member_lists.push((entry.index, (**list).clone())),
+            Value::Establish { .. } | Value::Batch(_) => {}
         }
         self.last = entry.index;
         self.cache_bytes += entry.value.size_bytes();
@@ -99,6 +107,7 @@ impl Log {
         assert!(from > self.base.index, "truncation at {from}, base {}", self.base.index);
         self.runs.retain(|(first, _)| *first < from);
         self.admissions.retain(|(index, ..)| *index < from);
+        self.member_lists.retain(|(index, _)| *index < from);
         while let Some(entry) = self.cache.pop_back_if(|entry| entry.index >= from) {
             self.cache_bytes -= entry.value.size_bytes();
         }
@@ -107,7 +116,7 @@ impl Log {
 
     /// Removes all entries. The log then starts after `position`.
     pub fn reset(&mut self, position: Position) {
-        *self = Log::new(position, position.index, Vec::new(), Vec::new());
+        *self = Log::new(position, position.index, Vec::new(), Vec::new(), Vec::new());
     }
 
     /// Removes the entries up to and including `index`. Does nothing if `index` is below the base
@@ -124,6 +133,7 @@ impl Log {
         self.runs = runs;
         self.base = base;
         self.admissions.retain(|(at, ..)| *at > index);
+        self.member_lists.retain(|(at, _)| *at > index);
         while let Some(entry) = self.cache.pop_front_if(|entry| entry.index <= index) {
             self.cache_bytes -= entry.value.size_bytes();
         }
@@ -162,6 +172,10 @@ impl Log {
     pub fn admissions(&self) -> &[(Index, NodeId, Incarnation)] {
         &self.admissions
     }
+
+    pub fn member_lists(&self) -> &[(Index, MemberList)] {
+        &self.member_lists
+    }
 }
 
 #[cfg(test)]
@@ -177,7 +191,7 @@ mod tests {
     }
 
     fn log(rounds: &[u64]) -> Log {
-        let mut log = Log::new(Position::default(), Index(0), vec![], vec![]);
+        let mut log = Log::new(Position::default(), Index(0), vec![], vec![], vec![]);
         for (offset, round) in rounds.iter().enumerate() {
             let index = Index(offset as u64 + 1);
             log.append(Entry { index, ballot: ballot(*round), value: establish() });

@@ -1,20 +1,8 @@
 //! The members of a cluster, and which of them this node is.
 
+use super::member_list::{Member, MemberList, current};
+use super::quorum::NodeSet;
 use super::types::NodeId;
-
-/// One member of the cluster.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Member {
-    /// The node's name, which is unique in the cluster.
-    pub name: String,
-    /// The node's data center. Either all members have a zone or none has.
-    pub zone: Option<String>,
-    /// The `host:port` that is advertised to clients, for example in MOVED replies.
-    pub client_address: String,
-    /// The `host:port` that other nodes connect to. It is empty for a node that runs without a
-    /// config file.
-    pub peer_address: String,
-}
 
 /// The cluster's name and members, as seen by one node.
 ///
@@ -22,12 +10,16 @@ pub struct Member {
 /// use the same order. The cluster stores the order at bootstrap; until then, the order of the
 /// config file applies.
 ///
-/// A node builds its membership once at startup and shares it between all components.
+/// The value is immutable. The driver publishes a new one whenever the members change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Membership {
     cluster_name: String,
+    /// All members that the cluster has ever had, indexed by id.
     members: Vec<Member>,
     own_id: NodeId,
+    /// The members as the config file describes them.
+    configured: Vec<Member>,
+    list: Option<MemberList>,
 }
 
 impl Membership {
@@ -38,7 +30,74 @@ impl Membership {
     pub fn new(cluster_name: String, members: Vec<Member>, own_id: NodeId) -> Membership {
         let count = members.len();
         assert!(usize::from(own_id.0) < count, "{own_id} is not one of {count} members");
-        Membership { cluster_name, members, own_id }
+        Membership { cluster_name, configured: members.clone(), members, own_id, list: None }
+    }
+
+    /// Returns the membership that the chosen list `list` defines, in which this node has the id
+    /// `own_id`. Returns `None` if that id does not have this node's name.
+    pub fn with_list(&self, list: &MemberList, own_id: NodeId) -> Option<Membership> {
+        list.get(own_id).filter(|own| own.name == self.own().name)?;
+        let members = list.members.iter().map(|member| self.with_addresses(member)).collect();
+        Some(Membership { members, own_id, list: Some(list.clone()), ..self.clone() })
+    }
+
+    /// Adds the members that have a vote in `in_force`, a list that may not be chosen yet. A member
+    /// gets a vote only after the list that added it is chosen, so its id is final.
+    pub fn with_voters_of(mut self, in_force: &MemberList) -> Membership {
+        let end = in_force.voters().iter().last().map_or(0, |id| usize::from(id.0) + 1);
+        let new = in_force.members.get(self.members.len()..end).unwrap_or_default();
+        self.members.extend_from_slice(new);
+        self
+    }
+
+    fn with_addresses(&self, member: &Member) -> Member {
+        let mut member = member.clone();
+        let is_open = !member.has_fixed_addresses && !member.is_removed();
+        if let Some(configured) = self.configured(&member.name).filter(|_| is_open) {
+            member.client_address.clone_from(&configured.client_address);
+            if !configured.peer_address.is_empty() {
+                member.peer_address.clone_from(&configured.peer_address);
+            }
+        }
+        member
+    }
+
+    /// Returns this node's id in `list`. A node with data keeps its id even if that is removed. An
+    /// empty node takes the id that its name has now.
+    pub fn own_id_in(&self, list: &MemberList, is_empty: bool) -> Option<NodeId> {
+        let name = &self.own().name;
+        let kept = list.get(self.own_id).filter(|own| own.name == *name).map(|_| self.own_id);
+        if is_empty { list.find(name).or(kept) } else { kept }
+    }
+
+    /// Returns the latest member list that is known to be chosen. Without one, the config file
+    /// defines the members.
+    pub fn list(&self) -> Option<&MemberList> {
+        self.list.as_ref()
+    }
+
+    /// Returns these members as the first list of the cluster `identity`.
+    pub fn first_list(&self, identity: u128) -> MemberList {
+        MemberList { identity, members: self.members.clone(), ..MemberList::default() }
+    }
+
+    /// Returns the member with this name as the config file describes it.
+    pub fn configured(&self, name: &str) -> Option<&Member> {
+        self.configured.iter().find(|member| member.name == name)
+    }
+
+    /// Returns whether the config file has other members, roles or zones than the cluster. The file
+    /// of a node that joined later may list that node alone.
+    pub fn differs_from_config(&self) -> bool {
+        let agrees = |member: &Member| {
+            let configured = self.configured(&member.name);
+            configured
+                .is_some_and(|it| it.zone == member.zone && it.is_witness() == member.is_witness())
+        };
+        match self.configured.len() {
+            1 if self.own_id != NodeId(0) => !agrees(self.own()),
+            count => count != self.count() || !self.iter().all(|(_, member)| agrees(member)),
+        }
     }
 
     /// Returns the same members, numbered in the order of `names`. Returns `None` unless `names`
@@ -71,32 +130,37 @@ impl Membership {
 
     /// Returns the number of members, including this node.
     pub fn count(&self) -> usize {
-        self.members.len()
+        self.iter().count()
     }
 
-    /// Returns the member with the id `id`, if there is one.
+    /// Returns the member with the id `id`, unless there is none or it has been removed.
     pub fn get(&self, id: NodeId) -> Option<&Member> {
-        self.members.get(usize::from(id.0))
+        self.members.get(usize::from(id.0)).filter(|member| !member.is_removed())
+    }
+
+    /// Returns all members that the cluster has ever had, indexed by id.
+    pub fn all(&self) -> &[Member] {
+        &self.members
     }
 
     /// Returns a member's name, or `"unknown"` if no member has this id.
     pub fn name(&self, id: NodeId) -> &str {
-        self.get(id).map_or("unknown", |member| &member.name)
+        self.members.get(usize::from(id.0)).map_or("unknown", |member| &member.name)
     }
 
-    /// Returns the names of all members, ordered by id.
+    /// Returns the names of all members, including removed ones, indexed by id.
     pub fn names(&self) -> Vec<String> {
         self.members.iter().map(|member| member.name.clone()).collect()
     }
 
     /// Iterates over all members, ordered by id.
     pub fn iter(&self) -> impl Iterator<Item = (NodeId, &Member)> {
-        self.ids().zip(&self.members)
+        current(&self.members)
     }
 
     /// Iterates over the ids of all members, in ascending order.
     pub fn ids(&self) -> impl Iterator<Item = NodeId> + use<> {
-        (0..self.count() as u8).map(NodeId)
+        self.iter().map(|(id, _)| id).collect::<NodeSet>().iter()
     }
 
     /// Iterates over the ids of all members except this node, in ascending order.

@@ -9,6 +9,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::member_list::{IDS_MAX, MemberList};
 use super::settings::LEASE_US_MAX;
 use super::types::{Ballot, Entry, Incarnation, Index, Position, Value};
 
@@ -81,6 +82,9 @@ pub enum Message {
         time_ms: u64,
         /// The ballot of the entry at `chosen`. Nodes of cluster version 0 send `None`.
         chosen_ballot: Option<Ballot>,
+        /// The ballot of the entry at `base`. Only a node that cannot lead sends it, because a
+        /// candidate that lacks that entry cannot leave the election to such a node.
+        base_ballot: Option<Ballot>,
     },
     /// Rejects a ballot because the sender has promised a higher one.
     Reject {
@@ -151,6 +155,8 @@ pub enum Message {
         last: Index,
         /// All entries up to this index are chosen.
         chosen: Index,
+        /// A witness needs only the entries after this index. It is `None` without witnesses.
+        witness_needs_after: Option<Index>,
     },
     /// The reply to [`Message::Heartbeat`].
     HeartbeatReply {
@@ -169,6 +175,9 @@ pub enum Message {
         /// Whether the sender's disk completes its syncs in time. Nodes of cluster version 0 send
         /// `None`.
         disk_is_healthy: Option<bool>,
+        /// Whether the sender has many chosen entries left to apply. Nodes below cluster version 2
+        /// send `None`.
+        is_catching_up: Option<bool>,
     },
     /// Tells a follower to fetch a snapshot, because the entries it needs have been compacted.
     Behind {
@@ -189,6 +198,29 @@ pub enum Message {
         /// The ballot under which the sender was the leader until now.
         ballot: Ballot,
     },
+    /// Tells a witness to continue after a chosen position, because the entries that it lacks have
+    /// been compacted. It takes the place of a snapshot.
+    Skip {
+        /// The leader's ballot.
+        ballot: Ballot,
+        /// The index of the leader's last entry just after its election, as in [`Message::Accept`].
+        adopted: Index,
+        /// The last entry that the leader knows to be chosen.
+        position: Position,
+        /// The admitted incarnation of each member at that position.
+        members: Vec<Incarnation>,
+        /// The chosen member list, if there is one.
+        list: Option<Box<MemberList>>,
+    },
+    /// A witness without a leader tells the voters with data which member list it has in force.
+    MembersHint {
+        /// The witness's accepted ballot.
+        accepted: Ballot,
+        /// The witness's last entry.
+        last: Position,
+        /// The list, which may not be chosen.
+        list: Box<MemberList>,
+    },
 }
 
 /// An upper bound on valid times, in milliseconds since the epoch. It does not overflow when
@@ -208,32 +240,42 @@ pub(super) fn is_plausible_position(position: Position) -> bool {
 
 impl Message {
     /// Returns whether all numbers are in the range that a correct node can send. A message that
-    /// fails this check is dropped.
-    pub(super) fn is_plausible(&self, member_count: usize) -> bool {
+    /// fails this check is dropped. The sender may know members that the receiver does not.
+    pub(super) fn is_plausible(&self) -> bool {
         let index = |index: &Index| is_plausible_index(*index);
-        let ballot = |ballot: &Ballot| {
-            ballot.round <= COUNT_MAX && usize::from(ballot.node.0) < member_count
-        };
+        let ballot =
+            |ballot: &Ballot| ballot.round <= COUNT_MAX && usize::from(ballot.node.0) < IDS_MAX;
         let position = |position: &Position| index(&position.index) && ballot(&position.ballot);
         let valid_incarnation = |incarnation: &Incarnation| incarnation.0 < u64::MAX;
-        let entry = |entry: &Entry| match &entry.value {
-            Value::Admit { node, incarnation } => {
-                position(&entry.position())
-                    && usize::from(node.0) < member_count
-                    && valid_incarnation(incarnation)
-            }
-            _ => position(&entry.position()),
+        let incarnations = |members: &[Incarnation]| {
+            members.len() <= IDS_MAX && members.iter().all(valid_incarnation)
         };
+        let value = |value: &Value| match value {
+            Value::Admit { node, incarnation } => {
+                usize::from(node.0) < IDS_MAX && valid_incarnation(incarnation)
+            }
+            Value::Establish { members } => members.len() <= IDS_MAX,
+            Value::Members(list) => list.is_valid(),
+            Value::Batch(_) => true,
+        };
+        let entry = |entry: &Entry| position(&entry.position()) && value(&entry.value);
         match self {
             Message::Discover | Message::PreVote { .. } => true,
             Message::DiscoverReply { members, newest, base, .. } => {
                 valid_incarnation(newest)
                     && base.as_ref().is_none_or(position)
-                    && (members.is_empty() || members.len() == member_count)
-                    && members.iter().all(valid_incarnation)
+                    && incarnations(members)
             }
-            Message::Bootstrap { members } => {
-                members.len() == member_count && members.iter().all(valid_incarnation)
+            Message::Bootstrap { members } => incarnations(members),
+            Message::Skip { ballot: b, adopted, position: at, members, list } => {
+                ballot(b)
+                    && index(adopted)
+                    && position(at)
+                    && incarnations(members)
+                    && list.as_ref().is_none_or(|list| list.is_valid())
+            }
+            Message::MembersHint { accepted, last, list } => {
+                ballot(accepted) && position(last) && list.is_valid()
             }
             Message::PreVoteReply { round, .. } => *round <= COUNT_MAX,
             Message::Promise {
@@ -244,6 +286,7 @@ impl Message {
                 chosen,
                 time_ms,
                 chosen_ballot,
+                base_ballot,
             } => {
                 *time_ms <= TIME_MS_MAX
                     && ballot(b)
@@ -252,6 +295,7 @@ impl Message {
                     && index(base)
                     && index(chosen)
                     && chosen_ballot.as_ref().is_none_or(ballot)
+                    && base_ballot.as_ref().is_none_or(ballot)
             }
             Message::Reject { ballot: b, promised } => ballot(b) && ballot(promised),
             Message::Fetch { ballot: b, from } => ballot(b) && index(from),
@@ -299,6 +343,8 @@ impl Message {
             Message::Behind { .. } => "Behind",
             Message::Release { .. } => "Release",
             Message::Nominate { .. } => "Nominate",
+            Message::Skip { .. } => "Skip",
+            Message::MembersHint { .. } => "MembersHint",
         }
     }
 }

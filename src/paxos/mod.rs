@@ -44,10 +44,16 @@
 //! of its member id. It follows as a learner, without a vote, until an Admit entry for that
 //! incarnation is chosen.
 //!
+//! # Changing members (`reconfiguration.rs`, `witness.rs`, `zones.rs`)
+//!
+//! A log entry can hold a [`MemberList`], which replaces the members of the config file. Each list
+//! changes at most one vote. Every admitted node replies to every request, and the candidate or
+//! leader decides by its own list whose replies count.
+//!
 //! # Not included
 //!
-//! The [`Membership`] is fixed: members cannot be added or removed. Nodes are assumed to be honest.
-//! A malformed message cannot cause a panic, but a lying node can cause entries to be lost.
+//! Nodes are assumed to be honest. A malformed message cannot cause a panic, but a lying node can
+//! cause entries to be lost.
 
 mod bootstrap;
 mod election;
@@ -55,20 +61,31 @@ mod follower;
 mod handover;
 mod leader;
 mod log;
+mod member_change;
+mod member_list;
 mod membership;
 mod message;
 mod progress;
 mod quorum;
+mod reconfiguration;
 mod replica;
 mod settings;
 #[cfg(test)]
 mod tests;
 mod types;
+mod witness;
+mod zones;
 
 pub use leader::FollowerStatus;
-pub use membership::{Member, Membership};
+pub use member_change::MemberChange;
+pub use member_list::{
+    ADDRESS_BYTES_MAX, IDS_MAX, MEMBERS_MAX, Member, MemberList, MemberRole, MemberState,
+    NAME_BYTES_MAX, VOTERS_MAX,
+};
+pub use membership::Membership;
 pub use message::Message;
 pub use quorum::{NodeSet, Quorums};
+pub use reconfiguration::ChangeRefused;
 pub use replica::{Event, NotLeader, ReadRequest, Reader, Ready, Recovered, Replica};
 pub use settings::{CLOCK_RATE_BOUND_PPM, LEASE_US_MAX, Settings, large_write_us};
 pub use types::{

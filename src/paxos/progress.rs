@@ -64,8 +64,12 @@ pub(super) struct Progress {
     pub granted_us: Option<u64>,
     /// Whether the follower was told to fetch a snapshot.
     pub behind: bool,
+    /// The highest index up to which the follower, a witness, was told to skip the log.
+    pub skipped_to: Index,
     /// Whether the follower's last heartbeat reply reported a healthy disk.
     pub disk_is_healthy: bool,
+    /// Whether the follower's last heartbeat reply reported many entries that are left to apply.
+    pub is_catching_up: bool,
     /// The index at which sending resumed after the follower last reported a gap in its log, or
     /// `None` if the follower has advanced since. The leader uses it to detect a repeated gap at
     /// the same index.
@@ -94,7 +98,9 @@ impl Progress {
             moved_at_us: now_us,
             granted_us: None,
             behind: false,
+            skipped_to: Index(0),
             disk_is_healthy: false,
+            is_catching_up: true,
             gap_at: None,
             round_trip_us: 0,
             slowdowns: 0,

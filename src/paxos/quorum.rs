@@ -4,39 +4,64 @@
 //! elects a leader (prepare). Otherwise a new leader could miss a chosen entry, or two nodes could
 //! hold the lease at once.
 
+use std::fmt;
+
+use super::member_list::MemberList;
 use super::types::NodeId;
 use crate::planted::{Bug, plants};
 
 /// A set of member ids.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct NodeSet(u64);
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub struct NodeSet([u64; 4]);
 
 impl NodeSet {
     /// The empty set.
-    pub const EMPTY: NodeSet = NodeSet(0);
+    pub const EMPTY: NodeSet = NodeSet([0; 4]);
 
     /// Adds a member.
     pub fn insert(&mut self, node: NodeId) {
-        self.0 |= 1 << node.0;
+        self.0[usize::from(node.0 / 64)] |= 1 << (node.0 % 64);
     }
 
     /// Returns whether the member is in the set.
     pub fn contains(self, node: NodeId) -> bool {
-        self.0 & (1 << node.0) != 0
+        self.0[usize::from(node.0 / 64)] & (1 << (node.0 % 64)) != 0
     }
 
     /// Returns the number of members in the set.
     pub fn len(self) -> usize {
-        self.0.count_ones() as usize
+        self.0.iter().map(|word| word.count_ones() as usize).sum()
     }
 
     /// Returns whether the set is empty.
     pub fn is_empty(self) -> bool {
-        self.0 == 0
+        self == NodeSet::EMPTY
     }
 
-    fn intersects(self, other: NodeSet) -> bool {
-        self.0 & other.0 != 0
+    /// Iterates over the members in ascending order.
+    pub fn iter(mut self) -> impl Iterator<Item = NodeId> + use<> {
+        std::iter::from_fn(move || {
+            let (at, word) = (0u8..).zip(&mut self.0).find(|(_, word)| **word != 0)?;
+            let bit = word.trailing_zeros() as u8;
+            *word &= *word - 1;
+            Some(NodeId(at * 64 + bit))
+        })
+    }
+
+    /// Returns the members of this set that are not in `other`.
+    pub fn without(self, other: NodeSet) -> NodeSet {
+        NodeSet(std::array::from_fn(|at| self.0[at] & !other.0[at]))
+    }
+
+    /// Returns whether the two sets have a member in common.
+    pub fn intersects(self, other: NodeSet) -> bool {
+        self.without(other) != self
+    }
+}
+
+impl fmt::Debug for NodeSet {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_set().entries(self.iter().map(|node| node.0)).finish()
     }
 }
 
@@ -51,45 +76,20 @@ impl FromIterator<NodeId> for NodeSet {
 /// Decides which sets of members can elect a leader, choose an entry, or grant a lease.
 #[derive(Clone, Debug)]
 pub struct Quorums {
-    member_count: usize,
-    /// The members of each zone. The list is empty if no zones are configured.
+    voters: NodeSet,
+    /// The voters with data in each required zone. The list is empty if there are no zones.
     zones: Vec<NodeSet>,
 }
 
 impl Quorums {
-    /// The most members that a cluster may have. Checking all pairs of quorums takes time
-    /// exponential in this number.
-    pub const MEMBERS_MAX: usize = 7;
-
-    /// Creates the quorum rules. `zones` names the zone of each member, or is empty. With zones, an
-    /// accept quorum includes a member of each zone, so a chosen entry is on disk in all of them.
-    ///
-    /// # Panics
-    /// If there are no members or more than [`Quorums::MEMBERS_MAX`], or if two quorums that must
-    /// intersect do not.
-    pub fn new(member_count: usize, zones: &[String]) -> Quorums {
-        assert!(
-            (1..=Self::MEMBERS_MAX).contains(&member_count),
-            "{member_count} members, expected 1 to 7"
-        );
-        assert!(
-            zones.is_empty() || zones.len() == member_count,
-            "{} zones, {member_count} members",
-            zones.len()
-        );
-        let mut names: Vec<&String> = zones.iter().collect();
-        names.sort();
-        names.dedup();
-        let zones = names
-            .iter()
-            .map(|name| {
-                let inside = |id: &usize| zones[*id] == **name;
-                (0..member_count).filter(inside).map(|id| NodeId(id as u8)).collect()
-            })
-            .collect();
-        let quorums = Quorums { member_count, zones };
-        quorums.check();
-        quorums
+    /// Creates the quorum rules of a member list. An accept quorum includes a member of each zone
+    /// that has a voter with data and is not suspended, so a chosen entry is on disk in all of them.
+    pub fn new(list: &MemberList) -> Quorums {
+        let required = list.data_zones().into_iter().filter(|zone| !list.is_suspended(zone));
+        Quorums {
+            voters: list.voters(),
+            zones: required.map(|zone| list.holders_in(zone)).collect(),
+        }
     }
 
     /// Returns whether promises from `set` elect a leader.
@@ -98,8 +98,8 @@ impl Quorums {
     }
 
     /// Returns whether an entry is chosen. That requires votes (`voting`) from a majority, and a
-    /// copy on disk (`holding`) in every zone. A copy on a non-voting learner counts too. Otherwise
-    /// the only node of a zone could never become a voter again after losing its disk.
+    /// copy on disk (`holding`) in every zone. The copy of a voter that has lost its disk and is not
+    /// admitted yet counts too. Otherwise the only node of a zone could never be admitted again.
     pub fn accept(&self, voting: NodeSet, holding: NodeSet) -> bool {
         self.majority(voting)
             && (self.zones.iter().all(|zone| zone.intersects(holding)) || plants(Bug::ZoneIgnored))
@@ -111,35 +111,49 @@ impl Quorums {
     }
 
     fn majority(&self, set: NodeSet) -> bool {
-        set.len() > self.member_count / 2
-    }
-
-    fn check(&self) {
-        let sets = || (0..1u64 << self.member_count).map(NodeSet);
-        let everyone = NodeSet((1 << self.member_count) - 1);
-        for prepare in sets().filter(|set| self.prepare(*set)) {
-            for other in sets().filter(|set| self.accept(*set, everyone) || self.lease(*set)) {
-                assert!(
-                    prepare.intersects(other),
-                    "quorums {prepare:?} and {other:?} do not intersect"
-                );
-            }
-        }
+        let counted = match plants(Bug::LearnerCounts) {
+            true => set.len(),
+            false => self.voters.len() - self.voters.without(set).len(),
+        };
+        counted > self.voters.len() / 2
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::paxos::{Incarnation, MemberRole, Settings, VOTERS_MAX};
 
-    fn set(member_count: &[u8]) -> NodeSet {
-        member_count.iter().map(|id| NodeId(*id)).collect()
+    fn set(ids: &[u8]) -> NodeSet {
+        ids.iter().map(|id| NodeId(*id)).collect()
+    }
+
+    fn list(member_count: usize, zones: &[String]) -> MemberList {
+        let settings = Settings::new(NodeId(0), Incarnation(1), member_count, 500_000);
+        Settings { zones: zones.to_vec(), ..settings }.configured_members()
+    }
+
+    #[test]
+    fn a_set_holds_every_id() {
+        let ids = [0, 63, 64, 200, 255];
+        assert_eq!(set(&ids).iter().collect::<Vec<_>>(), ids.map(NodeId));
+        assert_eq!(set(&ids).without(set(&[0, 1, 255])), set(&ids[1..4]));
+    }
+
+    #[test]
+    fn a_witness_counts_only_for_the_majority_and_a_learner_for_nothing() {
+        let mut list = list(4, &["a", "b", "b", "b"].map(String::from));
+        (list.members[2].role, list.members[3].role) = (MemberRole::Witness, MemberRole::Learner);
+        let accept = |list: &MemberList, ids: &[u8]| Quorums::new(list).accept(set(ids), set(ids));
+        assert!(accept(&list, &[0, 1]) && !accept(&list, &[0, 2, 3]));
+        list.suspended_zones.push("b".to_owned());
+        assert!(accept(&list, &[0, 2]) && !accept(&list, &[0, 3]));
     }
 
     #[test]
     fn a_majority_is_more_than_half() {
         for (member_count, least) in [(1, 1), (2, 2), (3, 2), (4, 3), (5, 3), (6, 4), (7, 4)] {
-            let quorums = Quorums::new(member_count, &[]);
+            let quorums = Quorums::new(&list(member_count, &[]));
             let nodes: Vec<u8> = (0..member_count as u8).collect();
             assert!(quorums.prepare(set(&nodes[..least])), "{least} of {member_count}");
             assert!(!quorums.prepare(set(&nodes[..least - 1])), "{} of {member_count}", least - 1);
@@ -149,11 +163,11 @@ mod tests {
     #[test]
     fn an_accept_quorum_includes_every_zone() {
         let zones = ["a", "a", "b"].map(String::from);
-        let quorums = Quorums::new(3, &zones);
+        let quorums = Quorums::new(&list(3, &zones));
         let accept = |voting: &[u8], holding: &[u8]| quorums.accept(set(voting), set(holding));
         assert!(!accept(&[0, 1], &[0, 1]));
         assert!(accept(&[0, 2], &[0, 2]));
-        assert!(accept(&[0, 1], &[0, 1, 2]), "a learner's copy counts for its zone");
+        assert!(accept(&[0, 1], &[0, 1, 2]), "a copy without a vote counts for its zone");
         assert!(!accept(&[2], &[0, 1, 2]));
         assert!(quorums.prepare(set(&[0, 1])), "a leader may be elected by one zone");
     }
@@ -163,12 +177,12 @@ mod tests {
     fn quorums_agree_with_a_plain_count() {
         let mut random = fastrand::Rng::with_seed(7);
         for _ in 0..200 {
-            let member_count = random.usize(1..=Quorums::MEMBERS_MAX);
+            let member_count = random.usize(1..=VOTERS_MAX);
             let zoned = random.bool();
             let zones: Vec<String> = (0..if zoned { member_count } else { 0 })
                 .map(|_| random.u8(0..3).to_string())
                 .collect();
-            let quorums = Quorums::new(member_count, &zones);
+            let quorums = Quorums::new(&list(member_count, &zones));
             for bits in 0..1u32 << member_count {
                 let inside: Vec<usize> =
                     (0..member_count).filter(|id| bits >> id & 1 == 1).collect();

@@ -18,11 +18,12 @@ use super::election::{Campaign, ReceivedPromise};
 use super::follower::FollowerState;
 use super::leader::{HeartbeatGrant, LeaderState};
 use super::log::Log;
+use super::member_list::MemberList;
 use super::message::Message;
-use super::quorum::Quorums;
+use super::reconfiguration::Members;
 use super::settings::{Settings, large_write_us};
 use super::types::{
-    Ballot, DurableState, Entry, Incarnation, Index, NodeId, Position, Save, SaveId, Value,
+    Ballot, DurableState, Entry, Incarnation, Index, NodeId, Position, Rank, Save, SaveId, Value,
 };
 use crate::planted::{Bug, plants};
 
@@ -43,6 +44,22 @@ pub struct Recovered {
     /// The `Admit` entries after the log's compaction point, `base`. Each lets a member vote with a
     /// new disk, which is identified by an incarnation number.
     pub admissions: Vec<(Index, NodeId, Incarnation)>,
+    /// The `Members` entries after `base`.
+    pub member_lists: Vec<(Index, MemberList)>,
+}
+
+impl Recovered {
+    /// Records `entry` if it changes who votes. Call it for the log's entries in order. Entries that
+    /// the saved state already reflects may be left out.
+    pub fn note(&mut self, entry: &Entry) {
+        match &entry.value {
+            Value::Admit { node, incarnation } => {
+                self.admissions.push((entry.index, *node, *incarnation));
+            }
+            Value::Members(list) => self.member_lists.push((entry.index, (**list).clone())),
+            Value::Establish { .. } | Value::Batch(_) => {}
+        }
+    }
 }
 
 /// A change of the protocol state that the caller must act on.
@@ -174,13 +191,15 @@ struct PendingSave {
 #[derive(Debug)]
 pub struct Replica {
     pub(super) settings: Settings,
-    pub(super) quorums: Quorums,
+    pub(super) members: Members,
     pub(super) random: fastrand::Rng,
     pub(super) now_us: u64,
 
     pub(super) state: DurableState,
     pub(super) log: Log,
     pub(super) chosen: Index,
+    /// As the leader, this node does not tell its followers that entries after this index are chosen.
+    announce_to: Index,
 
     pub(super) role: Role,
     pub(super) following: FollowerState,
@@ -223,16 +242,16 @@ impl Replica {
     /// Creates a replica from its recovered state. All times are microseconds of a monotonic clock
     /// that keeps running while the machine is suspended.
     pub fn new(settings: Settings, recovered: Recovered, seed: u64, now_us: u64) -> Replica {
-        let Recovered { state, base, last, chosen, runs, admissions } = recovered;
-        let log = Log::new(base, last, runs, admissions);
-        let quorums = Quorums::new(settings.member_count, &settings.zones);
+        let Recovered { state, base, last, chosen, runs, admissions, member_lists } = recovered;
+        let log = Log::new(base, last, runs, admissions, member_lists);
         let wait_us = match plants(Bug::NoWaitAfterRestart) {
             true => 0,
             false => settings.lengthened(state.lease_bound_us),
         };
         let round_seen = state.promised.round.max(base.ballot.round);
         let mut replica = Replica {
-            quorums,
+            members: Members::configured(&settings),
+            announce_to: Index(u64::MAX),
             random: fastrand::Rng::with_seed(seed),
             now_us,
             chosen: chosen.max(base.index).min(last),
@@ -265,14 +284,11 @@ impl Replica {
             state,
             settings,
         };
+        replica.refresh_members();
         replica.election_at_us = now_us + wait_us + replica.jitter_us();
-        // The node may have crashed after an `Admit` entry (which makes a member a voter) was
-        // chosen but before it saved the new list of voters, so apply those entries again.
-        for (index, node, incarnation) in replica.log.admissions().to_vec() {
-            if index <= replica.chosen {
-                replica.admit(node, incarnation);
-            }
-        }
+        // The node may have crashed after a change of the voters was chosen, but before it saved the
+        // resulting state.
+        replica.apply_chosen_after(Index(0));
         replica.begin_bootstrap();
         replica.check_invariants();
         replica
@@ -281,6 +297,9 @@ impl Replica {
     /// Advances the time and runs the timers that are due.
     pub fn tick(&mut self, now_us: u64) {
         self.advance(now_us);
+        if self.is_removed() {
+            return;
+        }
         self.tick_bootstrap();
         match self.role {
             Role::Leader(_) => self.tick_leader(),
@@ -300,11 +319,7 @@ impl Replica {
     ) {
         self.advance(now_us);
         let known = self.latest_incarnation(from);
-        let member_count = self.settings.member_count;
-        if from == self.settings.node || usize::from(from.0) >= member_count {
-            return;
-        }
-        if !message.is_plausible(member_count) {
+        if !self.members.others.contains(from) || self.is_removed() || !message.is_plausible() {
             return;
         }
         let is_superseded = incarnation < known && !plants(Bug::WipedNodeVotes);
@@ -325,7 +340,16 @@ impl Replica {
                 self.on_pre_vote_reply(from, attempt, willing, round);
             }
             Message::Prepare { ballot } => self.on_prepare(from, ballot),
-            Message::Promise { ballot, accepted, last, base, chosen, time_ms, chosen_ballot } => {
+            Message::Promise {
+                ballot,
+                accepted,
+                last,
+                base,
+                chosen,
+                time_ms,
+                chosen_ballot,
+                base_ballot,
+            } => {
                 let promise = ReceivedPromise {
                     node: from,
                     incarnation,
@@ -334,6 +358,7 @@ impl Replica {
                     base,
                     chosen,
                     chosen_ballot,
+                    base_ballot,
                     time_ms,
                     heard_us: self.now_us,
                 };
@@ -351,8 +376,18 @@ impl Replica {
                 self.on_accepted(from, incarnation, ballot, index, vote);
             }
             Message::Gap { ballot, chosen } => self.on_gap(from, incarnation, ballot, chosen),
-            Message::Heartbeat { ballot, sent_at_us, lease_us, last, chosen } => {
+            Message::Heartbeat {
+                ballot,
+                sent_at_us,
+                lease_us,
+                last,
+                chosen,
+                witness_needs_after,
+            } => {
                 self.on_heartbeat(from, ballot, sent_at_us, lease_us, last, chosen);
+                if self.leader() == Some(from) && self.state.promised == ballot {
+                    self.following.witness_needs_after = witness_needs_after.unwrap_or_default();
+                }
             }
             Message::HeartbeatReply {
                 ballot,
@@ -361,12 +396,23 @@ impl Replica {
                 index,
                 vote,
                 disk_is_healthy,
+                is_catching_up,
             } => {
-                let disk_is_healthy = disk_is_healthy == Some(true);
-                let grant = HeartbeatGrant { sent_at_us, granted, disk_is_healthy };
+                let grant = HeartbeatGrant {
+                    sent_at_us,
+                    granted,
+                    disk_is_healthy: disk_is_healthy == Some(true),
+                    is_catching_up: is_catching_up == Some(true),
+                };
                 self.on_heartbeat_reply(from, incarnation, ballot, grant, index, vote);
             }
             Message::Behind { ballot, adopted } => self.on_behind(from, ballot, adopted),
+            Message::Skip { ballot, adopted, position, members, list } => {
+                self.on_skip(from, (ballot, adopted), position, &members, list.as_deref());
+            }
+            Message::MembersHint { accepted, last, list } => {
+                self.on_hint(Rank::new(accepted, last), *list);
+            }
             // Only the node that owns a ballot can release its lease.
             Message::Release { ballot }
                 if ballot.node == from || plants(Bug::ReleaseFromAnyNode) =>
@@ -405,6 +451,17 @@ impl Replica {
     /// sooner.
     pub fn set_catching_up(&mut self, catching_up: bool) {
         self.catching_up = catching_up;
+    }
+
+    /// Keeps this node, as the leader, from telling its followers that entries after `index` are
+    /// chosen. They then cannot apply those entries.
+    pub fn announce_at_most(&mut self, index: Index) {
+        self.announce_to = index;
+    }
+
+    /// Returns the chosen index that a leader tells its followers.
+    pub(super) fn announced(&self) -> Index {
+        self.chosen.min(self.announce_to)
     }
 
     /// Appends a value to the log if this node is the leader. The value is chosen once `chosen`
@@ -550,8 +607,7 @@ impl Replica {
     }
 
     pub(super) fn others(&self) -> impl Iterator<Item = NodeId> + use<> {
-        let me = self.settings.node;
-        (0..self.settings.member_count as u8).map(NodeId).filter(move |node| *node != me)
+        self.members.others.iter()
     }
 
     /// Returns the transaction log record that the next [`Ready`] will carry, and creates it if
@@ -599,9 +655,13 @@ impl Replica {
 
     /// Appends an entry to the in-memory log and to the next transaction log record.
     pub(super) fn append(&mut self, entry: Entry) {
+        let changes_members = matches!(entry.value, Value::Members(_));
         self.log.append(entry.clone());
         self.save().entries.push(entry);
         self.note_log_end();
+        if changes_members {
+            self.refresh_members();
+        }
     }
 
     /// Removes the entries at and above `from` from the in-memory log and from the next transaction
@@ -611,7 +671,11 @@ impl Replica {
         if from > self.log.last().index {
             return;
         }
+        let undoes_members = self.log.member_lists().last().is_some_and(|(at, _)| *at >= from);
         self.log.truncate(from);
+        if undoes_members && !plants(Bug::TruncatedMembersStay) {
+            self.refresh_members();
+        }
         self.cap_durable(from.previous());
         // Within one log record, the truncation is applied before the appends. It would therefore
         // miss entries that are already in the pending record, so remove those directly.
@@ -627,6 +691,7 @@ impl Replica {
     /// Discards the log, which then starts after the snapshot at `position`.
     pub(super) fn reset_log(&mut self, position: Position) {
         self.log.reset(position);
+        self.refresh_members();
         let save = self.save();
         save.entries.clear();
         save.truncate_from = None;
@@ -651,14 +716,23 @@ impl Replica {
         }
     }
 
-    /// Marks all entries up to `index` as chosen, and applies the `Admit` entries among them, which
-    /// give members voting rights.
+    /// Marks all entries up to `index` as chosen.
     pub(super) fn advance_chosen(&mut self, index: Index) {
         assert!(index <= self.log.last().index, "chosen {index} past {}", self.log.last().index);
         if index <= self.chosen {
             return;
         }
         let before = std::mem::replace(&mut self.chosen, index);
+        self.apply_chosen_after(before);
+    }
+
+    /// Records the chosen `Members` and `Admit` entries after `before` in the durable state.
+    fn apply_chosen_after(&mut self, before: Index) {
+        let index = self.chosen;
+        let list = self.log.member_lists().iter().rev().find(|(at, _)| *at <= index);
+        if let Some((_, list)) = list.filter(|(at, _)| *at > before) {
+            self.note_chosen_members(list.clone());
+        }
         let admitted: Vec<_> = self
             .log
             .admissions()
@@ -673,9 +747,11 @@ impl Replica {
 
     pub(super) fn admit(&mut self, node: NodeId, incarnation: Incarnation) {
         let id = usize::from(node.0);
-        if id >= self.state.members.len() || self.state.members[id] >= incarnation {
+        let known = self.state.members.get(id).copied().unwrap_or_default();
+        if self.state.members.is_empty() || known >= incarnation {
             return;
         }
+        self.state.members.resize(self.state.members.len().max(id + 1), Incarnation(0));
         self.state.members[id] = incarnation;
         if node == self.settings.node && incarnation == self.settings.incarnation {
             self.state.voting = true;
@@ -698,7 +774,7 @@ impl Replica {
             .fold(member, Ord::max)
     }
 
-    /// Returns whether this node may promise, vote and campaign with its current disk. Promises and
+    /// Returns whether this node may promise, vote and grant leases with its current disk. Promises and
     /// votes are not sent until the `voting` flag is durable.
     pub(super) fn may_vote(&self) -> bool {
         plants(Bug::WipedNodeVotes) || self.state.voting

@@ -1,6 +1,8 @@
 //! The settings of a replica, and the timeouts derived from them.
 
+use super::member_list::{Member, MemberList, MemberRole};
 use super::membership::Membership;
+use super::quorum::NodeSet;
 use super::types::{Incarnation, NodeId};
 
 /// The largest supported error of a clock's rate, in parts per million. Two clocks may differ by
@@ -18,10 +20,14 @@ pub struct Settings {
     /// This node's incarnation: the id of the current lifetime of its disk, which rises whenever
     /// the node loses its data.
     pub incarnation: Incarnation,
-    /// The number of members in the cluster.
+    /// The number of members. This field and the next two apply until the log holds a member list.
     pub member_count: usize,
     /// The zone of each member, ordered by id. The list is empty if no zones are configured.
     pub zones: Vec<String>,
+    /// The members that are witnesses.
+    pub witnesses: NodeSet,
+    /// Whether a leader suspends a zone that is lost, if the cluster has a witness.
+    pub continues_after_zone_loss: bool,
     /// The duration of a lease, in microseconds.
     pub lease_us: u64,
     /// The approximate limit on the bytes of entries in one message.
@@ -48,6 +54,8 @@ impl Settings {
             incarnation,
             member_count,
             zones: Vec::new(),
+            witnesses: NodeSet::EMPTY,
+            continues_after_zone_loss: false,
             lease_us,
             chunk_bytes_max: 1 << 20,
             window_bytes_max: 8 << 20,
@@ -59,10 +67,34 @@ impl Settings {
     /// Returns the default settings for the node that `membership` belongs to. The incarnation is
     /// 0; the caller replaces it with the one in the transaction log.
     pub fn for_membership(membership: &Membership, lease_us: u64) -> Settings {
+        let witnesses = membership.iter().filter(|(_, member)| member.is_witness());
         Settings {
             zones: membership.iter().filter_map(|(_, member)| member.zone.clone()).collect(),
-            ..Settings::new(membership.own_id(), Incarnation(0), membership.count(), lease_us)
+            witnesses: witnesses.map(|(id, _)| id).collect(),
+            ..Settings::new(membership.own_id(), Incarnation(0), membership.all().len(), lease_us)
         }
+    }
+
+    /// Returns the member list that these settings imply, without names and addresses.
+    pub(super) fn configured_members(&self) -> MemberList {
+        let member = |id: usize| Member {
+            zone: self.zones.get(id).cloned(),
+            role: match self.witnesses.contains(NodeId(id as u8)) {
+                true => MemberRole::Witness,
+                false => MemberRole::Voter,
+            },
+            ..Member::default()
+        };
+        MemberList {
+            members: (0..self.member_count).map(member).collect(),
+            ..MemberList::default()
+        }
+    }
+
+    /// Returns how long all nodes of a zone must be silent before the zone counts as lost: four
+    /// leases, but with a long lease only 3 s or two leases.
+    pub fn zone_silence_us(&self) -> u64 {
+        (4 * self.lease_us).min(3_000_000).max(2 * self.lease_us)
     }
 
     /// Returns the interval between heartbeats.

@@ -134,6 +134,7 @@ fn an_incarnation_below_an_unadmitted_one_must_restart() {
                     chosen: Index(0),
                     time_ms: 0,
                     chosen_ballot: Some(Ballot::ZERO),
+                    base_ballot: None,
                 },
                 _ => continue,
             };
@@ -148,6 +149,7 @@ fn an_incarnation_below_an_unadmitted_one_must_restart() {
         index: Index(0),
         vote: false,
         disk_is_healthy: Some(true),
+        is_catching_up: None,
     };
     leader.receive(now_us, id, Incarnation(9), reply);
     leader.receive(now_us, id, Incarnation(5), Message::Discover);
@@ -220,6 +222,7 @@ fn the_replicated_clock_advances_during_adoption() {
                         chosen,
                         time_ms: 5_000,
                         chosen_ballot: None,
+                        base_ballot: None,
                     }
                 }
                 Message::Fetch { ballot, .. } => {
@@ -268,6 +271,7 @@ fn only_the_holder_releases_a_lease() {
         lease_us: LEASE_US,
         last: Index(0),
         chosen: Index(0),
+        witness_needs_after: None,
     };
     replica.receive(1_000, NodeId(0), Incarnation(2), heartbeat);
     settle(&mut replica, 1_000);
@@ -285,7 +289,14 @@ fn a_successor_has_half_a_lease_before_a_rival_campaigns() {
     let mut replica = voter(1);
     let (leader, ballot) = (NodeId(0), ballot(1, 0));
     let (last, chosen) = (Index(0), Index(0));
-    let heartbeat = Message::Heartbeat { ballot, sent_at_us: 0, lease_us: LEASE_US, last, chosen };
+    let heartbeat = Message::Heartbeat {
+        ballot,
+        sent_at_us: 0,
+        lease_us: LEASE_US,
+        last,
+        chosen,
+        witness_needs_after: None,
+    };
     replica.receive(0, leader, Incarnation(2), heartbeat);
     replica.receive(0, leader, Incarnation(2), Message::Release { ballot });
     let campaigns_at_us = (0..LEASE_US).step_by(1_000).find(|&now_us| {
@@ -322,7 +333,7 @@ fn a_snapshot_installed_without_a_leader_is_not_acknowledged() {
     let reject = Message::Reject { ballot: refused, promised: ballot(refused.round + 1, 1) };
     replica.receive(now_us, NodeId(1), Incarnation(2), reject);
     let position = Position { index: Index(9), ballot: ballot(3, 1) };
-    assert!(replica.snapshot_installed(now_us, position, &[Incarnation(2); MEMBER_COUNT]));
+    assert!(replica.snapshot_installed(now_us, position, &[Incarnation(2); MEMBER_COUNT], None));
     let messages = settle(&mut replica, now_us);
     assert!(messages.iter().all(|(to, _)| *to != NodeId(0)), "{messages:?}");
     assert_eq!(replica.chosen(), Index(9));
@@ -434,6 +445,7 @@ fn any_message() -> impl Strategy<Value = Message> {
                     chosen,
                     time_ms: last.index.0,
                     chosen_ballot: Some(last.ballot),
+                    base_ballot: Some(accepted),
                 }
             }
         ),
@@ -455,7 +467,15 @@ fn any_message() -> impl Strategy<Value = Message> {
         (any_ballot(), any_index()).prop_map(|(ballot, chosen)| Message::Gap { ballot, chosen }),
         (any_ballot(), number(), number(), any_index(), any_index()).prop_map(
             |(ballot, sent_at_us, lease_us, last, chosen)| {
-                Message::Heartbeat { ballot, sent_at_us, lease_us, last, chosen }
+                let witness_needs_after = Some(chosen);
+                Message::Heartbeat {
+                    ballot,
+                    sent_at_us,
+                    lease_us,
+                    last,
+                    chosen,
+                    witness_needs_after,
+                }
             }
         ),
         (any_ballot(), number(), any::<bool>(), any_index(), any::<bool>()).prop_map(
@@ -467,6 +487,7 @@ fn any_message() -> impl Strategy<Value = Message> {
                     index,
                     vote,
                     disk_is_healthy: None,
+                    is_catching_up: Some(granted),
                 }
             }
         ),
@@ -541,7 +562,7 @@ fn play(replica: &mut Replica, steps: Vec<Step>) {
             }
             Step::Propose => drop(replica.propose(Value::Batch(bytes::Bytes::from_static(b"y")))),
             Step::Snapshot(position, members) => {
-                replica.snapshot_installed(now_us, position, &members);
+                replica.snapshot_installed(now_us, position, &members, None);
             }
             Step::Sync => {
                 for (_, message) in settle(replica, now_us) {

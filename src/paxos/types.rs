@@ -6,6 +6,8 @@ use std::fmt;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use super::member_list::MemberList;
+
 /// A member id: the node's index in the [`super::Membership`], starting at 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct NodeId(pub u8);
@@ -149,6 +151,9 @@ pub enum Value {
         /// this entry is chosen.
         incarnation: Incarnation,
     },
+    /// Replaces the member list, from the moment that this entry is appended. It needs cluster
+    /// version 2.
+    Members(Box<MemberList>),
 }
 
 impl Value {
@@ -156,6 +161,7 @@ impl Value {
     pub fn size_bytes(&self) -> usize {
         match self {
             Value::Batch(bytes) => bytes.len() + 48,
+            Value::Members(list) => 48 + 128 * list.members.len(),
             _ => 48,
         }
     }
@@ -193,12 +199,15 @@ pub struct DurableState {
     /// node waits this long before it promises a ballot, because it does not know when it last
     /// granted a lease.
     pub lease_bound_us: u64,
-    /// The incarnation of each member that may vote, ordered by id. The list is empty until this
-    /// node has joined or bootstrapped a cluster.
+    /// The admitted incarnation of each member, ordered by id. The list is empty until this node has
+    /// joined or bootstrapped a cluster. A member that was never admitted has 0, or is missing.
     pub members: Vec<Incarnation>,
-    /// Whether this node may vote. It may if it took part in the cluster's bootstrap, or if its log
-    /// holds a chosen `Admit` entry for its current incarnation (disk lifetime).
+    /// Whether this node is admitted, and so promises, votes and grants leases. It is if it took part
+    /// in the cluster's bootstrap, or if its log holds a chosen `Admit` entry for its current
+    /// incarnation. The member list decides whether its replies count.
     pub voting: bool,
+    /// The latest member list that this node knows to be chosen, if there is one.
+    pub member_list: Option<MemberList>,
 }
 
 /// Identifies a [`Save`]. Saves become durable in the order of their ids.

@@ -15,14 +15,17 @@ use super::tls::PeerTls;
 /// to apply back-pressure, but must not wait for another frame.
 pub type OnFrame = Arc<dyn Fn(NodeId, Incarnation, Channel, Bytes) + Send + Sync>;
 
-/// Called when this node has not joined a cluster yet, and a peer that has joined lists the same
-/// members in a different order.
-pub type OnMemberOrderMismatch = Arc<dyn Fn(ClusterDescription) + Send + Sync>;
+/// Called with a peer's description of the cluster, in two cases:
+///
+/// - The peer knows a newer member list than this node.
+/// - This node has not joined a cluster yet, and a peer that has lists the same members in a different
+///   order.
+pub type OnOtherMembers = Arc<dyn Fn(ClusterDescription) + Send + Sync>;
 
 /// The settings of the peer transport.
 #[derive(Clone, Debug)]
 pub struct PeersConfig {
-    /// The members to connect to. Handshakes from all other nodes are refused.
+    /// The members at startup. Handshakes from all other nodes are refused.
     pub membership: Arc<Membership>,
     /// The highest cluster version that this node supports.
     pub version: u16,

@@ -21,8 +21,9 @@ use super::handshake_state::{ClusterDescription, cluster_mismatch};
 const MAGIC: &[u8; 8] = b"ARAKOON\n";
 const VERSION: u16 = 3;
 const PREFIX_BYTES: usize = MAGIC.len() + 2;
-/// The limit on a handshake frame, which bounds the memory that an unidentified connection can use.
-const HELLO_BYTES_MAX: usize = 4096;
+/// The limit on a handshake frame, which bounds the memory that an unidentified connection can use. It
+/// allows for the largest member list, and the names in it.
+const HELLO_BYTES_MAX: usize = 64 << 10;
 
 /// The kind of traffic on a connection. Each channel has its own connection, so that large entries
 /// and snapshots cannot delay heartbeats and cause a lease to expire.
@@ -126,7 +127,18 @@ impl Hello {
         {
             return Some(reason);
         }
+        let ever = membership.all().get(usize::from(self.from.0));
+        if ever.is_some_and(|peer| peer.is_removed() && peer.name == self.from_name) {
+            return Some(format!("{} has been removed from the cluster", self.from_name));
+        }
         let known = membership.get(self.from);
+        if known.is_none() && membership.list().is_some() {
+            return Some(format!(
+                "{} does not know a member {:?} yet; if it is new, add it with `arakoon member add`",
+                membership.own().name,
+                self.from_name
+            ));
+        }
         if known.is_none_or(|peer| peer.name != self.from_name) || self.from == membership.own_id()
         {
             return Some(format!(

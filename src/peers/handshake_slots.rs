@@ -4,6 +4,7 @@
 //! all slots are taken, the source with the most of them loses its oldest. Connections from the
 //! members' addresses have slots of their own, which a flood from other addresses cannot take.
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};
 
 use parking_lot::Mutex;
@@ -16,10 +17,10 @@ use crate::paxos::{Membership, NodeId};
 const SLOTS: usize = 64;
 
 /// The addresses from which the members are expected to connect.
-#[derive(Debug)]
-pub(super) struct MemberAddresses(Mutex<Vec<Addresses>>);
+#[derive(Debug, Default)]
+pub(super) struct MemberAddresses(Mutex<BTreeMap<NodeId, Addresses>>);
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Addresses {
     /// Where this node last reached the member, or else the IP address in the config.
     dialed: Option<IpAddr>,
@@ -28,25 +29,27 @@ struct Addresses {
 }
 
 impl MemberAddresses {
-    pub(super) fn new(membership: &Membership) -> MemberAddresses {
-        let addresses = membership.iter().map(|(_, member)| {
+    /// Adds the addresses of new members, and forgets those of removed ones.
+    pub(super) fn set_members(&self, membership: &Membership) {
+        let mut known = self.0.lock();
+        known.retain(|id, _| membership.get(*id).is_some());
+        for (id, member) in membership.iter() {
             let dialed = host_of(&member.peer_address).parse().ok();
-            Addresses { dialed, seen: None }
-        });
-        MemberAddresses(Mutex::new(addresses.collect()))
+            known.entry(id).or_insert(Addresses { dialed, seen: None });
+        }
     }
 
     pub(super) fn note_dialed(&self, member: NodeId, address: IpAddr) {
-        self.0.lock()[usize::from(member.0)].dialed = Some(address);
+        self.0.lock().entry(member).or_default().dialed = Some(address);
     }
 
     pub(super) fn note_seen(&self, member: NodeId, address: IpAddr) {
-        self.0.lock()[usize::from(member.0)].seen = Some(address);
+        self.0.lock().entry(member).or_default().seen = Some(address);
     }
 
     pub(super) fn contains(&self, address: IpAddr) -> bool {
         let members = self.0.lock();
-        let mut known = members.iter().flat_map(|it| [it.dialed, it.seen]).flatten();
+        let mut known = members.values().flat_map(|it| [it.dialed, it.seen]).flatten();
         known.any(|known| known.to_canonical() == address.to_canonical())
     }
 }

@@ -1,6 +1,7 @@
 //! The cluster information that nodes exchange in the handshake, and the state that results from
 //! handshakes.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -10,7 +11,7 @@ use tokio::sync::watch;
 use super::config::PeersConfig;
 use super::handshake_slots::MemberAddresses;
 use super::versions::PeerVersions;
-use crate::paxos::{Incarnation, Membership, NodeId};
+use crate::paxos::{IDS_MAX, Incarnation, MemberList, Membership, NodeId};
 
 /// The delay between learning the cluster's identity and repeating a handshake in which neither
 /// node knew it. The new handshake lets the two nodes check that they belong to the same cluster.
@@ -27,6 +28,8 @@ pub struct ClusterDescription {
     pub identity: Option<u128>,
     /// The members' names, ordered by id.
     pub members: Vec<String>,
+    /// The newest member list that the node knows to be chosen, if there is one.
+    pub list: Option<MemberList>,
 }
 
 /// Returns the highest cluster version that a peer supports. A peer whose handshake has no
@@ -39,6 +42,8 @@ pub(super) fn version_of(description: Option<&ClusterDescription>) -> u16 {
 #[derive(Debug)]
 pub(super) struct HandshakeState {
     identity: watch::Sender<Option<u128>>,
+    membership: watch::Sender<Arc<Membership>>,
+    /// The state for each possible member id.
     peers: Vec<PeerState>,
     pub(super) versions: PeerVersions,
     pub(super) addresses: MemberAddresses,
@@ -55,10 +60,38 @@ impl HandshakeState {
     pub(super) fn new(config: &PeersConfig) -> HandshakeState {
         HandshakeState {
             identity: watch::Sender::new(config.identity),
-            peers: config.membership.ids().map(|_| PeerState::default()).collect(),
-            versions: PeerVersions::new(config.membership.count()),
-            addresses: MemberAddresses::new(&config.membership),
+            membership: watch::Sender::new(config.membership.clone()),
+            peers: (0..IDS_MAX).map(|_| PeerState::default()).collect(),
+            versions: PeerVersions::new(IDS_MAX),
+            addresses: MemberAddresses::default(),
         }
+    }
+
+    pub(super) fn membership(&self) -> Arc<Membership> {
+        self.membership.borrow().clone()
+    }
+
+    pub(super) fn set_membership(&self, membership: Arc<Membership>) {
+        self.addresses.set_members(&membership);
+        self.membership.send_replace(membership);
+    }
+
+    /// Completes once `node` is a member if `is_member` is set, and otherwise once it is none.
+    pub(super) async fn until_member(&self, node: NodeId, is_member: bool) {
+        // This cannot fail, because `self` holds the sender.
+        let _ =
+            self.membership.subscribe().wait_for(|it| it.get(node).is_some() == is_member).await;
+    }
+
+    /// Returns whether `theirs` has a valid member list of this cluster that is newer than this
+    /// node's.
+    pub(super) fn has_newer_list(&self, theirs: &ClusterDescription) -> bool {
+        let known = self.membership().list().map_or(0, |list| list.epoch);
+        theirs.list.as_ref().is_some_and(|list| {
+            list.epoch > known
+                && list.is_valid()
+                && self.identity().is_none_or(|identity| identity == list.identity)
+        })
     }
 
     pub(super) fn identity(&self) -> Option<u128> {
@@ -93,10 +126,12 @@ impl HandshakeState {
 
     /// Returns this node's description of its cluster.
     pub(super) fn description(&self, config: &PeersConfig) -> ClusterDescription {
+        let membership = self.membership();
         ClusterDescription {
             version: config.version,
             identity: self.identity(),
-            members: config.membership.names(),
+            members: membership.names(),
+            list: membership.list().cloned(),
         }
     }
 
@@ -143,7 +178,12 @@ pub(super) fn cluster_mismatch(
         ));
     }
     let ours = membership.names();
-    (theirs.members != ours).then(|| {
+    // Once the log defines the members, one of the two nodes may not know the newest ones yet.
+    let agree = match theirs.list.is_some() || membership.list().is_some() {
+        true => theirs.members.iter().zip(&ours).all(|(theirs, ours)| theirs == ours),
+        false => theirs.members == ours,
+    };
+    (!agree).then(|| {
         let theirs = theirs.members.join(", ");
         format!("{name} lists the members {theirs}, but {own_name} lists {}", ours.join(", "))
     })

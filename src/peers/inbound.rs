@@ -15,11 +15,12 @@ use tokio::sync::{Notify, watch};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::config::{OnFrame, PeersConfig};
+use super::config::{OnFrame, OnOtherMembers, PeersConfig};
 use super::frame::{FRAME_BYTES_MAX, read_more, take_frame};
 use super::handshake::{Channel, Hello, Reply, Verdict, receive_hello, reply};
 use super::handshake_slots::{HandshakeSlots, Slot};
 use super::handshake_state::{HandshakeState, REPEAT_HANDSHAKE_AFTER, version_of};
+use super::tls::no_member;
 use crate::net::{LogLimit, Stream, is_closed};
 
 /// How long a new connection may take to complete its handshake.
@@ -70,6 +71,7 @@ impl ConnectionSlot {
 pub(super) struct Inbound {
     pub(super) config: Arc<PeersConfig>,
     pub(super) on_frame: OnFrame,
+    pub(super) on_other_members: OnOtherMembers,
     /// The state of each incoming connection, indexed by member id and then by channel.
     pub(super) slots: Vec<[ConnectionSlot; Channel::COUNT]>,
     /// Signalled when a peer dials this node, so that the outgoing connections to that peer end
@@ -154,6 +156,7 @@ impl Inbound {
             () = wait_until_replaced(slot, number) => Ok(()),
             () = self.handshake_state.handshake_outdated(ours, theirs, CLOSE_OUTDATED_AFTER) => Ok(()),
             () = self.handshake_state.versions.exceeded(version) => Ok(()),
+            () = self.handshake_state.until_member(hello.from, false) => Ok(()),
         };
         slot.end(number);
         result
@@ -164,22 +167,53 @@ impl Inbound {
         socket: TcpStream,
         buffer: &mut BytesMut,
     ) -> io::Result<(Stream, Hello)> {
-        let mut stream = Stream::accept(socket)?;
+        let (mut stream, membership) = (Stream::accept(socket)?, self.handshake_state.membership());
+        let mut is_stranger = false;
         if let Some(tls) = &self.config.tls {
-            stream = tls.accept(stream).await?;
+            stream = tls.accept(stream, &membership).await?;
+            is_stranger = stream.is_tls() && !tls.names_a_member(&stream, &membership);
         }
-        let hello = receive_hello(&mut stream, buffer).await?;
+        let hello = match is_stranger {
+            true => receive_hello(&mut tokio::io::join(&mut stream, tokio::io::sink()), buffer)
+                .await
+                .map_err(|_| no_member())?,
+            false => receive_hello(&mut stream, buffer).await?,
+        };
         // The checks below record the dialer's incarnation, and their reasons describe the cluster.
         // The dialer must therefore prove its name first.
         if let Some(tls) = &self.config.tls {
-            tls.check_identity(&stream, &hello.from_name)?;
+            let proved = tls.check_identity(&stream, &hello.from_name);
+            proved.map_err(|error| if is_stranger { no_member() } else { error })?;
+        }
+        let is_own_cluster = hello.cluster_id == membership.cluster_name();
+        // A removed member may still have its certificate, so it is not believed.
+        let tls = self.config.tls.as_ref();
+        let is_believed = is_own_cluster
+            && !tls.is_some_and(|tls| tls.names_a_removed_member(&stream, &membership));
+        if let Some(theirs) = hello.description.as_ref().filter(|_| is_believed)
+            && self.handshake_state.has_newer_list(theirs)
+            && theirs
+                .list
+                .as_ref()
+                .is_some_and(|list| list.find(&hello.from_name) == Some(hello.from))
+        {
+            (self.on_other_members)(theirs.clone());
+            if membership.get(hello.from).is_none() {
+                // The dialer's next attempt finds this node up to date.
+                return Err(io::ErrorKind::ConnectionReset.into());
+            }
+        }
+        if is_stranger {
+            return Err(no_member());
         }
         let version = version_of(hello.description.as_ref());
         let reason = hello
-            .reason_to_refuse(&self.config.membership, self.handshake_state.identity())
+            .reason_to_refuse(&membership, self.handshake_state.identity())
             .or_else(|| self.handshake_state.versions.reason_to_refuse(&hello.from_name, version))
             .or_else(|| self.duplicate_name(&hello));
-        let description = Some(self.handshake_state.description(&self.config));
+        let mut description = self.handshake_state.description(&self.config);
+        description.list.take_if(|_| !is_own_cluster);
+        let description = Some(description);
         if let Some(reason) = reason {
             let verdict = Verdict::Refused(reason.clone());
             reply(&mut stream, &Reply { verdict, description }).await?;

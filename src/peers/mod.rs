@@ -6,6 +6,9 @@
 //! logged. After the handshake, the connection carries opaque frames, each with a length and a
 //! checksum. With [`PeerTls`], all of that happens inside TLS.
 //!
+//! The handshake also carries the newest chosen member list, from which a node that was down learns
+//! about new members or its own removal.
+//!
 //! Invariants:
 //! - The frames of one channel may be lost, but are never reordered.
 //! - For one peer and channel, a frame from an older connection is never delivered after one from a
@@ -33,7 +36,7 @@ mod versions;
 #[cfg(test)]
 mod tests;
 
-pub use config::{OnFrame, OnMemberOrderMismatch, PeersConfig};
+pub use config::{OnFrame, OnOtherMembers, PeersConfig};
 pub use decode::decode;
 pub use frame::FRAME_BYTES_MAX;
 pub use handshake::Channel;

@@ -15,7 +15,7 @@ use tokio::io::AsyncReadExt;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::config::{OnMemberOrderMismatch, PeersConfig};
+use super::config::{OnOtherMembers, PeersConfig};
 use super::frame::{put_frame, put_header};
 use super::handshake::{Channel, Hello, Reply, Verdict, send_hello};
 use super::handshake_state::{
@@ -23,7 +23,7 @@ use super::handshake_state::{
 };
 use super::queue::{Piece, Queue};
 use crate::net::{LogLimit, ReadHalf, Stream, WriteHalf, is_closed};
-use crate::paxos::{Incarnation, NodeId};
+use crate::paxos::{Incarnation, Membership, NodeId};
 
 const BACKOFF_MIN: Duration = Duration::from_millis(20);
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
@@ -55,7 +55,7 @@ pub(super) struct Outbound {
     /// Notified when the peer dials this node, which ends the backoff early.
     pub(super) peer_seen: Arc<Notify>,
     pub(super) handshake_state: Arc<HandshakeState>,
-    pub(super) on_member_order_mismatch: OnMemberOrderMismatch,
+    pub(super) on_other_members: OnOtherMembers,
 }
 
 /// A connection whose handshake is complete.
@@ -80,8 +80,26 @@ enum Ended {
 }
 
 impl Outbound {
-    /// Connects and reconnects until the node stops.
+    /// Keeps the connection up whenever the peer is a member, until the node stops.
     pub(super) async fn run(self) {
+        let (state, mut stopping) = (&self.handshake_state, self.stopping.clone());
+        loop {
+            tokio::select! {
+                () = self.reconnect() => return,
+                () = state.until_member(self.to, false) => {}
+            }
+            self.queue.close();
+            state.set_refusal(self.to, None);
+            // A member that is not in a chosen list yet is forgotten if the log is truncated.
+            tokio::select! {
+                () = state.until_member(self.to, true) => {}
+                () = stop_requested(&mut stopping) => return,
+            }
+        }
+    }
+
+    /// Connects and reconnects until the node stops.
+    async fn reconnect(&self) {
         let log_limit = LogLimit::default();
         let mut stopping = self.stopping.clone();
         let (mut backoff, mut unanswered) = (BACKOFF_MIN, 0);
@@ -100,7 +118,7 @@ impl Outbound {
                 }
                 Err(error) => self.diagnose(error, &mut unanswered),
             };
-            let name = self.config.membership.name(self.to);
+            let name = self.name();
             // These errors are routine: the peer is down, or has closed the connection to repeat
             // the handshake.
             if error.kind() == io::ErrorKind::ConnectionRefused || is_closed(&error) {
@@ -119,6 +137,10 @@ impl Outbound {
         }
     }
 
+    fn name(&self) -> String {
+        self.handshake_state.membership().name(self.to).to_owned()
+    }
+
     /// Returns the error to report for a failed attempt to connect, and records a failure of TLS
     /// for the node's status. `unanswered` counts the handshakes in a row that got no reply.
     fn diagnose(&self, error: io::Error, unanswered: &mut u32) -> io::Error {
@@ -126,7 +148,7 @@ impl Outbound {
             return error;
         }
         *unanswered = if is_closed(&error) { unanswered.saturating_add(1) } else { 0 };
-        let name = self.config.membership.name(self.to);
+        let name = self.name();
         let (error, reason) = match error.kind() {
             _ if *unanswered >= UNANSWERED_HANDSHAKES_MAX => {
                 let reason = format!(
@@ -145,30 +167,47 @@ impl Outbound {
         error
     }
 
-    /// Connects and completes the handshake in limited time.
+    /// Connects and completes the handshake. If that fails and the config has another address for the
+    /// peer than the log, it tries that too, so that a cluster can start after it was moved.
     async fn connect(&self) -> io::Result<Link> {
-        let timed_out = |_| io::Error::new(io::ErrorKind::TimedOut, "connecting timed out");
-        timeout(CONNECT_TIMEOUT, self.dial()).await.map_err(timed_out)?
+        let membership = self.handshake_state.membership();
+        let member = membership.get(self.to).ok_or(io::ErrorKind::ConnectionRefused)?;
+        let configured = membership.configured(&member.name).map(|it| &it.peer_address);
+        match (self.dial_in_time(&membership, &member.peer_address).await, configured) {
+            (Err(error), Some(other)) if *other != member.peer_address => {
+                self.dial_in_time(&membership, other).await.map_err(|_| error)
+            }
+            (connected, _) => connected,
+        }
     }
 
-    async fn dial(&self) -> io::Result<Link> {
-        let member = self.config.membership.get(self.to).expect("only members are dialed");
-        let mut stream = Stream::connect(&member.peer_address).await?;
+    async fn dial_in_time(&self, membership: &Membership, address: &str) -> io::Result<Link> {
+        let timed_out = |_| io::Error::new(io::ErrorKind::TimedOut, "connecting timed out");
+        timeout(CONNECT_TIMEOUT, self.dial(membership, address)).await.map_err(timed_out)?
+    }
+
+    async fn dial(&self, membership: &Membership, address: &str) -> io::Result<Link> {
+        let name = membership.name(self.to);
+        let mut stream = Stream::connect(address).await?;
         if let Ok(address) = stream.remote_ip() {
             self.handshake_state.addresses.note_dialed(self.to, address);
         }
         if let Some(tls) = &self.config.tls {
-            stream = tls.dial(stream, &member.name).await?;
+            stream = tls.dial(stream, name).await?;
         }
         let incarnation = *self.incarnation.borrow();
         let ours = self.handshake_state.description(&self.config);
         let identity = ours.identity;
-        let hello = Hello::ours(&self.config.membership, incarnation, self.to, self.channel, ours);
+        let hello = Hello::ours(membership, incarnation, self.to, self.channel, ours);
         let Reply { verdict, description } = send_hello(&mut stream, &hello).await?;
+        if let Some(theirs) =
+            description.as_ref().filter(|it| self.handshake_state.has_newer_list(it))
+        {
+            (self.on_other_members)(theirs.clone());
+        }
         // A peer that runs an old release accepts the connection even if it does not support the
         // cluster version. So this node, which opened the connection, must check the version too.
-        let (name, version) =
-            (self.config.membership.name(self.to), version_of(description.as_ref()));
+        let version = version_of(description.as_ref());
         let verdict = match (verdict, self.handshake_state.versions.reason_to_refuse(name, version))
         {
             (Verdict::Accepted, Some(reason)) => Verdict::Refused(reason),
@@ -194,13 +233,15 @@ impl Outbound {
         // node that has not joined a cluster yet may have a config that lists the same members in
         // another order. In that case, pass the stored order to the callback instead of recording
         // the handshake as refused.
+        let membership = self.handshake_state.membership();
         if let Some(description) = description
+            && description.list.is_none()
             && description.identity.is_some()
             && self.handshake_state.identity().is_none()
-            && let Some(reordered) = self.config.membership.reordered(&description.members)
-            && reordered != *self.config.membership
+            && let Some(reordered) = membership.reordered(&description.members)
+            && reordered != *membership
         {
-            return (self.on_member_order_mismatch)(description);
+            return (self.on_other_members)(description);
         }
         self.handshake_state.set_refusal(self.to, Some(reason.to_owned()));
     }

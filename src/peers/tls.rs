@@ -6,6 +6,7 @@ use std::io;
 
 use crate::net::Stream;
 use crate::net::tls::Endpoint;
+use crate::paxos::{Member, Membership};
 
 /// How a node uses TLS with its peers. It always accepts TLS.
 #[derive(Debug)]
@@ -16,7 +17,8 @@ pub struct PeerTls {
     pub dials: bool,
     /// Whether this node closes incoming connections that do not use TLS.
     pub is_required: bool,
-    /// Each member's name, with the name that its certificate must carry.
+    /// The name of each node in the config, with the name that its certificate must carry. The
+    /// certificate of any other member must carry the member's name.
     pub names: Vec<(String, String)>,
 }
 
@@ -24,14 +26,18 @@ impl PeerTls {
     /// Secures a new connection to the member `name`, if this node dials with TLS.
     pub(super) async fn dial(&self, stream: Stream, name: &str) -> io::Result<Stream> {
         match self.dials {
-            true => self.endpoint.dial(stream, self.certificate_name(name)?).await,
+            true => self.endpoint.dial(stream, self.certificate_name(name)).await,
             false => Ok(stream),
         }
     }
 
-    /// Secures an incoming connection if it begins with TLS, and checks that the dialer is some
+    /// Secures an incoming connection if it begins with TLS, and checks that the dialer can be a
     /// member. Nothing but TLS' own messages is sent before that.
-    pub(super) async fn accept(&self, stream: Stream) -> io::Result<Stream> {
+    pub(super) async fn accept(
+        &self,
+        stream: Stream,
+        membership: &Membership,
+    ) -> io::Result<Stream> {
         if !stream.begins_with_tls().await? {
             return match self.is_required {
                 true => Err(denied(
@@ -43,10 +49,25 @@ impl PeerTls {
         }
         // The caller limits the time of the whole handshake.
         let stream = self.endpoint.accept(stream, pending()).await?;
-        match self.names.iter().any(|(name, _)| self.check_identity(&stream, name).is_ok()) {
+        // A node of this cluster may tell this node about new members, itself included.
+        let is_from_own_authority =
+            stream.remote_certificate().is_some_and(|it| it.is_from_peer_authority());
+        match is_from_own_authority || self.names_a_member(&stream, membership) {
             true => Ok(stream),
-            false => Err(denied("its certificate carries the name of no member")),
+            false => Err(no_member()),
         }
+    }
+
+    /// Returns whether the dialer's certificate is that of a present or removed member.
+    pub(super) fn names_a_member(&self, stream: &Stream, membership: &Membership) -> bool {
+        membership.all().iter().any(|member| self.check_identity(stream, &member.name).is_ok())
+    }
+
+    /// Returns whether the dialer's certificate is that of a removed member, and of no present one.
+    pub(super) fn names_a_removed_member(&self, stream: &Stream, membership: &Membership) -> bool {
+        let named =
+            || membership.all().iter().filter(|it| self.check_identity(stream, &it.name).is_ok());
+        stream.is_tls() && named().next().is_some() && named().all(Member::is_removed)
     }
 
     /// Checks that the dialer of a TLS connection is the member `name`.
@@ -56,16 +77,19 @@ impl PeerTls {
         }
         let certificate =
             stream.remote_certificate().ok_or_else(|| denied("it presented no certificate"))?;
-        certificate.check_name(self.certificate_name(name)?).map_err(|problem| {
+        certificate.check_name(self.certificate_name(name)).map_err(|problem| {
             denied(&format!("it claims to be {name}, but its certificate {problem}"))
         })
     }
 
-    fn certificate_name(&self, name: &str) -> io::Result<&str> {
+    fn certificate_name<'a>(&'a self, name: &'a str) -> &'a str {
         let found = self.names.iter().find(|(member, _)| member == name);
-        let unknown = || denied(&format!("it claims to be {name:?}, which is not a member"));
-        found.map(|(_, certificate_name)| certificate_name.as_str()).ok_or_else(unknown)
+        found.map_or(name, |(_, certificate_name)| certificate_name)
     }
+}
+
+pub(super) fn no_member() -> io::Error {
+    denied("its certificate carries the name of no member")
 }
 
 fn denied(reason: &str) -> io::Error {

@@ -6,11 +6,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::net::TcpListener;
-use tokio::sync::{Notify, watch};
+use tokio::runtime::Handle;
+use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use super::config::{OnFrame, OnMemberOrderMismatch, PeersConfig};
+use super::config::{OnFrame, OnOtherMembers, PeersConfig};
 use super::frame::FRAME_BYTES_MAX;
 use super::handshake::Channel;
 use super::handshake_state::HandshakeState;
@@ -19,7 +20,7 @@ use super::outbound::Outbound;
 use super::queue::Queue;
 use super::versions::PeerVersions;
 use crate::net::LogLimit;
-use crate::paxos::{Incarnation, NodeId};
+use crate::paxos::{IDS_MAX, Incarnation, Membership, NodeId, NodeSet};
 
 /// How long a graceful shutdown may take to write the queued frames.
 const FLUSH_TIMEOUT: Duration = Duration::from_millis(100);
@@ -50,6 +51,9 @@ pub struct Peers {
     incarnation: watch::Sender<Incarnation>,
     stopping: watch::Sender<bool>,
     tasks: Mutex<Vec<JoinHandle<()>>>,
+    /// The members for which tasks have been started.
+    dialed: Mutex<NodeSet>,
+    runtime: Handle,
 }
 
 impl Peers {
@@ -60,46 +64,59 @@ impl Peers {
         listener: TcpListener,
         incarnation: Incarnation,
         on_frame: OnFrame,
-        on_member_order_mismatch: OnMemberOrderMismatch,
+        on_other_members: OnOtherMembers,
     ) -> Peers {
         let config = Arc::new(config);
         let handshake_state = Arc::new(HandshakeState::new(&config));
-        let (incarnation, incarnation_receiver) = watch::channel(incarnation);
-        let (stopping, stopping_receiver) = watch::channel(false);
+        let stopping = watch::Sender::new(false);
         let queue = || Arc::new(Queue::new(config.queue_bytes_max));
-        let queues: Vec<_> =
-            config.membership.ids().map(|_| Channel::ALL.map(|_| queue())).collect();
-        let peers_seen: Vec<[Arc<Notify>; Channel::COUNT]> =
-            config.membership.ids().map(|_| Default::default()).collect();
         let inbound = Arc::new(Inbound {
             config: Arc::clone(&config),
             on_frame,
-            slots: config.membership.ids().map(|_| Default::default()).collect(),
-            peers_seen: peers_seen.clone(),
-            stopping: stopping_receiver.clone(),
+            on_other_members,
+            slots: (0..IDS_MAX).map(|_| Default::default()).collect(),
+            peers_seen: (0..IDS_MAX).map(|_| Default::default()).collect(),
+            stopping: stopping.subscribe(),
             log_limit: LogLimit::default(),
             handshake_state: handshake_state.clone(),
         });
-        let mut tasks = vec![tokio::spawn(Arc::clone(&inbound).run(listener))];
-        for to in config.membership.other_ids() {
+        let peers = Peers {
+            queues: (0..IDS_MAX).map(|_| Channel::ALL.map(|_| queue())).collect(),
+            tasks: Mutex::new(vec![tokio::spawn(Arc::clone(&inbound).run(listener))]),
+            incarnation: watch::Sender::new(incarnation),
+            dialed: Mutex::default(),
+            runtime: Handle::current(),
+            config,
+            inbound,
+            handshake_state,
+            stopping,
+        };
+        peers.set_membership(peers.config.membership.clone());
+        peers
+    }
+
+    /// Connects to new members, and disconnects from removed ones. This node's id must not change.
+    pub fn set_membership(&self, membership: Arc<Membership>) {
+        let mut dialed = self.dialed.lock();
+        self.handshake_state.set_membership(membership.clone());
+        for to in membership.other_ids().collect::<NodeSet>().without(*dialed).iter() {
+            dialed.insert(to);
             let id = usize::from(to.0);
             for channel in Channel::ALL {
                 let outbound = Outbound {
-                    config: Arc::clone(&config),
+                    config: Arc::clone(&self.config),
                     to,
                     channel,
-                    queue: Arc::clone(&queues[id][channel.position()]),
-                    incarnation: incarnation_receiver.clone(),
-                    stopping: stopping_receiver.clone(),
-                    peer_seen: Arc::clone(&peers_seen[id][channel.position()]),
-                    handshake_state: handshake_state.clone(),
-                    on_member_order_mismatch: on_member_order_mismatch.clone(),
+                    queue: Arc::clone(&self.queues[id][channel.position()]),
+                    incarnation: self.incarnation.subscribe(),
+                    stopping: self.stopping.subscribe(),
+                    peer_seen: Arc::clone(&self.inbound.peers_seen[id][channel.position()]),
+                    handshake_state: self.handshake_state.clone(),
+                    on_other_members: self.inbound.on_other_members.clone(),
                 };
-                tasks.push(tokio::spawn(outbound.run()));
+                self.tasks.lock().push(self.runtime.spawn(outbound.run()));
             }
         }
-        let tasks = Mutex::new(tasks);
-        Peers { config, inbound, handshake_state, queues, incarnation, stopping, tasks }
     }
 
     /// Queues a frame without waiting; this may be called from any thread. Returns false if the

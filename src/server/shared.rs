@@ -45,7 +45,7 @@ pub struct Shared {
     /// The certificates and TLS modes of the node's ports.
     pub tls: NodeTls,
     /// The ports that would admit anyone from another machine if the cluster had no users.
-    pub(super) exposed: UnauthenticatedPorts,
+    pub(super) exposed: Mutex<UnauthenticatedPorts>,
     pub(super) tracking: Tracking,
     pub(super) waiters: Waiters,
     pub(super) deletions: DeletionQueue,
@@ -72,7 +72,7 @@ impl Shared {
             parameters: Parameters::default(),
             relay: Relay::default(),
             tls: NodeTls::default(),
-            exposed: UnauthenticatedPorts::default(),
+            exposed: Mutex::default(),
             tracking: Tracking::default(),
             waiters: Waiters::default(),
             deletions: DeletionQueue::default(),
@@ -118,7 +118,7 @@ impl Shared {
 
     /// Sets the ports that neither loopback nor TLS protects. Without this call, there are none.
     pub fn with_exposed(self, exposed: UnauthenticatedPorts) -> Shared {
-        Shared { exposed, ..self }
+        Shared { exposed: Mutex::new(exposed), ..self }
     }
 
     pub(super) fn unwritten_log(&self) -> UnwrittenLog {

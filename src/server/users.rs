@@ -59,14 +59,14 @@ pub struct CurrentUsers {
 
 impl CurrentUsers {
     /// Returns whether a call must be answered with LOADING because the node does not know the
-    /// users. This check comes before that of the login. `is_read_only` says whether the client has
-    /// sent READONLY; without it, the node refuses data commands anyway, since it is not the master.
-    pub fn must_wait(&self, call: &Resolved, is_read_only: bool) -> bool {
+    /// users. This check comes before that of the login. `reads_on_replica` says whether the client
+    /// may read from a replica. Otherwise the node refuses data commands anyway, as it is not the master.
+    pub fn must_wait(&self, call: &Resolved, reads_on_replica: bool) -> bool {
         match (self.knowledge, call.spec().kind) {
             (Knowledge::Known, _) | (_, Kind::Connection(Connection::Quit)) => false,
             (Knowledge::Missing, _) => true,
             (Knowledge::Presumed, Kind::Connection(command)) => !is_harmless(command, call),
-            (Knowledge::Presumed, Kind::Read(_) | Kind::Write { .. }) => is_read_only,
+            (Knowledge::Presumed, Kind::Read(_) | Kind::Write { .. }) => reads_on_replica,
         }
     }
 }

@@ -54,7 +54,8 @@ pub(super) fn block_checksum(stored_bytes: u32, raw_bytes: u32, stored: &[u8]) -
 
 /// Encodes the footer, followed by the fixed-size trailer that ends the file.
 pub(super) fn encode_footer(footer: &SnapshotFooter) -> Vec<u8> {
-    let SnapshotMeta { cluster_id, index, ballot, members, keys, stamp_ms } = &footer.meta;
+    let SnapshotMeta { cluster_id, index, ballot, members, keys, stamp_ms, member_list } =
+        &footer.meta;
     let mut bytes = Vec::new();
     let cluster_id_bytes =
         u16::try_from(cluster_id.len()).expect("the writer has checked the length");
@@ -75,6 +76,7 @@ pub(super) fn encode_footer(footer: &SnapshotFooter) -> Vec<u8> {
     bytes.extend_from_slice(&footer.index_offset.to_le_bytes());
     bytes.extend_from_slice(&footer.index_bytes.to_le_bytes());
     bytes.extend_from_slice(&footer.index_checksum.to_le_bytes());
+    bytes.extend_from_slice(member_list);
     let footer_bytes = u32::try_from(bytes.len()).expect("the footer's fields are bounded");
     let checksum = crc32c::crc32c(&bytes);
     bytes.extend_from_slice(&footer_bytes.to_le_bytes());
@@ -114,19 +116,24 @@ pub(super) fn decode_footer(bytes: &[u8], checksum: u32) -> Result<SnapshotFoote
     };
     let members = (0..fields.array::<1>()?[0]).map(|_| fields.u64()).collect::<Result<_, _>>()?;
     let (keys, stamp_ms) = (fields.u64()?, fields.u64()?);
-    let footer = SnapshotFooter {
-        meta: SnapshotMeta { cluster_id, index, ballot, members, keys, stamp_ms },
+    Ok(SnapshotFooter {
         rows: fields.u64()?,
         bytes: fields.u64()?,
         hash: fields.array()?,
         index_offset: fields.u64()?,
         index_bytes: fields.u64()?,
         index_checksum: fields.u32()?,
-    };
-    if !fields.0.is_empty() {
-        return damaged("the footer has trailing bytes");
-    }
-    Ok(footer)
+        // The member list is the rest of the footer, so this field must be read last.
+        meta: SnapshotMeta {
+            cluster_id,
+            index,
+            ballot,
+            members,
+            keys,
+            stamp_ms,
+            member_list: fields.0.to_vec(),
+        },
+    })
 }
 
 /// A cursor that reads fields from a byte slice, with bounds checks.

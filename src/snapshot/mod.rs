@@ -76,6 +76,8 @@ pub struct SnapshotMeta {
     /// The replicated clock (the time that log entries carry) as of the snapshot, in ms since the
     /// epoch.
     pub stamp_ms: u64,
+    /// The encoded member list, at most 64 KiB, or nothing if the log has never held one.
+    pub member_list: Vec<u8>,
 }
 
 /// The footer of a snapshot: its metadata, and the totals that its rows must match.

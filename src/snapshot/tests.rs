@@ -12,6 +12,7 @@ fn meta() -> SnapshotMeta {
         index: 42,
         ballot: SnapshotBallot { round: 7, node: 2, incarnation: 9 },
         members: vec![1, 9, 3],
+        member_list: Vec::new(),
         keys: 5,
         stamp_ms: 1_700_000_000_000,
     }

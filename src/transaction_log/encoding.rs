@@ -8,7 +8,7 @@ use std::ops::Range;
 use bytes::Bytes;
 
 use crate::paxos::{
-    Ballot, DurableState, Entry, Incarnation, Index, NodeId, Position, Save, Value,
+    Ballot, DurableState, Entry, Incarnation, Index, MemberList, NodeId, Position, Save, Value,
 };
 
 /// The size of a record's header.
@@ -25,6 +25,9 @@ const HAS_STATE: u8 = 4;
 const VALUE_ESTABLISH: u8 = 0;
 const VALUE_BATCH: u8 = 1;
 const VALUE_ADMIT: u8 = 2;
+const VALUE_MEMBERS: u8 = 3;
+const STATE_IS_VOTING: u8 = 1;
+const STATE_HAS_MEMBER_LIST: u8 = 2;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RecordKind {
@@ -155,6 +158,10 @@ pub(super) fn encode_save(out: &mut Vec<u8>, save: &Save, after: Position) {
                 out.push(node.0);
                 put_u64(out, incarnation.0);
             }
+            Value::Members(list) => {
+                out.push(VALUE_MEMBERS);
+                put_member_list(out, list);
+            }
         }
     }
     finish(out, start);
@@ -209,6 +216,7 @@ pub(super) enum ValueRef {
     Establish(Range<usize>),
     Batch(Range<usize>),
     Admit { node: NodeId, incarnation: Incarnation },
+    Members(Box<MemberList>),
 }
 
 /// Decodes the record of one atomic log update (a `Save`) and calls `on_entry` for each of its
@@ -251,6 +259,9 @@ pub(super) fn decode_save(
                     incarnation: Incarnation(inner.u64()?),
                 }
             }
+            VALUE_MEMBERS => {
+                ValueRef::Members(Box::new(MemberList::decode(&body[start..cursor.at])?))
+            }
             _ => return None,
         };
         on_entry(index, ballot, value);
@@ -275,6 +286,7 @@ pub(super) fn entry_at(body: &Bytes, index: Index, ballot: Ballot, location: &Va
         ValueRef::Admit { node, incarnation } => {
             Value::Admit { node: *node, incarnation: *incarnation }
         }
+        ValueRef::Members(list) => Value::Members(list.clone()),
     };
     Entry { index, ballot, value }
 }
@@ -318,11 +330,20 @@ fn put_state(out: &mut Vec<u8>, state: &DurableState) {
     put_ballot(out, state.promised);
     put_ballot(out, state.accepted);
     put_u64(out, state.lease_bound_us);
-    out.push(u8::from(state.voting));
+    let mut flags = if state.voting { STATE_IS_VOTING } else { 0 };
+    flags |= if state.member_list.is_some() { STATE_HAS_MEMBER_LIST } else { 0 };
+    out.push(flags);
     put_u16(out, u16::try_from(state.members.len()).expect("a cluster has at most 256 members"));
     for member in &state.members {
         put_u64(out, member.0);
     }
+    state.member_list.iter().for_each(|list| put_member_list(out, list));
+}
+
+fn put_member_list(out: &mut Vec<u8>, list: &MemberList) {
+    let bytes = list.encode();
+    put_u32(out, u32::try_from(bytes.len()).expect("a member list is small"));
+    out.extend_from_slice(&bytes);
 }
 
 /// Reads fields from a slice. Each method returns `None` if the input is too short.
@@ -375,14 +396,16 @@ impl<'a> Cursor<'a> {
         let promised = self.ballot()?;
         let accepted = self.ballot()?;
         let lease_bound_us = self.u64()?;
-        let voting = match self.u8()? {
-            0 => false,
-            1 => true,
-            _ => return None,
-        };
+        let flags = self.u8().filter(|it| it & !(STATE_IS_VOTING | STATE_HAS_MEMBER_LIST) == 0)?;
         let count = self.u16()?;
         let members = (0..count).map(|_| self.u64().map(Incarnation)).collect::<Option<_>>()?;
-        Some(DurableState { promised, accepted, lease_bound_us, members, voting })
+        let mut member_list = None;
+        if flags & STATE_HAS_MEMBER_LIST != 0 {
+            let length = self.u32()? as usize;
+            member_list = Some(MemberList::decode(self.take(length)?)?);
+        }
+        let voting = flags & STATE_IS_VOTING != 0;
+        Some(DurableState { promised, accepted, lease_bound_us, members, voting, member_list })
     }
 
     /// Returns whether only padding remains.

@@ -18,7 +18,7 @@ use super::segment::{
 };
 use super::{Identity, LogError, Options, Reader, Recovered};
 use crate::disk::{BLOCK_BYTES, Disk};
-use crate::paxos::{DurableState, Index, Position, Save};
+use crate::paxos::{DurableState, Index, Position, Save, Value};
 use crate::planted::{Bug, plants};
 
 const SEGMENT_BYTES_MIN: u64 = 16 << 10;
@@ -29,8 +29,10 @@ const RAISE_SEGMENT_BYTES: u64 = 2 << 20;
 /// A write buffer larger than this is freed after use.
 const BUFFER_BYTES_KEPT: usize = 4 << 20;
 /// An upper bound on the size of a segment's first record, which repeats the Paxos state: 256
-/// members of 8 bytes each, plus fixed fields.
+/// members of 8 bytes each, plus fixed fields. The member list comes on top.
 const CHECKPOINT_BYTES_MAX: u64 = 4096;
+/// The cluster version that a program must support to read a member list.
+const MEMBER_LIST_VERSION: u16 = 2;
 
 /// A node's log, open for writing. A directory must have only one writer at a time.
 pub struct TransactionLog {
@@ -234,6 +236,9 @@ impl TransactionLog {
     /// # Panics
     /// If an update's entries do not directly follow the end of the log.
     pub fn append_all(&mut self, saves: &[Save]) -> Result<(), LogError> {
+        if self.active.cluster_version < MEMBER_LIST_VERSION && saves.iter().any(has_member_list) {
+            self.require_cluster_version(MEMBER_LIST_VERSION)?;
+        }
         self.guarded(|log| {
             let mut pending = std::mem::take(&mut log.pending);
             for save in saves {
@@ -291,7 +296,8 @@ impl TransactionLog {
         }
         self.guarded(|log| {
             log.active.cluster_version = version;
-            log.begin_segment(log.active.segment.length_bytes.min(RAISE_SEGMENT_BYTES))
+            let bytes = log.active.segment.length_bytes.min(RAISE_SEGMENT_BYTES);
+            log.begin_segment(bytes.max(log.segment_bytes_for(0)))
         })
     }
 
@@ -443,12 +449,16 @@ impl TransactionLog {
 
     /// Rolls over to a new segment that is large enough for a record of `record_bytes`.
     fn next_segment(&mut self, record_bytes: u64) -> Result<(), LogError> {
-        let wanted = (SEGMENT_HEADER_BYTES as u64 + CHECKPOINT_BYTES_MAX + record_bytes)
-            .next_multiple_of(BLOCK_BYTES)
-            .max(self.preparer.next_bytes());
-        self.begin_segment(wanted)?;
+        self.begin_segment(self.segment_bytes_for(record_bytes).max(self.preparer.next_bytes()))?;
         self.preparer.note_rollover();
         Ok(())
+    }
+
+    /// Returns the size of the smallest new segment that holds a record of `record_bytes`.
+    fn segment_bytes_for(&self, record_bytes: u64) -> u64 {
+        let list_bytes = self.state.member_list.as_ref().map_or(0, |list| list.encode().len());
+        ((SEGMENT_HEADER_BYTES + list_bytes) as u64 + CHECKPOINT_BYTES_MAX + record_bytes)
+            .next_multiple_of(BLOCK_BYTES)
     }
 
     /// Rolls over to a new segment of at least `wanted` bytes.
@@ -477,6 +487,11 @@ impl TransactionLog {
     }
 }
 
+fn has_member_list(save: &Save) -> bool {
+    save.state.as_ref().is_some_and(|state| state.member_list.is_some())
+        || save.entries.iter().any(|entry| matches!(entry.value, Value::Members(_)))
+}
+
 /// Turns a preallocated file into segment `id`. The file is renamed only after its header and first
 /// record are synced, so a file with a segment's name always has both.
 fn start_segment(
@@ -496,7 +511,7 @@ fn start_segment(
     let location = RecordLocation { segment: id, seed, offset };
     encode_checkpoint(&mut bytes, checkpoint);
     let record = &mut bytes[SEGMENT_HEADER_BYTES..];
-    assert!(record.len() > RECORD_HEADER_BYTES && record.len() as u64 <= CHECKPOINT_BYTES_MAX);
+    assert!(record.len() > RECORD_HEADER_BYTES && offset + record.len() as u64 <= length_bytes);
     seal_record(record, RecordKind::Checkpoint, location, 0);
 
     let path = segment_path(directory, id);

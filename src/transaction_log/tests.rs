@@ -59,6 +59,7 @@ pub(super) fn state(round: u64) -> DurableState {
         lease_bound_us: 500_000,
         members: vec![Incarnation(5), Incarnation(6), Incarnation(7)],
         voting: true,
+        member_list: None,
     }
 }
 

@@ -46,6 +46,10 @@ pub struct Arguments {
     /// The number of nodes: 3 or 5.
     #[arg(long, default_value_t = 3, value_parser = parse_node_count)]
     pub nodes: usize,
+    /// Run two zones of two nodes each and a witness, and isolate one zone after another.
+    /// Further clients read from replicas with `replica_reads = "consistent"`.
+    #[arg(long)]
+    pub zones: bool,
     /// The number of clients that read and write on the master. In addition, N/4 clients read in
     /// READONLY mode, and N/4 use client-side caching.
     #[arg(long, default_value_t = 10, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=200))]
@@ -105,6 +109,9 @@ impl Arguments {
         }
         let program = OsString::from("chaos");
         let mut arguments = Arguments::parse_from(std::iter::once(program).chain(given));
+        if arguments.zones {
+            arguments.nodes = 5;
+        }
         arguments.seed.get_or_insert_with(|| fastrand::u64(..1_000_000));
         Task::Run(arguments)
     }
@@ -119,7 +126,16 @@ impl Arguments {
 
     /// Returns the kinds of fault to inject.
     pub fn kinds(&self) -> Vec<Kind> {
-        self.only.as_ref().map_or_else(|| Kind::ALL.to_vec(), |only| only.0.clone())
+        match &self.only {
+            Some(only) => only.0.clone(),
+            None if self.zones => vec![Kind::LoseZone],
+            None => Kind::ALL.to_vec(),
+        }
+    }
+
+    /// Returns the number of nodes that serve clients. They come before the witness.
+    pub fn data_nodes(&self) -> usize {
+        self.nodes - usize::from(self.zones)
     }
 
     /// Returns the command line that repeats this test run with the same faults.
@@ -131,6 +147,9 @@ impl Arguments {
             self.nodes,
             self.clients
         );
+        if self.zones {
+            text += " --zones";
+        }
         if let Some(Kinds(only)) = &self.only {
             let names: Vec<String> = only.iter().map(|kind| kind.option()).collect();
             let names = if names.is_empty() { "none".to_string() } else { names.join(",") };
@@ -142,8 +161,8 @@ impl Arguments {
 
 /// Returns whether a word is an option of this runner, rather than of the standard test harness.
 fn is_runner_option(word: &str) -> bool {
-    const OPTIONS: [&str; 7] =
-        ["--seconds", "--seed", "--nodes", "--clients", "--html", "--only", "--keep"];
+    const OPTIONS: [&str; 8] =
+        ["--zones", "--seconds", "--seed", "--nodes", "--clients", "--html", "--only", "--keep"];
     let name = word.split('=').next().unwrap_or_default();
     OPTIONS.contains(&name) || matches!(word, "--help" | "-h")
 }

@@ -186,8 +186,8 @@ fn on_master<T>(
     retry(|| {
         let connect = |address: &String| {
             let mut client = Client::connect(address, WITHIN).ok()?;
-            // A replica redirects a command with a key.
-            call(&mut client, &["EXISTS", "barrier"]).ok().map(|_| client)
+            // A replica redirects this command even if it serves reads.
+            last_index(&mut client).ok().map(|_| client)
         };
         task(&mut addresses.iter().find_map(connect).context("no node is the master")?)
     })

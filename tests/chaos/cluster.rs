@@ -5,6 +5,7 @@ use std::path::Path;
 use anyhow::Context;
 use test_support::{ClusterConfig, NodeConfig};
 
+use crate::arguments::Arguments;
 use crate::backup::RunningBackup;
 use crate::monitor::Monitor;
 use crate::network::{self, Network};
@@ -25,6 +26,11 @@ disk_reserve = \"32MiB\"
 /// The `disk_reserve` of [`SETTINGS`]. A master with less free space refuses writes.
 pub const DISK_RESERVE_BYTES: u64 = 32 << 20;
 
+/// The further settings of a run with `--zones`.
+const ZONE_SETTINGS: &str = "on_zone_loss = \"continue\"\nreplica_reads = \"consistent\"";
+/// The zones of a run with `--zones`, and their nodes. The witness follows them.
+pub const ZONES: [(&str, [usize; 2]); 2] = [("east", [0, 1]), ("west", [2, 3])];
+
 /// A cluster of real processes, which are killed on drop.
 pub struct Cluster {
     pub nodes: Vec<Node>,
@@ -36,17 +42,25 @@ pub struct Cluster {
 impl Cluster {
     /// Creates the network, the disks and the config file, without starting any node.
     pub fn create(
-        count: usize,
+        arguments: &Arguments,
         directory: &Path,
         rng: &mut fastrand::Rng,
     ) -> anyhow::Result<Cluster> {
+        let count = arguments.nodes;
         let network = Network::create(count).context("cannot create the network")?;
         let file = directory.join("cluster.toml");
         let nodes = (0..count).map(|member_id| Node::new(member_id, directory, &file, rng));
         let nodes = nodes.collect::<anyhow::Result<Vec<Node>>>()?;
+        let zone_of =
+            |member_id: usize| match ZONES.iter().find(|(_, ids)| ids.contains(&member_id)) {
+                _ if !arguments.zones => String::new(),
+                Some((zone, _)) => format!("zone = \"{zone}\""),
+                None => "zone = \"third\"\nrole = \"witness\"".to_owned(),
+            };
+        let further = if arguments.zones { ZONE_SETTINGS } else { "" };
         let node_config = |(member_id, node): (usize, &Node)| NodeConfig {
             dir: node.data(),
-            settings: "cache = \"4MiB\"".to_owned(),
+            settings: format!("cache = \"4MiB\"\n{}", zone_of(member_id)),
             ..NodeConfig::new(
                 member_id,
                 network::client_address(member_id),
@@ -55,7 +69,7 @@ impl Cluster {
         };
         let config = ClusterConfig {
             id: "chaos".to_owned(),
-            settings: SETTINGS.to_owned(),
+            settings: format!("{SETTINGS}{further}"),
             nodes: nodes.iter().enumerate().map(node_config).collect(),
         };
         config.write(&file)?;

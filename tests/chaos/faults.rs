@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use fastrand::Rng;
 
-use crate::cluster::{DISK_RESERVE_BYTES, LEASE_MS};
+use crate::cluster::{DISK_RESERVE_BYTES, LEASE_MS, ZONES};
 use crate::network::{Endpoint, Link, both_ways};
 
 /// A kind of fault.
@@ -29,6 +29,8 @@ pub enum Kind {
     WallClock,
     RollingRestart,
     Wipe,
+    /// Occurs only with `--zones`.
+    LoseZone,
 }
 
 impl Kind {
@@ -68,6 +70,7 @@ impl Kind {
             Kind::WallClock => "wall clock jumps",
             Kind::RollingRestart => "rolling restart",
             Kind::Wipe => "wipe",
+            Kind::LoseZone => "lose a zone",
         }
     }
 
@@ -92,6 +95,7 @@ impl Kind {
                 | Kind::Bridge
                 | Kind::CutClients
                 | Kind::WallClock
+                | Kind::LoseZone
         )
     }
 }
@@ -120,6 +124,10 @@ pub enum Step {
     /// Waits until a node is voting and up to date. Restarts it if it stopped because its disk was
     /// full.
     AwaitCurrent(usize),
+    /// Waits until a write is acknowledged, which must happen while the fault lasts.
+    AwaitWrite,
+    /// Waits until the master requires every zone again.
+    AwaitAllZones,
     /// Marks the end of the fault in the timeline. The remaining steps are recovery.
     Over,
     /// Waits for the duration of the fault, or until all faults are ended early.
@@ -177,6 +185,8 @@ pub fn script(kind: Kind, now: &Situation, rng: &mut Rng) -> Option<Script> {
             vec![now.master]
         }
         Kind::CutClients => vec![now.master],
+        Kind::LoseZone if !now.disturbed.is_empty() => return None,
+        Kind::LoseZone => ZONES[rng.usize(..ZONES.len())].1.to_vec(),
         Kind::KillAll | Kind::RollingRestart => (0..now.nodes).collect(),
         Kind::OneWay | Kind::WallClock | Kind::Wipe => vec![rng.usize(..now.nodes)],
         _ => {
@@ -333,6 +343,35 @@ fn script_for(kind: Kind, victims: &[usize], now: &Situation, rng: &mut Rng) -> 
                 Step::AwaitCurrent(victim),
             ];
             (format!("{target} loses its data directory"), steps)
+        }
+        Kind::LoseZone => {
+            let others = || (0..now.nodes).filter(|member_id| !victims.contains(member_id));
+            let links: Vec<Link> = victims
+                .iter()
+                .flat_map(|victim| others().map(move |other| (*victim, other)))
+                .flat_map(|(victim, other)| {
+                    both_ways(Endpoint::Node(victim), Endpoint::Node(other))
+                })
+                .collect();
+            let steps = vec![
+                Step::Cut(links.clone()),
+                // A write that was chosen before the cut must not count as the first one after it.
+                Step::Settle(Duration::from_millis(2 * LEASE_MS)),
+                Step::AwaitWrite,
+                Step::Wait(seconds(rng, 0.5, 2.0)),
+                Step::Restore(links),
+                Step::Over,
+                Step::AwaitAllZones,
+            ];
+            disturbed = victims.to_vec();
+            let master = if victims.contains(&now.master) { "with" } else { "without" };
+            (
+                format!(
+                    "the zone of {target} and {} is isolated, {master} the master",
+                    name(victims[1])
+                ),
+                steps,
+            )
         }
     };
     Script { kind, text, reserved: Vec::new(), disturbed, shown_on, steps: steps.into() }

@@ -61,7 +61,7 @@ struct Active {
     steps: VecDeque<Step>,
     /// The time at which the current step began.
     since: Instant,
-    /// The index that a node must have applied to count as up to date.
+    /// The number that the current step waits for: an applied index, or a count of writes.
     target: Option<u64>,
 }
 
@@ -242,6 +242,18 @@ impl FaultInjector {
             }
             Step::Release(member_id) => fault.reserved.retain(|reserved| reserved != member_id),
             Step::AwaitCurrent(member_id) => return self.await_current(*member_id, fault),
+            Step::AwaitWrite => {
+                let writes = self.shared.writes();
+                if writes > *fault.target.get_or_insert(writes) {
+                    self.timeline.log("writes are acknowledged again".to_owned());
+                } else if fault.since.elapsed() > SERVICE_BACK_WITHIN {
+                    let what = "the surviving zone acknowledged no write".to_owned();
+                    return Err(Stop::Violation(Violation { check: "liveness", what }));
+                } else {
+                    return Ok(false);
+                }
+            }
+            Step::AwaitAllZones => return Ok(self.cluster.monitor.requires_all_zones()),
             Step::Over => self.timeline.end(fault.fault),
             Step::Wait(time) => return Ok(hurry || fault.since.elapsed() >= *time),
             Step::Settle(time) => return Ok(fault.since.elapsed() >= *time),

@@ -114,7 +114,7 @@ impl Load {
     /// Starts the regular clients. It also starts clients that do stale reads and clients that use
     /// client-side caching, each a quarter as many, and the clients that retry with AK.ONCE.
     pub fn start(runtime: &Runtime, clock: Clock, arguments: &Arguments) -> Load {
-        let (nodes, seed) = (arguments.nodes, arguments.seed());
+        let (nodes, seed) = (arguments.data_nodes(), arguments.seed());
         let main = usize::from(arguments.clients);
         let shared = Arc::new(Shared {
             clock,
@@ -128,12 +128,14 @@ impl Load {
             connections: AtomicU64::new(0),
         });
         let few = main.div_ceil(4);
-        let clients = (0..main + 2 * few)
+        let readers = if arguments.zones { 2 * few } else { 0 };
+        let clients = (0..main + 2 * few + readers)
             .map(|number| {
                 let role = match number {
                     _ if number < main => Role::Main,
                     _ if number < main + few => Role::Stale,
-                    _ => Role::Caching,
+                    _ if number < main + 2 * few => Role::Caching,
+                    _ => Role::Reader,
                 };
                 runtime.spawn(Client::new(number, role, shared.clone()).run())
             })
@@ -198,7 +200,7 @@ impl Client {
         self.connection_id = self.shared.connections.fetch_add(1, Ordering::Relaxed);
         self.connection = Connection::open(&client_address(self.node)).await.ok();
         let handshake = match self.workload_state.role {
-            Role::Main => Vec::new(),
+            Role::Main | Role::Reader => Vec::new(),
             Role::Stale => vec![vec![Bytes::from_static(b"READONLY")]],
             Role::Caching => Cache::handshake(self.number.is_multiple_of(2)).to_vec(),
         };

@@ -76,7 +76,7 @@ fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let interrupted = watch_signals(&runtime)?;
     // The nodes must be started from this thread, because they exit when the thread that started
     // them does.
-    let cluster = Cluster::create(arguments.nodes, directory.path(), &mut rng)?;
+    let cluster = Cluster::create(arguments, directory.path(), &mut rng)?;
     let clock = Clock::start();
     let mut load = Load::start(&runtime, clock, arguments);
     let shared = load.shared.clone();
@@ -92,13 +92,13 @@ fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         end = Err(Stop::Violation(violation));
     }
     if end.is_ok() {
-        end = match final_state::check(&mut record, arguments.nodes) {
+        end = match final_state::check(&mut record, arguments.data_nodes()) {
             Ok(Ok(())) => Ok(()),
             Ok(Err(violation)) => Err(Stop::Violation(violation)),
             Err(error) => Err(Stop::Failed(error)),
         };
         if end.is_ok() {
-            match injector.cluster.backup.undo_flushall(arguments.nodes) {
+            match injector.cluster.backup.undo_flushall(arguments.data_nodes()) {
                 Ok(summary) => injector.timeline.log(summary),
                 Err(error) => {
                     let what = format!("{error:#}");

@@ -66,11 +66,23 @@ impl Monitor {
         })
     }
 
-    /// Returns whether a node is voting and has applied the log up to `index`.
+    /// Returns whether a master has reported recently, and requires a copy in every zone.
+    pub fn requires_all_zones(&self) -> bool {
+        let mut reports = (0..self.latest.len()).filter_map(|member_id| self.report(member_id));
+        let master = reports.find(|report| report.is_master() && report.has_quorum());
+        master.is_some_and(|report| report.text("suspended_zones").is_empty())
+    }
+
+    /// Returns whether a node is voting and has applied the log up to `index`. A witness applies
+    /// nothing, and only needs the entries.
     pub fn is_current(&self, member_id: usize, index: u64) -> bool {
         self.report(member_id).is_some_and(|report| {
-            matches!(report.text("part"), "master" | "replica")
-                && report.number("applied_index").is_some_and(|applied| applied >= index)
+            let field = match report.text("part") {
+                "master" | "replica" => "applied_index",
+                "witness" => "last_index",
+                _ => return false,
+            };
+            report.number(field).is_some_and(|reached| reached >= index)
         })
     }
 }

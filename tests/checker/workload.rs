@@ -27,6 +27,8 @@ pub enum Role {
     Caching,
     /// Reads from one node in READONLY mode.
     Stale,
+    /// Only reads, and expects the master's guarantees from every node.
+    Reader,
 }
 
 /// The per-client state on which the choice of the next operation depends.
@@ -72,6 +74,13 @@ impl WorkloadState {
     }
 }
 
+/// Returns a read of one of the latest keys with an expiry time, if there is one.
+fn get_expiring(history: &History, rng: &mut Rng) -> Option<Kind> {
+    let count = history.expiring.len();
+    let set = (count > 0).then(|| rng.usize(count.saturating_sub(10)..count))?;
+    Some(Kind::GetExpiring { set: history.expiring[set] })
+}
+
 /// The parameters for choosing operations.
 #[derive(Clone, Copy, Debug)]
 pub struct Workload {
@@ -115,6 +124,18 @@ impl Workload {
         }
         let group = (now_us / GROUP_US) as u32;
         let once = group * ONCE_MEMBERS + rng.u32(..ONCE_MEMBERS);
+        if workload_state.role == Role::Reader {
+            return match rng.u8(..12) {
+                0..3 => Kind::Get { key },
+                3..5 => Kind::GetBoth { keys },
+                5 => Kind::GetBothInTransaction { keys },
+                6 => Kind::Count { key: rng.u32(..COUNTERS) },
+                7 => Kind::GetOnce { key: once },
+                8 => Kind::Range { group },
+                9 => get_expiring(history, rng).unwrap_or(Kind::Keys { group }),
+                _ => Kind::Read { key },
+            };
+        }
         match rng.u8(..45) {
             40.. => {
                 let consumers = &mut history.consumers;
@@ -134,13 +155,8 @@ impl Workload {
             20 if rng.bool() => Kind::Keys { group },
             20 => Kind::Range { group },
             21 | 22 => Kind::SetExpiring { ttl_ms: rng.u64(1..3_000) },
-            23 => match history.expiring.len() {
-                0 => Kind::SetExpiring { ttl_ms: rng.u64(1..3_000) },
-                count => {
-                    let set = rng.usize(count.saturating_sub(10)..count);
-                    Kind::GetExpiring { set: history.expiring[set] }
-                }
-            },
+            23 => get_expiring(history, rng)
+                .unwrap_or_else(|| Kind::SetExpiring { ttl_ms: rng.u64(1..3_000) }),
             24 => Kind::Put { key },
             25 => Kind::Read { key },
             // GETSET only works on strings.

@@ -7,6 +7,7 @@
 mod commands;
 mod connections;
 mod load;
+mod members;
 mod migration;
 mod operations;
 mod replication;

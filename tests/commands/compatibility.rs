@@ -13,7 +13,7 @@ const NAMES: &str = include_str!("redis_commands.txt");
 const BEGIN: &str = "<!-- The table of commands begins; a test writes it. -->\n";
 const END: &str = "<!-- The table of commands ends. -->\n";
 
-const MEMBERSHIP: &str = "the config file defines the membership";
+const MEMBERSHIP: &str = "AK.MEMBER changes the members";
 const SLOTS: &str = "one master has all hash slots";
 
 /// Commands that will not be implemented, with the reason.

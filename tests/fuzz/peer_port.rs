@@ -44,7 +44,8 @@ impl Identity {
     /// Returns the payload of the handshake frame with which this member dials `to`.
     fn hello(&self, cluster_id: &str, to: usize, channel: Channel) -> Vec<u8> {
         let members = (0..NODES).map(NodeConfig::name_of).collect();
-        let description = ClusterDescription { version: CLUSTER_VERSION, identity: None, members };
+        let description =
+            ClusterDescription { version: CLUSTER_VERSION, identity: None, members, list: None };
         let from = (self.member as u8, NodeConfig::name_of(self.member), self.incarnation);
         let hello = (cluster_id, 0_u64, from, to as u8, channel, Some(description));
         postcard::to_stdvec(&hello).expect("writing to memory cannot fail")
@@ -77,6 +78,7 @@ impl Identity {
                 lease_us: 1_000_000,
                 last: Index(0),
                 chosen: Index(0),
+                witness_needs_after: None,
             }),
             2 => NodeMessage::Paxos(Message::PreVote { attempt: number }),
             3 => NodeMessage::AskForMastership { ballot },

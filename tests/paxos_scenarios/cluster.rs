@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 
 use arakoon::paxos::{
     DurableState, Entry, Incarnation, Index, Message, NodeId, Position, ReadRequest, Ready,
-    Recovered, Replica, Save, Settings, Value,
+    Recovered, Replica, Save, Settings,
 };
 
 use crate::text;
@@ -48,18 +48,16 @@ impl Disk {
                 runs.push((entry.index, entry.ballot));
             }
         }
-        let admissions = self.entries.iter().filter_map(|entry| match entry.value {
-            Value::Admit { node, incarnation } => Some((entry.index, node, incarnation)),
-            _ => None,
-        });
-        Recovered {
+        let mut recovered = Recovered {
             state: self.state.clone(),
             base: self.base,
             last: self.entries.last().map_or(self.base.index, |entry| entry.index),
             chosen: self.chosen,
             runs,
-            admissions: admissions.collect(),
-        }
+            ..Recovered::default()
+        };
+        self.entries.iter().for_each(|entry| recovered.note(entry));
+        recovered
     }
 }
 
@@ -318,8 +316,9 @@ impl Cluster {
         let now_us = self.now_us;
         let source = self.replica(from)?;
         let position = source.position_at(source.chosen()).ok_or("nothing is chosen")?;
-        let members = source.state().members.clone();
-        let taken = self.replica(node)?.snapshot_installed(now_us, position, &members);
+        let DurableState { members, member_list, .. } = source.state().clone();
+        let list = member_list.as_ref();
+        let taken = self.replica(node)?.snapshot_installed(now_us, position, &members, list);
         self.flush(node);
         Ok(taken)
     }

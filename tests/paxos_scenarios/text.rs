@@ -14,6 +14,7 @@ pub fn value(value: &Value) -> String {
         Value::Establish { .. } => "establish".into(),
         Value::Batch(bytes) => String::from_utf8_lossy(bytes).into_owned(),
         Value::Admit { node, incarnation } => format!("admit({node} incarnation {incarnation})"),
+        Value::Members(list) => format!("members(epoch {})", list.epoch),
     }
 }
 
@@ -87,6 +88,10 @@ pub fn message(message: &Message) -> String {
         Message::HeartbeatReply { ballot: b, granted, index, .. } => {
             format!("{name} {} granted={granted} up to {index}", ballot(*b))
         }
+        Message::Skip { ballot: b, position: to, .. } => {
+            format!("{name} {} to {}", ballot(*b), position(*to))
+        }
+        Message::MembersHint { list, .. } => format!("{name} epoch={}", list.epoch),
         Message::Behind { ballot: b, .. }
         | Message::Release { ballot: b }
         | Message::Nominate { ballot: b } => format!("{name} {}", ballot(*b)),

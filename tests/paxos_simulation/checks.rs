@@ -1,21 +1,33 @@
 //! Checks the safety invariants: only one value is chosen at each log index, at most one node
 //! serves clients at a time, and that node has every acknowledged entry.
 
-use arakoon::paxos::{Ballot, Index};
+use arakoon::paxos::{Ballot, Index, Member};
 
+use crate::member_checks::MemberChecks;
 use crate::node::Node;
+use crate::runner::Failure;
 
-#[derive(Default)]
 pub struct Checks {
     /// The ballot of the chosen entry at each index, or `None` if no node has reported it yet.
     chosen: Vec<Option<Ballot>>,
     /// The highest index that a serving master has reported as chosen.
     pub acknowledged: Index,
     /// The name of the first check that failed, and a description of the violation.
-    pub failure: Option<(&'static str, String)>,
+    pub failure: Option<Failure>,
+    pub members: MemberChecks,
 }
 
 impl Checks {
+    pub fn new(founders: Vec<Member>) -> Checks {
+        let members = MemberChecks::new(founders);
+        Checks { chosen: Vec::new(), acknowledged: Index(0), failure: None, members }
+    }
+
+    /// Records the failure in `result`, unless there is an earlier one.
+    pub fn require(&mut self, result: Result<(), Failure>) {
+        self.failure = self.failure.take().or(result.err());
+    }
+
     pub fn fail(&mut self, check: &'static str, what: impl FnOnce() -> String) {
         if self.failure.is_none() {
             self.failure = Some((check, what()));

@@ -1,15 +1,16 @@
 //! A simulated cluster of Paxos replicas, each run by a minimal event loop.
 
 use arakoon::paxos::{
-    Event as PaxosEvent, Incarnation, Message, NodeId, Ready, Replica, Settings, Value,
+    Event as PaxosEvent, Incarnation, Member, Message, NodeId, Ready, Replica, Settings, Value,
 };
 use bytes::Bytes;
 use fastrand::Rng;
 
 use crate::checks::Checks;
 use crate::disk::{Disk, Snapshot};
+use crate::members::IDS_MAX;
 use crate::network::{Cut, Event, Links, Queue, channel};
-use crate::node::{Clocks, Node};
+use crate::node::Node;
 use crate::plan::Plan;
 use crate::steps::Progress;
 
@@ -32,6 +33,8 @@ pub struct Cluster {
     pub incarnations: std::collections::BTreeSet<u64>,
     events: u64,
     pub sequence: Progress,
+    /// Whether a disk or a machine has been lost.
+    pub has_losses: bool,
     /// Whether fault injection has ended.
     healed: bool,
     /// The trace of all events, if tracing is enabled.
@@ -42,11 +45,7 @@ impl Cluster {
     pub fn new(plan: Plan, traced: bool) -> Cluster {
         let mut rng = Rng::with_seed(plan.seed);
         let disk = Disk::bootstrapped(vec![Incarnation(1); plan.member_count]);
-        let node = |_| {
-            let drift_ppm = rng.i64(-1..=1) * plan.drift_ppm;
-            let slew_ppm = rng.i64(-1..=1) * plan.slew_ppm;
-            Node::new(Clocks::new(rng.i64(0..1_000_000_000), drift_ppm, slew_ppm), disk.clone())
-        };
+        let node = |_| Node::new(plan.clocks(&mut rng), disk.clone());
         let mut nodes: Vec<Node> = (0..plan.member_count).map(node).collect();
         if plan.one_catches_up {
             nodes[plan.member_count - 1].catches_up_until_us = u64::MAX;
@@ -57,16 +56,20 @@ impl Cluster {
         }
         queue.add(plan.lease_us, Event::Propose);
         queue.add(plan.lease_us, Event::Fault);
+        if plan.members.is_some() && plan.sequence.is_empty() {
+            queue.add(plan.lease_us, Event::Change);
+        }
         Cluster {
             rng,
             now_us: 0,
             queue,
-            links: Links::new(plan.member_count),
+            links: Links::new(IDS_MAX),
             nodes,
-            checks: Checks::default(),
+            checks: Checks::new(plan.founders()),
             incarnations: [1].into(),
             events: 0,
             sequence: Progress::default(),
+            has_losses: false,
             healed: false,
             trace: traced.then(Vec::new),
             plan,
@@ -89,15 +92,52 @@ impl Cluster {
         let held_us =
             self.nodes.iter().map(|node| node.stalled_until_us.max(node.disk_held_until_us));
         let healthy_at_us = held_us.fold(self.now_us, u64::max) + self.plan.late_us_max;
-        // Allow 30 lease periods: the first election takes a little over two, and a leader that
-        // makes no progress steps down only after ten.
-        let served_by_us = healthy_at_us + 30 * self.plan.lease_us;
+        let served_by_us = healthy_at_us + self.plan.recovery_leases * self.plan.lease_us;
         let logged = self.nodes.iter().filter_map(|node| Some(node.replica.as_ref()?.last().index));
         let logged = logged.max().unwrap_or_default();
         self.run_until(served_by_us, |cluster| cluster.checks.acknowledged > logged);
-        if self.checks.acknowledged <= logged {
+        // A leader may have changed the members before it could know of a lost disk or machine. The
+        // new list may then have no quorum.
+        let must_serve =
+            |it: &Cluster| it.plan.members.is_none() || !it.has_losses || it.survives(&[], false);
+        if self.checks.acknowledged <= logged && must_serve(self) {
             self.checks.fail("liveness", || "nothing new is acknowledged after healing".to_owned());
         }
+        if self.nodes.iter().all(|node| !node.is_destroyed) {
+            let is_settled = |cluster: &Cluster| cluster.checks.members.is_settled();
+            self.run_until(served_by_us + 30 * self.plan.lease_us, is_settled);
+            if !is_settled(self) && must_serve(self) {
+                let list = format!("{:?}", self.checks.members.chosen());
+                self.checks.fail("changes complete", || list);
+            }
+        }
+    }
+
+    /// Returns a line for each node with its log and its member list in force, for the end of a trace.
+    pub fn describe(&self) -> Vec<String> {
+        let member = |(id, it): (NodeId, &Member)| {
+            let zone = it.zone.as_deref().unwrap_or("-");
+            format!("{id}:{}:{}:{zone}", it.role.name(), it.state.name())
+        };
+        let line = |replica: &Replica| {
+            let (state, list) = (replica.state(), replica.members());
+            let members: Vec<String> = list.iter().map(member).collect();
+            format!(
+                "admitted {}, promised {}, accepted {}, log {}..{}, chosen {}, chosen list {}, list {}: {} without {:?}",
+                state.voting,
+                state.promised,
+                state.accepted,
+                replica.base().index,
+                replica.last().index,
+                replica.chosen(),
+                state.member_list.as_ref().map_or(0, |list| list.epoch),
+                list.epoch,
+                members.join(" "),
+                list.suspended_zones
+            )
+        };
+        let lines = self.nodes.iter().map(|node| node.replica.as_ref().map_or("down".into(), line));
+        (1..).zip(lines).map(|(number, line)| format!("END n{number} {line}")).collect()
     }
 
     fn run_until(&mut self, end_us: u64, done: impl Fn(&Cluster) -> bool) {
@@ -122,6 +162,7 @@ impl Cluster {
         self.plan.propose_every_us = self.plan.lease_us / 10;
         self.queue.add(self.now_us, Event::Propose);
         self.links.heal();
+        self.destroy_machines();
         let leader = self.nodes.iter().position(|node| node.serves(self.now_us));
         if let Some(leader) = leader.filter(|_| self.plan.ends_with_stuck_leader) {
             let others = (0..self.plan.member_count).filter(|node| *node != leader);
@@ -158,6 +199,10 @@ impl Cluster {
                     replica.set_catching_up(catches_up && !self.healed);
                     replica.tick(now_us);
                     self.flush(node);
+                    if self.plan.members.is_some() {
+                        self.advance_members(node);
+                        self.flush(node);
+                    }
                     let after_us = self.rng.u64(1..=self.plan.tick_us_max);
                     self.queue.add(self.now_us + after_us, Event::Tick { node, process });
                 }
@@ -171,7 +216,12 @@ impl Cluster {
                 let after_us = self.rng.u64(..2 * self.plan.propose_every_us);
                 self.queue.add(self.now_us + after_us, Event::Propose);
             }
-            Event::Fault | Event::Step if self.healed => {}
+            Event::Fault | Event::Change | Event::Step if self.healed => {}
+            Event::Change => {
+                self.request_change(None);
+                let every_us = self.plan.members.as_ref().map_or(0, |it| it.change_every_us);
+                self.queue.add(self.now_us + self.rng.u64(..=2 * every_us), Event::Change);
+            }
             Event::Step => self.take_step(),
             Event::Fault => {
                 self.inject_fault();
@@ -184,9 +234,10 @@ impl Cluster {
     fn start(&mut self, node: usize) {
         let Plan { member_count, lease_us, .. } = self.plan;
         let (now_us, seed) = (self.nodes[node].clocks.now_us(self.now_us), self.rng.u64(..));
-        let member_id = &mut self.nodes[node];
         let mut settings =
-            Settings::new(NodeId(node as u8), member_id.incarnation, member_count, lease_us);
+            Settings::new(NodeId(node as u8), self.nodes[node].incarnation, member_count, lease_us);
+        self.configure_members(node, &mut settings);
+        let member_id = &mut self.nodes[node];
         settings.chunk_bytes_max = self.plan.chunk_bytes;
         settings.window_bytes_max = self.plan.window_bytes;
         settings.window_messages_max = self.plan.window_messages;
@@ -211,6 +262,7 @@ impl Cluster {
         if self.nodes[to].replica.is_none() {
             return;
         }
+        self.shake_hands(from, to);
         self.note(|| format!("n{}/{incarnation} -> n{} {message:?}", from + 1, to + 1));
         let now_us = self.nodes[to].clocks.now_us(self.now_us);
         if let Some(replica) = &mut self.nodes[to].replica {
@@ -236,6 +288,12 @@ impl Cluster {
             let Ready { saves, messages, reads, events } = replica.take_ready();
             if saves.is_empty() && messages.is_empty() && reads.is_empty() && events.is_empty() {
                 break;
+            }
+            if self.plan.members.is_some() {
+                for entry in saves.iter().flat_map(|save| &save.entries) {
+                    let result = self.checks.members.written(replica, entry);
+                    self.checks.require(result);
+                }
             }
             for event in events {
                 self.handle_paxos_event(node, event);
@@ -267,7 +325,10 @@ impl Cluster {
                 None => {}
             }
             for (to, message) in messages {
-                self.send(node, usize::from(to.0), message);
+                // A leader writes to a new member as soon as it has chosen the list that adds it.
+                if usize::from(to.0) < self.nodes.len() {
+                    self.send(node, usize::from(to.0), message);
+                }
             }
             let now_us = self.nodes[node].clocks.now_us(self.now_us);
             for request in reads {
@@ -279,6 +340,11 @@ impl Cluster {
             }
         }
         self.checks.after(&mut self.nodes, node, self.now_us);
+        if self.plan.members.is_some() {
+            let result = self.checks.members.after(&self.nodes, node, self.now_us);
+            self.checks.require(result);
+            self.start_new_members();
+        }
     }
 
     fn sync(&mut self, node: usize) {
@@ -299,6 +365,10 @@ impl Cluster {
 
     fn send(&mut self, from: usize, to: usize, message: Message) {
         let incarnation = self.nodes[from].incarnation;
+        if let Message::HeartbeatReply { granted: true, .. } = message {
+            // The extra thousandth allows for clock drift.
+            self.nodes[from].granted_until_us = self.now_us + self.plan.lease_us * 1_001 / 1_000;
+        }
         let is_prepare = matches!(message, Message::Prepare { .. });
         if is_prepare && self.rng.f64() < self.plan.stalled_candidates {
             let until_us = self.now_us + self.rng.u64(..10 * self.plan.lease_us);
@@ -388,13 +458,13 @@ impl Cluster {
     fn install_snapshot(&mut self, node: usize) {
         let now_us = self.nodes[node].clocks.now_us(self.now_us);
         let member_id = &mut self.nodes[node];
-        let (Some(Snapshot { position, members }), Some(replica)) =
+        let (Some(Snapshot { position, members, list }), Some(replica)) =
             (&member_id.snapshot, &mut member_id.replica)
         else {
             return;
         };
         if replica.chosen() >= position.index
-            || replica.snapshot_installed(now_us, *position, members)
+            || replica.snapshot_installed(now_us, *position, members, list.as_ref())
         {
             member_id.snapshot = None;
         }

@@ -1,12 +1,15 @@
 //! A node's simulated disk: its durable state, its log and its snapshots.
 
-use arakoon::paxos::{DurableState, Entry, Incarnation, Index, Position, Recovered, Save, Value};
+use arakoon::paxos::{
+    DurableState, Entry, Incarnation, Index, MemberList, Position, Recovered, Save,
+};
 
 /// The part of a snapshot's metadata that Paxos needs.
 #[derive(Clone, Debug)]
 pub struct Snapshot {
     pub position: Position,
     pub members: Vec<Incarnation>,
+    pub list: Option<MemberList>,
 }
 
 #[derive(Clone, Default)]
@@ -17,6 +20,10 @@ pub struct Disk {
     chosen: Index,
     /// The two newest snapshots, older first.
     snapshots: Vec<Snapshot>,
+    /// The newest member list in the file `cluster`, which is written apart from the log.
+    list: Option<MemberList>,
+    /// The entries that were ever durable on this machine, including those on its earlier disks.
+    written: Vec<Position>,
 }
 
 impl Disk {
@@ -25,6 +32,19 @@ impl Disk {
     pub fn bootstrapped(members: Vec<Incarnation>) -> Disk {
         let state = DurableState { members, voting: true, ..DurableState::default() };
         Disk { state, ..Disk::default() }
+    }
+
+    pub fn wipe(&mut self) {
+        *self = Disk { written: std::mem::take(&mut self.written), ..Disk::default() };
+    }
+
+    pub fn has_written(&self, position: Position) -> bool {
+        self.written.iter().rev().any(|written| *written == position)
+    }
+
+    /// Stores a chosen member list outside the log.
+    pub fn note_list(&mut self, list: Option<&MemberList>) {
+        keep_newer(&mut self.list, list);
     }
 
     fn last(&self) -> Index {
@@ -41,6 +61,7 @@ impl Disk {
         }
         for entry in save.entries {
             assert_eq!(entry.index, self.last().next(), "a save leaves a hole");
+            self.written.push(entry.position());
             self.entries.push(entry);
         }
         if let Some(state) = save.state {
@@ -85,7 +106,11 @@ impl Disk {
     /// Returns the last removed index, or `None` if nothing is compacted.
     pub fn compact(&mut self, most: Index) -> Option<Index> {
         let [older, _] = &self.snapshots[..] else { return None };
-        let below = older.position.index.min(most);
+        self.compact_to(older.position.index.min(most))
+    }
+
+    /// Removes the entries up to `below`. Returns that index, or `None` if nothing is removed.
+    pub fn compact_to(&mut self, below: Index) -> Option<Index> {
         let base = self.position_at(below).filter(|base| base.index > self.base.index)?;
         self.entries.drain(..(below.0 - self.base.index.0) as usize);
         self.base = base;
@@ -101,7 +126,9 @@ impl Disk {
         incarnation: Incarnation,
         lease_us: u64,
     ) -> Recovered {
+        keep_newer(&mut self.state.member_list, self.list.as_ref());
         if let Some(snapshot) = self.snapshots.last().cloned() {
+            keep_newer(&mut self.state.member_list, snapshot.list.as_ref());
             let held = self.position_at(snapshot.position.index);
             let contradicts = held.is_some_and(|held| held != snapshot.position);
             if snapshot.position.index > self.last() || contradicts {
@@ -112,23 +139,21 @@ impl Disk {
             }
         }
         let mut runs: Vec<_> = Vec::new();
-        let mut admissions = Vec::new();
         for entry in &self.entries {
             if runs.last().is_none_or(|(_, ballot)| *ballot != entry.ballot) {
                 runs.push((entry.index, entry.ballot));
             }
-            if let Value::Admit { node, incarnation } = entry.value {
-                admissions.push((entry.index, node, incarnation));
-            }
         }
-        Recovered {
+        let mut recovered = Recovered {
             state: self.state.clone(),
             base: self.base,
             last: self.last(),
             chosen: self.chosen.min(self.last()).max(self.base.index),
             runs,
-            admissions,
-        }
+            ..Recovered::default()
+        };
+        self.entries.iter().for_each(|entry| recovered.note(entry));
+        recovered
     }
 
     fn take_members(
@@ -146,6 +171,13 @@ impl Disk {
         for (known, of_snapshot) in state.members.iter_mut().zip(incarnations) {
             *known = (*known).max(*of_snapshot);
         }
+        state.members.extend(incarnations.iter().skip(state.members.len()));
         state.voting |= incarnations.get(member_id) == Some(&incarnation);
+    }
+}
+
+fn keep_newer(known: &mut Option<MemberList>, list: Option<&MemberList>) {
+    if list.map(|list| list.epoch) > known.as_ref().map(|list| list.epoch) {
+        *known = list.cloned();
     }
 }

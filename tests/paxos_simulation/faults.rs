@@ -3,8 +3,9 @@
 use arakoon::paxos::{Incarnation, NodeId, Replica};
 
 use crate::cluster::Cluster;
-use crate::disk::{Disk, Snapshot};
+use crate::disk::Snapshot;
 use crate::network::{CHANNELS, Cut, Event};
+use crate::node::Node;
 
 /// A kind of fault, or a rare but normal event such as a snapshot or a handover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,6 +66,10 @@ impl Fault {
 
 impl Cluster {
     pub fn inject_fault(&mut self) {
+        if self.plan.members.as_ref().is_some_and(|plan| self.rng.f64() < plan.splits) {
+            let node = self.random_node();
+            return self.split(node);
+        }
         let total: u32 = self.plan.weights.iter().sum();
         let mut at = self.rng.u32(..total.max(1));
         let chosen = FAULTS.iter().zip(self.plan.weights).find(|(_, weight)| {
@@ -73,7 +78,7 @@ impl Cluster {
             here
         });
         let Some((fault, _)) = chosen else { return };
-        let (fault, node) = (*fault, self.rng.usize(..self.plan.member_count));
+        let (fault, node) = (*fault, self.random_node());
         self.note(|| format!("FAULT {fault:?} n{}", node + 1));
         // Short faults interrupt an operation, and long faults outlast a lease.
         let longest_us =
@@ -97,8 +102,7 @@ impl Cluster {
                 }
             }
             Fault::CutLink => {
-                let (to, channel) =
-                    (self.rng.usize(..self.plan.member_count), self.rng.usize(..CHANNELS + 1));
+                let (to, channel) = (self.random_node(), self.rng.usize(..CHANNELS + 1));
                 let both_ways = self.rng.bool();
                 for (from, to) in
                     [(node, to), (to, node)].into_iter().take(1 + usize::from(both_ways))
@@ -112,7 +116,7 @@ impl Cluster {
             Fault::CutNode => {
                 let (receives, sends) =
                     [(false, false), (false, true), (true, false)][self.rng.usize(..3)];
-                for other in 0..self.plan.member_count {
+                for other in 0..self.nodes.len() {
                     if !sends {
                         self.links.cut_all(node, other, cut, until_us);
                     }
@@ -122,20 +126,18 @@ impl Cluster {
                 }
             }
             Fault::LeaveOneLink => {
-                let left = self.rng.usize(..self.plan.member_count);
-                for other in (0..self.plan.member_count).filter(|other| *other != left) {
+                let left = self.random_node();
+                for other in (0..self.nodes.len()).filter(|other| *other != left) {
                     self.links.cut_all(node, other, cut, until_us);
                     self.links.cut_all(other, node, cut, until_us);
                 }
             }
             Fault::HealLinks => self.links.heal(),
             Fault::HoldDisk => self.nodes[node].disk_held_until_us = until_us,
-            Fault::Snapshot => {
-                (0..self.plan.member_count).for_each(|node| self.write_snapshot(node))
-            }
+            Fault::Snapshot => (0..self.nodes.len()).for_each(|node| self.write_snapshot(node)),
             Fault::CatchUp => self.nodes[node].catches_up_until_us = until_us,
             Fault::HandOver => {
-                let (how, successor) = (self.rng.u8(..3), self.rng.usize(..self.plan.member_count));
+                let (how, successor) = (self.rng.u8(..3), self.random_node());
                 self.with_leaders(|leader, replica| match how {
                     0 => replica.step_down("a test"),
                     1 if successor != leader => {
@@ -146,6 +148,14 @@ impl Cluster {
             }
             Fault::Campaign => self.campaign(node),
         }
+    }
+
+    /// Returns a random node that has not stopped because of its removal.
+    fn random_node(&mut self) -> usize {
+        let has_stopped =
+            |node: &usize| self.nodes[*node].replica.as_ref().is_some_and(Replica::is_removed);
+        let nodes: Vec<usize> = (0..self.nodes.len()).filter(|node| !has_stopped(node)).collect();
+        nodes[self.rng.usize(..nodes.len())]
     }
 
     /// Makes a node campaign, if the protocol allows it.
@@ -163,8 +173,9 @@ impl Cluster {
 
     /// Crashes a process, and restarts it after `down_us`.
     pub fn crash(&mut self, node: usize, down_us: u64) {
-        if self.nodes[node].replica.is_none() {
-            return;
+        let Node { replica: Some(replica), disk, .. } = &mut self.nodes[node] else { return };
+        if replica.state().member_list.is_some() && self.rng.bool() {
+            disk.note_list(replica.state().member_list.as_ref());
         }
         let kept = self.rng.usize(..=self.nodes[node].unsynced.len());
         self.nodes[node].end(kept);
@@ -181,11 +192,10 @@ impl Cluster {
     /// afterwards. Does nothing unless a majority of the members could still vote, because the node
     /// regains its vote only through a chosen log entry.
     pub fn wipe(&mut self, node: usize, restarts: u64) {
-        let votes =
-            |member_id: &usize| *member_id != node && self.nodes[*member_id].disk.state.voting;
-        if (0..self.plan.member_count).filter(votes).count() <= self.plan.member_count / 2 {
+        if !self.survives(&[node], false) {
             return;
         }
+        self.has_losses = true;
         self.nodes[node].end(0);
         self.new_incarnation(node);
         let down_us = self.rng.u64(..20_000);
@@ -211,8 +221,9 @@ impl Cluster {
                 break Incarnation(incarnation);
             }
         };
-        self.nodes[node].disk = Disk::default();
+        self.nodes[node].disk.wipe();
         self.nodes[node].incarnation = incarnation;
+        self.join(node);
     }
 
     pub fn write_snapshot(&mut self, node: usize) {
@@ -220,12 +231,14 @@ impl Cluster {
         if member_id.stalled_until_us > self.now_us || member_id.snapshot.is_some() {
             return;
         }
-        let Some(replica) = member_id.replica.as_mut() else { return };
+        let Some(replica) = member_id.replica.as_mut().filter(|it| !it.is_witness()) else {
+            return;
+        };
         let chosen = replica.chosen();
         let Some(position) = replica.position_at(chosen).filter(|_| chosen.0 > 0) else { return };
-        member_id
-            .disk
-            .keep_snapshot(Snapshot { position, members: replica.state().members.clone() });
+        let members = replica.state().members.clone();
+        let list = self.checks.members.chosen_at(chosen).cloned();
+        member_id.disk.keep_snapshot(Snapshot { position, members, list });
         // Do not compact while log writes are unsynced: they may still truncate the entry that
         // would become the base of the log.
         if member_id.unsynced.is_empty()
@@ -237,7 +250,7 @@ impl Cluster {
 
     /// Calls `act` on each running node that believes it is the leader.
     pub fn with_leaders(&mut self, act: impl Fn(usize, &mut Replica)) {
-        for node in 0..self.plan.member_count {
+        for node in 0..self.nodes.len() {
             if let Some(replica) = self.running(node).filter(|replica| replica.is_leader()) {
                 act(node, replica);
                 self.flush(node);

@@ -1,11 +1,15 @@
 //! A randomized simulation of Paxos alone, without the transaction log, store or clients. Each
 //! short run reorders and drops messages, crashes nodes, erases disks, takes snapshots and lets
-//! clocks drift. See `docs/testing.md`.
+//! clocks drift. A second set of runs also changes the members. See `docs/testing.md`.
 
 mod checks;
 mod cluster;
 mod disk;
 mod faults;
+mod handshakes;
+mod member_checks;
+mod member_faults;
+mod members;
 mod network;
 mod node;
 mod plan;
@@ -15,6 +19,7 @@ mod runner;
 mod sequences;
 mod slewed_clocks;
 mod steps;
+mod zone_loss;
 
 use std::time::Duration;
 
@@ -35,8 +40,7 @@ fn variable<T>(name: &str, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
 
 /// `ARAKOON_SEEDS=FROM..TO` selects other seeds. With `ARAKOON_SECONDS=N`, the test runs seeds from
 /// `FROM` on for that long.
-#[test]
-fn many_seeds() {
+fn run_seeds(plan: fn(u64) -> Plan, replay: &str) {
     let range = |text: &str| {
         let (from, to) = text.split_once("..")?;
         Some(from.parse().ok()?..to.parse().ok()?)
@@ -44,26 +48,37 @@ fn many_seeds() {
     let seeds = variable("ARAKOON_SEEDS", range).unwrap_or(SEEDS);
     let seconds = variable("ARAKOON_SECONDS", |text| text.parse().ok());
     let end = if seconds.is_some() { u64::MAX } else { seeds.end };
-    let failed = run_many(seeds.start..end, seconds.map(Duration::from_secs));
+    let failed = run_many(plan, replay, seeds.start..end, seconds.map(Duration::from_secs));
     assert!(failed.is_empty(), "{} seeds failed: {failed:?}", failed.len());
 }
 
-#[cfg(not(feature = "planted-bugs"))]
-fn one_plan(seed: u64) -> Plan {
-    Plan::new(seed)
+#[test]
+fn many_seeds() {
+    run_seeds(Plan::new, "one_seed");
 }
 
-/// Returns the simulation parameters of a seed. With `ARAKOON_BUG=Name`, injects that bug and
-/// returns the parameters used to search for it.
-#[cfg(feature = "planted-bugs")]
-fn one_plan(seed: u64) -> Plan {
-    std::env::var("ARAKOON_BUG").map_or_else(|_| Plan::new(seed), |name| planted::of(seed, &name))
+#[test]
+fn many_seeds_with_member_changes() {
+    run_seeds(Plan::with_members, "one_member_seed");
 }
 
-/// Runs the seed `ARAKOON_SEED`, and prints its trace.
+/// Runs the seed `ARAKOON_SEED`, and prints its trace. With `ARAKOON_BUG=Name`, injects that bug and
+/// uses the plan that searches for it.
+fn trace_seed(plan: fn(u64) -> Plan) {
+    let seed = variable("ARAKOON_SEED", |text| text.parse().ok()).unwrap_or(7);
+    let plan = plan(seed);
+    #[cfg(feature = "planted-bugs")]
+    let plan = std::env::var("ARAKOON_BUG").map_or(plan, |name| planted::of(seed, &name));
+    let failure = run(plan, true);
+    assert!(failure.is_none(), "seed {seed} violates: {failure:?}");
+}
+
 #[test]
 fn one_seed() {
-    let seed = variable("ARAKOON_SEED", |text| text.parse().ok()).unwrap_or(7);
-    let failure = run(one_plan(seed), true);
-    assert!(failure.is_none(), "seed {seed} violates: {failure:?}");
+    trace_seed(Plan::new);
+}
+
+#[test]
+fn one_member_seed() {
+    trace_seed(Plan::with_members);
 }

@@ -38,6 +38,8 @@ pub enum Event {
     },
     Propose,
     Fault,
+    /// The operator requests a member change.
+    Change,
     /// The next step of the fault sequence runs.
     Step,
 }
@@ -53,7 +55,7 @@ impl Event {
             | Event::Start { node, process }
             | Event::Crash { node, process }
             | Event::Snapshot { node, process } => Some((*node, Some(*process))),
-            Event::Propose | Event::Fault | Event::Step => None,
+            Event::Propose | Event::Fault | Event::Change | Event::Step => None,
         }
     }
 }

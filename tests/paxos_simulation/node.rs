@@ -6,6 +6,7 @@ use arakoon::node::clock::Reading;
 use arakoon::paxos::{Incarnation, Index, NodeId, Replica, Save};
 
 use crate::disk::{Disk, Snapshot};
+use crate::members::IDS_MAX;
 
 /// The clocks of a machine, as functions of true time.
 pub struct Clocks {
@@ -67,6 +68,12 @@ pub struct Node {
     /// The index up to which this node's chosen entries have been compared with those of the other
     /// nodes.
     pub checked: Index,
+    /// For each node with a higher id, the processes of the two nodes at their last handshake.
+    pub connections: [Option<(u32, u32)>; IDS_MAX],
+    /// The latest true time at which a lease that this machine has granted can end.
+    pub granted_until_us: u64,
+    /// Whether the machine is gone for good.
+    pub is_destroyed: bool,
 }
 
 impl Node {
@@ -87,6 +94,9 @@ impl Node {
             snapshot: None,
             establish: None,
             checked: Index(0),
+            connections: [None; IDS_MAX],
+            granted_until_us: 0,
+            is_destroyed: false,
         }
     }
 
@@ -102,11 +112,17 @@ impl Node {
         self.establish = None;
     }
 
+    /// Returns whether the node leads and holds a lease, by its own clock.
+    pub fn has_lease(&self, true_us: u64) -> bool {
+        let leader = self.replica.as_ref().filter(|replica| replica.is_leader());
+        leader.is_some_and(|leader| self.clocks.now_us(true_us) < leader.lease_until_us())
+    }
+
     /// Returns whether the node may serve reads and writes now, by its own clock.
     pub fn serves(&self, true_us: u64) -> bool {
         let (Some(replica), Some(establish)) = (&self.replica, self.establish) else {
             return false;
         };
-        replica.chosen() >= establish && self.clocks.now_us(true_us) < replica.lease_until_us()
+        replica.chosen() >= establish && self.has_lease(true_us)
     }
 }

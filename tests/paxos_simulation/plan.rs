@@ -1,11 +1,15 @@
 //! The parameters that a seed determines before the run: cluster size, buffer sizes and fault
 //! rates.
 
+use arakoon::paxos::{Member, MemberRole};
 use fastrand::Rng;
 
 use crate::faults::{FAULTS, Fault};
+use crate::node::Clocks;
 use crate::sequences::{
-    late_prepare_after_a_snapshot, voter_forgets_its_promise, wiped_voter_hears_an_old_leader,
+    best_witness_has_skipped_entries, candidate_misses_two_removals,
+    holders_of_compacted_entries_are_removed, late_prepare_after_a_snapshot,
+    new_voter_misses_its_promotion, voter_forgets_its_promise, wiped_voter_hears_an_old_leader,
 };
 use crate::steps::FaultSequence;
 
@@ -13,6 +17,7 @@ use crate::steps::FaultSequence;
 #[derive(Clone, Debug)]
 pub struct Plan {
     pub seed: u64,
+    /// The number of members at the start.
     pub member_count: usize,
     pub lease_us: u64,
     /// How long faults are injected before the cluster is healed.
@@ -54,6 +59,47 @@ pub struct Plan {
     /// Whether the run ends with a network that passes only heartbeats between the leader and the
     /// other nodes. This starts after all other faults have ended.
     pub ends_with_stuck_leader: bool,
+    /// Within how many leases the cluster must serve again after the faults have ended.
+    pub recovery_leases: u64,
+    /// How the members change, if they do.
+    pub members: Option<MembersPlan>,
+}
+
+/// The parameters of a run with member changes.
+#[derive(Clone, Debug)]
+pub struct MembersPlan {
+    /// The members in the config file.
+    pub founders: Vec<Member>,
+    /// The roles from which that of each new member is drawn.
+    pub roles: &'static [MemberRole],
+    pub continues_after_zone_loss: bool,
+    /// Mean time between the operator's requests.
+    pub change_every_us: u64,
+    /// The fraction of changes at which the network splits.
+    pub disturbed_changes: f64,
+    /// The fraction of faults that split the network in two.
+    pub splits: f64,
+    pub loss: Loss,
+}
+
+/// The machines that are destroyed for good when the other faults end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Loss {
+    None,
+    Minority,
+    Zone,
+}
+
+/// Returns one member for each letter: `v` is a voter and `W` a witness without a zone, `a` and `b`
+/// are voters in those zones, and `w` is a witness in a third zone.
+fn founders(letters: &str) -> Vec<Member> {
+    let member = |(id, letter): (usize, char)| Member {
+        name: format!("n{}", id + 1),
+        zone: "abw".contains(letter).then(|| letter.to_string()),
+        role: if "wW".contains(letter) { MemberRole::Witness } else { MemberRole::Voter },
+        ..Member::default()
+    };
+    letters.chars().enumerate().map(member).collect()
 }
 
 impl Plan {
@@ -95,6 +141,10 @@ impl Plan {
             one_catches_up: rng.u8(..3) == 0,
             sequence: Vec::new(),
             ends_with_stuck_leader: rng.u8(..4) == 0,
+            // The first election takes a little over two leases, and a leader that makes no progress
+            // steps down only after ten.
+            recovery_leases: 30,
+            members: None,
         };
         match rng.u8(..16) {
             0 => plan.with_late_prepare(),
@@ -102,6 +152,81 @@ impl Plan {
             2 => plan.with_forgetful_voter(),
             _ => plan,
         }
+    }
+
+    /// Returns a plan in which the members change.
+    pub fn with_members(seed: u64) -> Plan {
+        let layouts = [
+            "v", "vv", "vvv", "vvvv", "vvvvv", "vvvvvvv", "vvW", "vvvWW", "aab", "abw", "aabbw",
+            "aaabbbw",
+        ];
+        let mut rng = Rng::with_seed(!seed);
+        match rng.u8(..64) {
+            0 => Plan::with_outdated_candidate(seed),
+            1 => Plan::with_loss_after(seed, "vvvWW", best_witness_has_skipped_entries()),
+            2 => Plan::with_loss_after(seed, "vvvvW", holders_of_compacted_entries_are_removed()),
+            3 => Plan::with_loss_after(seed, "vW", new_voter_misses_its_promotion()),
+            _ => Plan::with_founders(seed, layouts[rng.usize(..layouts.len())]),
+        }
+    }
+
+    /// Returns a plan with the fault sequence of [`candidate_misses_two_removals`].
+    pub fn with_outdated_candidate(seed: u64) -> Plan {
+        let sequence = candidate_misses_two_removals(&mut Rng::with_seed(seed));
+        Plan { sequence, ..Plan::with_founders(seed, "vvvvv").with_fewer_faults(5, 500_000) }
+    }
+
+    /// Returns a plan in which a minority is destroyed soon after the faults of `sequence`.
+    pub fn with_loss_after(seed: u64, letters: &str, sequence: FaultSequence) -> Plan {
+        let plan = Plan::with_founders(seed, letters).with_fewer_faults(letters.len(), 500_000);
+        let members = plan.members.map(|members| MembersPlan { loss: Loss::Minority, ..members });
+        Plan { sequence, faults_us: 2_500_000, members, ..plan }
+    }
+
+    /// Returns a plan in which the members change, starting from the [`founders`] of `letters`.
+    pub fn with_founders(seed: u64, letters: &str) -> Plan {
+        use MemberRole::{Learner, Voter, Witness};
+        let mut rng = Rng::with_seed(seed ^ 0x6d65_6d62);
+        let roles: [&[_]; 3] =
+            [&[Voter], &[Voter, Voter, Learner], &[Voter, Voter, Learner, Witness]];
+        let zone_loss = if letters.contains('a') { Loss::Zone } else { Loss::Minority };
+        let members = MembersPlan {
+            founders: founders(letters),
+            roles: roles[rng.usize(..3)],
+            continues_after_zone_loss: rng.u8(..4) > 0,
+            change_every_us: [20_000, 100_000, 500_000, 3_000_000][rng.usize(..4)],
+            disturbed_changes: [0.0, 0.1, 0.5][rng.usize(..3)],
+            splits: [0.0, 0.05, 0.2][rng.usize(..3)],
+            loss: [Loss::None, Loss::Minority, zone_loss][rng.usize(..3)],
+        };
+        let plan = Plan::new(seed);
+        Plan {
+            member_count: letters.len(),
+            lease_us: 500_000,
+            faults_us: rng.u64(2_000_000..15_000_000),
+            // Members change only while a leader has a quorum, which frequent faults prevent.
+            fault_every_us: [100_000, 300_000, 1_000_000][rng.usize(..3)],
+            late_us_max: plan.late_us_max.min(5_000_000),
+            snapshot_us_max: plan.snapshot_us_max.min(2_000_000),
+            one_catches_up: false,
+            sequence: Vec::new(),
+            ends_with_stuck_leader: false,
+            members: Some(members),
+            ..plan
+        }
+    }
+
+    /// Returns the members in the config file.
+    pub fn founders(&self) -> Vec<Member> {
+        let voters = || founders(&"v".repeat(self.member_count));
+        self.members.as_ref().map_or_else(voters, |members| members.founders.clone())
+    }
+
+    /// Returns the clocks of a new machine.
+    pub fn clocks(&self, rng: &mut Rng) -> Clocks {
+        let drift_ppm = rng.i64(-1..=1) * self.drift_ppm;
+        let slew_ppm = rng.i64(-1..=1) * self.slew_ppm;
+        Clocks::new(rng.i64(0..1_000_000_000), drift_ppm, slew_ppm)
     }
 
     /// Returns this plan with a fault sequence in which a `Prepare` reaches a voter after it has

@@ -9,12 +9,13 @@ use arakoon::planted::{Bug, plant};
 use crate::faults::{FAULTS, Fault};
 use crate::plan::Plan;
 use crate::runner::run;
+use crate::sequences::new_voter_misses_its_promotion;
 
 /// The number of seeds within which each bug must be found.
 const SEEDS_MAX: u64 = 40_000;
 
 /// Each bug, with the checks that are expected to detect it.
-const BUGS: [(Bug, &[&str]); 9] = [
+const BUGS: [(Bug, &[&str]); 22] = [
     (Bug::BallotReused, &["chosen once", "one master", "stale reads"]),
     (Bug::PromiseBeforeDisk, &["chosen once", "one master", "stale reads"]),
     (Bug::LeaseFromReply, &["one master", "stale reads"]),
@@ -24,6 +25,33 @@ const BUGS: [(Bug, &[&str]); 9] = [
     (Bug::ReleaseEndsInheritedWait, &["one master", "stale reads"]),
     (Bug::LeasesUseSlewedClock, &["one master", "stale reads"]),
     (Bug::StuckLeaderStays, &["liveness"]),
+    (Bug::MembersBeforeEstablish, &["change before Establish"]),
+    (Bug::MembersBesideAdmit, &["one change at a time"]),
+    (Bug::TwoVotesChange, &["one change at a time"]),
+    (Bug::PromisesNotRecounted, SPLIT_BRAIN),
+    (Bug::TruncatedMembersStay, SPLIT_BRAIN),
+    (Bug::SnapshotLacksMembers, &["chosen list is known"]),
+    (Bug::LeaseOutlivesMembers, &["lease is granted", "one lease"]),
+    (Bug::LearnerCounts, SPLIT_BRAIN),
+    (Bug::MemberIdReused, &["removed for ever"]),
+    (
+        Bug::JoinerBootstraps,
+        &["changes complete", "liveness", "one lease", "chosen once", "durable"],
+    ),
+    (Bug::WitnessCompactsEarly, &["liveness"]),
+    (Bug::WitnessHintIgnored, &["liveness"]),
+    (Bug::ZoneSuspensionWaitsForEstablish, &["liveness"]),
+];
+
+/// The checks that fail if a leader relies on the wrong quorum.
+const SPLIT_BRAIN: &[&str] = &[
+    "chosen once",
+    "one master",
+    "stale reads",
+    "durable",
+    "one lease",
+    "lease is granted",
+    "lists in order",
 ];
 
 /// Returns the simulation parameters for `seed`, adjusted so that the conditions that trigger `bug`
@@ -54,9 +82,23 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             plan.slew_ppm = 100_000;
             plan.inject_often(&[Fault::CutNode]);
         }
-        _ => {}
+        Bug::StuckLeaderStays => {}
+        _ => return plan_with_members(seed, bug),
     }
     plan
+}
+
+/// Returns the parameters that search for a bug in changing members.
+fn plan_with_members(seed: u64, bug: Bug) -> Plan {
+    match bug {
+        Bug::WitnessCompactsEarly => Plan::with_founders(seed, "vvW"),
+        Bug::WitnessHintIgnored => {
+            Plan::with_loss_after(seed, "vW", new_voter_misses_its_promotion())
+        }
+        Bug::PromisesNotRecounted => Plan::with_outdated_candidate(seed),
+        Bug::ZoneSuspensionWaitsForEstablish => Plan::with_founders(seed, "aabbw"),
+        _ => Plan::with_members(seed),
+    }
 }
 
 impl Plan {

@@ -19,7 +19,7 @@ pub fn run(plan: Plan, traced: bool) -> Option<Failure> {
     let mut cluster = Cluster::new(plan, traced);
     let ended = catch_unwind(AssertUnwindSafe(|| cluster.run()));
     if let Some(trace) = &cluster.trace {
-        println!("{}", trace.join("\n"));
+        println!("{}\n{}", trace.join("\n"), cluster.describe().join("\n"));
     }
     match ended {
         Ok(()) => cluster.checks.failure,
@@ -32,8 +32,13 @@ pub fn run(plan: Plan, traced: bool) -> Option<Failure> {
 }
 
 /// Runs the seeds on all processors, for no longer than `at_most`. Prints each failure with the
-/// command that replays it, and returns the failed seeds.
-pub fn run_many(seeds: Range<u64>, at_most: Option<Duration>) -> Vec<u64> {
+/// command that replays it through the test `replay`, and returns the failed seeds.
+pub fn run_many(
+    plan: fn(u64) -> Plan,
+    replay: &str,
+    seeds: Range<u64>,
+    at_most: Option<Duration>,
+) -> Vec<u64> {
     let (began, threads) =
         (Instant::now(), std::thread::available_parallelism().map_or(1, usize::from));
     let work = |first: u64| {
@@ -43,10 +48,10 @@ pub fn run_many(seeds: Range<u64>, at_most: Option<Duration>) -> Vec<u64> {
                 break;
             }
             count += 1;
-            if let Some((check, what)) = run(Plan::new(seed), false) {
+            if let Some((check, what)) = run(plan(seed), false) {
                 println!(
                     "seed {seed} violates: {check}: {what}\nto replay: ARAKOON_SEED={seed} \
-                     cargo test --test paxos_simulation one_seed -- --nocapture"
+                     cargo test --test paxos_simulation {replay} -- --nocapture"
                 );
                 failed.push(seed);
             }

@@ -113,3 +113,63 @@ pub fn voter_forgets_its_promise(rng: &mut Rng) -> FaultSequence {
         ),
     ]
 }
+
+/// Returns a fault sequence for five nodes. A candidate misses two removals, and is then promised by
+/// the two removed nodes, which with itself are a majority of its outdated list. One of them holds
+/// the first removal in its log. Meanwhile the leader serves with a majority of the newest list.
+pub fn candidate_misses_two_removals(rng: &mut Rng) -> FaultSequence {
+    let mut nodes = [0, 1, 2, 3, 4];
+    rng.shuffle(&mut nodes);
+    let [leader, voter, candidate, first, second] = nodes;
+    vec![
+        (When::After(700), vec![Act::HandOverTo(leader)]),
+        (
+            When::Serves(leader),
+            vec![
+                Act::Partition(candidate, vec![leader, voter, second]),
+                Act::Partition(first, vec![leader, voter, second]),
+            ],
+        ),
+        (When::After(150), vec![Act::Remove(first)]),
+        (When::After(150), vec![Act::Partition(second, vec![leader, voter]), Act::Remove(second)]),
+        (When::After(50), vec![Act::Reconnect(candidate, vec![voter, second])]),
+    ]
+}
+
+/// Returns a fault sequence for three voters with data and two witnesses. The witness with the best
+/// log has skipped entries that a lagging voter needs, and the other witness holds them. The two
+/// other voters may then be destroyed.
+pub fn best_witness_has_skipped_entries() -> FaultSequence {
+    let [leader, voter, lagging, skips, holds] = [0, 1, 2, 3, 4];
+    let cut_off = |node| Act::Partition(node, vec![leader, voter]);
+    vec![
+        (When::After(700), vec![Act::HandOverTo(leader)]),
+        (When::Serves(leader), vec![cut_off(lagging), cut_off(skips)]),
+        (When::After(200), vec![Act::Snapshots]),
+        (When::After(200), vec![Act::Snapshots, Act::Reconnect(skips, vec![leader, voter])]),
+        (When::After(500), vec![cut_off(holds)]),
+    ]
+}
+
+/// Returns a fault sequence for four voters with data and a witness. The witness compacts entries
+/// that a lagging voter lacks, and the operator then removes two of the voters that hold them. The
+/// leader, which would have the last copy, may then be destroyed.
+pub fn holders_of_compacted_entries_are_removed() -> FaultSequence {
+    let [leader, lagging, first, second] = [0, 1, 2, 3];
+    vec![
+        (When::After(700), vec![Act::HandOverTo(leader)]),
+        (When::Serves(leader), vec![Act::Partition(lagging, vec![leader, first, second])]),
+        (When::After(300), vec![Act::Remove(first)]),
+        (When::After(200), vec![Act::Remove(second)]),
+    ]
+}
+
+/// Returns a fault sequence for one voter with data and a witness. A new voter misses the list that
+/// gives it its vote. If the leader is then destroyed, only the witness has that list.
+pub fn new_voter_misses_its_promotion() -> FaultSequence {
+    let (leader, new) = (0, 2);
+    vec![
+        (When::After(700), vec![Act::AddVoter(new)]),
+        (When::Votes(new), vec![Act::Partition(new, vec![leader])]),
+    ]
+}

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use arakoon::paxos::{Index, NodeId};
+use arakoon::paxos::{Index, Member, MemberChange, NodeId};
 
 use crate::cluster::Cluster;
 use crate::network::{CHANNELS, Cut, ENTRIES, Event};
@@ -22,7 +22,7 @@ pub enum When {
     Knows { node: usize, of: usize },
     /// This node is fetching a snapshot.
     WantsSnapshot(usize),
-    /// This node is a voter.
+    /// This node is admitted.
     Votes(usize),
 }
 
@@ -50,6 +50,10 @@ pub enum Act {
     Crash(usize),
     /// All nodes write snapshots and compact their logs.
     Snapshots,
+    /// The operator asks the leader to add this node as a voter.
+    AddVoter(usize),
+    /// The operator asks the leader to remove this node.
+    Remove(usize),
 }
 
 /// Steps in order. The actions of one step happen at the same time, in the order given.
@@ -98,7 +102,7 @@ impl Cluster {
                 .and_then(|replica| replica.position_at(replica.chosen()))
                 .is_some_and(|last| last.index > Index(0) && is(last.ballot.node, of)),
             When::WantsSnapshot(node) => self.nodes[node].snapshot_source.is_some(),
-            When::Votes(node) => self.nodes[node].disk.state.voting,
+            When::Votes(node) => self.nodes.get(node).is_some_and(|it| it.disk.state.voting),
         }
     }
 
@@ -129,9 +133,14 @@ impl Cluster {
                 }
                 Act::Wipe(node) => self.wipe(node, 0),
                 Act::Crash(node) => self.crash(node, 1_000),
-                Act::Snapshots => {
-                    (0..self.plan.member_count).for_each(|node| self.write_snapshot(node))
+                Act::AddVoter(node) => {
+                    let member = Member { name: format!("n{}", node + 1), ..Member::default() };
+                    self.request_change(Some(&MemberChange::Add(member)));
                 }
+                Act::Remove(node) => {
+                    self.request_change(Some(&MemberChange::Remove(format!("n{}", node + 1))));
+                }
+                Act::Snapshots => (0..self.nodes.len()).for_each(|node| self.write_snapshot(node)),
             }
         }
     }

@@ -141,9 +141,7 @@ impl World {
         let handle = Handle::new(inbox.clone(), process.store.clone(), Arc::new(move || clock_us))
             .with_counts(process.applier.counts());
         handle.publish(&process.status);
-        let membership = node_settings(&self.plan, node).membership;
-        let source =
-            Source::new(handle, membership, process.log.reader(), process.snapshots.clone());
+        let source = Source::new(handle, process.log.reader(), process.snapshots.clone());
         let stepped = backup.step(&source, self.plan.seed, commits);
         let mut inputs = Vec::new();
         inbox.take(&mut inputs);

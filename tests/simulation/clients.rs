@@ -204,7 +204,7 @@ impl World {
             }
             None if matches!(replies[0], Reply::Error(_)) => {
                 // The node replied LOADING. Another node may be ready.
-                self.clients[client].next_node = Some(self.rng.usize(..self.plan.member_count));
+                self.clients[client].next_node = Some(self.any_node());
             }
             None => {}
         }
@@ -215,17 +215,22 @@ impl World {
 
     fn complete_operation(&mut self, op: usize, response: Response) {
         let client = self.history.ops[op].client;
-        let member_count = self.plan.member_count;
         let result = match &response {
             Response::Reply(_) => {
                 let Op { kind, invoked_us, .. } = &self.history.ops[op];
                 let after = self.healed && *invoked_us > self.plan.faults_us;
                 self.acknowledged_since_heal += u64::from(after && is_append(kind));
+                if self.clients[client].workload_state.role == Role::Reader {
+                    self.note_read(self.clients[client].node);
+                    if self.rng.u8(..50) == 0 {
+                        self.clients[client].next_node = Some(self.any_node());
+                    }
+                }
                 2
             }
             Response::Refused { master: Some(address) } => {
                 match node_of_address(address) {
-                    Some(node) if node < member_count => {
+                    Some(node) if node < self.machines.len() => {
                         self.clients[client].next_node = Some(node)
                     }
                     _ => self.violate("redirect", format!("MOVED to {address}")),
@@ -233,7 +238,7 @@ impl World {
                 1
             }
             Response::Refused { master: None } => {
-                self.clients[client].next_node = Some(self.rng.usize(..member_count));
+                self.clients[client].next_node = Some(self.any_node());
                 1
             }
             Response::Unknown => 0,
@@ -278,7 +283,7 @@ impl World {
             }
         }
         self.clients[client].workload_state.reconnected();
-        self.clients[client].next_node = Some(self.rng.usize(..self.plan.member_count));
+        self.clients[client].next_node = Some(self.any_node());
         self.end_round(client);
     }
 

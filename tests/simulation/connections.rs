@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use arakoon::config::Config;
-use arakoon::node::{Handle, Input, Outcome};
+use arakoon::node::{Handle, Inbox, Input, Outcome, ReadWaiter};
 use arakoon::server::backend::node::{NodeBackend, NodeServices};
 use arakoon::server::blocking::phases::Permit;
 use arakoon::server::blocking::queues::Respond;
@@ -31,6 +31,7 @@ use crate::blocked_clients::is_for_idle_client;
 use crate::checker::Role;
 use crate::machine::client_address;
 use crate::outcomes::Ticket;
+use crate::plan::Plan;
 use crate::world::{Event, World};
 
 /// The client side and the network state of one connection.
@@ -88,6 +89,8 @@ pub struct Sessions {
     backend: NodeBackend,
     registry: Arc<ClientRegistry>,
     pub handle: Handle,
+    /// What the sessions have sent to the consensus loop through `handle`.
+    inbox: Arc<Inbox>,
     clock_us: Arc<AtomicU64>,
     fatal: Arc<Mutex<Option<String>>>,
     /// The writes, such as the pop of a BLPOP, that must be proposed to the log on behalf of
@@ -103,7 +106,7 @@ pub struct Sessions {
 impl Sessions {
     pub fn new(
         node: usize,
-        member_count: usize,
+        plan: &Plan,
         store: Store,
         counts: Arc<arakoon::node::apply::AppliedCounts>,
         users: Users,
@@ -112,14 +115,15 @@ impl Sessions {
         let clock_us = Arc::new(AtomicU64::new(0));
         let clock = clock_us.clone();
         let clock = Arc::new(move || clock.load(Ordering::SeqCst));
-        let handle = Handle::new(Arc::default(), store, clock).with_counts(counts);
+        let inbox = Arc::<Inbox>::default();
+        let handle = Handle::new(inbox.clone(), store, clock).with_counts(counts);
         let fatal = Arc::new(Mutex::new(None));
         let failed = fatal.clone();
         let fail = Arc::new(move |why: &str| {
             failed.lock().get_or_insert(why.to_owned());
         });
         let options = ServerOptions::for_node(
-            config(member_count),
+            config(plan, node),
             &format!("n{}", node + 1),
             "simulated".as_ref(),
         )
@@ -142,6 +146,7 @@ impl Sessions {
             backend,
             registry,
             handle,
+            inbox,
             clock_us,
             fatal,
             waiter_submissions,
@@ -161,9 +166,12 @@ impl Sessions {
     }
 }
 
-fn config(member_count: usize) -> Config {
+fn config(plan: &Plan, own: usize) -> Config {
     let mut text = "[cluster]\nid = \"simulated\"\n".to_owned();
-    for node in 0..member_count {
+    if plan.replica_readers > 0 {
+        text += "replica_reads = \"consistent\"\n";
+    }
+    for node in if own < plan.member_count { 0..plan.member_count } else { own..own + 1 } {
         let (name, client) = (node + 1, client_address(node));
         text += &format!(
             "[[node]]\nname = \"n{name}\"\nclient = \"{client}\"\npeer = \"10.0.0.{name}:4500\"\n\
@@ -222,6 +230,14 @@ impl Backend for Turn<'_> {
 
     fn follows(&self) -> Result<(), ClientRefusal> {
         self.node.follows()
+    }
+
+    fn offers_replica_reads(&self) -> bool {
+        self.node.offers_replica_reads()
+    }
+
+    fn await_read_index(&self, waiter: ReadWaiter) {
+        self.node.await_read_index(waiter);
     }
 
     fn may_write(&self) -> Result<(), ClientRefusal> {
@@ -337,6 +353,9 @@ impl World {
     }
 
     pub fn accept(&mut self, node: usize, connection: usize) {
+        if self.machines[node].runs_witness() {
+            return self.refuse_connection(connection);
+        }
         let Some(process) = self.process(node) else { return };
         let Sessions { shared, registry, ends, .. } = &mut process.sessions;
         let id = connection as u64 + 1;
@@ -447,6 +466,7 @@ impl World {
         }
         let (closing, more, access) = (end.closing, !end.requests.is_empty(), end.session.access());
         let (shared, admitted) = (sessions.shared.clone(), Arc::downgrade(&sessions.admitted));
+        self.forward_read_index_requests(node);
         self.send_to_client(connection, out.freeze());
         match step {
             Step::Idle if closing => self.close_by_server(node, connection),
@@ -470,6 +490,15 @@ impl World {
         if let Some(why) = self.process(node).and_then(|process| process.sessions.failure()) {
             self.fail(node, why);
             self.end_if_failed(node);
+        }
+    }
+
+    fn forward_read_index_requests(&mut self, node: usize) {
+        let Some(process) = self.process(node) else { return };
+        let mut inputs = Vec::new();
+        process.sessions.inbox.take(&mut inputs);
+        for input in inputs.into_iter().filter(|it| matches!(it, Input::AwaitReadIndex(_))) {
+            self.input(node, input);
         }
     }
 

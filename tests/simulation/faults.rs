@@ -29,7 +29,7 @@ impl World {
         self.schedule_fault(fault, rate);
         let node = match self.rng.bool() {
             true => self.master().unwrap_or(0),
-            false => self.rng.usize(..self.plan.member_count),
+            false => self.any_node(),
         };
         self.note(node, name(fault), (0, 0));
         match fault {
@@ -37,9 +37,9 @@ impl World {
                 0 => self.input(node, Input::Stop),
                 _ => self.crash(node, false),
             },
-            Fault::KillAll => (0..self.plan.member_count).for_each(|node| self.crash(node, false)),
+            Fault::KillAll => (0..self.machines.len()).for_each(|node| self.crash(node, false)),
             Fault::PowerOne => self.crash(node, true),
-            Fault::PowerAll => (0..self.plan.member_count).for_each(|node| self.crash(node, true)),
+            Fault::PowerAll => (0..self.machines.len()).for_each(|node| self.crash(node, true)),
             Fault::WriteError => match self.rng.bool() {
                 true => self.machines[node].disk.fail_next_write(),
                 false => {
@@ -48,12 +48,7 @@ impl World {
                 }
             },
             Fault::SyncError => self.machines[node].disk.fail_next_sync(),
-            Fault::Wipe => {
-                if self.may_lose(node) {
-                    self.crash(node, false);
-                    self.machines[node].wipe();
-                }
-            }
+            Fault::Wipe => self.wipe_if_survivable(node),
             Fault::EmptyStore | Fault::FlipStoreBit if !self.may_lose_store(node) => {}
             Fault::EmptyStore => {
                 self.crash(node, false);
@@ -111,10 +106,17 @@ impl World {
         }
     }
 
+    pub fn wipe_if_survivable(&mut self, node: usize) {
+        if self.may_lose(node) {
+            self.crash(node, false);
+            self.machines[node].wipe();
+        }
+    }
+
     /// Injects one leadership handover event: the node is asked to hand over with random options, a
     /// node asks to become master, or a handover is aborted. These events may overlap.
     fn hand_over(&mut self, node: usize) {
-        let member_count = self.plan.member_count as u8;
+        let member_count = self.machines.len() as u8;
         let target = match self.rng.bool() {
             true => None,
             // The target may be the node itself, a node that is down, or a non-voting node.
@@ -129,7 +131,7 @@ impl World {
         match self.rng.u8(..8) {
             0 => self.input(node, Input::AbortHandOver),
             1 | 2 => {
-                let asking = self.rng.usize(..self.plan.member_count);
+                let asking = self.any_node();
                 self.input(asking, Input::AskForMastership { force });
             }
             _ => {
@@ -165,12 +167,12 @@ impl World {
         if !self.may_lose(node) {
             return;
         }
-        let power = self.rng.bool();
+        let (power, is_witness) = (self.rng.bool(), self.lists.is_witness(node));
         self.crash(node, power);
         let machine = &mut self.machines[node];
         if self.rng.bool() {
             machine.disk.delete_directory(&directory().join("heads"));
-            machine.lost_snapshots = true;
+            machine.lost_snapshots = !is_witness;
         } else {
             machine.disk.delete_directory(&directory().join("log"));
             machine.durable = arakoon::paxos::DurableState::default();
@@ -183,7 +185,7 @@ impl World {
     fn forge(&mut self, to: usize) {
         let Some(process) = self.process(to) else { return };
         let ballot = process.driver.replica().state().promised;
-        let from = self.rng.usize(..=self.plan.member_count);
+        let from = self.rng.usize(..=self.machines.len());
         if from == to || from == usize::from(ballot.node.0) {
             return;
         }
@@ -216,27 +218,18 @@ impl World {
         true
     }
 
+    /// Returns a random machine that has not been retired.
+    pub fn any_node(&mut self) -> usize {
+        let mut present = self.machines.iter().filter(|machine| !machine.is_retired);
+        let chosen = self.rng.usize(..present.clone().count());
+        present.nth(chosen).expect("the number is in range").node
+    }
+
     pub fn master(&self) -> Option<usize> {
         let leads = |machine: &&crate::machine::Machine| {
             machine.process.as_ref().is_some_and(|process| process.status.serving_until_us > 0)
         };
         self.machines.iter().find(leads).map(|machine| machine.node)
-    }
-
-    /// Returns whether a fault may destroy the disk of `node`. Readmitting the node requires
-    /// committing a log entry, so the other nodes that are durably recorded as voters must form a
-    /// majority.
-    pub fn may_lose(&self, node: usize) -> bool {
-        let votes = |member_id: usize| {
-            let machine = &self.machines[member_id];
-            member_id != node
-                && machine.durable.voting
-                && !machine.damaged
-                && !machine.lost_snapshots
-        };
-        let others: Vec<usize> =
-            (0..self.plan.member_count).filter(|member_id| votes(*member_id)).collect();
-        others.len() > self.plan.member_count / 2
     }
 
     /// Returns whether a fault may destroy the store of `node`. That is allowed if the node still
@@ -284,8 +277,8 @@ impl World {
 
     fn partition(&mut self, node: usize) {
         let until_us = self.now_us + self.rng.u64(..4 * self.plan.lease_us + 1_000_000);
-        let member_count = self.plan.member_count;
-        let other = self.rng.usize(..member_count);
+        let member_count = self.machines.len();
+        let other = self.any_node();
         let kind = self.rng.u8(..6);
         // The index of the connection that stays up on each link that is cut, or `None` if no
         // connection stays up.
@@ -360,6 +353,10 @@ impl World {
     }
 
     pub fn start(&mut self, node: usize) {
+        self.prepare_member(node);
+        if self.machines[node].is_retired {
+            return;
+        }
         let fresh = loop {
             let wall_ms = self.machines[node].wall_ms(self.now_us);
             let fresh = wall_ms * 1000 + self.rng.u64(..1000);
@@ -472,7 +469,7 @@ impl World {
         (network.loss, network.repeat, network.late) = (0.0, 0.0, 0.0);
         // The time limit for the cluster to become available again assumes that snapshots are fast.
         self.plan.snapshot_us_max = self.plan.snapshot_us_max.min(20_000);
-        for node in 0..self.plan.member_count {
+        for node in 0..self.machines.len() {
             self.blocked_until_us[node].fill([0; CHANNELS]);
             self.end_pause(node);
             if self.machines[node].is_frozen {

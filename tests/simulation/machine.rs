@@ -16,11 +16,11 @@ use arakoon::node::snapshot::SnapshotDirectory;
 use arakoon::node::startup::{self, NodeSettings, OpenedNode, StartError};
 use arakoon::node::{
     Applier, Driver, EarlyStop, Environment, FrozenState, Input, NodeEvent, NodeMessage,
-    SnapshotId, Status, VersionSettings,
+    ServingSettings, SnapshotId, Status, VersionSettings,
 };
 use arakoon::paxos::{
-    Ballot, DurableState, Incarnation, Index, Member, Membership, NodeId, Position, Save, SaveId,
-    Settings,
+    Ballot, DurableState, Incarnation, Index, Member, MemberList, MemberRole, Membership, NodeId,
+    Position, Save, SaveId, Settings,
 };
 use arakoon::server::events;
 use arakoon::server::users::Users;
@@ -127,6 +127,10 @@ pub struct Machine {
     pub version: u16,
     /// The contents of the data directory's file `has-users`, if it exists.
     pub users_marker: Arc<Mutex<Option<Index>>>,
+    /// The member list in the data directory's file `cluster`.
+    pub stored_list: Option<MemberList>,
+    /// Whether the machine has been switched off for ever, after its removal from the cluster.
+    pub is_retired: bool,
 }
 
 /// A log write that is in the page cache but has not been synced.
@@ -211,6 +215,8 @@ impl Machine {
             lost_snapshots: false,
             version: CLUSTER_VERSION,
             users_marker: Arc::default(),
+            stored_list: None,
+            is_retired: false,
         }
     }
 
@@ -220,8 +226,18 @@ impl Machine {
         self.spill_directory = Some(directory.join(format!("n{}", self.node + 1)));
     }
 
+    /// Returns whether a witness is running on the machine.
+    pub fn runs_witness(&self) -> bool {
+        self.process.as_ref().is_some_and(|it| it.status.membership.own().is_witness())
+    }
+
     pub fn wall_ms(&self, true_us: u64) -> u64 {
         (WALL_START_MS + true_us / 1000).saturating_add_signed(self.wall_offset_ms)
+    }
+
+    /// Returns whether the node is admitted, and will still be after a restart.
+    pub fn keeps_its_vote(&self) -> bool {
+        self.durable.voting && !self.damaged && !self.lost_snapshots
     }
 
     /// Erases all persistent state, as if the machine had been replaced.
@@ -231,6 +247,7 @@ impl Machine {
         self.journal.set(None);
         self.trust.set(None);
         self.users_marker = Arc::default();
+        self.stored_list = None;
         self.durable = DurableState::default();
         self.incarnation_floor = Incarnation(0);
         self.damaged = false;
@@ -255,7 +272,7 @@ impl Machine {
             boot_clock_ms: || 0,
         };
         let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
-        let mut settings = node_settings(plan, self.node);
+        let mut settings = settings_with_list(plan, self.node, self.stored_list.as_ref());
         settings.versions.highest = self.version;
         settings.store.spill_directory.clone_from(&self.spill_directory);
         let now_us = self.clock.now_us(now_us);
@@ -290,14 +307,7 @@ impl Machine {
         let incarnation = start.settings.incarnation;
         let driver = Driver::new(start);
         let status = driver.status().clone();
-        let sessions = Sessions::new(
-            self.node,
-            plan.member_count,
-            store.clone(),
-            applier.counts(),
-            users,
-            seed,
-        );
+        let sessions = Sessions::new(self.node, plan, store.clone(), applier.counts(), users, seed);
         let (shared, marker) = (sessions.shared(), self.users_marker.clone());
         if marked.is_some() {
             events::expect_users(&shared);
@@ -340,16 +350,42 @@ impl Machine {
     }
 }
 
-pub fn node_settings(plan: &Plan, node: usize) -> NodeSettings {
-    let member = |id: usize| Member {
-        name: format!("n{}", id + 1),
-        zone: plan.zones.get(id).cloned(),
-        client_address: client_address(id),
-        peer_address: String::new(),
+/// Returns the member that the machine `node` is, as a voter without a zone.
+pub fn member(node: usize) -> Member {
+    Member {
+        name: format!("n{}", node + 1),
+        client_address: client_address(node),
+        ..Member::default()
+    }
+}
+
+/// Returns the members that the config file lists.
+pub fn configured_members(plan: &Plan) -> Vec<Member> {
+    let configured = |node: usize| {
+        let is_witness = plan.has_witness && node + 1 == plan.member_count;
+        let role = if is_witness { MemberRole::Witness } else { MemberRole::Voter };
+        Member { zone: plan.zones.get(node).cloned(), role, ..member(node) }
     };
-    let members = (0..plan.member_count).map(member).collect();
-    let membership = Membership::new("simulated".to_owned(), members, NodeId(node as u8));
+    (0..plan.member_count).map(configured).collect()
+}
+
+pub fn node_settings(plan: &Plan, node: usize) -> NodeSettings {
+    settings_with_list(plan, node, None)
+}
+
+/// Returns the settings of a node whose file `cluster` holds `list`.
+fn settings_with_list(plan: &Plan, node: usize, list: Option<&MemberList>) -> NodeSettings {
+    let (name, id) = ("simulated".to_owned(), NodeId(node as u8));
+    let mut membership = match node < plan.member_count {
+        true => Membership::new(name, configured_members(plan), id),
+        // The config of a node that has joined later lists that node alone.
+        false => Membership::new(name, vec![member(node)], NodeId(0)),
+    };
+    if let Some(list) = list {
+        membership = membership.with_list(list, id).expect("the list has this node");
+    }
     let mut paxos = Settings::for_membership(&membership, plan.lease_us);
+    paxos.continues_after_zone_loss = plan.has_witness;
     paxos.chunk_bytes_max = plan.chunk_bytes;
     paxos.window_bytes_max = plan.window_bytes;
     paxos.window_messages_max = plan.window_messages;
@@ -357,7 +393,10 @@ pub fn node_settings(plan: &Plan, node: usize) -> NodeSettings {
     NodeSettings {
         membership: Arc::new(membership),
         paxos,
-
+        serving: ServingSettings {
+            has_replica_reads: plan.replica_readers > 0,
+            preferred_zone: plan.preferred_zone.clone(),
+        },
         store: StoreOptions {
             memtable_bytes: plan.memtable_bytes,
             memtables_bytes_max: plan.memtables_bytes_max,
@@ -465,7 +504,7 @@ impl Environment for EffectRecorder {
         std::mem::take(&mut self.was_paused)
     }
     fn peer_version(&self, node: NodeId) -> Option<u16> {
-        self.peer_versions[usize::from(node.0)]
+        self.peer_versions.get(usize::from(node.0)).copied().flatten()
     }
     fn mark_log(&mut self, cluster_version: u16) {
         self.effects.push(Effect::MarkLog(cluster_version));

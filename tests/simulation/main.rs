@@ -14,12 +14,14 @@ mod final_state;
 mod import;
 mod link;
 mod machine;
+mod members;
 mod node_work;
 mod outcomes;
 mod panics;
 mod plan;
 #[cfg(feature = "planted-bugs")]
 mod planted;
+mod replica_reads;
 mod runner;
 mod trace;
 mod upgrade;

@@ -26,6 +26,7 @@ impl World {
     /// become durable later, in order.
     pub fn save(&mut self, node: usize, saves: Vec<Save>) {
         self.check_raises(&saves);
+        self.lists.note_logged(&saves);
         let Some(process) = self.process(node) else { return };
         if process.failed.is_some() {
             return;
@@ -124,6 +125,9 @@ impl World {
         let Some(incarnation) = self.process(from).map(|process| process.incarnation) else {
             return;
         };
+        if !self.knows(from, to) {
+            return;
+        }
         let numbers = (to as u64 + 1, 0);
         let (mut channel, mut is_prepare) = (0, false);
         if let NodeMessage::Stamp { .. }
@@ -277,6 +281,7 @@ impl World {
         let offset = entry.index.0 as usize - 1;
         if offset == self.applied.len() {
             self.applied.push(mine);
+            self.lists.note_applied(entry);
         }
         match self.applied.get(offset) {
             Some(known) if *known == mine => {}
@@ -296,16 +301,10 @@ impl World {
     fn acknowledge(&mut self, node: usize, entry: &Entry) {
         let completed = self.outcomes.take();
         if completed.iter().any(|(_, outcome)| matches!(outcome, Some(Ok(_)))) {
-            let holds = |member_id: &u8| {
-                self.durable[usize::from(*member_id)].get(&entry.index.0) == Some(&entry.ballot)
-            };
-            let set: Vec<u8> = (0..self.plan.member_count as u8).filter(holds).collect();
-            // The quorum rule is repeated here so that the check does not depend on the code under
-            // test.
-            let zones = &self.plan.zones;
-            let in_zone =
-                |zone: &String| set.iter().any(|member_id| zones[usize::from(*member_id)] == *zone);
-            if 2 * set.len() <= self.plan.member_count || !zones.iter().all(in_zone) {
+            let holds =
+                |node: &usize| self.durable[*node].get(&entry.index.0) == Some(&entry.ballot);
+            let set: Vec<usize> = (0..self.machines.len()).filter(holds).collect();
+            if !self.lists.is_accept_quorum(entry.index, &set) {
                 let what = format!("{} is durable on {set:?} only", entry.index);
                 self.violate("durable before acknowledged", what);
             }
@@ -422,8 +421,10 @@ impl World {
         if !self.write_queued(node) {
             return;
         }
+        let is_witness = self.machines[node].runs_witness();
         let Some(process) = self.process(node) else { return };
-        let safe = below.0.min(process.store.synced() + 1).saturating_sub(kept);
+        let in_store = if is_witness { u64::MAX } else { process.store.synced() + 1 };
+        let safe = below.0.min(in_store).saturating_sub(kept);
         match process.log.compact(Index(safe)) {
             Ok(()) => {
                 let base = process.log.base().index;
@@ -474,7 +475,7 @@ impl World {
     /// read detects a flipped bit. Returns true if all stores are intact.
     pub fn restart_damaged_stores(&mut self) -> bool {
         let mut whole = true;
-        for node in 0..self.plan.member_count {
+        for node in 0..self.machines.len() {
             let Some(process) = self.process(node) else { continue };
             let exported = process.store.freeze().export_rows(&[], &mut |_, _| true);
             if let Err(error) = exported {
@@ -489,7 +490,8 @@ impl World {
     /// Checks that all nodes have the same rows and that the history is consistent with them.
     pub fn check_final_state(&mut self) {
         let mut states = VecDeque::new();
-        for machine in &self.machines {
+        let with_data = self.members().filter(|machine| !machine.runs_witness());
+        for machine in with_data.collect::<Vec<_>>() {
             let Some(process) = &machine.process else { continue };
             let mut rows = Vec::new();
             let exported = process.store.freeze().export_rows(&[], &mut |row, value| {

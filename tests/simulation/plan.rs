@@ -99,8 +99,17 @@ pub struct Network {
 #[derive(Clone, Debug)]
 pub struct Plan {
     pub seed: u64,
+    /// The number of members at the start.
     pub member_count: usize,
     pub zones: Vec<String>,
+    /// Whether the last of those members is a witness, with `on_zone_loss = "continue"`.
+    pub has_witness: bool,
+    pub preferred_zone: Option<String>,
+    /// The longest pause between two changes of the members, if they change; see `members/`.
+    pub member_change_us_max: Option<u64>,
+    /// The number of additional clients that only read, on any node. If there are any, replicas
+    /// serve consistent reads.
+    pub replica_readers: usize,
     pub lease_us: u64,
     pub faults_us: u64,
     pub clients: usize,
@@ -187,6 +196,10 @@ impl Plan {
             seed,
             member_count,
             zones,
+            has_witness: false,
+            preferred_zone: None,
+            member_change_us_max: None,
+            replica_readers: 0,
             lease_us,
             faults_us: rng.u64(15_000_000..40_000_000),
             clients: rng.usize(2..12),
@@ -279,7 +292,6 @@ impl Plan {
     }
 
     /// Enables only the faults in `rates`, and makes the network reliable.
-    #[cfg(feature = "planted-bugs")]
     pub fn only(mut self, rates: &[(Fault, f64)]) -> Plan {
         self.rates = rates.to_vec();
         (self.network.loss, self.network.repeat, self.network.late) = (0.0, 0.0, 0.0);
@@ -287,7 +299,6 @@ impl Plan {
     }
 
     /// Enables `fault`, and raises its rate to `rate` if it is lower.
-    #[cfg(feature = "planted-bugs")]
     pub fn at_least(mut self, fault: Fault, rate: f64) -> Plan {
         match self.rates.iter_mut().find(|(known, _)| *known == fault) {
             Some((_, known)) => *known = rate.max(*known),

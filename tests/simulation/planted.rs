@@ -102,6 +102,9 @@ const BUGS: &[Bug] = &[
     Bug::OnceIdExpiresEarly,
     Bug::FeedMissesExpiry,
     Bug::AtomicScriptKeepsWrites,
+    Bug::ReadIndexReused,
+    Bug::ReadIndexWithoutLease,
+    Bug::ReplicaAppliesBeforeMaster,
 ];
 
 /// Returns the simulation parameters for `seed`, adjusted so that the run is likely to trigger
@@ -321,6 +324,32 @@ fn plan(seed: u64, bug: Bug) -> Plan {
         Bug::BackupTakesUnchosen | Bug::RestoreKeepsIdentity => {
             Plan { member_count: 3, ..crate::backup::plan(seed) }
         }
+        Bug::ReadIndexReused | Bug::ReplicaAppliesBeforeMaster => {
+            (plan.clients, plan.replica_readers, plan.think_us) = (6, 6, 3_000);
+            (plan.workload.lists, plan.apply_us_max, plan.faults_us) = (2, 10_000, 5_000_000);
+            plan.network.delay_us_max = if bug == Bug::ReadIndexReused { 10_000 } else { 500 };
+            plan.only(&[])
+        }
+        Bug::ReadIndexWithoutLease => {
+            (plan.clients, plan.replica_readers, plan.think_us) = (6, 6, 10_000);
+            (plan.member_count, plan.zones, plan.lease_us) = (5, Vec::new(), 100_000);
+            (plan.workload.lists, plan.faults_us) = (2, 10_000_000);
+            plan.only(&[(Fault::Partition, 2.0), (Fault::HandOver, 4.0), (Fault::Pause, 1.0)])
+        }
+        // `tests/paxos_simulation` searches for these bugs in changes of the members.
+        Bug::MembersBeforeEstablish
+        | Bug::MembersBesideAdmit
+        | Bug::TwoVotesChange
+        | Bug::PromisesNotRecounted
+        | Bug::TruncatedMembersStay
+        | Bug::SnapshotLacksMembers
+        | Bug::LeaseOutlivesMembers
+        | Bug::LearnerCounts
+        | Bug::MemberIdReused
+        | Bug::JoinerBootstraps
+        | Bug::WitnessCompactsEarly
+        | Bug::WitnessHintIgnored
+        | Bug::ZoneSuspensionWaitsForEstablish => crate::members::plan(seed),
         // `tests/paxos_simulation` searches for these bugs. They need more restarts than this
         // slower simulator can run.
         Bug::HalfSyncedOutranks

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use crate::checker::Violation;
 use crate::checker::history::{Op, Outcome};
 use crate::plan::Plan;
+use crate::users::Counts;
 use crate::world::World;
 
 /// The result and statistics of one run.
@@ -25,7 +26,7 @@ pub struct RunResult {
     pub scans: usize,
     pub stalled_steps: u64,
     /// What a scenario with clients of its own has checked.
-    pub counts: crate::users::Counts,
+    pub counts: Counts,
     trace: String,
     plan: String,
 }
@@ -96,6 +97,27 @@ pub fn run_traced(plan: Plan, live: bool) -> RunResult {
     }
 }
 
+/// Runs the seeds of a scenario, and returns the sum of their counts. The variable `{prefix}_SEEDS`
+/// overrides `seeds` with `N` or `FROM..TO`. `{prefix}_SEED` replays one seed, and then the result is
+/// `None`.
+pub fn run_scenario(prefix: &str, seeds: u64, plan: fn(u64) -> Plan) -> Option<Counts> {
+    let variable = |suffix| std::env::var(format!("{prefix}_{suffix}")).ok();
+    let number = |text: &str| text.parse::<u64>().expect("a seed is a number");
+    if let Some(seed) = variable("SEED") {
+        let done = run_traced(plan(number(&seed)), std::env::var("ARAKOON_TRACE").is_ok());
+        assert!(done.failure.is_none(), "{}", done.report());
+        return None;
+    }
+    let seeds = variable("SEEDS").map_or(0..seeds, |text| match text.split_once("..") {
+        Some((from, to)) => number(from)..number(to),
+        None => 0..number(&text),
+    });
+    let (failed, counts) = run_counting(seeds, None, plan);
+    println!("{counts:#?}");
+    assert!(failed.is_empty(), "seeds {failed:?} failed; replay one with {prefix}_SEED=N");
+    Some(counts)
+}
+
 /// Runs one simulation for each of `seeds`, stopping early once the duration `at_most` has passed.
 /// Prints a report for each failure and returns the failed seeds.
 pub fn run_many(
@@ -103,6 +125,15 @@ pub fn run_many(
     at_most: Option<Duration>,
     plan: impl Fn(u64) -> Plan + Sync,
 ) -> Vec<u64> {
+    run_counting(seeds, at_most, plan).0
+}
+
+fn run_counting(
+    seeds: std::ops::Range<u64>,
+    at_most: Option<Duration>,
+    plan: impl Fn(u64) -> Plan + Sync,
+) -> (Vec<u64>, Counts) {
+    let counts = Mutex::new(Counts::new());
     let started = Instant::now();
     let next = AtomicU64::new(seeds.start);
     let ended = AtomicU64::new(0);
@@ -123,6 +154,9 @@ pub fn run_many(
             undecided.fetch_add(done.undecided as u64, Ordering::Relaxed);
             scans.fetch_add(done.scans as u64, Ordering::Relaxed);
             stalled_steps.fetch_add(done.stalled_steps, Ordering::Relaxed);
+            for (what, count) in &done.counts {
+                *counts.lock().expect("the lock is not poisoned").entry(what).or_default() += count;
+            }
             if done.failure.is_some() {
                 println!("{}", done.report());
                 failed.lock().expect("the lock is not poisoned").push(seed);
@@ -155,5 +189,5 @@ pub fn run_many(
         stalled_steps.into_inner(),
         undecided.into_inner()
     );
-    failed
+    (failed, counts.into_inner().expect("the lock is not poisoned"))
 }

@@ -136,7 +136,7 @@ impl World {
             Some(upgrade) => upgrade.peers[node].of(NodeId(other)),
             None => Some(CLUSTER_VERSION),
         };
-        (0..self.plan.member_count as u8).map(version).collect()
+        (0..self.machines.len() as u8).map(version).collect()
     }
 
     /// Returns whether a message from node `from` can be delivered to node `to`. Opens their

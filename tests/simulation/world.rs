@@ -19,6 +19,7 @@ use crate::checker::{History, Role, Violation};
 use crate::clients::Client;
 use crate::connections::{Connection, EarlierView};
 use crate::machine::{Effect, EffectRecorder, Machine, Process};
+use crate::members::{Changes, Lists};
 use crate::outcomes::Outcomes;
 use crate::plan::{Fault, Plan};
 use crate::trace::Trace;
@@ -73,6 +74,10 @@ pub enum Event {
     Fault(Fault),
     /// The simulated operator performs the next step of a rolling upgrade.
     Operator,
+    /// The simulated operator may request a change of the members.
+    ChangeMembers,
+    /// The nodes dial the members to which they have no connection.
+    Dial,
     /// A full disk has free space again.
     DiskFreed {
         node: usize,
@@ -174,6 +179,8 @@ pub struct World {
     pub ending: bool,
     pub healed: bool,
     pub upgrade: Option<Upgrade>,
+    pub lists: Lists,
+    pub changes: Changes,
     pub users: crate::users::Scenario,
     pub import: crate::import::Scenario,
     /// The highest log index at which the simulator may make a command panic.
@@ -221,12 +228,14 @@ impl World {
         if let Some(directory) = &spilled {
             machines.iter_mut().for_each(|machine| machine.spill_to(directory.path()));
         }
+        let usual_clients = plan.clients + plan.stale_clients + plan.caching_clients;
         let role = |client| match client {
             _ if client < plan.stale_clients => Role::Stale,
             _ if client < plan.stale_clients + plan.caching_clients => Role::Caching,
-            _ => Role::Main,
+            _ if client < usual_clients => Role::Main,
+            _ => Role::Reader,
         };
-        let clients = (0..plan.clients + plan.stale_clients + plan.caching_clients)
+        let clients = (0..usual_clients + plan.replica_readers)
             .map(|client| Client::new(rng.usize(..plan.member_count), role(client)))
             .collect();
         let mut world = World {
@@ -247,6 +256,8 @@ impl World {
             ending: false,
             healed: false,
             upgrade: None,
+            lists: Lists::new(&plan),
+            changes: Changes::default(),
             users: Default::default(),
             import: Default::default(),
             panics_until: Default::default(),
@@ -274,6 +285,7 @@ impl World {
             world.after(after_us, Event::ClientNext { client });
         }
         world.begin_upgrade();
+        world.begin_member_changes();
         for (fault, rate) in world.plan.rates.clone() {
             world.schedule_fault(fault, rate);
         }
@@ -473,7 +485,7 @@ impl World {
                 shared.iter().for_each(arakoon::server::events::expect_users);
             }
             Event::Deliver { to, from, incarnation, message } => {
-                if !self.connects(from, to) {
+                if !self.connects(from, to) || !self.knows(to, from) {
                     return;
                 }
                 let from = arakoon::paxos::NodeId(from as u8);
@@ -509,6 +521,8 @@ impl World {
             }
             Event::Fault(fault) => self.inject_fault(fault),
             Event::Operator => self.operate(),
+            Event::ChangeMembers => self.change_members(),
+            Event::Dial => self.dial(),
             Event::DiskFreed { node } => self.free_disk(node),
             Event::PauseEnds { node } if self.machines[node].paused_until_us <= self.now_us => {
                 self.end_pause(node);
@@ -613,6 +627,7 @@ impl World {
             self.check_clock(status.ballot, stamp_ms, clock_us);
         }
         self.trace.mix(status.last.0 << 20 ^ status.chosen.0 ^ status.ballot.round << 40);
+        self.track_chosen_list(node);
         for effect in recorder.effects {
             self.perform(node, effect);
         }
@@ -638,6 +653,7 @@ impl World {
         self.end_if_failed(node);
         self.restart_if_superseded(node);
         self.end_if_stopped(node);
+        self.end_if_removed(node);
     }
 
     /// Checks that a leader which set the replicated clock from its own wall clock was allowed to
@@ -655,8 +671,10 @@ impl World {
             });
             machine.node != node && keeps
         };
-        let tracking = self.machines.iter().filter(keeps).count();
-        if tracking + self.plan.member_count / 2 >= self.plan.member_count {
+        let Some(leader) = &self.machines[node].process else { return };
+        let voters = leader.driver.replica().members().voters();
+        let machines = voters.iter().map(|id| &self.machines[usize::from(id.0)]);
+        if machines.filter(keeps).count() + voters.len() / 2 >= voters.len() {
             let what = format!("{ballot} reset the replicated clock although its electors knew it");
             self.violate("replicated clock", what);
         }
@@ -744,10 +762,12 @@ impl World {
 
     pub fn has_converged(&mut self) -> bool {
         let now_us = self.now_us;
-        let busy = self.clients.iter().any(Client::is_waiting) || !self.is_upgrade_complete();
+        let busy = self.clients.iter().any(Client::is_waiting)
+            || !self.is_upgrade_complete()
+            || !self.are_members_settled();
         let mut applied = Vec::new();
         let mut masters = 0;
-        for machine in &self.machines {
+        for machine in self.members() {
             let Some(process) = &machine.process else { return false };
             let status = &process.status;
             masters += usize::from(machine.clock.now_us(now_us) < status.serving_until_us);
@@ -769,7 +789,7 @@ impl World {
 
     pub fn describe_nodes(&self) -> String {
         let mut text = String::new();
-        for machine in &self.machines {
+        for machine in self.machines.iter().filter(|machine| !machine.is_retired) {
             let clock_us = machine.clock.now_us(self.now_us);
             text += &match &machine.process {
                 None => format!("n{}: down\n", machine.node + 1),

@@ -47,6 +47,7 @@ pub struct Cluster {
 struct Node {
     process: NodeProcess,
     address: String,
+    peer_address: String,
     dir: PathBuf,
 }
 
@@ -136,11 +137,46 @@ impl Cluster {
         let node = |config: &NodeConfig| Node {
             process: NodeProcess::new(&config.name, &file),
             address: config.client.clone(),
+            peer_address: config.peer.clone(),
             dir: dir.path().join(&config.dir),
         };
         let nodes = config.nodes.iter().map(node).collect();
         let (access, environment) = (Access::default(), Vec::new());
         Cluster { nodes, file, config, access, environment, _dir: dir, _lock: lock }
+    }
+
+    /// Adds a stopped node that the config file does not list, and returns its number.
+    pub fn reserve_node(&mut self) -> usize {
+        let member = self.nodes.len();
+        let is_reserved = |port: u16| {
+            let known = (0..member).map(|it| self.port(it).parse::<u16>().expect("a port"));
+            known
+                .map(|it| it.abs_diff(port))
+                .any(|distance| [0, PEER_PORT_OFFSET].contains(&distance))
+        };
+        let port = std::iter::repeat_with(|| free_ports(1)).find(|port| !is_reserved(*port));
+        let port = port.expect("the search ends only with a port");
+        let name = NodeConfig::name_of(member);
+        self.nodes.push(Node {
+            process: NodeProcess::new(&name, &self.file),
+            address: format!("127.0.0.1:{port}"),
+            peer_address: format!("127.0.0.1:{}", port + PEER_PORT_OFFSET),
+            dir: self.file.with_file_name(name),
+        });
+        member
+    }
+
+    /// Sets the arguments that follow `serve`, from a node's next start on.
+    pub fn set_arguments(&mut self, member: usize, arguments: &[&str]) {
+        self.nodes[member].process.arguments = arguments.iter().map(Into::into).collect();
+    }
+
+    /// Rewrites the config file with further lines in the table of each node, by member id.
+    pub fn set_each_node_settings(&mut self, settings: &[&str]) {
+        for (node, settings) in self.config.nodes.iter_mut().zip(settings) {
+            node.settings = settings.to_string();
+        }
+        self.config.write(&self.file).expect("write the config");
     }
 
     /// Rewrites the config file with other settings. A node reads them at its next start.
@@ -185,7 +221,7 @@ impl Cluster {
 
     /// Returns a node's address for the other nodes.
     pub fn peer_address(&self, member: usize) -> &str {
-        &self.config.nodes[member].peer
+        &self.nodes[member].peer_address
     }
 
     /// Sets environment variables for all nodes that are started from now on.

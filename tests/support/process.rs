@@ -1,6 +1,6 @@
 //! Locates the program under test, and runs it and other programs.
 
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -50,8 +50,9 @@ pub fn redis_cli(port: &str, arguments: &[&str]) -> String {
 pub struct NodeProcess {
     /// The executable to run the next time the node is started.
     pub program: PathBuf,
+    /// The arguments that follow `serve`.
+    pub arguments: Vec<OsString>,
     name: String,
-    config: PathBuf,
     log: PathBuf,
     child: Option<Child>,
 }
@@ -61,8 +62,8 @@ impl NodeProcess {
     pub fn new(name: &str, config: &Path) -> NodeProcess {
         NodeProcess {
             program: program(),
+            arguments: vec!["--node".into(), name.into(), "--config".into(), config.into()],
             name: name.to_owned(),
-            config: config.to_owned(),
             log: config.with_file_name(format!("{name}.log")),
             child: None,
         }
@@ -85,7 +86,7 @@ impl NodeProcess {
     pub fn command(&self, wrapper: &[String]) -> io::Result<Command> {
         let mut words = wrapper.iter().map(OsStr::new).chain([self.program.as_os_str()]);
         let mut command = Command::new(words.next().expect("the program is always a word"));
-        command.args(words).args(["serve", "--node", &self.name, "--config"]).arg(&self.config);
+        command.args(words).arg("serve").args(&self.arguments);
         let log = File::options().create(true).append(true).open(&self.log)?;
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
         Ok(command)

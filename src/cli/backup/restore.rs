@@ -74,6 +74,12 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<ExitCode> {
         // Any address will do, because a standalone node's directory does not record it.
         _ => ServerOptions::standalone(Config::single(Ipv4Addr::LOCALHOST.into(), 0, &args.dir)),
     };
+    if options.membership.own().is_witness() {
+        bail!(
+            "{} is a witness, which holds no data; restore into another node",
+            options.node().name
+        );
+    }
     let backup = BackupState::open_backup(&args.from, args.until)?;
     let (disk, directory): (Arc<dyn Disk>, _) = (Arc::new(RealDisk), &options.node().dir);
     data_directory::create(&*disk, directory)?;

@@ -144,7 +144,14 @@ impl ClientArgs {
         Ok(password.map(|it| (it, format!("the password in {}", file.display()))))
     }
 
-    fn asks_for_tls(&self) -> bool {
+    /// Returns whether an option, `url` or the environment gives a password.
+    pub fn has_password(&self, url: &ServerUrl) -> bool {
+        let in_option = self.pass.is_some() || self.pass_file.is_some();
+        in_option || url.password.is_some() || password_in(PASSWORD_VARIABLE).is_some()
+    }
+
+    /// Returns whether the options select TLS.
+    pub fn asks_for_tls(&self) -> bool {
         self.tls || self.tls_options() != ClientTlsOptions::default()
     }
 

@@ -13,7 +13,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// sooner, so this detects a node that hangs or is cut off. It doubles after each timeout in a
 /// series of failed attempts, so that a slow request gets its reply in the end.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(20);
-/// How long the cluster may be unavailable before a request fails.
+/// How long the cluster may be unavailable before a request fails, by default.
 const PATIENCE: Duration = Duration::from_secs(120);
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
@@ -35,6 +35,8 @@ pub struct Master {
     /// When the current series of failed attempts began.
     failing_since: Option<Instant>,
     reply_timeout: Duration,
+    /// How long the cluster may be unavailable before a request fails.
+    patience: Duration,
 }
 
 impl Master {
@@ -50,7 +52,11 @@ impl Master {
         if report.status.state.is_none() {
             bail!("{address} replies, but is not an Arakoon node");
         }
-        let members = report.status.members.into_iter().map(|member| member.client);
+        if report.status.is_witness {
+            bail!("{address} is a witness, which has no data; connect to another member");
+        }
+        let members = report.status.members.into_iter().filter(|member| !member.is_witness());
+        let members = members.map(|member| member.client);
         let mut addresses: Vec<String> = members.filter(|it| *it != address).collect();
         addresses.insert(0, address);
         Ok(Master {
@@ -60,7 +66,29 @@ impl Master {
             database: 0,
             failing_since: None,
             reply_timeout: REPLY_TIMEOUT,
+            patience: PATIENCE,
         })
+    }
+
+    /// Sets how long the cluster may be unavailable before a request fails.
+    pub fn with_patience(self, patience: Duration) -> Master {
+        Master { patience, ..self }
+    }
+
+    /// Adds addresses at which the master may be found.
+    pub fn add_addresses(&mut self, addresses: impl Iterator<Item = String>) {
+        for address in addresses {
+            if !self.addresses.contains(&address) {
+                self.addresses.push(address);
+            }
+        }
+    }
+
+    /// Sends the next request to `master`.
+    pub fn redirect(&mut self, master: String) {
+        self.disconnect();
+        self.addresses.retain(|address| *address != master);
+        self.addresses.insert(0, master);
     }
 
     /// Sends a command to the master until it gets a final reply, which may be an error reply. The
@@ -116,15 +144,14 @@ impl Master {
             }
         };
         self.disconnect();
-        if self.failing_since.get_or_insert_with(Instant::now).elapsed() > PATIENCE {
-            let (time, address) = (humantime::format_duration(PATIENCE), &self.addresses[0]);
+        if self.failing_since.get_or_insert_with(Instant::now).elapsed() > self.patience {
+            let (time, address) = (humantime::format_duration(self.patience), &self.addresses[0]);
             let cause = ClientError::from_reply(&cause);
             bail!("the cluster has been unavailable for {time}; {address}: {cause}");
         }
         self.addresses.rotate_left(1);
         if let Some(master) = master {
-            self.addresses.retain(|address| *address != master);
-            self.addresses.insert(0, master);
+            self.redirect(master);
         }
         std::thread::sleep(RETRY_PAUSE);
         Ok(None)

@@ -15,6 +15,7 @@ pub fn config_members(config: &Config) -> Vec<MemberInfo> {
         name: node.name.clone(),
         client: node.advertised().to_owned(),
         peer: node.peer.clone(),
+        ..MemberInfo::default()
     };
     config.nodes.iter().map(member).collect()
 }

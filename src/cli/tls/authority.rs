@@ -111,8 +111,9 @@ impl Authority {
         }
         // The name is random, so that an old and a new authority can be told apart in one bundle.
         // It holds nothing about the cluster, because every client sees it before it logs in.
-        let kind = if is_for_peers { "peer authority" } else { "authority" };
-        let name = format!("Arakoon {kind} {:08x}", fastrand::u32(..));
+        let kind =
+            if is_for_peers { crate::net::tls::PEER_AUTHORITY_NAME } else { "Arakoon authority" };
+        let name = format!("{kind} {:08x}", fastrand::u32(..));
         let mut params = params(&name, Vec::new(), AUTHORITY_DAYS)?;
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];

@@ -20,7 +20,7 @@ use self::authority::{Authority, Request, Role};
 use super::{path_parser, print, table};
 use crate::config::{
     ClientCertificates, ClientTlsMode, Config, KeyPairFiles, NodeConfig, NodeTlsConfig,
-    PeerTlsMode, TlsDirectory,
+    PeerTlsMode, TlsDirectory, check_name,
 };
 use crate::net::host_of;
 use crate::net::tls::PemFile;
@@ -49,6 +49,10 @@ pub struct InitArgs {
     /// Issue the certificates of this node only. May be repeated.
     #[arg(long, value_name = "NAME")]
     node: Vec<String>,
+    /// Issue the certificates of a node that is not in the config, for `arakoon serve --join`. Name
+    /// its host with --host.
+    #[arg(long, value_name = "NAME", requires = "host", conflicts_with = "node")]
+    new_node: Option<String>,
     /// Issue a client certificate that logs in as this user. May be repeated.
     #[arg(long, value_name = "NAME")]
     user: Vec<String>,
@@ -71,6 +75,19 @@ pub fn run(command: &TlsCommand) -> anyhow::Result<ExitCode> {
     let mut requests = Vec::new();
     for node in selected_nodes(args, &config, &dir)? {
         requests.extend(node_requests(node, &dir, &args.host)?);
+    }
+    if let Some(name) = &args.new_node {
+        check_name(name).map_err(|why| anyhow::anyhow!("--new-node {name:?} {why}"))?;
+        let (tls, client) =
+            (NodeTlsConfig::in_directory(&dir, name), format!("{}:0", args.host[0]));
+        let node = NodeConfig {
+            name: name.clone(),
+            client,
+            advertise: None,
+            tls,
+            ..config.nodes[0].clone()
+        };
+        requests.extend(node_requests(&node, &dir, &args.host[1..])?);
     }
     for user in &args.user {
         requests.push(user_request(user, &dir)?);
@@ -98,7 +115,11 @@ fn selected_nodes<'a>(
 ) -> anyhow::Result<Vec<&'a NodeConfig>> {
     if args.node.is_empty() {
         let is_for_users = !args.user.is_empty() && dir.authority().cert.exists();
-        return Ok(config.nodes.iter().filter(|_| !is_for_users).collect());
+        return Ok(config
+            .nodes
+            .iter()
+            .filter(|_| !is_for_users && args.new_node.is_none())
+            .collect());
     }
     let find = |name: &String| {
         let file = args.config.display();

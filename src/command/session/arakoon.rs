@@ -2,6 +2,7 @@
 
 use super::CONNECTION;
 use crate::command::connection::Connection;
+use crate::command::parse::is;
 use crate::command::spec::Flag::{Admin, Fast, Loading, NoMulti, NoScript, Stale};
 use crate::command::spec::{Category, Group, More, Reach, Spec, access};
 use crate::keyspace::{CLUSTER_VERSION, V2};
@@ -76,6 +77,29 @@ pub static COMMANDS: &[Spec] = &[
             (Group::Arakoon, "0.2.0"),
             "(STATUS | SNAPSHOT index | READ index hash offset:integer | LOG index)",
             "Returns this node's snapshot and its chosen log entries in parts, for `arakoon backup`.",
+        )
+    },
+    Spec {
+        more: More {
+            // Whoever runs a member can read and change all data.
+            reach: Some(|args| {
+                let is_read = args.get(1).is_some_and(|it| is(it, "LIST") || is(it, "JOIN"));
+                let flags = if is_read { access::READ } else { access::CHANGE };
+                Some(Reach { prefix: b"", flags, option: None })
+            }),
+            // Listing the members must not prevent a rollback.
+            min_version: |args| if args.len() == 2 && is(&args[1], "LIST") { 0 } else { V2 },
+            categories: &[Category::Admin],
+            ..More::NONE
+        },
+        ..Spec::of_session(
+            "ak.member",
+            -2,
+            Connection::Member,
+            &[Admin, NoScript, Stale, NoMulti],
+            (Group::Arakoon, "0.2.0"),
+            "(LIST | ADD name CLIENT client PEER peer [ZONE zone] [ROLE role] | REPLACE old name CLIENT client PEER peer [ZONE zone] | UPDATE name [CLIENT client] [PEER peer] [ZONE zone] | PROMOTE name | REMOVE name | JOIN name)",
+            "Lists or changes the members of the cluster, for `arakoon member` and `arakoon serve --join`.",
         )
     },
     // The session upgrades the cluster version whenever a command needs a higher one. AK.UPGRADE

@@ -130,7 +130,7 @@ impl<'a> Reader<'a> {
         self.file.parent().unwrap_or(Path::new("")).join(path)
     }
 
-    fn choice<T: Choice + Default>(&self, table: &Table<'a>, key: &str) -> Checked<T> {
+    pub(super) fn choice<T: Choice + Default>(&self, table: &Table<'a>, key: &str) -> Checked<T> {
         let Some(value) = table.get(key) else { return Ok(T::default()) };
         self.string_value(key, value)?.and_then(T::parse).ok_or_else(|| {
             let words: Vec<String> = T::WORDS.iter().map(|(_, word)| format!("{word:?}")).collect();

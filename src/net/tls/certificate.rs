@@ -15,6 +15,9 @@ const CHAIN_LENGTH_MAX: usize = 8;
 /// The last second of the year 9999, which is the latest time that a certificate can hold.
 const TIME_MAX_S: u64 = 253_402_300_799;
 
+/// The start of the name of a peer authority that `arakoon tls init` has created.
+pub const PEER_AUTHORITY_NAME: &str = "Arakoon peer authority";
+
 /// The verified certificate of the other side of a connection.
 #[derive(Clone, Copy, Debug)]
 pub struct RemoteCertificate<'a>(pub(super) &'a CertificateDer<'a>);
@@ -26,6 +29,15 @@ impl RemoteCertificate<'_> {
         let mut names = certificate.subject().iter_common_name();
         let name = names.next()?.as_str().ok()?;
         names.next().is_none().then(|| name.to_owned())
+    }
+
+    /// Returns whether the issuer is a peer authority of `arakoon tls init`, which signs only the
+    /// certificates of one cluster's nodes.
+    pub fn is_from_peer_authority(self) -> bool {
+        parse(self.0).is_some_and(|certificate| {
+            let mut names = certificate.issuer().iter_common_name();
+            names.any(|name| name.as_str().is_ok_and(|it| it.starts_with(PEER_AUTHORITY_NAME)))
+        })
     }
 
     /// Checks that the certificate is valid for a host name or IP address. The error is the rest of

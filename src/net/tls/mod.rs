@@ -22,7 +22,7 @@ use std::sync::{Arc, LazyLock};
 
 use rustls::crypto::{CryptoProvider, ring};
 
-pub use certificate::RemoteCertificate;
+pub use certificate::{PEER_AUTHORITY_NAME, RemoteCertificate};
 pub use client::{ClientTls, ClientTlsOptions};
 pub use credentials::{ClientAuthority, CredentialFiles, Purpose};
 pub use endpoint::{Counted, Endpoint, EndpointStatus};

@@ -18,7 +18,7 @@ use crate::command::users::{Denied, UserTable};
 use crate::keyspace::{Changed, ClusterRecord, EventClasses, Identity, Meta, Published, Skipped};
 use crate::node::environment::{Applied, ApplyJob};
 use crate::node::event::{EventListener, NodeEvent};
-use crate::node::members_row::change_members;
+use crate::node::members_row::{change_members, set_member_list};
 use crate::node::message::SnapshotId;
 use crate::node::panics;
 use crate::node::refusal::Refusal;
@@ -427,6 +427,7 @@ impl Applier {
                     *known = incarnation.0.max(*known);
                 }
             })?,
+            Value::Members(list) => set_member_list(rows, list)?,
         }
         Ok(Effects {
             replies: Vec::new(),

@@ -5,7 +5,7 @@ use std::io::{self, Read};
 
 use bytes::{Buf, BufMut, Bytes};
 
-use crate::paxos::{Ballot, Entry, Incarnation, Index, NodeId, Value};
+use crate::paxos::{Ballot, Entry, Incarnation, Index, MemberList, NodeId, Value};
 
 /// The size of a record's header: the checksum, the payload's length, the index, the ballot and the
 /// kind of entry.
@@ -13,6 +13,7 @@ const HEADER_BYTES: usize = 4 + 4 + 8 + 17 + 1;
 const ESTABLISH: u8 = 0;
 const BATCH: u8 = 1;
 const ADMIT: u8 = 2;
+const MEMBERS: u8 = 3;
 
 /// Appends the record of `entry` to `out`.
 pub(super) fn encode(out: &mut Vec<u8>, entry: &Entry) {
@@ -24,6 +25,7 @@ pub(super) fn encode(out: &mut Vec<u8>, entry: &Entry) {
         Value::Admit { node, incarnation } => {
             (ADMIT, [node.0].into_iter().chain(incarnation.0.to_le_bytes()).collect())
         }
+        Value::Members(list) => (MEMBERS, list.encode().into()),
     };
     let start = out.len();
     out.put_u32_le(0);
@@ -119,6 +121,7 @@ fn decode_value(kind: u8, payload: Vec<u8>) -> Option<Value> {
                 incarnation: incarnation(rest.try_into().ok()?),
             })
         }
+        MEMBERS => MemberList::decode(&payload).map(|list| Value::Members(Box::new(list))),
         _ => None,
     }
 }

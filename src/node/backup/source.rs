@@ -17,7 +17,7 @@ use super::records;
 use crate::disk::DiskFile;
 use crate::node::snapshot::{SnapshotDirectory, SnapshotInfo};
 use crate::node::{Handle, SnapshotId, Status};
-use crate::paxos::{Ballot, Index, Membership};
+use crate::paxos::{Ballot, Index};
 use crate::planted::{Bug, plants};
 use crate::transaction_log::{LogError, Reader};
 
@@ -35,7 +35,6 @@ const REPLICA_DELAY_MS: u64 = 1_000;
 /// Serves one node's snapshots and chosen entries.
 pub struct Source {
     handle: Handle,
-    membership: Arc<Membership>,
     log: Reader,
     snapshots: SnapshotDirectory,
     /// The snapshots that backups are reading, the least recently read first.
@@ -51,13 +50,8 @@ struct OpenSnapshot {
 
 impl Source {
     /// Creates the source of a running node.
-    pub fn new(
-        handle: Handle,
-        membership: Arc<Membership>,
-        log: Reader,
-        snapshots: SnapshotDirectory,
-    ) -> Source {
-        Source { handle, membership, log, snapshots, open: Mutex::default() }
+    pub fn new(handle: Handle, log: Reader, snapshots: SnapshotDirectory) -> Source {
+        Source { handle, log, snapshots, open: Mutex::default() }
     }
 
     /// Replies to a request. [`Request::Read`] and [`Request::Log`] read from the disk.
@@ -122,16 +116,20 @@ impl Source {
         let now_ms = self.handle.stamp_ms().saturating_add_signed(-status.ahead_ms);
         let delay_ms = if self.is_master() { 0 } else { REPLICA_DELAY_MS };
         let has_all = available >= status.last.max(chosen);
-        let address = |node| Some(self.membership.get(node)?.client_address.clone());
+        let membership = &status.membership;
+        let address = |node| {
+            let member = membership.get(node).filter(|member| !member.is_witness())?;
+            Some(member.client_address.clone())
+        };
         SourceStatus {
-            cluster_id: self.membership.cluster_name().to_owned(),
+            cluster_id: membership.cluster_name().to_owned(),
             identity: status.cluster.map(|(identity, _)| identity.to_string()),
             obstacle: obstacle.map(str::to_owned),
             available,
             chosen,
             complete_ms: if has_all { now_ms.saturating_sub(delay_ms) } else { 0 },
-            master: status.master.filter(|it| *it != self.membership.own_id()).and_then(address),
-            others: self.membership.other_ids().filter_map(address).collect(),
+            master: status.master.filter(|it| *it != membership.own_id()).and_then(address),
+            others: membership.other_ids().filter_map(address).collect(),
         }
     }
 

@@ -26,7 +26,8 @@ use crate::node::members_row::forget_members;
 use crate::node::snapshot::{FrozenState, SnapshotDirectory, SnapshotInfo};
 use crate::node::startup::{OpenedNode, StartError, finish_switch, switch};
 use crate::paxos::{
-    Ballot, DurableState, Entry, Incarnation, Index, NodeId, Position, Rank, Save, Value,
+    Ballot, DurableState, Entry, Incarnation, Index, MemberList, NodeId, Position, Rank, Save,
+    Value,
 };
 use crate::planted::{Bug, plants};
 use crate::store::{FlushProgress, FrozenView, Store, StoreError};
@@ -78,7 +79,7 @@ pub struct Survivor {
     pub chosen: Index,
     /// The timestamp of the node's last write, in ms since the epoch.
     pub updated_ms: Option<u64>,
-    /// The number of members in the survivor's cluster; 0 before bootstrap.
+    /// The number of voting members in the survivor's cluster; 0 before bootstrap.
     pub member_count: usize,
 }
 
@@ -132,7 +133,7 @@ pub fn survey(
         rank: Rank::new(accepted, snapshot.position),
         chosen: snapshot.position.index,
         updated_ms: Some(snapshot.stamp_ms),
-        member_count: snapshot.members.len(),
+        member_count: voter_count(&snapshot.members, snapshot.member_list.as_ref()),
     };
     let (path, options) = (directory.join("log"), transaction_log::Options::default());
     let (log, found) =
@@ -155,9 +156,13 @@ pub fn survey(
         rank: Rank::new(accepted, log.last()),
         chosen: found.chosen,
         updated_ms: last_update_ms(&reader)?.or(snapshot.map(|snapshot| snapshot.stamp_ms)),
-        member_count: found.state.members.len(),
+        member_count: voter_count(&found.state.members, found.state.member_list.as_ref()),
     };
     Ok((found.last > Index(0)).then_some(survivor))
+}
+
+fn voter_count(members: &[Incarnation], list: Option<&MemberList>) -> usize {
+    list.map_or(members.len(), |list| list.voters().len())
 }
 
 fn last_update_ms(reader: &Reader) -> Result<Option<u64>, LogError> {

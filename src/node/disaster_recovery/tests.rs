@@ -60,8 +60,13 @@ impl Machine {
             log.append(&Save { entries, ..Save::default() }).unwrap();
         }
         let (promised, members) = (ballot(1), vec![Incarnation(5); 3]);
-        let state =
-            DurableState { promised, accepted: promised, members, voting: true, lease_bound_us: 0 };
+        let state = DurableState {
+            promised,
+            accepted: promised,
+            members,
+            voting: true,
+            ..DurableState::default()
+        };
         log.append(&Save { state: Some(state), chosen: Index(chosen), ..Save::default() }).unwrap();
         log.sync().unwrap();
         machine.disk.put(&directory().join(CLUSTER_FILE), b"old".to_vec());
@@ -88,7 +93,7 @@ impl Machine {
         let settings = NodeSettings {
             membership: Arc::new(Membership::new("demo".to_owned(), members, NodeId(0))),
             paxos: Settings::new(NodeId(0), Incarnation(0), 3, 500_000),
-
+            serving: Default::default(),
             store: StoreOptions {
                 memtable_bytes: MEMTABLES_BYTES_MAX / 8,
                 memtables_bytes_max: MEMTABLES_BYTES_MAX,

@@ -115,7 +115,12 @@ impl Driver {
         let Some(installed) = &self.catch_up.installed else { return };
         let (now_us, position) = (self.now_us(), installed.position);
         if self.replica.chosen() >= position.index
-            || self.replica.snapshot_installed(now_us, position, &installed.members)
+            || self.replica.snapshot_installed(
+                now_us,
+                position,
+                &installed.members,
+                installed.member_list.as_ref(),
+            )
         {
             tracing::info!(index = %position.index, "caught up from a snapshot");
             self.catch_up.installed = None;

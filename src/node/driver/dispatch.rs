@@ -14,6 +14,9 @@ const APPLY_JOB_BYTES: usize = 1 << 20;
 impl Driver {
     /// Sends chosen (committed) log entries to the apply thread.
     pub(super) fn dispatch(&mut self, environment: &mut dyn Environment) {
+        if self.is_witness {
+            return;
+        }
         let early = plants(Bug::AppliesBeforeChosen) && self.lead.is_some();
         while (self.dispatched < self.replica.chosen()
             || (early && self.dispatched < self.replica.last().index))

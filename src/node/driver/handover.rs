@@ -147,12 +147,17 @@ impl Driver {
         self.flush(environment);
     }
 
+    /// Returns whether a handover could succeed now.
+    pub(super) fn has_successor(&self) -> bool {
+        self.successor(None).is_some()
+    }
+
     /// Returns the responsive voter with the longest matching log, considering only `target` if it
     /// is given.
     fn successor(&self, target: Option<NodeId>) -> Option<FollowerStatus> {
         let lease_us = self.lease_us();
         let is_eligible = |it: &FollowerStatus| {
-            it.votes && it.silent_us < lease_us && target.is_none_or(|node| node == it.node)
+            it.may_lead && it.silent_us < lease_us && target.is_none_or(|node| node == it.node)
         };
         self.replica.followers().into_iter().filter(is_eligible).max_by_key(|it| it.matched)
     }

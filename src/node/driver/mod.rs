@@ -17,9 +17,11 @@ mod clock_entries;
 mod dispatch;
 mod handover;
 mod log_pins;
+mod members;
 mod proposals;
 mod propose;
 mod publish_status;
+mod replica_reads;
 mod skips;
 mod users;
 mod versions;
@@ -30,7 +32,9 @@ use self::catch_up::CatchUpState;
 use self::clock_entries::ClockEntries;
 use self::handover::HandOver;
 use self::log_pins::LogPins;
+use self::members::MemberChanges;
 use self::proposals::Proposals;
+use self::replica_reads::ReplicaReads;
 use self::skips::SkipState;
 use crate::command::delete_only;
 use crate::command::users::Seed;
@@ -44,8 +48,8 @@ use crate::node::status::{HandOverState, Role, Status};
 use crate::node::submission::Submission;
 use crate::node::version_gate::{MemberVersions, VersionGate, VersionSettings};
 use crate::paxos::{
-    Ballot, Event, Incarnation, Index, Membership, Message, NodeId, Rank, Recovered, Replica,
-    Settings,
+    Ballot, Event, Incarnation, Index, Member, Membership, Message, NodeId, Rank, Recovered,
+    Replica, Settings,
 };
 
 pub use self::proposals::write_timeout_us;
@@ -63,12 +67,23 @@ const SOON_US: u64 = 2_000;
 /// the queue.
 const UNAPPLIED_ENTRIES_MAX: u64 = 1024;
 
+/// The settings that decide which nodes serve clients.
+#[derive(Clone, Debug, Default)]
+pub struct ServingSettings {
+    /// Whether replicas serve linearizable reads.
+    pub has_replica_reads: bool,
+    /// The zone in which the master should be.
+    pub preferred_zone: Option<String>,
+}
+
 /// The settings and the recovered state from which a driver starts.
 pub struct DriverSetup {
     /// The Paxos settings.
     pub settings: Settings,
     /// The members of the cluster.
     pub membership: Arc<Membership>,
+    /// Where clients are served.
+    pub serving: ServingSettings,
     /// The Paxos state that was recovered from the log.
     pub recovered: Recovered,
     /// How far the store has got in applying the log.
@@ -109,7 +124,15 @@ struct Leadership {
 /// The state machine of one node.
 pub struct Driver {
     settings: Settings,
+    /// The members at startup, with the addresses of the config file.
+    configured: Arc<Membership>,
     membership: Arc<Membership>,
+    members: MemberChanges,
+    /// Whether this node was started as a witness, which applies no entries.
+    is_witness: bool,
+    preferred_zone: Option<String>,
+    serves_replica_reads: bool,
+    replica_reads: ReplicaReads,
     replica: Replica,
     proposals: Proposals,
     clock: StampClock,
@@ -177,6 +200,8 @@ impl Driver {
         let replica = Replica::new(settings.clone(), recovered, random.u64(..), now_us);
         let status = Arc::new(Status {
             role: Role::Joining,
+            membership: start.membership.clone(),
+            suspended_zones: Vec::new(),
             serving_until_us: 0,
             serving_from: Index(0),
             refusal: Refusal::ClusterDown("no master is known"),
@@ -210,7 +235,13 @@ impl Driver {
             clock_off_ms: 0,
         });
         Driver {
+            is_witness: start.membership.own().is_witness(),
+            configured: start.membership.clone(),
             membership: start.membership,
+            members: MemberChanges::default(),
+            preferred_zone: start.serving.preferred_zone,
+            serves_replica_reads: start.serving.has_replica_reads,
+            replica_reads: ReplicaReads::default(),
             proposals: Proposals::new(settings.lease_us),
             clock: StampClock::new(applied.stamp_ms, now_us),
             wall_clocks: WallClockReports::default(),
@@ -264,12 +295,18 @@ impl Driver {
         environment: &mut dyn Environment,
     ) {
         self.now_us = self.now_us.max(now_us);
+        self.limit_announcements();
         for input in inputs {
             self.replica.set_time(self.settled_clock().kept_ms(self.now_us).unwrap_or(0));
             self.on_input(input, environment);
         }
         self.replica.set_time(self.settled_clock().kept_ms(self.now_us).unwrap_or(0));
-        let to_apply = self.replica.chosen().0.saturating_sub(self.applied.index.0);
+        self.limit_announcements();
+        self.track_members();
+        let to_apply = match self.is_witness {
+            true => 0,
+            false => self.replica.chosen().0.saturating_sub(self.applied.index.0),
+        };
         self.replica
             .set_catching_up(to_apply > CANDIDATE_BACKLOG_MAX || self.yields_to_confirmed_nodes());
         if environment.was_paused() {
@@ -291,8 +328,10 @@ impl Driver {
         self.advance_replicated_clock(environment);
         self.track_versions(environment);
         self.settle_skips(environment);
+        self.advance_members(environment);
         self.propose(environment);
         self.dispatch(environment);
+        self.advance_replica_reads(environment);
         self.advance_handover(environment);
         self.request_chunks(environment);
         self.update_log_pins(environment);
@@ -330,6 +369,12 @@ impl Driver {
             || becomes_master
             || self.stopping()
             || self.hand_over.is_some()
+            || self.replica_reads.awaits_applied()
+    }
+
+    /// Returns whether this node has been removed from the cluster, so that the driver must end.
+    pub fn is_removed(&self) -> bool {
+        self.replica.is_removed()
     }
 
     /// Returns whether a graceful stop is complete, so that the driver may end.
@@ -426,6 +471,9 @@ impl Driver {
             Input::WriteSnapshot => self.snapshots.want(self.replica.is_leader()),
             Input::WriteOwnSnapshot(oldest) => self.on_own_snapshot_request(oldest, environment),
             Input::RaiseVersion(version) => self.version_gate.request(version),
+            Input::ChangeMembers(request) => self.on_member_request(*request),
+            Input::MembersHeard(list) => self.on_members_heard(&list),
+            Input::AwaitReadIndex(waiter) => self.on_read(waiter),
             Input::HandOver(order) => self.begin_hand_over(order),
             Input::AbortHandOver => self.abort_hand_over(),
             Input::AskForMastership { force } => self.ask_for_mastership(force, environment),
@@ -487,7 +535,9 @@ impl Driver {
             NodeMessage::SnapshotChunk(chunk) => self.on_chunk(from, chunk, environment),
             NodeMessage::AskForMastership { ballot } => self.on_mastership_request(from, ballot),
             NodeMessage::WallClock { ahead_ms } => {
-                self.wall_clocks.hear(from, ahead_ms, self.now_us);
+                if self.is_data_voter(from) {
+                    self.wall_clocks.hear(from, ahead_ms, self.now_us);
+                }
             }
             NodeMessage::Skipped { digest, index } => {
                 self.on_skipped(from, digest, index, environment);
@@ -500,6 +550,8 @@ impl Driver {
                     self.note_no_users(environment);
                 }
             }
+            NodeMessage::ReadIndexRequest { id } => self.on_read_index_request(from, id),
+            NodeMessage::ReadIndexReply { id, granted } => self.on_read_index(id, granted),
             // The server layer handles these messages, so the driver ignores them.
             NodeMessage::Publish { .. } | NodeMessage::Received { .. } | NodeMessage::HasUsers => {}
         }
@@ -568,6 +620,7 @@ impl Driver {
                 self.publish(environment);
                 let refusal = self.refusal();
                 self.proposals.fail(&refusal);
+                self.abandon_member_request();
                 environment.close_clients();
             }
             Event::SnapshotNeeded { from } => self.begin_catch_up(from, environment),
@@ -579,7 +632,10 @@ impl Driver {
             Event::Joined { voting: false } => {
                 tracing::info!("existing cluster found; joining without a vote until caught up");
             }
-            Event::Admitted => tracing::info!("admitted to the cluster; this node now votes"),
+            Event::Admitted => match self.membership.own().votes() {
+                true => tracing::info!("admitted to the cluster; this node now votes"),
+                false => tracing::info!("admitted to the cluster"),
+            },
         }
     }
 
@@ -662,6 +718,15 @@ impl Driver {
     /// Returns the boot clock time of the current or last iteration of the driver's loop.
     fn now_us(&self) -> u64 {
         self.now_us
+    }
+
+    /// Returns the number of members that vote and apply entries.
+    fn data_voter_count(&self) -> usize {
+        self.membership.iter().filter(|(_, member)| member.is_data_voter()).count()
+    }
+
+    fn is_data_voter(&self, node: NodeId) -> bool {
+        self.membership.get(node).is_some_and(Member::is_data_voter)
     }
 
     fn others(&self) -> impl Iterator<Item = NodeId> + use<> {

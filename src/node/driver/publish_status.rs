@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use super::Driver;
 use super::proposals::write_timeout_us;
+use crate::keyspace::{Identity, V2};
 use crate::node::clock::REPORTED_OFFSET_MS;
 use crate::node::environment::Environment;
 use crate::node::refusal::Refusal;
 use crate::node::status::{Role, Status};
-use crate::paxos::{Index, NodeId, Rank};
+use crate::paxos::{Index, NodeId, NodeSet, Rank};
 use crate::planted::{Bug, plants};
 
 impl Driver {
@@ -75,15 +76,10 @@ impl Driver {
 
     /// Returns the zones in which every node is unresponsive.
     fn silent_zones(&self) -> Vec<&str> {
-        let zones = &self.settings.zones;
-        let silent = |member_id: usize| self.updates_lack.contains(&NodeId(member_id as u8));
-        let is_silent = |zone: &&String| {
-            zones.iter().enumerate().all(|(member_id, other)| other != *zone || silent(member_id))
-        };
-        let mut silent: Vec<&str> = zones.iter().filter(is_silent).map(String::as_str).collect();
-        silent.sort_unstable();
-        silent.dedup();
-        silent
+        let list = self.replica.members();
+        let silent: NodeSet = self.updates_lack.iter().copied().collect();
+        let is_silent = |zone: &&str| list.holders_in(zone).without(silent).is_empty();
+        list.data_zones().into_iter().filter(is_silent).collect()
     }
 
     fn write_refusal(&self) -> Option<Refusal> {
@@ -112,12 +108,14 @@ impl Driver {
             (true, true) => Role::Master,
             (true, false) => Role::Leader,
             _ if state.members.is_empty() => Role::Joining,
-            _ if !state.voting => Role::Learner,
+            _ if !state.voting || !self.membership.own().votes() => Role::Learner,
+            _ if self.is_witness => Role::Witness,
             _ => Role::Replica,
         }
     }
 
     pub(super) fn publish(&mut self, environment: &mut dyn Environment) {
+        self.track_members();
         let established = self.established();
         let serving_until_us = match self.replica.is_leader() && established {
             true => self.replica.lease_until_us(),
@@ -129,7 +127,8 @@ impl Driver {
         };
         // This node does not know the replicated clock until it has synchronized with a master.
         // Until then, its estimate still has the value from before the restart, or 0.
-        let kept_ms = self.clock.kept_ms(self.now_us);
+        // A witness does not know how far that clock is from real time.
+        let kept_ms = self.clock.kept_ms(self.now_us).filter(|_| !self.is_witness);
         let real_ms = |kept_ms: u64| kept_ms as i64 - self.applied.ahead_ms;
         let wall_off = kept_ms.map_or(0, |kept_ms| environment.wall_ms() as i64 - real_ms(kept_ms));
         let clock_off_ms = if wall_off.unsigned_abs() > REPORTED_OFFSET_MS { wall_off } else { 0 };
@@ -154,8 +153,12 @@ impl Driver {
             true => Refusal::ClusterDown("the master has lost contact with a quorum"),
             false => self.refusal(),
         };
+        // A witness has nothing to apply, so it does not lag behind what it knows to be chosen.
+        let applied = if self.is_witness { self.replica.chosen() } else { self.applied.index };
         self.status = Arc::new(Status {
             role: self.role(),
+            membership: self.membership.clone(),
+            suspended_zones: self.members.suspended_zones.clone(),
             serving_until_us,
             serving_from,
             refusal,
@@ -164,7 +167,7 @@ impl Driver {
             master: self.master(),
             leader_silent_us: self.replica.leader_silent_us(),
             has_caught_up: (self.replica.chosen_at_contact())
-                .is_some_and(|chosen| self.applied.index >= chosen),
+                .is_some_and(|chosen| applied >= chosen),
             handover: self.hand_over_state(),
             ballot: self.replica.state().promised,
             incarnation: self.settings.incarnation,
@@ -172,7 +175,7 @@ impl Driver {
             last: self.replica.last().index,
             durable: self.replica.durable(),
             chosen: self.replica.chosen(),
-            applied: self.applied.index,
+            applied,
             base: self.replica.base().index,
             lease_until_us: self.replica.lease_until_us(),
             followers: self.replica.followers(),
@@ -181,7 +184,10 @@ impl Driver {
             snapshot_mismatch: self.snapshots.mismatch(),
             conflict: self.replica.conflict(),
             catch_up: self.catch_up.progress(),
-            cluster: self.applied.cluster,
+            cluster: match self.is_witness {
+                true => self.membership.list().map(|list| (Identity(list.identity), V2)),
+                false => self.applied.cluster,
+            },
             versions: self.version_gate.members().clone(),
             bootstrap_missing: self.replica.bootstrap_missing(),
             updates_lack: self.updates_lack.clone(),

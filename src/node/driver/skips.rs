@@ -98,8 +98,11 @@ impl Driver {
 
     fn confirm_or_resign(&mut self, skipped: Skipped, environment: &mut dyn Environment) {
         let is_own = self.lead.is_some_and(|lead| skipped.first_index > lead.establish.0);
-        let agreeing = self.skips.reports.values().filter(|it| **it == skipped.digest).count();
-        let is_agreed = 2 * (agreeing + 1) > self.membership.count();
+        let agrees = |(node, digest): &(&NodeId, &u64)| {
+            **digest == skipped.digest && self.is_data_voter(**node)
+        };
+        let agreeing = self.skips.reports.iter().filter(agrees).count();
+        let is_agreed = 2 * (agreeing + 1) > self.data_voter_count();
         // Wait until the whole log is applied. A command in a remaining entry could panic too,
         // which would change the set of commands to skip.
         let is_settled = self.applied.index >= self.replica.last().index;

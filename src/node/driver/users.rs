@@ -45,7 +45,8 @@ impl Driver {
         message: &Message,
         environment: &mut dyn Environment,
     ) {
-        let is_learner = || self.replica.followers().iter().any(|it| it.node == node && !it.votes);
+        let is_learner =
+            || self.replica.followers().iter().any(|it| it.node == node && !it.is_admitted);
         let may_not_know = match message {
             Message::Discover => {
                 self.announce_users(node, environment);
@@ -77,11 +78,11 @@ impl Driver {
         }
     }
 
-    /// Tells the followers that do not vote yet if the cluster has users.
+    /// Tells the followers that are not admitted yet if the cluster has users.
     pub(super) fn announce_users_to_learners(&self, environment: &mut dyn Environment) {
         if self.applied.has_users {
             let followers = self.replica.followers();
-            let learners = followers.iter().filter(|follower| !follower.votes);
+            let learners = followers.iter().filter(|follower| !follower.is_admitted);
             learners.for_each(|learner| self.announce_users(learner.node, environment));
         }
     }

@@ -79,8 +79,8 @@ impl LogWriter {
         self.jobs.close();
     }
 
-    /// Runs the jobs until the queue is closed.
-    pub fn run(&self, store: &Store) {
+    /// Runs the jobs until the queue is closed. A witness has no store.
+    pub fn run(&self, store: Option<&Store>) {
         let mut jobs = Vec::new();
         while self.jobs.take(&mut jobs) {
             if let Err(error) = self.work(jobs.drain(..), store) {
@@ -89,7 +89,7 @@ impl LogWriter {
         }
     }
 
-    fn work(&self, jobs: impl Iterator<Item = Job>, store: &Store) -> Result<(), LogError> {
+    fn work(&self, jobs: impl Iterator<Item = Job>, store: Option<&Store>) -> Result<(), LogError> {
         let mut saves = Vec::new();
         let mut compact = None;
         let mut cluster_version = 0;
@@ -120,10 +120,11 @@ impl LogWriter {
         &self,
         log: &mut TransactionLog,
         below: Index,
-        store: &Store,
+        store: Option<&Store>,
     ) -> Result<(), LogError> {
         let before = log.base().index;
-        let (mut low, mut high) = (before.0, below.0.min(store.synced() + 1));
+        let (mut low, mut high) =
+            (before.0, store.map_or(below.0, |store| below.0.min(store.synced() + 1)));
         // Binary search for the highest index from which the log still holds `keep_bytes`.
         while low < high {
             let middle = low.midpoint(high) + 1;
@@ -185,7 +186,7 @@ mod tests {
             log_writer.save(Vec::new());
             let mut jobs = Vec::new();
             log_writer.jobs.take(&mut jobs);
-            log_writer.work(jobs.into_iter(), &store).unwrap();
+            log_writer.work(jobs.into_iter(), Some(&store)).unwrap();
             log_writer.log.lock().base().index.0
         };
         log_writer.retry_compaction();

@@ -58,13 +58,16 @@ use crate::node::handle::Handle;
 use crate::node::inbox::Inbox;
 use crate::node::refusal::Refusal;
 use crate::node::startup::OpenedNode;
-use crate::paxos::{Incarnation, Index, NodeId};
+use crate::paxos::{Incarnation, Index, Membership, NodeId};
 
 pub use self::outbox::{Outbox, PeerOutbox};
 pub use self::report::Fatal;
 
 /// The number of rows that a node reads from a slow disk at once.
 const LOAD_THREADS: usize = 16;
+
+/// A function that is told of each new set of members.
+pub type MembersListener = Arc<dyn Fn(&Arc<Membership>) + Send + Sync>;
 
 /// The dependencies and settings that a node needs besides its recovered state.
 pub struct NodeDependencies {
@@ -81,6 +84,8 @@ pub struct NodeDependencies {
     pub cluster_known: ClusterListener,
     /// Called when the known master changes, with `None` when it is lost.
     pub master_changed: Arc<dyn Fn(Option<NodeId>) + Send + Sync>,
+    /// Called on the consensus thread when the members change. It must not block.
+    pub members_changed: MembersListener,
     /// The bytes of log that compaction keeps for lagging followers.
     pub log_keep_bytes: u64,
     /// The disk space that must stay free, on top of the space needed to flush the memtables.
@@ -106,6 +111,8 @@ pub enum Ended {
     /// The cluster knows a later incarnation (lifetime of the data directory) of this member. The
     /// node must restart with an incarnation number higher than this value.
     Superseded(Incarnation),
+    /// The node has been removed from its cluster.
+    Removed,
 }
 
 /// A running node.
@@ -142,6 +149,7 @@ impl Node {
         let (inbox, fatal) = (Arc::<Inbox>::default(), dependencies.fatal);
         let log_durable = Arc::new(AtomicU64::new(start.recovered.last.0));
         let keep_bytes = dependencies.log_keep_bytes;
+        let has_store = !start.membership.own().is_witness();
         let log_writer = LogWriter::new(log, inbox.clone(), fatal.clone(), keep_bytes);
         let context = ThreadContext {
             inbox,
@@ -165,7 +173,7 @@ impl Node {
             thread::Builder::new().name(name.to_string()).spawn(work).map(|it| workers.push(it))
         };
         let shared = context.clone();
-        spawn("log", Box::new(move || shared.log_writer.run(&shared.store)))?;
+        spawn("log", Box::new(move || shared.log_writer.run(has_store.then_some(&shared.store))))?;
         let shared = context.clone();
         spawn("apply", Box::new(move || apply_thread::run(applier, &shared)))?;
         let (shared, outbox) = (context.clone(), outbox_mutex.clone());
@@ -182,12 +190,11 @@ impl Node {
             dependencies;
         let data_directory = DataDirectory { disk, directory, reserve_bytes };
         let flush_directory = data_directory.clone();
-        spawn(
-            "flush",
-            Box::new(move || {
-                flush::run(&flush_reader, snapshot_every_bytes, &flush_directory, &shared);
-            }),
-        )?;
+        let flush =
+            move || flush::run(&flush_reader, snapshot_every_bytes, &flush_directory, &shared);
+        if has_store {
+            spawn("flush", Box::new(flush))?;
+        }
         let shared = context.clone();
         spawn(
             "housekeeping",
@@ -208,6 +215,8 @@ impl Node {
             proposed_at_us: Cell::default(),
             backlog: Default::default(),
             master_changed: dependencies.master_changed,
+            membership: start.membership.clone(),
+            members_changed: dependencies.members_changed,
         };
         let driver =
             runtime.spawn(async move { run_driver(Driver::new(start), &mut environment).await });
@@ -288,6 +297,9 @@ async fn drive(
         environment.context.applied_is_awaited.store(driver.awaits_applied(), Ordering::SeqCst);
         if let Some(above) = driver.outlived() {
             return Ended::Superseded(above);
+        }
+        if driver.is_removed() {
+            return Ended::Removed;
         }
         if driver.stopped() {
             return Ended::Stopped;

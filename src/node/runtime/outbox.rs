@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 
 use crate::keyspace::Identity;
 use crate::node::message::NodeMessage;
-use crate::paxos::{Message, NodeId};
+use crate::paxos::{Membership, Message, NodeId};
 use crate::peers::{Channel, Peers};
 
 /// Sends messages to other nodes.
@@ -19,8 +19,8 @@ pub trait Outbox: Send {
     fn peer_version(&self, node: NodeId) -> Option<u16>;
 }
 
-/// The outbox of a real node. It drops messages until the connections are set, which never happens
-/// in a single-node cluster.
+/// The outbox of a real node. It drops messages until the connections are set, which a
+/// standalone node does only when it gets a second member.
 #[derive(Default)]
 pub struct PeerOutbox {
     peers: OnceLock<Peers>,
@@ -59,6 +59,18 @@ impl PeerOutbox {
         }
     }
 
+    /// Returns whether the connections are set.
+    pub fn is_set(&self) -> bool {
+        self.peers.get().is_some()
+    }
+
+    /// Connects to new members, and disconnects from removed ones.
+    pub fn set_membership(&self, membership: &Arc<Membership>) {
+        if let Some(peers) = self.peers.get() {
+            peers.set_membership(membership.clone());
+        }
+    }
+
     /// Sends a pub/sub frame. Returns false if the node is unreachable or too slow. These frames
     /// share the bulk channel with snapshots, so that they delay neither entries nor heartbeats.
     pub fn send_to_subscribers(&self, to: NodeId, frame: Bytes) -> bool {
@@ -74,7 +86,8 @@ impl PeerOutbox {
 
     /// Sets the identity and version of the cluster that this node's data belongs to.
     pub fn set_cluster(&self, identity: Identity, version: u16) {
-        *self.cluster.lock() = Some((identity, version));
+        let mut known = self.cluster.lock();
+        *known = Some((identity, known.map_or(version, |(_, known)| known.max(version))));
         if let Some(peers) = self.peers.get() {
             peers.set_identity(identity.0);
             peers.versions().set_cluster_version(version);

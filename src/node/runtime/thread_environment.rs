@@ -5,6 +5,7 @@ use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use super::MembersListener;
 use super::flush::write_delay;
 use super::outbox::Outbox;
 use super::shared::{ReadJob, StoreJob, ThreadContext};
@@ -15,7 +16,7 @@ use crate::node::event::{EventListener, NodeEvent};
 use crate::node::handle::Handle;
 use crate::node::message::{NodeMessage, SnapshotId};
 use crate::node::status::Status;
-use crate::paxos::{Index, NodeId, Save};
+use crate::paxos::{Index, Membership, NodeId, Save};
 use crate::store::MemtableUsage;
 
 /// The shortest interval between two checks for a pause of the machine.
@@ -45,6 +46,9 @@ pub(super) struct ThreadEnvironment {
     /// The store's unflushed data, and the time at which its size was last seen to change.
     pub(super) backlog: (MemtableUsage, u64),
     pub(super) master_changed: Arc<dyn Fn(Option<NodeId>) + Send + Sync>,
+    /// The value that was last passed to `members_changed`.
+    pub(super) membership: Arc<Membership>,
+    pub(super) members_changed: MembersListener,
 }
 
 impl Environment for ThreadEnvironment {
@@ -97,6 +101,10 @@ impl Environment for ThreadEnvironment {
         }
         if snapshot != snapshot_before {
             (self.on_node_event)(NodeEvent::SnapshotFinished);
+        }
+        if !Arc::ptr_eq(&status.membership, &self.membership) {
+            self.membership = status.membership.clone();
+            (self.members_changed)(&status.membership);
         }
         if status.master != self.master {
             self.master = status.master;

@@ -17,11 +17,13 @@ use super::file_io::{FileSink, FileSource};
 use super::serve::Served;
 use crate::disk::{Disk, Open};
 use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, Meta, NewerVersion};
-use crate::node::members_row::members;
+use crate::node::members_row::{member_list, members};
 use crate::node::message::{SnapshotChunk, SnapshotId};
-use crate::paxos::{Ballot, Incarnation, Index, NodeId, Position};
+use crate::paxos::{Ballot, Incarnation, Index, MemberList, NodeId, Position};
 use crate::planted::{Bug, plants};
-use crate::snapshot::{SnapshotBallot, SnapshotMeta, SnapshotReader, SnapshotWriter};
+use crate::snapshot::{
+    SnapshotBallot, SnapshotError, SnapshotMeta, SnapshotReader, SnapshotWriter,
+};
 use crate::store::{FrozenView, Store, StoreError};
 
 /// The number of rows that are loaded between two checks for a stop request.
@@ -61,6 +63,8 @@ pub struct SnapshotInfo {
     /// The incarnation (disk lifetime) of each member as of the snapshot's last entry, by member
     /// id.
     pub members: Vec<Incarnation>,
+    /// The member list as of the snapshot's last entry, if the log has ever held one.
+    pub member_list: Option<MemberList>,
     /// The replicated clock at the snapshot's last entry, in ms since the epoch.
     pub stamp_ms: u64,
     /// The size of the snapshot file, and the uncompressed size of the data in it.
@@ -246,6 +250,7 @@ impl SnapshotDirectory {
             members: members(&frozen.view)?,
             keys,
             stamp_ms: frozen.stamp_ms,
+            member_list: member_list(&frozen.view)?.map(|list| list.encode()).unwrap_or_default(),
         };
         self.remove_if_there(&path)?;
         let file = self.disk.open(&path, Open::CreateNew).map_err(io_at(&path))?;
@@ -419,7 +424,13 @@ impl SnapshotDirectory {
             return Err(SnapshotFileError::Foreign { path: path.to_path_buf(), cluster_id });
         }
         let file = self.disk.open(path, Open::Read).map_err(io_at(path))?;
+        let member_list = MemberList::decode(&meta.member_list);
+        if member_list.is_none() && !meta.member_list.is_empty() {
+            let error = SnapshotError::Damaged("the member list is not valid".to_owned());
+            return Err(snapshot_at(path)(error));
+        }
         Ok(SnapshotInfo {
+            member_list,
             name: SnapshotId { index: Index(meta.index), hash: footer.hash },
             position: position_of(meta),
             members: meta.members.iter().copied().map(Incarnation).collect(),

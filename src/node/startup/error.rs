@@ -23,6 +23,9 @@ pub enum StartError {
     /// A restore into the directory was interrupted or has failed.
     #[error("{}: a restore into this directory did not finish; run `arakoon restore` again, or remove the directory", .0.display())]
     UnfinishedRestore(PathBuf),
+    /// The config makes a witness of a node that holds data.
+    #[error("{}: this node holds data, so the config cannot make it a witness; take the role out of the config, and add a witness with `arakoon member add --role witness`", .0.display())]
+    WitnessWithData(PathBuf),
     /// A file system operation failed.
     #[error("{path}: {error}")]
     Io {

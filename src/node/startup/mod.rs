@@ -18,13 +18,13 @@ use crate::command::users::UserTable;
 use crate::disk::Disk;
 use crate::keyspace::{ClusterRecord, NewerVersion};
 use crate::node::apply::{Applier, UsersNeeded};
-use crate::node::driver::DriverSetup;
+use crate::node::driver::{DriverSetup, ServingSettings};
 use crate::node::environment::Applied;
-use crate::node::members_row::members;
+use crate::node::members_row::{member_list, members};
 use crate::node::snapshot::{SnapshotDirectory, SnapshotFileError, SnapshotInfo};
 use crate::node::version_gate::VersionSettings;
 use crate::paxos::{
-    DurableState, Incarnation, Index, Membership, Recovered, Save, Settings, Value,
+    DurableState, Incarnation, Index, MemberList, Membership, Recovered, Save, Settings,
 };
 use crate::planted::{Bug, plants};
 use crate::store::{Opened, RebuildReason, Store, StoreError, StoreLocation, StoreOptions};
@@ -42,6 +42,8 @@ pub struct NodeSettings {
     /// The Paxos settings. Their `incarnation` field is overwritten with the value stored in the
     /// log.
     pub paxos: Settings,
+    /// Where clients are served.
+    pub serving: ServingSettings,
     /// The store's options.
     pub store: StoreOptions,
     /// The transaction log's options.
@@ -121,8 +123,10 @@ pub fn open(
     let incarnations = IncarnationBounds { fresh, lowest: above_all, above, seed };
     let (mut log, mut found) = open_log(disk, &log_directory, &settings, incarnations)?;
     let incarnation = found.identity.incarnation;
+    merge_list(&mut found.state, settings.membership.list());
+    merge_list(&mut found.state, newest.as_ref().and_then(|it| it.member_list.as_ref()));
     let (known, listed) = (found.state.members.len(), settings.membership.count());
-    if known > 0 && known != listed {
+    if known > 0 && known != listed && found.state.member_list.is_none() {
         let directory = directory.to_path_buf();
         return Err(StartError::OtherMembers { directory, known, listed });
     }
@@ -137,7 +141,16 @@ pub fn open(
     }
     let store_options = settings.store.clone();
     let (store, opened) = Store::open(store_options, place)?;
+    let is_witness_by_config =
+        settings.membership.own().is_witness() && found.state.member_list.is_none();
+    if is_witness_by_config && (opened.applied > 0 || newest.is_some()) {
+        return Err(StartError::WitnessWithData(directory.to_path_buf()));
+    }
     let applied = match matches_log(&opened, &found) {
+        // A witness applies nothing, so its store stays empty however much log it has compacted.
+        _ if settings.membership.own().is_witness() => {
+            store.reset_to_rows(0, std::iter::empty()).map(|_| 0)?
+        }
         true => opened.applied,
         false => rebuild(&store, &opened, &snapshots, &found, directory, &settings.early_stop)?,
     };
@@ -147,29 +160,35 @@ pub fn open(
         let checked = NewerVersion::check(found, settings.versions.highest);
         checked.map_err(|error| StartError::Newer { directory: directory.to_path_buf(), error })?;
     }
-    let (applied, incarnations, cluster, users) = match read_state(&store, applied) {
-        Ok(state) => state,
-        Err(StoreError::Damaged(reason)) => {
-            let opened = Opened { applied, rebuild_reason: Some(RebuildReason::Marked(reason)) };
-            let applied =
-                rebuild(&store, &opened, &snapshots, &found, directory, &settings.early_stop)?;
-            read_state(&store, applied)?
-        }
-        Err(error) => return Err(error.into()),
-    };
+    let StoredState { applied, incarnations, list, cluster, users } =
+        match read_state(&store, applied) {
+            Ok(state) => state,
+            Err(StoreError::Damaged(reason)) => {
+                let opened =
+                    Opened { applied, rebuild_reason: Some(RebuildReason::Marked(reason)) };
+                let applied =
+                    rebuild(&store, &opened, &snapshots, &found, directory, &settings.early_stop)?;
+                read_state(&store, applied)?
+            }
+            Err(error) => return Err(error.into()),
+        };
     let chosen = found.chosen.max(applied.index);
     merge_members(&mut found.state, &incarnations, incarnation, &settings.paxos);
+    merge_list(&mut found.state, list.as_ref());
+    let mut recovered = Recovered {
+        state: found.state,
+        base: found.base,
+        last: found.last,
+        chosen,
+        runs: found.ballots,
+        ..Recovered::default()
+    };
+    note_changes_of_voters(&log, found.chosen, &mut recovered)?;
     let start = DriverSetup {
+        serving: settings.serving,
         settings: Settings { incarnation, ..settings.paxos },
         membership: settings.membership,
-        recovered: Recovered {
-            admissions: admissions(&log, found.chosen, found.last)?,
-            state: found.state,
-            base: found.base,
-            last: found.last,
-            chosen,
-            runs: found.ballots,
-        },
+        recovered,
         applied,
         snapshots: snapshots.list().iter().map(|snapshot| (snapshot.name, snapshot.size)).collect(),
         snapshot_every_bytes: settings.snapshot_every_bytes,
@@ -281,17 +300,31 @@ fn reset_log(
     Ok(())
 }
 
-/// Reads the state at the index `applied`: its summary, the members' incarnations, the cluster record (identity, version and
-/// members) and the users.
-fn read_state(
-    store: &Store,
-    applied: u64,
-) -> Result<(Applied, Vec<Incarnation>, Option<ClusterRecord>, UserTable), StoreError> {
+/// What startup needs from the store.
+struct StoredState {
+    applied: Applied,
+    incarnations: Vec<Incarnation>,
+    list: Option<MemberList>,
+    cluster: Option<ClusterRecord>,
+    users: UserTable,
+}
+
+/// Reads the state at the index `applied`.
+fn read_state(store: &Store, applied: u64) -> Result<StoredState, StoreError> {
     let rows = store.read();
     let incarnations = members(&rows)?.into_iter().map(Incarnation).collect();
     let users = UserTable::read(&rows)?;
     let applied = Applied::read(&rows, Index(applied), &users)?;
-    Ok((applied, incarnations, ClusterRecord::read(&rows)?, users))
+    let (list, cluster) = (member_list(&rows)?, ClusterRecord::read(&rows)?);
+    Ok(StoredState { applied, incarnations, list, cluster, users })
+}
+
+/// Merges a member list that is known to be chosen into the Paxos state.
+fn merge_list(state: &mut DurableState, list: Option<&MemberList>) {
+    let epoch = |list: Option<&MemberList>| list.map(|list| list.epoch);
+    if epoch(list) > epoch(state.member_list.as_ref()) {
+        state.member_list = list.cloned();
+    }
 }
 
 /// Merges `incarnations`, the members' disk lifetime ids from the store or a snapshot, into the
@@ -306,8 +339,9 @@ fn merge_members(
     for (known, listed) in state.members.iter_mut().zip(incarnations) {
         *known = (*known).max(*listed);
     }
-    if state.members.is_empty() && !incarnations.is_empty() {
-        state.members = incarnations.to_vec();
+    let was_empty = state.members.is_empty();
+    state.members.extend(incarnations.iter().skip(state.members.len()));
+    if was_empty && !incarnations.is_empty() {
         // The log is lost, and with it the duration of any lease that this node granted before.
         // Assume at least the configured duration.
         state.lease_bound_us = state.lease_bound_us.max(paxos.lease_us);
@@ -368,24 +402,20 @@ fn rebuild(
     Ok(0)
 }
 
-/// Returns the entries after `chosen` that admit a node as a voter. Earlier admissions are already
-/// in the member list of the Paxos state.
-fn admissions(
+/// Records the admissions and member lists after `chosen` in `recovered`. Earlier ones are already in
+/// the Paxos state.
+fn note_changes_of_voters(
     log: &TransactionLog,
     chosen: Index,
-    last: Index,
-) -> Result<Vec<(Index, crate::paxos::NodeId, Incarnation)>, StartError> {
-    let (reader, mut from, mut found) = (log.reader(), chosen.next(), Vec::new());
+    recovered: &mut Recovered,
+) -> Result<(), StartError> {
+    let (reader, mut from, last) = (log.reader(), chosen.next(), recovered.last);
     while from <= last {
         let entries = reader.read(from, last, 1 << 20)?;
-        for entry in &entries {
-            if let Value::Admit { node, incarnation } = entry.value {
-                found.push((entry.index, node, incarnation));
-            }
-        }
+        entries.iter().for_each(|entry| recovered.note(entry));
         from = entries.last().map_or(last, |entry| entry.index).next();
     }
-    Ok(found)
+    Ok(())
 }
 
 #[cfg(test)]

@@ -28,7 +28,7 @@ impl NodeBackend {
     /// has been refused.
     pub fn waits_for_first_leader(&self) -> bool {
         self.handle.status().is_none_or(|status| status.followed_until_us == 0)
-            && self.membership.ids().all(|node| self.services.peers.refusal(node).is_none())
+            && self.membership().ids().all(|node| self.services.peers.refusal(node).is_none())
     }
 
     /// Records a new master, or its loss. It must be called for every change, in order.
@@ -50,7 +50,7 @@ impl NodeBackend {
         let status = self.handle.status();
         let (store, counts) = (self.handle.store(), self.handle.counts());
         let base = NodeInfo {
-            lease_ms: self.cluster.lease.as_millis() as u64,
+            lease_ms: self.config.cluster.lease.as_millis() as u64,
             master_lost_ms: self.last_master.lost_us(now_us) / 1000,
             started_ms: self.started_ms,
             uptime_ms: self.started.elapsed().as_millis() as u64,
@@ -60,7 +60,7 @@ impl NodeBackend {
             memory_limit_bytes: store.options().memory_bytes,
             cache_limit_bytes: store.options().cache_bytes,
             directory: self.directory.display().to_string(),
-            debug_command: self.cluster.debug_command,
+            debug_command: self.config.cluster.debug_command,
             events: counts.events(),
             ..self.topology_status(status.as_deref())
         };
@@ -87,7 +87,8 @@ impl NodeBackend {
             lease_left_ms: status.lease_until_us.saturating_sub(now_us) / 1000,
             handover: status.handover.name(),
             updates_lack_nodes: !status.updates_lack.is_empty(),
-            followers: status.followers.iter().map(|it| self.follower(it)).collect(),
+            followers: status.followers.iter().map(|it| follower(&status, it)).collect(),
+            suspended_zones: status.suspended_zones.join(","),
             versions: self.versions(&status),
             log_base_index: status.base.0,
             last_index: status.last.0,
@@ -105,23 +106,32 @@ impl NodeBackend {
 
     /// Returns the part of the status that holds the nodes' addresses and identifies the master.
     fn topology_status(&self, status: Option<&Status>) -> NodeInfo {
-        let own_id = self.membership.own_id();
+        let membership = self.members_in(status);
+        let own_id = membership.own_id();
+        let address_of = |node| membership.get(node).map(|member| member.client_address.clone());
         let other = status.and_then(|status| status.master).filter(|master| *master != own_id);
-        let peers = |status| self.membership.other_ids().map(|it| self.peer(status, it)).collect();
+        // Clients have no use for a witness, or for a member that is still catching up.
+        let is_shown = |node: &NodeId| {
+            let serves =
+                membership.get(*node).is_some_and(|it| !it.is_witness() && !it.is_joining());
+            serves || other == Some(*node)
+        };
+        let shown = || membership.other_ids().filter(is_shown);
+        let peers = |status| shown().map(|it| self.peer(status, it)).collect();
         NodeInfo {
             master_disconnected: other.is_some_and(|master| !self.is_connected(master)),
-            master_address: status.and_then(|it| self.master(it)).map(|it| self.address_of(it)),
-            last_master_address: self.last_master.get().map(|it| self.address_of(it)),
+            master_address: status.and_then(|it| self.master(it)).and_then(address_of),
+            last_master_address: self.last_master.get().and_then(address_of),
             epoch: status.map_or(0, |status| status.ballot.round),
             peers: status.map_or_else(Vec::new, peers),
-            ..NodeInfo::before_start(&self.membership)
+            ..NodeInfo::before_start(membership)
         }
     }
 
     /// Returns the current master. If `status` names this node as the master, the lease is checked
     /// again, because it may have expired since `status` was published.
     fn master(&self, status: &Status) -> Option<NodeId> {
-        let is_own = status.master == Some(self.membership.own_id());
+        let is_own = status.master == Some(status.membership.own_id());
         status.master.filter(|_| !is_own || self.handle.boot_us() < status.serving_until_us)
     }
 
@@ -131,6 +141,7 @@ impl NodeBackend {
             Role::Leader => (NodeRole::Replica, NodeState::Leader),
             Role::Replica => (NodeRole::Replica, NodeState::Replica),
             Role::Learner => (NodeRole::Learner, NodeState::Learner),
+            Role::Witness => (NodeRole::Replica, NodeState::Witness),
             Role::Joining => (NodeRole::Learner, NodeState::Joining),
         };
         (role, if self.is_leaderless(status) { NodeState::Leaderless } else { state })
@@ -146,21 +157,17 @@ impl NodeBackend {
     }
 
     fn lease_us(&self) -> u64 {
-        self.cluster.lease.as_micros() as u64
+        self.config.cluster.lease.as_micros() as u64
     }
 
     fn is_connected(&self, node: NodeId) -> bool {
         self.services.peers.is_connected(node)
     }
 
-    fn address_of(&self, node: NodeId) -> String {
-        self.membership.get(node).map(|member| member.client_address.clone()).unwrap_or_default()
-    }
-
     fn trouble_of(&self, status: &Status) -> Option<String> {
         let (now_us, refusal) = (self.handle.boot_us(), |node| self.services.peers.refusal(node));
         let is_connected = |node| self.is_connected(node);
-        trouble(status, now_us, self.lease_us(), &self.membership, is_connected, refusal)
+        trouble(status, now_us, self.lease_us(), &status.membership, is_connected, refusal)
     }
 
     fn health(&self, status: &Status) -> Health {
@@ -172,7 +179,7 @@ impl NodeBackend {
                 other => format!("{other:?}"),
             }),
             snapshot_mismatch: status.snapshot_mismatch.map(|(index, node)| {
-                format!("at index {index}, seen with {}", self.membership.name(node))
+                format!("at index {index}, seen with {}", status.membership.name(node))
             }),
             history_conflict: status.conflict.map(|index| index.0),
             clock_off_ms: status.clock_off_ms,
@@ -187,8 +194,12 @@ impl NodeBackend {
         let is_master = status.master == Some(node);
         let matched = follower.map_or(0, |follower| follower.matched.0);
         PeerInfo {
-            name: self.membership.name(node).to_owned(),
-            address: self.address_of(node),
+            name: status.membership.name(node).to_owned(),
+            address: status
+                .membership
+                .get(node)
+                .map(|it| it.client_address.clone())
+                .unwrap_or_default(),
             reachable: match follower {
                 Some(follower) => self.is_responsive(follower),
                 None => is_master || self.is_connected(node),
@@ -200,16 +211,6 @@ impl NodeBackend {
                 None => 0,
             },
             lag_entries: status.chosen.0.saturating_sub(matched),
-        }
-    }
-
-    fn follower(&self, follower: &FollowerStatus) -> FollowerInfo {
-        FollowerInfo {
-            name: self.membership.name(follower.node).to_owned(),
-            matched_index: follower.matched.0,
-            votes: follower.votes,
-            silent_ms: follower.silent_us / 1000,
-            needs_snapshot: follower.behind,
         }
     }
 
@@ -236,7 +237,7 @@ impl NodeBackend {
 
     fn versions(&self, status: &Status) -> Versions {
         let current = status.cluster.map_or(0, |(_, version)| version);
-        let names = self.membership.names().into_iter();
+        let names = status.membership.iter().map(|(_, member)| member.name.clone());
         Versions {
             current: Some(current),
             supported: CLUSTER_VERSION,
@@ -261,7 +262,7 @@ impl NodeBackend {
     /// Describes which members block an upgrade to cluster version `version`, or returns `None` if
     /// none does.
     pub(super) fn upgrade_obstacles(&self, status: &Status, version: u16) -> Option<String> {
-        let names = self.membership.iter().map(|(_, member)| member.name.as_str());
+        let names = status.membership.iter().map(|(_, member)| member.name.as_str());
         status.versions.obstacles(version, names)
     }
 
@@ -275,6 +276,16 @@ impl NodeBackend {
         let bytes = directory_bytes(&self.directory);
         *cached = Some((Instant::now(), bytes));
         bytes
+    }
+}
+
+fn follower(status: &Status, follower: &FollowerStatus) -> FollowerInfo {
+    FollowerInfo {
+        name: status.membership.name(follower.node).to_owned(),
+        matched_index: follower.matched.0,
+        votes: follower.votes,
+        silent_ms: follower.silent_us / 1000,
+        needs_snapshot: follower.behind,
     }
 }
 

@@ -3,6 +3,7 @@
 mod collect_status;
 pub mod handover;
 mod long_reads;
+mod members;
 pub mod node;
 pub mod outcomes;
 pub mod refusal;
@@ -14,7 +15,8 @@ use super::ClientRefusal;
 use super::status::NodeInfo;
 use crate::node::backup::Source;
 use crate::node::snapshot::SnapshotDirectory;
-use crate::node::{Outcome, TrackingClients};
+use crate::node::{ChangeError, Outcome, ReadWaiter, Refusal, ReplySlot, TrackingClients};
+use crate::paxos::{MemberChange, MemberList};
 use crate::store::{Rows, StoreError};
 
 /// The operations that a node offers to its client sessions. Only [`Backend::with_rows_for_long`]
@@ -54,6 +56,27 @@ pub trait Backend: Send + Sync {
     /// that were chosen while it was stopped or cut off.
     fn is_up_to_date(&self) -> bool {
         self.follows().is_ok()
+    }
+
+    /// Returns whether this node follows a master and serves linearizable reads by a read index.
+    fn offers_replica_reads(&self) -> bool {
+        false
+    }
+
+    /// Asks the master for a read index. `waiter` gets it once this node has applied it.
+    fn await_read_index(&self, waiter: ReadWaiter) {
+        waiter.set(Err(Refusal::ClusterDown("this node does not follow a master")));
+    }
+
+    /// Starts a change of the members. `reply` gets the outcome.
+    fn change_members(&self, _change: MemberChange, reply: ReplySlot<Result<(), ChangeError>>) {
+        reply.set(Err(ChangeError::Invalid("this node has no log".to_owned())));
+    }
+
+    /// Returns the text of a config file for the member `name`, and the chosen member list. Returns
+    /// `None` if this node knows no such list with that member.
+    fn join_offer(&self, _name: &str) -> Option<(String, MemberList)> {
+        None
     }
 
     /// Checks cheaply whether a write can succeed. The proposal may still be refused.
@@ -125,7 +148,7 @@ pub trait Backend: Send + Sync {
 pub struct Synced {
     /// The index up to which this node's log is on disk.
     pub here: u64,
-    /// For each follower, the index up to which its log is on disk.
+    /// For each other member with a vote, the index up to which its log is on disk.
     pub others: Vec<u64>,
 }
 

@@ -8,12 +8,14 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
 use super::{Backend, ClientSubmission, Synced};
-use crate::config::ClusterConfig;
+use crate::config::{Config, ReplicaReads, joined_config};
 use crate::node::backup::Source;
 use crate::node::runtime::Fatal;
 use crate::node::snapshot::SnapshotDirectory;
-use crate::node::{self, HandOverRequest, Handle, PeerOutbox, Role};
-use crate::paxos::{FollowerStatus, Index, Membership};
+use crate::node::{
+    self, ChangeError, HandOverRequest, Handle, PeerOutbox, ReadWaiter, ReplySlot, Role,
+};
+use crate::paxos::{FollowerStatus, Index, Member, MemberChange, MemberList, Membership};
 use crate::server::backend::long_reads::LongReads;
 use crate::server::backend::outcomes::Outcomes;
 use crate::server::blocking::phases::Permit;
@@ -54,8 +56,9 @@ impl Default for NodeServices {
 pub struct NodeBackend {
     pub(super) handle: Handle,
     pub(super) services: NodeServices,
-    pub(super) cluster: ClusterConfig,
-    pub(super) membership: Arc<Membership>,
+    pub(super) config: Config,
+    /// The members until the consensus loop has published its first status.
+    members_at_start: Arc<Membership>,
     /// The address on which this node listens for clients.
     listen_address: String,
     /// The absolute path of the data directory.
@@ -87,10 +90,10 @@ impl NodeBackend {
         NodeBackend {
             handle,
             services,
-            membership: options.membership.clone(),
+            members_at_start: options.membership.clone(),
             listen_address: own.client.clone(),
             directory: own.dir.canonicalize().unwrap_or_else(|_| own.dir.clone()),
-            cluster: options.config.cluster.clone(),
+            config: options.config.clone(),
             clients_max,
             started: Instant::now(),
             started_ms: node::clock::wall_ms(),
@@ -101,6 +104,18 @@ impl NodeBackend {
             shutdown: Notify::new(),
             fatal,
         }
+    }
+
+    /// Returns the present members.
+    pub(super) fn membership(&self) -> Arc<Membership> {
+        self.members_in(self.handle.status().as_deref()).clone()
+    }
+
+    pub(super) fn members_in<'a>(
+        &'a self,
+        status: Option<&'a node::Status>,
+    ) -> &'a Arc<Membership> {
+        status.map_or(&self.members_at_start, |status| &status.membership)
     }
 
     /// Waits until a client sends SHUTDOWN.
@@ -191,6 +206,31 @@ impl Backend for NodeBackend {
         self.lease(u64::MAX).is_ok() || self.handle.status().is_some_and(|it| it.has_caught_up)
     }
 
+    fn offers_replica_reads(&self) -> bool {
+        let follows = |status: Arc<node::Status>| {
+            matches!(status.role, Role::Replica | Role::Learner)
+                && status.master.is_some()
+                && status.conflict.is_none()
+        };
+        self.config.cluster.replica_reads == ReplicaReads::Consistent
+            && self.handle.status().is_some_and(follows)
+    }
+
+    fn await_read_index(&self, waiter: ReadWaiter) {
+        self.handle.await_read_index(waiter);
+    }
+
+    fn change_members(&self, change: MemberChange, reply: ReplySlot<Result<(), ChangeError>>) {
+        self.request_change(change, reply);
+    }
+
+    fn join_offer(&self, name: &str) -> Option<(String, MemberList)> {
+        let membership = self.membership();
+        let list = membership.list()?;
+        let member = membership.get(list.find(name)?)?;
+        Some((joined_config(&self.config, member), list.clone()))
+    }
+
     fn may_write(&self) -> Result<(), ClientRefusal> {
         self.handle.may_write().map_err(ClientRefusal::from)
     }
@@ -206,7 +246,9 @@ impl Backend for NodeBackend {
 
     fn synced(&self) -> Synced {
         let Some(status) = self.handle.status() else { return Synced::default() };
-        let others = status.followers.iter().map(|follower| follower.matched.0).collect();
+        let votes =
+            |it: &&FollowerStatus| status.membership.get(it.node).is_some_and(Member::votes);
+        let others = status.followers.iter().filter(votes).map(|it| it.matched.0).collect();
         Synced { here: status.durable.0, others }
     }
 
@@ -274,12 +316,13 @@ impl Backend for NodeBackend {
         if status.handover != node::HandOverState::None {
             return Err(FailoverRefused::UnderWay);
         }
-        let is_eligible = |it: &&FollowerStatus| it.votes && self.is_responsive(it);
+        let is_eligible = |it: &&FollowerStatus| it.may_lead && self.is_responsive(it);
         let mut eligible = status.followers.iter().filter(is_eligible);
         let target = match &order.target {
             Target::Node(id) => {
                 let has_id = |it: &FollowerStatus| {
-                    node_id(self.membership.cluster_name(), self.membership.name(it.node)) == *id
+                    node_id(status.membership.cluster_name(), status.membership.name(it.node))
+                        == *id
                 };
                 let found = eligible.find(|it| has_id(it)).ok_or(FailoverRefused::NotReplica)?;
                 Some(found.node)

@@ -30,6 +30,7 @@ pub mod opening;
 #[cfg(test)]
 mod tests;
 mod thread_buffers;
+pub mod witness;
 mod wrong_protocol;
 
 use std::future::poll_fn;

@@ -191,7 +191,12 @@ pub(in crate::server) fn check_quorum(node: &NodeInfo, name: &[u8]) -> Reply {
     }
     let topology = Topology::of(node);
     let usable = topology.members.iter().filter(|member| member.reachable).count();
-    match usable >= majority(&topology) {
+    // Witnesses vote although clients do not see them, and learners do not vote.
+    let has_quorum = match node.members.iter().any(|member| member.role.is_some()) {
+        true => topology.master.is_some(),
+        false => usable >= majority(&topology),
+    };
+    match has_quorum {
         true => Reply::Simple(
             format!(
                 "OK {usable} usable Sentinels. Quorum and failover authorization can be reached"

@@ -24,8 +24,10 @@ pub struct Event {
 /// Remembers the state that has been published, so that only changes produce events.
 #[derive(Debug, Default)]
 pub struct Observer {
-    /// The master's id. `None` until a master has been seen.
-    master: Option<String>,
+    /// The master's id, host and port. `None` until a master has been seen.
+    master: Option<(String, String, u16)>,
+    /// The ids of all nodes that clients have been told about.
+    known: BTreeSet<String>,
     /// The master was reported as down.
     master_is_down: bool,
     /// The ids of the other nodes that were reported as down.
@@ -57,10 +59,26 @@ impl Observer {
     pub fn poll(&mut self, node: &NodeInfo, lost: bool) -> Vec<Event> {
         let topology = Topology::of(node);
         let Some(master) = topology.shown_master() else { return Vec::new() };
-        let before = self.master.replace(master.id.clone());
-        let find = |id: &String| topology.members.iter().find(|member| member.id == *id);
+        let before = self.master.replace((master.id.clone(), master.host.to_owned(), master.port));
+        // The previous master may have been removed from the cluster meanwhile.
+        let old = before.as_ref().map(|(id, host, port)| {
+            let found = topology.members.iter().find(|member| member.id == *id).cloned();
+            found.unwrap_or(Member {
+                id: id.clone(),
+                host,
+                port: *port,
+                own: false,
+                ..master.clone()
+            })
+        });
         let mut steps = Vec::new();
-        match before.as_ref().and_then(find) {
+        for member in topology.replicas().filter(|it| old.is_some() && !self.known.contains(&it.id))
+        {
+            steps.push(("+slave", Subject::Replica(member, master)));
+            steps.push(("+sentinel", Subject::Sentinel(member, master)));
+        }
+        self.known = topology.members.iter().map(|member| member.id.clone()).collect();
+        match &old {
             // The first topology seen produces no events, because a Sentinel client asks for the
             // current topology when it connects.
             None => self.down = ids_of_down(&topology),
@@ -240,6 +258,23 @@ mod tests {
         assert_eq!(channels[..3], ["+new-epoch", "+try-failover", "+vote-for-leader"]);
         let end = ["+slave-reconf-done", "+failover-end", "+switch-master", "+slave", "+slave"];
         assert_eq!(channels[channels.len() - 5..], end);
+    }
+
+    #[test]
+    fn a_new_member_is_announced_and_so_is_the_successor_of_a_removed_master() {
+        let mut observer = Observer::default();
+        let without = |name: &str, mut node: NodeInfo| {
+            node.peers.retain(|peer| peer.name != name);
+            node
+        };
+        observer.poll(&without("c", seen(Some("b"), "b", [true, true])), false);
+        let events = observer.poll(&seen(Some("b"), "b", [true, true]), false);
+        assert_eq!(channels(&events), ["+slave", "+sentinel"]);
+        let events = observer.poll(&without("b", seen(Some("c"), "c", [true, true])), false);
+        assert_eq!(
+            (events[2].channel, &*events[2].message),
+            ("+switch-master", "mymaster b 1 c 1")
+        );
     }
 
     #[test]

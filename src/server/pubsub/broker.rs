@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 
 use crate::keyspace::{ChannelMessage, Published};
 use crate::node::NodeMessage;
@@ -40,7 +40,8 @@ const WINDOW_BYTES: usize = 8 << 20;
 pub type SendFrame = Box<dyn Fn(NodeId, Bytes) -> bool + Send + Sync>;
 
 struct OtherNodes {
-    nodes: Vec<NodeId>,
+    /// The other members, and the number of members with a vote.
+    members: RwLock<(Vec<NodeId>, usize)>,
     send: SendFrame,
 }
 
@@ -152,8 +153,16 @@ impl Broker {
 
     /// Sets the other nodes and the function that sends to them. It must be called at most once.
     pub fn connect(&self, nodes: Vec<NodeId>, send: SendFrame) {
-        let others = self.others.set(OtherNodes { nodes, send });
+        let voters = nodes.len() + 1;
+        let others = self.others.set(OtherNodes { members: RwLock::new((nodes, voters)), send });
         assert!(others.is_ok(), "the other nodes are already set");
+    }
+
+    /// Replaces the other nodes. `voters` is the number of members with a vote.
+    pub fn set_members(&self, nodes: Vec<NodeId>, voters: usize) {
+        if let Some(others) = self.others.get() {
+            *others.members.write() = (nodes, voters);
+        }
     }
 
     /// Publishes on all nodes without asking for acknowledgements. Returns the number of local
@@ -221,7 +230,8 @@ impl Broker {
         let Some(others) = self.others.get() else { return Vec::new() };
         let ChannelMessage { sharded, channel, payload } = message.clone();
         let frame = NodeMessage::Publish { number, sharded, channel, payload }.encode();
-        let reached = others.nodes.iter().filter(|node| (others.send)(**node, frame.clone()));
+        let members = others.members.read();
+        let reached = members.0.iter().filter(|node| (others.send)(**node, frame.clone()));
         reached.copied().collect()
     }
 
@@ -246,7 +256,7 @@ impl Broker {
     }
 
     fn majority(&self) -> usize {
-        self.others.get().map_or(0, |others| others.nodes.len()).div_ceil(2) + 1
+        self.others.get().map_or(1, |others| others.members.read().1) / 2 + 1
     }
 
     /// Handles a message or an acknowledgement from another node.

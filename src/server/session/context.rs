@@ -13,6 +13,7 @@ use crate::command::admission::{Admitted, NodePolicy, Origin, admit};
 use crate::command::spec::{Behaviour, Group, Spec};
 use crate::command::users::{Caller, DeniedIn};
 use crate::config::Allowed;
+use crate::node::ReplySlot;
 use crate::server::backend::refusal;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::clients::state::{ClientFlag, ClientState};
@@ -91,6 +92,17 @@ impl Context<'_> {
 
     pub fn is_read_only(&self) -> bool {
         self.client.has(ClientFlag::ReadOnly)
+    }
+
+    /// Returns whether this node may serve the client's reads although it is not the master.
+    pub fn may_read_on_replica(&self) -> bool {
+        self.is_read_only() || self.backend.offers_replica_reads()
+    }
+
+    /// Returns a slot for a reply of the consensus loop, which wakes the client's connection.
+    pub fn reply_slot<T>(&self) -> ReplySlot<T> {
+        let connection = self.client.connection().cloned();
+        ReplySlot::new(move || connection.iter().for_each(|connection| connection.call()))
     }
 
     /// Renews the session's copy of its user. Call it only between requests; see [`Rights::renew`].

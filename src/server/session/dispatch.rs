@@ -13,7 +13,7 @@ use bytes::Bytes;
 use resp::{Reply, Request};
 
 use super::commands::user_changes::{self, Prepared};
-use super::commands::{self, cluster, debug, subscribe};
+use super::commands::{self, cluster, debug, member, subscribe};
 use super::context::{Context, Handled, Lookahead, Response, Wait};
 use super::data::{DataContext, read, scripts, tentative, write};
 use super::export::Exporting;
@@ -66,7 +66,7 @@ pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Reque
         }
     };
     cx.client.set_last_command(call.table_index());
-    if cx.rights.must_wait(&call, || cx.is_read_only()) {
+    if cx.rights.must_wait(&call, || cx.may_read_on_replica()) {
         return deny(cx, state, *call, ClientRefusal::Loading.reply(None));
     }
     wait_while_paused(cx, state, call.spec())?;
@@ -234,6 +234,7 @@ fn run_session_command(
         }
         Connection::Wait => wait::run(cx, &mut state.parking, args, false)?.into(),
         Connection::WaitAof => wait::run(cx, &mut state.parking, args, true)?.into(),
+        Connection::Member => member::run(cx, &mut state.parking, args)?.into(),
         Connection::Server(Server::Save) => save::run(cx, &mut state.parking)?.into(),
         Connection::Export(command) => {
             let gets_pushes = cx.client.is_listener() || state.tracking.is_on();
@@ -294,7 +295,7 @@ fn handle_rejection(cx: Context, state: &mut SessionState, rejection: Rejection)
     cx.client.set_last_command(call.table_index());
     match reason {
         Reason::Unknown | Reason::Malformed => return Ok(reject(state, call, reply)),
-        _ if cx.rights.must_wait(&call, || cx.is_read_only()) => {
+        _ if cx.rights.must_wait(&call, || cx.may_read_on_replica()) => {
             return deny(cx, state, call, ClientRefusal::Loading.reply(None));
         }
         // A pipelined PUBLISH may have been sent early, while the user still had the right.

@@ -34,14 +34,14 @@ impl Rights {
 
     /// Returns whether a call must be answered with LOADING, because this node does not know the
     /// cluster's users yet.
-    pub fn must_wait(&self, call: &Resolved, is_read_only: impl FnOnce() -> bool) -> bool {
+    pub fn must_wait(&self, call: &Resolved, reads_on_replica: impl FnOnce() -> bool) -> bool {
         let Updated { users, has_unused_certificate, .. } = &*self.copy.borrow();
         // The certificate may name a user that this node has not applied yet. Client libraries
         // retry after LOADING, but not after NOAUTH.
         let awaits_user =
             || *has_unused_certificate && !matches!(call.spec().name, "auth" | "quit");
         users.knowledge != Knowledge::Known
-            && (awaits_user() || users.must_wait(call, is_read_only()))
+            && (awaits_user() || users.must_wait(call, reads_on_replica()))
     }
 
     /// Makes the next [`Rights::renew`] check the login and the subscriptions again.

@@ -96,7 +96,7 @@ fn handle_requests(
         state.reply_mode.begin_request();
         let recorded = state.pipeline.rewind.recorded();
         state.accounting.begin_request(recorded.in_statistics);
-        state.reader.begin_request();
+        state.reader.begin_request(requests.len());
         // Collect the commands to show to MONITOR before running the request, because EXEC consumes
         // the transaction's queue.
         let monitored = cx.shared.stats.monitors().any().then(|| {

@@ -4,28 +4,38 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
+use tokio::sync::watch;
 
+use super::cluster_identity::ClusterFile;
 use super::users_marker::UsersMarker;
 use super::{ClusterIdentity, Host, ServerOptions};
 use crate::command::users::Seed;
 use crate::disk::RealDisk;
 use crate::node::runtime::Fatal;
 use crate::node::{NodeDependencies, NodeEvent, PeerOutbox};
-use crate::paxos::NodeId;
+use crate::paxos::{Membership, NodeId};
 use crate::server::backend::node::NodeBackend;
 use crate::server::events;
 use crate::server::{Backend, Shared};
+
+/// The parts of the server that follow the node's view of its cluster.
+pub(super) struct ClusterListeners {
+    pub peers: Arc<PeerOutbox>,
+    pub master_events: Arc<MasterEvents>,
+    pub file: Arc<ClusterFile>,
+    pub members: watch::Sender<Arc<Membership>>,
+}
 
 /// Returns the settings and callbacks that the node's threads are started with.
 pub(super) fn for_node(
     options: &ServerOptions,
     host: &Host,
     shared: &Arc<Shared>,
-    peers: &Arc<PeerOutbox>,
-    master_events: &Arc<MasterEvents>,
+    listeners: &ClusterListeners,
     user_seed: Arc<Seed>,
     users_marker: UsersMarker,
 ) -> NodeDependencies {
+    let ClusterListeners { peers, master_events, file, members } = listeners;
     if users_marker.at_start.is_some() {
         events::expect_users(shared);
     }
@@ -36,8 +46,9 @@ pub(super) fn for_node(
         outbox: Box::new(peers.clone()),
         cluster_known: {
             let (peers, directory, fatal) = (peers.clone(), directory.clone(), host.fatal.clone());
+            let file = file.clone();
             Arc::new(move |record| {
-                if let Err(error) = ClusterIdentity::from(record).write(&directory) {
+                if let Err(error) = file.update(ClusterIdentity::from(record)) {
                     let directory = directory.display();
                     fatal(&format!("cannot write the file `cluster` in {directory}: {error}"));
                 }
@@ -51,6 +62,10 @@ pub(super) fn for_node(
         master_changed: {
             let events = master_events.clone();
             Arc::new(move |master| events.master_changed(master))
+        },
+        members_changed: {
+            let members = members.clone();
+            Arc::new(move |membership| drop(members.send_replace(membership.clone())))
         },
         log_keep_bytes: cluster.log_keep_bytes,
         disk_reserve_bytes: cluster.disk_reserve_bytes,

@@ -5,7 +5,7 @@ use std::fs::File;
 use std::net::TcpListener;
 use std::sync::Arc;
 
-use anyhow::Context;
+use anyhow::{Context, bail};
 use tokio::task::spawn_blocking;
 
 use super::users_marker::UsersMarker;
@@ -14,9 +14,8 @@ use super::{addresses, data_directory, open};
 use crate::command::users::{Seed, has_manager};
 use crate::config::AuthConfig;
 use crate::disk::RealDisk;
-use crate::keyspace::Identity;
 use crate::node::startup::{OpenedNode, StartError, finish_switch};
-use crate::paxos::Incarnation;
+use crate::paxos::{Incarnation, NodeId};
 use crate::server::connection::listener::ClientListener;
 use crate::server::connection::loading::{Loading, LoadingHandler};
 use crate::server::status::exposure::UnauthenticatedPorts;
@@ -31,8 +30,8 @@ pub enum LoadOutcome {
     /// A shutdown was requested during loading. The progress made in rebuilding the store has been
     /// saved.
     Stopped,
-    /// The recovered state orders the members differently than the config. The `cluster` file now
-    /// has that order, and the node must restart to use it.
+    /// The recovered state gives this node another member id or role than it was opened with. The
+    /// `cluster` file now says so, and the node must restart to use it.
     MemberOrderChanged,
 }
 
@@ -42,7 +41,7 @@ pub struct LoadedNode {
     pub(super) options: ServerOptions,
     pub(super) opened: OpenedNode,
     /// The cluster that the data belongs to, if that is known.
-    pub(super) identity: Option<Identity>,
+    pub(super) stored: Option<ClusterIdentity>,
     pub(super) clients: TcpListener,
     pub(super) tls: NodeTls,
     /// The ports that neither loopback nor TLS protects.
@@ -65,6 +64,13 @@ pub(super) async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result
     let users_marker = UsersMarker::read(directory)?;
     let options = open::in_member_order(options, stored.as_ref())?;
     let node = options.node();
+    if options.membership.own().is_removed() {
+        bail!(
+            "{} was removed from its cluster; to use this machine again, delete {} and run `arakoon member add`",
+            node.name,
+            node.dir.display()
+        );
+    }
 
     // Check now that the peer address can be bound, so that a failure is reported before recovery,
     // which can take a long time.
@@ -76,7 +82,10 @@ pub(super) async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result
     let exposed = UnauthenticatedPorts::by_config(&options.config.tls, clients.local_addr()?, peer);
     let count = node.io_threads.map_or_else(io_threads::default_count, usize::from);
     let threads = Arc::new(IoThreads::start(count).context("cannot start the I/O threads")?);
-    let has_users = users_marker.at_start.is_some() || !user_seed.users().is_empty();
+    // A witness never learns whether there are users.
+    let has_users = options.membership.own().is_witness()
+        || users_marker.at_start.is_some()
+        || !user_seed.users().is_empty();
     let opened = open_while_loading(&options, host, &clients, &tls, &threads, has_users).await;
     let opened = match opened {
         Err(error) if matches!(error.downcast_ref(), Some(StartError::Stopped)) => {
@@ -85,12 +94,21 @@ pub(super) async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result
         opened => opened?,
     };
 
-    let recovered = opened.cluster.as_ref().map(ClusterIdentity::from);
-    if let Some(recovered) = recovered.filter(|recovered| stored.as_ref() != Some(recovered)) {
-        // The file named `cluster`, which records the cluster's identity and members, was lost or
-        // was never written.
+    let recovered = recovered_identity(&opened, stored.as_ref());
+    if let Some(recovered) = recovered.as_ref().filter(|it| stored.as_ref() != Some(it)) {
+        // The file named `cluster` was lost, was never written, or lags behind the log.
         recovered.write(directory).context("cannot write the file `cluster`")?;
-        if recovered.members != options.membership.names() {
+        let started = &options.membership;
+        let is_as_started = match &recovered.list {
+            Some((list, id)) => {
+                *id == started.own_id()
+                    && list.get(*id).is_some_and(|own| {
+                        own.is_witness() == started.own().is_witness() && !own.is_removed()
+                    })
+            }
+            None => recovered.members == started.names(),
+        };
+        if !is_as_started {
             return Ok(LoadOutcome::MemberOrderChanged);
         }
     }
@@ -103,12 +121,10 @@ pub(super) async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result
         applied = %opened.start.applied.index,
         "node starting"
     );
-    let applied = opened.start.applied.cluster.map(|(identity, _)| identity);
-    let identity = applied.or(stored.map(|stored| stored.identity));
     let loaded = LoadedNode {
         options,
         opened,
-        identity,
+        stored: recovered.or(stored),
         clients,
         tls,
         exposed,
@@ -118,6 +134,22 @@ pub(super) async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result
         lock,
     };
     Ok(LoadOutcome::Ready(Box::new(loaded)))
+}
+
+/// Returns what the file `cluster` should hold according to the recovered state.
+fn recovered_identity(
+    opened: &OpenedNode,
+    stored: Option<&ClusterIdentity>,
+) -> Option<ClusterIdentity> {
+    let (state, membership) = (&opened.start.recovered.state, &opened.start.membership);
+    let Some(list) = &state.member_list else {
+        return opened.cluster.as_ref().map(ClusterIdentity::from);
+    };
+    // A name can have belonged to several members, but an incarnation only to one.
+    let admitted = state.members.iter().position(|it| *it == opened.start.settings.incarnation);
+    let id = stored.and_then(|stored| stored.id_of(&membership.own().name));
+    let id = id.or(admitted.map(|id| NodeId(id as u8))).or(membership.own_id_in(list, true))?;
+    Some(ClusterIdentity::of_list(list.clone(), id))
 }
 
 /// Reads the secrets that the `[auth]` table names.

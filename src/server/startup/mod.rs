@@ -23,11 +23,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, bail};
+use tokio::sync::watch;
 
-use self::callbacks::MasterEvents;
+use self::callbacks::ClusterListeners;
+use self::cluster_identity::ClusterFile;
 pub use self::cluster_identity::ClusterIdentity;
 pub use self::load::{LoadOutcome, LoadedNode};
-use self::peer_links::MemberOrderChanged;
+use self::peer_links::PeerLinks;
 pub use self::users_marker::expect_users;
 use crate::config::{Config, NodeConfig};
 use crate::node::backup::Source;
@@ -40,11 +42,12 @@ use crate::server::Shared;
 use crate::server::backend::node::{NodeBackend, NodeServices};
 use crate::server::backend::outcomes::Outcomes;
 use crate::server::connection::listener::ClientListener;
+use crate::server::connection::witness::WitnessHandler;
 use crate::server::limits::ConnectionLimits;
 use crate::server::session::handler::SessionHandler;
 use crate::server::shared::UnwrittenLog;
 use crate::server::status::exposure::{self, UnauthenticatedPorts};
-use crate::server::status::trouble_log;
+use crate::server::status::{join_progress, trouble_log};
 use crate::server::threads::io_threads::IoThreads;
 use crate::server::threads::{relay, ticker};
 use crate::server::tls::NodeTls;
@@ -60,7 +63,7 @@ pub struct ServerOptions {
     pub config: Config,
     /// The members of the cluster, and which of them this node is.
     pub membership: Arc<Membership>,
-    /// The node runs without a config file, and does not listen for peers.
+    /// The node runs without a config file, and listens for peers only once it has some.
     pub standalone: bool,
     /// Lets the cluster skip commands that panic on a majority of its nodes, so that it can
     /// continue.
@@ -116,8 +119,7 @@ pub struct Server {
     listener: ClientListener,
     backend: Arc<NodeBackend>,
     node: Node,
-    peers: Arc<PeerOutbox>,
-    member_order: Arc<MemberOrderChanged>,
+    links: PeerLinks,
     /// Set before the store is closed. From then on, a failed read from the store is not treated as
     /// a disk failure.
     closing: Arc<AtomicBool>,
@@ -147,40 +149,48 @@ impl Server {
             peers.set_cluster(record.identity, record.version);
         }
 
-        let master_events = Arc::new(MasterEvents::default());
+        let identity = loaded.stored.as_ref().map(|stored| stored.identity);
+        let listeners = ClusterListeners {
+            peers: peers.clone(),
+            master_events: Arc::default(),
+            file: Arc::new(ClusterFile::new(&options.node().dir, loaded.stored)),
+            members: watch::Sender::new(options.membership.clone()),
+        };
         let callbacks = callbacks::for_node(
             &options,
             host,
             &shared,
-            &peers,
-            &master_events,
+            &listeners,
             user_seed,
             loaded.users_marker,
         );
         let node = Node::start(opened, callbacks, threads.driver())
             .context("cannot start the node's threads")?;
 
-        let member_order = Arc::new(MemberOrderChanged::default());
-        if !options.standalone {
-            peer_links::connect_publishing(&options.membership, &shared, &peers);
-            let on_frame = peer_links::frame_handler(node.inbox(), shared.clone());
-            let on_order_mismatch = peer_links::order_handler(&options, member_order.clone());
-            let config = peer_links::config(
-                options.membership.clone(),
-                loaded.identity,
-                shared.tls.peers.clone(),
-            );
-            let started = peer_links::start(config, incarnation, on_frame, on_order_mismatch);
-            peers.set(threads.driver().spawn(started).await.context("cannot connect to peers")??);
-        }
+        let ClusterListeners { master_events, file, members, .. } = listeners;
+        let links = PeerLinks {
+            at_start: options.membership.clone(),
+            address: options.node().peer.clone(),
+            identity,
+            incarnation,
+            handle: node.handle().clone(),
+            inbox: node.inbox(),
+            shared: shared.clone(),
+            peers: peers.clone(),
+            file,
+            restart: Arc::default(),
+            runtime: threads.driver().clone(),
+        };
+        links.connect(&options.membership).await?;
+        tokio::spawn(links.clone().follow(members.subscribe()));
+        tokio::spawn(join_progress::log(node.handle().clone()));
         if options.skip_failed_commands {
             node.handle().skip_failed_commands();
         }
 
         let closing = Arc::new(AtomicBool::new(false));
         let read_failed = callbacks::fatal_unless_closing(host, &closing);
-        let backups =
-            Source::new(node.handle().clone(), options.membership.clone(), log, snapshots.clone());
+        let backups = Source::new(node.handle().clone(), log, snapshots.clone());
         let services = start_services(node.handle(), snapshots, backups, &peers, &threads);
         let backend = Arc::new(NodeBackend::new(
             node.handle().clone(),
@@ -190,7 +200,10 @@ impl Server {
             services,
         ));
         master_events.attach(backend.clone(), shared.clone());
-        let listener = accept_clients(loaded.clients, host, &threads, &shared, &backend)?;
+        let listener = match options.membership.own().is_witness() {
+            true => accept_as_witness(loaded.clients, host, &threads, &shared, &backend)?,
+            false => accept_clients(loaded.clients, host, &threads, &shared, &backend)?,
+        };
         tokio::spawn(exposure::warn(shared.clone()));
         let ticked = backend.clone();
         tokio::spawn(ticker::run(shared, move || {
@@ -201,7 +214,7 @@ impl Server {
         tokio::spawn(trouble_log::run(backend.clone()));
 
         let (_threads, _lock) = (threads, loaded.lock);
-        Ok(Server { listener, backend, node, peers, member_order, closing, _threads, _lock })
+        Ok(Server { listener, backend, node, links, closing, _threads, _lock })
     }
 
     /// Serves clients until the node ends, then closes the node. The node stops gracefully when
@@ -213,17 +226,18 @@ impl Server {
                 ended = self.node.ended() => break ended,
                 () = stop_requested() => {}
                 () = self.backend.shutdown_requested() => {}
-                () = self.member_order.wait() => {}
+                () = self.links.restart.wait() => {}
             }
             tracing::info!("shutting down; transferring leadership if this node is the master");
             self.node.stop();
         };
         self.closing.store(true, Ordering::SeqCst);
         self.listener.shutdown(CLIENT_SHUTDOWN_TIMEOUT).await;
-        self.peers.shutdown().await;
+        self.links.peers.shutdown().await;
+        self.links.store_members();
         self.node.close();
         match ended {
-            Ended::Stopped if self.member_order.is_set() => Ended::Superseded(Incarnation(0)),
+            Ended::Stopped if self.links.restart.is_set() => Ended::Superseded(Incarnation(0)),
             ended => ended,
         }
     }
@@ -272,6 +286,19 @@ fn start_services(
         peers: peers.clone(),
         outcomes,
     }
+}
+
+fn accept_as_witness(
+    socket: std::net::TcpListener,
+    host: &Host,
+    threads: &Arc<IoThreads>,
+    shared: &Arc<Shared>,
+    backend: &Arc<NodeBackend>,
+) -> anyhow::Result<ClientListener> {
+    let (tls, shared, backend) = (shared.tls.clients.clone(), shared.clone(), backend.clone());
+    let handler = move |_, _| WitnessHandler::new(shared.clone(), backend.clone());
+    ClientListener::start(socket, host.limits, tls, threads.clone(), handler)
+        .context("cannot listen for clients")
 }
 
 /// Connects the sessions to the node, and starts accepting clients.

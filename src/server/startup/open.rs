@@ -7,11 +7,11 @@ use anyhow::Context;
 
 use super::memory_plan::MemoryPlan;
 use super::{ClusterIdentity, ServerOptions};
-use crate::config::{EngineKind, NodeConfig};
+use crate::config::{EngineKind, NodeConfig, OnZoneLoss, ReplicaReads};
 use crate::disk::{Disk, RealDisk};
 use crate::keyspace::CLUSTER_VERSION;
 use crate::node::startup::{self, NodeSettings, OpenedNode, StartError};
-use crate::node::{EarlyStop, VersionSettings, clock};
+use crate::node::{EarlyStop, ServingSettings, VersionSettings, clock};
 use crate::paxos::{Incarnation, Member, Membership, NodeId, Settings};
 use crate::store::{EngineChoice, RealFile, StoreLocation, StoreOptions, boot_clock_ms, boot_id};
 use crate::transaction_log;
@@ -42,7 +42,15 @@ pub fn open_offline(options: &ServerOptions, disk: &Arc<dyn Disk>) -> anyhow::Re
         open_on(disk, &options, Incarnation(0), &EarlyStop::default())
     };
     if let Some(stored) = ClusterIdentity::read(&own.dir)? {
-        return open_with(&stored.members);
+        return match stored.list {
+            Some(_) => open_on(
+                disk,
+                &stored.arrange(options.clone())?,
+                Incarnation(0),
+                &EarlyStop::default(),
+            ),
+            None => open_with(&stored.members),
+        };
     }
     match open_on(disk, options, Incarnation(0), &EarlyStop::default()) {
         // Data written at cluster version 0 records only the number of members, so make up
@@ -64,7 +72,7 @@ pub fn open_offline(options: &ServerOptions, disk: &Arc<dyn Disk>) -> anyhow::Re
 /// A node restarts in two cases:
 /// - The cluster knows a higher incarnation number for the node, because the node's clock was set
 ///   back.
-/// - The cluster lists the members in a different order than the node does.
+/// - The cluster gives the node another member id or role than its config does.
 pub fn prepare_restart(options: &ServerOptions, above: Incarnation) -> anyhow::Result<()> {
     let stored = ClusterIdentity::read(&options.node().dir)?;
     open(&in_member_order(options, stored.as_ref())?, above, &EarlyStop::default()).map(drop)
@@ -105,13 +113,18 @@ fn open_on(
     let log_directory = node.dir.join("log");
     disk.create_directory(&log_directory)
         .with_context(|| format!("cannot create {}", log_directory.display()))?;
-    let location = StoreLocation {
-        engine: engine(node, &memory),
-        journal: Box::new(RealFile::new(node.dir.join("store.journal"))),
-        control_file: Box::new(RealFile::new(log_directory.join("store.trust"))),
-        boot_id: boot_id().context("cannot read the machine's boot id")?,
-        boot_clock_ms,
+    let location = || {
+        Ok::<_, anyhow::Error>(StoreLocation {
+            engine: engine(node, &memory),
+            journal: Box::new(RealFile::new(node.dir.join("store.journal"))),
+            control_file: Box::new(RealFile::new(log_directory.join("store.trust"))),
+            boot_id: boot_id().context("cannot read the machine's boot id")?,
+            boot_clock_ms,
+        })
     };
+    // A witness applies no entries, so its store stays empty and needs no files.
+    let is_witness = options.membership.own().is_witness();
+    let location = if is_witness { StoreLocation::in_memory() } else { location()? };
     let settings = settings(options, memory.store, early_stop);
     let (fresh, seed, now_us) = (new_incarnation(), fastrand::u64(..), clock::boot_us());
     Ok(startup::open(disk, &node.dir, location, settings, fresh, above, seed, now_us)?)
@@ -135,7 +148,14 @@ fn settings(options: &ServerOptions, store: StoreOptions, early_stop: &EarlyStop
     let lease_us = config.cluster.lease.as_micros() as u64;
     let membership = options.membership.clone();
     NodeSettings {
-        paxos: Settings::for_membership(&membership, lease_us),
+        paxos: Settings {
+            continues_after_zone_loss: config.cluster.on_zone_loss == OnZoneLoss::Continue,
+            ..Settings::for_membership(&membership, lease_us)
+        },
+        serving: ServingSettings {
+            has_replica_reads: config.cluster.replica_reads == ReplicaReads::Consistent,
+            preferred_zone: config.cluster.preferred_zone.clone(),
+        },
         membership,
         store: StoreOptions { spill_directory: Some(node.dir.join("spill")), ..store },
         log: transaction_log::Options::with_segment_bytes(config.cluster.log_segment_bytes),

@@ -1,32 +1,37 @@
-//! Connects a node to its peers, and routes the messages that arrive from them.
+//! Connects a node to its peers, follows changes of the members, and routes the messages that arrive.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
+use anyhow::Context;
 use bytes::Bytes;
-use tokio::sync::Notify;
+use tokio::runtime::Handle as Runtime;
+use tokio::sync::{Notify, watch};
 
-use super::{ClusterIdentity, ServerOptions, addresses};
-use crate::keyspace::{CLUSTER_VERSION, Identity};
-use crate::node::{Inbox, Input, NodeMessage, PeerOutbox};
+use super::cluster_identity::ClusterFile;
+use super::{ClusterIdentity, addresses};
+use crate::keyspace::{CLUSTER_VERSION, Identity, V2};
+use crate::node::{Handle, Inbox, Input, NodeMessage, PeerOutbox, Role};
 use crate::paxos::{Incarnation, Membership};
-use crate::peers::{
-    ClusterDescription, OnFrame, OnMemberOrderMismatch, PeerTls, Peers, PeersConfig,
-};
+use crate::peers::{ClusterDescription, OnFrame, OnOtherMembers, Peers, PeersConfig};
+use crate::server::status::exposure::PEER_PORT_WARNING;
 use crate::server::{Shared, events};
 
 /// The most bytes that may be queued for one peer.
 const PEER_QUEUE_BYTES: usize = 64 << 20;
+/// How long a standalone node that has become a cluster waits before it tries again to listen.
+const LISTEN_AGAIN_AFTER: Duration = Duration::from_secs(5);
 
-/// A signal that the node must restart. It is set when a handshake shows that the cluster's order
-/// of members differs from this node's.
+/// A signal that the node must restart, because its member id or its role differs from the one that it
+/// was started with.
 #[derive(Default)]
-pub(super) struct MemberOrderChanged {
+pub(super) struct RestartNeeded {
     is_set: AtomicBool,
     notify: Notify,
 }
 
-impl MemberOrderChanged {
+impl RestartNeeded {
     fn set(&self) {
         self.is_set.store(true, Ordering::SeqCst);
         self.notify.notify_one();
@@ -41,77 +46,175 @@ impl MemberOrderChanged {
     }
 }
 
-pub(super) fn config(
-    membership: Arc<Membership>,
-    identity: Option<Identity>,
-    tls: Option<Arc<PeerTls>>,
-) -> PeersConfig {
-    PeersConfig {
-        membership,
-        version: CLUSTER_VERSION,
-        identity: identity.map(|identity| identity.0),
-        queue_bytes_max: PEER_QUEUE_BYTES,
-        tls,
+/// What the connections between nodes need from the rest of the server.
+#[derive(Clone)]
+pub(super) struct PeerLinks {
+    /// The members at startup.
+    pub at_start: Arc<Membership>,
+    /// The config's address for peers, which is empty on a standalone node.
+    pub address: String,
+    pub identity: Option<Identity>,
+    pub incarnation: Incarnation,
+    pub handle: Handle,
+    pub inbox: Arc<Inbox>,
+    pub shared: Arc<Shared>,
+    pub peers: Arc<PeerOutbox>,
+    pub file: Arc<ClusterFile>,
+    pub restart: Arc<RestartNeeded>,
+    /// The runtime of the consensus thread, on which the connections run.
+    pub runtime: Runtime,
+}
+
+impl PeerLinks {
+    /// Starts listening for peers and connecting to them, unless that has been done or this node is
+    /// standalone and alone.
+    pub(super) async fn connect(&self, membership: &Arc<Membership>) -> anyhow::Result<()> {
+        if self.peers.is_set() || (self.address.is_empty() && membership.count() == 1) {
+            return Ok(());
+        }
+        let address =
+            if self.address.is_empty() { &membership.own().peer_address } else { &self.address };
+        let config = PeersConfig {
+            membership: membership.clone(),
+            version: CLUSTER_VERSION,
+            identity: self.identity.map(|identity| identity.0),
+            queue_bytes_max: PEER_QUEUE_BYTES,
+            tls: self.shared.tls.peers.clone(),
+        };
+        let (links, address) = (self.clone(), address.clone());
+        let started = self.runtime.spawn(async move {
+            let listener = addresses::listen(&address, "the other nodes").await?;
+            // A node with a config file has already warned of its ports.
+            if links.address.is_empty() && !listener.local_addr()?.ip().is_loopback() {
+                tracing::warn!("{PEER_PORT_WARNING}");
+                links.shared.exposed.lock().peers = true;
+            }
+            let (on_frame, on_other_members) = (links.frame_handler(), links.members_handler());
+            anyhow::Ok(Peers::start(
+                config,
+                listener,
+                links.incarnation,
+                on_frame,
+                on_other_members,
+            ))
+        });
+        self.peers.set(started.await.context("cannot connect to peers")??);
+        let peers = self.peers.clone();
+        let send = move |to, frame| peers.send_to_subscribers(to, frame);
+        self.shared.pubsub.connect(membership.other_ids().collect(), Box::new(send));
+        Ok(())
     }
-}
 
-/// Starts listening for peers and connecting to them. Must be called on the consensus thread.
-pub(super) async fn start(
-    config: PeersConfig,
-    incarnation: Incarnation,
-    on_frame: OnFrame,
-    on_order_mismatch: OnMemberOrderMismatch,
-) -> anyhow::Result<Peers> {
-    let address = &config.membership.own().peer_address;
-    let listener = addresses::listen(address, "the other nodes").await?;
-    Ok(Peers::start(config, listener, incarnation, on_frame, on_order_mismatch))
-}
+    /// Applies each new membership to the connections, to pub/sub and to the file `cluster`.
+    pub(super) async fn follow(self, mut members: watch::Receiver<Arc<Membership>>) {
+        let mut was_stale = false;
+        loop {
+            let membership = members.borrow_and_update().clone();
+            if let Some(list) = membership.list() {
+                self.peers.set_cluster(Identity(list.identity), V2);
+            }
+            let connected = self.connect(&membership).await;
+            self.peers.set_membership(&membership);
+            let voters = membership.iter().filter(|(_, member)| member.votes()).count();
+            self.shared.pubsub.set_members(membership.other_ids().collect(), voters);
+            if let Some(stored) = ClusterIdentity::of_members(&membership) {
+                let has_new_role =
+                    membership.own().is_witness() != self.at_start.own().is_witness();
+                let links = self.clone();
+                // The task cannot panic without ending the process.
+                let _ =
+                    tokio::task::spawn_blocking(move || links.store(stored, has_new_role)).await;
+                let is_stale = membership.differs_from_config() && !membership.own().is_removed();
+                if is_stale && !std::mem::replace(&mut was_stale, true) && !self.address.is_empty()
+                {
+                    tracing::warn!(
+                        "the config file does not list the cluster's present members, roles and zones. The node \
+                         follows the cluster; update the file, or it may start a second cluster if it loses its data"
+                    );
+                }
+            }
+            if let Err(error) = connected {
+                tracing::error!("{error:#}; trying again");
+                tokio::time::sleep(LISTEN_AGAIN_AFTER).await;
+            } else if members.changed().await.is_err() {
+                return;
+            }
+        }
+    }
 
-/// Returns the handler for a handshake in which the peer lists the members in a different order.
-/// The handler stores the peer's order and requests a restart.
-pub(super) fn order_handler(
-    options: &ServerOptions,
-    member_order: Arc<MemberOrderChanged>,
-) -> OnMemberOrderMismatch {
-    let directory = options.node().dir.clone();
-    Arc::new(move |description: ClusterDescription| {
-        let Some(identity) = description.identity.map(Identity) else { return };
-        match (ClusterIdentity { identity, members: description.members }).write(&directory) {
-            Ok(()) => member_order.set(),
+    /// Writes the last published members into the file `cluster`, so that a removed node cannot start
+    /// again.
+    pub(super) fn store_members(&self) {
+        if let Some(stored) =
+            self.handle.status().and_then(|it| ClusterIdentity::of_members(&it.membership))
+        {
+            self.store(stored, false);
+        }
+    }
+
+    fn store(&self, stored: ClusterIdentity, restarts: bool) {
+        match self.file.update(stored) {
+            Ok(()) if restarts => self.restart.set(),
+            Ok(()) => {}
             Err(error) => {
                 tracing::error!(%error, "cannot write the file `cluster` in the data directory; check the disk")
             }
         }
-    })
-}
+    }
 
-/// Returns the handler for frames from peers. Pub/sub messages go to the relay thread, which
-/// delivers them to subscribers. All other messages go to the consensus loop.
-pub(super) fn frame_handler(inbox: Arc<Inbox>, shared: Arc<Shared>) -> OnFrame {
-    Arc::new(move |from, incarnation, _channel, frame: Bytes| match NodeMessage::decode(&frame) {
-        Some(message) if message.is_for_subscribers() => {
-            let receiver = shared.clone();
-            let deliver = move || receiver.pubsub.hear(from, message);
-            shared.relay.run_for_message(frame.len(), deliver);
-        }
-        Some(NodeMessage::HasUsers) => {
-            let receiver = shared.clone();
-            shared.relay.run_for_message(frame.len(), move || events::expect_users(&receiver));
-        }
-        Some(message) => inbox.push(Input::Message { from, incarnation, message }),
-        None => {
-            tracing::warn!(%from, bytes = frame.len(), "dropped a peer message that cannot be decoded; check which release that peer runs")
-        }
-    })
-}
+    /// Returns the handler for a handshake in which the peer describes other members. If this node is
+    /// empty and has another id there, the handler stores that and requests a restart.
+    fn members_handler(&self) -> OnOtherMembers {
+        let (handle, inbox, at_start) =
+            (self.handle.clone(), self.inbox.clone(), self.at_start.clone());
+        let (file, restart) = (self.file.clone(), self.restart.clone());
+        Arc::new(move |description: ClusterDescription| {
+            let stored = match description.list {
+                None => description
+                    .identity
+                    .map(|it| ClusterIdentity::new(Identity(it), description.members)),
+                Some(list) => {
+                    let is_empty = handle.status().is_some_and(|it| it.role == Role::Joining);
+                    match at_start.own_id_in(&list, is_empty) {
+                        Some(id) if id == at_start.own_id() => {
+                            return inbox.push(Input::MembersHeard(Box::new(list)));
+                        }
+                        id => id.map(|id| ClusterIdentity::of_list(list, id)),
+                    }
+                }
+            };
+            match stored.map(|stored| file.update(stored)) {
+                Some(Ok(())) => restart.set(),
+                Some(Err(error)) => {
+                    tracing::error!(%error, "cannot write the file `cluster` in the data directory; check the disk")
+                }
+                None => {}
+            }
+        })
+    }
 
-/// Lets PUBLISH reach the subscribers of the other nodes.
-pub(super) fn connect_publishing(
-    membership: &Membership,
-    shared: &Shared,
-    peers: &Arc<PeerOutbox>,
-) {
-    let peers = peers.clone();
-    let send = move |to, frame| peers.send_to_subscribers(to, frame);
-    shared.pubsub.connect(membership.other_ids().collect(), Box::new(send));
+    /// Returns the handler for frames from peers. Pub/sub messages go to the relay thread, which
+    /// delivers them to subscribers. All other messages go to the consensus loop.
+    fn frame_handler(&self) -> OnFrame {
+        let (inbox, shared) = (self.inbox.clone(), self.shared.clone());
+        Arc::new(move |from, incarnation, _channel, frame: Bytes| {
+            match NodeMessage::decode(&frame) {
+                Some(message) if message.is_for_subscribers() => {
+                    let receiver = shared.clone();
+                    let deliver = move || receiver.pubsub.hear(from, message);
+                    shared.relay.run_for_message(frame.len(), deliver);
+                }
+                Some(NodeMessage::HasUsers) => {
+                    let receiver = shared.clone();
+                    shared
+                        .relay
+                        .run_for_message(frame.len(), move || events::expect_users(&receiver));
+                }
+                Some(message) => inbox.push(Input::Message { from, incarnation, message }),
+                None => {
+                    tracing::warn!(%from, bytes = frame.len(), "dropped a peer message that cannot be decoded; check which release that peer runs")
+                }
+            }
+        })
+    }
 }

@@ -15,7 +15,7 @@ use crate::config::{Config, NodeConfig};
 use crate::disk::{Disk, RealDisk};
 use crate::node::disaster_recovery::{self, Survivor};
 use crate::node::startup::StartError;
-use crate::paxos::{Index, Rank};
+use crate::paxos::{Index, MemberRole, Rank};
 use crate::server::startup::{ClusterIdentity, ServerOptions, data_directory};
 use crate::server::status::{NodeInfo, NodeState};
 use crate::transaction_log::{LogError, TransactionLog};
@@ -84,6 +84,7 @@ impl Others {
             if node.name == here.name || !was_member {
                 continue;
             }
+            let is_witness = report.as_ref().map_or(is_witness(node, stored), |it| it.is_witness);
             let votes = report.as_ref().is_some_and(|it| it.votes);
             let (found, theirs) = match report {
                 _ if without.contains(&node.name) => (nothing("excluded by --without"), None),
@@ -101,6 +102,16 @@ impl Others {
             if votes && matches!(found, Found::Log(_)) {
                 voters.push(node.name.clone());
             }
+            let found = match found {
+                Found::Log(rank) if is_witness && disaster_recovery::outranks(rank, own.rank) => {
+                    nothing(&format!(
+                        "a witness with {}; writes that only it holds are lost",
+                        rank_text(rank)
+                    ))
+                }
+                _ if is_witness => nothing("a witness, which has no data"),
+                found => found,
+            };
             nodes.push((node.name.clone(), found));
         }
         let members = stored.iter().flat_map(|stored| &stored.members);
@@ -172,6 +183,14 @@ pub fn explain(error: StartError) -> anyhow::Error {
             file.display()
         ),
         error => error.into(),
+    }
+}
+
+/// Returns whether `node` was a witness in the old cluster, which `stored` describes.
+pub fn is_witness(node: &NodeConfig, stored: Option<&ClusterIdentity>) -> bool {
+    match stored.and_then(|stored| stored.list.as_ref()) {
+        Some((list, _)) => list.iter().any(|(_, it)| it.name == node.name && it.is_witness()),
+        None => node.role == MemberRole::Witness,
     }
 }
 

@@ -61,7 +61,7 @@ impl UnauthenticatedPorts {
 /// Logs the warnings of a node that has started. That of the client port waits until the node knows
 /// the users.
 pub async fn warn(shared: Arc<Shared>) {
-    let ports = shared.exposed;
+    let ports = *shared.exposed.lock();
     if ports.peers {
         tracing::warn!("{PEER_PORT_WARNING}");
     }

@@ -344,7 +344,8 @@ fn arakoon(facts: &Facts, add: Add) {
     let log = facts.shared.unwritten_log();
     let (log_lines_waiting, log_lines_dropped) = (log.waiting, log.dropped);
     let tls = facts.shared.tls.info();
-    let unauthenticated = facts.shared.exposed.with_users(&facts.shared.users.current());
+    let unauthenticated = *facts.shared.exposed.lock();
+    let unauthenticated = unauthenticated.with_users(&facts.shared.users.current());
     let node = NodeInfo {
         log_lines_waiting,
         log_lines_dropped,

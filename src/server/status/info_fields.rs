@@ -117,14 +117,32 @@ const EXPOSURE_FIELDS: &[Field] = &[
     field!("unauthenticated_peers", unauthenticated.peers),
 ];
 
+/// The INFO fields that a node adds once the log defines the members, or if it is a witness.
+const MEMBER_FIELDS: &[Field] = &[
+    field!("list_epoch", list_epoch),
+    field!("witness", is_witness),
+    field!("config_differs", config_differs),
+    field!("suspended_zones", suspended_zones),
+];
+
 /// Returns the field names and values of the `arakoon` section of INFO, in order.
 pub fn encode(node: &NodeInfo) -> Vec<(String, String)> {
     let table = if node.has_opened_log() { FIELDS } else { LOADING_FIELDS };
     let table = table.iter().chain(if node.tls.is_on() { TLS_FIELDS } else { &[] });
     let table = table.chain(if node.unauthenticated.any() { EXPOSURE_FIELDS } else { &[] });
+    let has_list = node.list_epoch > 0 || node.is_witness;
+    let table = table.chain(if has_list { MEMBER_FIELDS } else { &[] });
     let fields = table.map(|field| (field.name.to_owned(), (field.encode)(node)));
-    let members = (1..).zip(&node.members).map(|(number, MemberInfo { name, client, peer })| {
-        (format!("member{number}"), format!("name={name},client={client},peer={peer}"))
+    let members = (1..).zip(&node.members).map(|(number, member)| {
+        let MemberInfo { name, client, peer, zone, role, state, replaces } = member;
+        let mut value = format!("name={name},client={client},peer={peer}");
+        let zone = if has_list { zone } else { &None };
+        for (key, text) in
+            [("zone", zone), ("role", role), ("state", state), ("replaces", replaces)]
+        {
+            value.extend(text.iter().map(|text| format!(",{key}={text}")));
+        }
+        (format!("member{number}"), value)
     });
     let followers = node.followers.iter().map(|follower| {
         let FollowerInfo { name, matched_index, silent_ms, .. } = follower;
@@ -152,7 +170,9 @@ pub fn decode(fields: &RawFields) -> NodeInfo {
     if fields.contains_key("cluster_identity") {
         node.versions.supported = V1;
     }
-    for field in FIELDS.iter().chain(LOADING_FIELDS).chain(TLS_FIELDS).chain(EXPOSURE_FIELDS) {
+    for field in
+        [FIELDS, LOADING_FIELDS, TLS_FIELDS, EXPOSURE_FIELDS, MEMBER_FIELDS].into_iter().flatten()
+    {
         if let Some(text) = fields.get(field.name) {
             (field.decode)(&mut node, text);
         }
@@ -166,7 +186,12 @@ pub fn decode(fields: &RawFields) -> NodeInfo {
 fn decode_member((name, value): (&String, &String)) -> Option<(u64, MemberInfo)> {
     let number = name.strip_prefix("member")?.parse().ok()?;
     let (name, client) = (attribute(value, "name")?, attribute(value, "client")?);
-    Some((number, MemberInfo { name, client, peer: attribute(value, "peer").unwrap_or_default() }))
+    let [peer, zone, role, state, replaces] =
+        ["peer", "zone", "role", "state", "replaces"].map(|key| attribute::<String>(value, key));
+    Some((
+        number,
+        MemberInfo { name, client, peer: peer.unwrap_or_default(), zone, role, state, replaces },
+    ))
 }
 
 fn decode_follower((name, value): (&String, &String)) -> Option<FollowerInfo> {
@@ -254,8 +279,10 @@ impl InfoValue for NodeState {
     }
 
     fn from_text(text: &str) -> Option<NodeState> {
-        use NodeState::{Joining, Leader, Leaderless, Learner, Loading, Master, Other, Replica};
-        let states = [Loading, Joining, Learner, Leaderless, Replica, Leader, Master];
+        use NodeState::{
+            Joining, Leader, Leaderless, Learner, Loading, Master, Other, Replica, Witness,
+        };
+        let states = [Loading, Joining, Learner, Leaderless, Replica, Witness, Leader, Master];
         let known = states.into_iter().find(|state| state.name() == text);
         Some(known.unwrap_or_else(|| Other(text.to_owned())))
     }
@@ -336,7 +363,10 @@ mod tests {
     fn decoding_and_encoding_keeps_names_values_and_order() {
         let loading = "cluster_id:demo\nnode:n1\nloading:1\npart:loading\nquorum:0\n\
             member1:name=n1,client=h:4000,peer=\n";
-        for reply in [RUNNING, loading] {
+        let changed = "cluster_id:demo\nnode:w\nloading:1\npart:loading\nquorum:0\nlist_epoch:4\nwitness:1\n\
+            config_differs:1\nsuspended_zones:a,b\n\
+            member1:name=w,client=h:1,peer=h:2,zone=c,role=witness,state=joining,replaces=v\n";
+        for reply in [RUNNING, loading, changed] {
             assert_eq!(text(&decode(&split(reply))), reply);
         }
     }
@@ -358,8 +388,8 @@ mod tests {
         assert!(first.is_master() && first.has_quorum);
         assert_eq!((first.versions.current, first.versions.supported), (None, 0));
         assert_eq!(decoded("cluster_identity:\n").versions.supported, 1);
-        let later = decoded("part:witness\nnew_field:1\nkeys:many\n");
-        assert_eq!((later.state, later.keys), (Some(NodeState::Other("witness".into())), 0));
+        let later = decoded("part:observer\nnew_field:1\nkeys:many\n");
+        assert_eq!((later.state, later.keys), (Some(NodeState::Other("observer".into())), 0));
     }
 
     #[test]

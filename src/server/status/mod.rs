@@ -10,6 +10,7 @@ pub mod exposure;
 pub mod hello;
 pub(super) mod info;
 pub mod info_fields;
+pub(super) mod join_progress;
 pub(super) mod process;
 pub mod tls;
 pub(super) mod trouble;
@@ -22,7 +23,7 @@ use self::info_fields::serialize_as_text;
 use self::tls::TlsInfo;
 use crate::config::Allowed;
 use crate::keyspace::{EventClasses, ScriptLimits};
-use crate::paxos::{Membership, Rank};
+use crate::paxos::{MemberRole, MemberState, Membership, Rank};
 
 /// The status of a node at one moment. A number that the node does not know is 0.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -78,7 +79,15 @@ pub struct NodeInfo {
 
     /// All members, including this node, ordered by member id.
     pub members: Vec<MemberInfo>,
-    /// The other members, ordered by member id.
+    /// The epoch of the member list, or 0 while the config file defines the members.
+    pub list_epoch: u64,
+    /// The node is a witness, whether or not it votes yet.
+    pub is_witness: bool,
+    /// The node's config file lists other members, roles or zones than the cluster has.
+    pub config_differs: bool,
+    /// The zones that may lack acknowledged writes because they were lost, separated by commas.
+    pub suspended_zones: String,
+    /// The other members that can serve clients, ordered by member id.
     pub peers: Vec<PeerInfo>,
     /// The replication progress of the other members. Only a leader knows it.
     pub followers: Vec<FollowerInfo>,
@@ -187,6 +196,9 @@ impl NodeInfo {
             state: Some(NodeState::Loading),
             handover: crate::node::HandOverState::None.name(),
             members: MemberInfo::list(membership),
+            list_epoch: membership.list().map_or(0, |list| list.epoch),
+            is_witness: membership.own().is_witness(),
+            config_differs: membership.differs_from_config(),
             ..NodeInfo::default()
         }
     }
@@ -239,12 +251,14 @@ pub enum NodeState {
     Loading,
     /// The node has no data yet, and waits to learn from its peers which cluster it belongs to.
     Joining,
-    /// The node receives entries, but has not been admitted as a voter.
+    /// The node receives entries, but has no vote.
     Learner,
     /// The node has had no leader for longer than an election takes.
     Leaderless,
     /// The node follows a leader and votes on the entries that the leader proposes.
     Replica,
+    /// The node follows a leader and votes, but has no data.
+    Witness,
     /// The node won an election, but has not started to serve clients yet, or has stopped serving
     /// them.
     Leader,
@@ -263,6 +277,7 @@ impl NodeState {
             NodeState::Learner => "learner",
             NodeState::Leaderless => "leaderless",
             NodeState::Replica => "replica",
+            NodeState::Witness => "witness",
             NodeState::Leader => "leader",
             NodeState::Master => "master",
             NodeState::Other(name) => name,
@@ -329,6 +344,14 @@ pub struct MemberInfo {
     pub client: String,
     /// The `host:port` for the other nodes. It is empty for a standalone node.
     pub peer: String,
+    /// The member's data center.
+    pub zone: Option<String>,
+    /// The member's role, unless it is `voter`.
+    pub role: Option<String>,
+    /// The member's state, unless it is `active`.
+    pub state: Option<String>,
+    /// The name of the member that leaves once this one has joined.
+    pub replaces: Option<String>,
 }
 
 impl MemberInfo {
@@ -338,8 +361,27 @@ impl MemberInfo {
             name: member.name.clone(),
             client: member.client_address.clone(),
             peer: member.peer_address.clone(),
+            zone: member.zone.clone(),
+            role: (member.role != MemberRole::Voter).then(|| member.role.name().to_owned()),
+            state: (member.state != MemberState::Active).then(|| member.state.name().to_owned()),
+            replaces: match member.state {
+                MemberState::Joining { replaces } => {
+                    replaces.and_then(|old| membership.get(old)).map(|old| old.name.clone())
+                }
+                _ => None,
+            },
         });
         members.collect()
+    }
+
+    /// Returns the word for the member's role.
+    pub fn role(&self) -> &str {
+        self.role.as_deref().unwrap_or(MemberRole::Voter.name())
+    }
+
+    /// Returns whether the member is a witness, which serves no clients.
+    pub fn is_witness(&self) -> bool {
+        self.role() == MemberRole::Witness.name()
     }
 }
 

@@ -29,6 +29,7 @@ pub(in crate::server) fn trouble(
     let refusal = || membership.ids().find_map(&refusal_of);
     if status.role == Role::Joining {
         let waits = || match names(status.bootstrap_missing.clone()).as_str() {
+            _ if membership.list().is_some() => "has not reached any other member yet".to_owned(),
             "" => "waits until the other nodes have joined the new cluster".to_owned(),
             missing => format!("waits for {missing}: a new cluster begins once all its nodes run"),
         };

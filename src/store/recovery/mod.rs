@@ -40,7 +40,6 @@ pub struct StoreLocation {
     pub boot_clock_ms: fn() -> u64,
 }
 
-#[cfg(test)]
 impl StoreLocation {
     /// Returns an empty in-memory location.
     pub fn in_memory() -> StoreLocation {

@@ -9,6 +9,7 @@ pub mod cluster;
 pub mod debug;
 mod failover;
 mod help;
+pub mod member;
 mod memory;
 pub mod subscribe;
 pub mod user_changes;
@@ -106,6 +107,7 @@ pub fn reply(cx: Context, tracking: &mut ClientTracking, place: DeniedIn, call: 
         | Connection::Discard
         | Connection::Watch
         | Connection::Export(_)
+        | Connection::Member
         | Connection::Quit
         | Connection::Reset => unreachable!("{command:?} is never queued, and has its own handler"),
     };

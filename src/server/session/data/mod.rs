@@ -8,6 +8,7 @@ mod ahead;
 pub mod dry_run;
 pub mod read;
 pub mod reader;
+mod replica_read;
 pub mod scan;
 pub mod scripts;
 pub mod tentative;

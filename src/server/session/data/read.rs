@@ -44,8 +44,10 @@ pub fn run(
             None
         }
     };
-    let may_read_ahead =
-        data.reader.ahead.may_begin() && !data.tracking.is_on() && !data.reader.is_retrying();
+    let may_read_ahead = data.reader.ahead.may_begin()
+        && !data.tracking.is_on()
+        && !data.reader.is_retrying()
+        && data.reader.replica.covers_queue();
     let run = lookahead.filter(|it| may_read_ahead && it.has_more()).and_then(Run::of);
     let (db, seed) = (cx.client.db(), data.reader.seed());
     let (mut lookups, mut denials, caller) = ((0, 0), Vec::new(), cx.caller(spec));

@@ -12,6 +12,9 @@
 //! replicated clock with a log entry and reads again. When that is impossible (READONLY mode, a
 //! full disk, a long script, a leadership transfer), the key still exists, as it does for every
 //! other client.
+//!
+//! A replica that offers consistent reads has no lease. It waits for a read index from the master
+//! before it takes the view (`replica_read.rs`).
 
 use std::borrow::Cow;
 use std::time::Duration;
@@ -19,6 +22,7 @@ use std::time::Duration;
 use resp::Reply;
 
 use super::ahead::ReadAhead;
+use super::replica_read::ReplicaRead;
 use crate::command::scripting::trace;
 use crate::keyspace::{Exceeded, ReadQuota, View};
 use crate::node::panics::contain;
@@ -134,6 +138,7 @@ pub struct Reader {
     /// The rows that were loaded from disk for the current read.
     loads: Loads,
     pub(super) ahead: ReadAhead,
+    pub(super) replica: ReplicaRead,
     random: fastrand::Rng,
     /// The random seed of the current request, see [`Reader::seed`].
     seed: Option<u64>,
@@ -150,6 +155,7 @@ impl Reader {
             retry: None,
             loads: Loads::default(),
             ahead: ReadAhead::default(),
+            replica: ReplicaRead::default(),
             random: fastrand::Rng::with_seed(seed),
             seed: None,
             script_calls: Vec::new(),
@@ -157,11 +163,14 @@ impl Reader {
         }
     }
 
-    pub fn begin_request(&mut self) {
+    /// Prepares for the first of `queued` requests.
+    pub fn begin_request(&mut self, queued: usize) {
+        self.replica.begin_request(queued);
         self.ahead.advance();
     }
 
     pub fn end_request(&mut self) {
+        self.replica.end_request();
         (self.retry, self.seed, self.loads) = (None, None, Loads::default());
     }
 
@@ -231,7 +240,29 @@ impl Reader {
         result
     }
 
+    fn view_on_replica<T>(&mut self, cx: Context, read: &mut ReadAt<T>) -> Result<T, NoResult> {
+        let required = self.replica.index(cx)?;
+        let result = read_on_suitable_view(cx, required.stamp_ms, &mut self.loads, read);
+        if !matches!(result, Err(NoResult::Retry(_))) {
+            self.loads = Loads::default();
+        }
+        let (value, observed, view_index) = result?;
+        if view_index < required.index.0 || cx.rights.have_changed(cx.shared, view_index) {
+            return Err(NoResult::Retry(Wait::Park(None, Some(USERS_POLL_INTERVAL))));
+        }
+        let serves =
+            if observed.write { cx.backend.lease(view_index) } else { cx.backend.follows() };
+        serves.and_then(|()| cx.check_min_index(view_index)).map_err(NoResult::Refused)?;
+        match observed.expired_key && required.expires_keys {
+            true => Err(self.replica.await_expiry(cx)),
+            false => Ok(value),
+        }
+    }
+
     fn view_untraced<T>(&mut self, cx: Context, read: &mut ReadAt<T>) -> Result<T, NoResult> {
+        if cx.backend.offers_replica_reads() && !cx.is_read_only() {
+            return self.view_on_replica(cx, read);
+        }
         let (mut now_ms, mut attempts) = (cx.backend.stamp_ms(), 0);
         let retry = self.retry.take();
         if let Some(retry) = &retry {
@@ -349,6 +380,8 @@ fn read_on_frozen_view(cx: Context, read: &mut dyn FnMut(&dyn Rows)) -> Result<u
         if cx.client.is_killed() {
             return Err(NoResult::Killed);
         }
-        cx.check_serves_reads().map_err(NoResult::Refused)?;
+        let serves =
+            if cx.may_read_on_replica() { cx.backend.follows() } else { cx.check_master() };
+        serves.map_err(NoResult::Refused)?;
     }
 }

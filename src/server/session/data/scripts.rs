@@ -37,7 +37,7 @@ pub fn register_running<'a>(
 pub fn should_try_on_view(cx: Context, call: Admitted) -> bool {
     match cx.check_writable() {
         Ok(()) => !cx.shared.scripts.writers.contains(&call.args()[1], cx.now_us()),
-        Err(_) => cx.is_read_only() || cx.check_master().is_ok(),
+        Err(_) => cx.may_read_on_replica() || cx.check_master().is_ok(),
     }
 }
 

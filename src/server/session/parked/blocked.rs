@@ -126,6 +126,13 @@ impl BlockedCall {
     /// Reads the stream entries that were added since the command arrived.
     fn poll_read(&mut self, data: &mut DataContext, call: Admitted, read: Read) -> Handled {
         let cx = data.cx;
+        // A read index covers only the moment at which the command arrived, not the time it waits.
+        if !cx.is_read_only()
+            && cx.backend.offers_replica_reads()
+            && let Err(refusal) = cx.check_master()
+        {
+            return Ok(cx.refuse_read(refusal, call.first_key()).into());
+        }
         data.tracking.track(cx, call.keys());
         let result = data.reader.view(cx, &mut |rows, now_ms, budget| {
             let view = View::open(rows, cx.client.db(), now_ms, 0)?.with_quota(budget);

@@ -22,6 +22,7 @@ use self::counted::IncompleteReply;
 use self::save::Saving;
 use self::wait::WaitTarget;
 use super::context::Wait;
+use crate::node::{ChangeError, ReplySlot};
 use crate::server::Shared;
 use crate::server::blocking::queues::{Blocked, Found};
 use crate::server::blocking::waiters::{Awaited, Waiters};
@@ -41,6 +42,8 @@ enum Parked {
     /// The reply to the last command of a write batch needs the number of keys that were deleted.
     /// It waits until the background range deletions have counted them.
     Counts(IncompleteReply),
+    /// AK.MEMBER waits until its change is chosen.
+    Members(ReplySlot<Result<(), ChangeError>>),
     /// DEBUG SLEEP waits until the monotonic clock reaches `until_us`.
     Sleep { since_us: u64, until_us: u64 },
 }
@@ -131,6 +134,18 @@ impl Parking {
             Some(Parked::Counts(reply)) => Some(reply),
             _ => None,
         }
+    }
+
+    /// Makes the request wait for a change of the members, which `request` starts at the first call.
+    pub fn await_change(
+        &mut self,
+        request: impl FnOnce() -> ReplySlot<Result<(), ChangeError>>,
+    ) -> Result<Result<(), ChangeError>, Wait> {
+        let Parked::Members(reply) = self.parked.get_or_insert_with(|| Parked::Members(request()))
+        else {
+            unreachable!("only AK.MEMBER can have parked this request")
+        };
+        reply.get().cloned().ok_or(Wait::Park(None, None))
     }
 
     /// Makes the request wait for DEBUG SLEEP. Once the duration has elapsed, returns the time at

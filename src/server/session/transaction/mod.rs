@@ -332,7 +332,7 @@ fn check_queued(cx: Context, open: &mut Transaction, call: Admitted) -> Result<(
     let permitted = match spec.kind {
         Kind::Write { .. } if spec.runs_lua() && scripts::should_try_on_view(cx, call) => Ok(()),
         Kind::Write { .. } => unless_deleting(cx.backend.may_write(), || adds_nothing(spec)),
-        Kind::Read(_) if !cx.is_read_only() => cx.check_master(),
+        Kind::Read(_) if !cx.may_read_on_replica() => cx.check_master(),
         Kind::Connection(_) if spec.publishes() => cx.check_master(),
         Kind::Read(_) | Kind::Connection(_) => Ok(()),
     };

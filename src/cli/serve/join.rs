@@ -1,0 +1,103 @@
+//! `arakoon serve --join`: prepares an empty directory for a member of a running cluster.
+//!
+//! The node asks any member for the member list and a config. It keeps both in its directory, so later
+//! starts with the same arguments need no other node.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, bail};
+use resp::Reply;
+
+use crate::cli::ServeArgs;
+use crate::cli::client::Master;
+use crate::config::Config;
+use crate::disk::RealDisk;
+use crate::paxos::MemberList;
+use crate::server::startup::{ClusterIdentity, data_directory};
+use crate::store::{RealFile, SmallFile};
+
+/// The config of a node that has joined without one, in its data directory.
+const CONFIG_FILE: &str = "node.toml";
+
+/// Returns the config file of a node that is started with `--join`.
+pub fn config_file(args: &ServeArgs) -> PathBuf {
+    args.config.clone().unwrap_or_else(|| args.dir.join(CONFIG_FILE))
+}
+
+/// Fetches what the member `name` lacks in its directory from the node at `server`.
+pub fn prepare(args: &ServeArgs, server: &str, name: &str) -> anyhow::Result<()> {
+    let file = config_file(args);
+    let given = args.config.as_deref().map(Config::load).transpose()?;
+    let directory = match &given {
+        Some(config) => {
+            &config
+                .node(name)
+                .with_context(|| format!("--node {name}: no such node in {}", file.display()))?
+                .dir
+        }
+        None => &args.dir,
+    };
+    let stored = ClusterIdentity::read(directory)?;
+    // A node that has joined without a config has no member list only after `arakoon recover`.
+    let is_member = |stored: &ClusterIdentity| stored.list.is_some() || given.is_none();
+    if file.exists() && stored.as_ref().is_some_and(is_member) {
+        return Ok(());
+    }
+    tracing::info!("asking the cluster for the settings of {name}");
+    let (mut text, list) = fetch(args, server, name).context("cannot join the cluster")?;
+    if stored.as_ref().is_some_and(|stored| stored.identity.0 != list.identity) {
+        bail!(
+            "{} has the data of another cluster. If it was recovered or restored, leave out --join; \
+ otherwise choose another directory",
+            directory.display()
+        );
+    }
+    // A node with data keeps its id. The cluster then tells it if that id has been removed.
+    let kept = stored.as_ref().and_then(|stored| stored.id_of(name));
+    if stored.is_some() && kept.is_none() {
+        bail!("{} has the data of another member; choose an empty directory", directory.display());
+    }
+    let id = kept.or(list.find(name)).context("the cluster's reply does not list this node")?;
+    data_directory::create(&RealDisk, directory)?;
+    let _lock = data_directory::lock(directory)?;
+    if !file.exists() {
+        text += &tls_directory(&text, args.tls_dir.as_deref(), name)?;
+        Config::parse(&file, &text)
+            .context("the cluster's settings are not valid for this release")?;
+        let written = RealFile::new(&file).replace(text.as_bytes());
+        written.with_context(|| format!("cannot write {}", file.display()))?;
+    }
+    let written = ClusterIdentity::of_list(list, id).write(directory);
+    written.with_context(|| format!("cannot write the file `cluster` in {}", directory.display()))
+}
+
+fn fetch(args: &ServeArgs, server: &str, name: &str) -> anyhow::Result<(String, MemberList)> {
+    let mut master = Master::connect(server, &args.client)?;
+    match master.call(&["AK.MEMBER", "JOIN", name])? {
+        Reply::Error(text) => Err(master.explain(&text)),
+        Reply::Array(parts) => match &parts[..] {
+            [Reply::Bulk(text), Reply::Bulk(list)] => {
+                let list =
+                    MemberList::decode(list).context("its member list needs a newer release")?;
+                Ok((String::from_utf8_lossy(text).into_owned(), list))
+            }
+            _ => bail!("unexpected reply to AK.MEMBER JOIN"),
+        },
+        _ => bail!("unexpected reply to AK.MEMBER JOIN"),
+    }
+}
+
+/// Returns the line that names the TLS files, if `config` ends with a `[tls]` table.
+fn tls_directory(config: &str, directory: Option<&Path>, name: &str) -> anyhow::Result<String> {
+    if !config.lines().any(|line| line == "[tls]") {
+        return Ok(String::new());
+    }
+    let Some(directory) = directory.filter(|directory| directory.is_dir()) else {
+        bail!(
+            "the cluster uses TLS; pass --tls-dir with a directory that holds ca.crt, ca-peer.crt and the \
+             node-{name}.* and peer-{name}.* files, which `arakoon tls init --new-node {name}` creates"
+        );
+    };
+    let path = std::path::absolute(directory)?.display().to_string();
+    Ok(format!("dir = {}\n", toml::Value::String(path)))
+}

@@ -1,0 +1,105 @@
+//! Writes the config file of a node that joins with `arakoon serve --join`.
+
+use std::fmt::Write;
+
+use super::{Choice, ClientTlsMode, ClusterConfig, Config, PeerTlsMode};
+use crate::paxos::Member;
+
+/// Returns a config for `member` alone, with the `[cluster]` settings and the TLS modes of `config`.
+/// The file belongs in the node's data directory. If there is a `[tls]` table, it comes last, so that
+/// its `dir` can be appended.
+pub fn joined_config(config: &Config, member: &Member) -> String {
+    let ClusterConfig {
+        id,
+        lease,
+        snapshot_every_bytes,
+        log_segment_bytes,
+        log_keep_bytes,
+        disk_reserve_bytes,
+        upgrade_after,
+        debug_command,
+        redis_cluster,
+        events,
+        output_limits,
+        replica_reads,
+        on_zone_loss,
+        preferred_zone,
+    } = &config.cluster;
+    let duration = |it| toml::Value::from(humantime::format_duration(it).to_string());
+    let size = |bytes: &u64| toml::Value::from(super::reader::format_bytes(*bytes));
+    let mut cluster = vec![
+        ("id", id.as_str().into()),
+        ("lease", duration(*lease)),
+        ("snapshot_every", size(snapshot_every_bytes)),
+        ("log_segment", size(log_segment_bytes)),
+        ("log_keep", size(log_keep_bytes)),
+        ("disk_reserve", size(disk_reserve_bytes)),
+        ("upgrade_after", upgrade_after.map_or("never".into(), duration)),
+        ("enable_debug_command", debug_command.name().into()),
+        ("redis_cluster", (*redis_cluster).into()),
+        ("notify_keyspace_events", events.to_string().into()),
+        ("client_output_buffer_limit", output_limits.to_string().into()),
+        ("replica_reads", replica_reads.name().into()),
+        ("on_zone_loss", on_zone_loss.name().into()),
+    ];
+    cluster.extend(preferred_zone.as_deref().map(|zone| ("preferred_zone", zone.into())));
+    let mut node = vec![
+        ("name", member.name.as_str().into()),
+        ("client", member.client_address.as_str().into()),
+        ("peer", member.peer_address.as_str().into()),
+        ("dir", ".".into()),
+    ];
+    node.extend(member.zone.as_deref().map(|zone| ("zone", zone.into())));
+    node.extend(member.is_witness().then(|| ("role", member.role.name().into())));
+    let mut tables = vec![("[cluster]", cluster), ("[[node]]", node)];
+    let tls = &config.tls;
+    if tls.clients != ClientTlsMode::Off || tls.peers != PeerTlsMode::Off {
+        let modes = vec![
+            ("clients", tls.clients.name().into()),
+            ("peers", tls.peers.name().into()),
+            ("client_certificates", tls.client_certificates.name().into()),
+            ("certificate_users", tls.certificate_users.into()),
+        ];
+        tables.push(("[tls]", modes));
+    }
+    let mut text =
+        "# The settings of this node, copied from its cluster when it joined. You can edit them.\n"
+            .to_owned();
+    for (title, keys) in tables {
+        text += &format!("\n{title}\n");
+        for (key, value) in keys {
+            writeln!(text, "{key} = {value}").expect("writing to memory cannot fail");
+        }
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::paxos::MemberRole;
+
+    #[test]
+    fn the_written_file_has_the_settings_of_the_cluster() {
+        let node = "[[node]]\nname = 'a'\nclient = 'h:1'\npeer = 'h:2'\ndir = 'a'\n";
+        let custom = "lease = '1500ms'\nlog_keep = '0B'\nsnapshot_every = '100000B'\nupgrade_after = 'never'\n\
+            redis_cluster = false\nnotify_keyspace_events = 'KEA'\nreplica_reads = 'consistent'\n\
+            on_zone_loss = 'continue'\npreferred_zone = 'z'\n[tls]\npeers = 'dial'\n";
+        let member = Member {
+            name: "w".into(),
+            client_address: "[::1]:3".into(),
+            peer_address: "w:4".into(),
+            zone: Some("y".into()),
+            role: MemberRole::Witness,
+            ..Member::default()
+        };
+        for settings in ["", custom] {
+            let parse =
+                |text: &str| Config::parse("d/c.toml".as_ref(), text).expect("a valid config");
+            let config = parse(&format!("[cluster]\nid = 'c'\n{settings}{node}"));
+            let joined = parse(&joined_config(&config, &member));
+            assert_eq!((&joined.cluster, &joined.tls), (&config.cluster, &config.tls));
+            assert_eq!(joined.membership("w").expect("w is listed").own(), &member);
+        }
+    }
+}

@@ -1,0 +1,167 @@
+//! Linearizable reads on replicas.
+//!
+//! A replica asks the master for a *read index*, once for all reads that arrived before it asked.
+//! The master replies with an index that was chosen at a moment when it held its lease, so the index
+//! covers every write that was acknowledged before those reads arrived. The replica serves the reads
+//! once it has applied that index.
+//!
+//! A replica must also not show a write that a later read on the master would miss. The master
+//! therefore reports an entry as chosen only after it has applied that entry itself.
+
+use std::collections::VecDeque;
+
+use super::{Driver, write_timeout_us};
+use crate::keyspace::V2;
+use crate::node::environment::Environment;
+use crate::node::message::NodeMessage;
+use crate::node::read_index::{ReadIndex, ReadWaiter};
+use crate::node::refusal::Refusal;
+use crate::paxos::{Ballot, NodeId};
+use crate::planted::{Bug, plants};
+
+/// The most requests of replicas that wait for the master to apply their read index.
+const OWED_MAX: usize = 1024;
+
+#[derive(Debug, Default)]
+pub(super) struct ReplicaReads {
+    /// The reads that arrived after the request in flight was sent.
+    queued: Option<Round>,
+    asked: Option<Round>,
+    /// The rounds that wait until their read index is applied, oldest first.
+    granted: VecDeque<(Round, ReadIndex)>,
+    /// On the master: the requests that arrived in this step, each with its sender.
+    requests: Vec<(NodeId, u64)>,
+    /// On the master: the replies that wait until their index is applied, oldest first.
+    owed: VecDeque<(NodeId, u64, ReadIndex)>,
+}
+
+/// The reads that share one read index.
+#[derive(Debug)]
+struct Round {
+    /// A random number, so that no reply to another request or an earlier process fits.
+    id: u64,
+    waiters: Vec<ReadWaiter>,
+    deadline_us: u64,
+    resend_at_us: u64,
+}
+
+impl Round {
+    fn finish(self, outcome: &Result<ReadIndex, Refusal>) {
+        self.waiters.into_iter().for_each(|waiter| waiter.set(outcome.clone()));
+    }
+}
+
+impl ReplicaReads {
+    /// Returns whether a reply waits for entries to be applied.
+    pub fn awaits_applied(&self) -> bool {
+        !self.granted.is_empty() || !self.owed.is_empty()
+    }
+}
+
+impl Driver {
+    pub(super) fn on_read(&mut self, waiter: ReadWaiter) {
+        let reads = &mut self.replica_reads;
+        if let Some(asked) = reads.asked.as_mut().filter(|_| plants(Bug::ReadIndexReused)) {
+            return asked.waiters.push(waiter);
+        }
+        let deadline_us = self.now_us + write_timeout_us(self.settings.lease_us);
+        let new =
+            || Round { id: self.random.u64(..), waiters: Vec::new(), deadline_us, resend_at_us: 0 };
+        reads.queued.get_or_insert_with(new).waiters.push(waiter);
+    }
+
+    pub(super) fn on_read_index_request(&mut self, from: NodeId, id: u64) {
+        self.replica_reads.requests.push((from, id));
+    }
+
+    /// Handles the master's reply. Without a read index, the master does not offer such reads.
+    pub(super) fn on_read_index(&mut self, id: u64, granted: Option<(Ballot, ReadIndex)>) {
+        let Some(round) = self.replica_reads.asked.take_if(|round| round.id == id) else { return };
+        let Some((ballot, read_index)) = granted else { return round.finish(&Err(self.refusal())) };
+        self.replica.note_chosen(ballot, read_index.index);
+        self.replica_reads.granted.push_back((round, read_index));
+    }
+
+    /// Keeps the followers from applying entries that this node has not applied.
+    pub(super) fn limit_announcements(&mut self) {
+        if self.serves_replica_reads && !plants(Bug::ReplicaAppliesBeforeMaster) {
+            self.replica.announce_at_most(self.applied.index);
+        }
+    }
+
+    /// Does the work of both sides. It must follow the check for a paused machine, because it relies
+    /// on the lease.
+    pub(super) fn advance_replica_reads(&mut self, environment: &mut dyn Environment) {
+        self.reply_to_replicas(environment);
+        self.finish_rounds();
+        let reads = &mut self.replica_reads;
+        if reads.asked.is_none() {
+            reads.asked = reads.queued.take();
+        }
+        let Some(round) = &mut reads.asked else { return };
+        // A master of an older release does not know the request, so the client is redirected.
+        let can_reply = |leader: &NodeId| {
+            *leader != self.settings.node
+                && environment.peer_version(*leader).is_none_or(|it| it >= V2)
+        };
+        match self.replica.leader().filter(can_reply) {
+            Some(leader) if self.now_us >= round.resend_at_us => {
+                round.resend_at_us = self.now_us + self.settings.resend_us();
+                environment.send(leader, NodeMessage::ReadIndexRequest { id: round.id });
+            }
+            Some(_) => {}
+            None => {
+                let refusal = match self.serves() {
+                    true => Refusal::TryAgain("leadership changed during the read"),
+                    false => self.refusal(),
+                };
+                let ended = [self.replica_reads.asked.take(), self.replica_reads.queued.take()];
+                ended.into_iter().flatten().for_each(|round| round.finish(&Err(refusal.clone())));
+            }
+        }
+    }
+
+    fn finish_rounds(&mut self) {
+        let (reads, applied, now_us) = (&mut self.replica_reads, self.applied.index, self.now_us);
+        let is_due = |(round, it): &mut (Round, ReadIndex)| {
+            it.index <= applied || now_us >= round.deadline_us
+        };
+        while let Some((round, read_index)) = reads.granted.pop_front_if(is_due) {
+            round.finish(&match read_index.index <= applied {
+                true => Ok(read_index),
+                false => Err(Refusal::TryAgain("this replica is too far behind the master")),
+            });
+        }
+        if let Some(round) = reads.asked.take_if(|round| now_us >= round.deadline_us) {
+            round.finish(&Err(Refusal::ClusterDown("the master has not confirmed the read")));
+        }
+    }
+
+    fn reply_to_replicas(&mut self, environment: &mut dyn Environment) {
+        for (from, id) in std::mem::take(&mut self.replica_reads.requests) {
+            let may_reply =
+                self.serves() || plants(Bug::ReadIndexWithoutLease) && self.lead.is_some();
+            if !self.serves_replica_reads {
+                environment.send(from, NodeMessage::ReadIndexReply { id, granted: None });
+            } else if may_reply && self.replica_reads.owed.len() < OWED_MAX {
+                let read_index = ReadIndex {
+                    index: self.replica.chosen(),
+                    stamp_ms: self.stamp_ms(),
+                    expires_keys: self.status.write_refusal.is_none(),
+                };
+                self.replica_reads.owed.push_back((from, id, read_index));
+            }
+        }
+        if self.lead.is_none() {
+            return self.replica_reads.owed.clear();
+        }
+        let (ballot, applied) = (self.replica.state().promised, self.applied.index);
+        let is_due = |(.., it): &mut (NodeId, u64, ReadIndex)| {
+            it.index <= applied || plants(Bug::ReplicaAppliesBeforeMaster)
+        };
+        while let Some((to, id, read_index)) = self.replica_reads.owed.pop_front_if(is_due) {
+            let granted = Some((ballot, read_index));
+            environment.send(to, NodeMessage::ReadIndexReply { id, granted });
+        }
+    }
+}

@@ -1,0 +1,178 @@
+//! AK.MEMBER, which lists and changes the members of the cluster.
+
+use bytes::Bytes;
+use resp::Reply;
+
+use crate::command::parse::{SYNTAX, is};
+use crate::config::{check_address, check_name};
+use crate::node::ChangeError;
+use crate::paxos::{Member, MemberChange, MemberRole};
+use crate::server::NodeInfo;
+use crate::server::session::context::{Context, Wait};
+use crate::server::session::parked::Parking;
+use crate::server::status::MemberInfo;
+
+/// Implements AK.MEMBER. A change waits until it is chosen.
+pub fn run(cx: Context, parking: &mut Parking, args: &[Bytes]) -> Result<Reply, Wait> {
+    match &args[1..] {
+        [word] if is(word, "LIST") => Ok(list(&cx.backend.info())),
+        [word, name] if is(word, "JOIN") => join(cx, parking, &String::from_utf8_lossy(name)),
+        arguments => match parse(arguments) {
+            Ok(change) => {
+                Ok(propose(cx, parking, change)?.map_or_else(|error| error, |()| Reply::OK))
+            }
+            Err(error) => Ok(error),
+        },
+    }
+}
+
+fn propose(
+    cx: Context,
+    parking: &mut Parking,
+    change: MemberChange,
+) -> Result<Result<(), Reply>, Wait> {
+    let outcome = parking.await_change(|| {
+        let reply = cx.reply_slot();
+        cx.backend.change_members(change, reply.clone());
+        reply
+    })?;
+    Ok(outcome.map_err(|error| match error {
+        ChangeError::Invalid(reason) => Reply::error(format!("ERR {reason}")),
+        ChangeError::Refused(refusal) => cx.refuse(&refusal.into(), None),
+    }))
+}
+
+/// Returns what an empty node needs to run as the member `name`. Any node that knows the member
+/// replies, because the cluster may have no master until that member is back.
+fn join(cx: Context, parking: &mut Parking, name: &str) -> Result<Reply, Wait> {
+    let mut offer = cx.backend.join_offer(name);
+    if offer.is_none() {
+        // This node may lag behind, or the log may not hold the members yet.
+        if let Err(error) = propose(cx, parking, MemberChange::Record)? {
+            return Ok(error);
+        }
+        offer = cx.backend.join_offer(name);
+    }
+    Ok(match offer {
+        Some((config, list)) => {
+            Reply::Array(vec![Reply::bulk(config), Reply::Bulk(list.encode().into())])
+        }
+        None => Reply::error(format!(
+            "ERR no member is named {}; add it first with `arakoon member add`",
+            name.escape_debug()
+        )),
+    })
+}
+
+fn list(node: &NodeInfo) -> Reply {
+    let describe = |member: &MemberInfo| {
+        let optional = |text: &Option<String>| text.clone().map_or(Reply::Null, Reply::bulk);
+        let is_own = member.name == node.name;
+        let follower = node.followers.iter().find(|follower| follower.name == member.name);
+        let number =
+            |number: Option<u64>| number.map_or(Reply::Null, |it| Reply::Integer(it as i64));
+        let own = (is_own && node.is_master()).then_some(0);
+        let is_master = node.master_address.as_ref() == Some(&member.client);
+        let fields = [
+            ("name", Reply::bulk(member.name.clone())),
+            ("role", Reply::bulk(member.role().to_owned())),
+            ("state", Reply::bulk(member.state.clone().unwrap_or("active".into()))),
+            ("zone", optional(&member.zone)),
+            ("client", Reply::bulk(member.client.clone())),
+            ("peer", Reply::bulk(member.peer.clone())),
+            ("replaces", optional(&member.replaces)),
+            ("master", Reply::Integer(is_master.into())),
+            (
+                "lag",
+                number(
+                    follower.map(|it| node.chosen_index.saturating_sub(it.matched_index)).or(own),
+                ),
+            ),
+            ("silent_ms", number(follower.map(|it| it.silent_ms).or(own))),
+        ];
+        Reply::Map(fields.map(|(name, value)| (Reply::bulk(name), value)).to_vec())
+    };
+    Reply::Array(node.members.iter().map(describe).collect())
+}
+
+/// The options that follow a member's name.
+#[derive(Default)]
+struct Options {
+    client: Option<String>,
+    peer: Option<String>,
+    zone: Option<String>,
+    role: Option<MemberRole>,
+}
+
+fn parse(args: &[Bytes]) -> Result<MemberChange, Reply> {
+    Ok(match args {
+        [word, name, rest @ ..] if is(word, "ADD") => {
+            MemberChange::Add(new_member(name, options(rest)?)?)
+        }
+        [word, old, new, rest @ ..] if is(word, "REPLACE") => match options(rest)? {
+            Options { role: Some(_), .. } => return Err(SYNTAX),
+            options => {
+                MemberChange::Replace { old: name_of("name", old)?, new: new_member(new, options)? }
+            }
+        },
+        [word, name] if is(word, "REMOVE") => MemberChange::Remove(name_of("name", name)?),
+        [word, name] if is(word, "PROMOTE") => MemberChange::Promote(name_of("name", name)?),
+        [word, name, rest @ ..] if is(word, "UPDATE") && !rest.is_empty() => {
+            let Options { client, peer, zone, role: None } = options(rest)? else {
+                return Err(SYNTAX);
+            };
+            let name = name_of("name", name)?;
+            MemberChange::Update { name, client_address: client, peer_address: peer, zone }
+        }
+        _ => return Err(SYNTAX),
+    })
+}
+
+fn new_member(name: &[u8], options: Options) -> Result<Member, Reply> {
+    let (Some(client_address), Some(peer_address)) = (options.client, options.peer) else {
+        return Err(Reply::error("ERR a new member needs both CLIENT and PEER"));
+    };
+    let (name, zone, role) =
+        (name_of("name", name)?, options.zone, options.role.unwrap_or_default());
+    Ok(Member { name, zone, client_address, peer_address, role, ..Member::default() })
+}
+
+fn options(args: &[Bytes]) -> Result<Options, Reply> {
+    let (pairs, []) = args.as_chunks::<2>() else { return Err(SYNTAX) };
+    let mut options = Options::default();
+    for [word, value] in pairs {
+        let is_repeated = match () {
+            () if is(word, "CLIENT") => options.client.replace(address_of(value)?).is_some(),
+            () if is(word, "PEER") => options.peer.replace(address_of(value)?).is_some(),
+            () if is(word, "ZONE") => options.zone.replace(name_of("zone", value)?).is_some(),
+            () if is(word, "ROLE") => {
+                let role = MemberRole::parse(&String::from_utf8_lossy(value));
+                let role =
+                    role.ok_or(Reply::error("ERR the role must be voter, learner or witness"))?;
+                options.role.replace(role).is_some()
+            }
+            () => return Err(SYNTAX),
+        };
+        if is_repeated {
+            return Err(SYNTAX);
+        }
+    }
+    Ok(options)
+}
+
+fn name_of(what: &str, argument: &[u8]) -> Result<String, Reply> {
+    let text = String::from_utf8_lossy(argument).into_owned();
+    check_name(&text).map_err(|why| invalid(what, &text, &why))?;
+    Ok(text)
+}
+
+fn address_of(argument: &[u8]) -> Result<String, Reply> {
+    let text = String::from_utf8_lossy(argument).into_owned();
+    check_address(&text).map_err(|why| invalid("address", &text, why))?;
+    Ok(text)
+}
+
+fn invalid(what: &str, text: &str, why: &str) -> Reply {
+    let shown: String = text.chars().take(80).collect();
+    Reply::error(format!("ERR the {what} {shown:?} {why}"))
+}
