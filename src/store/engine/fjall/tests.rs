@@ -157,7 +157,8 @@ fn obsolete_files_are_deleted_after_ingestion() {
     for _ in 0..RECLAIM_ROUNDS {
         until("background work ends", &ends);
         let before = database.compactions_completed();
-        assert!(fjall.reclaim_space().expect("starts reclaiming"));
+        // A queued compaction can start at any moment, and then reclaiming must wait for it.
+        until("reclaiming starts", &|| fjall.reclaim_space().expect("starts reclaiming"));
         until("compactions are scheduled", &|| {
             database.compactions_completed() >= before + WORKERS - 1
         });
