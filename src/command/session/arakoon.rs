@@ -81,7 +81,7 @@ pub static COMMANDS: &[Spec] = &[
     },
     Spec {
         more: More {
-            // Whoever runs a member can read and change all data.
+            // A user who adds a member gains full access to the data through that node.
             reach: Some(|args| {
                 let is_read = args.get(1).is_some_and(|it| is(it, "LIST") || is(it, "JOIN"));
                 let flags = if is_read { access::READ } else { access::CHANGE };

@@ -95,7 +95,7 @@ fn append_all(
                 state.next_group = next_group;
             }
         }
-        // A client's XADD can use up all ids. They begin anew once that stream has been deleted.
+        // A client's XADD can use up all ids. The ids start over once that stream is deleted.
         let Some(next) = last.max(state.last).next().or(state.last.next()) else { break };
         last = next.max(StreamId { ms: now_ms, sequence: 0 });
         state = StreamState { last, added: (state.added + 1).min(COUNTER_MAX), ..state };
