@@ -26,7 +26,7 @@ mod tests;
 mod text;
 mod tls;
 
-pub use addresses::{check_address, check_name, is_unspecified};
+pub use addresses::{check_address, check_name, is_unspecified, parse_listening_address};
 pub use auth::{AuthConfig, PasswordSource, Secret, read_bounded};
 pub use joined::joined_config;
 pub use output_limits::{OutputLimit, OutputLimits};
@@ -152,6 +152,8 @@ pub struct NodeConfig {
     pub advertise: Option<String>,
     /// The `host:port` that other nodes connect to. It is empty only in [`Config::single`].
     pub peer: String,
+    /// The `host:port` on which the node serves probes, metrics and the status page.
+    pub http: Option<String>,
     /// The directory for the node's log, snapshots and store.
     pub dir: PathBuf,
     /// The node's data center. Either all nodes have a zone or none has. With zones, a write is
@@ -278,6 +280,7 @@ impl Config {
                 client: std::net::SocketAddr::new(bind, port).to_string(),
                 advertise: None,
                 peer: String::new(),
+                http: None,
                 dir: dir.to_path_buf(),
                 zone: None,
                 role: MemberRole::Voter,

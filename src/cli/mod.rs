@@ -13,7 +13,7 @@ use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{ArgGroup, Args, Parser, Subcommand};
 
 use self::client::{ClientArgs, mask_credentials};
-use crate::config::{parse_memory, refuse_shell_expansion};
+use crate::config::{parse_listening_address, parse_memory, refuse_shell_expansion};
 
 mod allocator;
 mod background_writer;
@@ -162,6 +162,10 @@ pub struct ServeArgs {
     /// that of the machine or control group.
     #[arg(long, value_name = "SIZE", conflicts_with = "cluster", value_parser = parse_memory)]
     pub memory: Option<u64>,
+    /// The address on which the node serves probes, metrics and the status page, such as
+    /// 127.0.0.1:8000. Overrides `http` in the config file.
+    #[arg(long, value_name = "HOST:PORT", env = "ARAKOON_HTTP", value_parser = parse_listening_address)]
+    pub http: Option<String>,
     /// Behave like Redis without cluster mode. The same as `redis_cluster = false` in the config
     /// file.
     #[arg(long)]

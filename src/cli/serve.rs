@@ -99,6 +99,10 @@ fn options(args: &ServeArgs) -> anyhow::Result<ServerOptions> {
         }
     };
     options.config.cluster.redis_cluster &= !args.no_redis_cluster;
+    let name = &options.membership.own().name;
+    for node in options.config.nodes.iter_mut().filter(|node| node.name == *name) {
+        node.http = args.http.clone().or(node.http.take());
+    }
     Ok(ServerOptions { skip_failed_commands: args.skip_failed_commands, ..options })
 }
 
@@ -166,6 +170,7 @@ mod tests {
             port: 4000,
             dir: "arakoon-data".into(),
             memory: None,
+            http: None,
             no_redis_cluster: false,
             exit_with_parent: None,
             join: None,

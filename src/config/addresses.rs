@@ -34,6 +34,14 @@ pub(super) fn check_listening_address(text: &str) -> Result<(), &'static str> {
     }
 }
 
+/// Parses a `host:port` to listen on that was given on the command line.
+pub fn parse_listening_address(text: &str) -> Result<String, String> {
+    match check_listening_address(text) {
+        Ok(()) => Ok(text.to_owned()),
+        Err(why) => Err(format!("it {why}; write host:port, for example 127.0.0.1:8000")),
+    }
+}
+
 /// Checks a `host:port` that clients or peers can connect to.
 pub fn check_address(text: &str) -> Result<(), &'static str> {
     check_listening_address(text)?;

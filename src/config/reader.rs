@@ -57,6 +57,7 @@ const NODE_KEYS: &[&str] = &[
     "io_threads",
     "keep_awake",
     "tls_name",
+    "http",
 ];
 
 /// Config keys that have two names, as pairs of the preferred name and an older name that is still
@@ -271,6 +272,7 @@ impl<'a> Reader<'a> {
             client,
             advertise,
             peer,
+            http: self.http(table, seen)?,
             dir: self.file.parent().unwrap_or(Path::new("")).join(dir),
             zone,
             role,
@@ -280,6 +282,19 @@ impl<'a> Reader<'a> {
             io_threads: self.io_threads(table)?,
             has_keep_awake: self.has_flag(table, "keep_awake")?,
         })
+    }
+
+    fn http(&self, table: &Table<'a>, seen: &mut Seen) -> Checked<Option<String>> {
+        if table.get("http").is_none() {
+            return Ok(None);
+        }
+        let (address, span) = self.listening_address(table, "http", "127.0.0.1:8000")?;
+        // Nodes on separate machines may all listen on the same wildcard or loopback address.
+        let ip = address.parse::<std::net::SocketAddr>().map(|address| address.ip());
+        if !ip.is_ok_and(|ip| ip.is_unspecified() || ip.is_loopback()) {
+            self.require_unique(seen, "address", &address, span)?;
+        }
+        Ok(Some(address))
     }
 
     fn zone(&self, table: &Table<'a>, key: &str) -> Checked<Option<String>> {

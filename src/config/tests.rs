@@ -50,6 +50,17 @@ fn the_documented_file_is_read() {
 }
 
 #[test]
+fn http_addresses_must_differ_unless_they_are_local() {
+    let with =
+        |address: &str| parse(&DEMO.replace("dir = ", &format!("http = '{address}'\ndir = ")));
+    for address in ["0.0.0.0:8000", "127.0.0.1:8000"] {
+        assert_eq!(with(address).expect("it is local").nodes[1].http.as_deref(), Some(address));
+    }
+    assert!(with("db1:8000").expect_err("it is repeated").message.contains("must be unique"));
+    assert!(with("db1").expect_err("it is incomplete").message.contains("has no port"));
+}
+
+#[test]
 fn optional_keys_are_read() {
     let text = DEMO
         .replace("lease = \"500ms\"", "head_every = \"1MiB\"\nlog_segment = \"2 MiB\"")
@@ -107,7 +118,7 @@ fn unknown_keys_are_refused_with_a_suggestion() {
     refused(
         ("dir =", "password = \"x\"\ndir ="),
         "etc/demo.toml:9: unknown key \"password\" in [[node]]; valid keys are name, client, \
-         advertise, peer, dir, zone, role, memory, cache, engine, io_threads, keep_awake, tls_name",
+         advertise, peer, dir, zone, role, memory, cache, engine, io_threads, keep_awake, tls_name, http",
     );
     refused(
         ("[cluster]", "[clutser]"),
