@@ -203,6 +203,10 @@ impl<'a> Reader<'a> {
         for value in tables.iter() {
             let table = self.table("[[node]]", value)?;
             let node = self.node(&table, tls, &mut seen)?;
+            if node.role == MemberRole::Witness && nodes.iter().any(|it| it.role == node.role) {
+                let message = "a cluster has at most one witness; remove this node or its role";
+                return Err(self.error(table.span.clone(), message.to_owned()));
+            }
             zones.push((table.span.clone(), node.zone.is_some()));
             nodes.push(node);
         }

@@ -127,6 +127,12 @@ fn unknown_keys_are_refused_with_a_suggestion() {
 }
 
 #[test]
+fn a_second_witness_is_refused() {
+    let error = parse(&DEMO.replace("dir =", "role = \"witness\"\ndir =")).expect_err("two");
+    assert!(error.to_string().contains("a cluster has at most one witness"), "{error}");
+}
+
+#[test]
 fn duplicates_are_refused_with_both_lines() {
     refused(
         ("\"n2\"", "\"n1\""),

@@ -177,9 +177,10 @@ impl MemberList {
         if !self.members.iter().any(can_lead) {
             return Err("no voter with data would remain; add one, and wait until it votes".into());
         }
-        if 2 * is_witness.iter().filter(|it| **it).count() > is_witness.len() {
+        // An entry that two witnesses have both skipped could be on a minority of the voters alone.
+        if is_witness.iter().filter(|it| **it).count() > 1 {
             return Err(
-                "witnesses would be a majority; first add a voter or remove a witness".into()
+                "a cluster has at most one witness; use `arakoon member replace` to move it".into(),
             );
         }
         let addresses = || {
@@ -250,10 +251,12 @@ mod tests {
             let refusal = list(count).changed(&change, LEADER).expect_err(reason);
             assert!(refusal.contains(reason), "{refusal}");
         }
-        let mut with_witnesses = list(4);
-        with_witnesses.members[2..].iter_mut().for_each(|it| it.role = MemberRole::Witness);
-        let refusal = with_witnesses.changed(&MemberChange::Remove("n2".into()), LEADER);
-        assert!(refusal.is_err_and(|it| it.contains("witnesses would be a majority")));
+        let mut with_witness = list(4);
+        with_witness.members[3].role = MemberRole::Witness;
+        let second = MemberChange::Add(Member { role: MemberRole::Witness, ..member("n5") });
+        let refusal = with_witness.changed(&second, LEADER);
+        assert!(refusal.is_err_and(|it| it.contains("at most one witness")));
+        assert!(with_witness.changed(&replace("n4", "n5"), LEADER).is_ok());
         assert!(list(7).changed(&replace("n7", "n8"), LEADER).is_ok());
     }
 }

@@ -7,9 +7,9 @@ use fastrand::Rng;
 use crate::faults::{FAULTS, Fault};
 use crate::node::Clocks;
 use crate::sequences::{
-    best_witness_has_skipped_entries, candidate_misses_two_removals,
-    holders_of_compacted_entries_are_removed, late_prepare_after_a_snapshot,
-    new_voter_misses_its_promotion, voter_forgets_its_promise, wiped_voter_hears_an_old_leader,
+    candidate_misses_two_removals, holders_of_compacted_entries_are_removed,
+    late_prepare_after_a_snapshot, new_voter_misses_its_promotion, voter_forgets_its_promise,
+    wiped_voter_hears_an_old_leader, witness_has_skipped_entries,
 };
 use crate::steps::FaultSequence;
 
@@ -157,13 +157,13 @@ impl Plan {
     /// Returns a plan in which the members change.
     pub fn with_members(seed: u64) -> Plan {
         let layouts = [
-            "v", "vv", "vvv", "vvvv", "vvvvv", "vvvvvvv", "vvW", "vvvWW", "aab", "abw", "aabbw",
+            "v", "vv", "vvv", "vvvv", "vvvvv", "vvvvvvv", "vvW", "vvvvW", "aab", "abw", "aabbw",
             "aaabbbw",
         ];
         let mut rng = Rng::with_seed(!seed);
         match rng.u8(..64) {
             0 => Plan::with_outdated_candidate(seed),
-            1 => Plan::with_loss_after(seed, "vvvWW", best_witness_has_skipped_entries()),
+            1 => Plan::with_loss_after(seed, "vvvvW", witness_has_skipped_entries()),
             2 => Plan::with_loss_after(seed, "vvvvW", holders_of_compacted_entries_are_removed()),
             3 => Plan::with_loss_after(seed, "vW", new_voter_misses_its_promotion()),
             _ => Plan::with_founders(seed, layouts[rng.usize(..layouts.len())]),

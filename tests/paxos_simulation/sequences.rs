@@ -136,11 +136,11 @@ pub fn candidate_misses_two_removals(rng: &mut Rng) -> FaultSequence {
     ]
 }
 
-/// Returns a fault sequence for three voters with data and two witnesses. The witness with the best
-/// log has skipped entries that a lagging voter needs, and the other witness holds them. The two
-/// other voters may then be destroyed.
-pub fn best_witness_has_skipped_entries() -> FaultSequence {
-    let [leader, voter, lagging, skips, holds] = [0, 1, 2, 3, 4];
+/// Returns a fault sequence for four voters with data and a witness. The witness has the best log,
+/// but has skipped entries that a lagging voter needs and another voter holds. The two other voters
+/// may then be destroyed.
+pub fn witness_has_skipped_entries() -> FaultSequence {
+    let [leader, voter, lagging, holds, skips] = [0, 1, 2, 3, 4];
     let cut_off = |node| Act::Partition(node, vec![leader, voter]);
     vec![
         (When::After(700), vec![Act::HandOverTo(leader)]),

@@ -92,7 +92,8 @@ fn many_seeds() {
     });
     let seeds = if seconds.is_some() { seeds.start..u64::MAX } else { seeds };
     let failures = run_many(seeds, seconds, Plan::new);
-    assert!(failures.is_empty(), "{} seeds failed: {failures:?}", failures.len());
+    let replay = "ARAKOON_SEED=N cargo test --release --test simulation one_seed -- --nocapture";
+    assert!(failures.is_empty(), "seeds {failures:?} failed; replay one with {replay}");
 }
 
 #[cfg(not(feature = "planted-bugs"))]

@@ -43,17 +43,15 @@ impl RunResult {
         )
     }
 
-    /// Returns a report of the failure, with the latest events and the command that replays it.
+    /// Returns a report of the failure, with the latest events.
     pub fn report(&self) -> String {
         let Some(Violation { check, what }) = &self.failure else { return self.summary() };
         format!(
-            "{}\n{}seed {} violates: {check}\n{what}\n{}\nto replay: ARAKOON_SEED={} cargo test \
-             --release --test simulation one_seed -- --nocapture\n",
+            "{}\n{}seed {} violates: {check}\n{what}\n{}\n",
             self.plan,
             self.trace,
             self.seed,
             self.summary(),
-            self.seed
         )
     }
 }

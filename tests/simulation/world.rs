@@ -11,7 +11,7 @@ use std::collections::BinaryHeap;
 
 use arakoon::node::environment::ReadPurpose;
 use arakoon::node::{Input, NodeMessage};
-use arakoon::paxos::{Ballot, Incarnation};
+use arakoon::paxos::{Ballot, Incarnation, NodeSet};
 use bytes::Bytes;
 use fastrand::Rng;
 
@@ -202,9 +202,9 @@ pub struct World {
     /// milliseconds when that ballot was first seen.
     pub leadership_clock: Option<(Ballot, i64, i64)>,
     /// The ballots whose leader may set the replicated clock from its own wall clock, because none
-    /// of its voters knew the replicated time. Each ballot maps to whether its leader has applied
-    /// its first entry.
-    pub clock_setters: std::collections::BTreeMap<Ballot, bool>,
+    /// of its voters knew the replicated time. Each ballot maps to the voters at its election,
+    /// until its leader has applied its first entry.
+    pub clock_setters: std::collections::BTreeMap<Ballot, Option<NodeSet>>,
     /// The ballot of each entry that has been synced and not truncated since, by member id and
     /// index.
     pub durable: Vec<std::collections::BTreeMap<u64, Ballot>>,
@@ -609,15 +609,16 @@ impl World {
         if elected {
             process.led = status.ballot;
             if process.driver.electors_time_ms() == 0 {
-                self.clock_setters.insert(status.ballot, false);
+                let voters = process.driver.replica().members().voters();
+                self.clock_setters.insert(status.ballot, Some(voters));
             }
         }
         let stamp_ms = status.stamp_floor.stamp_ms(clock_us) as i64;
         // The leader has applied its first entry, so its value of the replicated clock now holds
         // for all nodes.
         if leads && keeps_time && self.clock_setters.contains_key(&status.ballot) {
-            if self.clock_setters.insert(status.ballot, true) == Some(false) {
-                self.check_clock_setter(node, status.ballot);
+            if let Some(Some(voters)) = self.clock_setters.insert(status.ballot, None) {
+                self.check_clock_setter(node, status.ballot, voters);
             }
             let (ahead_ms, now_ms) = (stamp_ms - (now_us / 1000) as i64, (now_us / 1000) as i64);
             let before_ms = self.clock_base.map_or(i64::MIN, |(before_ms, _)| before_ms);
@@ -663,16 +664,14 @@ impl World {
     /// The check runs once the leader has applied its first entry. Before that, the node may be a
     /// candidate that was paused after sending Prepare and has lost its followers. Nodes that have
     /// promised a later ballot are not counted, because they may have learned the time from a later
-    /// leader.
-    fn check_clock_setter(&mut self, node: usize, ballot: Ballot) {
+    /// leader. `voters` are those of the election, because the leader may have changed them since.
+    fn check_clock_setter(&mut self, node: usize, ballot: Ballot, voters: NodeSet) {
         let keeps = |machine: &&Machine| {
             let keeps = machine.process.as_ref().is_some_and(|it| {
                 it.driver.keeps_time() && it.driver.replica().state().promised <= ballot
             });
             machine.node != node && keeps
         };
-        let Some(leader) = &self.machines[node].process else { return };
-        let voters = leader.driver.replica().members().voters();
         let machines = voters.iter().map(|id| &self.machines[usize::from(id.0)]);
         if machines.filter(keeps).count() + voters.len() / 2 >= voters.len() {
             let what = format!("{ballot} reset the replicated clock although its electors knew it");
