@@ -377,10 +377,10 @@ impl Batch {
         self.items.following
     }
 
-    /// Takes the name of the user that the most recently decoded operation names; see
-    /// [`encode_user`].
-    pub fn take_user(&mut self) -> Option<Bytes> {
-        self.items.user.take()
+    /// Returns the name of the user that the most recently decoded operation names; see
+    /// [`encode_user`]. `batch` must be the payload that was opened.
+    pub fn user<'a>(&self, batch: &'a [u8]) -> Option<&'a [u8]> {
+        self.items.user.map(|(from_end, length)| &batch[batch.len() - from_end..][..length])
     }
 
     /// Returns the mark of the most recently decoded operation, if it was sent with AK.ONCE.
@@ -398,7 +398,9 @@ pub struct Items {
     following: Option<u16>,
     level: u8,
     script_seed: Option<u64>,
-    user: Option<Bytes>,
+    /// The distance of the user's name from the end, and its length. A `Bytes` would cost two
+    /// atomic operations for each item.
+    user: Option<(usize, usize)>,
     once: Option<OnceMark>,
 }
 
@@ -441,7 +443,9 @@ impl Items {
         }
         self.user = None;
         if kind == USER {
-            self.user = Some(self.string()?);
+            let length = self.string_length()?;
+            self.user = Some((self.rest.len(), length));
+            self.rest.advance(length);
             kind = self.u8()?;
         }
         self.once = None;
@@ -557,11 +561,16 @@ impl Items {
     }
 
     fn string(&mut self) -> Result<Bytes, BatchError> {
+        let length = self.string_length()?;
+        Ok(self.rest.split_to(length))
+    }
+
+    fn string_length(&mut self) -> Result<usize, BatchError> {
         let length = self.number()?;
         if length > self.rest.len() {
             return Err(BatchError::Damaged("truncated string"));
         }
-        Ok(self.rest.split_to(length))
+        Ok(length)
     }
 
     fn number(&mut self) -> Result<usize, BatchError> {

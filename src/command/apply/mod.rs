@@ -225,7 +225,7 @@ pub fn apply_batch_observed(
     progress: &Progress,
 ) -> Result<Effects, ApplyError> {
     let Mode { replies, cluster_version, events, notes_reads, undo_each_command } = mode;
-    let mut batch = Batch::open(batch)?;
+    let (payload, mut batch) = (&batch[..], Batch::open(batch)?);
     let mut keyspace = Keyspace::begin(rows, index, batch.stamp_ms, batch.seed)?;
     keyspace.set_cluster_version(cluster_version);
     keyspace.use_event_classes(events);
@@ -257,7 +257,7 @@ pub fn apply_batch_observed(
     let mut first = true;
     let mut next = Next::default();
     let mut late_reads = Vec::new();
-    'items: while next.read(&mut batch, &mut applying.keyspace)? {
+    'items: while next.read(&mut batch, payload, &mut applying.keyspace)? {
         for NextItem { following, level, script_seed, user, once, item } in next.items.drain(..) {
             if !std::mem::take(&mut first) {
                 if has_budgets && applying.is_entry_full() {
@@ -273,7 +273,7 @@ pub fn apply_batch_observed(
             applying.keyspace.attribute_accesses_to(asked_for.then_some(replies.len() as u32));
             let later = applying.pending_counts.len();
             progress.running.set(Some(replies.len()));
-            let begun = applying.rights.begin_item(replies.len(), user.as_ref());
+            let begun = applying.rights.begin_item(replies.len(), user);
             replies.push(match item {
                 _ if applying.is_returned(replies.len()) => Reply::Null,
                 _ if progress.skipped.contains(&replies.len()) => {
@@ -380,25 +380,30 @@ pub fn apply_batch_observed(
 /// The next commands and transactions of an entry, which are decoded together so that the store can
 /// prefetch their rows.
 #[derive(Default)]
-struct Next {
-    items: Vec<NextItem>,
+struct Next<'a> {
+    items: Vec<NextItem<'a>>,
     rows: RowList,
 }
 
-struct NextItem {
+struct NextItem<'a> {
     /// See [`Batch::following`].
     following: Option<u16>,
     level: u8,
     script_seed: Option<u64>,
-    user: Option<Bytes>,
+    user: Option<&'a [u8]>,
     once: Option<OnceMark>,
     item: Item,
 }
 
-impl Next {
+impl<'a> Next<'a> {
     /// Decodes the entry's next operations and prefetches their keys. Returns false if no operation
     /// is left.
-    fn read(&mut self, batch: &mut Batch, keyspace: &mut Keyspace) -> Result<bool, ApplyError> {
+    fn read(
+        &mut self,
+        batch: &mut Batch,
+        payload: &'a [u8],
+        keyspace: &mut Keyspace,
+    ) -> Result<bool, ApplyError> {
         self.rows.clear();
         while self.rows.len() < PREFETCH_ROWS && self.items.len() < PREFETCH_ROWS {
             let Some(item) = batch.next_item()? else { break };
@@ -411,7 +416,7 @@ impl Next {
                 _ => {}
             }
             let (level, script_seed) = (batch.level(), batch.script_seed());
-            let (following, user, once) = (batch.following(), batch.take_user(), batch.once());
+            let (following, user, once) = (batch.following(), batch.user(payload), batch.once());
             once.iter().for_each(|mark| keyspace.add_once_id_to_prefetch(&mut self.rows, &mark.id));
             self.items.push(NextItem { following, level, script_seed, user, once, item });
         }

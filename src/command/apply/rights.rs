@@ -6,7 +6,6 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use resp::Reply;
 
 use crate::command::acl::{DEFAULT_USER, Denial, User};
@@ -42,9 +41,9 @@ impl Rights {
 
     /// Selects the user of the item at position `item`. Returns the item's reply if that user has
     /// been deleted.
-    pub(super) fn begin_item(&mut self, item: usize, name: Option<&Bytes>) -> Result<(), Reply> {
+    pub(super) fn begin_item(&mut self, item: usize, name: Option<&[u8]>) -> Result<(), Reply> {
         self.item = item;
-        let name = name.map_or(DEFAULT_USER, |name| name);
+        let name = name.unwrap_or(DEFAULT_USER);
         if self.user.name() != name {
             let deleted = || Reply::error(format!("NOPERM User {} has been deleted", shown(name)));
             self.user = self.table.get(name).ok_or_else(deleted)?.clone();

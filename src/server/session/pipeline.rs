@@ -1,5 +1,7 @@
 //! The writes of a session that are batched for the log, and the replies that wait behind them.
 
+use std::cell::Cell;
+
 use bytes::{Bytes, BytesMut};
 use resp::Reply;
 
@@ -11,10 +13,10 @@ use crate::command::batch::{self, OnceMark, Watch};
 use crate::command::parse::command_bytes;
 use crate::command::size_estimate::ENTRY_ESTIMATE_MAX;
 use crate::node::{TrackingClient, TrackingClients};
-use crate::server::ClientSubmission;
 use crate::server::blocking::phases::Access;
 use crate::server::parameters::NewSettings;
 use crate::server::users::logged_name;
+use crate::server::{ClientRefusal, ClientSubmission};
 
 /// A batch of writes is submitted to the log once it has this many bytes. Its last command may take
 /// it over the limit.
@@ -68,6 +70,8 @@ pub struct Pipeline {
     access: Option<Access>,
     /// The settings of this node that change if the last item of the batch succeeds.
     settings: NewSettings,
+    /// Whether the node accepted writes when that was last checked for this batch.
+    is_writable: Cell<bool>,
     in_flight: Option<ClientSubmission>,
     pub rewind: Rewind,
 }
@@ -91,6 +95,17 @@ impl Pipeline {
     /// Returns whether the batch holds anything that has not been submitted to the log.
     pub fn has_items(&self) -> bool {
         self.count > 0
+    }
+
+    /// Works like [`Context::check_writable`], but one success holds for the whole batch. The driver
+    /// checks again when the batch is submitted.
+    pub fn check_writable(&self, cx: Context) -> Result<(), ClientRefusal> {
+        if self.has_items() && self.is_writable.get() {
+            return Ok(());
+        }
+        let checked = cx.check_writable();
+        self.is_writable.set(checked.is_ok());
+        checked
     }
 
     /// Returns whether the batch is full and must be submitted before another request is handled.
@@ -214,6 +229,7 @@ impl Pipeline {
         assert!(self.has_items(), "an empty pipeline cannot be submitted");
         let (count, charge) = (std::mem::take(&mut self.count), std::mem::take(&mut self.estimate));
         self.largest = 0;
+        self.is_writable.set(false);
         let mut tracking_clients = TrackingClients::default();
         if let Some(tracking_client) = tracking_client {
             tracking_clients.push(0, count, tracking_client);

@@ -37,7 +37,7 @@ pub fn is_possible(data: &DataContext) -> bool {
         // A read that follows a push must see that the blocked clients have been served.
         && data.pipeline.access().is_none()
         && cx.client.min_index() == 0
-        && cx.check_writable().is_ok()
+        && data.pipeline.check_writable(cx).is_ok()
         && cx.has_cluster_version(V2)
 }
 

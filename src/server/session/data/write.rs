@@ -67,7 +67,7 @@ fn run_marked(
     once: Option<OnceMark>,
 ) -> Handled {
     let (cx, spec, args) = (data.cx, call.spec(), call.args());
-    if let Err(refusal) = unless_deleting(cx.check_writable(), || adds_nothing(spec)) {
+    if let Err(refusal) = unless_deleting(data.pipeline.check_writable(cx), || adds_nothing(spec)) {
         return Ok(cx.refuse(&refusal, call.first_key()).into());
     }
     let check = |()| contain(|| check(args)).unwrap_or(Err(PANICKED));
