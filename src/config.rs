@@ -25,6 +25,7 @@ mod reader;
 mod tests;
 mod text;
 mod tls;
+mod variables;
 
 pub use addresses::{check_address, check_name, is_unspecified, parse_listening_address};
 pub use auth::{AuthConfig, PasswordSource, Secret, read_bounded};
@@ -152,6 +153,8 @@ pub struct NodeConfig {
     pub advertise: Option<String>,
     /// The `host:port` that other nodes connect to. It is empty only in [`Config::single`].
     pub peer: String,
+    /// The `host:port` on which the node listens for other nodes, if it differs from `peer`.
+    pub peer_listen: Option<String>,
     /// The `host:port` on which the node serves probes, metrics and the status page.
     pub http: Option<String>,
     /// The directory for the node's log, snapshots and store.
@@ -204,6 +207,11 @@ impl NodeConfig {
     /// Returns the `host:port` that is advertised to clients, for example in MOVED replies.
     pub fn advertised(&self) -> &str {
         self.advertise.as_deref().unwrap_or(&self.client)
+    }
+
+    /// Returns the `host:port` on which the node listens for other nodes.
+    pub fn peer_listening(&self) -> &str {
+        self.peer_listen.as_deref().unwrap_or(&self.peer)
     }
 }
 
@@ -280,6 +288,7 @@ impl Config {
                 client: std::net::SocketAddr::new(bind, port).to_string(),
                 advertise: None,
                 peer: String::new(),
+                peer_listen: None,
                 http: None,
                 dir: dir.to_path_buf(),
                 zone: None,

@@ -19,11 +19,14 @@ mod allocator;
 mod background_writer;
 pub mod backup;
 pub mod bench;
+mod check;
 pub mod client;
 pub mod dev;
 mod export;
 pub mod import;
+mod init;
 pub mod logging;
+mod manual;
 mod member;
 mod open_files;
 pub mod progress;
@@ -44,7 +47,9 @@ Examples:
   One node, clients on 127.0.0.1:4000, data in ./arakoon-data:
     arakoon serve
 
-  One node of a cluster, with the same config file on every machine:
+  Write a config for three machines. Then check each machine, and start its node:
+    arakoon init --tls --password-file password.txt 10.0.0.1 10.0.0.2 10.0.0.3
+    arakoon check --config cluster.toml --node n1
     arakoon serve --config cluster.toml --node n1
 
   Check the cluster (exits with 0 only if it has a master and a quorum):
@@ -69,18 +74,7 @@ Examples:
     arakoon export --file dump.rdb --connect 127.0.0.1:4000
 
   Measure throughput and latency:
-    arakoon bench --connect 127.0.0.1:4000 --clients 50 --mix set=50,get=50
-
-A minimal config file for three nodes:
-    [cluster]
-    id = \"demo\"
-
-    [[node]]
-    name = \"n1\"
-    client = \"10.0.0.1:4000\"   # where Redis clients connect
-    peer = \"10.0.0.1:4500\"     # where the other nodes connect
-    dir = \"data/n1\"            # relative to this file
-    # ... and the same for n2 and n3";
+    arakoon bench --connect 127.0.0.1:4000 --clients 50 --mix set=50,get=50";
 
 /// A replicated, strictly serializable key-value store that speaks the Redis protocol.
 #[derive(Parser, Debug)]
@@ -100,6 +94,11 @@ enum Command {
     Serve(ServeArgs),
     /// Run a whole cluster on this machine, with one process per node.
     Dev(DevArgs),
+    /// Write the config file of a new cluster, and optionally its certificates and password.
+    Init(init::InitArgs),
+    /// Validate a config file, and test this machine's ports, certificates, disk, limits and clock.
+    /// Exits with 0 only if there is no error.
+    Check(check::CheckArgs),
     /// Show each node's role and progress. Exits with 0 only if there is a master with a quorum and
     /// no node's data differs.
     Status(StatusArgs),
@@ -122,6 +121,10 @@ enum Command {
     /// Create certificates for TLS.
     #[command(subcommand)]
     Tls(tls::TlsCommand),
+    /// Print the completion script for a shell.
+    Completions(manual::CompletionsArgs),
+    /// Write the man pages.
+    Man(manual::ManArgs),
 }
 
 /// Arguments of `arakoon serve`.
@@ -134,7 +137,7 @@ pub struct ServeArgs {
     #[arg(long, value_name = "FILE", requires = "node", value_parser = path_parser())]
     pub config: Option<PathBuf>,
     /// The name of this node in the config file or in the cluster that it joins.
-    #[arg(long, value_name = "NAME", requires = "cluster")]
+    #[arg(long, value_name = "NAME", env = "ARAKOON_NODE", requires = "cluster")]
     pub node: Option<String>,
     /// Run as a member that `arakoon member add` has added. SERVER is the client address or URL of any
     /// member with data, and is contacted only at the first start. Without --config, the node copies the
@@ -166,6 +169,26 @@ pub struct ServeArgs {
     /// 127.0.0.1:8000. Overrides `http` in the config file.
     #[arg(long, value_name = "HOST:PORT", env = "ARAKOON_HTTP", value_parser = parse_listening_address)]
     pub http: Option<String>,
+    /// The address on which a member of a cluster listens for clients, such as 0.0.0.0:4000.
+    /// Clients are still redirected to the address in the config file.
+    #[arg(
+        long,
+        value_name = "HOST:PORT",
+        env = "ARAKOON_CLIENT_LISTEN",
+        requires = "cluster",
+        value_parser = parse_listening_address
+    )]
+    pub client_listen: Option<String>,
+    /// The address on which a member of a cluster listens for other nodes, such as 0.0.0.0:4500.
+    /// Overrides `peer_listen` in the config file.
+    #[arg(
+        long,
+        value_name = "HOST:PORT",
+        env = "ARAKOON_PEER_LISTEN",
+        requires = "cluster",
+        value_parser = parse_listening_address
+    )]
+    pub peer_listen: Option<String>,
     /// Behave like Redis without cluster mode. The same as `redis_cluster = false` in the config
     /// file.
     #[arg(long)]
@@ -272,6 +295,8 @@ pub fn main() -> ExitCode {
             logging::start(program.log.as_deref()).and_then(|()| serve::run(&args))
         }
         Command::Dev(args) => dev::run(&args, program.log.as_deref()),
+        Command::Init(args) => init::run(&args),
+        Command::Check(args) => check::run(&args),
         Command::Status(args) => status::run(&args),
         Command::Member(command) => member::run(&command),
         Command::Recover(args) => {
@@ -283,6 +308,8 @@ pub fn main() -> ExitCode {
         Command::Export(args) => export::run(&args),
         Command::Bench(args) => bench::run(&args),
         Command::Tls(command) => tls::run(&command),
+        Command::Completions(args) => manual::print_completions(&args),
+        Command::Man(args) => manual::write_pages(&args),
     };
     let code = result.unwrap_or_else(|error| {
         logging::write_final_message(&format!("arakoon: {}", masked(&one_line(&error))));

@@ -34,7 +34,7 @@ pub fn clients_allowed(wanted: usize) -> usize {
 }
 
 /// Returns the number of descriptors needed for this many clients.
-fn needed(clients: usize) -> u64 {
+pub fn needed(clients: usize) -> u64 {
     clients as u64 + OTHER_FILES
 }
 
@@ -48,7 +48,7 @@ pub fn reserve_descriptors(clients: usize) {
 }
 
 /// Returns how many clients fit under this limit on open files.
-fn clients_under_limit(open_files_max: u64) -> usize {
+pub fn clients_under_limit(open_files_max: u64) -> usize {
     let left = usize::try_from(open_files_max.saturating_sub(OTHER_FILES)).unwrap_or(usize::MAX);
     // An operator must be able to connect, however low the limit is.
     left.max(16)

@@ -2,6 +2,7 @@
 //! code.
 
 mod join;
+mod notify;
 mod restart;
 mod signals;
 
@@ -29,6 +30,7 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<ExitCode> {
         exit_with_parent(parent)?;
     }
     if let (Some(server), Some(name)) = (&args.join, &args.node) {
+        notify::status("joining the cluster");
         join::prepare(args, server, name)?;
     }
     let options = options(args)?;
@@ -52,12 +54,14 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<ExitCode> {
     match runtime.block_on(serve(&options, &host))? {
         Ended::Stopped => Ok(ExitCode::SUCCESS),
         Ended::Removed => {
+            notify::status("removed from its cluster; disable this service");
             tracing::warn!(
                 "this node has been removed from its cluster, and exits; you can delete its directory"
             );
             Ok(ExitCode::SUCCESS)
         }
         Ended::Superseded(above) => {
+            notify::status("restarting");
             open::prepare_restart(&options, above)?;
             Err(restart::exec_self()).context("cannot restart the process")
         }
@@ -68,6 +72,7 @@ async fn serve(options: &ServerOptions, host: &Host) -> anyhow::Result<Ended> {
     let mut stop_signals = StopSignals::new()?;
     signals::ignore_other_signals()?;
     let exit_guard = ExitWhileLoading::start(host.early_stop.clone())?;
+    notify::status("loading the data");
     let loaded = match Server::load(options, host).await? {
         LoadOutcome::Ready(loaded) => *loaded,
         LoadOutcome::Stopped => signals::exit_while_loading(),
@@ -75,7 +80,12 @@ async fn serve(options: &ServerOptions, host: &Host) -> anyhow::Result<Ended> {
     };
     drop(exit_guard);
     let server = Server::start(loaded, host).await?;
-    Ok(server.run(async || stop_signals.next().await).await)
+    notify::ready(server.info_source());
+    let stop_requested = async || {
+        stop_signals.next().await;
+        notify::stopping();
+    };
+    Ok(server.run(stop_requested).await)
 }
 
 /// Returns the node's memory, or `None` if its config is invalid. A config in a pipe also gives
@@ -102,6 +112,11 @@ fn options(args: &ServeArgs) -> anyhow::Result<ServerOptions> {
     let name = &options.membership.own().name;
     for node in options.config.nodes.iter_mut().filter(|node| node.name == *name) {
         node.http = args.http.clone().or(node.http.take());
+        node.peer_listen = args.peer_listen.clone().or(node.peer_listen.take());
+        if let Some(address) = &args.client_listen {
+            node.advertise = Some(node.advertised().to_owned());
+            node.client = address.clone();
+        }
     }
     Ok(ServerOptions { skip_failed_commands: args.skip_failed_commands, ..options })
 }
@@ -171,6 +186,8 @@ mod tests {
             dir: "arakoon-data".into(),
             memory: None,
             http: None,
+            client_listen: None,
+            peer_listen: None,
             no_redis_cluster: false,
             exit_with_parent: None,
             join: None,

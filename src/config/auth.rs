@@ -1,6 +1,6 @@
 //! The `[auth]` table: where the password of `default` and the users file come from.
 //!
-//! Parsing the config reads neither the files nor the environment, so a tool that only needs the
+//! Parsing the config reads neither these files nor that variable, so a tool that only needs the
 //! nodes' addresses works without access to the secrets.
 
 use std::fmt;

@@ -18,6 +18,7 @@ use self::tls::TlsTable;
 use super::OutputLimits;
 use super::addresses::{check_listening_address, check_name, is_unspecified};
 use super::text::{Lookalike, refuse_shell_expansion};
+use super::variables::expand;
 use super::{
     Allowed, ClusterConfig, Config, ConfigError, DISK_RESERVE_BYTES_DEFAULT, EngineKind,
     LEASE_DEFAULT, LEASE_MAX, LEASE_MIN, LOG_KEEP_BYTES_DEFAULT, LOG_SEGMENT_BYTES_DEFAULT,
@@ -58,6 +59,7 @@ const NODE_KEYS: &[&str] = &[
     "keep_awake",
     "tls_name",
     "http",
+    "peer_listen",
 ];
 
 /// Config keys that have two names, as pairs of the preferred name and an older name that is still
@@ -275,6 +277,7 @@ impl<'a> Reader<'a> {
             name,
             client,
             advertise,
+            peer_listen: self.peer_listen(table, &peer, seen)?,
             peer,
             http: self.http(table, seen)?,
             dir: self.file.parent().unwrap_or(Path::new("")).join(dir),
@@ -293,12 +296,38 @@ impl<'a> Reader<'a> {
             return Ok(None);
         }
         let (address, span) = self.listening_address(table, "http", "127.0.0.1:8000")?;
-        // Nodes on separate machines may all listen on the same wildcard or loopback address.
-        let ip = address.parse::<std::net::SocketAddr>().map(|address| address.ip());
-        if !ip.is_ok_and(|ip| ip.is_unspecified() || ip.is_loopback()) {
-            self.require_unique(seen, "address", &address, span)?;
+        self.require_unique_unless_local(seen, &address, span)?;
+        Ok(Some(address))
+    }
+
+    fn peer_listen(
+        &self,
+        table: &Table<'a>,
+        peer: &str,
+        seen: &mut Seen,
+    ) -> Checked<Option<String>> {
+        if table.get("peer_listen").is_none() {
+            return Ok(None);
+        }
+        let (address, span) = self.listening_address(table, "peer_listen", "0.0.0.0:4500")?;
+        if address != peer {
+            self.require_unique_unless_local(seen, &address, span)?;
         }
         Ok(Some(address))
+    }
+
+    /// Nodes on separate machines may all listen on the same wildcard or loopback address.
+    fn require_unique_unless_local(
+        &self,
+        seen: &mut Seen,
+        address: &str,
+        span: Range<usize>,
+    ) -> Checked<()> {
+        let ip = address.parse::<std::net::SocketAddr>().map(|address| address.ip());
+        match ip.is_ok_and(|ip| ip.is_unspecified() || ip.is_loopback()) {
+            true => Ok(()),
+            false => self.require_unique(seen, "address", address, span),
+        }
     }
 
     fn zone(&self, table: &Table<'a>, key: &str) -> Checked<Option<String>> {
@@ -462,12 +491,12 @@ impl<'a> Reader<'a> {
 
     /// Reads a required name.
     fn name(&self, table: &Table<'a>, key: &str, example: &str) -> Checked<(String, Range<usize>)> {
-        let (text, span) = self.required(table, key, example)?;
-        if let Err(why) = check_name(text) {
+        let (text, span) = self.expanded(table, key, example)?;
+        if let Err(why) = check_name(&text) {
             let message = format!("{key} {text:?} {why}; write for example \"{example}\"");
             return Err(self.error(span, message));
         }
-        Ok((text.to_string(), span))
+        Ok((text, span))
     }
 
     /// Reads a required address to listen on, which may be 0.0.0.0 or `::`.
@@ -477,15 +506,15 @@ impl<'a> Reader<'a> {
         key: &str,
         example: &str,
     ) -> Checked<(String, Range<usize>)> {
-        let (text, span) = self.required(table, key, example)?;
+        let (text, span) = self.expanded(table, key, example)?;
         let invalid = |why: &str| {
             self.error(
                 span.clone(),
                 format!("{key} \"{text}\" {why}; write host:port, for example \"{example}\""),
             )
         };
-        check_listening_address(text).map_err(invalid)?;
-        Ok((text.to_string(), span))
+        check_listening_address(&text).map_err(invalid)?;
+        Ok((text, span))
     }
 
     /// Reads a required address that clients or peers can connect to.
@@ -504,6 +533,21 @@ impl<'a> Reader<'a> {
             return Err(self.error(span, why));
         }
         Ok((text, span))
+    }
+
+    /// Reads a required string, and replaces the environment variables in it.
+    fn expanded(
+        &self,
+        table: &Table<'a>,
+        key: &str,
+        example: &str,
+    ) -> Checked<(String, Range<usize>)> {
+        let (text, span) = self.required(table, key, example)?;
+        let value_of = |name: &str| Some(std::env::var_os(name)?.to_string_lossy().into_owned());
+        match expand(text, value_of) {
+            Ok(expanded) => Ok((expanded.into_owned(), span)),
+            Err(why) => Err(self.error(span, format!("{key} {text:?} {why}"))),
+        }
     }
 
     fn required(

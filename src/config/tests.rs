@@ -61,6 +61,19 @@ fn http_addresses_must_differ_unless_they_are_local() {
 }
 
 #[test]
+fn peer_listen_does_not_change_where_other_nodes_connect() {
+    let with = |address: &str| {
+        parse(&DEMO.replace("dir = ", &format!("peer_listen = '{address}'\ndir = ")))
+    };
+    let (config, plain) =
+        (with("[::]:4500").expect("it is local"), parse(DEMO).expect("it is valid"));
+    assert_eq!(config.nodes[1].peer_listening(), "[::]:4500");
+    assert_eq!(plain.nodes[1].peer_listening(), plain.nodes[1].peer);
+    assert_eq!(config.membership(&plain.nodes[1].name), plain.membership(&plain.nodes[1].name));
+    assert!(with("db1:4500").expect_err("it is repeated").message.contains("must be unique"));
+}
+
+#[test]
 fn optional_keys_are_read() {
     let text = DEMO
         .replace("lease = \"500ms\"", "head_every = \"1MiB\"\nlog_segment = \"2 MiB\"")
@@ -118,7 +131,7 @@ fn unknown_keys_are_refused_with_a_suggestion() {
     refused(
         ("dir =", "password = \"x\"\ndir ="),
         "etc/demo.toml:9: unknown key \"password\" in [[node]]; valid keys are name, client, \
-         advertise, peer, dir, zone, role, memory, cache, engine, io_threads, keep_awake, tls_name, http",
+         advertise, peer, dir, zone, role, memory, cache, engine, io_threads, keep_awake, tls_name, http, peer_listen",
     );
     refused(
         ("[cluster]", "[clutser]"),

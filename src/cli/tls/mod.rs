@@ -100,12 +100,28 @@ pub fn run(command: &TlsCommand) -> anyhow::Result<ExitCode> {
 
 /// Creates the missing certificates of all nodes, and replaces those that are no longer valid.
 pub(super) fn ensure_certificates(config: &Config) -> anyhow::Result<()> {
+    issue_for_all_nodes(config).map(drop)
+}
+
+/// Creates the authorities and certificates of a new cluster, and returns one table row for each.
+pub(super) fn create_first_certificates(config: &Config) -> anyhow::Result<Vec<Vec<String>>> {
+    let dir = &config.tls.dir.0;
+    if std::fs::read_dir(dir).is_ok_and(|mut entries| entries.next().is_some()) {
+        bail!(
+            "{} is not empty; move it away, or pass a --config in another directory",
+            dir.display()
+        );
+    }
+    issue_for_all_nodes(config)
+}
+
+fn issue_for_all_nodes(config: &Config) -> anyhow::Result<Vec<Vec<String>>> {
     let dir = &config.tls.dir;
     let mut requests = Vec::new();
     for node in &config.nodes {
         requests.extend(node_requests(node, dir, &[])?);
     }
-    issue(dir, requests, DAYS_DEFAULT, |request| problem(request).is_some()).map(drop)
+    issue(dir, requests, DAYS_DEFAULT, |request| problem(request).is_some())
 }
 
 fn selected_nodes<'a>(

@@ -13,7 +13,7 @@ mod system;
 
 pub(super) use correction::{SLEW_OFFSET_MS_MAX, WallClockReports};
 pub(super) use pause::DisruptionMarker;
-pub use pause::PauseDetector;
+pub use pause::{PauseDetector, VMCLOCK};
 pub(super) use replicated::REPORTED_OFFSET_MS;
 pub use replicated::{StampClock, StampFloor};
 pub use system::{

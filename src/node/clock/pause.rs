@@ -13,7 +13,7 @@ use std::os::unix::fs::FileExt;
 /// The path of the `vmclock` device, through which a hypervisor reports pauses and migrations. It
 /// exists only if the kernel and the hypervisor support it, and on most systems only root can read
 /// it.
-const VMCLOCK: &str = "/dev/vmclock0";
+pub const VMCLOCK: &str = "/dev/vmclock0";
 /// The offset of the disruption marker in the `vmclock` device. The marker is an 8-byte number that
 /// the hypervisor changes when it pauses or migrates the machine.
 const MARKER_OFFSET: u64 = 16;

@@ -76,7 +76,9 @@ pub(super) async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result
     // which can take a long time.
     let peer = match options.standalone {
         true => None,
-        false => Some(addresses::listen(&node.peer, "the other nodes").await?.local_addr()?),
+        false => {
+            Some(addresses::listen(node.peer_listening(), "the other nodes").await?.local_addr()?)
+        }
     };
     let clients = addresses::listen_for_clients(&node.client, host.limits.clients_max).await?;
     let exposed = UnauthenticatedPorts::by_config(&options.config.tls, clients.local_addr()?, peer);

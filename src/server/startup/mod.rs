@@ -170,7 +170,7 @@ impl Server {
         let ClusterListeners { master_events, file, members, .. } = listeners;
         let links = PeerLinks {
             at_start: options.membership.clone(),
-            address: options.node().peer.clone(),
+            address: options.node().peer_listening().to_owned(),
             identity,
             incarnation,
             handle: node.handle().clone(),
@@ -215,6 +215,12 @@ impl Server {
 
         let (_threads, _lock) = (threads, loaded.lock);
         Ok(Server { listener, backend, node, links, closing, _threads, _lock })
+    }
+
+    /// Returns a function that reports the node's current status.
+    pub fn info_source(&self) -> impl Fn() -> super::NodeInfo + Send + use<> {
+        let backend = self.backend.clone();
+        move || backend.info()
     }
 
     /// Serves clients until the node ends, then closes the node. The node stops gracefully when

@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use test_support::{Client, Cluster, eventually, program, run};
 
 /// Returns the config text with only the nodes in `order`, in that order.
-fn with_nodes(cluster: &Cluster, order: &[usize]) -> String {
+pub fn with_nodes(cluster: &Cluster, order: &[usize]) -> String {
     let text = std::fs::read_to_string(cluster.file()).expect("the path exists");
     let mut parts = text.split("[[node]]");
     let preamble = parts.next().expect("split returns a first part").to_owned();

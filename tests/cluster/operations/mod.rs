@@ -8,5 +8,6 @@ mod logging;
 mod membership;
 mod monitoring;
 pub mod recover;
+mod service;
 mod signals;
 pub mod upgrade;

@@ -6,6 +6,7 @@ mod export;
 mod import_file;
 mod recover;
 mod securing;
+mod setting_up;
 mod warnings;
 
 use std::process::Command;

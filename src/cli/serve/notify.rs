@@ -1,0 +1,61 @@
+//! Reports a node's state to systemd. Without `NOTIFY_SOCKET`, nothing is sent.
+//!
+//! A node reports that it is ready once its data is loaded and its ports are open. It does not wait
+//! for a quorum, because `systemctl start` on the first machine would then wait for the others.
+//! `NOTIFY_SOCKET` stays in the environment, so a node that restarts itself with `exec` goes on
+//! reporting.
+
+use std::time::Duration;
+
+use sd_notify::NotifyState;
+
+use crate::server::NodeInfo;
+
+/// How often the status line is compared with the node's state.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Sets the line that `systemctl status` shows.
+pub fn status(text: &str) {
+    // A line break would begin another field of the message.
+    send(&[NotifyState::Status(&text.replace('\n', " "))]);
+}
+
+/// Reports that the node is ready, and then keeps its status line current in a task.
+pub fn ready(info: impl Fn() -> NodeInfo + Send + 'static) {
+    if std::env::var_os("NOTIFY_SOCKET").is_none() {
+        return;
+    }
+    send(&[NotifyState::Ready]);
+    tokio::spawn(async move {
+        let mut shown = String::new();
+        loop {
+            let line = status_line(&info());
+            if line != shown {
+                status(&line);
+                shown = line;
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    });
+}
+
+/// Reports that the node has been asked to stop. It must not be called before a restart by `exec`,
+/// because systemd would kill the node once the stop timeout has passed.
+pub fn stopping() {
+    send(&[NotifyState::Stopping]);
+}
+
+fn status_line(info: &NodeInfo) -> String {
+    let state = info.state.as_ref().map_or("starting", |state| state.name());
+    let line = format!("{} of {}: {state}", info.name, info.cluster_id);
+    match &info.health.trouble {
+        Some(trouble) => format!("{line}; {trouble}"),
+        None => line,
+    }
+}
+
+fn send(states: &[NotifyState]) {
+    if let Err(error) = sd_notify::notify(states) {
+        tracing::warn!(%error, "cannot notify the service manager; check NOTIFY_SOCKET");
+    }
+}

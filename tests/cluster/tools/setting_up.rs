@@ -1,0 +1,201 @@
+//! `arakoon init` and `arakoon check`.
+
+use std::fs;
+use std::net::TcpListener;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use arakoon::config::Config;
+use tempfile::TempDir;
+use test_support::{Cluster, NodeProcess, eventually, free_ports, lock_machine, program};
+
+use super::Outcome;
+
+/// An empty working directory.
+struct Workspace(TempDir);
+
+impl Workspace {
+    fn new() -> Workspace {
+        Workspace(TempDir::new().expect("create a directory"))
+    }
+
+    #[track_caller]
+    fn arakoon(&self, line: &str) -> Outcome {
+        let mut command = Command::new(program());
+        Outcome::of(command.args(line.split(' ')).current_dir(&self.0).env_remove("REDISCLI_AUTH"))
+    }
+
+    /// Runs `init` for `count` nodes on free loopback ports. Returns the first client port.
+    fn init_local(&self, count: u16, options: &str) -> u16 {
+        let port = free_ports(2 * count);
+        let ports =
+            format!("--port {port} --peer-port {} --http-port {}", port + 500, port + count);
+        let hosts = " 127.0.0.1".repeat(count.into());
+        self.arakoon(&format!("init {ports} {options}{hosts}")).succeeds_with(&["arakoon check"]);
+        port
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.path(name)).expect("read the file")
+    }
+
+    fn edit_config(&self, from: &str, to: &str) {
+        let text = self.read("cluster.toml");
+        assert!(text.contains(from), "{from} is not in {text}");
+        fs::write(self.path("cluster.toml"), text.replace(from, to)).expect("write the config");
+    }
+
+    fn config(&self) -> Config {
+        Config::load(&self.path("cluster.toml")).expect("the config is valid")
+    }
+
+    fn names(&self) -> Vec<String> {
+        let entries = fs::read_dir(&self.0).expect("list the directory").flatten();
+        let mut names: Vec<_> = entries.map(|it| it.file_name().display().to_string()).collect();
+        names.sort();
+        names
+    }
+}
+
+#[test]
+fn the_files_of_init_pass_the_check_and_start_a_secure_cluster() {
+    let (_lock, space) = (lock_machine(), Workspace::new());
+    let port = space.init_local(3, "--data-dir data --tls --password-file password.txt");
+    let mode = fs::metadata(space.path("password.txt")).expect("it exists").permissions().mode();
+    assert_eq!((mode & 0o777, space.read("password.txt").trim().len()), (0o600, 64));
+
+    let checks = ["n1 ports", "n3 TLS", "a sync takes", "open files", "clock", "Errors: 0"];
+    space.arakoon("check --config cluster.toml").succeeds_with(&checks);
+    assert_eq!(space.names(), ["cluster.toml", "password.txt", "tls"]);
+    let again = space.arakoon("tls init --config cluster.toml");
+    assert!(again.succeeded && !again.has(&["created"]), "{}", again.text);
+
+    let _nodes = ["n1", "n2", "n3"].map(|name| {
+        let mut node = NodeProcess::new(name, &space.path("cluster.toml"));
+        node.start(&mut node.command(&[]).expect("open the log")).expect("start the node");
+        node
+    });
+    eventually("the cluster serves", || {
+        space.arakoon("status --config cluster.toml").succeeded.then_some(())
+    });
+    let connect = format!("status --connect 127.0.0.1:{port}");
+    space.arakoon(&format!("{connect} --pass-file password.txt")).fails_with(&["TLS"]);
+    space.arakoon(&format!("{connect} --cacert tls/ca.crt")).fails_with(&["password"]);
+    space.arakoon("check --config cluster.toml --node n2").succeeds_with(&["a node is running"]);
+}
+
+#[test]
+fn init_writes_names_zones_and_addresses_and_its_optional_lines_are_valid() {
+    let space = Workspace::new();
+    let line =
+        "init --id shop --zones x,y,y --port 6379 --listen-all a=db.example,fd00::1 [fd00::1]";
+    space.arakoon(line).succeeds_with(&["a, n2, n3", "private network"]);
+    let config = space.config();
+    let summary = config.nodes.iter().map(|it| {
+        let (zone, http) = (it.zone.as_deref().unwrap_or(""), it.http.as_deref().unwrap_or(""));
+        [&it.name, zone, &it.client, it.advertised(), &it.peer, it.peer_listening(), http].join(" ")
+    });
+    assert_eq!(
+        summary.collect::<Vec<_>>(),
+        [
+            "a x 0.0.0.0:6379 db.example:6379 db.example:4500 0.0.0.0:4500 0.0.0.0:8000",
+            "n2 y [::]:6379 [fd00::1]:6379 [fd00::1]:4500 [::]:4500 [::]:8000",
+            "n3 y [::]:6380 [fd00::1]:6380 [fd00::1]:4501 [::]:4501 [::]:8001",
+        ]
+    );
+    assert_eq!(config.nodes[0].dir, Path::new("/var/lib/arakoon/a"));
+    assert_eq!(config.cluster.id, "shop");
+
+    let text = space.read("cluster.toml");
+    let enabled =
+        text.lines().map(|it| if it.starts_with("# ") { it } else { it.trim_matches('#') });
+    let enabled = enabled.collect::<Vec<_>>().join("\n");
+    let enabled = Config::parse("c.toml".as_ref(), &enabled).expect("the optional lines are valid");
+    assert!(enabled.auth.is_set() && enabled.nodes[2].memory_bytes.is_some());
+    assert_eq!(enabled.cluster, config.cluster, "the [cluster] lines show the defaults");
+}
+
+#[test]
+fn init_refuses_wrong_arguments_and_replaces_no_file() {
+    let space = Workspace::new();
+    for (arguments, cause) in [
+        ("db:4000", "choose the ports with --port"),
+        ("0.0.0.0", "wildcard"),
+        ("a\"b", "no valid host"),
+        ("a=h a=i", "two nodes are called a"),
+        ("a/b=h", "letters, digits"),
+        ("--zones x,y a b c", "2 zones for 3 hosts"),
+        ("a b c d e f g h", "give 1 to 7"),
+        ("--port 4500 h", "must be unique"),
+        ("--port 65535 h h", "between 1 and 65535"),
+        ("--password-file cluster.toml h", "the same file"),
+    ] {
+        space.arakoon(&format!("init --tls {arguments}")).fails_with(&[cause]);
+        assert_eq!(space.names(), [""; 0], "{arguments}");
+    }
+    fs::write(space.path("mine.txt"), "my-sesame\r\n").expect("write the password");
+    let init = "init --config etc/c.toml --tls --password-file mine.txt h";
+    space.arakoon(init).succeeds_with(&["etc/tls/ca.crt"]);
+    let config = Config::load(&space.path("etc/c.toml")).expect("the config is valid");
+    let password = config.auth.read_password().expect("the file is found");
+    assert_eq!(password.expect("it is set").expose(), "my-sesame");
+
+    let files = || ["etc/c.toml", "etc/tls/node-n1.key"].map(|name| space.read(name));
+    let before = files();
+    space.arakoon("init --config etc/c.toml i").fails_with(&["etc/c.toml exists"]);
+    space.arakoon("init --config etc/d.toml --tls i").fails_with(&["etc/tls is not empty"]);
+    assert_eq!(files(), before);
+}
+
+#[test]
+fn check_reports_all_problems_at_once() {
+    let (_lock, space) = (lock_machine(), Workspace::new());
+    let port = space.init_local(3, "--data-dir data --tls --password-file password.txt");
+    let _taken = TcpListener::bind(("127.0.0.1", port)).expect("the port is free");
+    for name in ["password.txt", "tls/peer-n1.key"] {
+        fs::remove_file(space.path(name)).expect("remove the file");
+    }
+    space.edit_config(&format!("127.0.0.1:{}", port + 502), "n3.invalid:4500");
+    space.edit_config("#disk_reserve = \"256MiB\"", "disk_reserve = \"1024GiB\"");
+    let outcome = space.arakoon("check --config cluster.toml --node n1");
+    outcome.fails_with(&[
+        "n3.invalid, the peer host of n3, does not resolve",
+        "password.txt cannot be read",
+        "stop the program that uses the port",
+        "peer-n1.key",
+        "1.00 TiB",
+    ]);
+    fs::write(space.path("data"), "").expect("put a file in the directory's place");
+    space.arakoon("check --config cluster.toml --node n2").fails_with(&["cannot write to data"]);
+    space.arakoon("check --config cluster.toml --node n4").fails_with(&["which lists n1, n2, n3"]);
+    space.edit_config("id = ", "di = ");
+    space.arakoon("check --config cluster.toml").fails_with(&["cluster.toml:6: unknown key"]);
+}
+
+#[test]
+fn check_compares_the_hosts_with_this_machine() {
+    let space = Workspace::new();
+    // No machine has these addresses (RFC 5737). The check only tries to listen on them.
+    space.arakoon("init --data-dir data 192.0.2.201 192.0.2.202 192.0.2.203").succeeds_with(&[]);
+    space.arakoon("check --config cluster.toml").succeeds_with(&["no node has its peer address"]);
+    space.arakoon("check --config cluster.toml --node n2").fails_with(&["lacks that address"]);
+    space.edit_config("peer = \"192.0.2.201", "peer = \"localhost");
+    let outcome = space.arakoon("check --config cluster.toml --node n2");
+    outcome.fails_with(&["localhost, the peer host of n1, is a loopback address"]);
+}
+
+#[test]
+fn check_warns_of_a_low_file_limit_and_of_open_ports() {
+    let mut cluster = Cluster::stopped(1, "");
+    let everywhere = cluster.peer_address(0).replace("127.0.0.1", "0.0.0.0");
+    cluster.set_node_settings(&format!("peer_listen = \"{everywhere}\""));
+    let mut command = Command::new("sh");
+    command.args(["-c", "ulimit -n 1024 && exec \"$0\" check --config \"$1\""]);
+    Outcome::of(command.arg(program()).arg(cluster.file()))
+        .succeeds_with(&["the limit of 1024 allows only 424", "can pose as a node"]);
+}
