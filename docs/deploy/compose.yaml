@@ -1,0 +1,71 @@
+# Three nodes on one machine, and a proxy that follows the master. docs/install.md explains this file.
+#
+#     export ARAKOON_PASSWORD=...
+#     docker compose -f docs/deploy/compose.yaml up --build --wait
+name: arakoon
+
+x-environment: &environment
+  ARAKOON_PASSWORD: ${ARAKOON_PASSWORD:?set it to the password of the user default}
+
+x-container: &container
+  restart: unless-stopped
+  read_only: true
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+  ulimits:
+    nofile: 65536
+
+x-node: &node
+  <<: *container
+  build: ../..
+  command: [serve, --config, /etc/arakoon/cluster.toml]
+  configs:
+    - { source: cluster, target: /etc/arakoon/cluster.toml }
+  # A node sizes its caches for this limit.
+  mem_limit: 1g
+  stop_grace_period: 2m
+  healthcheck:
+    # The image has no HTTP client, so bash sends the request.
+    test:
+      - CMD
+      - bash
+      - -c
+      - exec 3<>/dev/tcp/127.0.0.1/8000 && printf 'GET /readyz HTTP/1.0\r\n\r\n' >&3 && grep -q '^HTTP/1.. 200' <&3
+    interval: 2s
+    timeout: 2s
+    start_period: 10m
+
+services:
+  n1:
+    <<: *node
+    environment: { <<: *environment, ARAKOON_NODE: n1 }
+    volumes: ["n1:/var/lib/arakoon"]
+    ports: ["127.0.0.1:8001:8000"]
+  n2:
+    <<: *node
+    environment: { <<: *environment, ARAKOON_NODE: n2 }
+    volumes: ["n2:/var/lib/arakoon"]
+    ports: ["127.0.0.1:8002:8000"]
+  n3:
+    <<: *node
+    environment: { <<: *environment, ARAKOON_NODE: n3 }
+    volumes: ["n3:/var/lib/arakoon"]
+    ports: ["127.0.0.1:8003:8000"]
+  master:
+    <<: *container
+    image: haproxy:3.2
+    command: [haproxy, -db, -f, /usr/local/etc/haproxy/haproxy.cfg]
+    configs:
+      - { source: haproxy, target: /usr/local/etc/haproxy/haproxy.cfg }
+    ports: ["127.0.0.1:4000:4000"]
+
+configs:
+  cluster:
+    file: compose/cluster.toml
+  haproxy:
+    file: compose/haproxy.cfg
+
+volumes:
+  n1:
+  n2:
+  n3:
