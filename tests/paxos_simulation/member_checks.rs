@@ -67,7 +67,12 @@ impl MemberChecks {
         let is_pending = |at: &&Position| {
             at.index > replica.chosen() && replica.position_at(at.index) == Some(**at)
         };
-        let previous = self.proposed.iter().rev().find(|(at, _)| is_pending(&at));
+        // A list may have been chosen in this same event, and is then not among `self.chosen` yet.
+        let is_recent = |at: &Position| {
+            at.index > replica.chosen().min(self.chosen_to)
+                && replica.position_at(at.index) == Some(*at)
+        };
+        let previous = self.proposed.iter().rev().find(|(at, _)| is_recent(at));
         let voters = previous.map_or(self.chosen(), |(_, list)| list).voters();
         let overlaps = lists().chain(&self.admissions).any(|at| is_pending(&at));
         let is_established =
