@@ -16,7 +16,8 @@ const PURGE_DELAY_MS: &str = "10000";
 /// The environment variable that lets mimalloc use transparent huge pages.
 const HUGE_PAGES: &str = "MIMALLOC_ALLOW_THP";
 /// A node with at most this much memory returns freed memory at once and uses no huge pages.
-/// Under writes, the two would otherwise add more than 100 MiB.
+/// Under writes, the two would otherwise add more than 100 MiB. Even a short delay is unsafe: a race
+/// in mimalloc 3 can lose its timer, and no memory is returned from then on.
 const SMALL_BYTES_MAX: u64 = 2 << 30;
 
 /// Re-executes the program with the allocator's settings for a node with `memory_bytes`, unless
@@ -24,7 +25,7 @@ const SMALL_BYTES_MAX: u64 = 2 << 30;
 /// allocator keeps its defaults.
 pub fn configure(memory_bytes: Option<u64>) {
     let mut variables = match memory_bytes {
-        Some(..=SMALL_BYTES_MAX) => vec![(PURGE_DELAY, "10"), (HUGE_PAGES, "0")],
+        Some(..=SMALL_BYTES_MAX) => vec![(PURGE_DELAY, "0"), (HUGE_PAGES, "0")],
         _ => vec![(PURGE_DELAY, PURGE_DELAY_MS)],
     };
     variables.retain(|(name, _)| std::env::var_os(name).is_none());

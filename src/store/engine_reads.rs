@@ -1,7 +1,7 @@
 //! Measures the point reads that reach the engine, to tell whether they wait for a disk and how
 //! much time the row cache's misses cost.
 
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 use super::row_cache::CACHED_VALUE_BYTES_MAX;
@@ -13,12 +13,18 @@ const SLOW: Duration = Duration::from_micros(100);
 const AVERAGED_READS: u64 = 256;
 /// A longer read enters the average with this duration, so that one pause is soon forgotten.
 const DURATION_MAX: Duration = Duration::from_millis(50);
+/// A read counts as one read for each this many bytes of its value, because a large value takes long
+/// even from the page cache.
+const READ_BYTES: usize = 64 << 10;
+/// Each read lowers [`EngineReads::recent_value_bytes`] by one part in this many.
+const SIZE_DECAY: usize = 16;
 
 /// The statistics of an engine's point reads.
 #[derive(Default)]
 pub(super) struct EngineReads {
     /// The moving average of their duration. Concurrent updates may overwrite each other.
     mean_ns: AtomicU64,
+    recent_value_bytes: AtomicUsize,
     misses: AtomicU64,
     misses_ns: AtomicU64,
 }
@@ -26,7 +32,11 @@ pub(super) struct EngineReads {
 impl EngineReads {
     /// Records one read. `value_bytes` is the length of the value, if the row exists.
     pub fn record(&self, took: Duration, value_bytes: Option<usize>) {
-        let took_ns = took.min(DURATION_MAX).as_nanos() as u64;
+        let bytes = value_bytes.unwrap_or(0);
+        let recent_bytes = self.recent_value_bytes();
+        self.recent_value_bytes.store(bytes.max(recent_bytes - recent_bytes / SIZE_DECAY), Relaxed);
+        let reads = bytes.div_ceil(READ_BYTES).max(1) as u32;
+        let took_ns = (took / reads).min(DURATION_MAX).as_nanos() as u64;
         let mean_ns = self.mean_ns.load(Relaxed);
         self.mean_ns.store((mean_ns * (AVERAGED_READS - 1) + took_ns) / AVERAGED_READS, Relaxed);
         if value_bytes.is_some_and(|bytes| bytes <= CACHED_VALUE_BYTES_MAX) {
@@ -39,6 +49,11 @@ impl EngineReads {
     pub fn misses(&self) -> Misses {
         let took = Duration::from_nanos(self.misses_ns.load(Relaxed));
         Misses { count: self.misses.load(Relaxed), took }
+    }
+
+    /// Returns the size of the largest value that was read lately. It decays with each later read.
+    pub fn recent_value_bytes(&self) -> usize {
+        self.recent_value_bytes.load(Relaxed)
     }
 
     pub fn are_slow(&self) -> bool {
@@ -71,6 +86,15 @@ mod tests {
         assert!(!after(1000, 20), "the page cache again");
         assert!(after(1, 2_000_000), "a disk that hangs");
         assert!(!after(1000, 20));
+    }
+
+    #[test]
+    fn large_values_from_the_page_cache_are_not_slow() {
+        let reads = EngineReads::default();
+        (0..1000).for_each(|_| reads.record(Duration::from_micros(500), Some(1 << 20)));
+        assert!(!reads.are_slow());
+        (0..1000).for_each(|_| reads.record(Duration::from_millis(5), Some(1 << 20)));
+        assert!(reads.are_slow(), "a disk that reads 200 MB a second");
     }
 
     #[test]

@@ -71,13 +71,15 @@ struct Fetched {
 /// The rows in [`Fetched::loaded`] are dropped before the next load if they exceed this size.
 const LOADED_BYTES_MAX: usize = 4 << 20;
 
-/// The maximum total size of the values in [`Fetched`].
+/// The values in [`Fetched`] may take as much as the memtables, within these bounds. The lower one
+/// leaves room for the largest value.
+const FETCHED_BYTES_MIN: usize = 16 << 20;
 const FETCHED_BYTES_MAX: usize = 128 << 20;
 
 impl Fetched {
-    fn keep(&mut self, row: &[u8], value: &Bytes) {
+    fn keep(&mut self, row: &[u8], value: &Bytes, bytes_max: usize) {
         let bytes = self.bytes + value.len();
-        if value.len() > CACHED_VALUE_BYTES_MAX && bytes <= FETCHED_BYTES_MAX {
+        if value.len() > CACHED_VALUE_BYTES_MAX && bytes <= bytes_max {
             self.bytes = bytes;
             self.values.insert(Bytes::copy_from_slice(row), value.clone());
         }
@@ -139,7 +141,9 @@ impl EntryRows {
             Some(value) => value.clone(),
             None => self.shared.get_from_engine(row)?,
         };
-        value.iter().for_each(|value| fetched.keep(row, value));
+        let bytes_max = self.shared.options.memtables_bytes_max;
+        let bytes_max = bytes_max.clamp(FETCHED_BYTES_MIN, FETCHED_BYTES_MAX);
+        value.iter().for_each(|value| fetched.keep(row, value, bytes_max));
         Ok(value)
     }
 
@@ -277,7 +281,7 @@ impl RowsMut for EntryRows {
     fn expect(&mut self, rows: &RowList) {
         self.changes.reserve(rows.len());
         self.shared.prefetch_for_write(&self.memtables(), rows);
-        if self.shared.loads_in_background() {
+        if self.shared.loads_in_background() && self.shared.loads_ahead() {
             self.load(rows);
         }
     }

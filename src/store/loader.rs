@@ -21,6 +21,7 @@ use parking_lot::{Condvar, Mutex};
 
 use super::memtable::Memtables;
 use super::memtable::changes::HashedKey;
+use super::row_cache::CACHED_VALUE_BYTES_MAX;
 use super::shared::{Shared, Store};
 
 /// A read may start this many loads. It is repeated after each, so its work grows quadratically.
@@ -30,6 +31,9 @@ const BYTES_MAX: usize = 16 << 20;
 /// A load that holds more than this may use only three quarters of the limit for all clients, so
 /// that large reads cannot crowd out small ones.
 const SMALL_BYTES_MAX: usize = 64 << 10;
+/// While values are larger than this, one thread reads at a time. A value's size is known only after
+/// the read, so all threads together could otherwise exceed the node's memory.
+const PARALLEL_VALUE_BYTES_MAX: usize = 1 << 20;
 
 /// Identifies the state of the engine between two flushes.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -109,8 +113,10 @@ impl Load {
     }
 
     fn load_row(&self, shared: &Shared, row: Bytes) {
-        // The engine may change the row during this read, so an error does not prove corruption.
+        let are_large = shared.engine_reads.recent_value_bytes() > PARALLEL_VALUE_BYTES_MAX;
+        let _alone = are_large.then(|| shared.loader.large_read.lock());
         let is_wanted = self.state.lock().takes_rows();
+        // The engine may change the row during this read, so an error does not prove corruption.
         let result = is_wanted.then(|| shared.read_engine(&row));
         if let (Some(Ok(value)), Purpose::Read) = (&result, self.purpose) {
             let memtables = shared.memtables.read();
@@ -206,6 +212,8 @@ pub(super) struct Loader {
     queue: Mutex<Queue>,
     arrived: Condvar,
     pub has_threads: AtomicBool,
+    /// Held by the one thread that reads while values are large.
+    large_read: Mutex<()>,
     /// The size of the rows in all loads for clients.
     held_bytes: Arc<AtomicUsize>,
 }
@@ -220,6 +228,12 @@ impl Shared {
     /// Returns whether rows should be loaded by other threads instead of being read directly.
     pub fn loads_in_background(&self) -> bool {
         self.engine_reads.are_slow() && self.loader.has_threads.load(Relaxed)
+    }
+
+    /// Returns whether rows should be loaded before a command asks for them. A value that is too large
+    /// for the row cache would be dropped meanwhile, and read again.
+    pub fn loads_ahead(&self) -> bool {
+        self.engine_reads.recent_value_bytes() <= CACHED_VALUE_BYTES_MAX
     }
 
     /// Starts to load rows that none of `memtables` holds. Returns `None` if loading has stopped.

@@ -103,7 +103,9 @@ impl Rows for ReadView<'_> {
 
     fn touch(&self, rows: &RowList) {
         self.shared.touch(&self.memtables, rows);
-        if let Some(Deferred { loads, may_load: true, missed }) = &mut *self.deferred.borrow_mut() {
+        if let Some(Deferred { loads, may_load: true, missed }) = &mut *self.deferred.borrow_mut()
+            && self.shared.loads_ahead()
+        {
             let is_missing = |row: &&[u8]| {
                 self.shared.is_missing(&self.memtables, row)
                     && loads.get(&self.memtables, row).is_none()

@@ -99,6 +99,23 @@ fn touched_rows_are_loaded_together_and_wake_the_reader_once() {
 }
 
 #[test]
+fn rows_are_not_loaded_ahead_while_values_are_large() {
+    let store = slow_store(100_000, &["a"]);
+    let touch = || {
+        let (view, mut loads, mut rows) = (store.read(), Loads::default(), RowList::default());
+        view.defer_slow_reads(&loads);
+        rows.add(&[&row(1, "a")]);
+        view.touch(&rows);
+        view.load_missed(&mut loads)
+    };
+    store.shared.engine_reads.record(Duration::from_secs(1), Some(1 << 20));
+    assert_eq!(touch(), Missed::Nothing);
+    assert_eq!(attempt(&store, &mut Loads::default(), &["a"]), Err(Missed::Loading));
+    (0..20).for_each(|_| slow_down(&store));
+    assert_eq!(touch(), Missed::Loading, "the values are small again");
+}
+
+#[test]
 fn a_read_that_keeps_missing_is_sent_to_a_view_that_may_wait() {
     let names: Vec<String> = (0..40).map(|number| number.to_string()).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
