@@ -262,6 +262,10 @@ pub enum Bug {
     FeedMissesExpiry,
     /// A script with the flag `atomic` keeps its writes after an error.
     AtomicScriptKeepsWrites,
+    /// `/readyz` passes on a node with a new disk once it has caught up, before it is admitted.
+    LearnerIsReadyBeforeAdmit,
+    /// `/livez` fails while the node knows no master.
+    LiveNeedsQuorum,
 }
 
 #[cfg(feature = "planted-bugs")]

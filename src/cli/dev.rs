@@ -20,6 +20,7 @@ use super::client::{ClientArgs, ClientError, Connector, Report};
 use super::status::query;
 use super::{DevArgs, table};
 use crate::config::{ClientTlsMode, Config};
+use crate::server::http::page_url;
 use crate::server::status::{MemberInfo, NodeState};
 
 mod children;
@@ -72,6 +73,11 @@ pub fn run(args: &DevArgs, log: Option<&str>) -> anyhow::Result<ExitCode> {
     let dev = Dev {
         members,
         directories,
+        pages: config
+            .nodes
+            .iter()
+            .map(|node| page_url(node, config.tls.clients).unwrap_or_default())
+            .collect(),
         tls_options: tls_options(&config),
         buffered: Some(VecDeque::new()),
         colours: io::stdout().is_terminal(),
@@ -85,6 +91,8 @@ pub fn run(args: &DevArgs, log: Option<&str>) -> anyhow::Result<ExitCode> {
 struct Dev {
     members: Vec<MemberInfo>,
     directories: Vec<String>,
+    /// The URL of each node's status page.
+    pages: Vec<String>,
     /// The options with which redis-cli and `status` connect, each after a space.
     tls_options: String,
     /// Log lines that are held back until the table of nodes has been printed. `None` afterwards.
@@ -184,9 +192,11 @@ impl Dev {
                 role,
                 children.pid(index).to_string(),
                 self.directories[index].clone(),
+                self.pages[index].clone(),
             ]);
         }
-        let text = table::render(&["NODE", "ADDRESS", "ROLE", "PID", "DIRECTORY"], &rows);
+        let text =
+            table::render(&["NODE", "ADDRESS", "ROLE", "PID", "DIRECTORY", "STATUS PAGE"], &rows);
         let master = roles
             .iter()
             .position(|role| role.as_ref().is_ok_and(|report| report.status.is_master()))
@@ -206,8 +216,11 @@ impl Dev {
             "{text}\nConnect to the master:  redis-cli{tls} -p {direct}\n\
              or through any node:    redis-cli{tls} -c -p {any}      (-c follows MOVED)\n\
              Check the cluster:      arakoon status{tls} --connect {}\n\
+             Watch it in a browser:  {}\n\
              Stop:                   Ctrl-C\n",
-            self.members[0].client
+            self.members[0].client,
+            // The first node is usually the master, and its page would end with it in a failover.
+            self.pages[self.pages.len() - 1],
         ));
         self.print_buffered();
     }

@@ -241,7 +241,7 @@ pub struct DevArgs {
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=7))]
     pub nodes: u16,
     /// The client port of the first node. The other nodes use the next ports, and peer ports are
-    /// 500 higher.
+    /// 500 higher. The status pages get free ports from 250 higher on.
     #[arg(long, default_value_t = 4000)]
     pub port: u16,
     /// The directory for the config file and the data. It is kept when the cluster stops.

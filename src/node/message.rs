@@ -104,6 +104,13 @@ pub enum NodeMessage {
         /// replicas.
         granted: Option<(paxos::Ballot, ReadIndex)>,
     },
+    /// Asks for a [`NodeMessage::Report`]. Only nodes that support cluster version 2 get this message.
+    ReportRequest,
+    /// The sender's description of itself, for the receiver's status page.
+    Report {
+        /// The description, as a JSON object.
+        json: Bytes,
+    },
 }
 
 /// Identifies a snapshot. Snapshots of the same index have the same hash on all nodes.

@@ -109,6 +109,11 @@ pub struct Status {
     /// Whether this node follows a leader and has applied the entries that were chosen while it was
     /// stopped or cut off.
     pub has_caught_up: bool,
+    /// Whether this node, as a follower, votes for its leader's entries and could help to elect the
+    /// next leader.
+    pub counts_as_follower: bool,
+    /// Whether a graceful stop has begun.
+    pub is_stopping: bool,
     /// The progress of a planned leadership transfer, such as FAILOVER.
     pub handover: HandOverState,
     /// The highest ballot that this node has promised.
@@ -125,6 +130,8 @@ pub struct Status {
     pub durable: Index,
     /// The last index that is known to be chosen.
     pub chosen: Index,
+    /// Like `chosen`, but it includes entries that the leader has not sent to this node yet.
+    pub chosen_in_cluster: Index,
     /// The last applied index.
     pub applied: Index,
     /// The log starts after this index.
@@ -165,6 +172,11 @@ pub struct Status {
 }
 
 impl Status {
+    /// Returns the number of chosen entries that this node has not both synced and applied.
+    pub fn lag_entries(&self) -> u64 {
+        self.chosen_in_cluster.0.saturating_sub(self.durable.min(self.applied).0)
+    }
+
     /// Returns whether writes may be queued although the lease in this status may have expired.
     ///
     /// If the latest status still says that this node is the master, the consensus driver has not

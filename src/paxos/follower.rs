@@ -34,6 +34,8 @@ pub(super) struct FollowerState {
     heard_until_us: u64,
     /// The chosen index in the leader's first heartbeat since this node last had no leader.
     pub chosen_at_contact: Option<Index>,
+    /// The highest chosen index in the leader's heartbeats. It may be beyond this node's log.
+    leader_chosen: Index,
     snapshot_asked_until_us: u64,
     /// A ballot whose leader has released its lease. Late messages under it are ignored.
     released: Ballot,
@@ -209,6 +211,19 @@ impl Replica {
         self.state.accepted == ballot && self.may_vote()
     }
 
+    /// Returns whether this node, as a follower, votes for its leader's entries and could help to
+    /// elect the next leader, now and after a crash.
+    pub fn counts_as_follower(&self) -> bool {
+        self.votes_under(self.state.promised)
+            && self.state_is_durable()
+            && self.now_us >= self.restart_wait_until_us
+    }
+
+    /// Returns the highest index that is known to be chosen, whether or not this log holds it.
+    pub fn chosen_in_cluster(&self) -> Index {
+        self.chosen.max(self.following.leader_chosen)
+    }
+
     fn send_accepted(&mut self, from: NodeId, ballot: Ballot) {
         let vote = self.votes_under(ballot);
         let index = self.following.matched;
@@ -243,6 +258,7 @@ impl Replica {
             return;
         }
         self.following.chosen_at_contact.get_or_insert(chosen);
+        self.following.leader_chosen = self.following.leader_chosen.max(chosen);
         self.advance_chosen(chosen.min(self.following.matched));
         // Every leader's log holds all chosen entries, so a shorter log is a conflict. The
         // exception is a delayed heartbeat that was sent before the leader's own entries were

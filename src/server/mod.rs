@@ -13,6 +13,7 @@ pub mod connection;
 pub mod discovery;
 pub mod events;
 mod exports;
+pub mod http;
 pub mod parameters;
 pub mod pubsub;
 mod scripts;

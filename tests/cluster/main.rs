@@ -6,6 +6,7 @@
 
 mod commands;
 mod connections;
+mod http;
 mod load;
 mod members;
 mod migration;

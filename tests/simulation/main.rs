@@ -22,6 +22,7 @@ mod plan;
 #[cfg(feature = "planted-bugs")]
 mod planted;
 mod replica_reads;
+mod rolling_restart;
 mod runner;
 mod trace;
 mod upgrade;

@@ -179,6 +179,8 @@ pub struct Plan {
     pub imports: bool,
     /// Whether the run is the scenario of `exactly_once.rs` instead of the usual workload.
     pub retries: bool,
+    /// Whether a supervisor restarts the nodes by their probes; see `rolling_restart.rs`.
+    pub is_supervised: bool,
     #[cfg(feature = "planted-bugs")]
     pub planted: Option<arakoon::planted::Bug>,
 }
@@ -251,6 +253,7 @@ impl Plan {
             users: None,
             imports: false,
             retries: false,
+            is_supervised: false,
             #[cfg(feature = "planted-bugs")]
             planted: None,
         };

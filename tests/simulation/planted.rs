@@ -105,6 +105,8 @@ const BUGS: &[Bug] = &[
     Bug::ReadIndexReused,
     Bug::ReadIndexWithoutLease,
     Bug::ReplicaAppliesBeforeMaster,
+    Bug::LearnerIsReadyBeforeAdmit,
+    Bug::LiveNeedsQuorum,
 ];
 
 /// Returns the simulation parameters for `seed`, adjusted so that the run is likely to trigger
@@ -330,6 +332,7 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             plan.network.delay_us_max = if bug == Bug::ReadIndexReused { 10_000 } else { 500 };
             plan.only(&[])
         }
+        Bug::LearnerIsReadyBeforeAdmit | Bug::LiveNeedsQuorum => crate::rolling_restart::plan(seed),
         Bug::ReadIndexWithoutLease => {
             (plan.clients, plan.replica_readers, plan.think_us) = (6, 6, 10_000);
             (plan.member_count, plan.zones, plan.lease_us) = (5, Vec::new(), 100_000);

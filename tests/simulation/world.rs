@@ -337,6 +337,9 @@ impl World {
         if self.plan.disaster {
             self.run_with_disaster();
         }
+        if self.plan.is_supervised {
+            self.run_rolling_restart();
+        }
         let backup = self.plan.backup.then(|| self.run_with_backup());
         self.run_until(faults_us);
         if self.violation.is_some() {

@@ -12,8 +12,9 @@ use rustix::process::Signal;
 use tempfile::TempDir;
 
 use crate::{
-    Access, Client, ClusterConfig, NodeConfig, NodeProcess, PEER_PORT_OFFSET, POLL_INTERVAL,
-    REPLY_TIMEOUT, Report, WAIT_TIMEOUT, eventually, free_ports, program, redis_cli, run,
+    Access, Client, ClusterConfig, HTTP_PORT_OFFSET, NodeConfig, NodeProcess, PEER_PORT_OFFSET,
+    POLL_INTERVAL, PORT_OFFSETS, REPLY_TIMEOUT, Report, WAIT_TIMEOUT, eventually, free_ports,
+    program, redis_cli, run,
 };
 
 /// How many lines from the end of each node's log a failed test prints.
@@ -150,9 +151,7 @@ impl Cluster {
         let member = self.nodes.len();
         let is_reserved = |port: u16| {
             let known = (0..member).map(|it| self.port(it).parse::<u16>().expect("a port"));
-            known
-                .map(|it| it.abs_diff(port))
-                .any(|distance| [0, PEER_PORT_OFFSET].contains(&distance))
+            known.map(|it| it.abs_diff(port)).any(|distance| PORT_OFFSETS.contains(&distance))
         };
         let port = std::iter::repeat_with(|| free_ports(1)).find(|port| !is_reserved(*port));
         let port = port.expect("the search ends only with a port");
@@ -222,6 +221,12 @@ impl Cluster {
     /// Returns a node's address for the other nodes.
     pub fn peer_address(&self, member: usize) -> &str {
         &self.nodes[member].peer_address
+    }
+
+    /// Returns the address that is reserved for a node's HTTP port.
+    pub fn http_address(&self, member: usize) -> String {
+        let port: u16 = self.port(member).parse().expect("a port");
+        format!("127.0.0.1:{}", port + HTTP_PORT_OFFSET)
     }
 
     /// Sets environment variables for all nodes that are started from now on.

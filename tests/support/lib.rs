@@ -35,6 +35,10 @@ pub const REPLY_TIMEOUT: Duration = Duration::from_secs(6);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// A node's peer port is its client port plus this offset, as in `arakoon dev`.
 const PEER_PORT_OFFSET: u16 = 500;
+/// A node's HTTP port is its client port plus this offset, as in `arakoon dev`.
+const HTTP_PORT_OFFSET: u16 = 250;
+/// The distances of all of a node's ports from its client port.
+const PORT_OFFSETS: [u16; 3] = [0, HTTP_PORT_OFFSET, PEER_PORT_OFFSET];
 
 /// Returns [`WAIT_TIMEOUT`], plus a millisecond for each key that `ARAKOON_SOURCE_KEYS` asks for.
 pub fn wait_timeout() -> Duration {
@@ -63,7 +67,7 @@ pub fn env_number(variable: &str, default: usize) -> usize {
     }
 }
 
-/// Returns the first of `count` consecutive free ports whose peer ports are free too.
+/// Returns the first of `count` consecutive free ports whose peer and HTTP ports are free too.
 ///
 /// The ports are below the ephemeral range, so no outgoing connection takes the port of a node
 /// while that node is down.
@@ -71,7 +75,9 @@ pub fn free_ports(count: u16) -> u16 {
     let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
     for _ in 0..1000 {
         let first = fastrand::u16(10_000..31_000);
-        if (first..first + count).all(|port| is_free(port) && is_free(port + PEER_PORT_OFFSET)) {
+        if (first..first + count)
+            .all(|port| PORT_OFFSETS.iter().all(|offset| is_free(port + offset)))
+        {
             return first;
         }
     }

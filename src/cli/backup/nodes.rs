@@ -13,6 +13,8 @@ use crate::paxos::Index;
 
 /// How long a node may take to accept a connection, or to report its status.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a node may take to confirm what the backup has saved.
+const SAVED_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a node may take to send entries or a part of a snapshot.
 const DATA_TIMEOUT: Duration = Duration::from_secs(30);
 /// The most addresses that are remembered.
@@ -70,6 +72,14 @@ impl Nodes {
             }
         }
         Ok(reply)
+    }
+
+    /// Tells the connected node, if any, that the backup covers `time_ms`. Only its metrics depend on
+    /// that, so a failure is ignored.
+    pub fn report_saved(&mut self, time_ms: u64) {
+        if self.client.is_some() {
+            let _ = self.try_call(&Request::Saved(time_ms).command(), SAVED_TIMEOUT);
+        }
     }
 
     fn try_call(&mut self, command: &[String], timeout: Duration) -> Result<Reply, ClientError> {

@@ -226,7 +226,11 @@ impl Run {
     }
 
     fn commit(&mut self) -> Result<(), BackupError> {
-        self.archiver.commit(wall_ms())
+        self.archiver.commit(wall_ms())?;
+        if let Some(range) = self.archiver.coverage().last() {
+            self.nodes.report_saved(range.to.time_ms);
+        }
+        Ok(())
     }
 
     /// Runs one step of the archiver. If the node fails, switches to the next one and returns `None`.

@@ -31,6 +31,9 @@ impl Children {
             let mut command = Command::new(&program);
             command.arg("serve").arg("--config").arg(file).args(["--node", &node.name]);
             command.args(["--exit-with-parent", &std::process::id().to_string()]);
+            if let Some(address) = &node.http {
+                command.args(["--http", address]);
+            }
             if !config.cluster.redis_cluster {
                 command.arg("--no-redis-cluster");
             }

@@ -8,10 +8,12 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail};
 
 use crate::cli::{DevArgs, tls};
-use crate::config::{ClientTlsMode, Config, PeerTlsMode};
+use crate::config::{ClientTlsMode, Config, NodeConfig, PeerTlsMode};
 
 /// Distance between a node's client port and its peer port.
 const PEER_PORT_OFFSET: u16 = 500;
+/// Distance between a node's client port and its HTTP port, if that port is free.
+const HTTP_PORT_OFFSET: u16 = 250;
 /// How long to wait for the ports to become free. The nodes of an `arakoon dev` that was just
 /// killed may still hold them.
 const PORTS_FREE_WITHIN: Duration = Duration::from_secs(1);
@@ -22,7 +24,23 @@ const TLS_TABLE: &str = "\n[tls]\nclients = \"require\"\npeers = \"require\"\n";
 /// free. An existing config may add settings that `dev` has no flag for, such as the lease.
 pub fn prepare(args: &DevArgs) -> anyhow::Result<(Config, PathBuf)> {
     let (config, file) = prepare_config(args)?;
-    Ok((if args.tls { require_tls(config, &file)? } else { config }, file))
+    let mut config = if args.tls { require_tls(config, &file)? } else { config };
+    add_http_addresses(&mut config, args.port)?;
+    Ok((config, file))
+}
+
+/// Gives a free HTTP port between the client and the peer ports to each node that has none. The ports
+/// are not written to the file, so one that another program has taken never prevents a start.
+fn add_http_addresses(config: &mut Config, first_client_port: u16) -> anyhow::Result<()> {
+    let listed = |node: &NodeConfig| [Some(node.peer.clone()), node.http.clone()];
+    let listed: Vec<String> = config.nodes.iter().flat_map(listed).flatten().collect();
+    let mut free = (first_client_port + HTTP_PORT_OFFSET..first_client_port + PEER_PORT_OFFSET)
+        .map(|port| format!("127.0.0.1:{port}"))
+        .filter(|address| !listed.contains(address) && TcpListener::bind(address).is_ok());
+    for node in config.nodes.iter_mut().filter(|node| node.http.is_none()) {
+        node.http = Some(free.next().context("no port is free for HTTP; choose another --port")?);
+    }
+    Ok(())
 }
 
 /// Creates the missing certificates, and adds a `[tls]` table unless the config has one.
@@ -56,9 +74,8 @@ fn prepare_config(args: &DevArgs) -> anyhow::Result<(Config, PathBuf)> {
     if file.exists() {
         let existing = Config::load(&file)?;
         let nodes_of = |config: &Config| -> Vec<(String, String, PathBuf)> {
-            let describe = |node: &crate::config::NodeConfig| {
-                (node.name.clone(), node.client.clone(), node.dir.clone())
-            };
+            let describe =
+                |node: &NodeConfig| (node.name.clone(), node.client.clone(), node.dir.clone());
             config.nodes.iter().map(describe).collect()
         };
         if nodes_of(&existing) != nodes_of(&wanted) {
@@ -160,6 +177,19 @@ mod tests {
                 dir.path().display()
             )
         );
+    }
+
+    #[test]
+    fn a_taken_http_port_is_skipped() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let port = free_port();
+        // If this fails, another program has the port, which serves the test as well.
+        let _taken = TcpListener::bind(("127.0.0.1", port + HTTP_PORT_OFFSET));
+        let (config, _) = prepare(&args(dir.path(), 3, port)).expect("a new config");
+        let first = config.nodes[0].http.as_deref().and_then(|it| it.rsplit_once(':'));
+        let first: u16 = first.expect("an address").1.parse().expect("a port");
+        assert!((port + HTTP_PORT_OFFSET + 1..port + PEER_PORT_OFFSET).contains(&first));
+        assert_ne!(config.nodes[0].http, config.nodes[1].http);
     }
 
     #[test]

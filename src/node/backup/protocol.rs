@@ -35,6 +35,8 @@ pub enum Request {
     /// Asks for the chosen entries after this index. The reply is null if they are compacted.
     /// Otherwise it is the ballot of the entry at the index, followed by the records in pieces.
     Log(Index),
+    /// Reports that a backup covers this time of day, in ms since the epoch, for the node's metrics.
+    Saved(u64),
 }
 
 impl Request {
@@ -46,6 +48,7 @@ impl Request {
             [name] if is(name, "STATUS") => Some(Request::Status),
             [name, index] if is(name, "SNAPSHOT") => Some(Request::Snapshot(Index(number(index)?))),
             [name, index] if is(name, "LOG") => Some(Request::Log(Index(number(index)?))),
+            [name, time] if is(name, "SAVED") => Some(Request::Saved(number(time)?)),
             [name, index, hash, offset] if is(name, "READ") => Some(Request::Read {
                 index: Index(number(index)?),
                 hash: text(hash)?,
@@ -61,6 +64,7 @@ impl Request {
             Request::Status => vec!["STATUS".to_owned()],
             Request::Snapshot(index) => vec!["SNAPSHOT".to_owned(), index.to_string()],
             Request::Log(index) => vec!["LOG".to_owned(), index.to_string()],
+            Request::Saved(time_ms) => vec!["SAVED".to_owned(), time_ms.to_string()],
             Request::Read { index, hash, offset_bytes } => {
                 vec!["READ".to_owned(), index.to_string(), hash.clone(), offset_bytes.to_string()]
             }

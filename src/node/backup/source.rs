@@ -1,11 +1,12 @@
 //! The node's side of a backup: replies to `AK.BACKUP`.
 //!
 //! A backup never delays log compaction. The client therefore fetches a snapshot and the entries
-//! after it at the same time. The node's only state for a backup is the open snapshot file, which
-//! lets a transfer finish after newer snapshots have replaced that file.
+//! after it at the same time. The node keeps the snapshot file open, which lets a transfer finish
+//! after newer snapshots have replaced that file.
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use resp::Reply;
@@ -39,6 +40,7 @@ pub struct Source {
     snapshots: SnapshotDirectory,
     /// The snapshots that backups are reading, the least recently read first.
     open: Mutex<Vec<OpenSnapshot>>,
+    saved_ms: AtomicU64,
 }
 
 #[derive(Clone)]
@@ -51,7 +53,13 @@ struct OpenSnapshot {
 impl Source {
     /// Creates the source of a running node.
     pub fn new(handle: Handle, log: Reader, snapshots: SnapshotDirectory) -> Source {
-        Source { handle, log, snapshots, open: Mutex::default() }
+        Source { handle, log, snapshots, open: Mutex::default(), saved_ms: AtomicU64::new(0) }
+    }
+
+    /// Returns the time of day that a backup has last reported to cover, in ms since the epoch, or 0
+    /// if none has reported to this process.
+    pub fn saved_ms(&self) -> u64 {
+        self.saved_ms.load(Ordering::Relaxed)
     }
 
     /// Replies to a request. [`Request::Read`] and [`Request::Log`] read from the disk.
@@ -61,6 +69,10 @@ impl Source {
         };
         let served = match (request, self.obstacle(&status)) {
             (Request::Status, obstacle) => Ok(self.status(&status, obstacle).encode()),
+            (Request::Saved(time_ms), _) => {
+                self.saved_ms.store(*time_ms, Ordering::Relaxed);
+                Ok(Reply::OK)
+            }
             (_, Some(obstacle)) => Ok(Reply::error(format!("TRYAGAIN {obstacle}"))),
             (Request::Snapshot(oldest), None) => Ok(self.offer(&status, *oldest)),
             (Request::Read { index, hash, offset_bytes }, None) => {

@@ -210,6 +210,8 @@ impl Driver {
             master: None,
             leader_silent_us: 0,
             has_caught_up: false,
+            counts_as_follower: false,
+            is_stopping: false,
             handover: HandOverState::None,
             ballot: Ballot::ZERO,
             incarnation: settings.incarnation,
@@ -217,6 +219,7 @@ impl Driver {
             last: Index(0),
             durable: Index(0),
             chosen: Index(0),
+            chosen_in_cluster: Index(0),
             applied: applied.index,
             base: Index(0),
             lease_until_us: 0,
@@ -553,7 +556,11 @@ impl Driver {
             NodeMessage::ReadIndexRequest { id } => self.on_read_index_request(from, id),
             NodeMessage::ReadIndexReply { id, granted } => self.on_read_index(id, granted),
             // The server layer handles these messages, so the driver ignores them.
-            NodeMessage::Publish { .. } | NodeMessage::Received { .. } | NodeMessage::HasUsers => {}
+            NodeMessage::Publish { .. }
+            | NodeMessage::Received { .. }
+            | NodeMessage::HasUsers
+            | NodeMessage::ReportRequest
+            | NodeMessage::Report { .. } => {}
         }
     }
 

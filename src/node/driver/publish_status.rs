@@ -168,6 +168,8 @@ impl Driver {
             leader_silent_us: self.replica.leader_silent_us(),
             has_caught_up: (self.replica.chosen_at_contact())
                 .is_some_and(|chosen| applied >= chosen),
+            counts_as_follower: self.replica.counts_as_follower(),
+            is_stopping: self.stopping(),
             handover: self.hand_over_state(),
             ballot: self.replica.state().promised,
             incarnation: self.settings.incarnation,
@@ -175,6 +177,7 @@ impl Driver {
             last: self.replica.last().index,
             durable: self.replica.durable(),
             chosen: self.replica.chosen(),
+            chosen_in_cluster: self.replica.chosen_in_cluster(),
             applied,
             base: self.replica.base().index,
             lease_until_us: self.replica.lease_until_us(),

@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
@@ -15,6 +16,9 @@ use crate::node::inbox::Inbox;
 use crate::paxos::{Index, Save};
 use crate::store::Store;
 use crate::transaction_log::{LogError, TransactionLog};
+
+/// Called on the log thread with the duration of each sync.
+pub type SyncListener = Arc<dyn Fn(Duration) + Send + Sync>;
 
 enum Job {
     Save(Vec<Save>),
@@ -29,6 +33,7 @@ pub(super) struct LogWriter {
     jobs: JobQueue<Job>,
     inbox: Arc<Inbox>,
     fatal: Fatal,
+    on_sync: SyncListener,
     keep_bytes: u64,
     /// The highest log index for which compaction was requested. Entries below it may be dropped.
     below: AtomicU64,
@@ -36,9 +41,15 @@ pub(super) struct LogWriter {
 
 impl LogWriter {
     /// Creates the writer. Compaction keeps at least `keep_bytes` of the log for lagging followers.
-    pub fn new(log: TransactionLog, inbox: Arc<Inbox>, fatal: Fatal, keep_bytes: u64) -> LogWriter {
+    pub fn new(
+        log: TransactionLog,
+        inbox: Arc<Inbox>,
+        fatal: Fatal,
+        on_sync: SyncListener,
+        keep_bytes: u64,
+    ) -> LogWriter {
         let (log, jobs, below) = (Mutex::new(log), JobQueue::default(), AtomicU64::new(0));
-        LogWriter { log, jobs, inbox, fatal, keep_bytes, below }
+        LogWriter { log, jobs, inbox, fatal, on_sync, keep_bytes, below }
     }
 
     /// Returns the last index in the log. Call it after [`LogWriter::run`] has returned.
@@ -109,8 +120,11 @@ impl LogWriter {
     fn append(&self, log: &mut TransactionLog, saves: &[Save]) -> Result<(), LogError> {
         let Some(last) = saves.last() else { return Ok(()) };
         timed("slow log write", || log.append_all(saves))?;
+        let began = Instant::now();
         timed("slow log sync", || log.sync())?;
+        let took = began.elapsed();
         self.inbox.push(Input::Saved(last.id));
+        (self.on_sync)(took);
         Ok(())
     }
 
@@ -179,7 +193,7 @@ mod tests {
         let (store, _) = Store::open(StoreOptions::default(), StoreLocation::in_memory()).unwrap();
         (1..=ENTRIES).for_each(|index| store.entry().commit(index));
         let fatal: Fatal = Arc::new(|error: &str| panic!("{error}"));
-        let log_writer = LogWriter::new(log(), Arc::default(), fatal, 10 << 10);
+        let log_writer = LogWriter::new(log(), Arc::default(), fatal, Arc::new(drop), 10 << 10);
         // This closure runs the queued jobs and returns the log's compaction point: the index
         // before its first entry.
         let base = || {

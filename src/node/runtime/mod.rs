@@ -60,6 +60,7 @@ use crate::node::refusal::Refusal;
 use crate::node::startup::OpenedNode;
 use crate::paxos::{Incarnation, Index, Membership, NodeId};
 
+pub use self::log_thread::SyncListener;
 pub use self::outbox::{Outbox, PeerOutbox};
 pub use self::report::Fatal;
 
@@ -86,6 +87,8 @@ pub struct NodeDependencies {
     pub master_changed: Arc<dyn Fn(Option<NodeId>) + Send + Sync>,
     /// Called on the consensus thread when the members change. It must not block.
     pub members_changed: MembersListener,
+    /// Receives the duration of each sync of the log.
+    pub on_log_sync: SyncListener,
     /// The bytes of log that compaction keeps for lagging followers.
     pub log_keep_bytes: u64,
     /// The disk space that must stay free, on top of the space needed to flush the memtables.
@@ -150,7 +153,8 @@ impl Node {
         let log_durable = Arc::new(AtomicU64::new(start.recovered.last.0));
         let keep_bytes = dependencies.log_keep_bytes;
         let has_store = !start.membership.own().is_witness();
-        let log_writer = LogWriter::new(log, inbox.clone(), fatal.clone(), keep_bytes);
+        let on_sync = dependencies.on_log_sync.clone();
+        let log_writer = LogWriter::new(log, inbox.clone(), fatal.clone(), on_sync, keep_bytes);
         let context = ThreadContext {
             inbox,
             log_writer: Arc::new(log_writer),

@@ -32,7 +32,9 @@ impl Outbox for Arc<PeerOutbox> {
     fn send(&self, to: NodeId, message: &NodeMessage) {
         if let Some(peers) = self.peers.get() {
             let channel = match message {
-                NodeMessage::SnapshotChunk(_) => Channel::Bulk,
+                NodeMessage::SnapshotChunk(_)
+                | NodeMessage::ReportRequest
+                | NodeMessage::Report { .. } => Channel::Bulk,
                 NodeMessage::Paxos(Message::Heartbeat { .. } | Message::HeartbeatReply { .. })
                 | NodeMessage::HasUsers
                 | NodeMessage::HasNoUsers { .. }

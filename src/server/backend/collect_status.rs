@@ -10,6 +10,7 @@ use crate::keyspace::{CLUSTER_VERSION, Meta, ScriptLimits};
 use crate::node::{self, Role, Status};
 use crate::paxos::{FollowerStatus, NodeId};
 use crate::server::discovery::sentinel_events::Event;
+use crate::server::status::probes::Observation;
 use crate::server::status::trouble::{is_leaderless, trouble};
 use crate::server::status::{
     FollowerInfo, Health, NodeInfo, NodeRole, NodeState, PeerInfo, SnapshotTransfer, Versions,
@@ -22,6 +23,28 @@ impl NodeBackend {
     /// Returns why this node or its cluster cannot work normally, or `None` if there is no problem.
     pub fn trouble(&self) -> Option<String> {
         self.trouble_of(&*self.handle.status()?)
+    }
+
+    /// Returns what the probes judge, or `None` until the consensus loop has published a status. It
+    /// touches neither the store nor the disk.
+    pub fn observe(&self) -> Option<Observation> {
+        let status = self.handle.status()?;
+        Some(Observation {
+            now_us: self.handle.boot_us(),
+            lease_us: self.lease_us(),
+            driver_silent_us: self.handle.silent_us(),
+            reaches_master: status.master.is_some_and(|master| self.is_connected(master)),
+            is_unconfirmed: self.handle.counts().is_unconfirmed(),
+            status,
+        })
+    }
+
+    pub(in crate::server) fn uptime_ms(&self) -> u64 {
+        self.started.elapsed().as_millis() as u64
+    }
+
+    pub(in crate::server) fn disk_reserve_bytes(&self) -> u64 {
+        self.config.cluster.disk_reserve_bytes
     }
 
     /// Returns whether the node has had no leader since it started, and no handshake with a peer
@@ -53,7 +76,7 @@ impl NodeBackend {
             lease_ms: self.config.cluster.lease.as_millis() as u64,
             master_lost_ms: self.last_master.lost_us(now_us) / 1000,
             started_ms: self.started_ms,
-            uptime_ms: self.started.elapsed().as_millis() as u64,
+            uptime_ms: self.uptime_ms(),
             clients_max: self.clients_max as u64,
             disk_used_bytes: self.disk_used_bytes(),
             disk_free_bytes: RealDisk.bytes_free(&self.directory).unwrap_or(0),
@@ -130,12 +153,12 @@ impl NodeBackend {
 
     /// Returns the current master. If `status` names this node as the master, the lease is checked
     /// again, because it may have expired since `status` was published.
-    fn master(&self, status: &Status) -> Option<NodeId> {
+    pub(in crate::server) fn master(&self, status: &Status) -> Option<NodeId> {
         let is_own = status.master == Some(status.membership.own_id());
         status.master.filter(|_| !is_own || self.handle.boot_us() < status.serving_until_us)
     }
 
-    fn role_and_state(&self, status: &Status) -> (NodeRole, NodeState) {
+    pub(in crate::server) fn role_and_state(&self, status: &Status) -> (NodeRole, NodeState) {
         let (role, state) = match status.role {
             Role::Master => (NodeRole::Master, NodeState::Master),
             Role::Leader => (NodeRole::Replica, NodeState::Leader),
@@ -160,7 +183,7 @@ impl NodeBackend {
         self.config.cluster.lease.as_micros() as u64
     }
 
-    fn is_connected(&self, node: NodeId) -> bool {
+    pub(in crate::server) fn is_connected(&self, node: NodeId) -> bool {
         self.services.peers.is_connected(node)
     }
 
@@ -170,7 +193,7 @@ impl NodeBackend {
         trouble(status, now_us, self.lease_us(), &status.membership, is_connected, refusal)
     }
 
-    fn health(&self, status: &Status) -> Health {
+    pub(in crate::server) fn health(&self, status: &Status) -> Health {
         Health {
             trouble: self.trouble_of(status),
             writes_refused: status.write_refusal.as_ref().map(|refusal| match refusal {

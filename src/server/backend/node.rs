@@ -107,7 +107,7 @@ impl NodeBackend {
     }
 
     /// Returns the present members.
-    pub(super) fn membership(&self) -> Arc<Membership> {
+    pub(in crate::server) fn membership(&self) -> Arc<Membership> {
         self.members_in(self.handle.status().as_deref()).clone()
     }
 

@@ -13,7 +13,8 @@
 //! or if it has a subscription or a MONITOR that its user may not have. Unlike in Redis, the last
 //! rule also applies after AUTH has changed the user.
 
-use std::sync::Arc;
+use std::hint::black_box;
+use std::sync::{Arc, LazyLock};
 
 use bytes::Bytes;
 use resp::Reply;
@@ -24,6 +25,15 @@ use crate::command::acl::{DEFAULT_USER, PasswordHash, User};
 use crate::command::users::UserTable;
 use crate::server::Shared;
 use crate::server::users::{CurrentUsers, Knowledge};
+
+/// The longest password, in bytes. It bounds the work that a stranger can cause with one request.
+pub(in crate::server) const PASSWORD_BYTES_MAX: usize = 16 << 10;
+
+/// A disabled user with one password. It stands in for an unknown user, so that the time of a
+/// failed login does not tell which users exist.
+static NOBODY: LazyLock<User> = LazyLock::new(|| {
+    User::new(b"").with_rules(&[Bytes::from_static(b">")]).expect("the rule is valid")
+});
 
 /// The login of one connection.
 #[derive(Debug, Default)]
@@ -68,8 +78,31 @@ struct Ended;
 
 /// Returns whether a login as `user` succeeds. `password` is `None` if the client has sent none, or
 /// one that is too long to be right.
-pub(in crate::server) fn accepts(user: &User, password: Option<&PasswordHash>) -> bool {
+fn accepts(user: &User, password: Option<&PasswordHash>) -> bool {
     password.map_or(user.is_enabled() && user.is_nopass(), |password| user.accepts(password))
+}
+
+/// Returns the user `name` and the password's hash, if that user accepts the password. The time of a
+/// failure depends neither on the stored hashes nor on whether the user exists.
+pub(in crate::server) fn authenticate<'a>(
+    table: &'a UserTable,
+    name: &[u8],
+    password: &[u8],
+) -> Option<(&'a Arc<User>, Option<PasswordHash>)> {
+    let hash = (password.len() <= PASSWORD_BYTES_MAX).then(|| PasswordHash::of(password));
+    let user = table.get(name);
+    let is_accepted = black_box(accepts(user.map_or(&NOBODY, |user| user), hash.as_ref()));
+    user.filter(|_| is_accepted).map(|user| (user, hash))
+}
+
+/// Returns the user of a client that has not logged in: the one that its certificate names, or else
+/// `default` if that needs no password.
+pub(in crate::server) fn user_without_login<'a>(
+    table: &'a UserTable,
+    certified: Option<&[u8]>,
+) -> Option<&'a Arc<User>> {
+    let certified = certified.and_then(|name| table.get(name)).filter(|user| user.is_enabled());
+    certified.or(Some(table.default_user()).filter(|user| accepts(user, None)))
 }
 
 impl Login {
@@ -102,13 +135,9 @@ impl Login {
     }
 
     fn find_user<'a>(&self, table: &'a UserTable) -> Result<Option<&'a Arc<User>>, Ended> {
-        let open_default = Some(table.default_user()).filter(|user| accepts(user, None));
         match &self.stage {
-            Stage::Opened => {
-                let certified = self.certified.as_ref().and_then(|name| table.get(name));
-                Ok(certified.filter(|user| user.is_enabled()).or(open_default))
-            }
-            Stage::Anonymous => Ok(open_default),
+            Stage::Opened => Ok(user_without_login(table, self.certified.as_deref())),
+            Stage::Anonymous => Ok(user_without_login(table, None)),
             Stage::Provisional(name, password) => {
                 let user = table.get(name).filter(|user| accepts(user, password.as_ref()));
                 user.map(Some).ok_or(Ended)

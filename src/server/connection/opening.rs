@@ -49,6 +49,16 @@ impl ClientPortTls {
         ClientPortTls { endpoint, is_required, certificate_users, slots, log_limit }
     }
 
+    /// Returns whether clients must use TLS.
+    pub fn is_required(&self) -> bool {
+        self.is_required
+    }
+
+    /// Returns the user that a client's certificate names, if certificates log clients in.
+    pub fn certified_user(&self, stream: &Stream) -> Option<String> {
+        stream.remote_certificate().filter(|_| self.certificate_users)?.common_name()
+    }
+
     /// Returns the stream on which the client's requests arrive, or `None` if the connection has
     /// ended. A client that must use TLS or must log in has `silence_max` for its first byte.
     pub(super) async fn open(
@@ -75,8 +85,7 @@ impl ClientPortTls {
             false => stream,
         };
         client.set_tls(is_tls);
-        let certificate = stream.remote_certificate().filter(|_| self.certificate_users);
-        if let Some(user) = certificate.and_then(|certificate| certificate.common_name()) {
+        if let Some(user) = self.certified_user(&stream) {
             handler.on_certificate(user.as_bytes());
         }
         let counted = self.endpoint.count(&stream);

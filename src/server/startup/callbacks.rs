@@ -67,6 +67,10 @@ pub(super) fn for_node(
             let members = members.clone();
             Arc::new(move |membership| drop(members.send_replace(membership.clone())))
         },
+        on_log_sync: {
+            let shared = shared.clone();
+            Arc::new(move |took| shared.stats.count_log_sync(took))
+        },
         log_keep_bytes: cluster.log_keep_bytes,
         disk_reserve_bytes: cluster.disk_reserve_bytes,
         user_seed,

@@ -18,6 +18,7 @@ use crate::node::startup::{OpenedNode, StartError, finish_switch};
 use crate::paxos::{Incarnation, NodeId};
 use crate::server::connection::listener::ClientListener;
 use crate::server::connection::loading::{Loading, LoadingHandler};
+use crate::server::http::HttpServer;
 use crate::server::status::exposure::UnauthenticatedPorts;
 use crate::server::threads::io_threads::{self, IoThreads};
 use crate::server::tls::NodeTls;
@@ -43,6 +44,7 @@ pub struct LoadedNode {
     /// The cluster that the data belongs to, if that is known.
     pub(super) stored: Option<ClusterIdentity>,
     pub(super) clients: TcpListener,
+    pub(super) http: Option<HttpServer>,
     pub(super) tls: NodeTls,
     /// The ports that neither loopback nor TLS protects.
     pub(super) exposed: UnauthenticatedPorts,
@@ -81,6 +83,10 @@ pub(super) async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result
         }
     };
     let clients = addresses::listen_for_clients(&node.client, host.limits.clients_max).await?;
+    let http = match &node.http {
+        Some(address) => Some(serve_http(address, &tls).await?),
+        None => None,
+    };
     let exposed = UnauthenticatedPorts::by_config(&options.config.tls, clients.local_addr()?, peer);
     let count = node.io_threads.map_or_else(io_threads::default_count, usize::from);
     let threads = Arc::new(IoThreads::start(count).context("cannot start the I/O threads")?);
@@ -128,6 +134,7 @@ pub(super) async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result
         opened,
         stored: recovered.or(stored),
         clients,
+        http,
         tls,
         exposed,
         user_seed,
@@ -136,6 +143,14 @@ pub(super) async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result
         lock,
     };
     Ok(LoadOutcome::Ready(Box::new(loaded)))
+}
+
+async fn serve_http(address: &str, tls: &NodeTls) -> anyhow::Result<HttpServer> {
+    let listener = addresses::listen(address, "HTTP requests").await?.into_std();
+    let server = listener.and_then(|listener| HttpServer::start(listener, tls.clients.clone()));
+    let server = server.with_context(|| format!("cannot serve HTTP on {address}"))?;
+    tracing::info!(address, "serving probes, metrics and the status page");
+    Ok(server)
 }
 
 /// Returns what the file `cluster` should hold according to the recovered state.

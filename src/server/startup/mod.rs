@@ -43,10 +43,12 @@ use crate::server::backend::node::{NodeBackend, NodeServices};
 use crate::server::backend::outcomes::Outcomes;
 use crate::server::connection::listener::ClientListener;
 use crate::server::connection::witness::WitnessHandler;
+use crate::server::http::{self, HttpServer};
 use crate::server::limits::ConnectionLimits;
 use crate::server::session::handler::SessionHandler;
 use crate::server::shared::UnwrittenLog;
 use crate::server::status::exposure::{self, UnauthenticatedPorts};
+use crate::server::status::reports::Reporter;
 use crate::server::status::{join_progress, trouble_log};
 use crate::server::threads::io_threads::IoThreads;
 use crate::server::threads::{relay, ticker};
@@ -123,6 +125,7 @@ pub struct Server {
     /// Set before the store is closed. From then on, a failed read from the store is not treated as
     /// a disk failure.
     closing: Arc<AtomicBool>,
+    _http: Option<HttpServer>,
     _threads: Arc<IoThreads>,
     /// The lock on the data directory. It is the last field, so that it is released last.
     _lock: File,
@@ -177,6 +180,7 @@ impl Server {
             inbox: node.inbox(),
             shared: shared.clone(),
             peers: peers.clone(),
+            reports: Arc::default(),
             file,
             restart: Arc::default(),
             runtime: threads.driver().clone(),
@@ -204,6 +208,14 @@ impl Server {
             true => accept_as_witness(loaded.clients, host, &threads, &shared, &backend)?,
             false => accept_clients(loaded.clients, host, &threads, &shared, &backend)?,
         };
+        let page_url = http::page_url(options.node(), options.config.tls.clients);
+        let reports = links.reports.clone();
+        let reporter =
+            Arc::new(Reporter::new(backend.clone(), shared.clone(), peers, reports, page_url));
+        tokio::spawn(reporter.clone().answer_requests());
+        if let Some(http) = &loaded.http {
+            http.attach(reporter);
+        }
         tokio::spawn(exposure::warn(shared.clone()));
         let ticked = backend.clone();
         tokio::spawn(ticker::run(shared, move || {
@@ -213,8 +225,8 @@ impl Server {
         tracing::info!(address = options.node().client, "ready for clients");
         tokio::spawn(trouble_log::run(backend.clone()));
 
-        let (_threads, _lock) = (threads, loaded.lock);
-        Ok(Server { listener, backend, node, links, closing, _threads, _lock })
+        let (_http, _threads, _lock) = (loaded.http, threads, loaded.lock);
+        Ok(Server { listener, backend, node, links, closing, _http, _threads, _lock })
     }
 
     /// Returns a function that reports the node's current status.

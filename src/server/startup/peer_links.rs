@@ -16,6 +16,7 @@ use crate::node::{Handle, Inbox, Input, NodeMessage, PeerOutbox, Role};
 use crate::paxos::{Incarnation, Membership};
 use crate::peers::{ClusterDescription, OnFrame, OnOtherMembers, Peers, PeersConfig};
 use crate::server::status::exposure::PEER_PORT_WARNING;
+use crate::server::status::reports::ReportInbox;
 use crate::server::{Shared, events};
 
 /// The most bytes that may be queued for one peer.
@@ -59,6 +60,7 @@ pub(super) struct PeerLinks {
     pub inbox: Arc<Inbox>,
     pub shared: Arc<Shared>,
     pub peers: Arc<PeerOutbox>,
+    pub reports: Arc<ReportInbox>,
     pub file: Arc<ClusterFile>,
     pub restart: Arc<RestartNeeded>,
     /// The runtime of the consensus thread, on which the connections run.
@@ -194,9 +196,11 @@ impl PeerLinks {
     }
 
     /// Returns the handler for frames from peers. Pub/sub messages go to the relay thread, which
-    /// delivers them to subscribers. All other messages go to the consensus loop.
+    /// delivers them to subscribers, and reports go to their inbox. All other messages go to the
+    /// consensus loop.
     fn frame_handler(&self) -> OnFrame {
-        let (inbox, shared) = (self.inbox.clone(), self.shared.clone());
+        let (inbox, shared, reports) =
+            (self.inbox.clone(), self.shared.clone(), self.reports.clone());
         Arc::new(move |from, incarnation, _channel, frame: Bytes| {
             match NodeMessage::decode(&frame) {
                 Some(message) if message.is_for_subscribers() => {
@@ -210,6 +214,8 @@ impl PeerLinks {
                         .relay
                         .run_for_message(frame.len(), move || events::expect_users(&receiver));
                 }
+                Some(NodeMessage::ReportRequest) => reports.add_request(from),
+                Some(NodeMessage::Report { json }) => reports.add_report(from, json),
                 Some(message) => inbox.push(Input::Message { from, incarnation, message }),
                 None => {
                     tracing::warn!(%from, bytes = frame.len(), "dropped a peer message that cannot be decoded; check which release that peer runs")

@@ -29,9 +29,15 @@ pub(in crate::server) struct Denied {
 }
 
 impl Denied {
-    /// Describes a failed login. `command` is AUTH or HELLO, as the client sent it.
+    /// Describes a failed login. `command` is AUTH or HELLO, as the client sent it, or HTTP.
     pub fn login(place: DeniedIn, command: &[u8], user: &[u8]) -> Denied {
         Denied { reason: None, place, object: truncated(command), user: truncated(user) }
+    }
+
+    /// Describes an HTTP request of a user that may not run INFO.
+    pub fn status(user: &[u8]) -> Denied {
+        let (reason, object) = (Some(DenialReason::Command), Bytes::from_static(b"info"));
+        Denied { reason, place: DeniedIn::TopLevel, object, user: truncated(user) }
     }
 
     /// Describes a command that the user's rules do not allow.

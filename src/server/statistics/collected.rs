@@ -2,16 +2,18 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use super::acl_log::AclLog;
 use super::counters::Counters;
+use super::histogram::Histogram;
 use super::latency::LatencyMonitor;
 use super::monitors::{self, Monitors};
 use super::rates::{Rates, Totals};
 use super::slowlog::Slowlog;
 use crate::command::scripting::trace;
 
-/// Everything that a node records about its clients' commands.
+/// Everything that a node records about its clients' commands and the syncs of its log.
 #[derive(Default)]
 pub struct Statistics {
     counters: Counters,
@@ -22,6 +24,8 @@ pub struct Statistics {
     monitors: Arc<Monitors>,
     connections: AtomicU64,
     commands: AtomicU64,
+    log_syncs: Histogram,
+    log_syncs_us: AtomicU64,
 }
 
 impl Statistics {
@@ -66,6 +70,17 @@ impl Statistics {
 
     pub(in crate::server) fn count_commands(&self, count: u64) {
         self.commands.fetch_add(count, Ordering::Relaxed);
+    }
+
+    pub(in crate::server) fn count_log_sync(&self, took: Duration) {
+        let us = took.as_micros() as u64;
+        self.log_syncs.add(us, 1);
+        self.log_syncs_us.fetch_add(us, Ordering::Relaxed);
+    }
+
+    /// Returns the durations of the log's syncs since the start, and their sum in microseconds.
+    pub(in crate::server) fn log_syncs(&self) -> (&Histogram, u64) {
+        (&self.log_syncs, self.log_syncs_us.load(Ordering::Relaxed))
     }
 
     /// Samples the totals from which INFO computes rates per second.

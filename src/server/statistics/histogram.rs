@@ -8,6 +8,17 @@ const PARTS: u64 = 8;
 const VALUE_MAX: u64 = (1 << 40) - 1;
 const BUCKETS: usize = bucket_of(VALUE_MAX) + 1;
 
+/// The number of buckets of [`Histogram::coarse`].
+pub const COARSE_BUCKETS: usize = 21;
+/// The upper bound of the first of those buckets is two to this power.
+const COARSE_FIRST_POWER: usize = 4;
+
+/// Returns the bound below which the values of a bucket of [`Histogram::coarse`] lie. The bounds double
+/// from 16 microseconds to 8 seconds, and the last bucket has none.
+pub fn coarse_bound_us(bucket: usize) -> Option<u64> {
+    (bucket + 1 < COARSE_BUCKETS).then(|| 1 << (COARSE_FIRST_POWER + bucket))
+}
+
 /// A histogram of durations in microseconds.
 #[derive(Debug)]
 pub struct Histogram {
@@ -81,6 +92,16 @@ impl Histogram {
         powers
     }
 
+    /// Returns the counts in fewer buckets, whose bounds are [`coarse_bound_us`].
+    pub fn coarse(&self) -> [u64; COARSE_BUCKETS] {
+        let mut coarse = [0; COARSE_BUCKETS];
+        for (bucket, count) in self.counts().enumerate() {
+            let power = top_of(bucket).max(1).ilog2() as usize + 1;
+            coarse[power.saturating_sub(COARSE_FIRST_POWER).min(COARSE_BUCKETS - 1)] += count;
+        }
+        coarse
+    }
+
     /// Removes all samples.
     pub fn reset(&self) {
         self.buckets.iter().for_each(|bucket| bucket.store(0, Ordering::Relaxed));
@@ -99,6 +120,16 @@ mod tests {
             let top = top_of(bucket_of(us));
             assert!(top >= us && top - us <= us / PARTS, "{us} is in a bucket up to {top}");
             assert!(us == 0 || top_of(bucket_of(us) - usize::from(us > 0)) < us || us < PARTS);
+        }
+    }
+
+    #[test]
+    fn a_value_is_in_the_first_coarse_bucket_whose_bound_is_higher() {
+        for us in (0..26).flat_map(|power| [(1 << power) - 1, 1 << power]) {
+            let histogram = Histogram::default();
+            histogram.add(us, 1);
+            let expected = (0..).find(|at| coarse_bound_us(*at).is_none_or(|bound| us < bound));
+            assert_eq!(histogram.coarse().iter().position(|count| *count == 1), expected, "{us}");
         }
     }
 

@@ -87,6 +87,9 @@ fn dev_leaves_no_process_after_sigkill_and_keeps_its_data() {
     let first = dev.table.lines().find(|line| line.starts_with("n1 ")).unwrap_or_default();
     assert!(first.contains(" master "), "n1 is not the master:\n{}", dev.table);
     assert!(dev.pids.iter().all(|pid| runs(*pid)));
+    let page = first.split_whitespace().last().and_then(|url| url.strip_prefix("http://"));
+    let page = page.expect("the table has the URL of the page").trim_end_matches('/');
+    assert_eq!(crate::http::get(page, "/master").map(|it| it.status), Some(200));
     // These are the commands from the README.
     let second = (port + 1).to_string();
     assert_eq!(redis_cli(&any, &["set", "greeting", "hello"]), "OK");

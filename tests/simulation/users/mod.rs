@@ -62,7 +62,7 @@ pub struct Scenario {
 }
 
 impl Scenario {
-    fn count(&mut self, what: &'static str) {
+    pub fn count(&mut self, what: &'static str) {
         *self.counts.entry(what).or_default() += 1;
     }
 }

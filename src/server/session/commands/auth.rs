@@ -1,8 +1,7 @@
 //! AUTH, and the AUTH option of HELLO. Every node answers them from the users that it has applied,
 //! so they need no master.
 
-use std::hint::black_box;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use resp::Reply;
@@ -11,19 +10,10 @@ use crate::command::acl::{DEFAULT_USER, PasswordHash, User};
 use crate::command::parse::SYNTAX;
 use crate::command::users::DeniedIn;
 use crate::server::ClientRefusal;
-use crate::server::clients::login::accepts;
+use crate::server::clients::login::authenticate;
 use crate::server::session::context::{Context, log_failure};
 use crate::server::statistics::acl_log::Denied;
 use crate::server::users::Knowledge;
-
-/// The longest password, in bytes. It bounds the work that a stranger can cause with one request.
-pub const PASSWORD_BYTES_MAX: usize = 16 << 10;
-
-/// A disabled user with one password. It stands in for an unknown user, so that the time of a
-/// failed login does not tell which users exist.
-static NOBODY: LazyLock<User> = LazyLock::new(|| {
-    User::new(b"").with_rules(&[Bytes::from_static(b">")]).expect("the rule is valid")
-});
 
 /// A user and a password that it has accepted.
 pub struct Verified(Arc<User>, Option<PasswordHash>);
@@ -66,14 +56,13 @@ pub fn verify(
     name: &[u8],
     password: &[u8],
 ) -> Result<Verified, Reply> {
-    let hash = (password.len() <= PASSWORD_BYTES_MAX).then(|| PasswordHash::of(password));
     let users = cx.shared.users.current();
-    let user = users.table.get(name);
-    let is_accepted = black_box(accepts(user.map_or(&NOBODY, |user| user), hash.as_ref()));
-    match (user.filter(|_| is_accepted), users.knowledge) {
+    match (authenticate(&users.table, name, password), users.knowledge) {
         // A node that only presumes that `default` is open cannot judge a password for it.
-        (Some(user), Knowledge::Presumed) if !user.is_nopass() => Ok(Verified(user.clone(), hash)),
-        (Some(user), Knowledge::Known) => Ok(Verified(user.clone(), hash)),
+        (Some((user, hash)), Knowledge::Presumed) if !user.is_nopass() => {
+            Ok(Verified(user.clone(), hash))
+        }
+        (Some((user, hash)), Knowledge::Known) => Ok(Verified(user.clone(), hash)),
         (None, Knowledge::Known) => {
             log_failure(cx.shared, cx.client, Denied::login(place, command, name));
             Err(Reply::error("WRONGPASS invalid username-password pair or user is disabled."))

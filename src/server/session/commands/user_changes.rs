@@ -7,10 +7,10 @@
 use bytes::Bytes;
 use resp::Reply;
 
-use super::auth::PASSWORD_BYTES_MAX;
 use crate::command::admission::{Admitted, Origin, admit};
 use crate::command::parse::is;
 use crate::command::users::Change;
+use crate::server::clients::login::PASSWORD_BYTES_MAX;
 use crate::server::parameters::NewSettings;
 use crate::server::session::context::Context;
 use crate::server::users::NotLogged;

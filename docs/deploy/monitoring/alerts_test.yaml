@@ -1,0 +1,236 @@
+# Each alert is silent at a first moment, and fires at a second. Run: promtool test rules alerts_test.yaml
+rule_files:
+  - alerts.yaml
+evaluation_interval: 1m
+tests:
+  - interval: 1m
+    input_series:
+      - series: up{job="arakoon", instance="a"}
+        values: 1x10 0x20
+    alert_rule_test:
+      - {alertname: ArakoonNodeDown, eval_time: 12m}
+      - alertname: ArakoonNodeDown
+        eval_time: 14m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: arakoon, instance: a}
+            exp_annotations:
+              summary: a does not deliver metrics.
+              description: Check that the node runs and has loaded its data.
+  - interval: 1m
+    input_series:
+      - series: up{job="arakoon", instance="a"}
+        values: 1x30
+      - series: arakoon_master{job="arakoon", instance="a"}
+        values: 1x5 0x20
+      - series: arakoon_master{job="arakoon", instance="b"}
+        values: 0x5 1x5 0x20
+    alert_rule_test:
+      - {alertname: ArakoonNoMaster, eval_time: 11m}
+      - alertname: ArakoonNoMaster
+        eval_time: 13m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: arakoon}
+            exp_annotations:
+              summary: arakoon has no master with a quorum.
+              description: Run arakoon status, and start the nodes that are down.
+  - interval: 1m
+    input_series:
+      - series: arakoon_ready{job="arakoon", instance="a"}
+        values: 1x5 0x20
+    alert_rule_test:
+      - {alertname: ArakoonNodeNotReady, eval_time: 15m}
+      - alertname: ArakoonNodeNotReady
+        eval_time: 17m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: arakoon, instance: a}
+            exp_annotations:
+              summary: a is not ready.
+              description: Its /readyz gives the reason.
+  - interval: 1m
+    input_series:
+      - series: arakoon_peer_connected{job="arakoon", instance="a", peer="n3"}
+        values: 0x30
+      - series: arakoon_peer_connected{job="arakoon", instance="b", peer="n3"}
+        values: 1x10 0x20
+    alert_rule_test:
+      - {alertname: ArakoonMemberUnreachable, eval_time: 12m}
+      - alertname: ArakoonMemberUnreachable
+        eval_time: 14m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: arakoon, peer: n3}
+            exp_annotations:
+              summary: No node reaches n3.
+              description: Start it or replace it, because the cluster tolerates one failure fewer.
+  - interval: 1m
+    input_series:
+      - series: arakoon_elections_total{job="arakoon", instance="a"}
+        values: 1x10 2x10 3+1x10
+    alert_rule_test:
+      - {alertname: ArakoonFrequentElections, eval_time: 21m}
+      - alertname: ArakoonFrequentElections
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: arakoon}
+            exp_annotations:
+              summary: arakoon keeps changing its master.
+              description: Check the network, the disks and the processor load, or raise lease.
+  - interval: 1m
+    input_series:
+      - series: arakoon_suspended_zones{job="arakoon", instance="a"}
+        values: 0x10 1x10
+    alert_rule_test:
+      - {alertname: ArakoonZoneLost, eval_time: 10m}
+      - alertname: ArakoonZoneLost
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: arakoon}
+            exp_annotations:
+              summary: arakoon acknowledges writes without one of its zones.
+              description: Restore the nodes of that zone.
+  - interval: 1m
+    input_series:
+      - series: arakoon_snapshot_mismatch{job="arakoon", instance="a"}
+        values: 0x10 1x10
+      - series: arakoon_history_conflict{job="arakoon", instance="a"}
+        values: 0x20
+    alert_rule_test:
+      - {alertname: ArakoonDataDiffers, eval_time: 10m}
+      - alertname: ArakoonDataDiffers
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: arakoon, instance: a}
+            exp_annotations:
+              summary: a reports that the data of two nodes differs.
+              description: Run arakoon status, and keep the data directories.
+  - interval: 1m
+    input_series:
+      - series: arakoon_writes_refused{job="arakoon", instance="a"}
+        values: 1x20
+      - series: arakoon_lease_remaining_seconds{job="arakoon", instance="a"}
+        values: 0x10 0.4x10
+    alert_rule_test:
+      - {alertname: ArakoonWritesRefused, eval_time: 10m}
+      - alertname: ArakoonWritesRefused
+        eval_time: 13m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: arakoon, instance: a}
+            exp_annotations:
+              summary: The master a refuses writes.
+              description: Free disk space, or start the nodes that are down.
+  - interval: 1m
+    input_series:
+      - series: arakoon_disk_free_bytes{job="arakoon", instance="a"}
+        values: 400x10 250x20
+      - series: arakoon_disk_reserve_bytes{job="arakoon", instance="a"}
+        values: 100x30
+      - series: arakoon_disk_used_bytes{job="arakoon", instance="a"}
+        values: 400x30
+    alert_rule_test:
+      - {alertname: ArakoonDiskLow, eval_time: 15m}
+      - alertname: ArakoonDiskLow
+        eval_time: 17m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: arakoon, instance: a}
+            exp_annotations:
+              summary: a is running out of disk space.
+              description: Free or add space before the master refuses writes.
+  - interval: 1m
+    input_series:
+      - series: arakoon_log_sync_duration_seconds_bucket{job="arakoon", instance="a", le="0.065536"}
+        values: 0+100x15 1500x25
+      - series: arakoon_log_sync_duration_seconds_bucket{job="arakoon", instance="a", le="0.262144"}
+        values: 0+100x40
+      - series: arakoon_log_sync_duration_seconds_bucket{job="arakoon", instance="a", le="+Inf"}
+        values: 0+100x40
+    alert_rule_test:
+      - {alertname: ArakoonSlowDisk, eval_time: 20m}
+      - alertname: ArakoonSlowDisk
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: arakoon, instance: a}
+            exp_annotations:
+              summary: Syncs on a take more than 100 ms.
+              description: Check the disk and its other users.
+  - interval: 1m
+    input_series:
+      - series: arakoon_snapshot_failures_total{job="arakoon", instance="a"}
+        values: 0x10 1x10
+    alert_rule_test:
+      - {alertname: ArakoonSnapshotsFail, eval_time: 10m}
+      - alertname: ArakoonSnapshotsFail
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: arakoon, instance: a}
+            exp_annotations:
+              summary: a could not write a snapshot.
+              description: Check its log and its free disk space.
+  - interval: 1m
+    input_series:
+      - series: arakoon_memory_used_bytes{job="arakoon", instance="a"}
+        values: 90x15 110x20
+      - series: arakoon_memory_limit_bytes{job="arakoon", instance="a"}
+        values: 100x35
+    alert_rule_test:
+      - {alertname: ArakoonMemoryExceeded, eval_time: 20m}
+      - alertname: ArakoonMemoryExceeded
+        eval_time: 27m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: arakoon, instance: a}
+            exp_annotations:
+              summary: a uses more than its configured memory.
+              description: Look for large clients, or raise memory.
+  - interval: 1m
+    input_series:
+      - series: arakoon_clients{job="arakoon", instance="a"}
+        values: 80x10 95x20
+      - series: arakoon_clients_limit{job="arakoon", instance="a"}
+        values: 100x30
+    alert_rule_test:
+      - {alertname: ArakoonClientsNearLimit, eval_time: 15m}
+      - alertname: ArakoonClientsNearLimit
+        eval_time: 17m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: arakoon, instance: a}
+            exp_annotations:
+              summary: a will soon refuse clients.
+              description: Look for leaked connections in CLIENT LIST.
+  - interval: 1m
+    input_series:
+      - series: arakoon_clock_offset_seconds{job="arakoon", instance="a"}
+        values: 0x15 -5x20
+    alert_rule_test:
+      - {alertname: ArakoonClockOff, eval_time: 20m}
+      - alertname: ArakoonClockOff
+        eval_time: 27m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: arakoon, instance: a}
+            exp_annotations:
+              summary: The clock of a differs from the cluster time.
+              description: Check time synchronization on all nodes.
+  - interval: 1m
+    input_series:
+      - series: arakoon_certificate_expiry_timestamp_seconds{job="arakoon", instance="a", port="peer"}
+        values: 1210200x20
+    alert_rule_test:
+      - {alertname: ArakoonCertificateExpires, eval_time: 9m}
+      - alertname: ArakoonCertificateExpires
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: arakoon, instance: a, port: peer}
+            exp_annotations:
+              summary: The peer certificate of a expires within 14 days.
+              description: Renew it, for example with arakoon tls init --renew.
+  # The node restarts after ten minutes, and so forgets the backup.
+  - interval: 1m
+    input_series:
+      - series: arakoon_backup_timestamp_seconds{job="arakoon", instance="a"}
+        values: 0 60x10 0x1600
+    alert_rule_test:
+      - {alertname: ArakoonBackupOld, eval_time: 26h}
+      - alertname: ArakoonBackupOld
+        eval_time: 26h5m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: arakoon}
+            exp_annotations:
+              summary: The newest backup of arakoon is more than 26 hours old.
+              description: Check the output of arakoon backup.

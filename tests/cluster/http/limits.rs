@@ -1,0 +1,71 @@
+//! Invalid requests and idle clients do not disturb the HTTP port or the node.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+
+use resp::Reply;
+use test_support::Access;
+
+use super::{exchange, passes, stopped, wait_for};
+
+#[test]
+fn invalid_requests_are_refused_and_idle_clients_are_displaced() {
+    let mut cluster = stopped("", &[""]);
+    cluster.start_all();
+    wait_for(&cluster, 0, "/master", 200, "");
+    let address = cluster.http_address(0);
+    let send = |request: &str| {
+        exchange(&address, &Access::default(), request.as_bytes()).expect("a response")
+    };
+    let long = format!("GET /livez HTTP/1.1\r\nCookie: {}\r\n\r\n", "x".repeat(100_000));
+    for (request, status) in [
+        ("GET /readyz?verbose HTTP/1.0\r\n\r\n", 200),
+        ("GET /../cluster.toml HTTP/1.1\r\n\r\n", 404),
+        ("POST /livez HTTP/1.1\r\nContent-Length: 9999999999\r\n\r\n", 405),
+        ("*1\r\n$4\r\nPING\r\n", 400),
+        (&long, 431),
+    ] {
+        assert_eq!(send(request).status, status, "{request:.40}");
+    }
+    let head = send("HEAD / HTTP/1.1\r\n\r\n");
+    assert_eq!((head.status, &*head.body), (200, ""));
+    assert!(head.head.contains("content-security-policy: default-src 'none'"), "{head:?}");
+
+    let connect = |_| {
+        let mut socket = TcpStream::connect(&address).expect("connect");
+        socket.write_all(b"GET /liv").expect("send");
+        socket
+    };
+    let mut idle: Vec<TcpStream> = (0..100).map(connect).collect();
+    assert!(passes(&cluster, 0, "/livez"));
+    // The probe was accepted after the idle clients, so the oldest have been closed by now.
+    let is_closed = |socket: &mut TcpStream| {
+        socket.set_nonblocking(true).expect("set the mode");
+        socket
+            .read(&mut [0])
+            .map_or_else(|it| it.kind() != std::io::ErrorKind::WouldBlock, |n| n == 0)
+    };
+    assert!(idle[..30].iter_mut().all(is_closed));
+    assert_eq!(cluster.call(0, &["SET", "a", "1"]).expect("a reply"), Reply::OK);
+}
+
+#[test]
+fn no_key_or_value_reaches_the_metrics_or_the_page() {
+    let mut cluster = stopped("", &[""]);
+    cluster.start_all();
+    cluster.master();
+    let script = "return redis.error_reply('SECRETCODE ' .. KEYS[1])";
+    for command in [
+        &["SET", "secretkey", "secretvalue"][..],
+        &["EVAL", script, "1", "secretkey"],
+        &["secretcommand"],
+    ] {
+        cluster.call(0, command).expect("a reply");
+    }
+    let metrics =
+        wait_for(&cluster, 0, "/metrics", 200, "\narakoon_errors_total{code=\"other\"} 1");
+    assert!(metrics.contains("\narakoon_commands_total{command=\"set\"} 1"), "{metrics}");
+    assert!(metrics.contains("\narakoon_keys 1"), "{metrics}");
+    let page = wait_for(&cluster, 0, "/status.json", 200, "n1 is the master");
+    assert!(!(metrics + &page).to_lowercase().contains("secret"));
+}
