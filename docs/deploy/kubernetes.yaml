@@ -69,8 +69,6 @@ spec:
   serviceName: arakoon-nodes
   # No node becomes ready alone, so the pods must not wait for each other.
   podManagementPolicy: Parallel
-  # DNS may return a pod's previous address for 30 s. An update waits until all nodes can know the new one.
-  minReadySeconds: 30
   selector:
     matchLabels:
       app.kubernetes.io/name: arakoon
@@ -121,6 +119,9 @@ spec:
             failureThreshold: 6
           readinessProbe:
             httpGet: { path: /readyz, port: http }
+            # DNS may return a pod's previous address for 30 s. Updates and drains wait until all nodes and
+            # proxies can know the new one.
+            initialDelaySeconds: 30
             periodSeconds: 2
             timeoutSeconds: 2
           # A node sizes its caches for the memory limit. There is no CPU limit, because a throttled master
@@ -194,7 +195,7 @@ data:
   haproxy.cfg: |
     # Sends each connection to the node whose /master replies with 200.
     global
-        maxconn 16000
+        maxconn 8000
 
     resolvers dns
         parse-resolv-conf
@@ -261,7 +262,7 @@ spec:
             initialDelaySeconds: 3
           resources:
             requests: { cpu: 100m, memory: 128Mi }
-            limits: { memory: 768Mi }
+            limits: { memory: 512Mi }
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

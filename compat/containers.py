@@ -1,0 +1,197 @@
+"""Runs the containers that the Dockerfile, compose.yaml and kubernetes.yaml describe, without a container engine.
+
+Commands, variables, files, users and probes are read from those files. The base images are replaced by this machine's
+own files and its HAProxy.
+"""
+
+import http.client
+import itertools
+import json
+import re
+import subprocess
+import sys
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from machines import STEP_SECONDS_MAX, Failure, Machine, Network, expect, run
+
+PROJECT = Path(__file__).resolve().parent.parent
+DEPLOY = PROJECT / "docs" / "deploy"
+PASSWORD = "test-password"
+KUBERNETES_NAMESPACE = "shop"
+# The user of HAProxy's image.
+HAPROXY_USER = ("99", "99")
+
+
+@dataclass
+class Spec:
+    """What a container runs. Without `user`, it runs the image of the Dockerfile as that image's user."""
+
+    host_name: str
+    command: list[str]
+    user: tuple[str, str] | None = None
+    environment: dict[str, str] = field(default_factory=dict)
+    # Maps paths to their contents.
+    files: dict[str, str] = field(default_factory=dict)
+    # The path at which the container's lasting volume is mounted.
+    volume: str | None = None
+    is_ready: Callable[[Machine], bool] = lambda _: True
+    is_live: Callable[[Machine], bool] = lambda _: True
+
+
+@dataclass
+class Deployment:
+    """Three nodes, and the proxy that follows their master on `port`."""
+
+    nodes: list[Spec]
+    proxy: Spec
+    port: int
+
+
+def python_with_yaml() -> str | None:
+    """Returns a Python that has PyYAML. Debian's package serves only Debian's Python."""
+    for python in filter(lambda path: Path(path).exists(), [sys.executable, "/usr/bin/python3"]):
+        if subprocess.run([python, "-c", "import yaml"], capture_output=True, check=False).returncode == 0:
+            return python
+    return None
+
+
+def read_yaml(name: str) -> Any:
+    convert = "import json, sys, yaml; print(json.dumps(list(yaml.safe_load_all(sys.stdin))))"
+    return json.loads(run(python_with_yaml() or sys.executable, "-c", convert, stdin=(DEPLOY / name).read_text()))
+
+
+def image(instruction: str) -> list[str]:
+    """Returns the arguments of each such instruction in the Dockerfile's last stage."""
+    stage = (PROJECT / "Dockerfile").read_text().replace("\\\n", "").rpartition("\nFROM ")[2]
+    return re.findall(rf"^{instruction} (.*)$", stage, re.MULTILINE)
+
+
+def image_command(arguments: list[str] | None = None) -> list[str]:
+    return [*json.loads(image("ENTRYPOINT")[0]), *(arguments or json.loads(image("CMD")[0]))]
+
+
+def http_probe(port: int, path: str) -> Callable[[Machine], bool]:
+    def passes(machine: Machine) -> bool:
+        connection = http.client.HTTPConnection(machine.address, port, timeout=STEP_SECONDS_MAX)
+        try:
+            connection.request("GET", path)
+            return connection.getresponse().status == 200
+        finally:
+            connection.close()
+
+    return passes
+
+
+def command_probe(command: list[str]) -> Callable[[Machine], bool]:
+    def passes(machine: Machine) -> bool:
+        try:
+            machine.run(*command)
+        except Failure:
+            return False
+        return True
+
+    return passes
+
+
+def compose() -> Deployment:
+    (document,) = read_yaml("compose.yaml")
+    specs = {}
+    for name, service in document["services"].items():
+        spec = specs[name] = Spec(name, service["command"])
+        for key, value in service.get("environment", {}).items():
+            spec.environment[key] = re.sub(r"\$\{ARAKOON_PASSWORD.*\}", PASSWORD, value)
+        for config in service["configs"]:
+            spec.files[config["target"]] = (DEPLOY / document["configs"][config["source"]]["file"]).read_text()
+        if "build" in service:
+            expect((DEPLOY / service["build"] / "Dockerfile").exists(), f"{name} does not build the Dockerfile")
+            spec.command, spec.volume = image_command(spec.command), service["volumes"][0].partition(":")[2]
+            spec.is_ready = command_probe(service["healthcheck"]["test"][1:])
+        else:
+            spec.user = HAPROXY_USER
+    port = int(document["services"]["master"]["ports"][0].rpartition(":")[2])
+    proxy = specs.pop("master")
+    return Deployment(list(specs.values()), proxy, port)
+
+
+def kubernetes() -> Deployment:
+    objects = {(it["kind"], it["metadata"]["name"]): it for it in read_yaml("kubernetes.yaml")}
+    stateful, proxies = objects["StatefulSet", "arakoon"]["spec"], objects["Deployment", "arakoon-proxy"]["spec"]
+    headless, master = objects["Service", stateful["serviceName"]]["spec"], objects["Service", "arakoon-master"]["spec"]
+    # The test starts all pods at once and publishes their names, which Kubernetes does only with these settings.
+    expect(stateful["podManagementPolicy"] == "Parallel", "the pods wait for each other")
+    expect(headless["publishNotReadyAddresses"] and headless["clusterIP"] == "None", "the pods get no names")
+    for service, workload in [(headless, stateful), (master, proxies)]:
+        expect(service["selector"] == workload["template"]["metadata"]["labels"], "a Service selects other pods")
+
+    def pod(name: str, template: Any) -> Spec:
+        (container,) = template["spec"]["containers"]
+        context = template["spec"]["securityContext"]
+        host_name = f"{name}.{stateful['serviceName']}.{KUBERNETES_NAMESPACE}.svc.cluster.local"
+        command = container.get("command") or image_command(container["args"])
+        spec = Spec(host_name, command, (str(context["runAsUser"]), str(context["runAsGroup"])))
+        fields = {"metadata.name": name, "metadata.namespace": KUBERNETES_NAMESPACE}
+        for variable in container["env"]:
+            reference = variable["valueFrom"].get("fieldRef")
+            spec.environment[variable["name"]] = fields[reference["fieldPath"]] if reference else PASSWORD
+        config_maps = {volume["name"]: volume["configMap"]["name"] for volume in template["spec"]["volumes"]}
+        for mount in container["volumeMounts"]:
+            if mount["name"] in config_maps:
+                data = objects["ConfigMap", config_maps[mount["name"]]]["data"]
+                spec.files |= {f"{mount['mountPath']}/{file}": text for file, text in data.items()}
+            else:
+                spec.volume = mount["mountPath"]
+        if spec.volume:
+            ports = {port["name"]: port["containerPort"] for port in container["ports"]}
+            probes = [container[kind]["httpGet"] for kind in ["readinessProbe", "livenessProbe"]]
+            spec.is_ready, spec.is_live = (http_probe(ports[it["port"]], it["path"]) for it in probes)
+        return spec
+
+    nodes = [pod(f"arakoon-{number}", stateful["template"]) for number in range(stateful["replicas"])]
+    return Deployment(nodes, pod("proxy", proxies["template"]), master["ports"][0]["port"])
+
+
+class Engine:
+    """Starts containers in one /24 of the network. Each start gets a new address."""
+
+    def __init__(self, network: Network, subnet: str, program: Path) -> None:
+        self.network, self.subnet, self.program = network, subnet, program
+        self.numbers = itertools.count(1)
+        self.running: dict[str, tuple[Machine, subprocess.Popen[bytes]]] = {}
+
+    def machine(self, spec: Spec) -> Machine:
+        return self.running[spec.host_name][0]
+
+    def start(self, spec: Spec) -> None:
+        machine = Machine(self.network, f"{self.subnet}.{next(self.numbers)}")
+        if spec.volume:
+            self.install_image(machine, spec.volume, self.network.scratch / f"volume-{spec.host_name}")
+        for path, text in spec.files.items():
+            machine.write(path, text)
+        user, group = spec.user or image("USER")[0].split(":")
+        expect(user != "0", f"{spec.host_name} runs as root")
+        process = machine.start(spec.command, user, group, spec.volume or "/mnt", spec.environment)
+        self.running[spec.host_name] = machine, process
+
+    def install_image(self, machine: Machine, mount_point: str, volume: Path) -> None:
+        (target,) = (copy.split()[-1] for copy in image("COPY") if copy.split()[-2] == "/arakoon")
+        machine.write(target, "")
+        machine.run("mount", "--bind", self.program, target)
+        for script in image("RUN"):
+            machine.shell(script)
+        # A new volume gets the owner of the image's directory.
+        if not volume.exists():
+            machine.run("cp", "-a", mount_point, volume)
+        machine.run("mount", "--bind", volume, mount_point)
+
+    def publish(self, spec: Spec) -> None:
+        self.network.names[spec.host_name] = self.machine(spec).address
+
+    def stop(self, spec: Spec, gracefully: bool = True) -> None:
+        machine, process = self.running.pop(spec.host_name)
+        (process.terminate if gracefully else process.kill)()
+        expect(process.wait(STEP_SECONDS_MAX) == 0 or not gracefully, f"{spec.host_name} did not stop gracefully")
+        self.network.names.pop(spec.host_name, None)
+        machine.remove()
