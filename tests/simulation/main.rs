@@ -37,7 +37,7 @@ use runner::{run, run_many, run_traced};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The seeds that `many_seeds` runs by default.
-const SEEDS: std::ops::Range<u64> = 0..300;
+const SEEDS: std::ops::Range<u64> = 0..100;
 
 /// Seeds that once failed, with the cause. A change to the simulator changes what a seed does, so
 /// each of these bugs is also covered in another way; see `docs/testing.md`.

@@ -383,6 +383,14 @@ fn first_seed(bug: Bug) -> u64 {
         Bug::AcceptsLowerBallot => 791,
         Bug::PromisesDuringLease => 188,
         Bug::NominatesWhileServing => 380,
+        Bug::LeaseEndIgnored => 24,
+        Bug::SnapshotRenameNotSynced => 21,
+        Bug::ServesAfterRelease => 18,
+        Bug::ViewOfEarlierMastership | Bug::UnansweredNotResent => 13,
+        Bug::ReleaseFromAnyNode => 12,
+        Bug::GateTrustsClosedLink => 8,
+        Bug::GateIgnoresLearner => 6,
+        Bug::AdoptsOwnLog | Bug::IndexBeforeRows => 5,
         _ => 0,
     }
 }
