@@ -27,7 +27,9 @@ mod text;
 mod tls;
 mod variables;
 
-pub use addresses::{check_address, check_name, is_unspecified, parse_listening_address};
+pub use addresses::{
+    check_address, check_name, is_unspecified, parse_address, parse_listening_address,
+};
 pub use auth::{AuthConfig, PasswordSource, Secret, read_bounded};
 pub use joined::joined_config;
 pub use output_limits::{OutputLimit, OutputLimits};

@@ -13,7 +13,7 @@ use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{ArgGroup, Args, Parser, Subcommand};
 
 use self::client::{ClientArgs, mask_credentials};
-use crate::config::{parse_listening_address, parse_memory, refuse_shell_expansion};
+use crate::config::{parse_address, parse_listening_address, parse_memory, refuse_shell_expansion};
 
 mod allocator;
 mod background_writer;
@@ -153,6 +153,16 @@ pub struct ServeArgs {
     /// The port on which a standalone node listens for clients.
     #[arg(long, default_value_t = 4000, conflicts_with = "cluster")]
     pub port: u16,
+    /// The address that a standalone node names to Sentinel and cluster clients, for use behind NAT
+    /// or in a container. Defaults to --bind and --port.
+    #[arg(
+        long,
+        value_name = "HOST:PORT",
+        env = "ARAKOON_ADVERTISE",
+        conflicts_with = "cluster",
+        value_parser = parse_address
+    )]
+    pub advertise: Option<String>,
     /// The data directory of a node without --config.
     #[arg(
         long,

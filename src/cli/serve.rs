@@ -105,6 +105,7 @@ fn options(args: &ServeArgs) -> anyhow::Result<ServerOptions> {
         _ => {
             let mut config = Config::single(args.bind, args.port, &args.dir);
             config.nodes[0].memory_bytes = args.memory;
+            config.nodes[0].advertise = args.advertise.clone();
             ServerOptions::standalone(config)
         }
     };
@@ -183,6 +184,7 @@ mod tests {
             node: node.map(str::to_string),
             bind: "127.0.0.1".parse().expect("an address"),
             port: 4000,
+            advertise: None,
             dir: "arakoon-data".into(),
             memory: None,
             http: None,

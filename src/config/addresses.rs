@@ -42,6 +42,12 @@ pub fn parse_listening_address(text: &str) -> Result<String, String> {
     }
 }
 
+/// Parses a `host:port` to connect to that was given on the command line.
+pub fn parse_address(text: &str) -> Result<String, String> {
+    let wrong = |why| format!("it {why}; write host:port, for example db1.example:4000");
+    check_address(text).map(|()| text.to_owned()).map_err(wrong)
+}
+
 /// Checks a `host:port` that clients or peers can connect to.
 pub fn check_address(text: &str) -> Result<(), &'static str> {
     check_listening_address(text)?;

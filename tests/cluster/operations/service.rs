@@ -118,3 +118,15 @@ fn a_node_with_peer_listen_does_not_need_its_own_name_to_resolve() {
     cluster.wait_until_healthy();
     eventually("the peer port is open", || TcpStream::connect(&listening).ok());
 }
+
+#[test]
+fn a_standalone_node_advertises_the_address_in_its_environment() {
+    let mut cluster = Cluster::stopped(1, "");
+    let (port, dir) = (cluster.port(0).to_owned(), cluster.dir(0).display().to_string());
+    cluster.set_arguments(0, &["--port", &port, "--dir", &dir]);
+    cluster.set_environment(&[("ARAKOON_ADVERTISE", "db.invalid:7000")]);
+    cluster.start_node(0);
+    cluster.wait_until_healthy();
+    let master = cluster.redis_cli(0, &["sentinel", "get-master-addr-by-name", "single"]);
+    assert_eq!(master, "db.invalid\n7000");
+}
