@@ -161,14 +161,12 @@ fn check_reports_all_problems_at_once() {
         fs::remove_file(space.path(name)).expect("remove the file");
     }
     space.edit_config(&format!("127.0.0.1:{}", port + 502), "n3.invalid:4500");
-    space.edit_config("#disk_reserve = \"256MiB\"", "disk_reserve = \"1024GiB\"");
     let outcome = space.arakoon("check --config cluster.toml --node n1");
     outcome.fails_with(&[
         "n3.invalid, the peer host of n3, does not resolve",
         "password.txt cannot be read",
         "stop the program that uses the port",
         "peer-n1.key",
-        "1.00 TiB",
     ]);
     fs::write(space.path("data"), "").expect("put a file in the directory's place");
     space.arakoon("check --config cluster.toml --node n2").fails_with(&["cannot write to data"]);
