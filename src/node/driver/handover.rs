@@ -53,6 +53,13 @@ impl Driver {
         }
     }
 
+    /// Aborts a handover whose target does not respond or cannot lead.
+    pub(super) fn abort_hand_over_without_successor(&mut self) {
+        if self.hand_over.is_some_and(|it| self.successor(it.order.target).is_none()) {
+            self.abort_hand_over();
+        }
+    }
+
     /// Asks the leader to hand over to this node. If there is no leader and `force` is set,
     /// campaigns instead.
     pub(super) fn ask_for_mastership(&mut self, force: bool, environment: &mut dyn Environment) {

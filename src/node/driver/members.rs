@@ -109,6 +109,8 @@ impl Driver {
         // The member that replaces this one cannot campaign during its first lease.
         let is_due = self.now_us >= since_us + self.lease_us();
         if is_due && self.replica.must_hand_over() && self.has_successor() {
+            // A FAILOVER without a timeout could otherwise wait forever, and keep this node a member.
+            self.abort_hand_over_without_successor();
             let timeout_us = Some(PREFERRED_AFTER_US);
             self.begin_hand_over(HandOverRequest { target: None, force: false, timeout_us });
         }

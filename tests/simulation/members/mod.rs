@@ -18,7 +18,7 @@ pub use self::lists::Lists;
 use crate::machine::{Machine, member};
 use crate::panics::Panics;
 use crate::plan::{Fault, Plan};
-use crate::runner::run_scenario;
+use crate::runner::{run, run_scenario};
 use crate::world::{CHANNELS, Event, World};
 
 /// The most members at one time.
@@ -183,6 +183,17 @@ impl World {
         list.iter().all(|(_, member)| member.state == MemberState::Active)
             && list.suspended_zones.is_empty()
             && self.members().all(is_informed)
+    }
+}
+
+#[test]
+fn regression_seeds_pass() {
+    for (seed, why) in [
+        (119, "the check of the replicated clock counted the voters of a later list"),
+        (3064, "a FAILOVER to a node that could not lead kept a leaving master in office"),
+    ] {
+        let done = run(plan(seed));
+        assert!(done.failure.is_none(), "earlier cause: {why}\n{}", done.report());
     }
 }
 
