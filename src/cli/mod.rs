@@ -13,7 +13,8 @@ use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{ArgGroup, Args, Parser, Subcommand};
 
 use self::client::{ClientArgs, mask_credentials};
-use crate::config::{parse_address, parse_listening_address, parse_memory, refuse_shell_expansion};
+use self::listen::ListenArgs;
+use crate::config::{parse_address, parse_memory, refuse_shell_expansion};
 
 mod allocator;
 mod background_writer;
@@ -25,6 +26,7 @@ pub mod dev;
 mod export;
 pub mod import;
 mod init;
+mod listen;
 pub mod logging;
 mod manual;
 mod member;
@@ -175,30 +177,9 @@ pub struct ServeArgs {
     /// that of the machine or control group.
     #[arg(long, value_name = "SIZE", conflicts_with = "cluster", value_parser = parse_memory)]
     pub memory: Option<u64>,
-    /// The address on which the node serves probes, metrics and the status page, such as
-    /// 127.0.0.1:8000. Overrides `http` in the config file.
-    #[arg(long, value_name = "HOST:PORT", env = "ARAKOON_HTTP", value_parser = parse_listening_address)]
-    pub http: Option<String>,
-    /// The address on which a member of a cluster listens for clients, such as 0.0.0.0:4000.
-    /// Clients are still redirected to the address in the config file.
-    #[arg(
-        long,
-        value_name = "HOST:PORT",
-        env = "ARAKOON_CLIENT_LISTEN",
-        requires = "cluster",
-        value_parser = parse_listening_address
-    )]
-    pub client_listen: Option<String>,
-    /// The address on which a member of a cluster listens for other nodes, such as 0.0.0.0:4500.
-    /// Overrides `peer_listen` in the config file.
-    #[arg(
-        long,
-        value_name = "HOST:PORT",
-        env = "ARAKOON_PEER_LISTEN",
-        requires = "cluster",
-        value_parser = parse_listening_address
-    )]
-    pub peer_listen: Option<String>,
+    /// The addresses that override those in the config file.
+    #[command(flatten)]
+    pub listen: ListenArgs,
     /// Behave like Redis without cluster mode. The same as `redis_cluster = false` in the config
     /// file.
     #[arg(long)]

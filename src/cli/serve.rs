@@ -52,7 +52,10 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<ExitCode> {
         .build()
         .context("cannot start Tokio")?;
     match runtime.block_on(serve(&options, &host))? {
-        Ended::Stopped => Ok(ExitCode::SUCCESS),
+        Ended::Stopped => {
+            notify::status("stopped");
+            Ok(ExitCode::SUCCESS)
+        }
         Ended::Removed => {
             notify::status("removed from its cluster; disable this service");
             tracing::warn!(
@@ -110,15 +113,7 @@ fn options(args: &ServeArgs) -> anyhow::Result<ServerOptions> {
         }
     };
     options.config.cluster.redis_cluster &= !args.no_redis_cluster;
-    let name = &options.membership.own().name;
-    for node in options.config.nodes.iter_mut().filter(|node| node.name == *name) {
-        node.http = args.http.clone().or(node.http.take());
-        node.peer_listen = args.peer_listen.clone().or(node.peer_listen.take());
-        if let Some(address) = &args.client_listen {
-            node.advertise = Some(node.advertised().to_owned());
-            node.client = address.clone();
-        }
-    }
+    args.listen.apply(&mut options);
     Ok(ServerOptions { skip_failed_commands: args.skip_failed_commands, ..options })
 }
 
@@ -187,9 +182,7 @@ mod tests {
             advertise: None,
             dir: "arakoon-data".into(),
             memory: None,
-            http: None,
-            client_listen: None,
-            peer_listen: None,
+            listen: Default::default(),
             no_redis_cluster: false,
             exit_with_parent: None,
             join: None,

@@ -25,6 +25,8 @@ pub enum NodeMessage {
         /// The unresponsive nodes that keep the master from acknowledging writes. `None` from nodes
         /// of cluster version 0.
         updates_lack: Option<Vec<paxos::NodeId>>,
+        /// The other voters that respond to the master. `None` from nodes below cluster version 2.
+        responsive_voters: Option<Vec<paxos::NodeId>>,
     },
     /// The sender has written this snapshot. The receiver compares the hash with its own.
     SnapshotDigest(SnapshotId),
@@ -169,7 +171,8 @@ mod tests {
     #[test]
     fn messages_keep_their_numbers_and_unknown_ones_are_dropped() {
         let (ballot, stamp_ms) = (paxos::Ballot::ZERO, 7);
-        let stamp = NodeMessage::Stamp { ballot, stamp_ms, updates_lack: None };
+        let stamp =
+            NodeMessage::Stamp { ballot, stamp_ms, updates_lack: None, responsive_voters: None };
         let ask = NodeMessage::AskForMastership { ballot: paxos::Ballot::ZERO };
         let received = NodeMessage::Received { number: 1, receivers: 2 };
         for (number, message) in [(1, stamp), (5, ask), (8, received)] {
@@ -178,6 +181,17 @@ mod tests {
             assert_eq!(NodeMessage::decode(&frame), Some(message));
         }
         assert_eq!(NodeMessage::decode(&[99, 0, 0]), None);
+    }
+
+    #[test]
+    fn a_stamp_of_either_release_decodes_without_the_later_fields() {
+        let (ballot, stamp_ms) = (paxos::Ballot::ZERO, 7);
+        for (updates_lack, missing_bytes) in [(None, 2), (Some(vec![paxos::NodeId(1)]), 1)] {
+            let stamp =
+                NodeMessage::Stamp { ballot, stamp_ms, updates_lack, responsive_voters: None };
+            let frame = stamp.encode();
+            assert_eq!(NodeMessage::decode(&frame[..frame.len() - missing_bytes]), Some(stamp));
+        }
     }
 
     #[test]

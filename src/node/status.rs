@@ -8,7 +8,7 @@ use super::message::SnapshotId;
 use super::refusal::Refusal;
 use super::version_gate::MemberVersions;
 use crate::keyspace::Identity;
-use crate::paxos::{Ballot, FollowerStatus, Incarnation, Index, Membership, NodeId, Rank};
+use crate::paxos::{Ballot, FollowerStatus, Incarnation, Index, Membership, NodeId, NodeSet, Rank};
 
 /// A node's role, as `docs/paxos.md` defines it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -160,6 +160,8 @@ pub struct Status {
     pub bootstrap_missing: Vec<NodeId>,
     /// The unresponsive nodes that keep writes from being acknowledged, according to the master.
     pub updates_lack: Vec<NodeId>,
+    /// On a follower, the voters that respond to the master, according to its latest message.
+    pub responsive_voters: NodeSet,
     /// When this node last was the leader or knew of one, on the boot clock; 0 if neither has
     /// happened since it started.
     pub followed_until_us: u64,

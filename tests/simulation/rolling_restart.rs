@@ -118,6 +118,7 @@ impl World {
             lease_us: self.plan.lease_us,
             driver_silent_us: 0,
             reaches_master: true,
+            reaches_voters: true,
             is_unconfirmed: false,
         })
     }

@@ -68,6 +68,7 @@ pub fn run(args: &BackupArgs, directory: &Path) -> anyhow::Result<()> {
         fetched_bytes: 0,
         served_at: started,
         warned_at: None,
+        follows: args.follow,
         is_compacted: false,
         target: None,
         retries: SnapshotRetries::default(),
@@ -79,10 +80,13 @@ pub fn run(args: &BackupArgs, directory: &Path) -> anyhow::Result<()> {
         run.progress = None;
         doubt = run.follow(doubt)?;
     }
-    let Run { progress, fetched_bytes, .. } = run;
+    let Run { progress, fetched_bytes, mut nodes, archiver, .. } = run;
     drop(progress);
     // With `--follow`, the files were checked as they arrived, and a stop must be quick.
     let backup = if args.follow { super::open(directory)? } else { super::verify(directory)? };
+    if let Some(range) = archiver.coverage().last().filter(|_| !args.follow) {
+        nodes.report_saved(range.to.time_ms);
+    }
     let verdict = match (args.follow, doubt) {
         (false, None) => "The backup is complete and verified.".to_owned(),
         (true, None) => "The backup has every write up to the stop.".to_owned(),
@@ -130,6 +134,7 @@ struct Run {
     archiver: Archiver,
     nodes: Nodes,
     stop: Receiver<()>,
+    follows: bool,
     progress: Option<Progress>,
     fetched_bytes: u64,
     /// When a step last succeeded.
@@ -227,7 +232,8 @@ impl Run {
 
     fn commit(&mut self) -> Result<(), BackupError> {
         self.archiver.commit(wall_ms())?;
-        if let Some(range) = self.archiver.coverage().last() {
+        // A single run reports only after its files are verified.
+        if let Some(range) = self.archiver.coverage().last().filter(|_| self.follows) {
             self.nodes.report_saved(range.to.time_ms);
         }
         Ok(())

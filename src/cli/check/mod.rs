@@ -14,6 +14,7 @@ use std::process::ExitCode;
 use clap::Args;
 use rustix::process::{Resource, geteuid, getrlimit};
 
+use super::listen::ListenArgs;
 use super::progress::Unit;
 use super::{open_files, path_parser, print, table};
 use crate::config::{Config, MEMORY_BYTES_MIN, NodeConfig};
@@ -30,6 +31,8 @@ pub struct CheckArgs {
     /// this machine's.
     #[arg(long, value_name = "NAME", env = "ARAKOON_NODE")]
     node: Option<String>,
+    #[command(flatten)]
+    listen: ListenArgs,
 }
 
 /// The result of one check. The text of a warning or an error ends with what to do.
@@ -76,7 +79,8 @@ pub fn run(args: &CheckArgs) -> anyhow::Result<ExitCode> {
         None => local.map(|node| &node.name).collect(),
     };
     let options = names.iter().map(|it| ServerOptions::for_node(config.clone(), it, &args.config));
-    let options = options.collect::<anyhow::Result<Vec<_>>>()?;
+    let mut options = options.collect::<anyhow::Result<Vec<_>>>()?;
+    options.iter_mut().for_each(|it| args.listen.apply(it));
 
     let mut report = Report::default();
     let listed: Vec<&str> = config.nodes.iter().map(|node| node.name.as_str()).collect();

@@ -16,6 +16,7 @@ use super::protocol::{
 };
 use super::records;
 use crate::disk::DiskFile;
+use crate::node::clock::wall_ms;
 use crate::node::snapshot::{SnapshotDirectory, SnapshotInfo};
 use crate::node::{Handle, SnapshotId, Status};
 use crate::paxos::{Ballot, Index};
@@ -70,7 +71,8 @@ impl Source {
         let served = match (request, self.obstacle(&status)) {
             (Request::Status, obstacle) => Ok(self.status(&status, obstacle).encode()),
             (Request::Saved(time_ms), _) => {
-                self.saved_ms.store(*time_ms, Ordering::Relaxed);
+                // A time in the future would silence the alert about old backups.
+                self.saved_ms.store(wall_ms().min(*time_ms), Ordering::Relaxed);
                 Ok(Reply::OK)
             }
             (_, Some(obstacle)) => Ok(Reply::error(format!("TRYAGAIN {obstacle}"))),

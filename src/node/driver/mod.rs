@@ -48,8 +48,8 @@ use crate::node::status::{HandOverState, Role, Status};
 use crate::node::submission::Submission;
 use crate::node::version_gate::{MemberVersions, VersionGate, VersionSettings};
 use crate::paxos::{
-    Ballot, Event, Incarnation, Index, Member, Membership, Message, NodeId, Rank, Recovered,
-    Replica, Settings,
+    Ballot, Event, Incarnation, Index, Member, Membership, Message, NodeId, NodeSet, Rank,
+    Recovered, Replica, Settings,
 };
 
 pub use self::proposals::write_timeout_us;
@@ -185,6 +185,8 @@ pub struct Driver {
     /// The unresponsive nodes that keep writes from being acknowledged; see
     /// [`Status::updates_lack`].
     updates_lack: Vec<NodeId>,
+    /// See [`Status::responsive_voters`].
+    responsive_voters: NodeSet,
     /// The time, on the monotonic boot clock, at which this node last led or knew a leader; see
     /// [`Status::followed_until_us`].
     followed_until_us: u64,
@@ -233,6 +235,7 @@ impl Driver {
             versions: MemberVersions::default(),
             bootstrap_missing: Vec::new(),
             updates_lack: Vec::new(),
+            responsive_voters: NodeSet::EMPTY,
             followed_until_us: 0,
             ahead_ms: applied.ahead_ms,
             clock_off_ms: 0,
@@ -283,6 +286,7 @@ impl Driver {
             stamp_sent_at_us: 0,
             clock_is_off: false,
             updates_lack: Vec::new(),
+            responsive_voters: NodeSet::EMPTY,
             followed_until_us: 0,
             status,
             outlived: None,
@@ -518,7 +522,7 @@ impl Driver {
                 }
                 self.replica.receive(self.now_us, from, incarnation, message);
             }
-            NodeMessage::Stamp { ballot, stamp_ms, updates_lack } => {
+            NodeMessage::Stamp { ballot, stamp_ms, updates_lack, responsive_voters } => {
                 // Only a master sends this message, and an older release cannot have users.
                 if environment.peer_version(from).is_some_and(|version| version < V2) {
                     self.note_no_users(environment);
@@ -526,6 +530,11 @@ impl Driver {
                 let follows = self.replica.leader() == Some(from);
                 if follows && ballot == self.replica.state().promised {
                     self.updates_lack = updates_lack.unwrap_or_default();
+                    // The ids come from a peer, so only those of known voters are kept.
+                    let (named, voters) =
+                        (responsive_voters.unwrap_or_default(), self.replica.members().voters());
+                    self.responsive_voters =
+                        voters.iter().filter(|it| named.contains(it)).collect();
                     self.clock.hear(stamp_ms, self.now_us);
                     self.master_ballot = self.replica.state().promised;
                     self.report_wall_clock(from, environment);
@@ -680,9 +689,16 @@ impl Driver {
         {
             self.stamp_sent_at_us = self.now_us;
             let (ballot, stamp_ms) = (self.replica.state().promised, self.stamp_ms());
+            let responsive = self.replica.followers().into_iter().filter(|it| {
+                it.votes
+                    && it.silent_us < self.lease_us()
+                    && environment.peer_version(it.node).is_some()
+            });
+            let responsive_voters = Some(responsive.map(|it| it.node).collect());
+            let updates_lack = Some(self.updates_lack.clone());
+            let stamp = NodeMessage::Stamp { ballot, stamp_ms, updates_lack, responsive_voters };
             for node in self.others() {
-                let updates_lack = Some(self.updates_lack.clone());
-                environment.send(node, NodeMessage::Stamp { ballot, stamp_ms, updates_lack });
+                environment.send(node, stamp.clone());
             }
             self.announce_users_to_learners(environment);
         }

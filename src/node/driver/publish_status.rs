@@ -194,6 +194,7 @@ impl Driver {
             versions: self.version_gate.members().clone(),
             bootstrap_missing: self.replica.bootstrap_missing(),
             updates_lack: self.updates_lack.clone(),
+            responsive_voters: self.responsive_voters,
             followed_until_us: self.followed_until_us,
             ahead_ms: self.applied.ahead_ms,
             clock_off_ms,

@@ -34,6 +34,8 @@ impl NodeBackend {
             lease_us: self.lease_us(),
             driver_silent_us: self.handle.silent_us(),
             reaches_master: status.master.is_some_and(|master| self.is_connected(master)),
+            reaches_voters: (status.responsive_voters.iter())
+                .all(|it| it == status.membership.own_id() || self.is_connected(it)),
             is_unconfirmed: self.handle.counts().is_unconfirmed(),
             status,
         })

@@ -31,7 +31,9 @@ pub fn create(disk: &dyn Disk, directory: &Path) -> anyhow::Result<()> {
 pub fn lock(directory: &Path) -> anyhow::Result<File> {
     let path = directory.join("lock");
     let file = File::options().create(true).truncate(false).write(true).open(&path);
-    let file = file.with_context(|| format!("cannot open {}", path.display()))?;
+    let file = file.with_context(|| {
+        format!("cannot open {}; this user must own the directory and its files", path.display())
+    })?;
     match flock(&file, FlockOperation::NonBlockingLockExclusive) {
         Ok(()) => Ok(file),
         Err(_) => bail!(

@@ -33,6 +33,9 @@ pub struct Observation {
     pub driver_silent_us: u64,
     /// Whether the connections to and from the master are both established.
     pub reaches_master: bool,
+    /// Whether the same holds for every voter that responds to the master. An election needs these
+    /// connections.
+    pub reaches_voters: bool,
     /// Whether the node has skipped a command that panicked, and waits for the cluster's decision.
     pub is_unconfirmed: bool,
 }
@@ -94,6 +97,7 @@ pub fn readiness(node: Option<&Observation>) -> Verdict {
         _ if is_learner => Ok("the node is a learner and up to date"),
         Role::Learner => Err("the node has no vote until the master admits it"),
         _ if !status.counts_as_follower => Err("the node's votes do not count yet"),
+        _ if !node.reaches_voters => Err("the node has no connection to another running voter"),
         Role::Replica if is_suspended => Err("writes are not required in the node's zone yet"),
         Role::Replica => Ok("the node is a replica and up to date"),
         Role::Witness => Ok("the node is a witness and up to date"),

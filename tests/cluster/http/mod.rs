@@ -1,6 +1,7 @@
 //! The HTTP port. `compat/monitoring` tests the status page in a browser, and the metrics with promtool.
 
 mod access;
+mod backup_age;
 mod limits;
 mod probes;
 

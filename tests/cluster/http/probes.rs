@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use rustix::fs::{CWD, Mode, mkfifoat};
-use test_support::{Cluster, NodeConfig, eventually, program, run};
+use test_support::{Cluster, NodeConfig, eventually, free_ports, program, run};
 
 use super::{get, passes, stopped, wait_for};
 use crate::load::Load;
@@ -53,6 +53,26 @@ fn without_a_quorum_a_node_is_alive_but_neither_ready_nor_master() {
     wait_for(&cluster, master, "/readyz", 503, "");
     assert!(passes(&cluster, master, "/livez"));
     wait_for(&cluster, master, "/metrics", 200, "\narakoon_master 0");
+}
+
+#[test]
+fn replicas_that_could_not_elect_a_master_together_are_not_ready() {
+    let mut cluster = stopped("lease = \"2s\"", &[""; 3]);
+    cluster.start_all();
+    wait_until_all_are_ready(&cluster);
+    let [one, other] = [1, 2].map(|it| (cluster.master() + it) % 3);
+    let text = std::fs::read_to_string(cluster.file()).expect("read the config");
+    let text = text.replace(cluster.peer_address(other), &format!("127.0.0.1:{}", free_ports(1)));
+    let file = cluster.file().with_file_name("wrong-address.toml").display().to_string();
+    std::fs::write(&file, text).expect("write the config");
+    assert!(cluster.stop(one).success());
+    cluster.set_arguments(one, &["--config", &file, "--node", &NodeConfig::name_of(one)]);
+    cluster.start_node(one);
+    for node in [one, other] {
+        wait_for(&cluster, node, "/readyz", 503, "no connection to another running voter");
+    }
+    cluster.kill(other);
+    wait_for(&cluster, one, "/readyz", 200, "replica");
 }
 
 #[test]

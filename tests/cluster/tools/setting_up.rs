@@ -176,6 +176,16 @@ fn check_reports_all_problems_at_once() {
 }
 
 #[test]
+fn check_tests_the_addresses_that_override_the_config() {
+    let (_lock, space) = (lock_machine(), Workspace::new());
+    space.init_local(1, "--data-dir data");
+    let taken = TcpListener::bind("127.0.0.1:0").expect("a port is free");
+    let address = taken.local_addr().expect("the socket is bound");
+    let outcome = space.arakoon(&format!("check --config cluster.toml --node n1 --http {address}"));
+    outcome.fails_with(&[&address.to_string(), "stop the program that uses the port"]);
+}
+
+#[test]
 fn check_compares_the_hosts_with_this_machine() {
     let space = Workspace::new();
     // No machine has these addresses (RFC 5737). The check only tries to listen on them.
