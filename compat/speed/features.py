@@ -13,8 +13,8 @@ TARGET = 0.6
 CLIENTS = 50
 PIPELINES = [1, 16]
 REPETITIONS = 3
-SECONDS = 3
-# The longest wait for the nodes' background work between two measurements.
+SECONDS = 20
+# The longest wait for the nodes' background work before a measurement.
 SETTLE_SECONDS_MAX = 1
 FEED_LENGTH = 100_000
 # redis-benchmark replaces each placeholder with a number of its own, so three of them make an id unique.
@@ -24,32 +24,31 @@ PLAIN, WITH_FEED = "plain", "with a feed"
 VARIANTS = {PLAIN: SET, "with AK.ONCE": ("AK.ONCE", ID, *SET), WITH_FEED: SET}
 
 
-def change_feed(address: str, expected: str, *words: str) -> None:
-    if (reply := ask(address, "AK.FEED", *words, timeout=30)) != expected:
-        raise SystemExit(f"AK.FEED {words[0]} got the reply {reply}")
+def measure_rate(setting: Setting, pipeline: int, variant: str) -> float:
+    """Returns the rate of one run on a new cluster, so that no run pays for the flushes of another."""
+    load = RedisBenchmark(setting.program, setting.seconds, setting.warmup, KEYS)
+    cluster = setting.arakoon()
+    try:
+        settle([process.pid for process in cluster.processes], min(setting.settle_s, SETTLE_SECONDS_MAX))
+        if variant == WITH_FEED:
+            options = ["PREFIX", "key:", "VALUES", "MAXLEN", str(FEED_LENGTH)]
+            if (reply := ask(cluster.address(), "AK.FEED", "CREATE", "feed", *options, timeout=30)) != "+OK":
+                raise SystemExit(f"AK.FEED CREATE got the reply {reply}")
+        name = f"SET {variant}, pipeline {pipeline}"
+        figures, _ = load.run(cluster, Workload(name, "set", CLIENTS, pipeline, words=VARIANTS[variant]))
+    finally:
+        cluster.stop()
+    rate: float = figures["per_second"]
+    say(f"{name}: {rate:.0f}/s")
+    return rate
 
 
 def measure_rates(setting: Setting) -> dict[tuple[int, str], list[float]]:
     """Returns the rates of all runs, by pipeline length and variant."""
     rates: dict[tuple[int, str], list[float]] = {}
-    load = RedisBenchmark(setting.program, setting.seconds, setting.warmup, KEYS)
-    cluster = setting.arakoon()
-    try:
-        pids = [process.pid for process in cluster.processes]
-        turns = [(pipeline, variant) for pipeline in PIPELINES for variant in VARIANTS]
-        for pipeline, variant in turns * setting.repetitions:
-            settle(pids, min(setting.settle_s, SETTLE_SECONDS_MAX))
-            if variant == WITH_FEED:
-                options = ["PREFIX", "key:", "VALUES", "MAXLEN", str(FEED_LENGTH)]
-                change_feed(cluster.address(), "+OK", "CREATE", "feed", *options)
-            name = f"SET {variant}, pipeline {pipeline}"
-            figures, _ = load.run(cluster, Workload(name, "set", CLIENTS, pipeline, words=VARIANTS[variant]))
-            rates.setdefault((pipeline, variant), []).append(figures["per_second"])
-            say(f"{name}: {figures['per_second']:.0f}/s")
-            if variant == WITH_FEED:
-                change_feed(cluster.address(), ":1", "DROP", "feed")
-    finally:
-        cluster.stop()
+    turns = [(pipeline, variant) for pipeline in PIPELINES for variant in VARIANTS]
+    for pipeline, variant in turns * setting.repetitions:
+        rates.setdefault((pipeline, variant), []).append(measure_rate(setting, pipeline, variant))
     return rates
 
 
@@ -65,6 +64,6 @@ def measure(setting: Setting) -> dict[str, Any]:
         "title": f"AK.ONCE and a feed, {CLIENTS} clients",
         "headings": ["Load", "Pipeline", "Per second", "Ratio to plain", "Target"],
         "rows": rows,
-        "notes": f"Rates are medians of {setting.repetitions} runs of {setting.seconds} s, in turns on one cluster. "
+        "notes": f"Rates are medians of {setting.repetitions} runs of {setting.seconds} s, each on a new cluster. "
         f"Every id is new. The feed has the values, and keeps {FEED_LENGTH} entries.",
     }
