@@ -63,11 +63,16 @@ impl MemberList {
                 }
             }
             MemberChange::Promote(name) => {
-                let member = &mut next.members[usize::from(self.id_of(name)?.0)];
+                let id = self.id_of(name)?;
+                let member = &mut next.members[usize::from(id.0)];
                 match member.role {
                     MemberRole::Voter => {}
                     MemberRole::Witness => {
                         return Err(format!("{name} is a witness, which has no data; add a voter"));
+                    }
+                    // The replacement would remove the new voter, and leave a learner in its place.
+                    MemberRole::Learner if let Some(new) = self.replacement_of(id) => {
+                        return Err(format!("{0} is replacing {name}; promote {0}", new.name));
                     }
                     MemberRole::Learner => {
                         member.role = MemberRole::Voter;
@@ -96,6 +101,10 @@ impl MemberList {
         })
     }
 
+    fn replacement_of(&self, id: NodeId) -> Option<&Member> {
+        self.members.iter().find(|it| it.state == MemberState::Joining { replaces: Some(id) })
+    }
+
     fn replace(&mut self, old: &str, new: &Member) -> Result<(), String> {
         if old == new.name {
             return Err(format!(
@@ -111,8 +120,7 @@ impl MemberList {
             ));
         }
         let new = Member { role: *role, zone: new.zone.clone().or(zone.clone()), ..new.clone() };
-        let state = MemberState::Joining { replaces: Some(id) };
-        match self.members.iter().find(|it| it.state == state && it.name != new.name) {
+        match self.replacement_of(id).filter(|it| it.name != new.name) {
             Some(other) => Err(format!("{} is already replacing {old}", other.name)),
             None => self.add(new, Some(id)),
         }
@@ -159,11 +167,7 @@ impl MemberList {
         if self.iter().count() > MEMBERS_MAX {
             return Err(format!("a cluster has at most {MEMBERS_MAX} members; remove one first"));
         }
-        let stays = |id: NodeId| {
-            let is_replacement =
-                |it: &Member| it.state == MemberState::Joining { replaces: Some(id) };
-            !self.members.iter().any(is_replacement)
-        };
+        let stays = |id: NodeId| self.replacement_of(id).is_none();
         let future_voters = self.iter().filter(|(id, member)| {
             member.role != MemberRole::Learner && member.state != MemberState::Leaving && stays(*id)
         });
@@ -257,6 +261,11 @@ mod tests {
         let refusal = with_witness.changed(&second, LEADER);
         assert!(refusal.is_err_and(|it| it.contains("at most one witness")));
         assert!(with_witness.changed(&replace("n4", "n5"), LEADER).is_ok());
+        let mut with_learner = list(3);
+        with_learner.members[2].role = MemberRole::Learner;
+        let replacing = with_learner.changed(&replace("n3", "n4"), LEADER).expect("n3 exists");
+        let refusal = replacing.changed(&MemberChange::Promote("n3".into()), LEADER);
+        assert!(refusal.is_err_and(|it| it.contains("n4 is replacing n3; promote n4")));
         assert!(list(7).changed(&replace("n7", "n8"), LEADER).is_ok());
     }
 }
