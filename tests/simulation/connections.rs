@@ -389,6 +389,10 @@ impl World {
         let Some(end) = process.sessions.ends.get_mut(&connection) else {
             return self.refuse_connection(connection);
         };
+        // A closing connection has dropped its queued requests, so it must not start later ones.
+        if end.closing && !end.waiting {
+            return;
+        }
         end.buffer.extend_from_slice(bytes);
         loop {
             match end.decoder.decode(&mut end.buffer) {

@@ -608,6 +608,9 @@ impl World {
         }
         let leads = process.driver.replica().is_leader();
         let keeps_time = process.driver.keeps_time();
+        // A leader can apply its first entry and resign in one step.
+        let has_just_led = process.status.ballot == status.ballot
+            && process.status.role == arakoon::node::Role::Leader;
         let elected = leads && process.led != status.ballot;
         if elected {
             process.led = status.ballot;
@@ -619,7 +622,8 @@ impl World {
         let stamp_ms = status.stamp_floor.stamp_ms(clock_us) as i64;
         // The leader has applied its first entry, so its value of the replicated clock now holds
         // for all nodes.
-        if leads && keeps_time && self.clock_setters.contains_key(&status.ballot) {
+        if (leads || has_just_led) && keeps_time && self.clock_setters.contains_key(&status.ballot)
+        {
             if let Some(Some(voters)) = self.clock_setters.insert(status.ballot, None) {
                 self.check_clock_setter(node, status.ballot, voters);
             }

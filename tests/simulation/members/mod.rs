@@ -191,6 +191,8 @@ fn regression_seeds_pass() {
     for (seed, why) in [
         (119, "the check of the replicated clock counted the voters of a later list"),
         (3064, "a FAILOVER to a node that could not lead kept a leaving master in office"),
+        (6713, "a simulated connection that was closing started new requests"),
+        (7994, "the check of the replicated clock missed a leader that resigned at once"),
     ] {
         let done = run(plan(seed));
         assert!(done.failure.is_none(), "earlier cause: {why}\n{}", done.report());
