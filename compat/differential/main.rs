@@ -13,7 +13,6 @@ mod acl;
 
 use std::ffi::OsStr;
 use std::io;
-use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
@@ -50,7 +49,11 @@ impl Redis {
             .spawn()
             .expect("redis-server is needed for this test: install it");
         let address = format!("127.0.0.1:{port}");
-        eventually("redis-server accepts connections", || TcpStream::connect(&address).ok());
+        // A connection alone proves nothing: a process that another test has just forked may still hold
+        // the socket with which `free_ports` tried this port.
+        eventually("redis-server replies", || {
+            Client::connect(&address, PIPELINE_TIMEOUT).ok()?.call(&["PING"]).ok()
+        });
         Redis { child, address, _directory: directory }
     }
 }
