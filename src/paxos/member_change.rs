@@ -181,7 +181,8 @@ impl MemberList {
         if !self.members.iter().any(can_lead) {
             return Err("no voter with data would remain; add one, and wait until it votes".into());
         }
-        // An entry that two witnesses have both skipped could be on a minority of the voters alone.
+        // A lagging witness skips the entries that the leader has compacted. If two witnesses do so in
+        // turn, a committed entry can be left on only a minority of the nodes.
         if is_witness.iter().filter(|it| **it).count() > 1 {
             return Err(
                 "a cluster has at most one witness; use `arakoon member replace` to move it".into(),

@@ -13,10 +13,10 @@ const SLOW: Duration = Duration::from_micros(100);
 const AVERAGED_READS: u64 = 256;
 /// A longer read enters the average with this duration, so that one pause is soon forgotten.
 const DURATION_MAX: Duration = Duration::from_millis(50);
-/// A read counts as one read for each this many bytes of its value, because a large value takes long
-/// even from the page cache.
+/// A read's duration is divided by the number of blocks of this size in its value. Otherwise large
+/// values would look like a slow disk, even when they come from the page cache.
 const READ_BYTES: usize = 64 << 10;
-/// Each read lowers [`EngineReads::recent_value_bytes`] by one part in this many.
+/// Each read lowers [`EngineReads::recent_value_bytes`] by `1 / SIZE_DECAY` of its value.
 const SIZE_DECAY: usize = 16;
 
 /// The statistics of an engine's point reads.

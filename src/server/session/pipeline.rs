@@ -97,8 +97,8 @@ impl Pipeline {
         self.count > 0
     }
 
-    /// Works like [`Context::check_writable`], but one success holds for the whole batch. The driver
-    /// checks again when the batch is submitted.
+    /// Works like [`Context::check_writable`], but skips the check once it has passed for the current
+    /// batch of writes. That is safe because the consensus loop checks again before it proposes them.
     pub fn check_writable(&self, cx: Context) -> Result<(), ClientRefusal> {
         if self.has_items() && self.is_writable.get() {
             return Ok(());
