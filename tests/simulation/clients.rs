@@ -18,7 +18,7 @@ use crate::outcomes::Ticket;
 use crate::world::{Event, World};
 
 /// A client closes its connection if the replies to a pipeline take longer than this.
-const TIMEOUT_US: u64 = 8_000_000;
+pub const TIMEOUT_US: u64 = 8_000_000;
 
 /// An operation whose replies have not all arrived.
 struct Pending {

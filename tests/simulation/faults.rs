@@ -342,7 +342,11 @@ impl World {
         self.ending = false;
         // A machine that loses power might not reset its connections. The clients on such
         // connections have to time out.
+        let open = ends.len();
         ends.retain(|_| !power || self.rng.bool());
+        if ends.len() < open {
+            self.clients_time_out_by_us = self.now_us + crate::clients::TIMEOUT_US;
+        }
         self.end_connections(ends);
         self.note(node, "ended", (u64::from(power), generation));
         let delay_us = match self.healed {

@@ -210,6 +210,8 @@ pub struct World {
     pub durable: Vec<std::collections::BTreeMap<u64, Ballot>>,
     pub incarnations: std::collections::BTreeSet<u64>,
     pub acknowledged_since_heal: u64,
+    /// When all clients have given up the connections that a power cut ended without a reset.
+    pub clients_time_out_by_us: u64,
     /// The number of writes that were proposed to serve clients waiting in blocking commands (see
     /// `blocked_clients.rs`).
     pub proposed_for_idle: usize,
@@ -271,6 +273,7 @@ impl World {
             clock_setters: Default::default(),
             incarnations: Default::default(),
             acknowledged_since_heal: 0,
+            clients_time_out_by_us: 0,
             proposed_for_idle: 0,
             entry_bytes_max: 0,
             _spilled: spilled,
@@ -346,7 +349,7 @@ impl World {
             return;
         }
         self.heal();
-        let served_by_us = self.now_us + self.plan.recovery_us();
+        let served_by_us = self.now_us.max(self.clients_time_out_by_us) + self.plan.recovery_us();
         while self.acknowledged_since_heal < 5 && self.violation.is_none() {
             if self.now_us >= served_by_us {
                 let nodes = self.describe_nodes();

@@ -193,6 +193,7 @@ fn regression_seeds_pass() {
         (3064, "a FAILOVER to a node that could not lead kept a leaving master in office"),
         (6713, "a simulated connection that was closing started new requests"),
         (7994, "the check of the replicated clock missed a leader that resigned at once"),
+        (9034, "the time for recovery ran while all writers waited on dead connections"),
     ] {
         let done = run(plan(seed));
         assert!(done.failure.is_none(), "earlier cause: {why}\n{}", done.report());
