@@ -14,7 +14,8 @@ use crate::network::client_address;
 
 /// The number of these clients.
 pub const CLIENTS: usize = 3;
-/// How long the first client waits for its replies. Each further one waits four times as long.
+/// How long the first client waits for its replies. Each further one waits four times as long. The
+/// time doubles after each timeout in a row, or a busy machine would repeat a large pipeline forever.
 const TIMEOUT: Duration = Duration::from_millis(300);
 /// How long a client may take for its last checks, and for each of their replies.
 const FINISH_WITHIN: Duration = Duration::from_secs(30);
@@ -37,6 +38,8 @@ pub async fn run(number: usize, shared: Arc<Shared>) {
 async fn work(client: &mut RetryingClient, number: usize, shared: &Shared) -> Checked<()> {
     let mut rng = Rng::with_seed(shared.seed ^ number as u64);
     let (mut connection, mut stopped) = (None, None);
+    let (shortest, longest) = (TIMEOUT * 4u32.pow(number as u32), FINISH_WITHIN / 4);
+    let mut patience = shortest;
     while !client.is_done() && stopped.is_none_or(|at: Instant| at.elapsed() < FINISH_WITHIN) {
         if stopped.is_none() && shared.is_stopped() {
             stopped = Some(Instant::now());
@@ -48,10 +51,11 @@ async fn work(client: &mut RetryingClient, number: usize, shared: &Shared) -> Ch
             connection = Connection::open(&client_address(node)).await.ok();
             continue;
         };
-        let within = stopped.map_or(TIMEOUT * 4u32.pow(number as u32), |_| FINISH_WITHIN / 4);
+        let within = if stopped.is_some() { longest } else { patience };
         match timeout(within, open.pipeline(client.requests())).await {
-            Ok(Ok(replies)) if client.handle(&replies)? => {}
-            _ => connection = None,
+            Ok(Ok(replies)) if client.handle(&replies)? => patience = shortest,
+            Ok(_) => connection = None,
+            Err(_) => (connection, patience) = (None, longest.min(2 * patience)),
         }
     }
     client.check_done()

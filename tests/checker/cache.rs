@@ -1,8 +1,8 @@
 //! A client-side cache of lists, kept valid by CLIENT TRACKING.
 //!
-//! The checker treats a cache hit as a read that took place when the master replied to another
-//! request on the same connection. By then, the connection must have received the invalidations for
-//! all earlier acknowledged writes.
+//! A cache hit counts as a read that took place when the node replied to another read on the same
+//! connection. By then, the connection must have received the invalidations for all earlier
+//! acknowledged writes.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -37,6 +37,8 @@ pub struct Graph {
     times: BTreeMap<usize, (u64, Option<u64>)>,
     /// Additional edges, as pairs of an earlier and a later operation.
     orders: Vec<(usize, usize)>,
+    /// The invocation time of each read from a client's cache.
+    cached: BTreeMap<usize, u64>,
 }
 
 impl Graph {
@@ -83,6 +85,24 @@ impl Graph {
         self.times.entry(op).or_insert((invoked_us, completed_us));
     }
 
+    /// Adds a read from a client's cache. It must see the writes that were acknowledged before its
+    /// invocation, but not those that other clients have only read: a write becomes visible a moment
+    /// before its invalidations are queued.
+    pub fn time_cached(&mut self, op: usize, invoked_us: u64, completed_us: u64) {
+        self.time(op, 0, Some(completed_us));
+        self.cached.insert(op, invoked_us);
+    }
+
+    /// Returns a write in `writers` that was acknowledged before `read`, if that is a cached read.
+    fn acknowledged_before<'a>(
+        &self,
+        read: usize,
+        mut writers: impl Iterator<Item = &'a usize>,
+    ) -> Option<usize> {
+        let invoked_us = self.cached.get(&read)?;
+        writers.find(|op| self.times[op].1.is_some_and(|us| us < *invoked_us)).copied()
+    }
+
     /// Requires one operation to precede another, regardless of their times.
     pub fn order(&mut self, before: usize, after: usize) {
         self.orders.push((before, after));
@@ -95,6 +115,12 @@ impl Graph {
             ops.iter().enumerate().map(|(index, op)| (*op, index)).collect();
         let mut after: Vec<Vec<usize>> = vec![Vec::new(); ops.len()];
         for (object, Versions { writers, readers }) in &self.objects {
+            for (version, reader) in readers {
+                let missed = writers.range(version + 1..).map(|(_, writer)| writer);
+                if let Some(writer) = self.acknowledged_before(*reader, missed) {
+                    after[index[&writer]].push(index[reader]);
+                }
+            }
             let known = |(version, writer): (&u64, &usize)| (*version, index[writer]);
             let mut writers: BTreeMap<u64, usize> = writers.iter().map(known).collect();
             // A version that was read has a writer, even if that write was never acknowledged. Add
@@ -228,6 +254,22 @@ fn a_stale_read_after_an_acknowledged_write_is_a_cycle() {
     assert_eq!(check(Access::Read(1), 4), Err("strict serializability"));
     // A read that was invoked before the write of version 2 completed may still see version 1.
     assert_eq!(check(Access::Read(1), 3), Ok(()));
+}
+
+#[test]
+fn a_cached_read_may_miss_a_write_only_until_it_is_acknowledged() {
+    let check = |acknowledged_us: u64| {
+        let mut graph = Graph::default();
+        for (op, access) in [Access::Write(1), Access::Read(1), Access::Read(0)].iter().enumerate()
+        {
+            graph.access(op, ('l', 0), *access).expect("each version has one writer");
+        }
+        graph.time(0, 1, Some(acknowledged_us));
+        graph.time(1, 2, Some(3));
+        graph.time_cached(2, 5, 6);
+        graph.check(|op| op.to_string()).is_ok()
+    };
+    assert!(check(5) && !check(4));
 }
 
 #[test]

@@ -191,6 +191,7 @@ impl History {
         // entry that is chosen but not yet known to the master.
         match kind {
             Kind::Stale { .. } => self.graph.time(op, 0, None),
+            Kind::GetCached { .. } => self.graph.time_cached(op, invoked_us, completed_us),
             _ => self.graph.time(op, invoked_us, Some(completed_us)),
         }
         Ok(())

@@ -1,18 +1,21 @@
 //! Session behaviour that spans several commands: size limits, batching, WATCH and the guarantees
 //! of SCAN.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
 
 use arakoon::command::batch;
-use arakoon::keyspace::V1;
-use arakoon::node::TrackingClients;
-use arakoon::server::ClientSubmission;
+use arakoon::keyspace::{Changed, V1};
+use arakoon::node::{NodeEvent, ReadIndex, TrackingClients};
+use arakoon::paxos::Index;
+use arakoon::server::{ClientSubmission, Session, Shared, Step, events};
 use bytes::{Bytes, BytesMut};
 use proptest::collection::{btree_set, vec};
 use proptest::prelude::*;
 use resp::{Reply, Request};
 
 use crate::support::client::{Client, is_error, request};
+use crate::support::node::OneNode;
 
 const PAIR_LIMIT: usize = 16 << 20;
 
@@ -360,4 +363,26 @@ proptest! {
         let seen: BTreeSet<Vec<u8>> = seen.into_iter().map(|key| key.to_vec()).collect();
         prop_assert!(staying.is_subset(&seen));
     }
+}
+
+#[test]
+fn a_replica_sends_the_invalidations_up_to_the_read_index_before_the_reply() {
+    let (shared, node) = (Arc::new(Shared::new(0)), OneNode::new(1));
+    node.0.lock().read_waiters = Some(Vec::new());
+    let mut session = Session::new(shared.clone(), 1, String::new(), String::new());
+    let mut requests = VecDeque::from(["hello 3", "client tracking on", "get k"].map(request));
+    let mut out = BytesMut::new();
+    while session.handle(&mut requests, &mut out, &node) != Step::Park(None) {
+        assert!(!requests.is_empty(), "the read has not waited for a read index");
+    }
+    out.clear();
+
+    // Other threads do this after the connection has sent its messages, and before it runs the session.
+    events::route(&shared, NodeEvent::Changed(Changed::ALL, TrackingClients::default()));
+    let waiter = node.0.lock().read_waiters.as_mut().and_then(Vec::pop).expect("a read waits");
+    waiter.set(Ok(ReadIndex { index: Index(0), stamp_ms: 1, expires_keys: true }));
+    while session.handle(&mut requests, &mut out, &node) != Step::Idle {
+        session.deliver(&mut out);
+    }
+    assert_eq!(out, ">2\r\n$10\r\ninvalidate\r\n_\r\n_\r\n");
 }

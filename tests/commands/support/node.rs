@@ -7,7 +7,7 @@ use arakoon::keyspace::{
     CLUSTER_VERSION, Changed, ClusterRecord, EventClasses, Identity, Meta, Published, ReadyKey,
     ScriptLimits,
 };
-use arakoon::node::{AppliedUsers, SubmissionReplies, TrackingClients};
+use arakoon::node::{AppliedUsers, ReadWaiter, SubmissionReplies, TrackingClients};
 use arakoon::server::{
     Backend, ClientRefusal, ClientSubmission, FailoverRefused, FailoverRequest, NodeInfo, NodeRole,
     PeerInfo, Synced, Target,
@@ -62,6 +62,8 @@ pub struct Node {
     /// The users after each entry that may have changed them, until the test takes them.
     pub users: Vec<AppliedUsers>,
     pub changed: Vec<(Changed, TrackingClients)>,
+    /// If set, the node is a replica with consistent reads, and these reads wait for a read index.
+    pub read_waiters: Option<Vec<ReadWaiter>>,
 }
 
 /// A fake single-node backend for client sessions in tests.
@@ -100,6 +102,14 @@ impl Backend for OneNode {
 
     fn follows(&self) -> Result<(), ClientRefusal> {
         Ok(())
+    }
+
+    fn offers_replica_reads(&self) -> bool {
+        self.0.lock().read_waiters.is_some()
+    }
+
+    fn await_read_index(&self, waiter: ReadWaiter) {
+        self.0.lock().read_waiters.get_or_insert_default().push(waiter);
     }
 
     fn may_write(&self) -> Result<(), ClientRefusal> {

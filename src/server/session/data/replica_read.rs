@@ -21,6 +21,8 @@ pub struct ReplicaRead {
     waiter: Option<ReadWaiter>,
     /// The number of requests at the front of the queue that `waiter` covers.
     covered: usize,
+    /// Whether the session has seen the read index of `waiter`.
+    has_index: bool,
     /// The number of queued requests, including the current one.
     queued: usize,
     /// Until when the current request waits for a key to expire.
@@ -47,15 +49,19 @@ impl ReplicaRead {
     /// Returns the read index for the current request, once this node has applied it.
     pub fn index(&mut self, cx: Context) -> Result<ReadIndex, NoResult> {
         let waiter = self.waiter.get_or_insert_with(|| {
-            self.covered = self.queued.max(1);
+            (self.covered, self.has_index) = (self.queued.max(1), false);
             let waiter = cx.reply_slot();
             cx.backend.await_read_index(waiter.clone());
             waiter
         });
-        match waiter.get() {
-            None => Err(NoResult::Retry(Wait::Park(None, None))),
-            Some(outcome) => outcome.clone().map_err(|refusal| NoResult::Refused(refusal.into())),
+        let outcome = waiter.get().ok_or(NoResult::Retry(Wait::Park(None, None)))?;
+        let index = outcome.clone().map_err(|refusal| NoResult::Refused(refusal.into()))?;
+        // The invalidations up to the read index are queued now, but may have arrived after the
+        // connection last sent its messages. They must precede the reply.
+        if !std::mem::replace(&mut self.has_index, true) && cx.client.mailbox().bytes() > 0 {
+            return Err(NoResult::Retry(Wait::Park(None, Some(Duration::ZERO))));
         }
+        Ok(index)
     }
 
     /// Makes a read wait that has found a key which is due by the master's clock. The master expires
