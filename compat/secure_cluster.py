@@ -1,13 +1,15 @@
 """A cluster that requires a password and, optionally, TLS. It has the restricted user of docs/security.md."""
 
+import os
 import secrets
 import socket
 import ssl
 import subprocess
 import time
 from pathlib import Path
+from typing import Any
 
-from cluster import PROJECT, Cluster, ask
+from cluster import PROJECT, Cluster, ask, free_ports
 
 USER = "app"
 MANUAL = PROJECT / "docs" / "security.md"
@@ -24,6 +26,8 @@ def documented_rules() -> list[str]:
 
 class SecureCluster(Cluster):
     """Three nodes whose `default` user has a password. With `tls`, clients and peers must use TLS."""
+
+    processes: list[Any]
 
     def __init__(
         self,
@@ -53,6 +57,26 @@ class SecureCluster(Cluster):
             command = [self.program, "tls", "init", "--config", self.config(seat)]
             subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
         super().start(seat)
+
+    def replace(self, seat: int) -> None:
+        """Replaces a node by a fourth one, with the commands of the manual. The cluster must use TLS."""
+        client, peer = (f"127.0.0.1:{port}" for port in free_ports(2))
+        master = self.nodes[self.master()]
+        password = Path(self.directory.name) / "password.txt"
+        password.write_text(self.admin_password)
+        access: list[str | Path] = ["--cacert", self.authority, "--pass-file", password]
+        addresses = ["--client", client, "--peer", peer]
+        commands: list[list[str | Path]] = [
+            ["tls", "init", "--config", self.config(seat), "--new-node", "n4", "--host", "127.0.0.1"],
+            ["member", "replace", f"n{seat + 1}", "n4", *addresses, "--connect", master, *access],
+        ]
+        for command in commands:
+            subprocess.run([self.program, *command], check=True, stdout=subprocess.DEVNULL)
+        serve = ["serve", "--join", master, "--node", "n4", "--dir", self.data(3), "--tls-dir", self.authority.parent]
+        with (Path(self.directory.name) / "n4.log").open("wb") as log:
+            command = [self.program, *serve, *access, "--exit-with-parent", str(os.getpid())]
+            self.processes.append(subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log))
+        self.nodes.append(client)
 
     def ask(self, address: str, *words: str) -> str | None:
         """Sends one command as the `default` user."""

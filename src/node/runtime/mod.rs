@@ -78,7 +78,8 @@ pub struct NodeDependencies {
     pub disk: Arc<dyn Disk>,
     /// Sends messages to the other nodes.
     pub outbox: Box<dyn Outbox>,
-    /// Closes the connections of clients that are not in READONLY mode.
+    /// Called when this node has stepped down. Closes the connections of clients that are not in
+    /// READONLY mode.
     pub close_clients: Arc<dyn Fn() + Send + Sync>,
     /// Called with the cluster record (identity, version and members) whenever an entry or a
     /// snapshot sets it.
@@ -205,6 +206,11 @@ impl Node {
             Box::new(move || housekeeping::run(&preparer, &data_directory, &shared)),
         )?;
         let engine_watch = EngineWatch::start(context.store.clone(), context.fatal.clone())?;
+        // A master that restarts has stepped down, but other nodes may still name it to clients.
+        let promised = start.recovered.state.promised;
+        if promised.round > 0 && promised.node == start.settings.node {
+            (dependencies.close_clients)();
+        }
         let mut environment = ThreadEnvironment {
             context: context.clone(),
             handle: handle.clone(),

@@ -5,6 +5,7 @@
 //! the database and READONLY mode. The simulator runs sessions without connections.
 
 pub mod cursors;
+mod latecomers;
 pub mod limits;
 pub(super) mod login;
 pub(super) mod mailbox;
@@ -18,6 +19,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use self::latecomers::StepDown;
 use self::registry::ClientRegistry;
 use self::state::{ClientFlag, ClientState};
 
@@ -27,6 +29,7 @@ pub struct Clients {
     /// The consensus driver's thread also takes this lock, so hold it only for a lookup or a copy.
     by_id: Mutex<BTreeMap<u64, Arc<ClientState>>>,
     registry: OnceLock<Arc<ClientRegistry>>,
+    step_down: StepDown,
 }
 
 impl Clients {
@@ -41,6 +44,7 @@ impl Clients {
 
     pub(super) fn insert(&self, client: Arc<ClientState>) {
         let id = client.id();
+        client.set(ClientFlag::Latecomer, self.step_down.is_recent());
         assert!(self.by_id.lock().insert(id, client).is_none(), "client id {id} is already in use");
     }
 
@@ -70,6 +74,7 @@ impl Clients {
     /// Closes the connections that need the master, after this node has lost its leadership.
     /// Subscribers, monitors and clients in READONLY mode stay connected.
     pub fn close_master_clients(&self) {
+        self.step_down.record();
         let Some(registry) = self.registry() else { return };
         let may_stay =
             |client: Arc<ClientState>| client.has(ClientFlag::ReadOnly) || client.is_listener();

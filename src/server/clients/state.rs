@@ -10,6 +10,7 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::{Mutex, MutexGuard};
 use resp::Protocol;
 
+use super::latecomers::FirstRedirect;
 use super::limits::SharedOutputLimits;
 use super::login::Login;
 use super::mailbox::Mailbox;
@@ -28,6 +29,8 @@ pub(in crate::server) enum ClientFlag {
     Monitor,
     NoEvict,
     NoTouch,
+    /// The client connected just after this node had stepped down; see `latecomers.rs`.
+    Latecomer,
 }
 
 /// How CLIENT UNBLOCK ends a blocking command.
@@ -80,6 +83,7 @@ pub(in crate::server) struct ClientState {
     mailbox: Arc<Mailbox>,
     labels: Mutex<Labels>,
     login: Mutex<Login>,
+    first_redirect: FirstRedirect,
 }
 
 impl ClientState {
@@ -210,6 +214,15 @@ impl ClientState {
     /// their replies.
     pub fn disconnect(&self) {
         self.kill(self.id);
+    }
+
+    /// Records a MOVED reply, and closes the connection after it if the client seems to take this
+    /// node for the master.
+    pub fn note_moved(&self) {
+        let needs_master = self.has(ClientFlag::Latecomer) && !self.has(ClientFlag::ReadOnly);
+        if needs_master && !self.is_listener() && self.first_redirect.record() {
+            self.connection().iter().for_each(|connection| connection.finish());
+        }
     }
 
     pub fn is_blocked(&self) -> bool {

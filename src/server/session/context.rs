@@ -236,6 +236,10 @@ pub fn refusal_reply(
             refusal::redirect(address)
         }
         ClientRefusal::Moved { address } if !follows_moved => refusal::read_only_replica(address),
+        ClientRefusal::Moved { .. } => {
+            client.note_moved();
+            refusal.reply(key)
+        }
         refusal => refusal.reply(key),
     }
 }

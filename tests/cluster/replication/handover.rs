@@ -216,3 +216,52 @@ fn a_replica_reads_its_own_state_only_in_readonly_mode() {
     assert_eq!(ask(&["READWRITE"]), Reply::OK);
     assert!(matches!(ask(&["GET", "a"]), Reply::Error(text) if text.starts_with("MOVED ")));
 }
+
+/// A Sentinel library does not follow MOVED, and looks for the master only when it has no connection.
+#[test]
+fn a_former_master_closes_a_late_connection_that_ignores_moved() {
+    let mut cluster = Cluster::start();
+    let connect = |cluster: &Cluster, node| {
+        Client::connect(cluster.address(node), Duration::from_secs(30)).expect("connect")
+    };
+    let is_moved = |client: &mut Client| {
+        let reply = client.call(&["SET", "k", "v"]);
+        reply.map(|reply| matches!(reply, Reply::Error(text) if text.starts_with("MOVED")))
+    };
+    for restarts in [false, true] {
+        // The attempt is repeated if a busy machine delays it, or if the same node is elected again.
+        eventually("a late connection is closed", || {
+            let old = cluster.master();
+            if restarts {
+                cluster.kill(old);
+                cluster.start_node(old);
+            } else {
+                cluster.redis_cli(old, &["failover"]);
+                eventually("the master has stepped down", || {
+                    cluster.master_now().filter(|it| *it != old)
+                });
+            }
+            let mut late = eventually("the node listens", || {
+                Client::connect(cluster.address(old), Duration::from_secs(30)).ok()
+            });
+            let deadline = Instant::now() + Duration::from_secs(5);
+            while is_moved(&mut late).is_ok() {
+                if Instant::now() > deadline || cluster.master_now() == Some(old) {
+                    return None;
+                }
+                std::thread::sleep(Duration::from_millis(20));
+            }
+            Some(())
+        });
+    }
+
+    // A node that was never the master keeps its connections.
+    let cluster = Cluster::start();
+    let mut client = connect(&cluster, cluster.replica());
+    eventually("the replica redirects", || is_moved(&mut client).ok()?.then_some(()));
+    let first = Instant::now();
+    while first.elapsed() < Duration::from_millis(1200) {
+        is_moved(&mut client).expect("the connection stays open");
+        std::thread::sleep(Duration::from_millis(20));
+    }
+}
