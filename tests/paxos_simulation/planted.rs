@@ -119,6 +119,17 @@ pub fn of(seed: u64, name: &str) -> Plan {
     plan(seed, bug)
 }
 
+/// Returns the first seed to try. To save time, the search for a rare bug starts at a seed that is
+/// known to expose it.
+fn first_seed(bug: Bug) -> u64 {
+    match bug {
+        Bug::BallotReused => 11_898,
+        Bug::NoWaitAfterRestart => 3_539,
+        Bug::HalfSyncedOutranks => 1_415,
+        _ => 0,
+    }
+}
+
 #[test]
 #[ignore = "takes minutes: .ci/test runs it apart from the others"]
 fn planted_bugs_are_found() {
@@ -127,7 +138,8 @@ fn planted_bugs_are_found() {
     let mut missed = Vec::new();
     for (bug, checks) in BUGS.into_iter().filter(|(bug, _)| is_wanted(*bug)) {
         plant(Some(bug));
-        let found = (0..SEEDS_MAX).find_map(|seed| Some((seed, run(plan(seed, bug), false)?)));
+        let mut seeds = (first_seed(bug)..SEEDS_MAX).chain(0..first_seed(bug));
+        let found = seeds.find_map(|seed| Some((seed, run(plan(seed, bug), false)?)));
         plant(None);
         match found {
             Some((seed, (check, what))) if checks.contains(&check) => {
