@@ -15,7 +15,7 @@ pub(super) mod state;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
@@ -29,7 +29,7 @@ pub struct Clients {
     /// The consensus driver's thread also takes this lock, so hold it only for a lookup or a copy.
     by_id: Mutex<BTreeMap<u64, Arc<ClientState>>>,
     registry: OnceLock<Arc<ClientRegistry>>,
-    step_down: StepDown,
+    step_down: Mutex<StepDown>,
 }
 
 impl Clients {
@@ -44,7 +44,7 @@ impl Clients {
 
     pub(super) fn insert(&self, client: Arc<ClientState>) {
         let id = client.id();
-        client.set(ClientFlag::Latecomer, self.step_down.is_recent());
+        client.set(ClientFlag::Latecomer, self.step_down.lock().is_recent(Instant::now()));
         assert!(self.by_id.lock().insert(id, client).is_none(), "client id {id} is already in use");
     }
 
@@ -71,10 +71,15 @@ impl Clients {
         self.by_id.lock().values().filter(|client| client.is_blocked()).count()
     }
 
+    /// Records whether this node knows a master.
+    pub(super) fn master_changed(&self, knows_master: bool) {
+        self.step_down.lock().master_changed(knows_master, Instant::now());
+    }
+
     /// Closes the connections that need the master, after this node has lost its leadership.
     /// Subscribers, monitors and clients in READONLY mode stay connected.
     pub fn close_master_clients(&self) {
-        self.step_down.record();
+        self.step_down.lock().record(Instant::now());
         let Some(registry) = self.registry() else { return };
         let may_stay =
             |client: Arc<ClientState>| client.has(ClientFlag::ReadOnly) || client.is_listener();

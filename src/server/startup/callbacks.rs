@@ -60,8 +60,11 @@ pub(super) fn for_node(
             Arc::new(move || shared.clients.close_master_clients())
         },
         master_changed: {
-            let events = master_events.clone();
-            Arc::new(move |master| events.master_changed(master))
+            let (shared, events) = (shared.clone(), master_events.clone());
+            Arc::new(move |master| {
+                shared.clients.master_changed(master.is_some());
+                events.master_changed(master);
+            })
         },
         members_changed: {
             let members = members.clone();

@@ -217,17 +217,16 @@ fn a_replica_reads_its_own_state_only_in_readonly_mode() {
     assert!(matches!(ask(&["GET", "a"]), Reply::Error(text) if text.starts_with("MOVED ")));
 }
 
+/// Sends a write, and returns whether it got MOVED. Returns `None` if the connection is closed.
+fn is_moved(client: &mut Client) -> Option<bool> {
+    let reply = client.call(&["SET", "k", "v"]).ok()?;
+    Some(matches!(reply, Reply::Error(text) if text.starts_with("MOVED")))
+}
+
 /// A Sentinel library does not follow MOVED, and looks for the master only when it has no connection.
 #[test]
 fn a_former_master_closes_a_late_connection_that_ignores_moved() {
     let mut cluster = Cluster::start();
-    let connect = |cluster: &Cluster, node| {
-        Client::connect(cluster.address(node), Duration::from_secs(30)).expect("connect")
-    };
-    let is_moved = |client: &mut Client| {
-        let reply = client.call(&["SET", "k", "v"]);
-        reply.map(|reply| matches!(reply, Reply::Error(text) if text.starts_with("MOVED")))
-    };
     for restarts in [false, true] {
         // The attempt is repeated if a busy machine delays it, or if the same node is elected again.
         eventually("a late connection is closed", || {
@@ -245,7 +244,7 @@ fn a_former_master_closes_a_late_connection_that_ignores_moved() {
                 Client::connect(cluster.address(old), Duration::from_secs(30)).ok()
             });
             let deadline = Instant::now() + Duration::from_secs(5);
-            while is_moved(&mut late).is_ok() {
+            while is_moved(&mut late).is_some() {
                 if Instant::now() > deadline || cluster.master_now() == Some(old) {
                     return None;
                 }
@@ -254,11 +253,14 @@ fn a_former_master_closes_a_late_connection_that_ignores_moved() {
             Some(())
         });
     }
+}
 
-    // A node that was never the master keeps its connections.
-    let cluster = Cluster::start();
-    let mut client = connect(&cluster, cluster.replica());
-    eventually("the replica redirects", || is_moved(&mut client).ok()?.then_some(()));
+#[test]
+fn a_node_that_was_never_the_master_keeps_a_connection_that_ignores_moved() {
+    let cluster = Cluster::start_with("lease = \"2s\"");
+    let address = cluster.address(cluster.replica());
+    let mut client = Client::connect(address, Duration::from_secs(30)).expect("connect");
+    eventually("the replica redirects", || is_moved(&mut client)?.then_some(()));
     let first = Instant::now();
     while first.elapsed() < Duration::from_millis(1200) {
         is_moved(&mut client).expect("the connection stays open");
