@@ -86,7 +86,7 @@ impl Graph {
     }
 
     /// Adds a read from a client's cache. It must see the writes that were acknowledged before its
-    /// invocation, but not those that other clients have only read: a write becomes visible a moment
+    /// invocation, but not those that clients have only read: a write becomes visible a moment
     /// before its invalidations are queued.
     pub fn time_cached(&mut self, op: usize, invoked_us: u64, completed_us: u64) {
         self.time(op, 0, Some(completed_us));

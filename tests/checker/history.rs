@@ -110,7 +110,9 @@ impl History {
             Response::Reply(reply) => Outcome::Reply(reply),
         };
         self.check_outcome(op, clock_ms, connection)?;
+        // A connection can read a write before it gets the invalidations for it.
         if self.graph.knows(op)
+            && !matches!(self.ops[op].kind, Kind::GetCached { .. })
             && let Some(before) = self.before.insert(connection, op)
         {
             self.graph.order(before, op);
