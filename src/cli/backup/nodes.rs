@@ -82,6 +82,13 @@ impl Nodes {
         }
     }
 
+    /// Like [`Nodes::report_saved`], on a new connection, because the old one may have ended while the
+    /// files were verified.
+    pub fn report_verified(&mut self, time_ms: u64) {
+        self.client = self.connect(self.address()).ok();
+        self.report_saved(time_ms);
+    }
+
     fn try_call(&mut self, command: &[String], timeout: Duration) -> Result<Reply, ClientError> {
         let mut client = match self.client.take() {
             Some(client) => client,

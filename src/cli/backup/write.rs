@@ -85,7 +85,7 @@ pub fn run(args: &BackupArgs, directory: &Path) -> anyhow::Result<()> {
     // With `--follow`, the files were checked as they arrived, and a stop must be quick.
     let backup = if args.follow { super::open(directory)? } else { super::verify(directory)? };
     if let Some(range) = archiver.coverage().last().filter(|_| !args.follow) {
-        nodes.report_saved(range.to.time_ms);
+        nodes.report_verified(range.to.time_ms);
     }
     let verdict = match (args.follow, doubt) {
         (false, None) => "The backup is complete and verified.".to_owned(),
