@@ -160,8 +160,9 @@ impl MemberList {
     fn check_limits(&self) -> Result<(), String> {
         if self.members.len() > IDS_MAX {
             return Err(format!(
-                "the cluster has used all {IDS_MAX} member ids. Replace machines under their old \
-                 names, or restore a backup into a new cluster"
+                "the cluster has used all {IDS_MAX} member ids, so a removed member cannot be added \
+                 again. To replace a machine, use `member update` and start an empty node under the \
+                 old name with --join. To get new ids, restore a backup into a new cluster"
             ));
         }
         if self.iter().count() > MEMBERS_MAX {

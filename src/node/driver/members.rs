@@ -14,7 +14,8 @@ use crate::paxos::{
 };
 
 /// How long a node in the preferred zone must have been up to date before it asks for the
-/// leadership, and how long it waits before it asks again.
+/// leadership, and how long it waits before it asks again. It is also the timeout of the handover of
+/// a master that is being removed.
 const PREFERRED_AFTER_US: u64 = 5_000_000;
 /// How often a witness compacts its log.
 const COMPACT_EVERY_US: u64 = 1_000_000;
