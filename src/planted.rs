@@ -258,6 +258,8 @@ pub enum Bug {
     TransactionSplit,
     /// The ids of AK.ONCE expire sooner than a failover takes.
     OnceIdExpiresEarly,
+    /// After a restart or a snapshot, a node finds only the latest ids of AK.ONCE.
+    OnceIndexNotRebuilt,
     /// A feed gets no entry when a key expires.
     FeedMissesExpiry,
     /// A script with the flag `atomic` keeps its writes after an error.

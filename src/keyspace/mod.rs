@@ -10,6 +10,7 @@
 //! - `limits`: the budget of a logged command or transaction, and the quota of a read.
 //! - `effects`: messages, keyspace events and key accesses that an entry reports.
 //! - `feeds`: streams that get an entry for every change of some keys.
+//! - `once`: the ids that AK.ONCE has used.
 //! - `scripting`: stored scripts, function libraries and script limits.
 //!
 //! An *item* is one command or transaction of a log entry. A *clock entry* is a log entry that the
@@ -35,8 +36,8 @@
 //! | 0 | `V` | | [`UserSummary`]: the totals of the users |
 //! | 0 | `I` | | [`ImportRecord`]: the latest import |
 //! | 0 | `E` | none, or database and stream | all [`Feed`]s, or one's [`FeedPosition`] |
-//! | 0 | `O` | none, or a number | [`OnceQueue`]: the ids of AK.ONCE by age |
-//! | 0 | `K` | [`OnceId`] | the stored reply of AK.ONCE |
+//! | 0 | `O` | none, or a number | [`OnceQueue`]: the ids of AK.ONCE by age, with their replies |
+//! | 0 | `K` | [`OnceId`] | a long stored reply of AK.ONCE |
 //! | 0 | `R` | version | [`Removal`]: a range of deleted keys whose rows still exist |
 //! | 0 | `F` | version | the key count of a finished range removal |
 //! | 1.. | `K` | key | [`Header`], then a string's bytes or a collection's roots |
@@ -101,7 +102,7 @@ pub use limits::budget::{
 };
 pub use limits::read_quota::{Exceeded, ReadError, ReadQuota};
 pub use limits::slices::part_of;
-pub use once::{OnceId, OnceQueue};
+pub use once::{OnceId, OnceQueue, index_once_ids};
 pub use random::Random;
 pub use scripting::libraries::Function;
 pub use scripting::script_limits::ScriptLimits;

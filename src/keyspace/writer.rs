@@ -126,6 +126,7 @@ impl<'a> Keyspace<'a> {
         let (cluster_version, buffer, collections) = (0, BytesMut::new(), 0);
         let garbage_before = meta.garbage;
         let feeds = if meta.has_feeds { Feeds::read(&*rows)? } else { Feeds::default() };
+        let once = OnceChanges::begin(&*rows, meta.once)?;
         Ok(Keyspace {
             rows: MeteredRows { unmetered: rows, budget: Budget::default(), script_writes: None },
             meta,
@@ -153,7 +154,7 @@ impl<'a> Keyspace<'a> {
             caller: None,
             has_opened_import: false,
             feeds,
-            once: OnceChanges::new(meta.once),
+            once,
         })
     }
 

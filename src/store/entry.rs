@@ -9,6 +9,7 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use parking_lot::RwLockReadGuard;
 
+use super::derived::Derived;
 use super::loader::Purpose;
 use super::local_rows::{LOCAL_FIRST, retired};
 use super::memtable::changes::{COPIED_BYTES_MAX, HashedKey};
@@ -289,6 +290,10 @@ impl RowsMut for EntryRows {
     fn declare_empty(&mut self, first: Bytes, last: Bytes) {
         assert!(self.savepoints.is_empty(), "a rollback could refill a range declared empty");
         self.empty.note(first, last);
+    }
+
+    fn derived(&self) -> Derived {
+        self.shared.derived.clone()
     }
 
     fn retire_space(&mut self, space: u32) {

@@ -24,6 +24,7 @@
 mod cache_watch;
 mod change;
 mod control_file;
+mod derived;
 mod engine;
 mod engine_reads;
 mod entry;
@@ -46,6 +47,7 @@ mod view;
 pub use cache_watch::CacheShortage;
 pub use change::Change;
 pub use control_file::{RebuildReason, boot_clock_ms, boot_id};
+pub use derived::Derived;
 pub use engine::choice::EngineChoice;
 pub use engine::fjall::FjallEngine;
 pub use engine::guard::engine_panic_is_caught;

@@ -9,6 +9,7 @@ use parking_lot::{Mutex, RwLock};
 
 use super::cache_watch::CacheWatch;
 use super::control_file::{ControlState, RebuildProgress};
+use super::derived::Derived;
 use super::engine::Engine;
 use super::engine::checksum::verify_checksum;
 use super::engine::watchdog::Calls;
@@ -40,6 +41,7 @@ pub(super) struct Shared {
     /// locked.
     pub cache: Option<RowCache>,
     pub cache_watch: Mutex<CacheWatch>,
+    pub derived: Derived,
     pub engine_reads: EngineReads,
     pub loader: Loader,
     pub memtables: RwLock<Memtables>,

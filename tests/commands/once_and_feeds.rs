@@ -52,7 +52,8 @@ fn expired_ids_are_deleted_in_bounded_steps_and_leave_no_row() {
     assert_eq!(due_ms(&client), Some(1_600_100));
     client.node.0.lock().stamp_ms = 1_600_000;
     client.node.propose_clock();
-    assert!((1900..2100).contains(&(count_rows(&client) - before)));
+    // A row holds about 100 ids.
+    assert!((18..24).contains(&(count_rows(&client) - before)));
     (0..2).for_each(|_| client.node.propose_clock());
     assert_eq!((count_rows(&client), due_ms(&client)), (before, None));
     assert_eq!(client.run("ak.once 0 incr n"), Reply::Integer(3001));

@@ -100,6 +100,7 @@ const BUGS: &[Bug] = &[
     Bug::ImportExpires,
     Bug::TransactionSplit,
     Bug::OnceIdExpiresEarly,
+    Bug::OnceIndexNotRebuilt,
     Bug::FeedMissesExpiry,
     Bug::AtomicScriptKeepsWrites,
     Bug::ReadIndexReused,
@@ -320,9 +321,10 @@ fn plan(seed: u64, bug: Bug) -> Plan {
         Bug::OffsetApartFromData | Bug::ImportExpires | Bug::TransactionSplit => {
             crate::import::plan(seed)
         }
-        Bug::OnceIdExpiresEarly | Bug::FeedMissesExpiry | Bug::AtomicScriptKeepsWrites => {
-            crate::exactly_once::plan(seed)
-        }
+        Bug::OnceIdExpiresEarly
+        | Bug::OnceIndexNotRebuilt
+        | Bug::FeedMissesExpiry
+        | Bug::AtomicScriptKeepsWrites => crate::exactly_once::plan(seed),
         Bug::BackupTakesUnchosen | Bug::RestoreKeepsIdentity => {
             Plan { member_count: 3, ..crate::backup::plan(seed) }
         }
@@ -383,6 +385,7 @@ fn first_seed(bug: Bug) -> u64 {
         Bug::AcceptsLowerBallot => 791,
         Bug::PromisesDuringLease => 188,
         Bug::NominatesWhileServing => 380,
+        Bug::OnceIndexNotRebuilt => 52,
         Bug::LeaseEndIgnored => 24,
         Bug::SnapshotRenameNotSynced => 21,
         Bug::ServesAfterRelease => 18,

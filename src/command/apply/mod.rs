@@ -417,7 +417,6 @@ impl<'a> Next<'a> {
             }
             let (level, script_seed) = (batch.level(), batch.script_seed());
             let (following, user, once) = (batch.following(), batch.user(payload), batch.once());
-            once.iter().for_each(|mark| keyspace.add_once_id_to_prefetch(&mut self.rows, &mark.id));
             self.items.push(NextItem { following, level, script_seed, user, once, item });
         }
         if self.rows.len() > 1 {

@@ -99,7 +99,7 @@ fn append_all(
         let Some(next) = last.max(state.last).next().or(state.last.next()) else { break };
         last = next.max(StreamId { ms: now_ms, sequence: 0 });
         state = StreamState { last, added: (state.added + 1).min(COUNTER_MAX), ..state };
-        entries.push((last, event.with("seq", seq.to_string().as_bytes()).fields));
+        entries.push((last, event.with("seq", itoa::Buffer::new().format(seq).as_bytes()).fields));
     }
     stream.append_encoded(entries)?;
     stream.put_state(state)?;

@@ -20,8 +20,9 @@ use crate::store::StoreError;
 const EVENT_STEPS: u64 = 2;
 /// The memory that an event takes besides its fields. All nodes must use the same value.
 const EVENT_BYTES: usize = 128;
-/// Room for the names of the fields and for their short values.
-const SHORT_FIELDS_BYTES: usize = 96;
+/// Room for the names of all fields and for their short values, so that an event is not copied when
+/// it gets `seq`.
+const SHORT_FIELDS_BYTES: usize = 112;
 
 /// A change that waits to be appended to a stream.
 pub(super) struct FeedEvent {
@@ -36,20 +37,35 @@ pub(super) struct FeedEvent {
 }
 
 impl FeedEvent {
-    fn new(feed: usize, key: &[u8], event: &str, Version { index, place }: Version) -> FeedEvent {
-        let fields = Vec::with_capacity(SHORT_FIELDS_BYTES + key.len());
+    fn new(feed: usize, key: &[u8], event: &str, version: Version) -> FeedEvent {
+        FeedEvent::with_room(feed, key, event, version, 0)
+    }
+
+    /// Like `new`, and allocates room for a value of `value_bytes`.
+    fn with_room(
+        feed: usize,
+        key: &[u8],
+        event: &str,
+        version: Version,
+        value_bytes: usize,
+    ) -> FeedEvent {
+        let (mut index, mut place) = (itoa::Buffer::new(), itoa::Buffer::new());
+        let version = [index.format(version.index), "-", place.format(version.place)].concat();
+        let fields = Vec::with_capacity(SHORT_FIELDS_BYTES + key.len() + value_bytes);
         FeedEvent { feed, fields, groups: Vec::new(), is_last: false }
             .with("key", key)
             .with("event", event.as_bytes())
-            .with("version", format!("{index}-{place}").as_bytes())
+            .with("version", version.as_bytes())
     }
 
     fn of_set(number: usize, feed: &Feed, key: &[u8], header: &Header, value: &[u8]) -> FeedEvent {
-        let event = FeedEvent::new(number, key, "set", header.version)
-            .with("type", header.kind.name().as_bytes());
-        match feed.with_values && header.kind == Type::String {
-            true => event.with("value", value),
-            false => event,
+        let value = Some(value).filter(|_| feed.with_values && header.kind == Type::String);
+        let event =
+            FeedEvent::with_room(number, key, "set", header.version, value.map_or(0, <[u8]>::len))
+                .with("type", header.kind.name().as_bytes());
+        match value {
+            Some(value) => event.with("value", value),
+            None => event,
         }
     }
 
@@ -67,10 +83,6 @@ impl FeedEvent {
     }
 
     pub fn with(mut self, name: &str, value: &[u8]) -> FeedEvent {
-        // The reserve leaves room for `seq`, so that a long value is not copied again.
-        if value.len() > SHORT_FIELDS_BYTES / 4 {
-            self.fields.reserve_exact(value.len() + SHORT_FIELDS_BYTES);
-        }
         put_string(&mut self.fields, name.as_bytes());
         put_string(&mut self.fields, value);
         self
@@ -114,11 +126,11 @@ impl Keyspace<'_> {
         for (number, feed) in all.iter().enumerate().filter(|(_, feed)| feed.db == db) {
             let covered = KeyRange::of_prefix(&feed.prefix);
             let first = (&covered.first).max(&range.first);
-            let event = FeedEvent::new(number, first, "delrange", self.version);
+            let event = |room| FeedEvent::with_room(number, first, "delrange", self.version, room);
             match covered.end.iter().chain(&range.end).min() {
                 Some(end) if end <= first => {}
-                Some(end) => self.record(event.with("end", end)),
-                None => self.record(event),
+                Some(end) => self.record(event(end.len()).with("end", end)),
+                None => self.record(event(0)),
             }
         }
     }

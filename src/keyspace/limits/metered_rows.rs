@@ -6,7 +6,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::budget::Budget;
 use super::read_quota::steps_of;
-use crate::store::{RowList, Rows, RowsMut, StoreError};
+use crate::store::{Derived, RowList, Rows, RowsMut, StoreError};
 
 /// The shortest value that counts towards a script's limit on written bytes. Shorter values need no
 /// tracking, because the limits on arguments and work already bound their total size.
@@ -111,6 +111,10 @@ impl RowsMut for MeteredRows<'_> {
 
     fn declare_empty(&mut self, first: Bytes, last: Bytes) {
         self.unmetered.declare_empty(first, last);
+    }
+
+    fn derived(&self) -> Derived {
+        self.unmetered.derived()
     }
 
     fn retire_space(&mut self, space: u32) {

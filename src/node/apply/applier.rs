@@ -15,7 +15,9 @@ use crate::command::apply::{
     ApplyError, Effects, Mode, PendingCount, Progress, Replies, apply_batch_observed,
 };
 use crate::command::users::{Denied, UserTable};
-use crate::keyspace::{Changed, ClusterRecord, EventClasses, Identity, Meta, Published, Skipped};
+use crate::keyspace::{
+    Changed, ClusterRecord, EventClasses, Identity, Meta, Published, Skipped, index_once_ids,
+};
 use crate::node::environment::{Applied, ApplyJob};
 use crate::node::event::{EventListener, NodeEvent};
 use crate::node::members_row::{change_members, set_member_list};
@@ -199,6 +201,7 @@ impl Applier {
             self.emit(NodeEvent::UsersChanging(snapshot.name.index.0));
         }
         snapshots.load(snapshot.name, &self.store)?;
+        index_once_ids(&self.store.entry())?;
         let meta = Meta::read(&self.store.read())?;
         self.applied = Applied {
             index: snapshot.name.index,

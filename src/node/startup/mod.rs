@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use crate::command::users::UserTable;
 use crate::disk::Disk;
-use crate::keyspace::{ClusterRecord, NewerVersion};
+use crate::keyspace::{ClusterRecord, NewerVersion, index_once_ids};
 use crate::node::apply::{Applier, UsersNeeded};
 use crate::node::driver::{DriverSetup, ServingSettings};
 use crate::node::environment::Applied;
@@ -311,6 +311,7 @@ struct StoredState {
 
 /// Reads the state at the index `applied`.
 fn read_state(store: &Store, applied: u64) -> Result<StoredState, StoreError> {
+    index_once_ids(&store.entry())?;
     let rows = store.read();
     let incarnations = members(&rows)?.into_iter().map(Incarnation).collect();
     let users = UserTable::read(&rows)?;

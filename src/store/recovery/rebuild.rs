@@ -87,6 +87,7 @@ impl Store {
             shared.unflushed.releasing.store(0, Ordering::Relaxed);
             shared.clear_cache();
         }
+        shared.derived.clear();
         flusher.reset();
         shared.journal.remove()?;
         shared.engine.wipe()?;

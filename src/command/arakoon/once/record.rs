@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! record:  the hash of the request, 16 bytes; then the reply, unless it was not kept
-//! reply:   a letter for its type, then a number i64, a double u64, a string or a list of replies
+//! reply:   a letter for its type, then nothing, a number i64, a double u64, a string or a list
 //! string:  length u32, bytes
 //! list:    count u32, replies; a list of pairs counts both parts of each
 //! ```
@@ -24,13 +24,13 @@ const NOT_KEPT: &str = "APPLIED the write with this id has run, but its reply wa
      because it exceeded 1 MiB or counted a large range deletion; do not send it again";
 
 /// Returns the record for a request that has run. `reply` is `None` if it is not complete yet.
-pub fn encode(mark: &OnceMark, reply: Option<&Reply>) -> Bytes {
+pub fn encode(mark: &OnceMark, reply: Option<&Reply>) -> Vec<u8> {
     let mut out = Vec::with_capacity(32);
     out.put_slice(&mark.request);
     if let Some(reply) = reply.filter(|reply| reply.memory_bytes() <= REPLY_BYTES_MAX) {
         put_reply(&mut out, reply);
     }
-    out.into()
+    out
 }
 
 /// Returns the reply to a request whose id already has `record`.
@@ -56,6 +56,7 @@ fn put_reply(out: &mut Vec<u8>, reply: &Reply) {
         // Processors differ in the bits of a NaN, and all nodes must store the same row.
         Reply::Double(number) if number.is_nan() => out.put_u8(b'n'),
         Reply::Double(number) => put_number(out, b',', number.to_bits()),
+        Reply::Simple(text) if text == "OK" => out.put_u8(b'o'),
         Reply::Simple(text) => put_string(out, b'+', text.as_bytes()),
         Reply::Error(text) => put_string(out, b'-', text.as_bytes()),
         Reply::Decimal(text) => put_string(out, b'd', text.as_bytes()),
@@ -102,6 +103,7 @@ fn take_reply(rest: &mut Bytes) -> Option<Reply> {
         b':' => Reply::Integer(rest.try_get_i64().ok()?),
         b'n' => Reply::Double(f64::NAN),
         b',' => Reply::Double(rest.try_get_f64().ok()?),
+        b'o' => Reply::OK,
         b'+' => Reply::Simple(take_text(rest)?.into()),
         b'-' => Reply::error(take_text(rest)?),
         b'd' => Reply::Decimal(take_text(rest)?),
@@ -153,6 +155,7 @@ mod tests {
             Reply::Boolean(false),
             Reply::Integer(i64::MIN),
             Reply::OK,
+            Reply::Simple("QUEUED".into()),
             Reply::error("ERR é"),
             Reply::Decimal("1.50".into()),
             Reply::BigNumber("123".into()),
@@ -164,7 +167,7 @@ mod tests {
             Reply::Keyed(pairs),
         ]);
         let mark = OnceMark { id: [1; 16], request: [2; 16] };
-        let record = encode(&mark, Some(&reply));
+        let record = Bytes::from(encode(&mark, Some(&reply)));
         assert_eq!(reply_to_repeat(&mark, &record).expect("the record is whole"), reply);
         for end in 17..record.len() {
             assert!(reply_to_repeat(&mark, &record.slice(..end)).is_err(), "cut at {end}");
