@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use super::config::PeersConfig;
 use super::handshake_slots::MemberAddresses;
 use super::versions::PeerVersions;
-use crate::paxos::{IDS_MAX, Incarnation, MemberList, Membership, NodeId};
+use crate::paxos::{IDS_MAX, MemberList, Membership, NodeId};
 
 /// The delay between learning the cluster's identity and repeating a handshake in which neither
 /// node knew it. The new handshake lets the two nodes check that they belong to the same cluster.
@@ -51,7 +51,6 @@ pub(super) struct HandshakeState {
 
 #[derive(Debug, Default)]
 struct PeerState {
-    newest_incarnation: Mutex<Incarnation>,
     /// Why the last outgoing handshake with this peer was refused, if it was.
     refusal: Mutex<Option<String>>,
 }
@@ -133,15 +132,6 @@ impl HandshakeState {
             members: membership.names(),
             list: membership.list().cloned(),
         }
-    }
-
-    /// Records a peer's incarnation, a number that rises whenever the peer loses its disk. Returns
-    /// the highest incarnation seen from that peer so far.
-    pub(super) fn note_incarnation(&self, from: NodeId, incarnation: Incarnation) -> Incarnation {
-        let Some(peer) = self.peer(from) else { return incarnation };
-        let mut newest = peer.newest_incarnation.lock();
-        *newest = newest.max(incarnation);
-        *newest
     }
 
     pub(super) fn refusal(&self, node: NodeId) -> Option<String> {

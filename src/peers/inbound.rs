@@ -22,6 +22,7 @@ use super::handshake_slots::{HandshakeSlots, Slot};
 use super::handshake_state::{HandshakeState, REPEAT_HANDSHAKE_AFTER, version_of};
 use super::tls::no_member;
 use crate::net::{LogLimit, Stream, is_closed};
+use crate::paxos::Incarnation;
 
 /// How long a new connection may take to complete its handshake.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(3);
@@ -43,19 +44,20 @@ const IDLE_BUFFER_BYTES_MAX: usize = 256 * 1024;
 pub(super) struct ConnectionSlot {
     newest: Mutex<u64>,
     replaced: Notify,
-    connected: Mutex<bool>,
+    /// The incarnation of the newest connection's dialer, while that connection is open.
+    connected: Mutex<Option<Incarnation>>,
 }
 
 impl ConnectionSlot {
     /// Returns whether the newest connection is still open.
     pub(super) fn is_connected(&self) -> bool {
-        *self.connected.lock()
+        self.connected.lock().is_some()
     }
 
-    fn start(&self) -> u64 {
+    fn start(&self, incarnation: Incarnation) -> u64 {
         let mut newest = self.newest.lock();
         *newest += 1;
-        *self.connected.lock() = true;
+        *self.connected.lock() = Some(incarnation);
         self.replaced.notify_waiters();
         *newest
     }
@@ -63,7 +65,7 @@ impl ConnectionSlot {
     fn end(&self, number: u64) {
         let newest = self.newest.lock();
         if *newest == number {
-            *self.connected.lock() = false;
+            *self.connected.lock() = None;
         }
     }
 }
@@ -147,7 +149,7 @@ impl Inbound {
 
         let id = usize::from(hello.from.0);
         let slot = &self.slots[id][hello.channel.position()];
-        let number = slot.start();
+        let number = slot.start(hello.incarnation);
         for seen in &self.peers_seen[id] {
             seen.notify_one();
         }
@@ -227,10 +229,10 @@ impl Inbound {
     /// process with the lower incarnation number (the older data directory). Otherwise they would
     /// keep replacing each other's connections.
     fn duplicate_name(&self, hello: &Hello) -> Option<String> {
-        let newest = self.handshake_state.note_incarnation(hello.from, hello.incarnation);
-        let is_connected =
-            self.slots[usize::from(hello.from.0)].iter().any(ConnectionSlot::is_connected);
-        (newest > hello.incarnation && is_connected).then(|| {
+        // Only open connections count. A wiped node whose clock is behind also has a lower
+        // incarnation than before, and must connect to learn that.
+        let is_newer = |slot: &ConnectionSlot| *slot.connected.lock() > Some(hello.incarnation);
+        self.slots[usize::from(hello.from.0)].iter().any(is_newer).then(|| {
             let name = &hello.from_name;
             format!("two running nodes are named {name}; only the one with the newer data directory is accepted, so stop the other")
         })

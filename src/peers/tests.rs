@@ -410,6 +410,30 @@ async fn the_older_of_two_nodes_with_one_name_is_refused() {
 
 /// Two nodes of different clusters connect before either knows its cluster's identity.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_lower_incarnation_gets_all_channels_once_the_higher_one_is_gone() {
+    let (mut listeners, config) = listeners(2).await;
+    let node = start(&config, 0, listeners.remove(0));
+    // A refusal is temporary while the node has not noticed that a connection is closed.
+    let dial = async |incarnation, channel| loop {
+        let mut stream = TcpStream::connect(address(&config, 0)).await.expect("listens");
+        let hello = hello(&config_of(&config, 1), NodeId(0), channel);
+        let hello = Hello { incarnation: Incarnation(incarnation), ..hello };
+        match refusal(&mut stream, &hello).await {
+            None => return stream,
+            Some(_) => tokio::time::sleep(Duration::from_millis(10)).await,
+        }
+    };
+    for incarnation in [9, 5] {
+        let mut streams = Vec::new();
+        for channel in [Channel::Bulk, Channel::Protocol, Channel::Heartbeat] {
+            let dialed = timeout(TIMEOUT, dial(incarnation, channel)).await;
+            streams.push(dialed.expect("the channel is accepted"));
+        }
+        wait_for(|| node.peers.status(NodeId(1)).receiving).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn learning_the_cluster_identity_repeats_the_handshake() {
     let (nodes, _) = start_all(2).await;
     for (node, identity) in nodes.iter().zip([5, 6]) {
