@@ -206,7 +206,7 @@ impl Node {
             Box::new(move || housekeeping::run(&preparer, &data_directory, &shared)),
         )?;
         let engine_watch = EngineWatch::start(context.store.clone(), context.fatal.clone())?;
-        // A master that restarts has stepped down, but other nodes may still name it to clients.
+        // A master that restarts has stepped down, but clients may still get its address.
         let promised = start.recovered.state.promised;
         if promised.round > 0 && promised.node == start.settings.node {
             (dependencies.close_clients)();

@@ -18,7 +18,7 @@ pub(super) struct StepDown {
     knows_master: bool,
     has_stepped_down: bool,
     /// When this node first knew a master after its latest step-down. Until there is one, all nodes
-    /// keep naming this node to clients.
+    /// still report this node as the master.
     succeeded_at: Option<Instant>,
 }
 
