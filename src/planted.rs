@@ -166,6 +166,10 @@ pub enum Bug {
     /// A leader that cannot get entries chosen stays the leader as long as its heartbeats are
     /// acknowledged.
     StuckLeaderStays,
+    /// A leader takes a late reply from a follower's ended incarnation for a new loss of its disk.
+    EndedIncarnationReturns,
+    /// A node ignores its leader because an unchosen Admit entry names a higher incarnation of it.
+    UnchosenAdmitSilencesLeader,
     /// Leases are timed with a clock that a time daemon, such as NTP, can speed up or slow down.
     LeasesUseSlewedClock,
     /// After `arakoon recover` has started a new cluster on a node, that node adopts the old

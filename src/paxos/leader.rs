@@ -220,23 +220,23 @@ impl Replica {
         }
     }
 
-    fn progress(&mut self, node: NodeId, incarnation: Incarnation) -> Option<&mut Progress> {
+    /// Notes a reply from a follower, and returns the follower's record unless the reply must be
+    /// dropped. `heartbeat_us` is the send time of the heartbeat that the reply answers, if any.
+    fn progress(
+        &mut self,
+        node: NodeId,
+        incarnation: Incarnation,
+        heartbeat_us: Option<u64>,
+    ) -> Option<&mut Progress> {
         let now_us = self.now_us;
         let leading = self.leading()?;
-        let last = leading.adopted;
+        let next = leading.adopted.next();
         let progress = leading.progress.iter_mut().find(|progress| progress.node == node)?;
-        if incarnation < progress.incarnation {
-            return None;
+        if progress.is_succeeded_by(incarnation, heartbeat_us) {
+            progress.change_incarnation(incarnation, next, now_us);
         }
-        if incarnation > progress.incarnation {
-            // The follower has lost its disk, so reset the replication progress that was recorded
-            // for it.
-            progress.incarnation = incarnation;
-            progress.matched = Index(0);
-            progress.votes = false;
-            progress.granted_us = None;
-            progress.next = last.next();
-            progress.restart(now_us);
+        if incarnation != progress.incarnation {
+            return None;
         }
         progress.heard_at_us = now_us;
         Some(progress)
@@ -397,7 +397,7 @@ impl Replica {
             return;
         }
         let grants_from_us = self.leading().map_or(0, |leading| leading.grants_from_us);
-        let Some(progress) = self.progress(from, incarnation) else { return };
+        let Some(progress) = self.progress(from, incarnation, Some(sent_at_us)) else { return };
         if granted && member && sent_at_us >= grants_from_us {
             let at_us = if from_reply { now_us } else { sent_at_us };
             progress.granted_us = progress.granted_us.max(Some(at_us));
@@ -509,7 +509,7 @@ impl Replica {
         if !self.leads(ballot) || index > self.log.last().index {
             return;
         }
-        let Some(progress) = self.progress(from, incarnation) else { return };
+        let Some(progress) = self.progress(from, incarnation, None) else { return };
         progress.votes |= vote;
         progress.behind = false;
         self.acknowledge(from, index);
@@ -536,7 +536,7 @@ impl Replica {
         if !self.leads(ballot) {
             return;
         }
-        if let Some(progress) = self.progress(from, incarnation) {
+        if let Some(progress) = self.progress(from, incarnation, None) {
             // All logs share the chosen entries, so it is safe to resume after them.
             progress.next = chosen.max(progress.matched).min(last).next();
             progress.restart(now_us);

@@ -44,6 +44,8 @@ pub(super) struct Progress {
     pub node: NodeId,
     /// The follower's newest known incarnation, the number that identifies its data directory.
     pub incarnation: Incarnation,
+    /// When this leader first heard from `incarnation`. `None` if it took the number from its log.
+    incarnation_since_us: Option<u64>,
     /// The follower's durable log matches the leader's up to this index.
     pub matched: Index,
     /// Whether the follower has reported that its acknowledgements may count toward a quorum.
@@ -88,6 +90,7 @@ impl Progress {
         Progress {
             node,
             incarnation,
+            incarnation_since_us: None,
             matched: Index(0),
             votes: false,
             next,
@@ -105,6 +108,32 @@ impl Progress {
             round_trip_us: 0,
             slowdowns: 0,
         }
+    }
+
+    /// Returns whether a reply from `incarnation` shows that the follower has lost its disk.
+    /// `heartbeat_us` is the send time of the heartbeat that the reply answers, if any.
+    ///
+    /// A higher number alone is no proof. If the follower's clock went back, the reply may be a late
+    /// one from an earlier incarnation that has ended. The sender is the later of the two only if
+    /// it answers a message that was sent when the recorded one already existed. For an incarnation
+    /// from the log, that holds for every message of this leader.
+    pub fn is_succeeded_by(&self, incarnation: Incarnation, heartbeat_us: Option<u64>) -> bool {
+        let is_later = self
+            .incarnation_since_us
+            .is_none_or(|since_us| heartbeat_us.is_some_and(|sent_us| sent_us > since_us));
+        incarnation > self.incarnation && (is_later || plants(Bug::EndedIncarnationReturns))
+    }
+
+    /// Starts over with a follower that has lost its disk. The search for the point where the logs
+    /// match starts at index `next`.
+    pub fn change_incarnation(&mut self, incarnation: Incarnation, next: Index, now_us: u64) {
+        self.incarnation = incarnation;
+        self.incarnation_since_us = Some(now_us);
+        self.matched = Index(0);
+        self.votes = false;
+        self.granted_us = None;
+        self.next = next;
+        self.restart(now_us);
     }
 
     /// Forgets the messages in flight, and searches again for the point where the two logs match,

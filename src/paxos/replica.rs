@@ -318,12 +318,10 @@ impl Replica {
         message: Message,
     ) {
         self.advance(now_us);
-        let known = self.latest_incarnation(from);
         if !self.members.others.contains(from) || self.is_removed() || !message.is_plausible() {
             return;
         }
-        let is_superseded = incarnation < known && !plants(Bug::WipedNodeVotes);
-        if is_superseded && message != Message::Discover {
+        if incarnation < self.lowest_sender(from, &message) && !plants(Bug::WipedNodeVotes) {
             return; // Ignore an outdated incarnation. It learns from Discover that it must restart.
         }
         match message {
@@ -423,6 +421,25 @@ impl Replica {
             Message::Release { .. } | Message::Nominate { .. } => {}
         }
         self.check_invariants();
+    }
+
+    /// Returns the lowest incarnation of the member `from` whose `message` this node handles.
+    fn lowest_sender(&self, from: NodeId, message: &Message) -> Incarnation {
+        match message {
+            Message::Discover => Incarnation(0),
+            // An unchosen `Admit` entry may stem from a deposed leader, and name an incarnation that
+            // has ended. Only the present leader's messages can remove it, and that leader may be
+            // the same member with a lower number. The ballot rejects an outdated leader.
+            Message::Accept { .. }
+            | Message::Heartbeat { .. }
+            | Message::Behind { .. }
+            | Message::Skip { .. }
+                if !plants(Bug::UnchosenAdmitSilencesLeader) =>
+            {
+                self.admitted_incarnation(from)
+            }
+            _ => self.latest_incarnation(from),
+        }
     }
 
     /// Tells the replica that the transaction log record `id`, and all earlier records, are
@@ -747,8 +764,7 @@ impl Replica {
 
     pub(super) fn admit(&mut self, node: NodeId, incarnation: Incarnation) {
         let id = usize::from(node.0);
-        let known = self.state.members.get(id).copied().unwrap_or_default();
-        if self.state.members.is_empty() || known >= incarnation {
+        if self.state.members.is_empty() || self.admitted_incarnation(node) >= incarnation {
             return;
         }
         self.state.members.resize(self.state.members.len().max(id + 1), Incarnation(0));
@@ -762,16 +778,20 @@ impl Replica {
         }
     }
 
+    /// Returns the newest incarnation of a member whose admission this node knows to be chosen, or 0.
+    fn admitted_incarnation(&self, node: NodeId) -> Incarnation {
+        self.state.members.get(usize::from(node.0)).copied().unwrap_or_default()
+    }
+
     /// Returns a member's newest incarnation (one lifetime of its disk) according to this log,
     /// including `Admit` entries that are not chosen yet. Returns 0 if no incarnation is known.
     pub(super) fn latest_incarnation(&self, node: NodeId) -> Incarnation {
-        let member = self.state.members.get(usize::from(node.0)).copied().unwrap_or_default();
         self.log
             .admissions()
             .iter()
             .filter(|(_, admitted, _)| *admitted == node)
             .map(|(.., incarnation)| *incarnation)
-            .fold(member, Ord::max)
+            .fold(self.admitted_incarnation(node), Ord::max)
     }
 
     /// Returns whether this node may promise, vote and grant leases with its current disk. Promises and

@@ -1,7 +1,8 @@
 //! A simulated cluster of Paxos replicas, each run by a minimal event loop.
 
 use arakoon::paxos::{
-    Event as PaxosEvent, Incarnation, Member, Message, NodeId, Ready, Replica, Settings, Value,
+    Event as PaxosEvent, Incarnation, Index, Member, Message, NodeId, Ready, Replica, Settings,
+    Value,
 };
 use bytes::Bytes;
 use fastrand::Rng;
@@ -82,7 +83,8 @@ impl Cluster {
         }
     }
 
-    /// Injects faults, then heals the cluster and checks that it acknowledges new entries.
+    /// Injects faults, then heals the cluster and checks that it acknowledges new entries, completes
+    /// its member changes and brings every member up to date.
     pub fn run(&mut self) {
         self.run_until(self.plan.faults_us, |_| false);
         if self.checks.failure.is_some() {
@@ -111,6 +113,23 @@ impl Cluster {
                 self.checks.fail("changes complete", || list);
             }
         }
+        // A follower that gets only heartbeats cannot catch up.
+        self.links.heal();
+        let acknowledged = self.checks.acknowledged;
+        let by_us = self.now_us.max(healthy_at_us) + self.plan.recovery_leases * self.plan.lease_us;
+        self.run_until(by_us, |cluster| cluster.lagging_member(acknowledged).is_none());
+        if let Some(node) = self.lagging_member(acknowledged).filter(|_| must_serve(self)) {
+            self.checks.fail("nodes heal", || format!("n{} does not catch up", node + 1));
+        }
+    }
+
+    /// Returns a surviving member that is not admitted, or does not know that `index` is chosen.
+    fn lagging_member(&self, index: Index) -> Option<usize> {
+        let members = self.checks.members.chosen().iter().map(|(id, _)| usize::from(id.0));
+        let has_caught_up = |replica: &Replica| replica.state().voting && replica.chosen() >= index;
+        members
+            .filter(|node| !self.nodes[*node].is_destroyed)
+            .find(|node| !self.nodes[*node].replica.as_ref().is_some_and(has_caught_up))
     }
 
     /// Returns a line for each node with its log and its member list in force, for the end of a trace.

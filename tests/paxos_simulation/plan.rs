@@ -7,8 +7,9 @@ use fastrand::Rng;
 use crate::faults::{FAULTS, Fault};
 use crate::node::Clocks;
 use crate::sequences::{
-    candidate_misses_two_removals, holders_of_compacted_entries_are_removed,
-    late_prepare_after_a_snapshot, new_voter_misses_its_promotion, voter_forgets_its_promise,
+    candidate_misses_two_removals, deposed_leader_admits_an_ended_incarnation,
+    holders_of_compacted_entries_are_removed, late_prepare_after_a_snapshot,
+    new_voter_misses_its_promotion, voter_forgets_its_promise, voter_is_wiped_twice,
     wiped_voter_hears_an_old_leader, witness_has_skipped_entries,
 };
 use crate::steps::FaultSequence;
@@ -150,6 +151,8 @@ impl Plan {
             0 => plan.with_late_prepare(),
             1 => plan.with_wiped_voter(),
             2 => plan.with_forgetful_voter(),
+            3 if rng.bool() => plan.with_second_wipe(),
+            3 => plan.with_unchosen_admission(),
             _ => plan,
         }
     }
@@ -253,6 +256,18 @@ impl Plan {
     pub fn with_forgetful_voter(self) -> Plan {
         let sequence = voter_forgets_its_promise(&mut Rng::with_seed(self.seed));
         Plan { sequence, ..self.with_fewer_faults(3, 500_000) }
+    }
+
+    /// Returns this plan with many late messages, and the fault sequence of [`voter_is_wiped_twice`].
+    pub fn with_second_wipe(self) -> Plan {
+        let sequence = voter_is_wiped_twice(&mut Rng::with_seed(self.seed));
+        Plan { sequence, late: 0.2, late_us_max: 1_500_000, ..self.with_fewer_faults(3, 500_000) }
+    }
+
+    /// Returns this plan with the fault sequence of [`deposed_leader_admits_an_ended_incarnation`].
+    pub fn with_unchosen_admission(self) -> Plan {
+        let sequence = deposed_leader_admits_an_ended_incarnation(&mut Rng::with_seed(self.seed));
+        Plan { sequence, ..self.with_fewer_faults(5, 500_000) }
     }
 
     /// Makes random faults ten times rarer and syncs immediate, so that a fault sequence can play

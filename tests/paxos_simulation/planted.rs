@@ -15,7 +15,7 @@ use crate::sequences::new_voter_misses_its_promotion;
 const SEEDS_MAX: u64 = 40_000;
 
 /// Each bug, with the checks that are expected to detect it.
-const BUGS: [(Bug, &[&str]); 22] = [
+const BUGS: [(Bug, &[&str]); 24] = [
     (Bug::BallotReused, &["chosen once", "one master", "stale reads"]),
     (Bug::PromiseBeforeDisk, &["chosen once", "one master", "stale reads"]),
     (Bug::LeaseFromReply, &["one master", "stale reads"]),
@@ -25,6 +25,8 @@ const BUGS: [(Bug, &[&str]); 22] = [
     (Bug::ReleaseEndsInheritedWait, &["one master", "stale reads"]),
     (Bug::LeasesUseSlewedClock, &["one master", "stale reads"]),
     (Bug::StuckLeaderStays, &["liveness"]),
+    (Bug::EndedIncarnationReturns, &["nodes heal"]),
+    (Bug::UnchosenAdmitSilencesLeader, &["nodes heal"]),
     (Bug::MembersBeforeEstablish, &["change before Establish"]),
     (Bug::MembersBesideAdmit, &["one change at a time"]),
     (Bug::TwoVotesChange, &["one change at a time"]),
@@ -62,6 +64,8 @@ fn plan(seed: u64, bug: Bug) -> Plan {
     match bug {
         Bug::ChosenIndexAdoptedUnchecked => return plan.with_late_prepare(),
         Bug::ReleaseEndsInheritedWait => return plan.with_wiped_voter(),
+        Bug::EndedIncarnationReturns => return plan.with_second_wipe(),
+        Bug::UnchosenAdmitSilencesLeader => return plan.with_unchosen_admission(),
         // A new leader sends its log one entry at a time, so followers often have only part of it.
         Bug::HalfSyncedOutranks => {
             plan.chunk_bytes = 1;

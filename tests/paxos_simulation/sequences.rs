@@ -114,6 +114,40 @@ pub fn voter_forgets_its_promise(rng: &mut Rng) -> FaultSequence {
     ]
 }
 
+/// Returns a fault sequence for three nodes. A voter loses its disk again just after it has begun to
+/// answer the leader. Those answers may arrive after the next incarnation is admitted.
+pub fn voter_is_wiped_twice(rng: &mut Rng) -> FaultSequence {
+    let mut nodes = [0, 1, 2];
+    rng.shuffle(&mut nodes);
+    let [leader, wiped, _] = nodes;
+    vec![
+        (When::After(1_000), vec![Act::HandOverTo(leader)]),
+        (When::Serves(leader), vec![Act::Wipe(wiped)]),
+        (When::Follows { node: wiped, leader }, vec![Act::Wipe(wiped)]),
+    ]
+}
+
+/// Returns a fault sequence for five nodes. A leader without a quorum appends an Admit entry for a
+/// wiped voter, which then loses its disk again. The other nodes admit its next incarnation and
+/// make it their leader, before the old leader returns with its unchosen entry.
+pub fn deposed_leader_admits_an_ended_incarnation(rng: &mut Rng) -> FaultSequence {
+    let mut nodes = [0, 1, 2, 3, 4];
+    rng.shuffle(&mut nodes);
+    let [old, wiped, others @ ..] = nodes;
+    let partition = |node| Act::Partition(node, others.to_vec());
+    let reconnect = |node| Act::Reconnect(node, others.to_vec());
+    vec![
+        (When::After(700), vec![Act::HandOverTo(old)]),
+        (When::Serves(old), vec![partition(old), partition(wiped), Act::Wipe(wiped)]),
+        (
+            When::After(500),
+            vec![Act::Wipe(wiped), Act::Partition(old, vec![wiped]), reconnect(wiped)],
+        ),
+        (When::Votes(wiped), vec![Act::HandOverTo(wiped)]),
+        (When::Serves(wiped), vec![reconnect(old), Act::Reconnect(old, vec![wiped])]),
+    ]
+}
+
 /// Returns a fault sequence for five nodes. A candidate misses two removals, and is then promised by
 /// the two removed nodes, which with itself are a majority of its outdated list. One of them holds
 /// the first removal in its log. Meanwhile the leader serves with a majority of the newest list.

@@ -365,6 +365,8 @@ fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::ChosenIndexAdoptedUnchecked
         | Bug::ReleaseEndsInheritedWait
         | Bug::StuckLeaderStays
+        | Bug::EndedIncarnationReturns
+        | Bug::UnchosenAdmitSilencesLeader
         | Bug::LeasesUseSlewedClock => plan,
     };
     plan.planted = Some(bug);
