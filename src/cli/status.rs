@@ -24,9 +24,10 @@ const HEADING: [&str; 12] = [
 ];
 
 const LEGEND: &str = "
-BALLOT is the latest election that the node knows of (round.candidate). LAST, CHOSEN and APPLIED are the
-last log entries that it has stored, knows to be committed, and has applied. LAG counts the committed
-entries that it has yet to apply. LEASE is the time left until the master must renew its lease.
+BALLOT is the latest election that the node knows of (round.candidate). It numbers the candidates n1, n2
+and so on in the order in which they became members, whatever their names. LAST, CHOSEN and APPLIED are
+the last log entries that the node has stored, knows to be committed, and has applied. LAG counts the
+committed entries that it has yet to apply. LEASE is the time left until the master must renew its lease.
 ";
 
 /// A member with the status that it reported, or with the reason why it gave none.

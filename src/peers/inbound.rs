@@ -181,8 +181,8 @@ impl Inbound {
                 .map_err(|_| no_member())?,
             false => receive_hello(&mut stream, buffer).await?,
         };
-        // The checks below record the dialer's incarnation, and their reasons describe the cluster.
-        // The dialer must therefore prove its name first.
+        // The reasons for the refusals below describe the cluster, so the dialer must prove its name
+        // first.
         if let Some(tls) = &self.config.tls {
             let proved = tls.check_identity(&stream, &hello.from_name);
             proved.map_err(|error| if is_stranger { no_member() } else { error })?;

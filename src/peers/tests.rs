@@ -408,7 +408,6 @@ async fn the_older_of_two_nodes_with_one_name_is_refused() {
     .await;
 }
 
-/// Two nodes of different clusters connect before either knows its cluster's identity.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_lower_incarnation_gets_all_channels_once_the_higher_one_is_gone() {
     let (mut listeners, config) = listeners(2).await;
@@ -433,6 +432,7 @@ async fn a_lower_incarnation_gets_all_channels_once_the_higher_one_is_gone() {
     }
 }
 
+/// Two nodes of different clusters connect before either knows its cluster's identity.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn learning_the_cluster_identity_repeats_the_handshake() {
     let (nodes, _) = start_all(2).await;
