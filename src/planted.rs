@@ -168,8 +168,8 @@ pub enum Bug {
     StuckLeaderStays,
     /// A leader takes a late reply from a follower's ended incarnation for a new loss of its disk.
     EndedIncarnationReturns,
-    /// A node ignores its leader because an unchosen Admit entry names a higher incarnation of it.
-    UnchosenAdmitSilencesLeader,
+    /// A node ignores a member because an unchosen Admit entry names a higher incarnation of it.
+    UnchosenAdmitSilencesMember,
     /// Leases are timed with a clock that a time daemon, such as NTP, can speed up or slow down.
     LeasesUseSlewedClock,
     /// After `arakoon recover` has started a new cluster on a node, that node adopts the old

@@ -427,18 +427,10 @@ impl Replica {
     fn lowest_sender(&self, from: NodeId, message: &Message) -> Incarnation {
         match message {
             Message::Discover => Incarnation(0),
-            // An unchosen `Admit` entry may stem from a deposed leader, and name an incarnation that
-            // has ended. Only the present leader's messages can remove it, and that leader may be
-            // the same member with a lower number. The ballot rejects an outdated leader.
-            Message::Accept { .. }
-            | Message::Heartbeat { .. }
-            | Message::Behind { .. }
-            | Message::Skip { .. }
-                if !plants(Bug::UnchosenAdmitSilencesLeader) =>
-            {
-                self.admitted_incarnation(from)
-            }
-            _ => self.latest_incarnation(from),
+            _ if plants(Bug::UnchosenAdmitSilencesMember) => self.latest_incarnation(from),
+            // An unchosen `Admit` entry must not silence the member. It may stem from a deposed
+            // leader, and name an incarnation that has ended although its number is higher.
+            _ => self.admitted_incarnation(from),
         }
     }
 

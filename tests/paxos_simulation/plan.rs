@@ -8,9 +8,9 @@ use crate::faults::{FAULTS, Fault};
 use crate::node::Clocks;
 use crate::sequences::{
     candidate_misses_two_removals, deposed_leader_admits_an_ended_incarnation,
-    holders_of_compacted_entries_are_removed, late_prepare_after_a_snapshot,
-    new_voter_misses_its_promotion, voter_forgets_its_promise, voter_is_wiped_twice,
-    wiped_voter_hears_an_old_leader, witness_has_skipped_entries,
+    deposed_leader_meets_a_lower_incarnation, holders_of_compacted_entries_are_removed,
+    late_prepare_after_a_snapshot, new_voter_misses_its_promotion, voter_forgets_its_promise,
+    voter_is_wiped_twice, wiped_voter_hears_an_old_leader, witness_has_skipped_entries,
 };
 use crate::steps::FaultSequence;
 
@@ -169,6 +169,7 @@ impl Plan {
             1 => Plan::with_loss_after(seed, "vvvvW", witness_has_skipped_entries()),
             2 => Plan::with_loss_after(seed, "vvvvW", holders_of_compacted_entries_are_removed()),
             3 => Plan::with_loss_after(seed, "vW", new_voter_misses_its_promotion()),
+            4 => Plan::with_loss_after(seed, "vvvvW", deposed_leader_admits_an_ended_incarnation()),
             _ => Plan::with_founders(seed, layouts[rng.usize(..layouts.len())]),
         }
     }
@@ -264,9 +265,9 @@ impl Plan {
         Plan { sequence, late: 0.2, late_us_max: 1_500_000, ..self.with_fewer_faults(3, 500_000) }
     }
 
-    /// Returns this plan with the fault sequence of [`deposed_leader_admits_an_ended_incarnation`].
+    /// Returns this plan with the fault sequence of [`deposed_leader_meets_a_lower_incarnation`].
     pub fn with_unchosen_admission(self) -> Plan {
-        let sequence = deposed_leader_admits_an_ended_incarnation(&mut Rng::with_seed(self.seed));
+        let sequence = deposed_leader_meets_a_lower_incarnation();
         Plan { sequence, ..self.with_fewer_faults(5, 500_000) }
     }
 

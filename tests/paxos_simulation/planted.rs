@@ -9,7 +9,9 @@ use arakoon::planted::{Bug, plant};
 use crate::faults::{FAULTS, Fault};
 use crate::plan::Plan;
 use crate::runner::run;
-use crate::sequences::new_voter_misses_its_promotion;
+use crate::sequences::{
+    deposed_leader_admits_an_ended_incarnation, new_voter_misses_its_promotion,
+};
 
 /// The number of seeds within which each bug must be found.
 const SEEDS_MAX: u64 = 40_000;
@@ -26,7 +28,7 @@ const BUGS: [(Bug, &[&str]); 24] = [
     (Bug::LeasesUseSlewedClock, &["one master", "stale reads"]),
     (Bug::StuckLeaderStays, &["liveness"]),
     (Bug::EndedIncarnationReturns, &["nodes heal"]),
-    (Bug::UnchosenAdmitSilencesLeader, &["nodes heal"]),
+    (Bug::UnchosenAdmitSilencesMember, &["liveness"]),
     (Bug::MembersBeforeEstablish, &["change before Establish"]),
     (Bug::MembersBesideAdmit, &["one change at a time"]),
     (Bug::TwoVotesChange, &["one change at a time"]),
@@ -65,7 +67,6 @@ fn plan(seed: u64, bug: Bug) -> Plan {
         Bug::ChosenIndexAdoptedUnchecked => return plan.with_late_prepare(),
         Bug::ReleaseEndsInheritedWait => return plan.with_wiped_voter(),
         Bug::EndedIncarnationReturns => return plan.with_second_wipe(),
-        Bug::UnchosenAdmitSilencesLeader => return plan.with_unchosen_admission(),
         // A new leader sends its log one entry at a time, so followers often have only part of it.
         Bug::HalfSyncedOutranks => {
             plan.chunk_bytes = 1;
@@ -98,6 +99,9 @@ fn plan_with_members(seed: u64, bug: Bug) -> Plan {
         Bug::WitnessCompactsEarly => Plan::with_founders(seed, "vvW"),
         Bug::WitnessHintIgnored => {
             Plan::with_loss_after(seed, "vW", new_voter_misses_its_promotion())
+        }
+        Bug::UnchosenAdmitSilencesMember => {
+            Plan::with_loss_after(seed, "vvvvW", deposed_leader_admits_an_ended_incarnation())
         }
         Bug::PromisesNotRecounted => Plan::with_outdated_candidate(seed),
         Bug::ZoneSuspensionWaitsForEstablish => Plan::with_founders(seed, "aabbw"),

@@ -128,24 +128,29 @@ pub fn voter_is_wiped_twice(rng: &mut Rng) -> FaultSequence {
 }
 
 /// Returns a fault sequence for five nodes. A leader without a quorum appends an Admit entry for a
-/// wiped voter, which then loses its disk again. The other nodes admit its next incarnation and
-/// make it their leader, before the old leader returns with its unchosen entry.
-pub fn deposed_leader_admits_an_ended_incarnation(rng: &mut Rng) -> FaultSequence {
-    let mut nodes = [0, 1, 2, 3, 4];
-    rng.shuffle(&mut nodes);
-    let [old, wiped, others @ ..] = nodes;
-    let partition = |node| Act::Partition(node, others.to_vec());
-    let reconnect = |node| Act::Reconnect(node, others.to_vec());
+/// wiped voter, which then loses its disk again. The other nodes admit its next incarnation. If two
+/// of them are then destroyed, the old leader and the wiped voter need each other's promises.
+pub fn deposed_leader_admits_an_ended_incarnation() -> FaultSequence {
+    let (old, wiped, others) = (0, 1, vec![2, 3, 4]);
+    let partition = |node| Act::Partition(node, others.clone());
     vec![
         (When::After(700), vec![Act::HandOverTo(old)]),
         (When::Serves(old), vec![partition(old), partition(wiped), Act::Wipe(wiped)]),
         (
             When::After(500),
-            vec![Act::Wipe(wiped), Act::Partition(old, vec![wiped]), reconnect(wiped)],
+            vec![Act::Wipe(wiped), Act::Partition(old, vec![wiped]), Act::Reconnect(wiped, others)],
         ),
-        (When::Votes(wiped), vec![Act::HandOverTo(wiped)]),
-        (When::Serves(wiped), vec![reconnect(old), Act::Reconnect(old, vec![wiped])]),
     ]
+}
+
+/// Continues [`deposed_leader_admits_an_ended_incarnation`]: the wiped voter becomes the leader, and
+/// the old leader then returns with its unchosen entry.
+pub fn deposed_leader_meets_a_lower_incarnation() -> FaultSequence {
+    let (old, wiped) = (0, 1);
+    let mut sequence = deposed_leader_admits_an_ended_incarnation();
+    sequence.push((When::Votes(wiped), vec![Act::HandOverTo(wiped)]));
+    sequence.push((When::Serves(wiped), vec![Act::Reconnect(old, vec![wiped, 2, 3, 4])]));
+    sequence
 }
 
 /// Returns a fault sequence for five nodes. A candidate misses two removals, and is then promised by

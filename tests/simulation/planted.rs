@@ -366,7 +366,7 @@ fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::ReleaseEndsInheritedWait
         | Bug::StuckLeaderStays
         | Bug::EndedIncarnationReturns
-        | Bug::UnchosenAdmitSilencesLeader
+        | Bug::UnchosenAdmitSilencesMember
         | Bug::LeasesUseSlewedClock => plan,
     };
     plan.planted = Some(bug);
