@@ -150,6 +150,8 @@ pub struct Status {
     /// The index, if any, at which the leader's log contradicts an entry that this node knows to be
     /// chosen.
     pub conflict: Option<Index>,
+    /// Whether the cluster ignores this node, because it has admitted a newer data directory of it.
+    pub is_replaced: bool,
     /// The progress of a snapshot transfer to this node, if there is one.
     pub catch_up: Option<CatchUp>,
     /// The cluster's identity and its cluster version.

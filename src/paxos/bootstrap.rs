@@ -1,6 +1,7 @@
 //! Cluster bootstrap, and the return of a node that has lost its log.
 //!
-//! A member's *incarnation* is a number that rises each time the member starts with an empty disk.
+//! A member's *incarnation* is a number that changes each time the member starts with an empty disk.
+//! It comes from the wall clock, so it usually rises.
 //! A node is *empty* while it belongs to no cluster. The first member bootstraps the cluster once,
 //! after all other members have told its current incarnation that they are empty too.
 //!
@@ -37,6 +38,8 @@ pub(super) struct Bootstrap {
     /// and the position after which its log starts.
     empty: Vec<(NodeId, Incarnation, Position)>,
     discover_at_us: u64,
+    /// See [`Replica::is_replaced`].
+    is_replaced: bool,
 }
 
 /// Returns whether the member incarnations (disk lifetime ids) in `members` are those of the old
@@ -98,6 +101,13 @@ impl Replica {
         }
     }
 
+    /// Returns whether this node voted with its present disk, but the cluster has since admitted
+    /// another disk of this member. The cluster then ignores this node. The node does not rejoin by
+    /// itself, because a second process may be running on the other disk.
+    pub fn is_replaced(&self) -> bool {
+        self.bootstrap.is_replaced
+    }
+
     pub(super) fn begin_bootstrap(&mut self) {
         self.bootstrap.discover_at_us = self.now_us;
         // After `arakoon recover`, an earlier release may have saved the old cluster's member list
@@ -157,7 +167,9 @@ impl Replica {
             // The cluster may know a later incarnation (disk lifetime id) of this member, even if
             // the peer that let this node join did not. Therefore check every reply for one.
             let own_index = usize::from(self.settings.node.0);
-            let known = members.get(own_index).copied().unwrap_or_default().max(newest);
+            let admitted = members.get(own_index).copied().unwrap_or_default();
+            let known = admitted.max(newest);
+            self.bootstrap.is_replaced |= self.state.voting && admitted > self.settings.incarnation;
             if !self.state.voting && known > self.settings.incarnation {
                 self.event(Event::Superseded { above: known });
             }

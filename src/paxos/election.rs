@@ -310,6 +310,10 @@ impl Replica {
         let (ballot, promises, own) = (*ballot, promises.clone(), self.own_promise());
         let best = promises.iter().copied().max_by_key(ReceivedPromise::rank).unwrap_or(own);
         if best.rank() <= own.rank() || plants(Bug::AdoptsOwnLog) {
+            let current = self.current_promisers(&promises);
+            if current != set && !self.is_prepare_quorum(current) {
+                return; // A promise from a replaced disk must not end the wait for the others.
+            }
             return self.lead_if_promises_still_count(ballot, &promises);
         }
         // Everything that a node has compacted is chosen.
@@ -368,6 +372,14 @@ impl Replica {
             best: Box::new(best),
             resend_at_us,
         });
+    }
+
+    /// Returns the senders of `promises`, except those of which this log names a higher incarnation.
+    fn current_promisers(&self, promises: &[ReceivedPromise]) -> NodeSet {
+        let is_current = |promise: &&ReceivedPromise| {
+            promise.incarnation >= self.latest_incarnation(promise.node)
+        };
+        promises.iter().filter(is_current).map(|promise| promise.node).collect()
     }
 
     fn is_prepare_quorum(&self, set: NodeSet) -> bool {
@@ -451,16 +463,15 @@ impl Replica {
     /// voter. The log copied during the election may hold such an entry for a member that has
     /// promised. A quorum of other members accepted that entry, so at least one node of this
     /// candidate's quorum knows it. The new incarnation knows nothing of the old promise and may
-    /// have voted for entries since, so the promise must not count.
+    /// have voted for entries since, so the promise must not count. A candidate that itself runs on
+    /// a replaced disk must not lead, because it would count its own vote.
     fn lead_if_promises_still_count(&mut self, ballot: Ballot, promises: &[ReceivedPromise]) {
-        let is_current = |promise: &&ReceivedPromise| {
-            promise.incarnation >= self.latest_incarnation(promise.node)
-        };
-        let current = promises.iter().filter(is_current).map(|promise| promise.node).collect();
+        let current = self.current_promisers(promises);
         self.forget_hint();
         let skips_recount = plants(Bug::PromisesNotRecounted) && self.members.list.epoch > 0;
         let is_elected = self.is_prepare_quorum(current) || skips_recount;
-        if !is_elected || !self.may_lead_under(&self.members.list) {
+        let is_replaced = !current.contains(self.settings.node);
+        if !is_elected || is_replaced || !self.may_lead_under(&self.members.list) {
             self.role = Role::Follower;
             self.election_at_us = self.now_us + self.jitter_us();
             return;

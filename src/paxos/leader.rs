@@ -427,8 +427,8 @@ impl Replica {
         self.send(to, Message::Accept { ballot, previous, entries, chosen, adopted });
     }
 
-    /// Returns the highest incarnation (disk lifetime id) of the member `node` that this node has
-    /// seen, in a message or in its log.
+    /// Returns the highest incarnation (disk lifetime id) of the member `node` that this node's log
+    /// names, or to which it replicates as the leader.
     pub(super) fn newest_heard(&self, node: NodeId) -> Incarnation {
         let known = self.latest_incarnation(node);
         let Role::Leader(leading) = &self.role else { return known };

@@ -322,7 +322,12 @@ impl Replica {
             return;
         }
         if incarnation < self.lowest_sender(from, &message) && !plants(Bug::WipedNodeVotes) {
-            return; // Ignore an outdated incarnation. It learns from Discover that it must restart.
+            // The sender may still run, on a replaced disk. A voter sends no Discover, so it gets the
+            // answer unasked.
+            if matches!(message, Message::HeartbeatReply { .. } | Message::PreVote { .. }) {
+                self.on_discover(from, incarnation);
+            }
+            return;
         }
         match message {
             Message::Discover => self.on_discover(from, incarnation),

@@ -48,6 +48,83 @@ fn willing(replica: &mut Replica, now_us: u64, from: NodeId) -> Option<bool> {
     })
 }
 
+/// Lets `candidate` campaign among voters whose logs hold `entries`, and returns when it is elected.
+/// The voter with the highest id replies first.
+fn campaign(candidate: &mut Replica, entries: &[Entry]) -> Option<u64> {
+    let last = entries.last().map(Entry::position).unwrap_or_default();
+    (0..10 * LEASE_US).step_by(1_000).find(|&now_us| {
+        candidate.tick(now_us);
+        for (to, message) in settle(candidate, now_us).into_iter().rev() {
+            let reply = match message {
+                Message::PreVote { attempt } => {
+                    Message::PreVoteReply { attempt, willing: true, round: last.ballot.round }
+                }
+                Message::Prepare { ballot } => Message::Promise {
+                    ballot,
+                    accepted: last.ballot,
+                    last,
+                    base: Index(0),
+                    chosen: Index(0),
+                    time_ms: 0,
+                    chosen_ballot: Some(Ballot::ZERO),
+                    base_ballot: None,
+                },
+                Message::Fetch { ballot, .. } => Message::Suffix {
+                    ballot,
+                    previous: Position::default(),
+                    entries: entries.into(),
+                },
+                _ => continue,
+            };
+            candidate.receive(now_us, to, Incarnation(2), reply);
+        }
+        candidate.is_leader()
+    })
+}
+
+/// Returns a log that the leader of ballot 1 of node 1 has proposed.
+fn log_of(values: impl IntoIterator<Item = Value>) -> Vec<Entry> {
+    let entry = |(value, index)| Entry { index: Index(index), ballot: ballot(1, 1), value };
+    values.into_iter().zip(1..).map(entry).collect()
+}
+
+/// A member runs on its earlier disk again, and promises sooner than the other voter.
+#[test]
+fn a_promise_from_a_replaced_disk_does_not_prevent_an_election() {
+    let log = log_of([Value::Admit { node: NodeId(2), incarnation: Incarnation(9) }]);
+    let mut candidate = voter(0);
+    let accept = Message::Accept {
+        ballot: ballot(1, 1),
+        previous: Position::default(),
+        entries: log.clone(),
+        chosen: Index(0),
+        adopted: Index(0),
+    };
+    candidate.receive(0, NodeId(1), Incarnation(2), accept);
+    assert!(campaign(&mut candidate, &log).is_some());
+}
+
+/// A candidate has missed the removal of a voter, so the others' promises are a majority without its
+/// own. It has also missed the admission of its own member with another disk.
+#[test]
+fn a_candidate_on_a_replaced_disk_does_not_lead() {
+    let is_elected = |admitted| {
+        let settings = Settings::new(NodeId(0), Incarnation(2), 4, LEASE_US);
+        let member = |id| Member { name: format!("n{id}"), ..Member::default() };
+        let members = (1..=4).map(member).collect();
+        let mut list = MemberList { identity: 1, epoch: 1, members, suspended_zones: Vec::new() };
+        list.members[1].remove();
+        let admit = Value::Admit { node: NodeId(0), incarnation: Incarnation(admitted) };
+        let log = log_of([Value::Members(list.into()), admit]);
+        let state =
+            DurableState { members: vec![Incarnation(2); 4], voting: true, ..Default::default() };
+        let recovered = Recovered { state, ..Recovered::default() };
+        campaign(&mut Replica::new(settings, recovered, 1, 0), &log).is_some()
+    };
+    assert!(is_elected(2));
+    assert!(!is_elected(9));
+}
+
 /// A node may have granted a lease just before it lost its disk. After rejoining, it must wait for
 /// a whole lease period before it promises, even if it never received a heartbeat.
 #[test]
@@ -117,30 +194,7 @@ fn a_chosen_admission_survives_a_restart() {
 #[test]
 fn an_incarnation_below_an_unadmitted_one_must_restart() {
     let mut leader = voter(0);
-    let mut now_us = 0;
-    while !leader.is_leader() {
-        now_us += 1_000;
-        leader.tick(now_us);
-        for (to, message) in settle(&mut leader, now_us) {
-            let reply = match message {
-                Message::PreVote { attempt } => {
-                    Message::PreVoteReply { attempt, willing: true, round: 0 }
-                }
-                Message::Prepare { ballot } => Message::Promise {
-                    ballot,
-                    accepted: Ballot::ZERO,
-                    last: Position::default(),
-                    base: Index(0),
-                    chosen: Index(0),
-                    time_ms: 0,
-                    chosen_ballot: Some(Ballot::ZERO),
-                    base_ballot: None,
-                },
-                _ => continue,
-            };
-            leader.receive(now_us, to, Incarnation(2), reply);
-        }
-    }
+    let now_us = campaign(&mut leader, &[]).expect("the node is elected");
     let (ballot, id) = (leader.state().promised, NodeId(2));
     let reply = Message::HeartbeatReply {
         ballot,

@@ -108,6 +108,8 @@ impl Source {
             )
         } else if status.conflict.is_some() {
             Some("this node's log contradicts the master's")
+        } else if status.is_replaced {
+            Some("this node runs on an outdated directory")
         } else if self.is_master() {
             None
         } else if status.master.is_none() || self.handle.silent_us() > DRIVER_SILENT_US_MAX {

@@ -230,6 +230,7 @@ impl Driver {
             snapshot: None,
             snapshot_mismatch: None,
             conflict: None,
+            is_replaced: false,
             catch_up: None,
             cluster: applied.cluster,
             versions: MemberVersions::default(),

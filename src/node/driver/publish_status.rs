@@ -186,6 +186,7 @@ impl Driver {
             snapshot: self.snapshots.newest(),
             snapshot_mismatch: self.snapshots.mismatch(),
             conflict: self.replica.conflict(),
+            is_replaced: self.replica.is_replaced(),
             catch_up: self.catch_up.progress(),
             cluster: match self.is_witness {
                 true => self.membership.list().map(|list| (Identity(list.identity), V2)),

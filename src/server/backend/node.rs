@@ -211,6 +211,7 @@ impl Backend for NodeBackend {
             matches!(status.role, Role::Replica | Role::Learner)
                 && status.master.is_some()
                 && status.conflict.is_none()
+                && !status.is_replaced
         };
         self.config.cluster.replica_reads == ReplicaReads::Consistent
             && self.handle.status().is_some_and(follows)

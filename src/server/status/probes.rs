@@ -87,6 +87,7 @@ pub fn readiness(node: Option<&Observation>) -> Verdict {
     match status.role {
         Role::Master | Role::Leader => mastership(Some(node)),
         Role::Joining => Err("the node waits for its cluster"),
+        _ if status.is_replaced => Err("the node runs on an outdated directory"),
         _ if status.conflict.is_some() => Err("the node's log contradicts the master's"),
         _ if !follows || !node.reaches_master => Err("the node is not in contact with a master"),
         _ if status.catch_up.is_some() => Err("the node is fetching a snapshot"),

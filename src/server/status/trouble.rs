@@ -41,6 +41,13 @@ pub(in crate::server) fn trouble(
              acknowledged writes may be lost; stop this node, keep its directory, and start it with an empty one"
         ));
     }
+    if status.is_replaced {
+        return Some(
+            "OUTDATED DIRECTORY: the cluster has admitted a newer directory of this node, and ignores this \
+             one; stop this node, and start it with the newer directory or an empty one"
+                .to_owned(),
+        );
+    }
     if let Some(Refusal::NoReplicas(reason)) = &status.write_refusal {
         return Some(format!("updates cannot be acknowledged: {reason}"));
     }

@@ -85,3 +85,32 @@ fn status_fails_when_a_nodes_history_contradicts_the_clusters() {
     cluster.wait_until_healthy();
     assert!(status(&cluster).status.success());
 }
+
+/// A node starts once while its disk is not mounted, and then on that disk again.
+#[test]
+fn a_node_on_a_replaced_directory_says_so() {
+    let mut cluster = Cluster::start();
+    set(&cluster, "a");
+    cluster.wait_until_healthy();
+    let node = cluster.replica();
+    let (dir, earlier) =
+        (cluster.dir(node).to_owned(), cluster.dir(node).with_file_name("earlier"));
+    cluster.stop(node);
+    std::fs::rename(&dir, &earlier).expect("rename the path");
+    cluster.start_node(node);
+    cluster.wait_until_healthy();
+    cluster.stop(node);
+    std::fs::remove_dir_all(&dir).expect("remove the path");
+    std::fs::rename(&earlier, &dir).expect("rename the path");
+    cluster.start_node(node);
+    let is_reported = |cluster: &Cluster| {
+        let output = run(Command::new(program()).args(["status", "--config"]).arg(cluster.file()));
+        String::from_utf8_lossy(&output.stdout).contains("OUTDATED DIRECTORY")
+    };
+    eventually("status names the directory", || is_reported(&cluster).then_some(()));
+    cluster.kill(node);
+    std::fs::remove_dir_all(&dir).expect("remove the path");
+    cluster.start_node(node);
+    cluster.wait_until_healthy();
+    assert!(!is_reported(&cluster));
+}
