@@ -248,6 +248,10 @@ pub enum Bug {
     JoinerBootstraps,
     /// A witness compacts entries as soon as they are chosen.
     WitnessCompactsEarly,
+    /// A witness compacts what the required zones hold, although they are no majority with it.
+    WitnessReliesOnTooFewVoters,
+    /// A voter may move to another zone while a zone is suspended.
+    VoterChangesZoneDuringSuspension,
     /// A voter ignores a witness that has a newer member list.
     WitnessHintIgnored,
     /// A leader suspends a lost zone only after its own Establish entry is chosen.

@@ -84,6 +84,9 @@ impl MemberList {
             }
             MemberChange::Update { name, client_address, peer_address, zone } => {
                 let member = &mut next.members[usize::from(self.id_of(name)?.0)];
+                if member.is_data_voter() && zone.is_some() && *zone != member.zone {
+                    self.check_voter_may_change_zone(name)?;
+                }
                 member.has_fixed_addresses |= client_address.is_some() || peer_address.is_some();
                 client_address.iter().for_each(|it| member.client_address.clone_from(it));
                 peer_address.iter().for_each(|it| member.peer_address.clone_from(it));
@@ -99,6 +102,18 @@ impl MemberList {
             let names: Vec<&str> = self.iter().map(|(_, member)| member.name.as_str()).collect();
             format!("no member is named {name}; the members are {}", names.join(", "))
         })
+    }
+
+    /// Refuses while a zone is suspended. The move could end the suspension although no further voter
+    /// has caught up, and the loss of a minority could then take the last copy of some entries.
+    fn check_voter_may_change_zone(&self, name: &str) -> Result<(), String> {
+        match self.suspended_zones.first() {
+            Some(zone) if !plants(Bug::VoterChangesZoneDuringSuspension) => Err(format!(
+                "{name} cannot change its zone while zone {zone} is suspended. Wait until a voter in \
+                 {zone} has caught up, or use `arakoon member replace` with --zone"
+            )),
+            _ => Ok(()),
+        }
     }
 
     fn replacement_of(&self, id: NodeId) -> Option<&Member> {
@@ -239,6 +254,29 @@ mod tests {
         assert_eq!(list.voters().iter().collect::<Vec<_>>(), [NodeId(0), NodeId(1)]);
         let again = list.changed(&MemberChange::Add(member("n3")), LEADER).expect("a free name");
         assert_eq!(again.find("n3"), Some(NodeId(6)), "a name can return, but its id cannot");
+    }
+
+    #[test]
+    fn a_voter_keeps_its_zone_while_a_zone_is_suspended() {
+        let mut list = list(3);
+        for (member, zone) in list.members.iter_mut().zip(["a", "b", "w"]) {
+            member.zone = Some(zone.into());
+        }
+        list.members[2].role = MemberRole::Witness;
+        let update = |name: &str, zone: &str| MemberChange::Update {
+            name: name.into(),
+            client_address: Some("moved:2".into()),
+            peer_address: None,
+            zone: Some(zone.into()),
+        };
+        assert!(list.changed(&update("n2", "a"), LEADER).is_ok());
+        list.suspended_zones.push("b".into());
+        for change in [update("n1", "b"), update("n2", "a"), update("n2", "c")] {
+            let refusal = list.changed(&change, LEADER);
+            assert!(refusal.is_err_and(|it| it.contains("zone b is suspended")), "{change:?}");
+        }
+        assert!(list.changed(&update("n2", "b"), LEADER).is_ok(), "its address can change");
+        assert!(list.changed(&update("n3", "c"), LEADER).is_ok(), "a witness can move");
     }
 
     #[test]

@@ -30,7 +30,8 @@ impl Replica {
 
     /// Returns the index up to which the witnesses no longer need the log, or `None` if there are no
     /// witnesses. An entry is not needed once the voters with data that hold it are a majority of all
-    /// voters, or are all such voters outside the suspended zones.
+    /// voters. It is also enough that all such voters outside the suspended zones hold it, if they are
+    /// a majority with the witness: the voter that ends a suspension then completes the majority.
     pub(super) fn held_without_witnesses(&self) -> Option<Index> {
         let (Role::Leader(leading), list) = (&self.role, &self.members.list) else { return None };
         list.iter().find(|(_, member)| member.is_witness())?;
@@ -40,6 +41,10 @@ impl Replica {
         let required = list.select(|member| {
             member.is_data_voter() && !member.zone.as_ref().is_some_and(|it| list.is_suspended(it))
         });
+        let witnesses = list.select(Member::is_witness);
+        let required_suffice =
+            self.members.quorums.prepare(required.iter().chain(witnesses.iter()).collect())
+                || plants(Bug::WitnessReliesOnTooFewVoters);
         let with_data = list.select(Member::is_data_voter);
         let mut holders: Vec<(Index, NodeId)> = vec![(leading.own, self.settings.node)];
         holders.extend(leading.progress.iter().map(|progress| (progress.matched, progress.node)));
@@ -49,7 +54,8 @@ impl Replica {
             if with_data.contains(*node) {
                 set.insert(*node);
             }
-            self.members.quorums.prepare(set) || required.without(set).is_empty()
+            self.members.quorums.prepare(set)
+                || required_suffice && required.without(set).is_empty()
         });
         Some(enough.map_or(Index(0), |(index, _)| index.min(self.chosen)))
     }

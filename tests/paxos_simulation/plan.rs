@@ -9,8 +9,9 @@ use crate::node::Clocks;
 use crate::sequences::{
     candidate_misses_two_removals, deposed_leader_admits_an_ended_incarnation,
     deposed_leader_meets_a_lower_incarnation, holders_of_compacted_entries_are_removed,
-    late_prepare_after_a_snapshot, new_voter_misses_its_promotion, voter_forgets_its_promise,
-    voter_is_wiped_twice, wiped_voter_hears_an_old_leader, witness_has_skipped_entries,
+    larger_zone_is_suspended, late_prepare_after_a_snapshot, new_voter_misses_its_promotion,
+    voter_changes_zone_during_a_suspension, voter_forgets_its_promise, voter_is_wiped_twice,
+    wiped_voter_hears_an_old_leader, witness_has_skipped_entries,
 };
 use crate::steps::FaultSequence;
 
@@ -161,7 +162,7 @@ impl Plan {
     pub fn with_members(seed: u64) -> Plan {
         let layouts = [
             "v", "vv", "vvv", "vvvv", "vvvvv", "vvvvvvv", "vvW", "vvvvW", "aab", "abw", "aabbw",
-            "aaabbbw",
+            "aaabbbw", "abbbw",
         ];
         let mut rng = Rng::with_seed(!seed);
         match rng.u8(..64) {
@@ -170,6 +171,8 @@ impl Plan {
             2 => Plan::with_loss_after(seed, "vvvvW", holders_of_compacted_entries_are_removed()),
             3 => Plan::with_loss_after(seed, "vW", new_voter_misses_its_promotion()),
             4 => Plan::with_loss_after(seed, "vvvvW", deposed_leader_admits_an_ended_incarnation()),
+            5 => Plan::with_zone_change(seed),
+            6 => Plan::with_larger_zone_suspended(seed),
             _ => Plan::with_founders(seed, layouts[rng.usize(..layouts.len())]),
         }
     }
@@ -185,6 +188,18 @@ impl Plan {
         let plan = Plan::with_founders(seed, letters).with_fewer_faults(letters.len(), 500_000);
         let members = plan.members.map(|members| MembersPlan { loss: Loss::Minority, ..members });
         Plan { sequence, faults_us: 2_500_000, members, ..plan }
+    }
+
+    /// Returns a plan with the fault sequence of [`voter_changes_zone_during_a_suspension`].
+    pub fn with_zone_change(seed: u64) -> Plan {
+        let sequence = voter_changes_zone_during_a_suspension(&mut Rng::with_seed(seed));
+        Plan { faults_us: 4_000_000, ..Plan::with_loss_after(seed, "abw", sequence) }
+    }
+
+    /// Returns a plan with slow snapshots, and the fault sequence of [`larger_zone_is_suspended`].
+    pub fn with_larger_zone_suspended(seed: u64) -> Plan {
+        let plan = Plan::with_loss_after(seed, "abbbw", larger_zone_is_suspended());
+        Plan { faults_us: 6_000_000, snapshot_us_max: 4_000_000, ..plan }
     }
 
     /// Returns a plan in which the members change, starting from the [`founders`] of `letters`.

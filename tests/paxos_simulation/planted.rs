@@ -17,7 +17,7 @@ use crate::sequences::{
 const SEEDS_MAX: u64 = 40_000;
 
 /// Each bug, with the checks that are expected to detect it.
-const BUGS: [(Bug, &[&str]); 24] = [
+const BUGS: [(Bug, &[&str]); 26] = [
     (Bug::BallotReused, &["chosen once", "one master", "stale reads"]),
     (Bug::PromiseBeforeDisk, &["chosen once", "one master", "stale reads"]),
     (Bug::LeaseFromReply, &["one master", "stale reads"]),
@@ -43,6 +43,8 @@ const BUGS: [(Bug, &[&str]); 24] = [
         &["changes complete", "liveness", "one lease", "chosen once", "durable"],
     ),
     (Bug::WitnessCompactsEarly, &["liveness"]),
+    (Bug::WitnessReliesOnTooFewVoters, &["liveness"]),
+    (Bug::VoterChangesZoneDuringSuspension, &["liveness"]),
     (Bug::WitnessHintIgnored, &["liveness"]),
     (Bug::ZoneSuspensionWaitsForEstablish, &["liveness"]),
 ];
@@ -97,6 +99,8 @@ fn plan(seed: u64, bug: Bug) -> Plan {
 fn plan_with_members(seed: u64, bug: Bug) -> Plan {
     match bug {
         Bug::WitnessCompactsEarly => Plan::with_founders(seed, "vvW"),
+        Bug::WitnessReliesOnTooFewVoters => Plan::with_larger_zone_suspended(seed),
+        Bug::VoterChangesZoneDuringSuspension => Plan::with_zone_change(seed),
         Bug::WitnessHintIgnored => {
             Plan::with_loss_after(seed, "vW", new_voter_misses_its_promotion())
         }

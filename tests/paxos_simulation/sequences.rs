@@ -212,3 +212,31 @@ pub fn new_voter_misses_its_promotion() -> FaultSequence {
         (When::Votes(new), vec![Act::Partition(new, vec![leader])]),
     ]
 }
+
+/// Returns a fault sequence for two zones with one voter each, and a witness. While one zone is
+/// suspended, the operator puts both voters into the same zone. The leader, which has the only copy of
+/// the entries that the witness has compacted, may then be destroyed.
+pub fn voter_changes_zone_during_a_suspension(rng: &mut Rng) -> FaultSequence {
+    let [leader, lagging, witness] = [0, 1, 2];
+    let (node, zone) = if rng.bool() { (leader, "b") } else { (lagging, "a") };
+    vec![
+        (When::After(700), vec![Act::HandOverTo(leader)]),
+        (When::Serves(leader), vec![Act::Partition(lagging, vec![leader, witness])]),
+        (When::After(2_600), vec![Act::MoveToZone(node, zone)]),
+    ]
+}
+
+/// Returns a fault sequence for zones with one and three voters, and a witness. The larger zone is
+/// suspended while one of its voters grants the lease but needs a snapshot. That voter then catches
+/// up, and may be destroyed with the leader.
+pub fn larger_zone_is_suspended() -> FaultSequence {
+    let [leader, silent, behind, lagging, witness] = [0, 1, 2, 3, 4];
+    let cut_off = |node| Act::Partition(node, vec![leader, witness]);
+    vec![
+        (When::After(700), vec![Act::HandOverTo(leader)]),
+        (When::Serves(leader), vec![cut_off(behind), cut_off(lagging)]),
+        (When::After(200), vec![Act::Snapshots]),
+        (When::After(200), vec![Act::Snapshots, cut_off(silent)]),
+        (When::After(100), vec![Act::Reconnect(behind, vec![leader])]),
+    ]
+}

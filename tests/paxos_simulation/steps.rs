@@ -54,6 +54,8 @@ pub enum Act {
     AddVoter(usize),
     /// The operator asks the leader to remove this node.
     Remove(usize),
+    /// The operator asks the leader to move this node to this zone.
+    MoveToZone(usize, &'static str),
 }
 
 /// Steps in order. The actions of one step happen at the same time, in the order given.
@@ -140,6 +142,12 @@ impl Cluster {
                 Act::Remove(node) => {
                     self.request_change(Some(&MemberChange::Remove(format!("n{}", node + 1))));
                 }
+                Act::MoveToZone(node, zone) => self.request_change(Some(&MemberChange::Update {
+                    name: format!("n{}", node + 1),
+                    client_address: None,
+                    peer_address: None,
+                    zone: Some(zone.to_owned()),
+                })),
                 Act::Snapshots => (0..self.nodes.len()).for_each(|node| self.write_snapshot(node)),
             }
         }

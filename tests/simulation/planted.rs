@@ -353,6 +353,8 @@ fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::MemberIdReused
         | Bug::JoinerBootstraps
         | Bug::WitnessCompactsEarly
+        | Bug::WitnessReliesOnTooFewVoters
+        | Bug::VoterChangesZoneDuringSuspension
         | Bug::WitnessHintIgnored
         | Bug::ZoneSuspensionWaitsForEstablish => crate::members::plan(seed),
         // `tests/paxos_simulation` searches for these bugs. They need more restarts than this
