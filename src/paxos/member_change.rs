@@ -110,7 +110,7 @@ impl MemberList {
         match self.suspended_zones.first() {
             Some(zone) if !plants(Bug::VoterChangesZoneDuringSuspension) => Err(format!(
                 "{name} cannot change its zone while zone {zone} is suspended. Wait until a voter in \
-                 {zone} has caught up, or use `arakoon member replace` with --zone"
+                 {zone} has caught up, or replace or remove the voters in {zone}"
             )),
             _ => Ok(()),
         }

@@ -61,8 +61,8 @@ impl Listed {
         self.role != "learner" && self.state != "joining"
     }
 
-    /// Returns what the member is doing, or what it waits for.
-    pub fn note(&self) -> String {
+    /// Returns what the member is doing, or which of `members` it waits for.
+    pub fn note(&self, members: &[Listed]) -> String {
         let mut notes = Vec::new();
         notes.extend(self.is_master.then(|| "master".to_owned()));
         notes.extend(self.replaces.as_ref().map(|old| format!("replaces {old}")));
@@ -75,8 +75,31 @@ impl Listed {
             ("leaving", _) => Some("is removed once the others form a quorum".to_owned()),
             _ => None,
         });
+        notes.extend(self.obstacle(members));
         notes.join("; ")
     }
+
+    /// Names the silent voters, if this member is joining and they may keep it from getting its vote.
+    fn obstacle(&self, members: &[Listed]) -> Option<String> {
+        let is_missing = |other: &&Listed| {
+            other.votes() && other.is_silent() && self.replaces.as_ref() != Some(&other.name)
+        };
+        let missing: Vec<&str> = members.iter().filter(is_missing).map(|it| &*it.name).collect();
+        let awaits_vote = self.state == "joining" && self.role != "learner" && !self.is_silent();
+        (awaits_vote && !missing.is_empty()).then(|| {
+            format!("it may get no vote until you start, replace or remove {}", missing.join(", "))
+        })
+    }
+}
+
+/// Returns the member that a new one should join through: one that responds and has data, and if
+/// possible not `old`, which the new one replaces.
+pub fn contact<'a>(members: &'a [Listed], old: Option<&str>) -> Option<&'a Listed> {
+    let stays = |it: &&Listed| {
+        it.role != "witness" && it.state == "active" && !it.is_silent() && Some(&*it.name) != old
+    };
+    let master = members.iter().find(|it| it.is_master);
+    members.iter().filter(stays).max_by_key(|it| it.is_master).or(master)
 }
 
 /// Returns the members, according to the master if one is known and can be reached.
@@ -111,7 +134,7 @@ pub fn table(members: &[Listed]) -> String {
         let [zone, lag] = [zone, lag].map(|text| text.unwrap_or("-".to_owned()));
         let [name, role, state, client, peer] =
             [&it.name, &it.role, &it.state, &it.client, &it.peer].map(String::clone);
-        vec![name, role, state, zone, client, peer, lag, it.note()]
+        vec![name, role, state, zone, client, peer, lag, it.note(members)]
     };
     let heading = ["NAME", "ROLE", "STATE", "ZONE", "CLIENT", "PEER", "LAG", "NOTE"];
     let rows: Vec<Vec<String>> = members.iter().map(row).collect();
@@ -147,4 +170,42 @@ pub fn consequences(members: &[Listed], name: &str) -> String {
         text += &format!(" No write will be on disk in zone {zone} any more.");
     }
     text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the master n1, the silent voter n2, a witness, and n4, which replaces `old`.
+    fn members(old: &str) -> Vec<Listed> {
+        let member = |name: &str, role: &str, state: &str| Listed {
+            name: name.into(),
+            role: role.into(),
+            state: state.into(),
+            lag: Some(0),
+            ..Listed::default()
+        };
+        vec![
+            Listed { is_master: true, ..member("n1", "voter", "active") },
+            Listed { silent_ms: Some(5_000), ..member("n2", "voter", "active") },
+            member("n3", "witness", "active"),
+            Listed { replaces: Some(old.into()), ..member("n4", "voter", "joining") },
+        ]
+    }
+
+    #[test]
+    fn a_new_member_joins_through_one_that_responds() {
+        let name = |members: &[Listed]| contact(members, Some("n1")).map(|it| it.name.clone());
+        let mut members = members("n1");
+        assert_eq!(name(&members).as_deref(), Some("n1"));
+        members[1].silent_ms = Some(0);
+        assert_eq!(name(&members).as_deref(), Some("n2"));
+    }
+
+    #[test]
+    fn a_joining_member_names_the_silent_voters_that_it_does_not_replace() {
+        let note = |members: &[Listed]| members[3].note(members);
+        assert!(note(&members("n1")).ends_with("until you start, replace or remove n2"));
+        assert_eq!(note(&members("n2")), "replaces n2; catching up, 0 entries behind");
+    }
 }

@@ -188,13 +188,7 @@ fn add<'a>(
     request.extend(new.zone.iter().flat_map(|zone| ["ZONE", zone]));
     change(master, &request)?;
     let members = listing::fetch(master)?;
-    let stays =
-        |it: &&Listed| it.role != "witness" && it.state == "active" && Some(&*it.name) != old;
-    let contact = members
-        .iter()
-        .filter(stays)
-        .max_by_key(|it| it.is_master)
-        .or(members.iter().find(|it| it.is_master));
+    let contact = listing::contact(&members, old);
     let url = ServerUrl::parse(&cluster.connect)?;
     let command = join_command(cluster, &url, contact.map_or(&url.address, |it| &it.client), name);
     let then =
@@ -279,7 +273,7 @@ fn wait_until(
             _ if is_done(member) => break,
             None if was_listed => bail!("{name} was removed meanwhile"),
             Some(member) if poll.is_multiple_of(POLLS_PER_LINE) => {
-                print_line(&format!("{name} is {}: {}", member.state, member.note()));
+                print_line(&format!("{name} is {}: {}", member.state, member.note(&members)));
             }
             _ => {}
         }
