@@ -471,9 +471,13 @@ impl Replica {
         let skips_recount = plants(Bug::PromisesNotRecounted) && self.members.list.epoch > 0;
         let is_elected = self.is_prepare_quorum(current) || skips_recount;
         let is_replaced = !current.contains(self.settings.node);
-        if !is_elected || is_replaced || !self.may_lead_under(&self.members.list) {
+        let cannot_win = is_replaced || !self.may_lead_under(&self.members.list);
+        if !is_elected || cannot_win {
             self.role = Role::Follower;
-            self.election_at_us = self.now_us + self.jitter_us();
+            // Each promise delays the promiser's own campaign. A node that cannot win must therefore
+            // pause, or it would keep the others from ever campaigning.
+            let pause_us = if cannot_win { 2 * self.settings.lease_us } else { 0 };
+            self.election_at_us = self.now_us + pause_us + self.jitter_us();
             return;
         }
         match self.chosen_by_promises(promises) {

@@ -125,6 +125,16 @@ fn a_candidate_on_a_replaced_disk_does_not_lead() {
     assert!(!is_elected(9));
 }
 
+/// A node that has promised waits for up to three quarters of a lease before its own campaign.
+#[test]
+fn a_candidate_on_a_replaced_disk_leaves_the_others_time_to_campaign() {
+    let log = log_of([Value::Admit { node: NodeId(0), incarnation: Incarnation(9) }]);
+    let mut candidate = voter(0);
+    assert_eq!(campaign(&mut candidate, &log), None);
+    let ballots = candidate.state().promised.round - 1;
+    assert!((1..=5).contains(&ballots), "{ballots} ballots in ten leases");
+}
+
 /// A node may have granted a lease just before it lost its disk. After rejoining, it must wait for
 /// a whole lease period before it promises, even if it never received a heartbeat.
 #[test]
