@@ -250,6 +250,10 @@ pub enum Bug {
     WitnessCompactsEarly,
     /// A witness compacts what the required zones hold, although they are no majority with it.
     WitnessReliesOnTooFewVoters,
+    /// A witness compacts what a zone lacks before the suspension of that zone is chosen.
+    WitnessReliesOnUnchosenSuspension,
+    /// A witness compacts entries that a zone may still lack when its suspension ends.
+    WitnessOutrunsReturningZone,
     /// A voter may move to another zone while a zone is suspended.
     VoterChangesZoneDuringSuspension,
     /// A voter ignores a witness that has a newer member list.

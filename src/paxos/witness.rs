@@ -38,8 +38,12 @@ impl Replica {
         if plants(Bug::WitnessCompactsEarly) {
             return Some(self.chosen);
         }
+        // A suspension that is not chosen yet would be lost with this leader.
+        let is_chosen =
+            !self.has_unchosen_members() || plants(Bug::WitnessReliesOnUnchosenSuspension);
+        let is_suspended = |zone: &str| is_chosen && list.is_suspended(zone);
         let required = list.select(|member| {
-            member.is_data_voter() && !member.zone.as_ref().is_some_and(|it| list.is_suspended(it))
+            member.is_data_voter() && !member.zone.as_deref().is_some_and(is_suspended)
         });
         let witnesses = list.select(Member::is_witness);
         let required_suffice =
@@ -57,7 +61,12 @@ impl Replica {
             self.members.quorums.prepare(set)
                 || required_suffice && required.without(set).is_empty()
         });
-        Some(enough.map_or(Index(0), |(index, _)| index.min(self.chosen)))
+        let index = enough.map_or(Index(0), |(index, _)| index.min(self.chosen));
+        // A voter ends a suspension once it holds the recently chosen entries, so it may lack later ones.
+        match list.suspended_zones.is_empty() || plants(Bug::WitnessOutrunsReturningZone) {
+            true => Some(index),
+            false => Some(index.min(leading.recently_chosen())),
+        }
     }
 
     /// Returns the message that takes the place of a snapshot for a witness.

@@ -1,6 +1,6 @@
 //! The faults that only runs with member changes have, and which losses a cluster must survive.
 
-use arakoon::paxos::{Member, MemberList, NodeId};
+use arakoon::paxos::{Member, MemberList, MemberState, NodeId};
 
 use crate::cluster::Cluster;
 use crate::network::{CHANNELS, Cut};
@@ -75,7 +75,8 @@ impl Cluster {
     /// disks. They return empty unless the loss is `for_good`.
     ///
     /// It must if each list that is or may become chosen keeps an admitted majority, a copy of the
-    /// data outside its suspended zones, and a machine in each zone that it cannot suspend.
+    /// data outside its suspended zones, and a machine in each zone that it cannot suspend. While
+    /// an old and a new witness both vote, the same must hold without the old one.
     pub fn survives(&self, lost: &[usize], for_good: bool) -> bool {
         let continues = self.plan.members.as_ref().is_some_and(|it| it.continues_after_zone_loss);
         let runs = |id: NodeId| {
@@ -89,9 +90,11 @@ impl Cluster {
         let has_quorum = |list: &MemberList| {
             let voters = list.voters();
             let admitted = || voters.iter().filter(is_admitted).filter_map(|id| list.get(id));
+            let is_suspended = |zone: &str| {
+                list.is_suspended(zone) && self.checks.members.chosen().is_suspended(zone)
+            };
             let has_data = |member: &Member| {
-                member.is_data_voter()
-                    && !member.zone.as_ref().is_some_and(|it| list.is_suspended(it))
+                member.is_data_voter() && !member.zone.as_deref().is_some_and(is_suspended)
             };
             let has_witness = list.members.iter().any(|it| it.is_witness() && it.votes());
             let suspends = continues && has_witness && list.epoch > 0;
@@ -100,6 +103,14 @@ impl Cluster {
                 && admitted().any(has_data)
                 && list.data_zones().iter().all(is_there)
         };
-        self.checks.members.possible_lists().all(has_quorum)
+        let mut lists = self.checks.members.possible_lists();
+        lists.all(|list| has_quorum(list) && has_quorum(&without_leaving_witness(list)))
     }
+}
+
+fn without_leaving_witness(list: &MemberList) -> MemberList {
+    let mut list = list.clone();
+    let leaves = |member: &&mut Member| member.is_witness() && member.state == MemberState::Leaving;
+    list.members.iter_mut().filter(leaves).for_each(|it| it.state = MemberState::Removed);
+    list
 }

@@ -10,6 +10,7 @@ use crate::sequences::{
     candidate_misses_two_removals, deposed_leader_admits_an_ended_incarnation,
     deposed_leader_meets_a_lower_incarnation, holders_of_compacted_entries_are_removed,
     larger_zone_is_suspended, late_prepare_after_a_snapshot, new_voter_misses_its_promotion,
+    suspended_zone_returns_briefly, suspension_is_not_chosen,
     voter_changes_zone_during_a_suspension, voter_forgets_its_promise, voter_is_wiped_twice,
     wiped_voter_hears_an_old_leader, witness_has_skipped_entries,
 };
@@ -173,6 +174,8 @@ impl Plan {
             4 => Plan::with_loss_after(seed, "vvvvW", deposed_leader_admits_an_ended_incarnation()),
             5 => Plan::with_zone_change(seed),
             6 => Plan::with_larger_zone_suspended(seed),
+            7 => Plan::with_unchosen_suspension(seed),
+            8 => Plan::with_brief_return(seed),
             _ => Plan::with_founders(seed, layouts[rng.usize(..layouts.len())]),
         }
     }
@@ -194,6 +197,24 @@ impl Plan {
     pub fn with_zone_change(seed: u64) -> Plan {
         let sequence = voter_changes_zone_during_a_suspension(&mut Rng::with_seed(seed));
         Plan { faults_us: 4_000_000, ..Plan::with_loss_after(seed, "abw", sequence) }
+    }
+
+    /// Returns a plan with the fault sequence of [`suspension_is_not_chosen`].
+    pub fn with_unchosen_suspension(seed: u64) -> Plan {
+        Plan {
+            faults_us: 4_000_000,
+            ..Plan::with_loss_after(seed, "abw", suspension_is_not_chosen())
+        }
+    }
+
+    /// Returns a plan with small messages, and the fault sequence of [`suspended_zone_returns_briefly`].
+    pub fn with_brief_return(seed: u64) -> Plan {
+        let sequence = suspended_zone_returns_briefly(&mut Rng::with_seed(seed));
+        Plan {
+            faults_us: 6_500_000,
+            chunk_bytes: 1,
+            ..Plan::with_loss_after(seed, "abw", sequence)
+        }
     }
 
     /// Returns a plan with slow snapshots, and the fault sequence of [`larger_zone_is_suspended`].

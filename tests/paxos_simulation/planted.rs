@@ -17,7 +17,7 @@ use crate::sequences::{
 const SEEDS_MAX: u64 = 40_000;
 
 /// Each bug, with the checks that are expected to detect it.
-const BUGS: [(Bug, &[&str]); 26] = [
+const BUGS: [(Bug, &[&str]); 28] = [
     (Bug::BallotReused, &["chosen once", "one master", "stale reads"]),
     (Bug::PromiseBeforeDisk, &["chosen once", "one master", "stale reads"]),
     (Bug::LeaseFromReply, &["one master", "stale reads"]),
@@ -44,6 +44,8 @@ const BUGS: [(Bug, &[&str]); 26] = [
     ),
     (Bug::WitnessCompactsEarly, &["liveness"]),
     (Bug::WitnessReliesOnTooFewVoters, &["liveness"]),
+    (Bug::WitnessReliesOnUnchosenSuspension, &["liveness"]),
+    (Bug::WitnessOutrunsReturningZone, &["liveness"]),
     (Bug::VoterChangesZoneDuringSuspension, &["liveness"]),
     (Bug::WitnessHintIgnored, &["liveness"]),
     (Bug::ZoneSuspensionWaitsForEstablish, &["liveness"]),
@@ -100,6 +102,8 @@ fn plan_with_members(seed: u64, bug: Bug) -> Plan {
     match bug {
         Bug::WitnessCompactsEarly => Plan::with_founders(seed, "vvW"),
         Bug::WitnessReliesOnTooFewVoters => Plan::with_larger_zone_suspended(seed),
+        Bug::WitnessReliesOnUnchosenSuspension => Plan::with_unchosen_suspension(seed),
+        Bug::WitnessOutrunsReturningZone => Plan::with_brief_return(seed),
         Bug::VoterChangesZoneDuringSuspension => Plan::with_zone_change(seed),
         Bug::WitnessHintIgnored => {
             Plan::with_loss_after(seed, "vW", new_voter_misses_its_promotion())

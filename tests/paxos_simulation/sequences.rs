@@ -240,3 +240,30 @@ pub fn larger_zone_is_suspended() -> FaultSequence {
         (When::After(100), vec![Act::Reconnect(behind, vec![leader])]),
     ]
 }
+
+/// Returns a fault sequence for two zones with one voter each, and a witness. The list that suspends a
+/// zone does not reach the witness, but lets the leader choose the entries before it. The leader may
+/// then be destroyed.
+pub fn suspension_is_not_chosen() -> FaultSequence {
+    let [leader, silent, witness] = [0, 1, 2];
+    vec![
+        (When::After(700), vec![Act::HandOverTo(leader)]),
+        (When::Serves(leader), vec![Act::Partition(silent, vec![leader, witness])]),
+        (When::After(1_500), vec![Act::PartitionExceptHeartbeats(leader, vec![witness])]),
+    ]
+}
+
+/// Returns a fault sequence for two zones with one voter each, and a witness. A suspended zone returns,
+/// nearly catches up, and falls silent again. The list that requires it is then chosen, but the next
+/// suspension does not reach the witness. The leader may then be destroyed.
+pub fn suspended_zone_returns_briefly(rng: &mut Rng) -> FaultSequence {
+    let [leader, silent, witness] = [0, 1, 2];
+    let lose_zone = || vec![Act::Partition(silent, vec![leader, witness])];
+    vec![
+        (When::After(700), vec![Act::HandOverTo(leader)]),
+        (When::Serves(leader), lose_zone()),
+        (When::After(2_600), vec![Act::Reconnect(silent, vec![leader])]),
+        (When::After(rng.u64(50..300)), lose_zone()),
+        (When::After(1_500), vec![Act::PartitionExceptHeartbeats(leader, vec![witness])]),
+    ]
+}

@@ -31,6 +31,8 @@ pub enum When {
 pub enum Act {
     /// Cuts all connections between this node and the listed nodes.
     Partition(usize, Vec<usize>),
+    /// Cuts the connections between this node and the listed nodes, except those for heartbeats.
+    PartitionExceptHeartbeats(usize, Vec<usize>),
     /// Restores all connections between this node and the listed nodes.
     Reconnect(usize, Vec<usize>),
     /// Restores the connections between this node and the listed nodes, except those for
@@ -118,6 +120,9 @@ impl Cluster {
             match act {
                 Act::Partition(node, others) => {
                     self.cut_until(node, &others, 0..CHANNELS, u64::MAX)
+                }
+                Act::PartitionExceptHeartbeats(node, others) => {
+                    self.cut_until(node, &others, ENTRIES, u64::MAX)
                 }
                 Act::Reconnect(node, others) => self.cut_until(node, &others, 0..CHANNELS, 0),
                 Act::ReconnectExceptHeartbeats(node, others) => {

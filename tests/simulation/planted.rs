@@ -354,6 +354,8 @@ fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::JoinerBootstraps
         | Bug::WitnessCompactsEarly
         | Bug::WitnessReliesOnTooFewVoters
+        | Bug::WitnessReliesOnUnchosenSuspension
+        | Bug::WitnessOutrunsReturningZone
         | Bug::VoterChangesZoneDuringSuspension
         | Bug::WitnessHintIgnored
         | Bug::ZoneSuspensionWaitsForEstablish => crate::members::plan(seed),
