@@ -248,7 +248,7 @@ pub enum Bug {
     JoinerBootstraps,
     /// A witness compacts entries as soon as they are chosen.
     WitnessCompactsEarly,
-    /// A witness compacts what the required zones hold, although they are no majority with it.
+    /// A witness compacts what the remaining zones hold, although they and it are not a majority.
     WitnessReliesOnTooFewVoters,
     /// A witness compacts what a zone lacks before the suspension of that zone is chosen.
     WitnessReliesOnUnchosenSuspension,

@@ -474,8 +474,8 @@ impl Replica {
         let cannot_win = is_replaced || !self.may_lead_under(&self.members.list);
         if !is_elected || cannot_win {
             self.role = Role::Follower;
-            // Each promise delays the promiser's own campaign. A node that cannot win must therefore
-            // pause, or it would keep the others from ever campaigning.
+            // A node resets its election timeout whenever it promises. A candidate that cannot win
+            // must therefore back off, or it would keep the others from ever campaigning.
             let pause_us = if cannot_win { 2 * self.settings.lease_us } else { 0 };
             self.election_at_us = self.now_us + pause_us + self.jitter_us();
             return;

@@ -62,7 +62,8 @@ impl Replica {
                 || required_suffice && required.without(set).is_empty()
         });
         let index = enough.map_or(Index(0), |(index, _)| index.min(self.chosen));
-        // A voter ends a suspension once it holds the recently chosen entries, so it may lack later ones.
+        // A suspended zone is required again once one of its voters has reached `recently_chosen`.
+        // The witness must keep the later entries, because that voter may still lack them.
         match list.suspended_zones.is_empty() || plants(Bug::WitnessOutrunsReturningZone) {
             true => Some(index),
             false => Some(index.min(leading.recently_chosen())),
