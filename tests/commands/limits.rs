@@ -54,6 +54,21 @@ fn a_transaction_without_writes_is_rolled_back_too() {
     );
 }
 
+/// These commands keep the row of each input in memory, which may be a copy from the engine.
+#[test]
+fn the_inputs_of_set_operations_count_towards_the_memory_limit() {
+    let mut client = Client::new();
+    client.run_with("SADD set", &[vec![b'x'; 2000]]);
+    for (command, count) in [("SUNION", ""), ("SINTERSTORE out", ""), ("ZINTERCARD", "#")] {
+        let mut run = |inputs: usize| {
+            let count = count.replace('#', &inputs.to_string());
+            client.run_with(format!("{command} {count}").trim(), &vec!["set"; inputs])
+        };
+        assert!(!matches!(run(10_000), Reply::Error(_)), "{command}");
+        assert_error(&run(300_000), &["ERR limit exceeded", "512 MiB"]);
+    }
+}
+
 #[test]
 fn too_many_large_ranges_in_one_transaction_are_not_worth_a_retry() {
     let mut client = Client::new();

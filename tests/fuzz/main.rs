@@ -105,6 +105,12 @@ impl Run {
     }
 
     fn round(&mut self, round: usize) {
+        // Each read from an engine makes a copy of the row, so it can take far more memory than a
+        // read from a memtable. With an even seed, later rounds begin with all data in the engines.
+        let starts_from_disk = round > 0 && self.seed.is_multiple_of(2);
+        if starts_from_disk {
+            self.nodes.move_data_to_disk();
+        }
         self.nodes.command(&["config", "set", "script-max-instructions", INSTRUCTIONS[round]]);
         self.nodes.command(&["script", "load", scripts::LOADED]);
         self.nodes.command(&[
@@ -117,13 +123,15 @@ impl Run {
         let (ended, results) = mpsc::channel();
         for (number, record) in self.records.iter().enumerate() {
             let values = Values { rng: self.rng.fork(), inputs: self.inputs, is_heavy: false };
-            let sender =
+            let mut sender =
                 Sender::new(values, self.nodes.cluster.addresses(), master, record.clone());
             let ended = ended.clone();
             // If the test has already failed, nothing receives the result, and this thread just
             // ends at its deadline.
             std::thread::spawn(move || {
-                ended.send((number, sender.run(ROUND, HEAVY_ONE_IN[round])))
+                let populated = if starts_from_disk { Ok(()) } else { sender.populate() };
+                ended
+                    .send((number, populated.and_then(|()| sender.run(ROUND, HEAVY_ONE_IN[round]))))
             });
         }
         for _ in 0..CONNECTIONS {

@@ -9,7 +9,7 @@ use arakoon::snapshot::SnapshotReader;
 use bytes::Bytes;
 use resp::Reply;
 use tempfile::TempDir;
-use test_support::{Cluster, env_number, program};
+use test_support::{Cluster, env_number, peak_memory_mib, program};
 
 use crate::sender::{REPLY_TIMEOUT, abbreviated_bytes};
 
@@ -82,13 +82,8 @@ impl Nodes {
             self.check_logs();
             panic!("n{} ended: {exit}", member_id + 1);
         }
-        let status =
-            std::fs::read_to_string(format!("/proc/{}/status", self.cluster.pid(member_id)));
-        let status = status.expect("the process has a status");
-        // The peak of resident memory. The line is missing while the process ends.
-        let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
-        let kib = peak.and_then(|it| it.trim_end_matches("kB").trim().parse::<usize>().ok());
-        let (mib, cap) = (kib.unwrap_or(0) / 1024, self.memory_cap_mib);
+        let mib = peak_memory_mib(self.cluster.pid(member_id)).unwrap_or(0) as usize;
+        let cap = self.memory_cap_mib;
         assert!(mib <= cap, "n{} took {mib} MiB of memory; the cap is {cap} MiB", member_id + 1);
     }
 
@@ -130,6 +125,12 @@ impl Nodes {
                 self.cluster.start_all();
             }
         }
+    }
+
+    /// Restarts all nodes gracefully, which flushes their memtables and empties their caches.
+    pub fn move_data_to_disk(&mut self) {
+        assert!(self.cluster.stop_all().iter().all(|exit| exit.success()), "a stop failed");
+        self.cluster.start_all();
     }
 
     /// Makes all nodes write a snapshot at the same index, and compares the hashes.

@@ -57,11 +57,15 @@ impl Sender {
         Sender { values, commands: calls::commands(), addresses, node, client: None, record }
     }
 
-    /// Populates keys, then sends requests for `duration`. One in `heavy_one_in` requests is very
-    /// large or slow. An error describes a server bug.
-    pub fn run(mut self, duration: Duration, heavy_one_in: usize) -> Result<(), String> {
+    /// Fills random keys. An error describes a server bug.
+    pub fn populate(&mut self) -> Result<(), String> {
         let calls: Vec<Call> = (0..20).flat_map(|_| calls::populate(&mut self.values)).collect();
-        self.send(&calls)?;
+        self.send(&calls).map(drop)
+    }
+
+    /// Sends requests for `duration`. One in `heavy_one_in` requests is very large or slow. An
+    /// error describes a server bug.
+    pub fn run(mut self, duration: Duration, heavy_one_in: usize) -> Result<(), String> {
         let until = Instant::now() + duration;
         for _ in (0..).take_while(|sent| *sent < REQUESTS_MIN || Instant::now() < until) {
             self.values.is_heavy = self.values.extreme(heavy_one_in);

@@ -24,7 +24,7 @@ pub use access::Access;
 pub use client::{Client, Report};
 pub use cluster::{Cluster, TLS_REQUIRED, lock_machine};
 pub use config::{ClusterConfig, NodeConfig};
-pub use process::{NodeProcess, program, redis_cli, released_program, run};
+pub use process::{NodeProcess, peak_memory_mib, program, redis_cli, released_program, run};
 pub use redis::Redis;
 
 /// How long a test waits for a condition before it fails.

@@ -8,6 +8,13 @@ use std::process::{Child, Command, ExitStatus, Output, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
 
+/// Returns the most resident memory that a process has had, in MiB, or `None` while it ends.
+pub fn peak_memory_mib(pid: u32) -> Option<u64> {
+    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+    let kib = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
+    Some(kib.trim_end_matches("kB").trim().parse::<u64>().expect("a number") / 1024)
+}
+
 /// Returns the program under test: `ARAKOON_PROGRAM`, or else the one that Cargo built with the
 /// tests.
 pub fn program() -> PathBuf {

@@ -7,9 +7,9 @@ use resp::Reply;
 
 use super::RANDOM_ORDER;
 use crate::command::collection::excluded::Excluded;
-use crate::command::collection::{elements, source_view};
+use crate::command::collection::source_view;
 use crate::command::outcome::{Failure, Outcome};
-use crate::command::parse::{SYNTAX, all_arguments, integer, is};
+use crate::command::parse::{SYNTAX, WRONG_TYPE, all_arguments, integer, is};
 use crate::command::spec::access::{OVERWRITE, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
 use crate::keyspace::{Elements, Keyspace, Type, View};
@@ -125,7 +125,12 @@ fn sets<'v, 'a>(
     view: &'v View<'a>,
     keys: &[Bytes],
 ) -> Result<Vec<Option<Elements<'v, 'a>>>, Failure> {
-    keys.iter().map(|key| elements(view, key, Type::Set)).collect()
+    let input = |key: &Bytes| match view.find(key)? {
+        Some(stored) if stored.header.kind != Type::Set => Err(WRONG_TYPE.into()),
+        Some(stored) => Ok(Some(view.input(&stored)?)),
+        None => Ok(None),
+    };
+    keys.iter().map(input).collect()
 }
 
 fn intersection(view: &View, keys: &[Bytes], visit: &mut Visitor) -> Result<(), Failure> {

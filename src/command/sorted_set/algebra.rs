@@ -254,7 +254,7 @@ fn inputs<'v, 'a>(
         if !matches!(stored.header.kind, Type::Set | Type::SortedSet) {
             return Err(WRONG_TYPE.into());
         }
-        Ok(Some(Input { elements: view.elements(&stored)?, weight: 1.0 }))
+        Ok(Some(Input { elements: view.input(&stored)?, weight: 1.0 }))
     };
     keys.iter().map(input).collect()
 }

@@ -7,7 +7,7 @@ use super::layouts::{
 };
 use crate::keyspace::limits::read_quota::steps_of;
 use crate::keyspace::tree::{Content, Found, Layout, Location, Node, Nodes, Reader, read_node};
-use crate::keyspace::{Header, ReadError, Stored, Type, View};
+use crate::keyspace::{Header, ReadError, Stored, Type, V2, View};
 
 /// The number of visited elements that count as one step. A step is the unit in which a command's
 /// work is limited.
@@ -62,6 +62,15 @@ impl<'a> View<'a> {
             elements.expired = elements.count_expired()?;
         }
         Ok(elements)
+    }
+
+    /// Opens one of many collections that a command keeps open together. Each keeps its key's row
+    /// in memory, so from cluster version 2 on the row counts towards the size of the result.
+    pub fn input<'v>(&'v self, stored: &Stored) -> Result<Elements<'v, 'a>, ReadError> {
+        if self.is_at_least(V2) {
+            self.answer(stored.content().len())?;
+        }
+        self.elements(stored)
     }
 }
 

@@ -56,10 +56,7 @@ impl Importer {
 
     /// Returns the most memory that the process has had, in MiB.
     pub fn peak_mib(&self) -> u64 {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", self.child.id()));
-        let status = status.expect("the process runs");
-        let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).expect("a peak");
-        line.trim_end_matches("kB").trim().parse::<u64>().expect("a number") / 1024
+        test_support::peak_memory_mib(self.child.id()).expect("the process runs")
     }
 
     pub fn signal(&self, signal: Signal) {

@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
 
 use resp::Reply;
-use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually};
+use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually, peak_memory_mib};
 
 use crate::storage::released_formats::open;
 
@@ -55,6 +55,42 @@ fn a_pipeline_of_writes_with_large_replies_holds_bounded_memory() {
     let mut lines = BufReader::new(socket).lines().map(|line| line.expect("a reply"));
     let refusal = lines.by_ref().take(2 * 100).find(|line| line.starts_with('-'));
     assert!(refusal.expect("a write hits the limit").contains("pipelined writes may hold 512 MiB"));
+}
+
+/// Each read from the engine makes a new copy of the row. If every element of these replies kept
+/// its copy, a reply of 15 MB would take about 300 MB.
+#[test]
+fn the_elements_of_a_reply_do_not_keep_their_rows_in_memory() {
+    const ELEMENTS: usize = 200_000;
+    let mut cluster = Cluster::single_node();
+    let mut client = connect(&cluster);
+    let members = |pattern: &str| -> String {
+        (0..3000).map(|number| pattern.replace('#', &number.to_string())).collect()
+    };
+    for (command, pattern) in [("HSET h", " # 1"), ("SADD s", " m#"), ("ZADD z", " 1 m#")] {
+        let line = format!("{command}{}", members(pattern));
+        assert_eq!(call(&mut client, &line), Reply::Integer(3000));
+    }
+    let fields = (0..ELEMENTS).map(|number| format!(" {}", number % 3000));
+    for line in [
+        format!("HRANDFIELD h -{ELEMENTS}"),
+        format!("SRANDMEMBER s -{ELEMENTS}"),
+        format!("ZRANDMEMBER z -{ELEMENTS}"),
+        format!("HMGET h{}", fields.collect::<String>()),
+    ] {
+        // A graceful stop flushes the store, and a start leaves the row cache empty.
+        cluster.stop_all();
+        cluster.start_all();
+        let mut client = connect(&cluster);
+        let before_mib = peak_memory_mib(cluster.pid(0)).expect("the node runs");
+        for line in ["MULTI", "SET written 1", &line] {
+            call(&mut client, line);
+        }
+        let Reply::Array(replies) = call(&mut client, "EXEC") else { panic!("EXEC failed") };
+        assert!(matches!(&replies[1], Reply::Array(elements) if elements.len() == ELEMENTS));
+        let grown_mib = peak_memory_mib(cluster.pid(0)).expect("the node runs") - before_mib;
+        assert!(grown_mib < 150, "{line:.20} took {grown_mib} MiB");
+    }
 }
 
 #[test]
