@@ -244,6 +244,15 @@ impl<'a> View<'a> {
         Ok(())
     }
 
+    /// Fails unless the limit on the reply's size leaves room for `bytes` that the command holds
+    /// only while it runs. Nothing is charged, and nothing is checked before cluster version 2.
+    pub fn reserve(&self, bytes: u64) -> Result<(), ReadError> {
+        match self.is_at_least(V2) && bytes > self.left.get().reply_bytes {
+            true => Err(self.exceed(Exceeded::ReplyBytes)),
+            false => Ok(()),
+        }
+    }
+
     /// Replaces the estimated charges for a reply's elements with the reply's actual size: resets
     /// the remaining reply quota to `reply_bytes`, and then charges `bytes`.
     pub fn settle(&self, reply_bytes: u64, bytes: usize) -> Result<(), ReadError> {

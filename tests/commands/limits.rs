@@ -69,6 +69,73 @@ fn the_inputs_of_set_operations_count_towards_the_memory_limit() {
     }
 }
 
+/// Runs a command in a writing transaction whose other replies leave it 7 MiB of memory.
+fn exec_in_little_memory(client: &mut Client, line: &str) -> Reply {
+    client.run_with("SET ballast", &[vec![b'x'; 5 * MIB]]);
+    let ballast = std::iter::repeat_n("GET ballast", 101);
+    match exec(client, ["SET written 1"].into_iter().chain(ballast).chain([line])) {
+        Reply::Array(mut replies) => replies.pop().expect("each command has a reply"),
+        error => error,
+    }
+}
+
+/// Returns a string of 4 MiB that starts with `number`.
+fn large(number: usize) -> String {
+    format!("{number}{}", "x".repeat(4 * MIB))
+}
+
+#[test]
+fn what_a_command_loads_for_a_small_reply_must_fit_into_its_memory() {
+    let mut client = Client::new();
+    for _ in 0..40 {
+        client.run_with("XADD wide *", &vec!["1"; 10_000]);
+    }
+    client.run("XADD queue 1-1 job 1");
+    client.run("XGROUP CREATE queue workers 0");
+    client.run("XREADGROUP GROUP workers first STREAMS queue >");
+    assert!(!matches!(
+        exec_in_little_memory(&mut client, "XPENDING queue workers"),
+        Reply::Error(_)
+    ));
+    for number in 0..3 {
+        client.run_with("XGROUP CREATECONSUMER queue workers", &[large(number)]);
+    }
+    for line in ["DUMP wide", "XPENDING queue workers"] {
+        assert_error(&exec_in_little_memory(&mut client, line), &["rolled back", "512 MiB"]);
+        assert!(!matches!(client.run(line), Reply::Error(_)), "{line}");
+    }
+}
+
+#[test]
+fn libraries_are_counted_listed_and_flushed_without_holding_their_code() {
+    let mut client = Client::new();
+    for number in 0..3 {
+        let register = format!("redis.register_function('f{number}', function() end)");
+        let code = format!("#!lua name=l{number}\n{register} --{}", large(0));
+        assert_eq!(client.run_with("FUNCTION LOAD", &[code]), Reply::bulk(format!("l{number}")));
+    }
+    let with_code = exec_in_little_memory(&mut client, "FUNCTION LIST LIBRARYNAME l1 WITHCODE");
+    assert_error(&with_code, &["rolled back", "512 MiB"]);
+    for line in ["FUNCTION STATS", "FUNCTION LIST", "FUNCTION FLUSH"] {
+        assert!(!matches!(exec_in_little_memory(&mut client, line), Reply::Error(_)), "{line}");
+    }
+    assert_eq!(client.run("FUNCTION LIST"), Reply::Array(Vec::new()));
+}
+
+#[test]
+fn removing_many_short_members_does_not_load_the_long_ones_that_remain() {
+    let mut client = Client::new();
+    let short = numbers(0..1000).into_iter().flat_map(|member| ["1".to_owned(), member]);
+    client.run_with("ZADD mixed", &short.collect::<Vec<_>>());
+    for number in 0..17 {
+        client.run_with("ZADD mixed 2", &[large(number)]);
+    }
+    let removed = exec_in_little_memory(&mut client, "ZREMRANGEBYSCORE mixed 1 1");
+    assert_eq!([removed, client.run("ZCARD mixed")], [1000, 17].map(Reply::Integer));
+    assert_eq!(client.run("ZSCORE mixed user:5"), Reply::Null);
+    assert_eq!(client.run_with("ZRANK mixed", &[large(0)]), Reply::Integer(0));
+}
+
 #[test]
 fn too_many_large_ranges_in_one_transaction_are_not_worth_a_retry() {
     let mut client = Client::new();

@@ -408,8 +408,17 @@ impl<'a> Search<'a> {
     }
 
     fn answer(&self, view: &View) -> Outcome {
-        let found = self.run(view)?.into_iter();
-        Ok(Reply::Array(found.map(|found| self.describe(found)).collect()))
+        let found = self.run(view)?;
+        let (mut replies, mut detail_bytes) = (Vec::with_capacity(found.len()), 0);
+        for found in found {
+            // The search has counted only the member, and the details take several times as much.
+            let counted_bytes = Reply::Null.memory_bytes() + found.member.len();
+            let reply = self.describe(found);
+            detail_bytes += (reply.memory_bytes() - counted_bytes) as u64;
+            view.reserve(detail_bytes)?;
+            replies.push(reply);
+        }
+        Ok(Reply::Array(replies))
     }
 }
 

@@ -6,6 +6,9 @@ use crate::command::collection::random::Sample;
 use crate::keyspace::tree::Found;
 use crate::keyspace::{Elements, Random, ReadError};
 
+/// The memory that a loaded field takes in addition to its name and value.
+const FOUND_OVERHEAD_BYTES: usize = 64;
+
 /// Calls `visit` with each field of the sample.
 pub fn random_fields(
     hash: &Elements,
@@ -31,8 +34,10 @@ pub fn random_fields(
     if few && places / 2 <= count {
         return sample_by_rejection(hash, wanted, &mut random, visit);
     }
-    let mut all = Vec::new();
+    let (mut all, mut bytes) = (Vec::new(), 0);
     hash.scan(0, false, &mut |found| {
+        bytes += (FOUND_OVERHEAD_BYTES + found.name.len() + found.value.len()) as u64;
+        hash.view().reserve(bytes)?;
         all.push(found);
         Ok(true)
     })?;

@@ -15,12 +15,15 @@ use crate::rdb;
 /// The size limit of a restored stream; see [`expanded_bytes`]. All nodes must use the same value.
 const EXPANDED_BYTES_MAX: usize = 128 << 20;
 const EXPANDED_LIMIT: &str = "128 MiB of stream entries, groups and pending entries";
+/// The memory that a loaded field name or value takes in addition to its bytes.
+const FIELD_OVERHEAD_BYTES: usize = 32;
 
 /// Loads a whole stream, with its groups, consumers and pending entries.
 pub(in crate::command) fn value_of(view: &View, stream: &Elements) -> Result<rdb::Stream, Failure> {
     let (state, mut entries) = (stream.state()?, Vec::new());
     stream.range(StreamId::MIN..=StreamId::MAX, false, &mut |(id, fields)| {
-        view.answer(bytes_of(&fields))?;
+        let overhead = if view.is_at_least(V2) { fields.len() * FIELD_OVERHEAD_BYTES } else { 0 };
+        view.answer(bytes_of(&fields) + overhead)?;
         entries.push((id.number(), fields));
         Ok(true)
     })?;

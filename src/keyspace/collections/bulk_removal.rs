@@ -110,10 +110,16 @@ impl Collection<'_, '_> {
     pub fn cut_sorted_set(&mut self, ranks: Range<u64>) -> Result<(), StoreError> {
         let (count, removed, bytes) = (self.count, ranks.end - ranks.start, self.bytes);
         let (remaining, member_bytes) = (count - removed, bytes / count);
-        let rebuilds =
-            remaining <= count / REBUILD_RATIO && remaining * member_bytes <= REBUILT_BYTES_MAX;
+        // The mean size rules out most cases without a scan. It cannot admit one, because the
+        // members in question may be far larger than the others.
+        let rebuilds = remaining <= count / REBUILD_RATIO
+            && remaining * member_bytes <= REBUILT_BYTES_MAX
+            && self.members_fit(&[0..ranks.start, ranks.end..count], REBUILT_BYTES_MAX)?;
         if self.trees.len() > 1 && !rebuilds {
-            if removed <= EAGER_MEMBERS_MAX && removed * member_bytes <= EAGER_BYTES_MAX {
+            if removed <= EAGER_MEMBERS_MAX
+                && removed * member_bytes <= EAGER_BYTES_MAX
+                && self.members_fit(std::slice::from_ref(&ranks), EAGER_BYTES_MAX)?
+            {
                 for (member, _) in self.members_at(ranks.clone())? {
                     self.change(1, HASHED_PAIRS, Seek::Name(&member), Action::Remove)?;
                 }
@@ -130,6 +136,19 @@ impl Collection<'_, '_> {
             self.rebuild_member_index()?;
         }
         Ok(())
+    }
+
+    /// Returns whether the members at these ranks of a sorted set have at most `bytes_max` bytes.
+    fn members_fit(&self, ranges: &[Range<u64>], bytes_max: u64) -> Result<bool, StoreError> {
+        let mut bytes = 0;
+        for ranks in ranges.iter().filter(|ranks| !ranks.is_empty()) {
+            let mut left = ranks.end - ranks.start;
+            self.scan_scored(ranks.start, false, &mut |member, _| {
+                (bytes, left) = (bytes + member.len() as u64, left - 1);
+                Ok(left > 0 && bytes <= bytes_max)
+            })?;
+        }
+        Ok(bytes <= bytes_max)
     }
 
     /// Rebuilds the member-to-score index from the remaining members. A sorted set that fits in a

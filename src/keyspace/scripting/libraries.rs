@@ -93,21 +93,32 @@ impl View<'_> {
 
     /// Returns the name and code of each library, ordered by name.
     pub fn libraries(&self) -> Result<Vec<(Bytes, Bytes)>, ReadError> {
-        self.all_of(LIBRARY)
+        self.all_of(LIBRARY, Bytes::clone)
+    }
+
+    /// Like [`View::libraries`], but the code of each library is left empty.
+    pub fn libraries_without_code(&self) -> Result<Vec<(Bytes, Bytes)>, ReadError> {
+        self.all_of(LIBRARY, |_| Bytes::new())
     }
 
     /// Returns each function with the name of its library, ordered by function name.
     pub fn functions(&self) -> Result<Vec<(Bytes, Function)>, ReadError> {
-        let rows = self.all_of(FUNCTION)?;
+        let rows = self.all_of(FUNCTION, Bytes::clone)?;
         Ok(rows.iter().map(|(_, row)| Function::decode(row)).collect::<Result<_, _>>()?)
     }
 
-    fn all_of(&self, tag: u8) -> Result<Vec<(Bytes, Bytes)>, ReadError> {
+    /// Returns the name of each row with this tag, and what `keep` takes from its value.
+    fn all_of(&self, tag: u8, keep: fn(&Bytes) -> Bytes) -> Result<Vec<(Bytes, Bytes)>, ReadError> {
         let (first, end) = (row(tag, b""), row(tag + 1, b""));
-        let (mut found, mut spent) = (Vec::new(), Ok(()));
+        let (mut found, mut bytes, mut spent) = (Vec::new(), 0, Ok(()));
         self.rows.scan(&first, Some(&end), false, &mut |row, value| {
-            spent = self.spend(1).and_then(|()| self.spend_from_v2(value.len() as u64 / 1024));
-            found.push((Bytes::copy_from_slice(&row[first.len()..]), value.clone()));
+            let kept = keep(value);
+            bytes += (row.len() + kept.len()) as u64;
+            spent = self
+                .spend(1)
+                .and_then(|()| self.spend_from_v2(value.len() as u64 / 1024))
+                .and_then(|()| self.reserve(bytes));
+            found.push((Bytes::copy_from_slice(&row[first.len()..]), kept));
             spent.is_ok()
         })?;
         spent.map(|()| found)
@@ -136,7 +147,8 @@ impl Keyspace<'_> {
     /// Removes all libraries.
     pub fn delete_libraries(&mut self) -> Result<(), StoreError> {
         for tag in [LIBRARY, FUNCTION] {
-            let names = self.view().all_of(tag).map_err(ReadError::into_store_error)?;
+            let names = self.view().all_of(tag, |_| Bytes::new());
+            let names = names.map_err(ReadError::into_store_error)?;
             names.iter().for_each(|(name, _)| self.rows.delete(&row(tag, name)));
         }
         Ok(())

@@ -12,6 +12,9 @@ use crate::keyspace::tree::Found;
 use crate::keyspace::{Collection, Elements, ReadError, V2};
 use crate::store::StoreError;
 
+/// The memory that a loaded group or consumer takes in addition to its name.
+const NAME_OVERHEAD_BYTES: u64 = 64;
+
 /// A stream entry: its id, and alternating field names and values.
 pub type Entry = (StreamId, Vec<Bytes>);
 
@@ -51,6 +54,9 @@ pub trait ReadStream {
 
     /// Returns whether the cluster version is at least `version`.
     fn follows(&self, version: u16) -> bool;
+
+    /// Fails unless the command's memory limit leaves room for `bytes` more.
+    fn check_memory(&self, bytes: u64) -> Result<(), Self::Error>;
 
     /// Returns the stream's metadata, such as its last id and the number of entries ever added.
     fn state(&self) -> Result<StreamState, Self::Error> {
@@ -139,8 +145,10 @@ pub trait ReadStream {
 
     /// Returns all groups, ordered by name.
     fn groups(&self) -> Result<Vec<(Bytes, StreamGroup)>, Self::Error> {
-        let mut groups = Vec::new();
+        let (mut groups, mut bytes) = (Vec::new(), 0);
         self.each_group(&mut |name, group| {
+            bytes += NAME_OVERHEAD_BYTES + name.len() as u64;
+            self.check_memory(bytes)?;
             groups.push((Bytes::copy_from_slice(name), group));
             Ok(true)
         })?;
@@ -170,8 +178,10 @@ pub trait ReadStream {
 
     /// Returns all consumers of a group, ordered by name.
     fn consumers(&self, group: StreamGroup) -> Result<Vec<(Bytes, Consumer)>, Self::Error> {
-        let mut consumers = Vec::new();
+        let (mut consumers, mut bytes) = (Vec::new(), 0);
         self.each_consumer(group, &mut |name, consumer| {
+            bytes += NAME_OVERHEAD_BYTES + name.len() as u64;
+            self.check_memory(bytes)?;
             consumers.push((Bytes::copy_from_slice(name), consumer));
             Ok(true)
         })?;
@@ -315,6 +325,10 @@ impl ReadStream for Elements<'_, '_> {
         self.view().is_at_least(version)
     }
 
+    fn check_memory(&self, bytes: u64) -> Result<(), ReadError> {
+        self.view().reserve(bytes)
+    }
+
     fn element(&self, tree: usize, name: &[u8]) -> Result<Option<Bytes>, ReadError> {
         if tree >= self.trees() {
             return Ok(None);
@@ -356,6 +370,10 @@ impl ReadStream for Collection<'_, '_> {
 
     fn follows(&self, version: u16) -> bool {
         self.is_at_least(version)
+    }
+
+    fn check_memory(&self, bytes: u64) -> Result<(), StoreError> {
+        self.reserve(bytes)
     }
 
     fn element(&self, tree: usize, name: &[u8]) -> Result<Option<Bytes>, StoreError> {

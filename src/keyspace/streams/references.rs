@@ -43,7 +43,11 @@ impl Readers {
 impl Collection<'_, '_> {
     /// Returns a summary of the stream's current groups.
     pub fn readers(&self) -> Result<Readers, StoreError> {
-        let groups = self.groups()?.into_iter().map(|(_, group)| group);
+        let mut groups = Vec::new();
+        self.each_group(&mut |_, group| {
+            groups.push(group);
+            Ok(true)
+        })?;
         let mut readers = Readers { delivered: None, busy: Vec::new() };
         for group in groups {
             let before = readers.delivered.unwrap_or(group.last);

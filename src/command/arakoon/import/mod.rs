@@ -219,7 +219,7 @@ fn begin(keyspace: &mut Keyspace, Begin { run, name, merge, replace }: Begin) ->
     if !keyspace.delete_expired_before_import()? {
         return Ok(Reply::error("TRYAGAIN many expired keys are still being deleted"));
     }
-    let merges = keyspace.has_keys() || !keyspace.view().libraries()?.is_empty();
+    let merges = keyspace.has_keys() || !keyspace.view().libraries_without_code()?.is_empty();
     if merges && !merge {
         return Ok(Reply::error(format!("{NOT_EMPTY} the cluster has keys or functions")));
     }

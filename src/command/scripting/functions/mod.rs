@@ -248,7 +248,8 @@ fn list(view: &View, args: &[Bytes]) -> Outcome {
     }
     let functions = view.functions()?;
     let mut libraries = Vec::new();
-    for (name, code) in view.libraries()? {
+    let all = if with_code { view.libraries()? } else { view.libraries_without_code()? };
+    for (name, code) in all {
         view.spend_from_v2(pattern.map_or(0, |pattern| glob::steps(pattern, &name)))?;
         if pattern.is_some_and(|pattern| !glob::matches(pattern, &name)) {
             continue;
@@ -281,7 +282,7 @@ fn describe(function: &Function) -> Reply {
 fn stats(view: &View, _: &[Bytes]) -> Outcome {
     let count = |count: usize| Reply::Integer(count as i64);
     let counts = Reply::Map(vec![
-        (Reply::bulk("libraries_count"), count(view.libraries()?.len())),
+        (Reply::bulk("libraries_count"), count(view.libraries_without_code()?.len())),
         (Reply::bulk("functions_count"), count(view.functions()?.len())),
     ]);
     Ok(Reply::Map(vec![
