@@ -110,8 +110,8 @@ impl Collection<'_, '_> {
     pub fn cut_sorted_set(&mut self, ranks: Range<u64>) -> Result<(), StoreError> {
         let (count, removed, bytes) = (self.count, ranks.end - ranks.start, self.bytes);
         let (remaining, member_bytes) = (count - removed, bytes / count);
-        // The mean size rules out most cases without a scan. It cannot admit one, because the
-        // members in question may be far larger than the others.
+        // The estimate from the mean member size is checked first, because it needs no scan. The
+        // real size is checked too, because the members to load may be far larger than the mean.
         let rebuilds = remaining <= count / REBUILD_RATIO
             && remaining * member_bytes <= REBUILT_BYTES_MAX
             && self.members_fit(&[0..ranks.start, ranks.end..count], REBUILT_BYTES_MAX)?;

@@ -4,10 +4,10 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
-/// Returns the bytes of `value` in `range`. Less than half of a value is copied, because a slice
-/// would keep the whole value in memory while memory limits count only the part. That matters for
-/// short values too: each read from the engine makes a new copy, and a reply can have millions of
-/// parts.
+/// Returns the bytes of `value` in `range`. A range shorter than half of the value is copied,
+/// because a slice would keep the whole value in memory while memory limits count only the range.
+/// That matters for short values too: each read from the engine makes a new copy of the value, and
+/// a reply can hold millions of slices.
 pub fn part_of(value: &Bytes, range: Range<usize>) -> Bytes {
     match range.len() < value.len() / 2 {
         true => Bytes::copy_from_slice(&value[range]),
