@@ -5,12 +5,10 @@ use std::sync::atomic::Ordering;
 
 use super::shared::Store;
 
-/// The number of keys that sled should hold for each GiB of a node's memory, because its index is in
-/// memory.
+/// The number of keys that sled should hold for each GiB of a node's memory. Its files for that
+/// many small keys fill the memory that the node leaves to the kernel. With more keys a flush must
+/// read them from the disk, while fjall only appends.
 pub const SLED_KEYS_PER_GIB: u64 = 2_000_000;
-/// The number of keys that sled should hold with any memory. At twice as many, its flushes cannot
-/// keep up with heavy writes.
-pub const SLED_KEYS_MAX: u64 = 5_000_000;
 
 /// The finding that a node has too many keys for sled. It is displayed with its remedy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,8 +21,8 @@ impl fmt::Display for Outgrown {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "it has {} keys, and on this node the engine sled suits at most {}; set engine = \
-             \"fjall\" (or --engine fjall) and restart one node at a time",
+            "it has {} keys, and with its memory the engine sled suits at most {}; set engine = \
+             \"fjall\" (or --engine fjall) and restart one node at a time, or raise `memory`",
             self.keys, self.keys_max
         )
     }

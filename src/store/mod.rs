@@ -50,7 +50,7 @@ mod tests;
 mod view;
 
 pub use cache_watch::CacheShortage;
-pub use capacity::{Outgrown, SLED_KEYS_MAX, SLED_KEYS_PER_GIB};
+pub use capacity::{Outgrown, SLED_KEYS_PER_GIB};
 pub use change::Change;
 pub use control_file::{RebuildReason, boot_clock_ms, boot_id};
 pub use engine::choice::EngineChoice;

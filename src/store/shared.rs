@@ -54,9 +54,6 @@ pub(super) struct Shared {
     /// flush should not sleep for throttling while a thread is waiting.
     pub flush_waiters: AtomicUsize,
     pub entry_open: AtomicBool,
-    /// The current number of rows that a flush writes to the engine at once. It adapts to the
-    /// engine's speed.
-    pub batch_rows: AtomicUsize,
 }
 
 impl Shared {

@@ -102,7 +102,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has too many keys for the engine sled."
-          description: Set engine = "fjall" in the config and restart one node at a time.
+          description: Set engine = "fjall" in the config and restart one node at a time, or raise memory.
       - alert: ArakoonClientsNearLimit
         expr: arakoon_clients > 0.9 * arakoon_clients_limit
         for: 5m

@@ -191,7 +191,7 @@ tests:
           - exp_labels: {severity: warning, job: arakoon, instance: a}
             exp_annotations:
               summary: a has too many keys for the engine sled.
-              description: Set engine = "fjall" in the config and restart one node at a time.
+              description: Set engine = "fjall" in the config and restart one node at a time, or raise memory.
   - interval: 1m
     input_series:
       - series: arakoon_clients{job="arakoon", instance="a"}

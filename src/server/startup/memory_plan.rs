@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::config::{Config, EngineKind, NodeConfig};
-use crate::store::{SLED_KEYS_MAX, SLED_KEYS_PER_GIB, StoreOptions};
+use crate::store::{SLED_KEYS_PER_GIB, StoreOptions};
 
 const MIB: u64 = 1 << 20;
 /// The memory of the parts that have fixed limits: the program, the log's cache, the entries in
@@ -69,10 +69,10 @@ impl MemoryPlan {
             (EngineKind::Fjall, _) => (FJALL_CACHE_BYTES_MAX, left_bytes / 6),
         };
         let store = match engine {
-            // A flush writes to sled row by row, so larger memtables would not help.
+            // A flush writes to sled block by block, so larger memtables would not help.
             EngineKind::Sled => StoreOptions {
                 cache_bytes: rows_bytes,
-                keys_max: Some(SLED_KEYS_MAX.min(total_bytes / MIB * SLED_KEYS_PER_GIB / 1024)),
+                keys_max: Some(total_bytes / MIB * SLED_KEYS_PER_GIB / 1024),
                 ..StoreOptions::default()
             },
             EngineKind::Fjall => StoreOptions::with_cache(rows_bytes),

@@ -58,7 +58,7 @@ impl EngineChoice {
     /// A store that was written under another name is rebuilt, also by earlier releases.
     pub fn name(&self) -> &'static str {
         match self {
-            EngineChoice::Sled { .. } => "sled with value files",
+            EngineChoice::Sled { .. } => "sled with blocks",
             EngineChoice::Fjall { .. } => "fjall with partitioned tables",
             EngineChoice::Memory(_) => "memory",
         }

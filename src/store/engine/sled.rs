@@ -1,9 +1,11 @@
 //! The engine adapter for sled 0.34.
 //!
-//! The adapter works around four behaviours of sled:
+//! The adapter works around six behaviours of sled:
 //! - Its `flush` does not fsync, so [`Engine::sync`] also syncs the file `db`.
 //! - It panics on corruption, both when opening and later, so every call is guarded.
 //! - It clears a tree row by row, so [`Engine::wipe`] deletes and recreates the files instead.
+//! - Its index and its writes cost much for each key, so [`blocks`] stores many rows under one.
+//! - It deadlocks if too many of its disk writes are queued, so [`blocks`] flushes it regularly.
 //! - Its memory grows with the size of the values, so [`large_values`] stores those elsewhere.
 //!
 //! Background flushing is enabled and compression is disabled.
@@ -12,6 +14,8 @@
 //! reports a failed writeback once to each descriptor that was open at the time, and sled's
 //! background thread only logs the error that it receives.
 
+mod block;
+mod blocks;
 mod large_values;
 #[cfg(test)]
 mod tests;
@@ -26,6 +30,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use parking_lot::RwLock;
 
+use self::blocks::{BLOCK_BYTES, Blocks, SEGMENT_BYTES};
 use self::large_values::{FILE_BYTES, LIVE_BYTES_PREFIX, LargeValues};
 use super::guard;
 use super::{Engine, EngineRows, delete_directory, sync_tree};
@@ -36,7 +41,11 @@ use crate::store::rows::StoreError;
 /// until sled's threads exit. After this time, the lock is assumed to belong to another process.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A sled database whose default tree holds the rows.
+/// With a smaller cache, blocks have half the size. sled keeps thousands of pages whatever its limit,
+/// and a node with so little memory has no room for that many large ones.
+const SMALL_CACHE_BYTES: u64 = 16 << 20;
+
+/// A sled database whose default tree holds the blocks of rows.
 pub struct SledEngine {
     directory: PathBuf,
     cache_capacity_bytes: u64,
@@ -77,13 +86,17 @@ impl SledEngine {
             .truncate(false)
             .write(true)
             .open(self.directory.join("db"))?;
-        let rows = LargeValues::open(self.open_db()?, self.directory.join("values"), FILE_BYTES)?;
+        let is_small = self.cache_capacity_bytes < SMALL_CACHE_BYTES;
+        let block_bytes = if is_small { BLOCK_BYTES / 2 } else { BLOCK_BYTES };
+        let blocks = Blocks::open(self.open_db()?, block_bytes)?;
+        let rows = LargeValues::open(blocks, self.directory.join("values"), FILE_BYTES)?;
         Ok(Files { rows: Arc::new(rows), data: Arc::new(data) })
     }
 
     fn open_db(&self) -> Result<sled::Db, StoreError> {
         let config = sled::Config::new()
             .path(&self.directory)
+            .segment_size(SEGMENT_BYTES)
             .cache_capacity(self.cache_capacity_bytes)
             .flush_every_ms(Some(self.flush_every_ms));
         let deadline = Instant::now() + LOCK_TIMEOUT;
@@ -111,10 +124,9 @@ impl SledEngine {
     }
 }
 
-/// Returns an iterator over the rows with `first <= row < end`, without the adapter's own keys.
-fn range(db: &sled::Db, first: &[u8], end: Option<&[u8]>) -> Result<sled::Iter, StoreError> {
-    let end = end.map_or(LIVE_BYTES_PREFIX, |end| end.min(LIVE_BYTES_PREFIX));
-    guarded(|| Ok(db.range(first.min(end)..end)))
+/// Limits the end of a scan so that it excludes the adapter's own rows.
+fn clamp(end: Option<&[u8]>) -> Option<&[u8]> {
+    Some(end.map_or(LIVE_BYTES_PREFIX, |end| end.min(LIVE_BYTES_PREFIX)))
 }
 
 /// Returns whether the database is locked by another process or by a recently dropped instance.
@@ -128,9 +140,10 @@ fn guarded<T>(call: impl FnOnce() -> sled::Result<T>) -> Result<T, StoreError> {
         call().map_err(|error| match error {
             sled::Error::Io(error) if is_locked(&error) => StoreError::Io(error),
             sled::Error::Io(error) => guard::io_failed("sled", error),
-            sled::Error::Corruption { .. } | sled::Error::ReportableBug(_) => {
-                StoreError::Damaged(format!("sled: {error}"))
-            }
+            // `Unsupported` means that the files have segments of another size.
+            sled::Error::Corruption { .. }
+            | sled::Error::ReportableBug(_)
+            | sled::Error::Unsupported(_) => StoreError::Damaged(format!("sled: {error}")),
             _ => StoreError::Engine(format!("sled: {error}")),
         })
     })
@@ -140,7 +153,7 @@ impl EngineRows for SledEngine {
     fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
         let guard = self.files.read();
         let files = guard.as_ref().ok_or_else(|| StoreError::Engine("sled is closed".into()))?;
-        match guarded(|| files.rows.db().get(row))? {
+        match files.rows.blocks().get(row)? {
             Some(stored) => files.rows.resolve(row, stored),
             None => Ok(None),
         }
@@ -153,20 +166,11 @@ impl EngineRows for SledEngine {
         reverse: bool,
         visit: &mut dyn FnMut(&[u8], Bytes) -> bool,
     ) -> Result<(), StoreError> {
-        if end.is_some_and(|end| end <= first) {
-            return Ok(());
-        }
         let Files { rows, .. } = self.files()?;
-        let mut found = range(rows.db(), first, end)?;
-        // Only the calls into sled are guarded, because a panic in the visitor is not corruption.
-        while let Some((row, stored)) =
-            rows.scan_step(|| if reverse { found.next_back() } else { found.next() }.transpose())?
-        {
-            if rows.resolve(&row, stored)?.is_some_and(|value| !visit(&row, value)) {
-                break;
-            }
-        }
-        Ok(())
+        rows.blocks().scan(first, clamp(end), reverse, &mut |row, stored| {
+            let value = rows.resolve(row, Bytes::copy_from_slice(stored))?;
+            Ok(value.is_none_or(|value| visit(row, value)))
+        })
     }
 }
 
@@ -183,9 +187,11 @@ impl Engine for SledEngine {
         rows_max: usize,
     ) -> Result<usize, StoreError> {
         let Files { rows, .. } = self.files()?;
-        let found = range(rows.db(), first, end)?.keys().take(rows_max);
-        let removal = |row: sled::IVec| (Bytes::copy_from_slice(&row), None);
-        let changes: Vec<Change> = guarded(|| found.map(|row| row.map(removal)).collect())?;
+        let mut changes = Vec::new();
+        rows.blocks().scan(first, clamp(end), false, &mut |row, _| {
+            changes.push((Bytes::copy_from_slice(row), None));
+            Ok(changes.len() < rows_max)
+        })?;
         if !changes.is_empty() {
             rows.apply(&changes)?;
         }
@@ -193,8 +199,7 @@ impl Engine for SledEngine {
     }
 
     fn flush(&self) -> Result<(), StoreError> {
-        let Files { rows, .. } = self.files()?;
-        guarded(|| rows.db().flush()).map(|_| ())
+        self.files()?.rows.blocks().flush()
     }
 
     fn collect_garbage(&self) -> Result<bool, StoreError> {
@@ -204,13 +209,13 @@ impl Engine for SledEngine {
     fn sync(&self) -> Result<(), StoreError> {
         let Files { rows, data } = self.files()?;
         rows.sync()?;
-        let flushed = guarded(|| rows.db().flush());
+        let flushed = rows.blocks().flush();
         // If a sync fails, even because the disk is full, data that sled considers written has been
         // lost.
         data.sync_all().map_err(|error| {
             StoreError::Damaged(format!("cannot sync sled's data file: {error}"))
         })?;
-        flushed.map(|_| ())
+        flushed
     }
 
     fn wipe(&self) -> Result<(), StoreError> {

@@ -37,13 +37,6 @@ use crate::store::small_file::is_full_disk;
 
 /// A write batch for the engine is cut off at this many bytes, regardless of its number of rows.
 const BATCH_BYTES_MAX: usize = 1 << 20;
-/// If the engine takes longer than this to apply a write batch, later batches are made smaller,
-/// because the engine blocks readers while it applies a batch.
-const BATCH_US_MAX: u64 = 8_000;
-/// If the engine applies a write batch in less time than this, later batches are made larger.
-const BATCH_US_MIN: u64 = 3_000;
-/// The minimum batch size, in rows.
-const BATCH_ROWS_MIN: usize = 16;
 
 /// A bulk ingestion calls the throttling callback each time it has written this many rows, which
 /// takes about a millisecond.
@@ -129,22 +122,6 @@ pub(in crate::store) fn apply_journal(
 }
 
 impl Store {
-    /// Adapts the number of rows per engine write to the duration of the last flush step, in
-    /// microseconds, so that readers are not blocked for long. If this is never called, the maximum
-    /// number is used.
-    pub fn adapt_batch_size(&self, us: u64) {
-        let shared = &*self.shared;
-        let rows = shared.batch_rows.load(Ordering::Relaxed);
-        let rows = match us {
-            BATCH_US_MIN..=BATCH_US_MAX => return,
-            ..BATCH_US_MIN => rows + rows / 8 + 1,
-            _ => rows / 2,
-        };
-        let rows_max = shared.options.flush_batch_rows;
-        let rows = rows.clamp(BATCH_ROWS_MIN.min(rows_max), rows_max);
-        shared.batch_rows.store(rows, Ordering::Relaxed);
-    }
-
     /// Estimates the bytes that the next flush step writes before it pauses. The step may write
     /// more if it combines several memtables.
     pub fn flush_step_bytes(&self) -> usize {
@@ -312,7 +289,7 @@ impl Flusher {
 impl ActiveFlush {
     /// Applies the next batch to the engine and returns whether it was the last.
     fn apply_batch(&mut self, shared: &Shared) -> Result<bool, StoreError> {
-        let rows_max = shared.batch_rows.load(Ordering::Relaxed);
+        let rows_max = shared.options.flush_batch_rows;
         let mut batch = Vec::with_capacity(rows_max + 2);
         let mut bytes = 0;
         for (row, value) in &self.changes[self.done..] {

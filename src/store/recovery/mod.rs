@@ -160,7 +160,6 @@ impl Store {
             }
         };
         let cache = (options.cache_bytes > 0).then(|| RowCache::new(options.cache_bytes));
-        let batch_rows = AtomicUsize::new(options.flush_batch_rows);
         let unflushed = Arc::<UsageCounters>::default();
         let mut memtables = Memtables::new(applied, unflushed.clone());
         memtables.ready = rebuild_progress.is_none();
@@ -185,7 +184,6 @@ impl Store {
             flusher: Mutex::new(flusher),
             flush_waiters: AtomicUsize::new(0),
             entry_open: AtomicBool::new(false),
-            batch_rows,
         });
         if choice.has_threads() {
             watch_threads(&shared);

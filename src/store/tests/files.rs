@@ -148,7 +148,7 @@ fn switching_engines_forces_a_rebuild() {
 fn the_formats_of_earlier_releases_are_rebuilt() {
     use crate::store::control_file::{ControlRead, ControlState};
 
-    for (engine, before) in [(sled as Choice, "sled"), (fjall, "fjall")] {
+    for (engine, before) in [(sled as Choice, "sled with value files"), (fjall, "fjall")] {
         let directory = synced(engine);
         let file = RealFile::new(directory.path().join("store.trust"));
         let ControlRead::Found(state) = ControlState::read(&file).expect("reads") else {

@@ -247,35 +247,6 @@ fn memtables_blocked_by_a_view_are_spilled() {
     assert_eq!(all(&persistent.open().0.read()), expected);
 }
 
-#[test]
-fn batches_shrink_while_the_engine_is_slow_and_grow_again() {
-    let options = StoreOptions { flush_batch_rows: 256, ..options() };
-    let (store, _) = Persistent::default().open_with(options, "boot 1");
-    let names: Vec<String> = (0..400).map(|n| format!("{n:03}")).collect();
-    let names: Vec<&str> = names.iter().map(String::as_str).collect();
-    let steps_for_a_memtable = || {
-        apply(&store, &names);
-        store.freeze_for_flush();
-        let mut steps = 0;
-        while store.flush_step(&|| u64::MAX).expect("flushes").worked() {
-            steps += 1;
-        }
-        steps
-    };
-    // One step writes the journal, and the others write batches.
-    assert_eq!(steps_for_a_memtable(), 1 + 2);
-    store.adapt_batch_size(5_000);
-    assert_eq!(steps_for_a_memtable(), 1 + 2);
-    for _ in 0..20 {
-        store.adapt_batch_size(50_000);
-    }
-    assert_eq!(steps_for_a_memtable(), 1 + 25, "16 rows at a time at least");
-    for _ in 0..100 {
-        store.adapt_batch_size(100);
-    }
-    assert_eq!(steps_for_a_memtable(), 1 + 2);
-}
-
 /// A flush must write only log entries that are durable, because other entries can still be
 /// replaced. A memtable can be added at any time, so the flush must read the durable log index
 /// under the memtable lock.

@@ -45,7 +45,8 @@ fn unpack(fixture: &str) -> TempDir {
 
 #[test]
 fn data_of_every_earlier_format_opens_without_loss() {
-    for (fixture, engine) in [("version-0.1.0-sled", "sled"), ("version-0.1.0-fjall", "fjall")] {
+    let on_both = |fixture| [(fixture, "sled"), (fixture, "fjall")];
+    for (fixture, engine) in ["version-0.1.0-sled", "version-0.1.0-fjall"].map(on_both).concat() {
         let mut cluster = open(fixture, engine);
         // The second pass checks that the current release can also read the data that it wrote in
         // the first pass.

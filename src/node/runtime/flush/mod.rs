@@ -104,13 +104,7 @@ impl Flusher<'_> {
             );
         }
         match progress {
-            // The engine serves no reads while it writes a batch of rows. Pause between batches, so
-            // that the apply thread can run its scans.
-            FlushProgress::Worked | FlushProgress::Maintenance => {
-                let worked = began.elapsed();
-                let is_urgent = self.throttle(worked).is_zero();
-                store.adapt_batch_size(if is_urgent { 0 } else { worked.as_micros() as u64 });
-            }
+            FlushProgress::Worked | FlushProgress::Maintenance => self.throttle(began.elapsed()),
             // No sleep is needed: the work was short, or the flush has already slept between its
             // batches of rows.
             FlushProgress::Flushed(_) => {}
@@ -142,9 +136,7 @@ impl Flusher<'_> {
         let limits = FlushLimits {
             log_durable: &log_durable,
             bytes_max: usize::try_from(budget_bytes).unwrap_or(usize::MAX),
-            pause: &|worked| {
-                self.throttle(worked);
-            },
+            pause: &|worked| self.throttle(worked),
         };
         self.context.store.flush_step_within(&limits).map_err(failed)
     }
@@ -161,8 +153,8 @@ impl Flusher<'_> {
     }
 
     /// Sleeps for the time that the flush policy prescribes, and then until the disk has free
-    /// space. Returns the prescribed time.
-    fn throttle(&self, worked: Duration) -> Duration {
+    /// space.
+    fn throttle(&self, worked: Duration) {
         let store = &self.context.store;
         // An error can be ignored here, because the next iteration of the flush loop reports it.
         let sleep = self.backlog().map_or(Duration::ZERO, |backlog| {
@@ -183,6 +175,5 @@ impl Flusher<'_> {
         while lacks_space() && !must_continue() {
             thread::sleep(IDLE_SLEEP);
         }
-        sleep
     }
 }

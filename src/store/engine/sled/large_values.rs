@@ -1,6 +1,6 @@
 //! Keeps large values out of sled's pages.
 //!
-//! A sled page holds up to 16 rows of any size, and is read and cached whole. Each of the 256 shards
+//! A sled page holds up to 16 blocks of any size, and is read and cached whole. Each of the 256 shards
 //! of sled's cache evicts only after 64 accesses, so about 16,000 pages stay in memory whatever the
 //! cache's capacity. A value above [`INLINE_BYTES_MAX`] therefore goes to a value file, and sled
 //! stores a [`Pointer`] to it.
@@ -18,9 +18,9 @@ use std::io;
 use std::path::PathBuf;
 
 use bytes::Bytes;
-use parking_lot::{Mutex, RwLock};
+use parking_lot::Mutex;
 
-use super::guarded;
+use super::blocks::Blocks;
 use super::value_files::{Pointer, RecordScan, Records, ValueFiles};
 use crate::store::change::Change;
 use crate::store::engine::guard;
@@ -43,12 +43,10 @@ const STEP_BYTES: u64 = 1 << 20;
 
 /// A sled database with its value files.
 pub(super) struct LargeValues {
-    db: sled::Db,
+    blocks: Blocks,
     files: ValueFiles,
     file_bytes: u64,
     writer: Mutex<Writer>,
-    /// Keeps a step of a scan from meeting a page that single writes are splitting or merging.
-    single_writes: RwLock<()>,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -70,20 +68,6 @@ struct Writer {
     collected: Option<RecordScan>,
 }
 
-/// A key and what sled stores for it. `None` removes the key.
-type Write = (sled::IVec, Option<sled::IVec>);
-
-fn batch(writes: Vec<Write>) -> sled::Batch {
-    let mut batch = sled::Batch::default();
-    for (key, value) in writes {
-        match value {
-            Some(value) => batch.insert(key, value),
-            None => batch.remove(key),
-        }
-    }
-    batch
-}
-
 fn failed(error: io::Error) -> StoreError {
     guard::io_failed("sled's value files", error)
 }
@@ -97,16 +81,19 @@ fn live_bytes_key(file: u64) -> Vec<u8> {
 }
 
 impl LargeValues {
-    /// Opens the value files in `directory`, and removes those that `db` does not point to.
-    pub fn open(db: sled::Db, directory: PathBuf, file_bytes: u64) -> Result<Self, StoreError> {
+    /// Opens the value files in `directory`, and removes those that `blocks` does not point to.
+    pub fn open(blocks: Blocks, directory: PathBuf, file_bytes: u64) -> Result<Self, StoreError> {
         let files = ValueFiles::open(directory)?;
-        let counts: Vec<_> = guarded(|| db.scan_prefix(LIVE_BYTES_PREFIX).collect())?;
-        let decode = |(key, count): &(sled::IVec, sled::IVec)| {
-            let file = u64::from_be_bytes(key.get(LIVE_BYTES_PREFIX.len()..)?.try_into().ok()?);
-            Some((file, u64::from_le_bytes(count[..].try_into().ok()?)))
+        let decode = |key: &[u8], count: &[u8]| {
+            let file = u64::from_be_bytes(key.strip_prefix(LIVE_BYTES_PREFIX)?.try_into().ok()?);
+            Some((file, u64::from_le_bytes(count.try_into().ok()?)))
         };
-        let mut live: BTreeMap<u64, u64> = (counts.iter().map(decode).collect::<Option<_>>())
-            .ok_or_else(|| StoreError::Damaged("sled's list of value files is invalid".into()))?;
+        let mut live = BTreeMap::new();
+        blocks.scan(LIVE_BYTES_PREFIX, None, false, &mut |key, count| {
+            let invalid = || StoreError::Damaged("sled's list of value files is invalid".into());
+            live.extend([decode(key, count).ok_or_else(invalid)?]);
+            Ok(true)
+        })?;
         let mut writer = Writer::default();
         for (file, bytes) in files.list()? {
             writer.newest = writer.newest.max(file.saturating_add(1));
@@ -120,39 +107,29 @@ impl LargeValues {
         }
         match live.first_key_value() {
             Some((file, _)) => Err(damaged(*file, "is missing")),
-            None => {
-                let (writer, single_writes) = (Mutex::new(writer), RwLock::new(()));
-                Ok(LargeValues { db, files, file_bytes, writer, single_writes })
-            }
+            None => Ok(LargeValues { blocks, files, file_bytes, writer: Mutex::new(writer) }),
         }
     }
 
-    pub fn db(&self) -> &sled::Db {
-        &self.db
-    }
-
-    /// Runs one step of a scan, between two batches.
-    pub fn scan_step<T>(&self, step: impl FnOnce() -> sled::Result<T>) -> Result<T, StoreError> {
-        let _between_batches = self.single_writes.read();
-        guarded(step)
+    pub fn blocks(&self) -> &Blocks {
+        &self.blocks
     }
 
     /// Returns the value of `row`, for which sled returned `stored`.
-    pub fn resolve(&self, row: &[u8], mut stored: sled::IVec) -> Result<Option<Bytes>, StoreError> {
+    pub fn resolve(&self, row: &[u8], mut stored: Bytes) -> Result<Option<Bytes>, StoreError> {
         while let Some(pointer) = Pointer::decode(row, &stored) {
             match self.files.read(pointer) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 value => return value.map(Some).map_err(failed),
             }
             // The file was removed meanwhile, so the row has been moved, replaced or deleted.
-            match guarded(|| self.db.get(row))? {
+            match self.blocks.get(row)? {
                 None => return Ok(None),
                 Some(now) if now == stored => return Err(damaged(pointer.file, "is missing")),
                 Some(now) => stored = now,
             }
         }
-        // Copy the value, because it may be a slice that keeps a whole page alive.
-        Ok(Some(Bytes::copy_from_slice(&stored)))
+        Ok(Some(stored))
     }
 
     /// Applies a batch of changes. While the files hold more garbage than live values, it also
@@ -179,7 +156,7 @@ impl LargeValues {
     }
 
     fn pointer(&self, row: &[u8]) -> Result<Option<Pointer>, StoreError> {
-        Ok(guarded(|| self.db.get(row))?.and_then(|stored| Pointer::decode(row, &stored)))
+        Ok(self.blocks.get(row)?.and_then(|stored| Pointer::decode(row, &stored)))
     }
 
     /// Writes one batch, and returns the number of bytes that it appended to the newest file.
@@ -189,7 +166,7 @@ impl LargeValues {
         }
         let mut records = Records::new(writer.newest, writer.usage_of(writer.newest).bytes);
         let mut changed = BTreeMap::new();
-        let mut writes: Vec<Write> = Vec::with_capacity(changes.len());
+        let mut writes: Vec<Change> = Vec::with_capacity(changes.len());
         for (row, value) in changes {
             // A store of small values has no pointers, and is spared this lookup.
             if writer.total.live_bytes > 0
@@ -201,12 +178,13 @@ impl LargeValues {
             }
             let stored = match value {
                 None => None,
-                Some(value) if is_inline(row, value) => Some(value[..].into()),
+                Some(value) if is_inline(row, value) => Some(value.clone()),
                 Some(value) => {
-                    Some(records.push(row, value).map_err(failed)?.encode(row)[..].into())
+                    let pointer = records.push(row, value).map_err(failed)?;
+                    Some(Bytes::copy_from_slice(&pointer.encode(row)))
                 }
             };
-            writes.push((row[..].into(), stored));
+            writes.push((row.clone(), stored));
         }
         if records.bytes() > 0 {
             let file = match &mut writer.newest_file {
@@ -220,13 +198,12 @@ impl LargeValues {
             usage.live_bytes += records.bytes();
         }
         for (file, usage) in &changed {
-            let count = (usage.live_bytes > 0).then(|| usage.live_bytes.to_le_bytes()[..].into());
-            writes.push((live_bytes_key(*file).into(), count));
+            let count = (usage.live_bytes > 0).then(|| usage.live_bytes.to_le_bytes().to_vec());
+            writes.push((live_bytes_key(*file).into(), count.map(Bytes::from)));
         }
-        match changed.is_empty() && changes.iter().all(|(row, _)| row[..] < LOCAL_FIRST[..]) {
-            true => self.write_singly(writes)?,
-            false => guarded(|| self.db.apply_batch(batch(writes)))?,
-        }
+        let is_internal = |(row, _): &Change| row[..] >= LOCAL_FIRST[..];
+        let is_atomic = writes.iter().any(is_internal);
+        self.blocks.write(writes, is_atomic)?;
         for (file, usage) in &changed {
             writer.set_usage(*file, *usage);
         }
@@ -239,22 +216,9 @@ impl LargeValues {
         Ok(records.bytes())
     }
 
-    /// Writes rows one by one. sled's atomic batch blocks all reads until it has loaded every page
-    /// that it changes. It also writes in random order, which leaves pages in several fragments,
-    /// and each fragment costs a later read two system calls.
-    fn write_singly(&self, writes: Vec<Write>) -> Result<(), StoreError> {
-        let _no_scan_steps = self.single_writes.write();
-        guarded(|| {
-            writes.into_iter().try_for_each(|(row, value)| match value {
-                Some(value) => self.db.insert(row, value).map(drop),
-                None => self.db.remove(row).map(drop),
-            })
-        })
-    }
-
     /// Removes a file that has no live bytes.
     fn remove(&self, writer: &mut Writer, file: u64) -> Result<(), StoreError> {
-        guarded(|| self.db.flush())?;
+        self.blocks.flush()?;
         if file == writer.newest {
             writer.end_newest()?;
         }

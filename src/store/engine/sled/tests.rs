@@ -12,9 +12,14 @@ const SMALL_FILE_BYTES: u64 = 64 << 10;
 
 /// Opens an engine with small value files, so that little data exercises garbage collection.
 fn open(directory: &Path) -> Result<SledEngine, StoreError> {
+    open_with_blocks(directory, BLOCK_BYTES)
+}
+
+fn open_with_blocks(directory: &Path, block_bytes: usize) -> Result<SledEngine, StoreError> {
     let engine = SledEngine::open(directory.to_owned(), 1 << 20, 500)?;
     let Files { rows, data } = engine.files()?;
-    let rows = LargeValues::open(rows.db().clone(), directory.join("values"), SMALL_FILE_BYTES)?;
+    let blocks = Blocks::open(rows.blocks().db().clone(), block_bytes)?;
+    let rows = LargeValues::open(blocks, directory.join("values"), SMALL_FILE_BYTES)?;
     *engine.files.write() = Some(Files { rows: Arc::new(rows), data });
     Ok(engine)
 }
@@ -161,9 +166,9 @@ fn a_missing_or_truncated_value_file_is_damage() {
 }
 
 #[test]
-fn untouched_rows_are_found_while_their_pages_are_split_and_merged() {
+fn untouched_rows_are_found_while_their_blocks_are_split_and_merged() {
     let directory = tempfile::tempdir().expect("a directory");
-    let engine = open(directory.path()).expect("opens");
+    let engine = open_with_blocks(directory.path(), 64).expect("opens");
     let row = |number: u16| Bytes::copy_from_slice(&number.to_be_bytes());
     let rows = |is_kept: bool| (0..1000).filter(move |it| (it % 50 == 0) == is_kept).map(row);
     let kept: Vec<Change> = rows(true).map(|row| (row.clone(), Some(row))).collect();

@@ -1,0 +1,97 @@
+//! The encoding of one block, which holds all rows with `low <= row < high`.
+//!
+//! Its key in sled is a zero byte and `high`. The last block has no upper bound, and its key is the
+//! single byte 1. The value is a CRC32C of the key and the rest of the value, then `low`, and then
+//! each row and its value in ascending order. `low`, rows and values begin with their length. The
+//! integers are little-endian u32.
+
+use std::iter;
+
+use sled::IVec;
+
+const CHECKSUM_BYTES: usize = 4;
+const LENGTH_BYTES: usize = 4;
+
+/// A block whose checksum has been verified.
+pub(super) struct Block {
+    key: IVec,
+    value: IVec,
+    /// The offset of the first row in `value`.
+    rows_at: usize,
+}
+
+/// Returns the key of the block with the upper bound `high`.
+pub(super) fn block_key(high: Option<&[u8]>) -> Vec<u8> {
+    high.map_or(vec![1], |high| [&[0], high].concat())
+}
+
+fn checksum(key: &[u8], contents: &[u8]) -> [u8; CHECKSUM_BYTES] {
+    crc32c::crc32c_append(crc32c::crc32c(key), contents).to_le_bytes()
+}
+
+fn push_field(bytes: &mut Vec<u8>, field: &[u8]) {
+    let length = u32::try_from(field.len()).expect("rows are limited before they are proposed");
+    bytes.extend_from_slice(&length.to_le_bytes());
+    bytes.extend_from_slice(field);
+}
+
+fn take_field<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
+    let (length, rest) = bytes.split_first_chunk::<LENGTH_BYTES>()?;
+    let (field, rest) = rest.split_at_checked(u32::from_le_bytes(*length) as usize)?;
+    *bytes = rest;
+    Some(field)
+}
+
+/// Appends a row to encoded rows.
+pub(super) fn push_row(rows: &mut Vec<u8>, row: &[u8], value: &[u8]) {
+    push_field(rows, row);
+    push_field(rows, value);
+}
+
+/// Removes the first of some encoded rows, and returns it with its value.
+pub(super) fn take_row<'a>(rows: &mut &'a [u8]) -> Option<(&'a [u8], &'a [u8])> {
+    Some((take_field(rows)?, take_field(rows)?))
+}
+
+/// Returns sled's key and value for a block of encoded `rows`.
+pub(super) fn encode(low: &[u8], high: Option<&[u8]>, rows: &[u8]) -> (IVec, IVec) {
+    let key = block_key(high);
+    let mut value = Vec::with_capacity(CHECKSUM_BYTES + LENGTH_BYTES + low.len() + rows.len());
+    value.resize(CHECKSUM_BYTES, 0);
+    push_field(&mut value, low);
+    value.extend_from_slice(rows);
+    let (sum, contents) = value.split_at_mut(CHECKSUM_BYTES);
+    sum.copy_from_slice(&checksum(&key, contents));
+    (key.into(), value.into())
+}
+
+impl Block {
+    /// Returns `None` if the block is damaged.
+    pub fn decode(key: IVec, value: IVec) -> Option<Block> {
+        let (sum, mut contents) = value.split_first_chunk::<CHECKSUM_BYTES>()?;
+        if *sum != checksum(&key, contents) {
+            return None;
+        }
+        take_field(&mut contents)?;
+        let rows_at = value.len() - contents.len();
+        Some(Block { key, value, rows_at })
+    }
+
+    pub fn key(&self) -> &IVec {
+        &self.key
+    }
+
+    pub fn low(&self) -> &[u8] {
+        &self.value[CHECKSUM_BYTES + LENGTH_BYTES..self.rows_at]
+    }
+
+    pub fn high(&self) -> Option<&[u8]> {
+        self.key.strip_prefix(&[0])
+    }
+
+    /// Returns the rows and their values in ascending order.
+    pub fn rows(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
+        let mut rows = &self.value[self.rows_at..];
+        iter::from_fn(move || take_row(&mut rows))
+    }
+}

@@ -1,0 +1,240 @@
+//! An ordered map of rows that stores neighbouring rows together, as one value of sled.
+//!
+//! Invariant: the blocks' ranges cover all possible rows without a gap or an overlap. A write
+//! either replaces one block, or splits and merges blocks in one atomic batch. The invariant
+//! therefore holds for concurrent readers and after a kill, and a missing block is detected.
+//!
+//! A read looks up each block anew, so it keeps no position in sled's tree.
+//!
+//! A writer must not get far ahead of sled's disk writes, or sled deadlocks. sled queues the
+//! truncation of its file behind those writes. To extend the file again, it waits for the truncation
+//! and holds a lock that each of its seven I/O threads needs after a write. At least one whole
+//! segment is filled between these two steps, so a flush for each segment empties the queue in time.
+
+use std::mem;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+use bytes::Bytes;
+use sled::IVec;
+
+use super::block::{Block, block_key, encode, push_row, take_row};
+use super::guarded;
+use crate::store::change::Change;
+use crate::store::rows::StoreError;
+
+/// A block is split when its rows exceed this size, and merged below a quarter of it. Larger blocks
+/// make the index smaller, but sled reads and caches up to 16 of them as one page.
+pub(super) const BLOCK_BYTES: usize = 2048;
+
+/// The size of the segments of sled's file. It cannot be changed for an existing file.
+pub(super) const SEGMENT_BYTES: usize = 2 << 20;
+/// sled is flushed after this many bytes of blocks. It writes them up to four times as its pages split.
+const UNFLUSHED_BYTES_MAX: usize = SEGMENT_BYTES / 8;
+
+/// Receives a row and its value, and returns whether the scan continues.
+type Visit<'a> = dyn FnMut(&[u8], &[u8]) -> Result<bool, StoreError> + 'a;
+
+/// A key of sled and its new value. `None` removes the key.
+type Write = (IVec, Option<IVec>);
+
+/// The rows in a sled database. Only one thread may write at a time.
+pub(super) struct Blocks {
+    db: sled::Db,
+    block_bytes: usize,
+    unflushed_bytes: AtomicUsize,
+}
+
+fn bytes_of(writes: &[Write]) -> usize {
+    writes.iter().map(|(key, value)| key.len() + value.as_ref().map_or(0, |it| it.len())).sum()
+}
+
+/// Returns the shortest bound with `left < bound <= right`.
+fn separator<'a>(left: &[u8], right: &'a [u8]) -> &'a [u8] {
+    let shared = left.iter().zip(right).take_while(|(left, right)| left == right).count();
+    &right[..=shared]
+}
+
+/// Appends the rows of `block` to the encoded `rows`, with the sorted `changes` applied.
+fn merge(block: &Block, changes: &[Change], rows: &mut Vec<u8>) {
+    let mut old = block.rows().peekable();
+    for (changed, value) in changes {
+        while let Some((row, kept)) = old.next_if(|(row, _)| **row <= changed[..]) {
+            if *row != changed[..] {
+                push_row(rows, row, kept);
+            }
+        }
+        if let Some(value) = value {
+            push_row(rows, changed, value);
+        }
+    }
+    old.for_each(|(row, kept)| push_row(rows, row, kept));
+}
+
+impl Blocks {
+    /// Opens the rows in `db`. A new database gets one empty block.
+    pub fn open(db: sled::Db, block_bytes: usize) -> Result<Blocks, StoreError> {
+        if guarded(|| db.first())?.is_none() {
+            let (key, value) = encode(&[], None, &[]);
+            guarded(|| db.insert(key, value))?;
+        }
+        Ok(Blocks { db, block_bytes, unflushed_bytes: AtomicUsize::new(0) })
+    }
+
+    #[cfg(test)]
+    pub fn db(&self) -> &sled::Db {
+        &self.db
+    }
+
+    /// Writes sled's buffers to the operating system.
+    pub fn flush(&self) -> Result<(), StoreError> {
+        self.unflushed_bytes.store(0, Relaxed);
+        guarded(|| self.db.flush()).map(drop)
+    }
+
+    /// Returns the block with the highest rows below `end`, which must not be empty.
+    fn block_before(&self, end: Option<&[u8]>) -> Result<Block, StoreError> {
+        let found = guarded(|| self.db.range(block_key(end)..).next().transpose())?;
+        found
+            .and_then(|(key, value)| Block::decode(key, value))
+            .filter(|block| end.is_none_or(|end| block.low() < end))
+            .ok_or_else(|| StoreError::Damaged("sled: a block is missing or damaged".into()))
+    }
+
+    /// Returns the block whose range contains `row`.
+    fn block_of(&self, row: &[u8]) -> Result<Block, StoreError> {
+        self.block_before(Some(&[row, &[0]].concat()))
+    }
+
+    pub fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        let block = self.block_of(row)?;
+        let found = block.rows().find(|(other, _)| *other == row);
+        Ok(found.map(|(_, value)| Bytes::copy_from_slice(value)))
+    }
+
+    /// Visits the rows with `first <= row < end`. No lock is held while `visit` runs.
+    pub fn scan(
+        &self,
+        first: &[u8],
+        end: Option<&[u8]>,
+        reverse: bool,
+        visit: &mut Visit,
+    ) -> Result<(), StoreError> {
+        let (mut first, mut end) = (first.to_vec(), end.map(<[u8]>::to_vec));
+        while end.as_ref().is_none_or(|end| first < *end) {
+            let block =
+                if reverse { self.block_before(end.as_deref()) } else { self.block_of(&first) }?;
+            let is_left = |row: &[u8]| *row >= *first && end.as_deref().is_none_or(|end| row < end);
+            let mut rows: Vec<_> = block.rows().filter(|(row, _)| is_left(row)).collect();
+            if reverse {
+                rows.reverse();
+            }
+            for (row, value) in rows {
+                if !visit(row, value)? {
+                    return Ok(());
+                }
+            }
+            match (reverse, block.high()) {
+                (true, _) => end = Some(block.low().to_vec()),
+                (false, Some(high)) => first = high.to_vec(),
+                (false, None) => break,
+            }
+        }
+        Ok(())
+    }
+
+    /// Applies changes of distinct rows. An atomic batch of sled blocks all reads and costs two
+    /// disk writes. Unless `is_atomic` is set, a block that keeps its range is therefore written on
+    /// its own, and the splits and merges share a batch.
+    pub fn write(&self, mut changes: Vec<Change>, is_atomic: bool) -> Result<(), StoreError> {
+        changes.sort_unstable_by(|one, other| one.0.cmp(&other.0));
+        let (mut left, mut batch, mut batch_bytes) = (&changes[..], Vec::new(), 0);
+        while let Some((row, _)) = left.first() {
+            let mut writes = Vec::new();
+            self.rewrite(self.block_of(row)?, &mut left, &mut writes)?;
+            if !is_atomic && writes.len() == 1 {
+                self.commit(writes)?;
+                continue;
+            }
+            batch_bytes += bytes_of(&writes);
+            batch.append(&mut writes);
+            if !is_atomic && batch_bytes >= UNFLUSHED_BYTES_MAX / 2 {
+                self.commit(mem::take(&mut batch))?;
+                batch_bytes = 0;
+            }
+        }
+        if batch.is_empty() { Ok(()) } else { self.commit(batch) }
+    }
+
+    /// Applies the leading `changes` that belong to `block`, removes them from the list, and adds
+    /// the resulting blocks to `writes`. A block that gets too small takes in the following ones.
+    fn rewrite(
+        &self,
+        mut block: Block,
+        changes: &mut &[Change],
+        writes: &mut Vec<Write>,
+    ) -> Result<(), StoreError> {
+        let (low, mut rows) = (block.low().to_vec(), Vec::with_capacity(2 * self.block_bytes));
+        loop {
+            let is_own = |(row, _): &Change| block.high().is_none_or(|high| row[..] < *high);
+            let (own, later) = changes.split_at(changes.partition_point(is_own));
+            merge(&block, own, &mut rows);
+            *changes = later;
+            let Some(high) = block.high().filter(|_| rows.len() < self.block_bytes / 4) else {
+                self.split(&low, block.high(), &rows, writes);
+                return Ok(());
+            };
+            writes.push((block.key().clone(), None));
+            block = self.block_of(high)?;
+        }
+    }
+
+    /// Divides the encoded `rows` of one range evenly into blocks, and adds them to `writes`.
+    fn split<'a>(
+        &self,
+        mut low: &'a [u8],
+        high: Option<&[u8]>,
+        rows: &'a [u8],
+        writes: &mut Vec<Write>,
+    ) {
+        let mut push = |(key, value)| writes.push((key, Some(value)));
+        let mut start = 0;
+        if rows.len() > self.block_bytes {
+            // New blocks are left with room, so that the next change does not split them again.
+            let even_bytes = rows.len().div_ceil(rows.len().div_ceil(self.block_bytes / 4 * 3));
+            let (mut left, mut at, mut previous) = (rows, 0, &[][..]);
+            while let Some((row, _)) = take_row(&mut left) {
+                if at / even_bytes > start / even_bytes {
+                    let bound = separator(previous, row);
+                    push(encode(low, Some(bound), &rows[start..at]));
+                    (low, start) = (bound, at);
+                }
+                (previous, at) = (row, rows.len() - left.len());
+            }
+        }
+        push(encode(low, high, &rows[start..]));
+    }
+
+    /// Applies `writes` atomically. Of two writes of one key, the later one counts.
+    fn commit(&self, writes: Vec<Write>) -> Result<(), StoreError> {
+        let bytes = bytes_of(&writes);
+        if let [(key, Some(value))] = &writes[..] {
+            guarded(|| self.db.insert(key, value.clone()))?;
+        } else {
+            let mut batch = sled::Batch::default();
+            for (key, value) in writes {
+                match value {
+                    Some(value) => batch.insert(key, value),
+                    None => batch.remove(key),
+                }
+            }
+            guarded(|| self.db.apply_batch(batch))?;
+        }
+        if self.unflushed_bytes.fetch_add(bytes, Relaxed) + bytes >= UNFLUSHED_BYTES_MAX {
+            self.flush()?;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,174 @@
+//! Compares the blocks with a `BTreeMap`, also after a kill, and damages them.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+
+use fastrand::Rng;
+
+use super::*;
+
+type Model = BTreeMap<Bytes, Bytes>;
+
+fn open(directory: &Path, block_bytes: usize) -> Blocks {
+    let config = sled::Config::new().path(directory).cache_capacity(4096).flush_every_ms(None);
+    Blocks::open(config.open().expect("opens"), block_bytes).expect("opens")
+}
+
+/// Returns a row that may be empty, a prefix of other rows, or longer than a block.
+fn random_row(random: &mut Rng) -> Bytes {
+    let prefix = vec![1; if random.u8(..30) == 0 { 300 } else { 0 }];
+    let rest = (0..random.usize(..6)).map(|_| [0, 1, 2, 255][random.usize(..4)]);
+    prefix.into_iter().chain(rest).collect()
+}
+
+/// Returns a batch in random order. The rows grow for 50 steps, and then shrink for 50 steps.
+fn random_changes(random: &mut Rng, model: &Model, step: usize) -> Vec<Change> {
+    let (count, mut changes) = ([1, 3, 40][random.usize(..3)], BTreeMap::new());
+    for _ in 0..count {
+        let value = vec![step as u8; [0, 5, 20, 200][random.usize(..4)]];
+        let is_kept = random.u8(..10) < if step % 100 < 50 { 9 } else { 1 };
+        changes.insert(random_row(random), is_kept.then(|| value.into()));
+    }
+    if step % 100 >= 50 {
+        let neighbours = model.range(random_row(random)..).take(2 * count);
+        changes.extend(neighbours.map(|(row, _)| (row.clone(), None)));
+    }
+    let mut changes: Vec<Change> = changes.into_iter().collect();
+    random.shuffle(&mut changes);
+    changes
+}
+
+fn apply(model: &mut Model, changes: &[Change]) {
+    for (row, value) in changes.iter().cloned() {
+        match value {
+            Some(value) => model.insert(row, value),
+            None => model.remove(&row),
+        };
+    }
+}
+
+fn scan(
+    blocks: &Blocks,
+    (first, end): (&[u8], Option<&[u8]>),
+    reverse: bool,
+    most: usize,
+) -> Result<Vec<(Bytes, Bytes)>, StoreError> {
+    let mut rows = Vec::new();
+    blocks.scan(first, end, reverse, &mut |row, value| {
+        rows.push((Bytes::copy_from_slice(row), Bytes::copy_from_slice(value)));
+        Ok(rows.len() < most)
+    })?;
+    Ok(rows)
+}
+
+/// Returns all rows, and checks that they lie in blocks that cover every row exactly once.
+fn checked_rows(blocks: &Blocks) -> Model {
+    let (mut rows, mut next) = (Model::new(), Some(Vec::new()));
+    for found in blocks.db.iter() {
+        let (key, value) = found.expect("reads");
+        let block = Block::decode(key, value).expect("is valid");
+        assert_eq!(Some(block.low()), next.as_deref());
+        assert!(block.rows().count() > 0 || block.high().is_none());
+        let mut bytes = 0;
+        for (row, value) in block.rows() {
+            assert!(row >= block.low() && block.high().is_none_or(|high| row < high));
+            assert!(bytes <= blocks.block_bytes, "only the last row may exceed the size");
+            bytes += row.len() + value.len();
+            rows.insert(Bytes::copy_from_slice(row), Bytes::copy_from_slice(value));
+        }
+        next = block.high().map(<[u8]>::to_vec);
+    }
+    assert_eq!(next, None);
+    rows
+}
+
+#[test]
+fn reads_and_scans_match_a_btree_map() {
+    for (seed, block_bytes) in (0..).zip([16, 100, 400, BLOCK_BYTES]) {
+        let directory = tempfile::tempdir().expect("a directory");
+        let blocks = open(directory.path(), block_bytes);
+        let (mut model, mut random) = (Model::new(), Rng::with_seed(seed));
+        for step in 0..250 {
+            let changes = random_changes(&mut random, &model, step);
+            apply(&mut model, &changes);
+            blocks.write(changes, random.bool()).expect("writes");
+            let (first, end) = (random_row(&mut random), random_row(&mut random));
+            assert_eq!(blocks.get(&first).expect("reads").as_ref(), model.get(&first));
+            let (end, most) = (random.bool().then_some(&end[..]), random.usize(1..80));
+            let within =
+                |(row, _): &(Bytes, Bytes)| *row >= first && end.is_none_or(|it| *row < it);
+            let mut expected: Vec<_> = model.clone().into_iter().filter(within).collect();
+            for reverse in [false, true] {
+                let found = scan(&blocks, (&first, end), reverse, most).expect("scans");
+                assert!(found.iter().eq(expected.iter().take(most)), "seed {seed}, step {step}");
+                expected.reverse();
+            }
+            assert!(step % 10 != 9 || checked_rows(&blocks) == model, "seed {seed}, step {step}");
+        }
+        blocks.write(model.into_keys().map(|row| (row, None)).collect(), false).expect("writes");
+        assert_eq!((checked_rows(&blocks).len(), blocks.db.len()), (0, 1));
+    }
+}
+
+/// A killed process leaves a prefix of what sled appended to its file.
+#[test]
+fn a_kill_during_a_write_loses_no_other_row_and_splits_no_atomic_batch() {
+    let (mut random, mut partial_writes) = (Rng::with_seed(1), 0);
+    for round in 0..8 {
+        let directory = tempfile::tempdir().expect("a directory");
+        let (blocks, mut before) = (open(directory.path(), 100), Model::new());
+        let mut changes = Vec::new();
+        let mut file_before = Vec::new();
+        for step in [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 45 + round] {
+            apply(&mut before, &changes);
+            file_before = fs::read(directory.path().join("db")).expect("reads");
+            let batches = std::iter::repeat_with(|| random_changes(&mut random, &before, step));
+            changes = batches.take(4).max_by_key(Vec::len).expect("a batch");
+            blocks.write(changes.clone(), round % 2 == 0).expect("writes");
+            blocks.flush().expect("flushes");
+        }
+        let mut after = before.clone();
+        apply(&mut after, &changes);
+        let file = fs::read(directory.path().join("db")).expect("reads");
+        let used = |file: &[u8]| file.iter().rposition(|byte| *byte != 0).expect("is not empty");
+        for _ in 0..5 {
+            let copy = tempfile::tempdir().expect("a directory");
+            // A message may end with zeros, so the earlier writes may reach a little further.
+            let mut torn = file[..random.usize(used(&file_before) + 200..=used(&file))].to_vec();
+            torn.resize(file.len(), 0);
+            fs::write(copy.path().join("db"), torn).expect("writes");
+            let found = checked_rows(&open(copy.path(), 100));
+            for row in [&before, &after, &found].into_iter().flat_map(Model::keys) {
+                assert!([before.get(row), after.get(row)].contains(&found.get(row)), "{round}");
+            }
+            let is_partial = found != before && found != after;
+            assert!(!is_partial || round % 2 == 1, "round {round}");
+            partial_writes += usize::from(is_partial);
+        }
+    }
+    assert!(partial_writes > 5, "only {partial_writes} kills interrupted a write");
+}
+
+#[test]
+fn a_lost_or_changed_block_is_damage() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let blocks = open(directory.path(), 100);
+    let row = |number: u8| Bytes::from(vec![number]);
+    blocks.write((0..40).map(|it| (row(it), Some(row(it)))).collect(), false).expect("writes");
+    let stored: Vec<_> = blocks.db.iter().collect::<Result<_, _>>().expect("reads");
+    assert!(stored.len() > 3);
+    for (key, value) in stored {
+        let block = Block::decode(key.clone(), value.clone()).expect("is valid");
+        let (row, _) = block.rows().next().expect("has a row");
+        for damaged in [None, Some(value[..value.len() - 10].into()), Some(IVec::default())] {
+            blocks.commit(vec![(key.clone(), damaged)]).expect("damages");
+            assert!(matches!(blocks.get(row), Err(StoreError::Damaged(_))));
+            for reverse in [false, true] {
+                let scanned = scan(&blocks, (&[], None), reverse, usize::MAX);
+                assert!(matches!(scanned, Err(StoreError::Damaged(_))));
+            }
+        }
+        blocks.db.insert(key, value).expect("repairs");
+    }
+}
