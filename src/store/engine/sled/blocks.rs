@@ -8,8 +8,9 @@
 //!
 //! A writer must not get far ahead of sled's disk writes, or sled deadlocks. sled queues the
 //! truncation of its file behind those writes. To extend the file again, it waits for the truncation
-//! and holds a lock that each of its seven I/O threads needs after a write. At least one whole
-//! segment is filled between these two steps, so a flush for each segment empties the queue in time.
+//! and holds a lock that each of its seven I/O threads needs after a write (spacejam/sled#1269, not
+//! fixed in 0.34). At least one whole segment is filled between these two steps, so a flush for each
+//! segment empties the queue in time.
 
 use std::mem;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
