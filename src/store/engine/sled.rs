@@ -6,7 +6,8 @@
 //! - It clears a tree row by row, so [`Engine::wipe`] deletes and recreates the files instead.
 //! - Its index and its writes cost much for each key, so [`blocks`] stores many rows under one.
 //! - It deadlocks if too many of its disk writes are queued, so [`blocks`] flushes it regularly.
-//! - Its memory grows with the size of the values, so [`large_values`] stores those elsewhere.
+//! - Its memory grows with the size of the values, so [`large_values`] and [`long_rows`] store
+//!   those elsewhere.
 //!
 //! Background flushing is enabled and compression is disabled.
 //!
@@ -17,6 +18,7 @@
 mod block;
 mod blocks;
 mod large_values;
+mod long_rows;
 #[cfg(test)]
 mod tests;
 mod value_files;

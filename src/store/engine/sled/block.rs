@@ -29,9 +29,26 @@ fn checksum(key: &[u8], contents: &[u8]) -> [u8; CHECKSUM_BYTES] {
     crc32c::crc32c_append(crc32c::crc32c(key), contents).to_le_bytes()
 }
 
+/// Returns a value for sled's `key` that consists of a checksum and `parts`.
+pub(super) fn with_checksum(key: &[u8], parts: &[&[u8]]) -> IVec {
+    let mut value = [&[&[0; CHECKSUM_BYTES][..]], parts].concat().concat();
+    let (sum, contents) = value.split_at_mut(CHECKSUM_BYTES);
+    sum.copy_from_slice(&checksum(key, contents));
+    value.into()
+}
+
+/// Returns what follows the checksum in the `value` of `key`, or `None` if either is damaged.
+pub(super) fn checked<'a>(key: &[u8], value: &'a [u8]) -> Option<&'a [u8]> {
+    let (sum, contents) = value.split_first_chunk::<CHECKSUM_BYTES>()?;
+    (*sum == checksum(key, contents)).then_some(contents)
+}
+
+fn length_of(field: &[u8]) -> [u8; LENGTH_BYTES] {
+    u32::try_from(field.len()).expect("rows are limited before they are proposed").to_le_bytes()
+}
+
 fn push_field(bytes: &mut Vec<u8>, field: &[u8]) {
-    let length = u32::try_from(field.len()).expect("rows are limited before they are proposed");
-    bytes.extend_from_slice(&length.to_le_bytes());
+    bytes.extend_from_slice(&length_of(field));
     bytes.extend_from_slice(field);
 }
 
@@ -56,22 +73,14 @@ pub(super) fn take_row<'a>(rows: &mut &'a [u8]) -> Option<(&'a [u8], &'a [u8])> 
 /// Returns sled's key and value for a block of encoded `rows`.
 pub(super) fn encode(low: &[u8], high: Option<&[u8]>, rows: &[u8]) -> (IVec, IVec) {
     let key = block_key(high);
-    let mut value = Vec::with_capacity(CHECKSUM_BYTES + LENGTH_BYTES + low.len() + rows.len());
-    value.resize(CHECKSUM_BYTES, 0);
-    push_field(&mut value, low);
-    value.extend_from_slice(rows);
-    let (sum, contents) = value.split_at_mut(CHECKSUM_BYTES);
-    sum.copy_from_slice(&checksum(&key, contents));
-    (key.into(), value.into())
+    let value = with_checksum(&key, &[&length_of(low), low, rows]);
+    (key.into(), value)
 }
 
 impl Block {
     /// Returns `None` if the block is damaged.
     pub fn decode(key: IVec, value: IVec) -> Option<Block> {
-        let (sum, mut contents) = value.split_first_chunk::<CHECKSUM_BYTES>()?;
-        if *sum != checksum(&key, contents) {
-            return None;
-        }
+        let mut contents = checked(&key, &value)?;
         take_field(&mut contents)?;
         let rows_at = value.len() - contents.len();
         Some(Block { key, value, rows_at })

@@ -20,6 +20,7 @@ use sled::IVec;
 
 use super::block::{Block, block_key, encode, push_row, take_row};
 use super::guarded;
+use super::long_rows::{self, STUB_BYTES, is_long, stub_of};
 use crate::store::change::Change;
 use crate::store::rows::StoreError;
 
@@ -33,10 +34,10 @@ pub(super) const SEGMENT_BYTES: usize = 2 << 20;
 const UNFLUSHED_BYTES_MAX: usize = SEGMENT_BYTES / 8;
 
 /// Receives a row and its value, and returns whether the scan continues.
-type Visit<'a> = dyn FnMut(&[u8], &[u8]) -> Result<bool, StoreError> + 'a;
+pub(super) type Visit<'a> = dyn FnMut(&[u8], &[u8]) -> Result<bool, StoreError> + 'a;
 
 /// A key of sled and its new value. `None` removes the key.
-type Write = (IVec, Option<IVec>);
+pub(super) type Write = (IVec, Option<IVec>);
 
 /// The rows in a sled database. Only one thread may write at a time.
 pub(super) struct Blocks {
@@ -107,6 +108,9 @@ impl Blocks {
     }
 
     pub fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        if is_long(row) {
+            return long_rows::get(&self.db, row);
+        }
         let block = self.block_of(row)?;
         let found = block.rows().find(|(other, _)| *other == row);
         Ok(found.map(|(_, value)| Bytes::copy_from_slice(value)))
@@ -120,7 +124,10 @@ impl Blocks {
         reverse: bool,
         visit: &mut Visit,
     ) -> Result<(), StoreError> {
-        let (mut first, mut end) = (first.to_vec(), end.map(<[u8]>::to_vec));
+        let range = (first, end);
+        // The stubs of long bounds may stand for rows within the range.
+        let mut first = stub_of(first).to_vec();
+        let mut end = end.map(|end| end[..end.len().min(STUB_BYTES + 1)].to_vec());
         while end.as_ref().is_none_or(|end| first < *end) {
             let block =
                 if reverse { self.block_before(end.as_deref()) } else { self.block_of(&first) }?;
@@ -130,7 +137,11 @@ impl Blocks {
                 rows.reverse();
             }
             for (row, value) in rows {
-                if !visit(row, value)? {
+                let continues = match is_long(row) {
+                    true => long_rows::scan(&self.db, row, range, reverse, visit)?,
+                    false => visit(row, value)?,
+                };
+                if !continues {
                     return Ok(());
                 }
             }
@@ -143,12 +154,32 @@ impl Blocks {
         Ok(())
     }
 
-    /// Applies changes of distinct rows. An atomic batch of sled blocks all reads and costs two
-    /// disk writes. Unless `is_atomic` is set, a block that keeps its range is therefore written on
-    /// its own, and the splits and merges share a batch.
+    /// Applies changes of distinct rows.
     pub fn write(&self, mut changes: Vec<Change>, is_atomic: bool) -> Result<(), StoreError> {
         changes.sort_unstable_by(|one, other| one.0.cmp(&other.0));
-        let (mut left, mut batch, mut batch_bytes) = (&changes[..], Vec::new(), 0);
+        let long: Vec<Change> = changes.extract_if(.., |(row, _)| is_long(row)).collect();
+        if long.is_empty() {
+            return self.write_blocks(&changes, is_atomic, Vec::new());
+        }
+        let (mut stubs, writes) = long_rows::prepare(&self.db, &long)?;
+        if is_atomic {
+            stubs.append(&mut changes);
+            stubs.sort_unstable_by(|one, other| one.0.cmp(&other.0));
+        }
+        self.write_blocks(&changes, false, Vec::new())?;
+        self.write_blocks(&stubs, true, writes)
+    }
+
+    /// Applies the sorted changes in `left`, and the writes in `batch`. An atomic batch of sled
+    /// blocks all reads and costs two disk writes. Unless `is_atomic` is set, a block that keeps its
+    /// range is therefore written on its own, and the splits and merges share a batch.
+    fn write_blocks(
+        &self,
+        mut left: &[Change],
+        is_atomic: bool,
+        mut batch: Vec<Write>,
+    ) -> Result<(), StoreError> {
+        let mut batch_bytes = 0;
         while let Some((row, _)) = left.first() {
             let mut writes = Vec::new();
             self.rewrite(self.block_of(row)?, &mut left, &mut writes)?;

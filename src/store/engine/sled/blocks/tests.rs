@@ -15,9 +15,14 @@ fn open(directory: &Path, block_bytes: usize) -> Blocks {
     Blocks::open(config.open().expect("opens"), block_bytes).expect("opens")
 }
 
-/// Returns a row that may be empty, a prefix of other rows, or longer than a block.
+/// Returns a row that may be empty, a prefix of other rows, longer than a block, or a long row.
 fn random_row(random: &mut Rng) -> Bytes {
-    let prefix = vec![1; if random.u8(..30) == 0 { 300 } else { 0 }];
+    let prefix = match random.u8(..30) {
+        0 => vec![1; 300],
+        1 | 2 => vec![1; STUB_BYTES - 1],
+        3 => vec![255; STUB_BYTES - 1],
+        _ => Vec::new(),
+    };
     let rest = (0..random.usize(..6)).map(|_| [0, 1, 2, 255][random.usize(..4)]);
     prefix.into_iter().chain(rest).collect()
 }
@@ -65,7 +70,7 @@ fn scan(
 /// Returns all rows, and checks that they lie in blocks that cover every row exactly once.
 fn checked_rows(blocks: &Blocks) -> Model {
     let (mut rows, mut next) = (Model::new(), Some(Vec::new()));
-    for found in blocks.db.iter() {
+    for found in blocks.db.range(..=[1]) {
         let (key, value) = found.expect("reads");
         let block = Block::decode(key, value).expect("is valid");
         assert_eq!(Some(block.low()), next.as_deref());
@@ -75,11 +80,25 @@ fn checked_rows(blocks: &Blocks) -> Model {
             assert!(row >= block.low() && block.high().is_none_or(|high| row < high));
             assert!(bytes <= blocks.block_bytes, "only the last row may exceed the size");
             bytes += row.len() + value.len();
-            rows.insert(Bytes::copy_from_slice(row), Bytes::copy_from_slice(value));
+            let mut insert = |row: &[u8], value: &[u8]| {
+                rows.insert(Bytes::copy_from_slice(row), Bytes::copy_from_slice(value));
+                Ok(false)
+            };
+            if is_long(row) {
+                let is_unused = long_rows::scan(&blocks.db, row, (&[], None), false, &mut insert);
+                assert!(row.len() == STUB_BYTES && !is_unused.expect("scans"));
+            } else {
+                insert(row, value).expect("inserts");
+            }
         }
         next = block.high().map(<[u8]>::to_vec);
     }
     assert_eq!(next, None);
+    for key in blocks.db.scan_prefix([3]).keys() {
+        let row = Bytes::copy_from_slice(&key.expect("reads")[1..]);
+        assert!(rows.keys().any(|other| stub_of(other) == stub_of(&row)), "a stub is missing");
+        rows.insert(row.clone(), blocks.get(&row).expect("reads").expect("exists"));
+    }
     rows
 }
 
@@ -107,7 +126,7 @@ fn reads_and_scans_match_a_btree_map() {
             assert!(step % 10 != 9 || checked_rows(&blocks) == model, "seed {seed}, step {step}");
         }
         blocks.write(model.into_keys().map(|row| (row, None)).collect(), false).expect("writes");
-        assert_eq!((checked_rows(&blocks).len(), blocks.db.len()), (0, 1));
+        assert_eq!((checked_rows(&blocks).len(), blocks.db.range(..=[1]).count()), (0, 1));
     }
 }
 
@@ -135,7 +154,8 @@ fn a_kill_during_a_write_loses_no_other_row_and_splits_no_atomic_batch() {
         for _ in 0..5 {
             let copy = tempfile::tempdir().expect("a directory");
             // A message may end with zeros, so the earlier writes may reach a little further.
-            let mut torn = file[..random.usize(used(&file_before) + 200..=used(&file))].to_vec();
+            let earliest = used(&file).min(used(&file_before) + 200);
+            let mut torn = file[..random.usize(earliest..=used(&file))].to_vec();
             torn.resize(file.len(), 0);
             fs::write(copy.path().join("db"), torn).expect("writes");
             let found = checked_rows(&open(copy.path(), 100));
@@ -171,4 +191,30 @@ fn a_lost_or_changed_block_is_damage() {
         }
         blocks.db.insert(key, value).expect("repairs");
     }
+}
+
+#[test]
+fn a_long_row_is_not_written_again_with_its_neighbours() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let blocks = open(directory.path(), BLOCK_BYTES);
+    let (long, value) = (Bytes::from(vec![9; 1 << 20]), Bytes::from(vec![0; 100]));
+    blocks.write(vec![(long.clone(), Some(value.clone()))], false).expect("writes");
+    let blobs = || {
+        blocks.flush().expect("flushes");
+        let files = fs::read_dir(directory.path().join("blobs")).expect("lists");
+        files.map(|file| file.expect("lists").file_name()).collect::<Vec<_>>()
+    };
+    // sled writes each page of this size to a new file.
+    let before = blobs();
+    assert!(!before.is_empty());
+    for batch in 0..100_u8 {
+        let rows = (0..20).map(|it| (vec![8, batch, it].into(), Some(value.clone())));
+        blocks.write(rows.collect(), false).expect("writes");
+    }
+    assert!(blobs().iter().all(|file| before.contains(file)));
+    assert_eq!(blocks.get(&long).expect("reads"), Some(value));
+
+    blocks.db.insert([&[3], &long[..]].concat(), &[0; 104][..]).expect("damages");
+    assert!(matches!(blocks.get(&long), Err(StoreError::Damaged(_))));
+    assert!(matches!(scan(&blocks, (&[], None), true, 1), Err(StoreError::Damaged(_))));
 }
