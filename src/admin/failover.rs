@@ -47,6 +47,12 @@ pub fn run(cluster: &Cluster, to: Option<&str>, timeout: Duration) -> anyhow::Re
         request.extend(["TO", host, port]);
     }
     match call(connector, &from.client, &request) {
+        // The target is a voting member, so the master only lacks a connection to it.
+        Ok(Reply::Error(text)) if text.ends_with("is not a replica.") => bail!(
+            "{} does not hand over, because it cannot reach {}; see `arakoon status`",
+            from.name,
+            to.unwrap_or("a replica")
+        ),
         Ok(Reply::Error(text)) => bail!(
             "{} does not hand over: {}. `arakoon status` shows whether the replicas are up to date",
             from.name,

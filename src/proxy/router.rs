@@ -438,7 +438,7 @@ impl State {
     fn log_problem(&mut self, address: &str, probed: &io::Result<Probe>) {
         let problem = match probed {
             Ok(probe) if probe.addresses.is_empty() && self.members.0.is_empty() => {
-                "it is not the master, and names the other nodes only after a login; list all nodes in --connect".to_owned()
+                "it is not the master, and names the other nodes only after a login; `arakoon proxy` then needs all nodes in --connect".to_owned()
             }
             Ok(_) => "it is not the master".to_owned(),
             Err(error) => error.to_string(),

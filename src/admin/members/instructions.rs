@@ -75,12 +75,15 @@ impl Newcomer<'_> {
         }
         let serve = block(&[self.serve_command(&bundle)]);
         steps.push(format!(
-            "Start it on {host}{place}. Later starts use the same command.\n{serve}"
+            "Start it on {host}{place}. Later starts use the same command.\n{serve}   \
+             The node plans for all memory of its machine. To limit that, set `memory` in the file node.toml\n   \
+             that it writes into its directory, and restart it."
         ));
         let instead = self.old.map_or(String::new(), |old| format!(", in place of that of {old}"));
         steps.push(format!(
             "If the other nodes have config files, add this table to each{instead}.\n   \
-             Once {name} has joined, restart those nodes one at a time.\n\n{}",
+             Once {name} has joined, restart those nodes one at a time, and wait for\n   \
+             `arakoon status` to show each with a LAG near 0.\n\n{}",
             self.table()
         ));
         let numbered =

@@ -46,6 +46,7 @@ fn the_master_moves_to_the_named_node_or_to_any_replica() {
     load.wait_for(20);
     let (succeeded, text) = failover(&cluster, &["--to", &name, "--timeout", "200ms"]);
     assert!(!succeeded && text.contains("arakoon status"), "{text}");
+    assert!(!text.contains("is not a replica"), "{text}");
     assert_eq!(cluster.master(), master);
     load.stop().check(&cluster);
 }
