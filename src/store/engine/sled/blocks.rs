@@ -12,15 +12,17 @@
 //! fixed in 0.34). At least one whole segment is filled between these two steps, so a flush for each
 //! segment empties the queue in time.
 
+use std::convert::Infallible;
 use std::mem;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use bytes::Bytes;
-use sled::IVec;
+use sled::transaction::TransactionError;
+use sled::{IVec, Transactional};
 
 use super::block::{Block, block_key, encode, push_row, take_row};
 use super::guarded;
-use super::long_rows::{self, STUB_BYTES, is_long, stub_of};
+use super::long_rows::{self, LONG_ROW, STUB_BYTES, is_long, stub_of};
 use crate::store::change::Change;
 use crate::store::rows::StoreError;
 
@@ -42,12 +44,24 @@ pub(super) type Write = (IVec, Option<IVec>);
 /// The rows in a sled database. Only one thread may write at a time.
 pub(super) struct Blocks {
     db: sled::Db,
+    long_rows: sled::Tree,
     block_bytes: usize,
     unflushed_bytes: AtomicUsize,
 }
 
 fn bytes_of(writes: &[Write]) -> usize {
     writes.iter().map(|(key, value)| key.len() + value.as_ref().map_or(0, |it| it.len())).sum()
+}
+
+fn batch_of(writes: Vec<Write>) -> sled::Batch {
+    let mut batch = sled::Batch::default();
+    for (key, value) in writes {
+        match value {
+            Some(value) => batch.insert(key, value),
+            None => batch.remove(key),
+        }
+    }
+    batch
 }
 
 /// Returns the shortest bound with `left < bound <= right`.
@@ -79,7 +93,8 @@ impl Blocks {
             let (key, value) = encode(&[], None, &[]);
             guarded(|| db.insert(key, value))?;
         }
-        Ok(Blocks { db, block_bytes, unflushed_bytes: AtomicUsize::new(0) })
+        let long_rows = guarded(|| db.open_tree(long_rows::TREE))?;
+        Ok(Blocks { db, long_rows, block_bytes, unflushed_bytes: AtomicUsize::new(0) })
     }
 
     #[cfg(test)]
@@ -109,7 +124,7 @@ impl Blocks {
 
     pub fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
         if is_long(row) {
-            return long_rows::get(&self.db, row);
+            return long_rows::get(&self.long_rows, row);
         }
         let block = self.block_of(row)?;
         let found = block.rows().find(|(other, _)| *other == row);
@@ -138,7 +153,7 @@ impl Blocks {
             }
             for (row, value) in rows {
                 let continues = match is_long(row) {
-                    true => long_rows::scan(&self.db, row, range, reverse, visit)?,
+                    true => long_rows::scan(&self.long_rows, row, range, reverse, visit)?,
                     false => visit(row, value)?,
                 };
                 if !continues {
@@ -161,7 +176,7 @@ impl Blocks {
         if long.is_empty() {
             return self.write_blocks(&changes, is_atomic, Vec::new());
         }
-        let (mut stubs, writes) = long_rows::prepare(&self.db, &long)?;
+        let (mut stubs, writes) = long_rows::prepare(&self.long_rows, &long)?;
         if is_atomic {
             stubs.append(&mut changes);
             stubs.sort_unstable_by(|one, other| one.0.cmp(&other.0));
@@ -249,17 +264,20 @@ impl Blocks {
     /// Applies `writes` atomically. Of two writes of one key, the later one counts.
     fn commit(&self, writes: Vec<Write>) -> Result<(), StoreError> {
         let bytes = bytes_of(&writes);
-        if let [(key, Some(value))] = &writes[..] {
+        let (long, blocks): (Vec<_>, _) = writes.into_iter().partition(|it| it.0[0] == LONG_ROW);
+        if !long.is_empty() {
+            let (long, blocks) = (batch_of(long), batch_of(blocks));
+            guarded(|| {
+                let result = (&self.long_rows, &*self.db).transaction(|(one, other)| {
+                    one.apply_batch(&long)?;
+                    Ok(other.apply_batch(&blocks)?)
+                });
+                result.map_err(|TransactionError::<Infallible>::Storage(error)| error)
+            })?;
+        } else if let [(key, Some(value))] = &blocks[..] {
             guarded(|| self.db.insert(key, value.clone()))?;
         } else {
-            let mut batch = sled::Batch::default();
-            for (key, value) in writes {
-                match value {
-                    Some(value) => batch.insert(key, value),
-                    None => batch.remove(key),
-                }
-            }
-            guarded(|| self.db.apply_batch(batch))?;
+            guarded(|| self.db.apply_batch(batch_of(blocks)))?;
         }
         if self.unflushed_bytes.fetch_add(bytes, Relaxed) + bytes >= UNFLUSHED_BYTES_MAX {
             self.flush()?;

@@ -1,4 +1,4 @@
-//! Stores each long row under a key of its own in sled, away from the blocks.
+//! Stores each long row under a key of its own, in another tree of sled than the blocks.
 //!
 //! sled rewrites a whole page for a few changes, and a lookup verifies a whole block. A row of some
 //! megabytes would therefore slow down all its neighbours. In their block, only the first bytes of a
@@ -10,7 +10,6 @@
 use std::ops::Bound::{Excluded, Included};
 
 use bytes::Bytes;
-use sled::IVec;
 
 use super::block::{checked, with_checksum};
 use super::blocks::{Visit, Write};
@@ -21,11 +20,10 @@ use crate::store::rows::StoreError;
 /// A row of at least this length is long. The length is part of the format.
 pub(super) const STUB_BYTES: usize = 2048;
 
-/// The first byte of sled's keys for spacers and for long rows. The keys of blocks sort before both.
-const SPACER: u8 = 2;
-const LONG_ROW: u8 = 3;
-/// A page of sled holds about 16 keys, so no page reaches across this many empty keys.
-const SPACERS: u8 = 64;
+/// The name of sled's tree for long rows. Long keys enlarge the inner pages of a tree too.
+pub(super) const TREE: &str = "long rows";
+/// The first byte of the keys in that tree. No key of a block begins with it.
+pub(super) const LONG_ROW: u8 = 2;
 
 pub(super) fn is_long(row: &[u8]) -> bool {
     row.len() >= STUB_BYTES
@@ -52,15 +50,15 @@ fn value_of<'a>(key: &[u8], stored: &'a [u8]) -> Result<&'a [u8], StoreError> {
     checked(key, stored).ok_or_else(|| StoreError::Damaged("sled: a long row is damaged".into()))
 }
 
-pub(super) fn get(db: &sled::Db, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
+pub(super) fn get(tree: &sled::Tree, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
     let key = key_of(row);
-    let stored = guarded(|| db.get(&key))?;
+    let stored = guarded(|| tree.get(&key))?;
     stored.map(|stored| value_of(&key, &stored).map(Bytes::copy_from_slice)).transpose()
 }
 
 /// Visits the rows that begin with `stub` and have `first <= row < end`. Returns whether the scan continues.
 pub(super) fn scan(
-    db: &sled::Db,
+    tree: &sled::Tree,
     stub: &[u8],
     (first, end): (&[u8], Option<&[u8]>),
     reverse: bool,
@@ -70,7 +68,7 @@ pub(super) fn scan(
     let mut high = end.map(key_of).into_iter().fold(key_after(stub), Vec::min);
     while low < high {
         let found = guarded(|| {
-            let mut range = db.range::<&[u8], _>((Included(&low[..]), Excluded(&high[..])));
+            let mut range = tree.range::<&[u8], _>((Included(&low[..]), Excluded(&high[..])));
             if reverse { range.next_back() } else { range.next() }.transpose()
         })?;
         let Some((key, stored)) = found else { break };
@@ -87,21 +85,15 @@ pub(super) fn scan(
 
 /// Returns the changes of stubs and the writes to sled that apply the sorted `changes` of long rows.
 pub(super) fn prepare(
-    db: &sled::Db,
+    tree: &sled::Tree,
     changes: &[Change],
 ) -> Result<(Vec<Change>, Vec<Write>), StoreError> {
-    // sled splits a page only between two operations, so the spacers are not written as a batch.
-    if !guarded(|| db.contains_key([SPACER, SPACERS]))? {
-        for number in 0..=SPACERS {
-            guarded(|| db.insert([SPACER, number], IVec::default()))?;
-        }
-    }
     let mut stubs = Vec::new();
     for group in changes.chunk_by(|one, other| stub_of(&one.0) == stub_of(&other.0)) {
         let stub = group[0].0.slice(..STUB_BYTES);
         let mut is_used = group.iter().any(|(_, value)| value.is_some());
         if !is_used {
-            scan(db, &stub, (&[], None), false, &mut |row, _| {
+            scan(tree, &stub, (&[], None), false, &mut |row, _| {
                 is_used = group.binary_search_by(|(deleted, _)| deleted[..].cmp(row)).is_err();
                 Ok(!is_used)
             })?;

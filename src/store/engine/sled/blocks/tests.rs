@@ -70,7 +70,7 @@ fn scan(
 /// Returns all rows, and checks that they lie in blocks that cover every row exactly once.
 fn checked_rows(blocks: &Blocks) -> Model {
     let (mut rows, mut next) = (Model::new(), Some(Vec::new()));
-    for found in blocks.db.range(..=[1]) {
+    for found in blocks.db.iter() {
         let (key, value) = found.expect("reads");
         let block = Block::decode(key, value).expect("is valid");
         assert_eq!(Some(block.low()), next.as_deref());
@@ -85,7 +85,8 @@ fn checked_rows(blocks: &Blocks) -> Model {
                 Ok(false)
             };
             if is_long(row) {
-                let is_unused = long_rows::scan(&blocks.db, row, (&[], None), false, &mut insert);
+                let is_unused =
+                    long_rows::scan(&blocks.long_rows, row, (&[], None), false, &mut insert);
                 assert!(row.len() == STUB_BYTES && !is_unused.expect("scans"));
             } else {
                 insert(row, value).expect("inserts");
@@ -94,7 +95,7 @@ fn checked_rows(blocks: &Blocks) -> Model {
         next = block.high().map(<[u8]>::to_vec);
     }
     assert_eq!(next, None);
-    for key in blocks.db.scan_prefix([3]).keys() {
+    for key in blocks.long_rows.iter().keys() {
         let row = Bytes::copy_from_slice(&key.expect("reads")[1..]);
         assert!(rows.keys().any(|other| stub_of(other) == stub_of(&row)), "a stub is missing");
         rows.insert(row.clone(), blocks.get(&row).expect("reads").expect("exists"));
@@ -126,7 +127,7 @@ fn reads_and_scans_match_a_btree_map() {
             assert!(step % 10 != 9 || checked_rows(&blocks) == model, "seed {seed}, step {step}");
         }
         blocks.write(model.into_keys().map(|row| (row, None)).collect(), false).expect("writes");
-        assert_eq!((checked_rows(&blocks).len(), blocks.db.range(..=[1]).count()), (0, 1));
+        assert_eq!((checked_rows(&blocks).len(), blocks.db.len()), (0, 1));
     }
 }
 
@@ -197,8 +198,12 @@ fn a_lost_or_changed_block_is_damage() {
 fn a_long_row_is_not_written_again_with_its_neighbours() {
     let directory = tempfile::tempdir().expect("a directory");
     let blocks = open(directory.path(), BLOCK_BYTES);
-    let (long, value) = (Bytes::from(vec![9; 1 << 20]), Bytes::from(vec![0; 100]));
-    blocks.write(vec![(long.clone(), Some(value.clone()))], false).expect("writes");
+    let (long, value) = (Bytes::from(vec![9; 600_000]), Bytes::from(vec![0; 100]));
+    // Enough rows with a long shared prefix that it becomes a separator in sled's inner pages.
+    let others = (0..20).map(|it| Bytes::from([&long[..], &[it]].concat()));
+    let rows = others.chain([long.clone()]).map(|row| (row, Some(value.clone())));
+    blocks.write(rows.collect(), false).expect("writes");
+    assert_eq!(scan(&blocks, (&[], None), false, 30).expect("scans").len(), 21);
     let blobs = || {
         blocks.flush().expect("flushes");
         let files = fs::read_dir(directory.path().join("blobs")).expect("lists");
@@ -214,7 +219,7 @@ fn a_long_row_is_not_written_again_with_its_neighbours() {
     assert!(blobs().iter().all(|file| before.contains(file)));
     assert_eq!(blocks.get(&long).expect("reads"), Some(value));
 
-    blocks.db.insert([&[3], &long[..]].concat(), &[0; 104][..]).expect("damages");
+    blocks.long_rows.insert([&[LONG_ROW], &long[..]].concat(), &[0; 104][..]).expect("damages");
     assert!(matches!(blocks.get(&long), Err(StoreError::Damaged(_))));
-    assert!(matches!(scan(&blocks, (&[], None), true, 1), Err(StoreError::Damaged(_))));
+    assert!(matches!(scan(&blocks, (&[], None), true, 30), Err(StoreError::Damaged(_))));
 }
