@@ -109,6 +109,8 @@ rules! {
         bounds_expired_names,
         /// A command may name a database above 15, and gets an error if that does not exist.
         has_more_databases,
+        /// RESTORE accepts JSON documents, and ACL rules may name the JSON and search commands.
+        has_documents,
     }
 }
 

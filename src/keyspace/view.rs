@@ -9,7 +9,7 @@ use super::cluster::ClusterRecord;
 use super::import::expired_until_ms;
 use super::keys::databases::{DATABASES_MIN, Databases};
 use super::keys::deletion_record::{RangeDeletion, hiding_deletion};
-use super::keys::header::{Header, Stored, Type, Version, is_past};
+use super::keys::header::{Header, Stored, Version, is_past};
 use super::keys::meta::{Database, Meta, ReplicatedClock, ViewMeta};
 use super::keys::range::KeyRange;
 use super::limits::meter::{Meter, Quota, ReadError, STEP_BYTES, steps_of};
@@ -288,13 +288,14 @@ impl<'a> View<'a> {
         self.due.get()
     }
 
-    /// Returns the key if it exists, and counts a hit or a miss. A string is charged as loaded.
+    /// Returns the key if it exists, and counts a hit or a miss. A string or document is charged as
+    /// loaded.
     pub fn find(&self, key: &[u8]) -> Result<Option<Stored>, ReadError> {
         let found = self.look_up(key)?;
         let count = if found.is_some() { &self.hits } else { &self.misses };
         count.set(count.get() + 1);
-        if let Some(Stored { header: Header { kind: Type::String, size, .. }, .. }) = found {
-            self.charge_load(size as usize)?;
+        if let Some(stored) = found.as_ref().filter(|it| !it.header.kind.is_collection()) {
+            self.charge_load(stored.header.size as usize)?;
         }
         Ok(found)
     }

@@ -303,7 +303,7 @@ impl<'a> Keyspace<'a> {
     }
 
     /// Returns the key if it exists. If the key has expired or is hidden by a range deletion, its
-    /// row is deleted. A string is charged as loaded.
+    /// row is deleted. A string or document is charged as loaded.
     pub fn find(&mut self, key: &[u8]) -> Result<Option<Stored>, StoreError> {
         let space = self.selected_space();
         let Some(row) = with_key_row(space, key, |row| self.rows.get(row))? else {
@@ -311,7 +311,7 @@ impl<'a> Keyspace<'a> {
         };
         let stored = Stored::decode(row)?;
         let is_visible = self.check_visible(key, &stored.header)?;
-        if is_visible && stored.header.kind == Type::String {
+        if is_visible && !stored.header.kind.is_collection() {
             self.charge_load(stored.header.size as usize)?;
         }
         Ok(is_visible.then_some(stored))
@@ -358,8 +358,30 @@ impl<'a> Keyspace<'a> {
         deadline_ms: u64,
         old: Option<&Header>,
     ) -> Result<(), StoreError> {
-        let size = value.len() as u64;
-        let (kind, version) = (Type::String, self.version);
+        self.put_whole(key, Type::String, value, deadline_ms, old)
+    }
+
+    /// Like [`Keyspace::put_string`], for a JSON document. `text` must be its canonical text.
+    pub fn put_json(
+        &mut self,
+        key: &[u8],
+        text: &[u8],
+        deadline_ms: u64,
+        old: Option<&Header>,
+    ) -> Result<(), StoreError> {
+        self.put_whole(key, Type::Json, text, deadline_ms, old)
+    }
+
+    /// Sets a value of a type that is not a collection.
+    fn put_whole(
+        &mut self,
+        key: &[u8],
+        kind: Type,
+        value: &[u8],
+        deadline_ms: u64,
+        old: Option<&Header>,
+    ) -> Result<(), StoreError> {
+        let (size, version) = (value.len() as u64, self.version);
         let fields = FieldDeadlines::default();
         let header = Header { kind, version, created: version, deadline_ms, size, fields };
         self.put(key, header, value, old)

@@ -27,6 +27,7 @@
 mod functions;
 mod hash;
 mod intset;
+mod json;
 mod list;
 mod listpack;
 pub mod load;

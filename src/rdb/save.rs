@@ -18,7 +18,7 @@ use super::opcodes::{AUX, DEADLINE_MS, END, LIBRARY, SELECT, SIZES};
 pub use super::stream::StreamTotals;
 use super::stream::{self, Form, NodeSize};
 use super::strings::{put_length, put_string};
-use super::{Id, Pending, hash, types};
+use super::{Id, Pending, hash, json, types};
 
 /// The checksum of DUMP, with larger tables that make it several times as fast.
 static CRC: Crc<u64, Table<16>> = Crc::<u64, Table<16>>::new(&CRC_64_REDIS);
@@ -184,6 +184,13 @@ impl<'a> FileWriter<'a> {
     pub fn string(&mut self, key: Key, value: &[u8]) -> io::Result<()> {
         self.key(key, types::STRING);
         self.element(value)
+    }
+
+    /// Writes a key that holds a JSON document. The target must have JSON.
+    pub fn json(&mut self, key: Key, text: &[u8]) -> io::Result<()> {
+        self.key(key, types::MODULE);
+        json::put(&mut self.buffer, text);
+        self.write_if_full()
     }
 
     /// Begins a list, whose elements follow from left to right.

@@ -170,6 +170,9 @@ pub fn encoding(view: &View, stored: &Stored) -> Result<&'static str, ReadError>
     if kind == Type::Stream {
         return Ok("stream");
     }
+    if kind == Type::Json {
+        return Ok("raw");
+    }
     if kind == Type::String {
         let value = stored.content();
         return Ok(match () {

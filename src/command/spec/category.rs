@@ -14,9 +14,11 @@ named! {
         Geo = "geo",
         Hash = "hash",
         HyperLogLog = "hyperloglog",
+        Json = "json",
         List = "list",
         PubSub = "pubsub",
         Scripting = "scripting",
+        Search = "search",
         Sentinel = "sentinel",
         Server = "server",
         Set = "set",
@@ -28,6 +30,15 @@ named! {
 }
 
 impl Group {
+    /// Returns the name of the Redis module that has the group's commands, if any.
+    pub fn module(self) -> Option<&'static str> {
+        match self {
+            Group::Json => Some("ReJSON"),
+            Group::Search => Some("search"),
+            _ => None,
+        }
+    }
+
     /// Returns the default category of the group's commands.
     fn category(self) -> Option<Category> {
         match self {
@@ -37,8 +48,10 @@ impl Group {
             Group::Geo => Some(Category::Geo),
             Group::Hash => Some(Category::Hash),
             Group::HyperLogLog => Some(Category::HyperLogLog),
+            Group::Json => Some(Category::Json),
             Group::List => Some(Category::List),
             Group::Scripting => Some(Category::Scripting),
+            Group::Search => Some(Category::Search),
             Group::Set => Some(Category::Set),
             Group::SortedSet => Some(Category::SortedSet),
             Group::Stream => Some(Category::Stream),
@@ -75,6 +88,8 @@ named! {
         Connection = "connection",
         Transaction = "transaction",
         Scripting = "scripting",
+        Json = "json",
+        Search = "search",
     }
 }
 

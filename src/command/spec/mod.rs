@@ -20,7 +20,7 @@ use super::batch;
 use super::connection::Connection;
 use super::outcome::{Apply, Check, DryRun, Read};
 use super::parse;
-use crate::keyspace::V1;
+use crate::keyspace::{V1, V3};
 
 /// Where a command runs, and its handler.
 #[derive(Clone, Copy)]
@@ -304,7 +304,12 @@ impl Spec {
                 self.group,
                 Geo | Hash | HyperLogLog | List | Scripting | Set | SortedSet | Stream
             );
-        (self.more.min_version)(args).max(if is_of_v1 { V1 } else { 0 })
+        let of_group = match () {
+            () if self.group.module().is_some() => V3,
+            () if is_of_v1 => V1,
+            () => 0,
+        };
+        (self.more.min_version)(args).max(of_group)
     }
 
     /// Validates `args` before the transaction runs, if this command is an assertion (a command

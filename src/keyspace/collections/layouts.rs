@@ -31,7 +31,7 @@ pub(super) fn layout_of(kind: Type) -> Layout {
         Type::Set => HASHED_NAMES,
         Type::SortedSet => SORTED_NAMES,
         Type::Stream => SORTED_PAIRS,
-        Type::String => panic!("a string is not a collection"),
+        Type::String | Type::Json => panic!("the type {kind:?} is not a collection"),
     }
 }
 

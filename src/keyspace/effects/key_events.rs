@@ -39,7 +39,7 @@ pub enum EventClass {
     Evicted,
     /// Events from commands on streams.
     Stream,
-    /// Never emitted, because there are no modules.
+    /// Events from commands on JSON documents, which come from a module in Redis.
     Module,
     /// Newly created keys.
     New,
@@ -186,6 +186,7 @@ impl Type {
             Type::Hash => Hash,
             Type::SortedSet => SortedSet,
             Type::Stream => Stream,
+            Type::Json => Module,
         }
     }
 }

@@ -26,7 +26,7 @@ impl Version {
 pub enum Type {
     /// A byte string, stored after the header.
     String,
-    /// A sequence of strings. This type and the following ones are collections (`keyspace::tree`).
+    /// A sequence of strings. This type and the next four are collections (`keyspace::tree`).
     List,
     /// A map from fields to values.
     Hash,
@@ -36,6 +36,8 @@ pub enum Type {
     SortedSet,
     /// A sequence of entries ordered by their ids.
     Stream,
+    /// A JSON document, stored after the header as canonical compact text.
+    Json,
 }
 
 impl Type {
@@ -48,12 +50,13 @@ impl Type {
             Type::Set => "set",
             Type::SortedSet => "zset",
             Type::Stream => "stream",
+            Type::Json => "ReJSON-RL",
         }
     }
 
     /// Returns whether a value of this type can have rows in addition to the key's own.
     pub fn is_collection(self) -> bool {
-        self != Type::String
+        !matches!(self, Type::String | Type::Json)
     }
 
     fn code(self) -> u8 {
@@ -64,11 +67,13 @@ impl Type {
             Type::Set => 4,
             Type::SortedSet => 5,
             Type::Stream => 6,
+            Type::Json => 7,
         }
     }
 
     fn of_code(code: u8) -> Option<Type> {
-        let all = [Type::String, Type::List, Type::Hash, Type::Set, Type::SortedSet, Type::Stream];
+        use Type::{Hash, Json, List, Set, SortedSet, Stream};
+        let all = [Type::String, List, Hash, Set, SortedSet, Stream, Json];
         all.into_iter().find(|kind| kind.code() == code)
     }
 }
@@ -112,8 +117,8 @@ pub struct Header {
     /// The expiry time in ms since the epoch, or 0 for none. The key is absent once the replicated
     /// clock reaches it.
     pub deadline_ms: u64,
-    /// The length of a string, or the number of elements of a collection. Expired fields count
-    /// while they are stored.
+    /// The length of a string or a document's text, or the number of elements of a collection.
+    /// Expired fields count while they are stored.
     pub size: u64,
     /// The expiry times of a hash's fields. All zero for other types.
     pub fields: FieldDeadlines,
@@ -238,7 +243,7 @@ impl Stored {
         Ok(Stored { header: Header::decode(&row)?, row })
     }
 
-    /// Returns the size in bytes of a string, or of all elements of a collection.
+    /// Returns the size in bytes of a string or document, or of all elements of a collection.
     pub fn bytes(&self) -> Result<u64, StoreError> {
         match self.header.kind.is_collection() {
             true => Ok(Content::decode(&self.content())?.bytes),
@@ -246,8 +251,8 @@ impl Stored {
         }
     }
 
-    /// Returns the bytes after the header: a string's value, or the roots of a collection's B+
-    /// trees.
+    /// Returns the bytes after the header: a string's value, a document's text, or the roots of a
+    /// collection's B+ trees.
     pub fn content(&self) -> Bytes {
         self.row.slice(self.header.bytes()..)
     }
