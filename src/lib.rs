@@ -12,6 +12,7 @@ pub mod dev;
 pub mod disk;
 pub mod export;
 pub mod import;
+pub mod json;
 pub mod keyspace;
 pub mod lua;
 pub mod net;

@@ -1,0 +1,95 @@
+//! Counts the work and memory of operations on documents.
+
+/// The work of one step. The unit of work is one scanned byte, which takes a nanosecond or two.
+const STEP_WORK: u64 = 1024;
+
+/// The reason why an operation was stopped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Exceeded {
+    /// The [`Meter`] has refused a charge.
+    #[error("the command needs too much work or memory")]
+    Meter,
+    /// A regular expression is too long, or repeats too much.
+    #[error("a regular expression may have 8 KiB, and 250,000 ranges of characters when expanded")]
+    Pattern,
+}
+
+/// The account that a [`Budget`] charges.
+pub trait Meter {
+    /// Charges steps of one to ten microseconds. Returns whether the operation may continue.
+    fn spend(&self, steps: u64) -> bool;
+    /// Returns whether the operation may hold `bytes` of memory in all.
+    fn has_room(&self, bytes: u64) -> bool;
+}
+
+struct Unlimited;
+
+impl Meter for Unlimited {
+    fn spend(&self, _: u64) -> bool {
+        true
+    }
+
+    fn has_room(&self, _: u64) -> bool {
+        true
+    }
+}
+
+/// The work and memory of the operations of one command. Less than one step of work is free.
+pub struct Budget<'m> {
+    meter: &'m dyn Meter,
+    /// The work that has not been charged yet. It is below [`STEP_WORK`].
+    work: u64,
+    bytes: u64,
+}
+
+impl<'m> Budget<'m> {
+    /// Creates a budget that charges `meter`.
+    pub fn new(meter: &'m dyn Meter) -> Budget<'m> {
+        Budget { meter, work: 0, bytes: 0 }
+    }
+
+    /// Creates a budget that is never exceeded. It must not be used with a client's path.
+    pub fn unlimited() -> Budget<'static> {
+        Budget::new(&Unlimited)
+    }
+
+    /// Charges as much work as scanning `bytes` of text takes.
+    #[inline]
+    pub fn scan(&mut self, bytes: usize) -> Result<(), Exceeded> {
+        self.work = self.work.saturating_add(bytes as u64);
+        if self.work < STEP_WORK {
+            return Ok(());
+        }
+        let steps = self.work / STEP_WORK;
+        self.work %= STEP_WORK;
+        if self.meter.spend(steps) { Ok(()) } else { Err(Exceeded::Meter) }
+    }
+
+    /// Charges memory that is about to be allocated.
+    pub fn hold(&mut self, bytes: usize) -> Result<(), Exceeded> {
+        self.bytes = self.bytes.saturating_add(bytes as u64);
+        if self.meter.has_room(self.bytes) { Ok(()) } else { Err(Exceeded::Meter) }
+    }
+
+    /// Takes back the charge for memory that has been freed.
+    pub fn release(&mut self, bytes: usize) {
+        self.bytes = self.bytes.saturating_sub(bytes as u64);
+    }
+
+    /// Appends `text` to `out`, and charges its work and memory first.
+    pub fn append(&mut self, out: &mut Vec<u8>, text: &[u8]) -> Result<(), Exceeded> {
+        // Copying is several times faster than scanning.
+        self.scan(8 + text.len() / 4)?;
+        self.hold(text.len())?;
+        out.extend_from_slice(text);
+        Ok(())
+    }
+
+    /// Calls `run`, and takes back the memory that it was charged. Its result must be small.
+    pub fn briefly<T>(&mut self, run: impl FnOnce(&mut Self) -> T) -> T {
+        let bytes = self.bytes;
+        let result = run(self);
+        self.bytes = bytes;
+        result
+    }
+}
