@@ -22,6 +22,7 @@ pub mod peers;
 pub mod planted;
 pub mod proxy;
 pub mod rdb;
+pub mod search;
 pub mod server;
 pub mod snapshot;
 pub mod store;

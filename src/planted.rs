@@ -299,6 +299,8 @@ pub enum Bug {
     OnceIndexNotRebuilt,
     /// A feed gets no entry when a key expires.
     FeedMissesExpiry,
+    /// An index does not list a changed document under its new values.
+    IndexMissesNewValue,
     /// A script with the flag `atomic` keeps its writes after an error.
     AtomicScriptKeepsWrites,
     /// A key that the master has chosen is evicted although it has lost its TTL since.

@@ -122,6 +122,9 @@ pub fn write(
     if meta.has_feeds && !options.only_functions {
         dropped.push("the definitions of feeds, whose streams are exported".to_owned());
     }
+    if meta.indexes != crate::keyspace::IndexState::None && !options.only_functions {
+        dropped.push("the definitions of search indexes, whose documents are exported".to_owned());
+    }
     if meta.is_importing {
         dropped.push("whatever the open import has not written yet".to_owned());
     }

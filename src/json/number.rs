@@ -82,7 +82,7 @@ impl Precision {
 
     /// Rounds to the nearest value of this type. The processors' instructions for 16-bit types are
     /// not used, because some of them round twice.
-    fn round(self, number: f64) -> Option<f64> {
+    pub fn round(self, number: f64) -> Option<f64> {
         let (bits, exponent_min, exponent_max) = match self {
             Precision::BF16 => (8, -125, 128),
             Precision::F16 => (11, -13, 16),

@@ -10,6 +10,7 @@
 //! - `limits`: the meter, which bounds the work and memory of every command.
 //! - `effects`: messages, keyspace events and key accesses that an entry reports.
 //! - `feeds`: streams that get an entry for every change of some keys.
+//! - `indexes`: the indexes of hashes and JSON documents, and the evaluation of queries.
 //! - `maxmemory`: the size of the data, and eviction.
 //! - `once`: the ids that AK.ONCE has used.
 //! - `sessions`: the replies that proxies may still need.
@@ -40,6 +41,7 @@
 //! | 0 | `V` | | [`UserSummary`]: the totals of the users |
 //! | 0 | `I` | | [`ImportRecord`]: the latest import |
 //! | 0 | `E` | none, or database and stream | all [`Feed`]s, or one's [`FeedPosition`] |
+//! | 0 | `J` | | the list of indexes, each of which has a space of its own |
 //! | 0 | `O` | none, or a number | [`OnceQueue`]: the ids of AK.ONCE by age, with their replies |
 //! | 0 | `K` | [`OnceId`] | a long stored reply of AK.ONCE |
 //! | 0 | `T` | none, or a number | [`SessionQueue`]: the sessions of proxies by age |
@@ -72,6 +74,7 @@ mod collections;
 mod effects;
 mod feeds;
 mod import;
+mod indexes;
 mod keys;
 mod limits;
 mod maxmemory;
@@ -102,6 +105,7 @@ pub use effects::messages::ChannelMessage;
 pub use effects::recording::{EntryEffects, ReadyKey};
 pub use feeds::{Feed, FeedPosition};
 pub use import::{ImportPosition, ImportRecord, ImportState};
+pub use indexes::{Index, IndexError, IndexState, IndexStatistics, Match};
 pub use keys::databases::{DATABASES_MAX, DATABASES_MIN, Databases};
 pub use keys::deletion_record::{BOUND_BYTES_MAX, RANGE_DELETIONS_MAX, RangeDeletion};
 pub use keys::header::{FieldDeadlines, HEADER_BYTES, Header, Stored, Type, Version};

@@ -6,6 +6,7 @@
 use super::collections::garbage_queue::GarbageQueue;
 use super::effects::key_events::EventClasses;
 use super::feeds::FeedsSavepoint;
+use super::indexes::{Directory, IndexState};
 use super::keys::databases::{DATABASES_MIN, Databases};
 use super::keys::deletion_record::RangeDeletion;
 use super::keys::meta::{Database, Meta};
@@ -23,6 +24,7 @@ pub(super) struct Savepoint {
     sizes: usize,
     events: EventClasses,
     feeds: FeedsSavepoint,
+    indexes: Directory,
 }
 
 /// The fields of [`Meta`] that can change within an entry, except for the databases.
@@ -32,6 +34,7 @@ struct SavedMeta {
     garbage: GarbageQueue,
     is_importing: bool,
     has_feeds: bool,
+    indexes: IndexState,
     once: OnceQueue,
     sessions: SessionQueue,
     maxmemory: Maxmemory,
@@ -50,6 +53,7 @@ impl SavedMeta {
             garbage,
             is_importing,
             has_feeds,
+            indexes,
             once,
             sessions,
             ref maxmemory,
@@ -61,6 +65,7 @@ impl SavedMeta {
             garbage,
             is_importing,
             has_feeds,
+            indexes,
             once,
             sessions,
             maxmemory,
@@ -74,6 +79,7 @@ impl SavedMeta {
             garbage: meta.garbage,
             is_importing: meta.is_importing,
             has_feeds: meta.has_feeds,
+            indexes: meta.indexes,
             once: meta.once,
             sessions: meta.sessions,
             maxmemory: meta.maxmemory,
@@ -147,6 +153,7 @@ impl Keyspace<'_> {
             sizes: self.effects.sizes.len(),
             events: self.effects.event_classes,
             feeds: self.feeds.savepoint(),
+            indexes: self.indexes.directory.clone(),
         });
     }
 
@@ -182,6 +189,7 @@ impl Keyspace<'_> {
         self.effects.sizes.truncate(before.sizes);
         self.effects.event_classes = before.events;
         self.feeds.roll_back(before.feeds);
+        self.indexes.directory = before.indexes;
     }
 
     /// Returns whether no range deletion was in progress when the current command or transaction

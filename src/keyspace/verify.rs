@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 
 use super::collections::layouts::layouts_of;
+use super::indexes::verify_indexes;
 use super::keys::header::{HEADER_BYTES, Stored, Type};
 use super::keys::meta::{Database, Meta};
 use super::row_keys::{PREFIX_BYTES, TAG_KEY, prefix};
@@ -13,13 +14,14 @@ use super::users::verify_users;
 use crate::store::{Rows, StoreError};
 
 /// Checks the key counts and sizes, the element counts of all collections, the totals of the users,
-/// and that no tree node is missing or leaked.
+/// the rows of all indexes, and that no tree node is missing or leaked.
 pub fn verify(rows: &dyn Rows) -> Result<(), StoreError> {
     let meta = Meta::read(rows)?;
     let mut garbage = meta.garbage.nodes(rows)?;
     for database in meta.databases.iter() {
         verify_database(rows, &meta, database, &mut garbage)?;
     }
+    verify_indexes(rows, &meta)?;
     verify_users(rows)
 }
 

@@ -27,6 +27,9 @@ type VisitRow<'a> = dyn FnMut(&[u8], Option<(&Header, &Bytes)>) -> bool + 'a;
 /// A callback that receives a key, its header and its content, and returns whether to continue.
 type VisitKey<'a> = dyn FnMut(Bytes, &Header, Candidate<Bytes>) -> Result<bool, ReadError> + 'a;
 
+/// A callback that receives a row and its value, and returns whether to continue.
+type VisitPlainRow<'a> = dyn FnMut(&[u8], &Bytes) -> Result<bool, ReadError> + 'a;
+
 /// A read-only view of one database as of some log entry.
 ///
 /// Keys expire by the replicated clock, the time that log entries advance. It can lag behind the
@@ -310,7 +313,8 @@ impl<'a> View<'a> {
         (self.hits.get(), self.misses.get())
     }
 
-    fn look_up(&self, key: &[u8]) -> Result<Option<Stored>, ReadError> {
+    /// Like [`View::find`], but counts neither a hit nor the memory of the value.
+    pub(super) fn look_up(&self, key: &[u8]) -> Result<Option<Stored>, ReadError> {
         if key.len() >= STEP_BYTES {
             // A long key costs extra work, because it is copied and hashed. SORT can build such a
             // key for each element.
@@ -442,6 +446,34 @@ impl<'a> View<'a> {
             (None, Some(what)) => Err(ReadError::Exceeded(what)),
             (None, None) => Ok(()),
         }
+    }
+
+    /// Visits the rows with `first <= row < end` until `visit` returns false. They must not be the
+    /// rows of keys, because nothing is left out. Each row and each tombstone is charged.
+    pub(super) fn scan_plain_rows(
+        &self,
+        first: &[u8],
+        end: &[u8],
+        visit: &mut VisitPlainRow,
+    ) -> Result<(), ReadError> {
+        if let (Some(deleted), Some(meter)) = (self.deleted_rows, self.item_meter()) {
+            deleted.charge_scan(first, end, meter);
+        }
+        self.spend(1)?;
+        let mut visited = Ok(true);
+        if first < end {
+            self.rows.scan_with_removed(first, Some(end), false, &mut |row, value| {
+                let spent = self.spend(value.map_or(1, |value| steps_of(value)));
+                visited = spent.and_then(|()| value.map_or(Ok(true), |value| visit(row, value)));
+                matches!(visited, Ok(true))
+            })?;
+        }
+        visited.map(drop)
+    }
+
+    /// Returns whether any key that has a row may be expired or hidden by a range deletion.
+    pub(super) fn may_hide_keys(&self) -> bool {
+        !self.deletions.is_empty() || self.may_have_expired(self.database.earliest_ms)
     }
 
     fn is_visible(&self, key: &[u8], header: &Header) -> bool {

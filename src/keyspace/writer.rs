@@ -7,6 +7,7 @@ use super::collections::garbage_queue::GarbageQueue;
 use super::effects::key_events::EventClass;
 use super::effects::recording::EntryEffects;
 use super::feeds::Feeds;
+use super::indexes::Indexes;
 use super::keys::deletion_record::{RangeDeletion, hiding_deletion};
 use super::keys::header::{FieldDeadlines, Header, Stored, Type, Version};
 use super::keys::meta::{Database, Meta, ReplicatedClock};
@@ -61,6 +62,7 @@ pub struct Keyspace<'a> {
     garbage_before: GarbageQueue,
     pub(super) effects: &'a mut EntryEffects,
     pub(super) feeds: Feeds,
+    pub(super) indexes: Indexes,
     pub(super) once: OnceChanges,
     pub(super) round: Option<OpenRound>,
     pub(super) evicting: Evicting,
@@ -84,6 +86,7 @@ impl<'a> Keyspace<'a> {
         let (rules, buffer, collections) = (Rules::of(0), BytesMut::new(), 0);
         let garbage_before = meta.garbage;
         let feeds = if meta.has_feeds { Feeds::read(&*rows)? } else { Feeds::default() };
+        let indexes = Indexes::begin(&*rows, meta.indexes)?;
         let once = OnceChanges::begin(&*rows, meta.once)?;
         Ok(Keyspace {
             rows: MeteredRows::new(rows),
@@ -104,6 +107,7 @@ impl<'a> Keyspace<'a> {
             garbage_before,
             effects,
             feeds,
+            indexes,
             once,
             round: None,
             evicting: Evicting::default(),
@@ -398,8 +402,7 @@ impl<'a> Keyspace<'a> {
         if header.gone_at(self.expired_until_ms()) {
             return self.delete(key, &stored.header);
         }
-        self.put_row(key, header, &stored.content(), Some(&stored.header));
-        Ok(())
+        self.put_row(key, header, &stored.content(), Some(&stored.header))
     }
 
     /// Renames a key within the selected database. `old` is the current result of
@@ -417,8 +420,7 @@ impl<'a> Keyspace<'a> {
         self.changes += 1;
         // If the value is a collection, its tree nodes now belong to the new key, so only the old
         // key's row is removed.
-        self.remove_row(self.database, key, &stored.header);
-        Ok(())
+        self.remove_row(self.database, key, &stored.header)
     }
 
     /// Copies `source`, a value in the database `from`, to `key` in the selected database, with its
@@ -532,8 +534,7 @@ impl<'a> Keyspace<'a> {
             // have different consumer groups.
             self.effects.note_ready(self.database, key, Type::Stream, u64::MAX);
         }
-        self.put_row(key, header, content, old);
-        Ok(())
+        self.put_row(key, header, content, old)
     }
 
     /// Like [`Keyspace::put`], but leaves the old value's tree nodes alone, because they are still
@@ -544,7 +545,7 @@ impl<'a> Keyspace<'a> {
         mut header: Header,
         content: &[u8],
         old: Option<&Header>,
-    ) {
+    ) -> Result<(), StoreError> {
         self.changes += 1;
         self.effects.note_changed(key);
         header.created = old
@@ -552,10 +553,10 @@ impl<'a> Keyspace<'a> {
             .map_or(header.version, |old| old.created);
         if header.gone_at(self.expired_until_ms()) {
             match old {
-                Some(old) => self.remove_row(self.database, key, old),
+                Some(old) => self.remove_row(self.database, key, old)?,
                 None => self.notify(EventClass::New, "new", key),
             }
-            return;
+            return Ok(());
         }
         let space = self.selected_space();
         let old_deadline_ms = old.map_or(0, |old| old.deadline_ms);
@@ -593,7 +594,9 @@ impl<'a> Keyspace<'a> {
         self.record_set(key, &header, content);
         self.count_size(self.database, key, old, Some((&header, content)));
         let value = header.encode(content, &mut self.buffer);
+        self.update_indexes(self.database, key, old, Some(&value))?;
         with_key_row(space, key, |row| self.rows.put(row, value));
+        Ok(())
     }
 
     /// Deletes the row of a key that has expired or is hidden by a range deletion.
@@ -620,12 +623,17 @@ impl<'a> Keyspace<'a> {
         if header.kind.is_collection() {
             self.free_collection(database, key)?;
         }
-        self.remove_row(database, key, header);
-        Ok(())
+        self.remove_row(database, key, header)
     }
 
-    pub(super) fn remove_row(&mut self, database: usize, key: &[u8], header: &Header) {
+    pub(super) fn remove_row(
+        &mut self,
+        database: usize,
+        key: &[u8],
+        header: &Header,
+    ) -> Result<(), StoreError> {
         self.effects.note_changed(key);
+        self.update_indexes(database, key, Some(header), None)?;
         self.record_deletion(database, key, header);
         self.count_size(database, key, Some(header), None);
         if header.kind == Type::Stream {
@@ -637,6 +645,7 @@ impl<'a> Keyspace<'a> {
         assert!(counts.keys > 0, "cannot delete {key:?} from an empty database");
         counts.keys -= 1;
         with_key_row(counts.space, key, |row| self.rows.delete(row));
+        Ok(())
     }
 
     fn unindex(&mut self, database: usize, deadline_ms: u64, key: &[u8]) {
@@ -658,6 +667,7 @@ impl<'a> Keyspace<'a> {
         // Client-side caches are invalidated even if the database is empty, as in Redis, because
         // clients may have cached that a key is missing.
         self.effects.changed.all = true;
+        self.drop_indexes_of(self.meta.databases[database].space);
         if self.meta.databases[database].keys == 0 {
             return;
         }

@@ -465,6 +465,7 @@ impl<'a> Applying<'a> {
                 keyspace.delete_expired_once_ids(expired_keys_max)?;
                 keyspace.expire_sessions(expired_keys_max)?;
                 keyspace.continue_counting()?;
+                keyspace.continue_filling()?;
                 keyspace.evict_excess(usize::from(expired_keys_max))?;
             }
             Item::Snapshot => done.snapshot_requested = true,

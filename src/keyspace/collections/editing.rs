@@ -453,7 +453,7 @@ impl<'k, 'a> Collection<'k, 'a> {
                 Some(old) if replaces => keyspace.delete(key, &old)?,
                 Some(old) => {
                     keyspace.changes += 1;
-                    keyspace.remove_row(keyspace.database, key, &old);
+                    keyspace.remove_row(keyspace.database, key, &old)?;
                     keyspace.notify_all(kind, &events, key);
                     keyspace.notify(EventClass::Generic, "del", key);
                 }
@@ -466,7 +466,7 @@ impl<'k, 'a> Collection<'k, 'a> {
         let header = Header { kind, version, created: version, deadline_ms, size: count, fields };
         match replaces {
             true => keyspace.put(key, header, &content.encode(), old.as_ref())?,
-            false => keyspace.put_row(key, header, &content.encode(), old.as_ref()),
+            false => keyspace.put_row(key, header, &content.encode(), old.as_ref())?,
         }
         keyspace.notify_all(kind, &events, key);
         Ok(())

@@ -132,9 +132,12 @@ impl Keyspace<'_> {
         self.meta.databases.count()
     }
 
-    /// Returns the last database that has a key or a feed.
+    /// Returns the last database that has a key, an index or a feed.
     pub fn last_used_database(&self) -> Option<usize> {
-        let with_keys = (0..self.databases()).rfind(|db| self.meta.databases[*db].keys > 0);
+        let with_keys = (0..self.databases()).rfind(|db| {
+            let database = &self.meta.databases[*db];
+            database.keys > 0 || self.indexes.directory.uses(database.space)
+        });
         with_keys.max(self.feeds().iter().map(|feed| usize::from(feed.db)).max())
     }
 

@@ -34,7 +34,8 @@ struct IndexScan {
 impl Keyspace<'_> {
     /// Deletes expired keys and hash fields, and updates each database's earliest expiry time. It
     /// does at most as much work as deleting `limit` keys would take, and stops early if the keys
-    /// cause too many entries in feeds or have long names. Returns the number of deleted keys.
+    /// cause too much work in feeds or indexes, or have long names.
+    /// Returns the number of deleted keys.
     pub fn delete_expired(&mut self, limit: usize) -> Result<usize, StoreError> {
         let clock_ms = self.expired_until_ms();
         let (mut deleted, mut left) = (0, limit);
@@ -62,6 +63,12 @@ impl Keyspace<'_> {
         Ok(deleted)
     }
 
+    /// Returns whether feeds or indexes have caused so much work that background deletion must leave
+    /// its remaining keys to a later log entry.
+    pub(in crate::keyspace) fn has_done_enough(&self) -> bool {
+        self.feeds.are_full() || self.indexes.are_busy()
+    }
+
     /// Deletes expired keys of one database. Returns their number and the next expiry time.
     fn delete_expired_keys(
         &mut self,
@@ -75,7 +82,7 @@ impl Keyspace<'_> {
             self.scan_index(space, TAG_DEADLINE, from_ms, limit, name_bytes)?;
         let mut deleted = 0;
         for (deadline_ms, key) in &expired {
-            if self.feeds.are_full() {
+            if self.has_done_enough() {
                 next_ms = *deadline_ms;
                 break;
             }
@@ -112,7 +119,7 @@ impl Keyspace<'_> {
         let found =
             self.scan_index(space, TAG_FIELD_DEADLINE, from_ms, limit, &mut { *name_bytes })?;
         for (deadline_ms, key) in found.expired {
-            if left == 0 || *name_bytes == 0 || self.feeds.are_full() {
+            if left == 0 || *name_bytes == 0 || self.has_done_enough() {
                 break;
             }
             let row = self.rows.get(&key_row(space, &key))?.unwrap_or_default();

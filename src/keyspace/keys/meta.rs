@@ -9,7 +9,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use super::databases::{DATABASES_MIN, Databases};
 use super::header::Version;
 use crate::keyspace::collections::garbage_queue::GarbageQueue;
-use crate::keyspace::{Maxmemory, OnceQueue, SessionQueue};
+use crate::keyspace::{IndexState, Maxmemory, OnceQueue, SessionQueue};
 use crate::store::{Rows, StoreError};
 
 const ROW: [u8; 5] = [0, 0, 0, 0, b'M'];
@@ -35,6 +35,10 @@ const AHEAD_BYTES: usize = 8;
 /// A format with the layout of `FORMAT_AHEAD`, written while `databases`, `maxmemory` or its policy
 /// differs from its default. Only then are the rows of those settings read.
 const FORMAT_CONFIGURED: u8 = 5;
+/// A format like `FORMAT_CONFIGURED`, written while there are indexes. Only then is their list read.
+const FORMAT_INDEXED: u8 = 6;
+/// A format like `FORMAT_INDEXED`, written while an index is being filled.
+const FORMAT_FILLING: u8 = 7;
 /// A flag in the meta row's format byte, set while hashes have expiring fields. The row then ends
 /// with the number of such hashes in each database.
 const WITH_EXPIRING_HASHES: u8 = 0x80;
@@ -152,6 +156,8 @@ pub struct Meta {
     pub is_importing: bool,
     /// Whether there are feeds.
     pub has_feeds: bool,
+    /// Whether there are indexes.
+    pub indexes: IndexState,
     /// The queue of the ids of AK.ONCE, which is stored in a separate row.
     pub once: OnceQueue,
     /// The queue of the sessions of proxies, which is stored in a separate row.
@@ -178,7 +184,7 @@ impl Meta {
         let next_space = (&row[9..]).get_u32();
         let mut databases = Databases::new(std::array::from_fn(|db| checked.database(db)));
         let mut maxmemory = Maxmemory::default();
-        if checked.format == FORMAT_CONFIGURED {
+        if checked.format >= FORMAT_CONFIGURED {
             databases.read_all_further(rows)?;
             maxmemory = Maxmemory::read(rows, &mut databases)?;
         }
@@ -203,6 +209,11 @@ impl Meta {
             garbage,
             is_importing,
             has_feeds,
+            indexes: match checked.format {
+                FORMAT_INDEXED => IndexState::Complete,
+                FORMAT_FILLING => IndexState::Filling,
+                _ => IndexState::None,
+            },
             once,
             sessions,
             maxmemory,
@@ -223,7 +234,7 @@ impl Meta {
                 };
                 let clock = ReplicatedClock { now_ms: row.clock_ms(), ahead_ms: row.ahead_ms() };
                 let (is_importing, deletions) = (row.is_importing, row.deletions());
-                let is_configured = row.format == FORMAT_CONFIGURED;
+                let is_configured = row.format >= FORMAT_CONFIGURED;
                 Ok(ViewMeta { clock, is_importing, is_configured, database, deletions })
             }
             None => Ok(ViewMeta {
@@ -259,6 +270,7 @@ impl Meta {
             garbage,
             is_importing: false,
             has_feeds: false,
+            indexes: IndexState::None,
             once: OnceQueue::default(),
             sessions: SessionQueue::default(),
             maxmemory: Maxmemory::default(),
@@ -276,7 +288,7 @@ impl Meta {
 
     /// Returns whether the row has a format that must list the range deletions.
     pub(in crate::keyspace) fn lists_deletions(&self) -> bool {
-        self.ahead_ms != 0 || self.is_configured()
+        self.ahead_ms != 0 || self.is_configured() || self.indexes != IndexState::None
     }
 
     /// Encodes the keyspace's metadata row. If `listed` is set, the row includes it as the list of
@@ -288,6 +300,8 @@ impl Meta {
         let with_hashes = databases.iter().any(|database| database.expiring_hashes > 0);
         let mut row = BytesMut::with_capacity(ROW_BYTES + DELETIONS_BYTES);
         let format = match (self.deletions, listed) {
+            _ if self.indexes == IndexState::Filling => FORMAT_FILLING,
+            _ if self.indexes == IndexState::Complete => FORMAT_INDEXED,
             _ if self.is_configured() => FORMAT_CONFIGURED,
             _ if with_offset => FORMAT_AHEAD,
             (0, _) => FORMAT,
@@ -329,15 +343,16 @@ impl Meta {
     }
 
     /// Returns a lower bound on the time at which background work is due: expiring keys or ids,
-    /// continuing a range deletion, collecting garbage or enforcing `maxmemory`. Returns `None` if
-    /// there is no such work.
+    /// continuing a range deletion, collecting garbage, filling an index or enforcing `maxmemory`.
+    /// Returns `None` if there is no such work.
     pub fn earliest_deadline_ms(&self) -> Option<u64> {
         let deletions = (self.deletions > 0).then_some(self.deletions_due_ms);
         let deadlines = self.databases.iter().map(|database| database.earliest_ms);
         let deadlines = deadlines.filter(|_| !self.is_importing);
         let others = [deletions, self.garbage.due_ms(), self.once.due_ms(), self.sessions_due_ms()];
-        let eviction = self.has_maxmemory_work().then_some(self.clock_ms);
-        let earliest = deadlines.chain(others.into_iter().flatten()).chain(eviction).min();
+        let has_work = self.has_maxmemory_work() || self.indexes == IndexState::Filling;
+        let at_once = has_work.then_some(self.clock_ms);
+        let earliest = deadlines.chain(others.into_iter().flatten()).chain(at_once).min();
         earliest.filter(|earliest| *earliest != u64::MAX)
     }
 }
@@ -387,7 +402,7 @@ impl<'a> Checked<'a> {
         match self.format {
             FORMAT => length == ROW_BYTES,
             FORMAT_DELETIONS => length == ROW_BYTES + DELETIONS_BYTES,
-            FORMAT_LISTED | FORMAT_AHEAD | FORMAT_CONFIGURED => {
+            FORMAT_LISTED..=FORMAT_FILLING => {
                 let rest_bytes = ROW_BYTES + DELETIONS_BYTES + self.ahead_bytes();
                 length >= rest_bytes && {
                     let deletions = (&self.row[ROW_BYTES..]).get_u32();
@@ -399,7 +414,7 @@ impl<'a> Checked<'a> {
     }
 
     fn ahead_bytes(&self) -> usize {
-        if matches!(self.format, FORMAT_AHEAD | FORMAT_CONFIGURED) { AHEAD_BYTES } else { 0 }
+        if self.format >= FORMAT_AHEAD { AHEAD_BYTES } else { 0 }
     }
 
     fn clock_ms(&self) -> u64 {

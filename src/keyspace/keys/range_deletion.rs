@@ -135,11 +135,15 @@ impl Keyspace<'_> {
         }
         let limits = ScanLimits::new(limit, EXAMINED_PER_DELETED * limit, deletion.bounded);
         let wanted = |key: &[u8], header: &Header| !deletion.bounded || deletion.hides(key, header);
-        let found = self.scan_portion(deletion.space, &deletion.range, limits, &wanted)?;
+        let mut found = self.scan_portion(deletion.space, &deletion.range, limits, &wanted)?;
         let database = self.database_of(deletion.space);
         for (key, header) in &found.rows {
             if !deletion.hides(key, header) {
                 continue;
+            }
+            if self.indexes.are_busy() {
+                found.next = Some(key.clone());
+                break;
             }
             deletion.removed += u64::from(!header.gone_at(deletion.clock_ms));
             match database {

@@ -118,7 +118,7 @@ impl Keyspace<'_> {
             && self.used_bytes() > floor_bytes
             && keys < keys_max
             && name_bytes > 0
-            && !self.feeds.are_full()
+            && !self.has_done_enough()
             && let Some((database, key, header)) = self.next_victim()?
         {
             if keys == 0 {

@@ -1,0 +1,220 @@
+//! Creates, changes and drops the indexes and aliases of the selected database.
+
+use std::cell::OnceCell;
+
+use bytes::Bytes;
+
+use super::directory::{Listed, encode};
+use super::layout::{Counts, Cursor, IndexSpace};
+use super::vector_cache;
+use crate::keyspace::{Keyspace, Metering, ReadError};
+use crate::search::{Field, Filter, Schema, SchemaError};
+use crate::store::{RowsMut, StoreError};
+
+const INDEXES_MAX: usize = 1024;
+/// The limit on the list of indexes and on one definition. Log entries and queries decode them.
+const DEFINITION_BYTES_MAX: usize = 256 << 10;
+/// With the limits on a document (`record.rs`), this bounds the work of deleting a key.
+const INDEXES_PER_KEY_MAX: usize = 64;
+
+/// The reason why an index or alias was not changed. The texts have no error code.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum IndexError {
+    /// An index or alias has the name.
+    #[error("Index already exists")]
+    Exists,
+    /// No index has the name.
+    #[error("Unknown index name")]
+    Unknown,
+    /// An index or alias has the name of the new alias.
+    #[error("Alias already exists")]
+    AliasExists,
+    /// No alias has the name.
+    #[error("Alias does not exist")]
+    UnknownAlias,
+    /// The definition is invalid.
+    #[error(transparent)]
+    Schema(SchemaError),
+    /// The change would exceed the limit that the text states.
+    #[error("limit exceeded: {0}")]
+    Limit(&'static str),
+}
+
+type Changed = Result<Result<(), IndexError>, StoreError>;
+
+/// Returns the prefixes in the form of [`Listed::prefixes`].
+fn disjoint(prefixes: &[Bytes]) -> Vec<Bytes> {
+    let mut prefixes = prefixes.to_vec();
+    prefixes.sort_unstable();
+    prefixes.dedup_by(|later, earlier| later.starts_with(earlier));
+    prefixes
+}
+
+/// Checks the limits on the list of indexes.
+fn check_directory(all: &[Listed]) -> Result<(), IndexError> {
+    if all.len() > INDEXES_MAX {
+        return Err(IndexError::Limit("a cluster may have at most 1024 indexes"));
+    }
+    if encode(&all).len() > DEFINITION_BYTES_MAX {
+        let cause = "the names, aliases and prefixes of all indexes may have at most 256 KiB";
+        return Err(IndexError::Limit(cause));
+    }
+    let mut prefixes: Vec<(u32, &Bytes)> = all
+        .iter()
+        .flat_map(|it| it.prefixes.iter().map(|prefix| (it.database_space, prefix)))
+        .collect();
+    prefixes.sort_unstable();
+    let mut enclosing: Vec<(u32, &Bytes)> = Vec::new();
+    for (space, prefix) in prefixes {
+        while enclosing.pop_if(|outer| outer.0 != space || !prefix.starts_with(outer.1)).is_some() {
+        }
+        enclosing.push((space, prefix));
+        if enclosing.len() > INDEXES_PER_KEY_MAX {
+            return Err(IndexError::Limit("the prefixes of at most 64 indexes may cover one key"));
+        }
+    }
+    Ok(())
+}
+
+impl Keyspace<'_> {
+    /// Returns the position in the directory of the index with this name or alias.
+    fn position_of_index(&self, name: &[u8]) -> Option<usize> {
+        let space = self.selected_space();
+        let is_named = |listed: &Listed| listed.database_space == space && listed.has_name(name);
+        self.indexes.directory.all().iter().position(is_named)
+    }
+
+    /// Creates an index, and does the first step of filling it.
+    pub fn create_index(&mut self, name: &[u8], schema: Schema) -> Changed {
+        if self.position_of_index(name).is_some() {
+            return Ok(Err(IndexError::Exists));
+        }
+        let mut all = self.listed_indexes();
+        all.push(Listed {
+            database_space: self.selected_space(),
+            space: IndexSpace(self.meta.next_space),
+            name: Bytes::copy_from_slice(name),
+            aliases: Vec::new(),
+            source: schema.source,
+            prefixes: disjoint(&schema.prefixes),
+            is_filling: true,
+            opened: OnceCell::new(),
+        });
+        self.build_index(all.len() - 1, all, &schema)
+    }
+
+    /// Adds fields to an index, which is then filled again.
+    pub fn alter_index(&mut self, name: &[u8], fields: Vec<Field>) -> Changed {
+        let Some(position) = self.position_of_index(name) else {
+            return Ok(Err(IndexError::Unknown));
+        };
+        let old = self.indexes.directory.all()[position].open(&*self.rows.unmetered)?;
+        let (mut all, mut schema) = (self.listed_indexes(), old.schema.clone());
+        schema.fields.extend(fields);
+        (all[position].space, all[position].is_filling) = (IndexSpace(self.meta.next_space), true);
+        Ok(self.build_index(position, all, &schema)?.map(|()| self.retire_index(old.space)))
+    }
+
+    /// Stores the directory `all`, in which the index at `position` has the next unused space.
+    fn build_index(&mut self, position: usize, all: Vec<Listed>, schema: &Schema) -> Changed {
+        let definition = encode(schema);
+        self.meter().spend(definition.len() as u64 / 64);
+        let checked = match definition.len() > DEFINITION_BYTES_MAX {
+            true => Err(IndexError::Limit("the definition of an index may have at most 256 KiB")),
+            false => schema.validate().map_err(IndexError::Schema),
+        };
+        if let Err(error) = checked.and_then(|()| check_directory(&all)) {
+            return Ok(Err(error));
+        }
+        let space = IndexSpace(self.meta.take_space());
+        self.rows.put(&space.schema_row(), definition);
+        self.rows.put(&space.counts_row(), Counts::default().encode());
+        self.rows.put(&space.cursor_row(), encode(&Cursor::default()));
+        self.store_directory(all);
+        self.changes += 1;
+        self.fill_some(position).map(Ok)
+    }
+
+    /// Drops an index with its aliases, and optionally deletes its documents.
+    pub fn drop_index(&mut self, name: &[u8], deletes_documents: bool) -> Changed {
+        let Some(position) = self.position_of_index(name) else {
+            return Ok(Err(IndexError::Unknown));
+        };
+        let mut keys = Vec::new();
+        if deletes_documents {
+            let index = self.indexes.directory.all()[position].open(&*self.rows.unmetered)?;
+            let view = self.view();
+            view.matches(&index, &Filter::All, &mut |found| {
+                self.charge_element(found.key.len())?;
+                keys.push(found.key.clone());
+                Ok(true)
+            })
+            .map_err(|error| self.exceeded_by(error))?;
+        }
+        let mut all = self.listed_indexes();
+        self.retire_index(all.remove(position).space);
+        self.store_directory(all);
+        self.changes += 1;
+        for key in keys {
+            if let Some(header) = self.find_header(&key)? {
+                self.delete(&key, &header)?;
+            }
+        }
+        Ok(Ok(()))
+    }
+
+    /// Makes a limit that a read has reached fail the running command.
+    fn exceeded_by(&self, error: ReadError) -> StoreError {
+        if let ReadError::Exceeded(limit) = error {
+            self.meter().refuse(limit);
+        }
+        error.into_store_error()
+    }
+
+    /// Drops the indexes of a database that is being flushed.
+    pub(in crate::keyspace) fn drop_indexes_of(&mut self, database_space: u32) {
+        if self.indexes.directory.uses(database_space) {
+            let mut all = self.listed_indexes();
+            for dropped in all.extract_if(.., |listed| listed.database_space == database_space) {
+                self.retire_index(dropped.space);
+            }
+            self.store_directory(all);
+        }
+    }
+
+    fn retire_index(&mut self, space: IndexSpace) {
+        self.rows.retire_space(space.0);
+        vector_cache::forget(space);
+    }
+
+    /// Gives an index another name. With `may_replace`, the alias may belong to another index.
+    pub fn set_alias(&mut self, alias: &[u8], index_name: &[u8], may_replace: bool) -> Changed {
+        let Some(position) = self.position_of_index(index_name) else {
+            return Ok(Err(IndexError::Unknown));
+        };
+        let mut all = self.listed_indexes();
+        if let Some(holder) = self.position_of_index(alias) {
+            if !may_replace || all[holder].name == alias {
+                return Ok(Err(IndexError::AliasExists));
+            }
+            all[holder].aliases.retain(|other| other != alias);
+        }
+        all[position].aliases.push(Bytes::copy_from_slice(alias));
+        Ok(check_directory(&all).map(|()| {
+            self.store_directory(all);
+            self.changes += 1;
+        }))
+    }
+
+    /// Deletes an alias.
+    pub fn delete_alias(&mut self, alias: &[u8]) -> Changed {
+        let mut all = self.listed_indexes();
+        let Some(holder) = self.position_of_index(alias).filter(|at| all[*at].name != alias) else {
+            return Ok(Err(IndexError::UnknownAlias));
+        };
+        all[holder].aliases.retain(|other| other != alias);
+        self.store_directory(all);
+        self.changes += 1;
+        Ok(Ok(()))
+    }
+}

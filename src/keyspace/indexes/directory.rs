@@ -1,0 +1,228 @@
+//! The list of all indexes, with what a write needs to find those of its key.
+//!
+//! ```text
+//! row:    space 0, tag `J`; absent while there are no indexes
+//! value:  format u8 = 1, then the list of `Listed` in postcard's encoding
+//! ```
+//!
+//! The format of the metadata row says whether this row exists, so a cluster without indexes never
+//! reads it while it applies an entry.
+
+use std::cell::OnceCell;
+use std::rc::Rc;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::damaged;
+use super::layout::IndexSpace;
+use crate::json::Path;
+use crate::keyspace::limits::meter::steps_of;
+use crate::keyspace::{Keyspace, ReadError, Type, View};
+use crate::search::{Schema, Source};
+use crate::store::{Rows, RowsMut, StoreError};
+
+const ROW: [u8; 5] = [0, 0, 0, 0, b'J'];
+const FORMAT: u8 = 1;
+/// This many bytes of a definition count as one step when they are decoded.
+const DECODED_BYTES_PER_STEP: usize = 256;
+/// The bytes of changed index rows at which background work stops. It has no budget, and one key can
+/// have many rows in indexes. All nodes must use the same value.
+const BACKGROUND_BYTES_MAX: u64 = 16 << 20;
+
+/// Whether a cluster has indexes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum IndexState {
+    /// There are none.
+    #[default]
+    None,
+    /// All of them are complete.
+    Complete,
+    /// Clock entries are filling at least one.
+    Filling,
+}
+
+/// An index, as queries use it.
+#[derive(Debug)]
+pub struct Index {
+    /// The name.
+    pub name: Bytes,
+    /// The other names.
+    pub aliases: Vec<Bytes>,
+    /// The definition.
+    pub schema: Schema,
+    pub(super) space: IndexSpace,
+    /// See [`Listed::prefixes`].
+    pub(super) prefixes: Vec<Bytes>,
+    pub(super) is_filling: bool,
+    /// The result of [`Schema::paths`].
+    pub(super) paths: Vec<Path>,
+}
+
+impl Index {
+    /// Returns the type of the documents' keys.
+    pub(super) fn kind(&self) -> Type {
+        kind_of(self.schema.source)
+    }
+
+    /// Returns whether `key` starts with one of the prefixes.
+    pub(super) fn covers(&self, key: &[u8]) -> bool {
+        has_prefix_of(&self.prefixes, key)
+    }
+}
+
+pub(super) fn kind_of(source: Source) -> Type {
+    if source == Source::Hash { Type::Hash } else { Type::Json }
+}
+
+/// `prefixes` must be like [`Listed::prefixes`].
+pub(super) fn has_prefix_of(prefixes: &[Bytes], key: &[u8]) -> bool {
+    let before = &prefixes[..prefixes.partition_point(|prefix| **prefix <= *key)];
+    before.last().is_some_and(|prefix| key.starts_with(prefix))
+}
+
+/// An entry of the list. The order of the fields is part of the format.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Listed {
+    /// The space of the index's database, so that SWAPDB moves the index with the keys.
+    pub database_space: u32,
+    pub space: IndexSpace,
+    pub name: Bytes,
+    pub aliases: Vec<Bytes>,
+    pub source: Source,
+    /// The prefixes in byte order, without those that start with another one.
+    pub prefixes: Vec<Bytes>,
+    pub is_filling: bool,
+    /// The definition and its encoded size, once they have been read.
+    #[serde(skip)]
+    pub opened: OnceCell<(Rc<Index>, usize)>,
+}
+
+impl Listed {
+    /// Returns the index with its definition. Nothing may be charged for reading it, because only
+    /// the first use in a log entry reads.
+    pub fn open(&self, rows: &dyn Rows) -> Result<Rc<Index>, StoreError> {
+        if let Some((index, _)) = self.opened.get() {
+            return Ok(index.clone());
+        }
+        let row = rows.get(&self.space.schema_row())?.ok_or_else(damaged)?;
+        let schema: Schema = decode(&row)?;
+        let index = Index {
+            name: self.name.clone(),
+            aliases: self.aliases.clone(),
+            paths: schema.paths().map_err(|_| damaged())?,
+            schema,
+            space: self.space,
+            prefixes: self.prefixes.clone(),
+            is_filling: self.is_filling,
+        };
+        Ok(self.opened.get_or_init(|| (Rc::new(index), row.len())).0.clone())
+    }
+
+    pub fn has_name(&self, name: &[u8]) -> bool {
+        self.name == name || self.aliases.iter().any(|alias| alias == name)
+    }
+}
+
+pub(super) fn encode(value: &impl Serialize) -> Bytes {
+    postcard::to_extend(value, vec![FORMAT]).expect("a vector has no size limit").into()
+}
+
+pub(super) fn decode<'r, T: Deserialize<'r>>(row: &'r [u8]) -> Result<T, StoreError> {
+    row.strip_prefix(&[FORMAT]).and_then(|rest| postcard::from_bytes(rest).ok()).ok_or_else(damaged)
+}
+
+/// The indexes of all databases, in the order of their creation.
+#[derive(Clone, Default)]
+pub(in crate::keyspace) struct Directory(pub(super) Option<Rc<[Listed]>>);
+
+impl Directory {
+    pub fn read(rows: &dyn Rows) -> Result<Directory, StoreError> {
+        let all = rows.get(&ROW)?.map(|row| decode::<Vec<Listed>>(&row)).transpose()?;
+        Ok(Directory(all.map(Rc::from)))
+    }
+
+    pub(super) fn all(&self) -> &[Listed] {
+        self.0.as_deref().unwrap_or_default()
+    }
+
+    /// Returns whether the database with this space has an index.
+    pub fn uses(&self, database_space: u32) -> bool {
+        self.all().iter().any(|listed| listed.database_space == database_space)
+    }
+}
+
+/// The indexes while a log entry is applied.
+#[derive(Default)]
+pub(in crate::keyspace) struct Indexes {
+    pub directory: Directory,
+    /// The work on indexes that no budget has limited, as bytes of rows.
+    pub(super) background_bytes: u64,
+}
+
+impl Indexes {
+    pub fn begin(rows: &dyn Rows, state: IndexState) -> Result<Indexes, StoreError> {
+        if state == IndexState::None {
+            return Ok(Indexes::default());
+        }
+        Ok(Indexes { directory: Directory::read(rows)?, background_bytes: 0 })
+    }
+
+    /// Returns whether so many rows have changed that background work must leave its remaining keys
+    /// to a later log entry.
+    pub fn are_busy(&self) -> bool {
+        self.background_bytes >= BACKGROUND_BYTES_MAX
+    }
+}
+
+impl Keyspace<'_> {
+    /// Returns a copy of the list, for [`Keyspace::store_directory`].
+    pub(super) fn listed_indexes(&self) -> Vec<Listed> {
+        let all = self.indexes.directory.all();
+        let names = all.iter().map(|it| 1 + it.aliases.len() + it.prefixes.len());
+        self.meter().spend(names.sum::<usize>() as u64 / 8);
+        all.iter().map(|listed| Listed { opened: OnceCell::new(), ..listed.clone() }).collect()
+    }
+
+    pub(super) fn store_directory(&mut self, all: Vec<Listed>) {
+        self.meta.indexes = match all.iter().any(|listed| listed.is_filling) {
+            true => IndexState::Filling,
+            false if all.is_empty() => IndexState::None,
+            false => IndexState::Complete,
+        };
+        match all.is_empty() {
+            true => self.rows.delete(&ROW),
+            false => self.rows.put(&ROW, encode(&all)),
+        }
+        self.indexes.directory = Directory((!all.is_empty()).then(|| all.into()));
+    }
+}
+
+impl View<'_> {
+    /// Returns the indexes of the database, in the order of their creation.
+    pub fn indexes(&self) -> Result<Vec<Rc<Index>>, ReadError> {
+        self.listed_indexes()?.iter().map(|listed| self.open_index(listed)).collect()
+    }
+
+    /// Returns the index with this name or alias.
+    pub fn index(&self, name: &[u8]) -> Result<Option<Rc<Index>>, ReadError> {
+        self.spend(steps_of(name))?;
+        let all = self.listed_indexes()?;
+        all.iter().find(|listed| listed.has_name(name)).map(|it| self.open_index(it)).transpose()
+    }
+
+    fn listed_indexes(&self) -> Result<Vec<Listed>, ReadError> {
+        let Some(row) = self.rows.get(&ROW)? else { return Ok(Vec::new()) };
+        self.spend((1 + row.len() / DECODED_BYTES_PER_STEP) as u64)?;
+        let mut all: Vec<Listed> = decode(&row)?;
+        all.retain(|listed| listed.database_space == self.database.space);
+        Ok(all)
+    }
+
+    fn open_index(&self, listed: &Listed) -> Result<Rc<Index>, ReadError> {
+        let index = listed.open(self.rows)?;
+        let bytes = listed.opened.get().map_or(0, |(_, bytes)| *bytes);
+        self.spend((1 + bytes / DECODED_BYTES_PER_STEP) as u64)?;
+        Ok(index)
+    }
+}

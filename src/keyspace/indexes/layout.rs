@@ -1,0 +1,223 @@
+//! The rows in the space of an index.
+//!
+//! | tag | rest | value |
+//! |---|---|---|
+//! | `B` | field u16, bucket u8 | [`Bucket`]; absent while the bucket is empty |
+//! | `C` | | [`Cursor`], while the index is being filled |
+//! | `D` | | the definition |
+//! | `F` | | the key and the reason of the latest failure |
+//! | `K` | key | a document's record (`record.rs`) |
+//! | `O` | key | empty: the document is oversized |
+//! | `S` | | [`Counts`] |
+//! | `T` | term, key | empty: the document has the term (`search::Terms`) |
+//! | `V` | field u16, bucket u8, key | the document's vectors |
+//! | `Z` | BLAKE3 of a long key | the record of an oversized document |
+
+use bytes::{Buf, Bytes};
+use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::directory::decode;
+use super::{Index, damaged};
+use crate::keyspace::row_keys::{TAG_KEY, prefix};
+use crate::keyspace::{ReadError, View};
+use crate::store::{Rows, StoreError};
+
+/// The longest key that the rows of an index repeat.
+pub(super) const KEY_BYTES_MAX: usize = 4096;
+
+/// The space that holds the rows of an index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(super) struct IndexSpace(pub u32);
+
+impl IndexSpace {
+    fn row(self, tag: u8, rest: &[u8]) -> Vec<u8> {
+        [&prefix(self.0, tag), rest].concat()
+    }
+
+    pub fn cursor_row(self) -> [u8; 5] {
+        prefix(self.0, b'C')
+    }
+
+    pub fn schema_row(self) -> [u8; 5] {
+        prefix(self.0, b'D')
+    }
+
+    pub fn failure_row(self) -> [u8; 5] {
+        prefix(self.0, b'F')
+    }
+
+    pub fn counts_row(self) -> [u8; 5] {
+        prefix(self.0, b'S')
+    }
+
+    /// Records have the tag of keys, which memtables sort only when they are scanned.
+    pub fn record_row(self, key: &[u8]) -> Vec<u8> {
+        match key.len() > KEY_BYTES_MAX {
+            true => self.row(b'Z', blake3::hash(key).as_bytes()),
+            false => self.row(TAG_KEY, key),
+        }
+    }
+
+    pub fn oversized_row(self, key: &[u8]) -> Vec<u8> {
+        self.row(b'O', key)
+    }
+
+    pub fn term_row(self, term: &[u8], key: &[u8]) -> Vec<u8> {
+        [&prefix(self.0, b'T'), term, key].concat()
+    }
+
+    /// Returns the prefix of the rows of all buckets of a field.
+    pub fn buckets(self, field: usize) -> Vec<u8> {
+        self.row(b'B', &(field as u16).to_be_bytes())
+    }
+
+    pub fn bucket_row(self, field: usize, bucket: u8) -> Vec<u8> {
+        [&self.buckets(field)[..], &[bucket]].concat()
+    }
+
+    /// Returns the prefix of the rows of all vectors in a bucket.
+    pub fn vectors(self, field: usize, bucket: u8) -> Vec<u8> {
+        let [high, low] = (field as u16).to_be_bytes();
+        self.row(b'V', &[high, low, bucket])
+    }
+
+    pub fn vector_row(self, field: usize, key: &[u8]) -> Vec<u8> {
+        [&self.vectors(field, bucket_of(key)), key].concat()
+    }
+}
+
+pub(super) fn bucket_of(key: &[u8]) -> u8 {
+    xxh3_64(key) as u8
+}
+
+/// The summary of the vectors of one field whose keys have the same [`bucket_of`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Bucket {
+    /// The size of the stored vectors.
+    pub vector_bytes: u64,
+    /// The size of their keys.
+    pub key_bytes: u64,
+    /// A hash of all changes since the bucket was empty. Buckets with the same digest have the same
+    /// rows, also across rollbacks and snapshots.
+    pub digest: [u8; 32],
+}
+
+impl Bucket {
+    pub fn decode(mut row: &[u8]) -> Result<Bucket, StoreError> {
+        let (Ok(vector_bytes), Ok(key_bytes)) = (row.try_get_u64(), row.try_get_u64()) else {
+            return Err(damaged());
+        };
+        Ok(Bucket { vector_bytes, key_bytes, digest: row.try_into().map_err(|_| damaged())? })
+    }
+
+    pub fn encode(&self) -> Bytes {
+        let sizes = [self.vector_bytes, self.key_bytes].map(u64::to_be_bytes);
+        [sizes.as_flattened(), &self.digest].concat().into()
+    }
+
+    /// Records that the vectors of `key` change from `old` to `new`. No vectors are empty bytes.
+    pub fn change(&mut self, key: &[u8], old: &[u8], new: &[u8]) {
+        let key_bytes = |vectors: &[u8]| if vectors.is_empty() { 0 } else { key.len() as u64 };
+        self.vector_bytes = (self.vector_bytes + new.len() as u64).saturating_sub(old.len() as u64);
+        self.key_bytes = (self.key_bytes + key_bytes(new)).saturating_sub(key_bytes(old));
+        let mut hasher = blake3::Hasher::new();
+        hasher.update(&self.digest).update(&(key.len() as u64).to_be_bytes());
+        self.digest = hasher.update(key).update(new).finalize().into();
+    }
+}
+
+/// The totals of an index, or the share of one document in them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Counts {
+    /// The documents, including oversized ones and without failures.
+    pub documents: u64,
+    pub failures: u64,
+    pub oversized: u64,
+    /// The documents whose keys are longer than [`KEY_BYTES_MAX`].
+    pub long_keys: u64,
+    pub words: u64,
+    pub terms: u64,
+}
+
+impl Counts {
+    fn numbers(self) -> [u64; 6] {
+        [self.documents, self.failures, self.oversized, self.long_keys, self.words, self.terms]
+    }
+
+    fn of([documents, failures, oversized, long_keys, words, terms]: [u64; 6]) -> Counts {
+        Counts { documents, failures, oversized, long_keys, words, terms }
+    }
+
+    pub fn read(rows: &dyn Rows, space: IndexSpace) -> Result<Counts, StoreError> {
+        let row = rows.get(&space.counts_row())?.ok_or_else(damaged)?;
+        let numbers: [[u8; 8]; 6] = row.as_chunks().0.try_into().map_err(|_| damaged())?;
+        Ok(Counts::of(numbers.map(u64::from_be_bytes)))
+    }
+
+    pub fn encode(self) -> Bytes {
+        Bytes::copy_from_slice(self.numbers().map(u64::to_be_bytes).as_flattened())
+    }
+
+    /// Returns the totals after the share of a document has changed from `old` to `new`.
+    pub fn replace(self, old: Counts, new: Counts) -> Counts {
+        let [all, old, new] = [self, old, new].map(Counts::numbers);
+        Counts::of(std::array::from_fn(|at| (all[at] + new[at]).saturating_sub(old[at])))
+    }
+}
+
+/// How far an index has been filled.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Cursor {
+    /// The number of keys that have been examined.
+    pub examined: u64,
+    /// All documents before this key are in the index.
+    pub next: Vec<u8>,
+}
+
+impl Cursor {
+    pub fn read(rows: &dyn Rows, space: IndexSpace) -> Result<Cursor, StoreError> {
+        decode(&rows.get(&space.cursor_row())?.ok_or_else(damaged)?)
+    }
+}
+
+/// What FT.INFO reports about an index. The counts are partial while it is being filled. Like
+/// DBSIZE, they include expired keys until those are deleted.
+#[derive(Clone, Debug, PartialEq)]
+pub struct IndexStatistics {
+    /// The number of documents.
+    pub documents: u64,
+    /// The number of keys that are left out because of an invalid value.
+    pub failures: u64,
+    /// The number of words in all text fields.
+    pub words: u64,
+    /// The number of pairs of a term and a document.
+    pub rows: u64,
+    /// Whether the index is being filled.
+    pub is_filling: bool,
+    /// A lower bound on the share of the documents that are in the index.
+    pub filled_share: f64,
+    /// The key and the reason of the latest failure.
+    pub last_failure: Option<(Bytes, String)>,
+}
+
+impl View<'_> {
+    /// Returns the statistics of an index.
+    pub fn index_statistics(&self, index: &Index) -> Result<IndexStatistics, ReadError> {
+        self.spend(3)?;
+        let Counts { documents, failures, words, terms, .. } =
+            Counts::read(self.rows, index.space)?;
+        let cursor = index.is_filling.then(|| Cursor::read(self.rows, index.space)).transpose()?;
+        let share = |cursor: Cursor| (cursor.examined as f64 / self.keys().max(1) as f64).min(0.99);
+        let failure = self.rows.get(&index.space.failure_row())?;
+        Ok(IndexStatistics {
+            documents,
+            failures,
+            words,
+            rows: terms,
+            is_filling: index.is_filling,
+            filled_share: cursor.map_or(1.0, share),
+            last_failure: failure.map(|row| decode(&row)).transpose()?,
+        })
+    }
+}

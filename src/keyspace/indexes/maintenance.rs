@@ -1,0 +1,175 @@
+//! Updates the indexes when the row of a key is written or deleted.
+//!
+//! Every change of a key's row passes through here. The command that causes it is charged for the
+//! changed rows, and its savepoint undoes them.
+
+use bytes::Bytes;
+
+use super::directory::{encode, has_prefix_of, kind_of};
+use super::layout::{Bucket, Counts, bucket_of};
+use super::record::{Footprint, ROW_OVERHEAD_BYTES, Record, steps_of_terms};
+use super::{Index, damaged};
+use crate::keyspace::limits::meter::steps_of;
+use crate::keyspace::{Header, Keyspace, Stored, Type};
+use crate::planted::{Bug, plants};
+use crate::search::Values;
+use crate::store::{Rows, RowsMut, StoreError};
+
+/// Testing a key against this many indexes counts as one step.
+const INDEXES_PER_STEP: usize = 64;
+/// The most bytes of a key that the row of the latest failure keeps.
+const FAILED_KEY_BYTES_MAX: usize = 256;
+
+impl Keyspace<'_> {
+    /// Updates the indexes of a database for a key whose row had the header `old` and becomes `new`.
+    /// The tree nodes of a new hash must have been written.
+    #[inline]
+    pub(in crate::keyspace) fn update_indexes(
+        &mut self,
+        database: usize,
+        key: &[u8],
+        old: Option<&Header>,
+        new: Option<&Bytes>,
+    ) -> Result<(), StoreError> {
+        match self.indexes.directory.0 {
+            None => Ok(()),
+            Some(_) => self.update_covering(database, key, old.map(|old| old.kind), new),
+        }
+    }
+
+    fn update_covering(
+        &mut self,
+        database: usize,
+        key: &[u8],
+        old_kind: Option<Type>,
+        new: Option<&Bytes>,
+    ) -> Result<(), StoreError> {
+        let new_kind = new.map(|row| Header::decode(row)).transpose()?.map(|header| header.kind);
+        if ![old_kind, new_kind].iter().any(|kind| matches!(kind, Some(Type::Hash | Type::Json))) {
+            return Ok(());
+        }
+        let (directory, space) =
+            (self.indexes.directory.clone(), self.meta.databases[database].space);
+        self.meter().spend((directory.all().len() / INDEXES_PER_STEP) as u64);
+        for listed in directory.all().iter().filter(|listed| listed.database_space == space) {
+            let kind = Some(kind_of(listed.source));
+            if old_kind != kind && new_kind != kind || !has_prefix_of(&listed.prefixes, key) {
+                continue;
+            }
+            let index = listed.open(&*self.rows.unmetered)?;
+            let new = new.filter(|_| new_kind == kind).cloned().map(Stored::decode).transpose()?;
+            self.update_index(&index, space, key, old_kind == kind, new.as_ref())?;
+        }
+        Ok(())
+    }
+
+    /// Makes an index describe `new`, the document at `key` in the database with this space. Unless
+    /// `may_be_indexed` is set, the index must not have the key.
+    pub(super) fn update_index(
+        &mut self,
+        index: &Index,
+        space: u32,
+        key: &[u8],
+        may_be_indexed: bool,
+        new: Option<&Stored>,
+    ) -> Result<(), StoreError> {
+        self.meter().check()?;
+        let (steps_before, row) = (self.meter().steps(), index.space.record_row(key));
+        let old_row = if may_be_indexed { self.rows.get(&row)? } else { None };
+        let new = new.map(|new| Record::of(index, (&self.rows, space), key, new)).transpose()?;
+        self.meter().spend(steps_of(key) + new.as_ref().map_or(0, |(_, steps)| *steps));
+        let new = new.map(|(record, _)| record);
+        let new_row = new.as_ref().map(Record::encode);
+        if new_row == old_row {
+            self.update_vectors(index, key, new.as_ref(), new.as_ref())?;
+        } else {
+            let steps = old_row.iter().chain(&new_row).map(|record| steps_of_terms(record));
+            self.meter().spend(steps.sum());
+            let footprint = |record| Footprint::of(index, key, record);
+            let old = old_row.map(Record::decode).transpose()?.map(footprint).unwrap_or_default();
+            let new = new.map(footprint).unwrap_or_default();
+            self.replace_rows(index, key, &old, &new)?;
+            match &new.record {
+                Some(Record::Oversized) => self.rows.put(&row, Record::Oversized.encode()),
+                Some(_) => self.rows.put(&row, new_row.unwrap_or_default()),
+                None => self.rows.delete(&row),
+            }
+        }
+        if !self.meter().is_enforced() {
+            let row_bytes = (ROW_OVERHEAD_BYTES + key.len()) as u64;
+            self.indexes.background_bytes += (self.meter().steps() - steps_before) * row_bytes;
+        }
+        Ok(())
+    }
+
+    /// Changes all rows of a document except for its record.
+    fn replace_rows(
+        &mut self,
+        index: &Index,
+        key: &[u8],
+        old: &Footprint,
+        new: &Footprint,
+    ) -> Result<(), StoreError> {
+        let space = index.space;
+        for term in old.terms.without(&new.terms) {
+            self.rows.delete(&space.term_row(term, key));
+        }
+        if old.record.is_none() || !plants(Bug::IndexMissesNewValue) {
+            for term in new.terms.without(&old.terms) {
+                self.rows.put(&space.term_row(term, key), Bytes::new());
+            }
+        }
+        match (old.counts.oversized, new.counts.oversized) {
+            (0, 1) => self.rows.put(&space.oversized_row(key), Bytes::new()),
+            (1, 0) => self.rows.delete(&space.oversized_row(key)),
+            _ => {}
+        }
+        if let Some(Record::Invalid(reason)) = &new.record {
+            let key = &key[..key.len().min(FAILED_KEY_BYTES_MAX)];
+            self.rows.put(&space.failure_row(), encode(&(key, reason)));
+        }
+        if old.counts != new.counts {
+            let counts = Counts::read(&self.rows, space)?.replace(old.counts, new.counts);
+            self.rows.put(&space.counts_row(), counts.encode());
+        }
+        self.update_vectors(index, key, old.record.as_ref(), new.record.as_ref())
+    }
+
+    fn update_vectors(
+        &mut self,
+        index: &Index,
+        key: &[u8],
+        old: Option<&Record>,
+        new: Option<&Record>,
+    ) -> Result<(), StoreError> {
+        let fields = index.schema.fields.iter().enumerate();
+        for (field, _) in fields.filter(|(_, field)| field.vector().is_some()) {
+            let row = index.space.vector_row(field, key);
+            let old = match old.map(|old| old.values(field)) {
+                Some(Values::Vectors(_)) => self.rows.get(&row)?.ok_or_else(damaged)?,
+                _ => Bytes::new(),
+            };
+            let new = match new.map(|new| new.values(field)) {
+                Some(Values::Vectors(Some(vectors))) => vectors.clone(),
+                _ => Bytes::new(),
+            };
+            if old == new {
+                continue;
+            }
+            let bucket_row = index.space.bucket_row(field, bucket_of(key));
+            let bucket = self.rows.get(&bucket_row)?.map(|row| Bucket::decode(&row)).transpose()?;
+            let mut bucket = bucket.unwrap_or_default();
+            bucket.change(key, &old, &new);
+            self.meter().spend(new.len() as u64 >> 10);
+            match bucket.vector_bytes {
+                0 => self.rows.delete(&bucket_row),
+                _ => self.rows.put(&bucket_row, bucket.encode()),
+            }
+            match new.is_empty() {
+                true => self.rows.delete(&row),
+                false => self.rows.put(&row, new),
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,189 @@
+//! The exact search for the nearest vectors.
+//!
+//! If the index finds few documents for the filter, their distances are computed one by one.
+//! Otherwise all vectors are scanned, and only a document that is near enough is tested.
+
+use std::cmp::Ordering;
+use std::collections::BinaryHeap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::candidates::worth_testing;
+use super::layout::Bucket;
+use super::matches::Evaluation;
+use super::vector_cache::{self, Loaded, Shelf};
+use super::{Index, Match, damaged};
+use crate::keyspace::limits::meter::STEP_BYTES;
+use crate::keyspace::{Metering, ReadError, View, after_prefix};
+use crate::search::{Filter, Vector, VectorField};
+
+/// The memory that a neighbour takes in addition to its key and values.
+const NEIGHBOUR_BYTES: usize = 96;
+
+/// A callback that receives a key and its distance, and returns whether to continue.
+type VisitDistance<'f> = dyn FnMut(&[u8], f64) -> Result<bool, ReadError> + 'f;
+
+/// A document and its distance, ordered by distance and then by key.
+struct Neighbour(Match, f64);
+
+impl Neighbour {
+    fn order(&self, distance: f64, key: &[u8]) -> Ordering {
+        self.1.total_cmp(&distance).then_with(|| self.0.key[..].cmp(key))
+    }
+
+    fn bytes(&self) -> u64 {
+        (NEIGHBOUR_BYTES + self.0.key.len() + self.0.document.bytes()) as u64
+    }
+}
+
+impl Ord for Neighbour {
+    fn cmp(&self, other: &Neighbour) -> Ordering {
+        self.order(other.1, &other.0.key)
+    }
+}
+
+impl PartialOrd for Neighbour {
+    fn partial_cmp(&self, other: &Neighbour) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Neighbour {
+    fn eq(&self, other: &Neighbour) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for Neighbour {}
+
+/// The nearest documents so far. The view is charged for their memory.
+struct Nearest<'v, 'a> {
+    view: &'v View<'a>,
+    count: usize,
+    heap: BinaryHeap<Neighbour>,
+}
+
+impl Nearest<'_, '_> {
+    fn admits(&self, distance: f64, key: &[u8]) -> bool {
+        self.heap.len() < self.count
+            || self.heap.peek().is_some_and(|farthest| farthest.order(distance, key).is_gt())
+    }
+
+    fn add(&mut self, neighbour: Neighbour) -> Result<(), ReadError> {
+        self.view.charge(neighbour.bytes())?;
+        self.heap.push(neighbour);
+        if self.heap.len() > self.count {
+            self.view.refund(self.heap.pop().map_or(0, |farthest| farthest.bytes()));
+        }
+        Ok(())
+    }
+}
+
+impl View<'_> {
+    /// Returns the `count` matching documents whose vectors in a field are nearest to `vector`, by
+    /// distance and then by key. The view is charged for their memory.
+    pub fn nearest(
+        &self,
+        index: &Index,
+        field: usize,
+        vector: &Vector,
+        count: usize,
+        filter: &Filter,
+    ) -> Result<Vec<(Match, f64)>, ReadError> {
+        if count == 0 || index.schema.fields.get(field).is_none_or(|field| !field.is_indexed) {
+            return Ok(Vec::new());
+        }
+        let evaluation = Evaluation::new(self, index, filter)?;
+        let mut nearest = Nearest { view: self, count, heap: BinaryHeap::new() };
+        let documents = evaluation.counts.documents;
+        let mut candidates = None;
+        if evaluation.exceptions.is_some() {
+            candidates = self.candidates(index, filter, documents, worth_testing(documents))?;
+        }
+        if evaluation.exceptions.is_some() && candidates.is_none() {
+            self.scan_vectors(index, field, vector, &mut |key, distance| {
+                if nearest.admits(distance, key)
+                    && !evaluation.is_exception(key)
+                    && let Some(found) = evaluation.test(Bytes::copy_from_slice(key), None)?
+                {
+                    nearest.add(Neighbour(found, distance))?;
+                }
+                Ok(true)
+            })?;
+            // Only the exceptions remain.
+            candidates = Some(Vec::new());
+        }
+        evaluation.run(candidates, &mut |found| {
+            if let Some(distance) = self.distance(index, &found, field, vector)? {
+                nearest.add(Neighbour(found, distance))?;
+            }
+            Ok(true)
+        })?;
+        let sorted = nearest.heap.into_sorted_vec().into_iter();
+        Ok(sorted.map(|Neighbour(found, distance)| (found, distance)).collect())
+    }
+
+    /// Visits every key that has vectors in the rows of a field, with its distance to `vector`.
+    ///
+    /// The charges do not depend on the cache, which differs between nodes. They come first, so that
+    /// a search that needs a larger quota wastes no time.
+    pub(super) fn scan_vectors(
+        &self,
+        index: &Index,
+        field: usize,
+        vector: &Vector,
+        visit: &mut VisitDistance,
+    ) -> Result<(), ReadError> {
+        let Some(definition) = index.schema.fields.get(field).and_then(|it| it.vector()) else {
+            return Ok(());
+        };
+        let (first, mut buckets) = (index.space.buckets(field), Vec::new());
+        let end = after_prefix(&first).ok_or_else(damaged)?;
+        self.scan_plain_rows(&first, &end, &mut |row, value| {
+            buckets.push((*row.last().ok_or_else(damaged)?, Bucket::decode(value)?));
+            Ok(true)
+        })?;
+        for (_, bucket) in &buckets {
+            let bytes = bucket.vector_bytes.saturating_add(bucket.key_bytes);
+            let vectors = bucket.vector_bytes / definition.stored_bytes() as u64;
+            self.spend(vectors.saturating_add(bytes / STEP_BYTES as u64))?;
+            self.meter().try_reserve(bytes)?;
+        }
+        let shelf = Shelf::new(index.space, field, definition);
+        for (number, bucket) in buckets {
+            // This notices a cancelled read.
+            self.spend(0)?;
+            let loaded = match vector_cache::get(shelf, number, &bucket.digest) {
+                Some(loaded) => loaded,
+                None => {
+                    let rows = index.space.vectors(field, number);
+                    let loaded = Arc::new(self.load_bucket(&rows, definition, &bucket)?);
+                    vector_cache::put(shelf, number, &loaded);
+                    loaded
+                }
+            };
+            for (key, distance) in loaded.distances(vector) {
+                if !visit(key, distance)? {
+                    return Ok(());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads the vectors whose rows start with `prefix`.
+    fn load_bucket(
+        &self,
+        prefix: &[u8],
+        definition: &VectorField,
+        bucket: &Bucket,
+    ) -> Result<Loaded, ReadError> {
+        let mut loaded = Loaded::new(definition, bucket);
+        self.rows.scan(prefix, after_prefix(prefix).as_deref(), false, &mut |row, vectors| {
+            loaded.push(&row[prefix.len()..], vectors);
+            true
+        })?;
+        Ok(loaded)
+    }
+}

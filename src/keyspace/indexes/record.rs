@@ -1,0 +1,219 @@
+//! What an index holds about one document.
+//!
+//! The record has the values of the indexed fields, except for vectors. A query tests it without
+//! reading the key, and a write derives the document's old terms from it.
+//!
+//! ```text
+//! record: 0, then for each field: 0 missing; 1, count u32, strings with their lengths as varints;
+//!                                 2, count u32, numbers f64; 3 has vectors
+//!         1: a value is invalid
+//!         2: the document is oversized
+//! ```
+//!
+//! An *oversized* document has no terms or vectors in the index, and every query reads its key
+//! instead. No write is therefore refused because of its values, and deleting a key always fits in
+//! the budget of a command. All nodes must use the same limits.
+
+use std::cell::Cell;
+
+use bytes::{Buf, BufMut, Bytes};
+
+use super::layout::{Counts, KEY_BYTES_MAX};
+use super::{Index, damaged};
+use crate::json::{self, Budget};
+use crate::keyspace::collections::layouts::layouts_of;
+use crate::keyspace::tree::{
+    Content, Location, Node, Nodes, Reader, put_string, read_node, string_at,
+};
+use crate::keyspace::{Stored, Type};
+use crate::search::{Document, Failure, Terms, Values};
+use crate::store::{Rows, StoreError};
+
+/// The most memory for the values of a document.
+const VALUE_BYTES_MAX: u64 = 2 << 20;
+/// The most steps for taking the values from a document.
+const STEPS_MAX: u64 = 150_000;
+/// The most memory for the rows of a document's terms and vectors, without the vectors themselves.
+const ROWS_BYTES_MAX: usize = 4 << 20;
+/// The memory that a changed row takes in addition to its term and key.
+pub(super) const ROW_OVERHEAD_BYTES: usize = 72;
+/// Finding the terms in this many bytes of a record counts as one step.
+const RECORD_BYTES_PER_STEP: usize = 64;
+
+const INDEXED: u8 = 0;
+const INVALID: u8 = 1;
+const OVERSIZED: u8 = 2;
+
+/// The state of a document in an index.
+#[derive(Debug)]
+pub(super) enum Record {
+    Indexed(Document),
+    /// The reason is not stored.
+    Invalid(String),
+    Oversized,
+}
+
+/// Counts the steps of taking the values from one document, and enforces the limits.
+#[derive(Default)]
+struct Allowance(Cell<u64>);
+
+impl json::Meter for Allowance {
+    fn spend(&self, steps: u64) -> bool {
+        self.0.set(self.0.get().saturating_add(steps).min(STEPS_MAX));
+        self.0.get() < STEPS_MAX
+    }
+
+    fn has_room(&self, bytes: u64) -> bool {
+        bytes <= VALUE_BYTES_MAX
+    }
+}
+
+struct StoredNodes<'r>(&'r dyn Rows, Location);
+
+impl Nodes for StoredNodes<'_> {
+    type Error = StoreError;
+
+    fn node(&self, node: u64) -> Result<Node<'_>, StoreError> {
+        read_node(self.0, self.1, node).map(Node::Shared)
+    }
+}
+
+impl Record {
+    /// Returns the record for a key of the database with this space, and the steps that it took in
+    /// addition to reading `rows`. Expired hash fields count as long as they are stored.
+    pub fn of(
+        index: &Index,
+        (rows, space): (&dyn Rows, u32),
+        key: &[u8],
+        stored: &Stored,
+    ) -> Result<(Record, u64), StoreError> {
+        if key.len() > KEY_BYTES_MAX {
+            return Ok((Record::Oversized, 0));
+        }
+        let allowance = Allowance::default();
+        let budget = &mut Budget::new(&allowance);
+        let document = if stored.header.kind == Type::Json {
+            Document::of_json(&index.schema, &index.paths, &stored.content(), budget)
+        } else {
+            let content = Content::decode(&stored.content())?;
+            let id = content.allocation.map(|allocation| allocation.id).unwrap_or_default();
+            let nodes = &StoredNodes(rows, Location { space, id });
+            let (tree, layout) = (&content.trees[0], layouts_of(Type::Hash, 1)[0]);
+            let hash = Reader { nodes, layout, level: tree.level, root: tree.node.as_node() };
+            let get = |name: &[u8]| hash.find(name).map(|found| found.map(|found| found.value));
+            Document::of_hash(&index.schema, budget, get)?
+        };
+        let record = match document {
+            Ok(document) => Record::Indexed(document),
+            Err(Failure::Invalid(reason)) => Record::Invalid(reason),
+            Err(Failure::Exceeded) => Record::Oversized,
+        };
+        Ok((record, allowance.0.get() + index.schema.fields.len() as u64 / 4))
+    }
+
+    pub fn encode(&self) -> Bytes {
+        let document = match self {
+            Record::Indexed(document) => document,
+            Record::Invalid(_) => return Bytes::from_static(&[INVALID]),
+            Record::Oversized => return Bytes::from_static(&[OVERSIZED]),
+        };
+        let mut row = Vec::with_capacity(128);
+        row.push(INDEXED);
+        for values in &document.fields {
+            match values {
+                Values::Missing => row.push(0),
+                Values::Strings(texts) => {
+                    row.push(1);
+                    row.put_u32(texts.len() as u32);
+                    texts.iter().for_each(|text| put_string(&mut row, text));
+                }
+                Values::Numbers(numbers) => {
+                    row.push(2);
+                    row.put_u32(numbers.len() as u32);
+                    numbers.iter().for_each(|number| row.put_f64(*number));
+                }
+                Values::Vectors(_) => row.push(3),
+            }
+        }
+        row.into()
+    }
+
+    pub fn decode(mut row: Bytes) -> Result<Record, StoreError> {
+        let record = match row.try_get_u8() {
+            Ok(INDEXED) => decode_document(row).map(Record::Indexed),
+            Ok(INVALID) => Some(Record::Invalid(String::new())),
+            Ok(OVERSIZED) => Some(Record::Oversized),
+            _ => None,
+        };
+        record.ok_or_else(damaged)
+    }
+
+    /// Returns the values of a field.
+    pub fn values(&self, field: usize) -> &Values {
+        match self {
+            Record::Indexed(document) => document.values(field),
+            _ => &Values::Missing,
+        }
+    }
+}
+
+fn decode_document(mut row: Bytes) -> Option<Document> {
+    let mut fields = Vec::new();
+    while let Ok(kind) = row.try_get_u8() {
+        let count = if matches!(kind, 1 | 2) { row.try_get_u32().ok()? } else { 0 };
+        let mut string = || {
+            let span = string_at(&row, 0)?;
+            row.advance(span.start);
+            Some(row.split_to(span.len()))
+        };
+        fields.push(match kind {
+            0 => Values::Missing,
+            1 => Values::Strings((0..count).map(|_| string()).collect::<Option<_>>()?),
+            2 => {
+                Values::Numbers((0..count).map(|_| row.try_get_f64().ok()).collect::<Option<_>>()?)
+            }
+            3 => Values::Vectors(None),
+            _ => return None,
+        });
+    }
+    Some(Document { fields })
+}
+
+/// Returns the steps for finding the terms of an encoded record.
+pub(super) fn steps_of_terms(record: &[u8]) -> u64 {
+    (record.len() / RECORD_BYTES_PER_STEP) as u64
+}
+
+/// A record with everything that follows from it. The default is that of a key without a record.
+#[derive(Default)]
+pub(super) struct Footprint {
+    pub record: Option<Record>,
+    pub terms: Terms,
+    pub counts: Counts,
+}
+
+impl Footprint {
+    /// Finds the terms of a record. If they are too many, the document is oversized.
+    pub fn of(index: &Index, key: &[u8], record: Record) -> Footprint {
+        let (mut terms, mut counts) = (Terms::default(), Counts::default());
+        match &record {
+            Record::Indexed(document) => {
+                terms = Terms::of(&index.schema, document);
+                let vectors = document.fields.iter().filter(|it| matches!(it, Values::Vectors(_)));
+                let rows = terms.iter().map(<[u8]>::len).chain(vectors.map(|_| 0));
+                let bytes: usize = rows.map(|term| ROW_OVERHEAD_BYTES + term + key.len()).sum();
+                if bytes > ROWS_BYTES_MAX {
+                    return Footprint::of(index, key, Record::Oversized);
+                }
+                (counts.documents, counts.words) = (1, terms.words);
+                counts.terms = terms.iter().len() as u64;
+            }
+            Record::Invalid(_) => counts.failures = 1,
+            Record::Oversized if key.len() > KEY_BYTES_MAX => {
+                (counts.documents, counts.long_keys) = (1, 1);
+            }
+            Record::Oversized => (counts.documents, counts.oversized) = (1, 1),
+        }
+        Footprint { record: Some(record), terms, counts }
+    }
+}

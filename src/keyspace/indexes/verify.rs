@@ -1,0 +1,97 @@
+//! Checks that the rows of every index are exactly those that follow from its documents.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+
+use super::directory::{Directory, Index, IndexState};
+use super::layout::{Bucket, Counts, Cursor, bucket_of};
+use super::record::{Footprint, Record};
+use crate::keyspace::row_keys::PREFIX_BYTES;
+use crate::keyspace::{KeyRange, Meta, Stored, after_prefix};
+use crate::search::Values;
+use crate::store::{Rows, StoreError};
+
+type RowMap = BTreeMap<Vec<u8>, Bytes>;
+
+pub(in crate::keyspace) fn verify_indexes(rows: &dyn Rows, meta: &Meta) -> Result<(), StoreError> {
+    let directory = Directory::read(rows)?;
+    let is_filling = directory.all().iter().any(|listed| listed.is_filling);
+    if directory.all().is_empty() != (meta.indexes == IndexState::None)
+        || is_filling != (meta.indexes == IndexState::Filling)
+    {
+        return Err(StoreError::Damaged(format!("the indexes are not {:?}", meta.indexes)));
+    }
+    for listed in directory.all() {
+        let wrong = |what| StoreError::Damaged(format!("the index {:?} {what}", listed.name));
+        if meta.databases.iter().all(|database| database.space != listed.database_space) {
+            return Err(wrong("has no database".to_owned()));
+        }
+        let (index, first) = (listed.open(rows)?, listed.space.0.to_be_bytes());
+        let mut found = load(rows, &first, after_prefix(&first).as_deref())?;
+        let expected = expected_rows(rows, &index, listed.database_space, &found)?;
+        found.remove(&index.space.schema_row()[..]);
+        found.remove(&index.space.failure_row()[..]);
+        if let Some((row, _)) = expected.iter().find(|(row, value)| found.get(*row) != Some(value))
+        {
+            return Err(wrong(format!("has no or a wrong row {}", row.escape_ascii())));
+        }
+        if let Some(row) = found.keys().find(|row| !expected.contains_key(*row)) {
+            return Err(wrong(format!("has the extra row {}", row.escape_ascii())));
+        }
+    }
+    Ok(())
+}
+
+fn load(rows: &dyn Rows, first: &[u8], end: Option<&[u8]>) -> Result<RowMap, StoreError> {
+    let mut all = RowMap::new();
+    rows.scan(first, end, false, &mut |row, value| {
+        all.insert(row.to_vec(), value.clone()).is_none()
+    })?;
+    Ok(all)
+}
+
+/// Returns the rows that an index should have. `found` supplies what depends on its history.
+fn expected_rows(
+    rows: &dyn Rows,
+    index: &Index,
+    database_space: u32,
+    found: &RowMap,
+) -> Result<RowMap, StoreError> {
+    let (space, mut expected, mut counts) = (index.space, RowMap::new(), Counts::default());
+    let cursor = index.is_filling.then(|| Cursor::read(rows, space)).transpose()?;
+    let cursor_row = found.get_key_value(&space.cursor_row()[..]).filter(|_| index.is_filling);
+    expected.extend(cursor_row.map(|(row, value)| (row.clone(), value.clone())));
+    let mut buckets = BTreeMap::<Vec<u8>, Bucket>::new();
+    let (first, end) = KeyRange::all().rows(database_space).unwrap_or_default();
+    for (row, value) in load(rows, &first, Some(&end))? {
+        let (key, stored) = (&row[PREFIX_BYTES..], Stored::decode(value)?);
+        let may_be_absent = cursor.as_ref().is_some_and(|cursor| *key >= *cursor.next);
+        let is_pending = may_be_absent && !found.contains_key(&space.record_row(key));
+        if stored.header.kind != index.kind() || !index.covers(key) || is_pending {
+            continue;
+        }
+        let (record, _) = Record::of(index, (rows, database_space), key, &stored)?;
+        let Footprint { record, terms, counts: own } = Footprint::of(index, key, record);
+        counts = counts.replace(Counts::default(), own);
+        expected.extend(terms.iter().map(|term| (space.term_row(term, key), Bytes::new())));
+        expected.extend((own.oversized > 0).then(|| (space.oversized_row(key), Bytes::new())));
+        let Some(record) = record else { continue };
+        expected.insert(space.record_row(key), record.encode());
+        for field in 0..index.schema.fields.len() {
+            if let Values::Vectors(Some(vectors)) = record.values(field) {
+                expected.insert(space.vector_row(field, key), vectors.clone());
+                let bucket = buckets.entry(space.bucket_row(field, bucket_of(key))).or_default();
+                bucket.change(key, &[], vectors);
+            }
+        }
+    }
+    for (row, mut bucket) in buckets {
+        if let Some(stored) = found.get(&row) {
+            bucket.digest = Bucket::decode(stored)?.digest;
+        }
+        expected.insert(row, bucket.encode());
+    }
+    expected.insert(space.counts_row().to_vec(), counts.encode());
+    Ok(expected)
+}

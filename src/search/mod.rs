@@ -1,0 +1,29 @@
+//! The parts of search that need no stored data: definitions of indexes, the values that an index
+//! takes from a document, and queries.
+//!
+//! `keyspace::indexes` keeps the rows of the indexes. What the functions of this module return
+//! decides those rows, so their results are replicated state and may change only with a new cluster
+//! version.
+
+mod document;
+mod filter;
+mod geo;
+mod matching;
+mod pattern;
+mod schema;
+mod terms;
+mod text;
+mod vector;
+
+pub use document::{Document, Failure, Values};
+pub use filter::{Filter, Range};
+pub use geo::Point;
+pub use matching::{Matcher, Probe};
+pub use pattern::Pattern;
+pub use schema::{
+    Algorithm, DIMENSIONS_MAX, Element, FIELDS_MAX, Field, FieldKind, Language, Metric, Schema,
+    SchemaError, Source, VectorField,
+};
+pub use terms::{TermRange, Terms};
+pub use text::{is_separator, lower_case, tags, words};
+pub use vector::{Vector, Vectors};

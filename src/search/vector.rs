@@ -1,0 +1,214 @@
+//! Vectors and the distances between them.
+//!
+//! Elements of fewer than 32 bits are widened to `f32`. Every sum is taken in a fixed order and
+//! without fused multiplication, so a distance is the same on every processor. That order has
+//! independent lanes, which the compiler turns into vector instructions.
+
+use std::ops::{Add, Mul, Range, Sub};
+
+use super::{Element, Metric, VectorField};
+use crate::json::Precision;
+
+/// The number of partial sums. Changing it would change distances.
+const LANES: usize = 16;
+
+trait Float:
+    Copy + Default + Into<f64> + Add<Output = Self> + Sub<Output = Self> + Mul<Output = Self>
+{
+}
+impl Float for f32 {}
+impl Float for f64 {}
+
+/// Returns the sum of `term` over all pairs of elements.
+#[inline]
+fn sum<T: Float>(one: &[T], other: &[T], term: impl Fn(T, T) -> T) -> f64 {
+    let ((one, one_rest), (other, other_rest)) =
+        (one.as_chunks::<LANES>(), other.as_chunks::<LANES>());
+    let mut total = 0.0;
+    if !one.is_empty() {
+        total = lane_sums(one, other, &term).into_iter().fold(0.0, |all, lane| all + lane.into());
+    }
+    one_rest.iter().zip(other_rest).fold(total, |all, (a, b)| all + term(*a, *b).into())
+}
+
+/// If this were inlined, the compiler would arrange the lanes for the final sum, and not for the loop.
+#[inline(never)]
+fn lane_sums<T: Float>(
+    one: &[[T; LANES]],
+    other: &[[T; LANES]],
+    term: impl Fn(T, T) -> T,
+) -> [T; LANES] {
+    let mut lanes = [T::default(); LANES];
+    for (one, other) in one.iter().zip(other) {
+        for lane in 0..LANES {
+            lanes[lane] = lanes[lane] + term(one[lane], other[lane]);
+        }
+    }
+    lanes
+}
+
+fn product<T: Float>(one: &[T], other: &[T]) -> f64 {
+    sum(one, other, |a, b| a * b)
+}
+
+/// `squares` is the product of the squared lengths of the vectors.
+fn distance<T: Float>(metric: Metric, one: &[T], other: &[T], squares: f64) -> f64 {
+    match metric {
+        Metric::L2 => sum(one, other, |a, b| (a - b) * (a - b)),
+        Metric::InnerProduct => 1.0 - product(one, other),
+        Metric::Cosine if squares == 0.0 => 1.0,
+        Metric::Cosine => (1.0 - product(one, other) / squares.sqrt()).clamp(0.0, 2.0),
+    }
+}
+
+#[derive(Clone, Debug, PartialEq)]
+enum Elements {
+    Single(Vec<f32>),
+    Double(Vec<f64>),
+}
+
+/// Vectors of one field, next to each other in memory.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Vectors {
+    dimensions: usize,
+    elements: Elements,
+    /// The squared length of each vector.
+    squares: Vec<f64>,
+}
+
+impl Vectors {
+    /// Returns an empty list with room for `count` vectors.
+    pub fn with_capacity(field: &VectorField, count: usize) -> Vectors {
+        let dimensions = field.dimensions.max(1) as usize;
+        let elements = match field.element {
+            Element::Float64 => Elements::Double(Vec::with_capacity(count * dimensions)),
+            _ => Elements::Single(Vec::with_capacity(count * dimensions)),
+        };
+        Vectors { dimensions, elements, squares: Vec::with_capacity(count) }
+    }
+
+    /// Decodes vectors that are in the form of [`VectorField::stored_bytes`].
+    pub fn decode(field: &VectorField, stored: &[u8]) -> Vectors {
+        let mut vectors = Vectors::with_capacity(field, 1);
+        vectors.extend(stored);
+        vectors
+    }
+
+    /// Like [`Vectors::decode`], and appends the vectors. Returns how many the list now has.
+    pub fn extend(&mut self, stored: &[u8]) -> usize {
+        fn append<T: Float, const N: usize>(
+            (elements, squares): (&mut Vec<T>, &mut Vec<f64>),
+            dimensions: usize,
+            stored: &[u8],
+            decode: impl Fn([u8; N]) -> T,
+        ) {
+            for vector in stored.as_chunks::<N>().0.chunks_exact(dimensions) {
+                elements.extend(vector.iter().map(|bytes| decode(*bytes)));
+                let vector = &elements[elements.len() - dimensions..];
+                squares.push(product(vector, vector));
+            }
+        }
+        let Vectors { dimensions, elements, squares } = self;
+        match elements {
+            Elements::Single(all) => {
+                append((all, squares), *dimensions, stored, f32::from_le_bytes)
+            }
+            Elements::Double(all) => {
+                append((all, squares), *dimensions, stored, f64::from_le_bytes)
+            }
+        }
+        squares.len()
+    }
+
+    /// Returns the positions of all vectors.
+    pub fn positions(&self) -> Range<usize> {
+        0..self.squares.len()
+    }
+
+    /// Returns the least distance between `query` and the vectors at `positions`. It is never NaN.
+    pub fn distance(&self, positions: Range<usize>, Vector { metric, only }: &Vector) -> f64 {
+        let distances = positions.map(|at| {
+            let span = at * self.dimensions..(at + 1) * self.dimensions;
+            let squares = self.squares[at] * only.squares[0];
+            match (&self.elements, &only.elements) {
+                // The digits beyond those of the elements are noise.
+                (Elements::Single(all), Elements::Single(query)) => {
+                    f64::from(distance(*metric, &all[span], query, squares) as f32)
+                }
+                (Elements::Double(all), Elements::Double(query)) => {
+                    distance(*metric, &all[span], query, squares)
+                }
+                _ => f64::INFINITY,
+            }
+        });
+        distances.fold(f64::INFINITY, |least, next| if next < least { next } else { least })
+    }
+}
+
+/// The vector of a query.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Vector {
+    metric: Metric,
+    only: Vectors,
+}
+
+impl Vector {
+    /// Parses the little-endian elements of a vector. Returns `None` if `blob` has the wrong size.
+    pub fn parse(field: &VectorField, blob: &[u8]) -> Option<Vector> {
+        let only = Vectors::decode(field, &field.widen(blob)?);
+        (!only.squares.is_empty()).then_some(Vector { metric: field.metric, only })
+    }
+}
+
+fn from_float16(bits: u16) -> f32 {
+    let (exponent, fraction) = (i32::from(bits >> 10 & 0x1f), f32::from(bits & 0x3ff));
+    let magnitude = match exponent {
+        0 => libm::scalbnf(fraction, -24),
+        0x1f if fraction == 0.0 => f32::INFINITY,
+        0x1f => f32::from_bits(0x7fc0_0000),
+        _ => libm::scalbnf(fraction + 1024.0, exponent - 25),
+    };
+    if bits >> 15 == 0 { magnitude } else { -magnitude }
+}
+
+impl VectorField {
+    /// Returns the size of a stored vector, whose elements are little-endian `f32` or `f64`.
+    pub fn stored_bytes(&self) -> usize {
+        self.dimensions as usize * if self.element == Element::Float64 { 8 } else { 4 }
+    }
+
+    /// Returns the stored form of a vector in a hash or a query, if it has the right size.
+    pub(super) fn widen(&self, blob: &[u8]) -> Option<Vec<u8>> {
+        let pairs = || blob.as_chunks::<2>().0.iter().map(|pair| u16::from_le_bytes(*pair));
+        (blob.len() == self.bytes()).then(|| match self.element {
+            Element::Float32 | Element::Float64 => blob.to_vec(),
+            Element::Float16 => pairs().flat_map(|bits| from_float16(bits).to_le_bytes()).collect(),
+            Element::BFloat16 => {
+                pairs().flat_map(|it| (u32::from(it) << 16).to_le_bytes()).collect()
+            }
+            Element::Int8 => {
+                blob.iter().flat_map(|it| f32::from(*it as i8).to_le_bytes()).collect()
+            }
+            Element::Uint8 => blob.iter().flat_map(|it| f32::from(*it).to_le_bytes()).collect(),
+        })
+    }
+
+    /// Appends the stored form of a number of a JSON array. Returns `None` if the type cannot hold it.
+    pub(super) fn push_element(&self, number: f64, stored: &mut Vec<u8>) -> Option<()> {
+        let integer =
+            |low: f64, high: f64| number.fract() == 0.0 && low <= number && number <= high;
+        let rounded = match self.element {
+            Element::Float64 => {
+                stored.extend(number.to_le_bytes());
+                return Some(());
+            }
+            Element::Float32 => Some(number).filter(|number| (*number as f32).is_finite()),
+            Element::Float16 => Precision::F16.round(number),
+            Element::BFloat16 => Precision::BF16.round(number),
+            Element::Int8 => integer(-128.0, 127.0).then_some(number),
+            Element::Uint8 => integer(0.0, 255.0).then_some(number),
+        };
+        stored.extend((rounded? as f32).to_le_bytes());
+        Some(())
+    }
+}
