@@ -77,6 +77,7 @@ impl Reply {
                 out.extend_from_slice(b"\r\n");
             }
             Reply::Verbatim(_, bytes) => put_bulk(out, b'$', bytes),
+            Reply::ByProtocol(both) => both[usize::from(resp3)].encode(protocol, out),
         }
     }
 }
@@ -165,6 +166,7 @@ mod tests {
             (Reply::Pairs(pair()), "*2\r\n$1\r\nk\r\n:1\r\n", "*1\r\n*2\r\n$1\r\nk\r\n:1\r\n"),
             (Reply::Keyed(pair()), "*1\r\n*2\r\n$1\r\nk\r\n:1\r\n", "%1\r\n$1\r\nk\r\n:1\r\n"),
             (Reply::Map(pair()), "*2\r\n$1\r\nk\r\n:1\r\n", "%1\r\n$1\r\nk\r\n:1\r\n"),
+            (Reply::by_protocol(Reply::OK, Reply::Null), "+OK\r\n", "_\r\n"),
             (Reply::Double(1.5), "$3\r\n1.5\r\n", ",1.5\r\n"),
             (Reply::Decimal("1.50".to_owned()), "$4\r\n1.50\r\n", ",1.50\r\n"),
             (Reply::Double(f64::NEG_INFINITY), "$4\r\n-inf\r\n", ",-inf\r\n"),

@@ -51,6 +51,8 @@ pub enum Reply {
     BigNumber(String),
     /// An out-of-band message in RESP3, and an array in RESP2.
     Push(Vec<Reply>),
+    /// A reply whose shape differs between the protocols: the one for RESP2, and the one for RESP3.
+    ByProtocol(Box<[Reply; 2]>),
 }
 
 impl Reply {
@@ -69,6 +71,11 @@ impl Reply {
         Reply::Bulk(bytes.into())
     }
 
+    /// Creates a reply with one shape for each protocol. They should share their strings.
+    pub fn by_protocol(resp2: Reply, resp3: Reply) -> Reply {
+        Reply::ByProtocol(Box::new([resp2, resp3]))
+    }
+
     /// Returns an estimate of the reply's size in memory.
     pub fn memory_bytes(&self) -> usize {
         const PART_BYTES: usize = 64;
@@ -81,6 +88,7 @@ impl Reply {
             Reply::Map(pairs) | Reply::Pairs(pairs) | Reply::Keyed(pairs) => {
                 pairs.iter().map(|(one, other)| one.memory_bytes() + other.memory_bytes()).sum()
             }
+            Reply::ByProtocol(both) => both[0].memory_bytes().max(both[1].memory_bytes()),
             _ => 0,
         };
         PART_BYTES + content

@@ -1,7 +1,8 @@
 //! The encoding of a reply in a row or a log entry.
 //!
 //! ```text
-//! reply:   a letter for its type, then nothing, a number i64, a double u64, a string or a list
+//! reply:   a letter for its type, then nothing, a number i64, a double u64, a string, a list,
+//!          or one reply for each protocol
 //! string:  length u32, bytes
 //! list:    count u32, replies; a list of pairs counts both parts of each
 //! ```
@@ -51,6 +52,10 @@ pub fn put_reply(out: &mut Vec<u8>, reply: &Reply) {
         Reply::BigNumber(text) => put_string(out, b'(', text.as_bytes()),
         Reply::Bulk(bytes) => put_string(out, b'$', bytes),
         Reply::Verbatim(format, text) => put_string(out, b'=', &[format, &text[..]].concat()),
+        Reply::ByProtocol(both) => {
+            out.put_u8(b'2');
+            both.iter().for_each(|reply| put_reply(out, reply));
+        }
         Reply::Array(all) | Reply::Set(all) | Reply::Push(all) => {
             let letter = match reply {
                 Reply::Array(_) => b'*',
@@ -102,6 +107,7 @@ pub fn take_reply(rest: &mut Bytes) -> Option<Reply> {
             let string = take_string(rest)?;
             Reply::Verbatim(*string.first_chunk()?, string.slice(3..))
         }
+        b'2' => Reply::by_protocol(take_reply(rest)?, take_reply(rest)?),
         b'*' => Reply::Array(take_list(rest)?),
         b'~' => Reply::Set(take_list(rest)?),
         b'>' => Reply::Push(take_list(rest)?),

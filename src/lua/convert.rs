@@ -88,6 +88,10 @@ pub fn to_lua(lua: &Lua, reply: Reply, resp3: bool) -> Result<Value> {
             field("verbatim_string", Value::Table(inner))
         }
         Reply::Verbatim(_, text) => string(&text),
+        Reply::ByProtocol(both) => {
+            let [for_resp2, for_resp3] = *both;
+            to_lua(lua, if resp3 { for_resp3 } else { for_resp2 }, resp3)
+        }
     }
 }
 

@@ -27,6 +27,7 @@ pub fn of(reply: &Reply) -> String {
             let pair = |(key, value): &(Reply, Reply)| format!("{} => {}", of(key), of(value));
             format!("{{{}}}", pairs.iter().map(pair).collect::<Vec<_>>().join(", "))
         }
+        Reply::ByProtocol(both) => of(&both[1]),
         Reply::BigNumber(digits) => format!("({digits}"),
         Reply::Decimal(digits) => format!(",{digits}"),
         Reply::Double(number) => format!(",{number}"),

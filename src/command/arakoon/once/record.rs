@@ -97,6 +97,7 @@ mod tests {
             Reply::Verbatim(*b"txt", "text".into()),
             Reply::Set(vec![Reply::bulk("")]),
             Reply::Push(Vec::new()),
+            Reply::by_protocol(Reply::Integer(2), Reply::bulk("3")),
             Reply::Map(pairs.clone()),
             Reply::Pairs(pairs.clone()),
             Reply::Keyed(pairs),
