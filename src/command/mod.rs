@@ -33,6 +33,7 @@ pub mod generic;
 pub mod geo;
 pub mod glob;
 pub mod hash;
+pub mod json;
 pub mod limits;
 pub mod list;
 pub mod logged_writes;

@@ -9,7 +9,7 @@ use bytes::Bytes;
 
 use super::spec::Spec;
 use super::{
-    arakoon, generic, geo, hash, list, scripting, session, set, sorted_set, stream, string,
+    arakoon, generic, geo, hash, json, list, scripting, session, set, sorted_set, stream, string,
 };
 
 /// Returns the specs of all commands, without subcommands.
@@ -45,6 +45,12 @@ pub fn all() -> impl Iterator<Item = &'static Spec> {
         stream::groups::COMMANDS,
         stream::claims::COMMANDS,
         stream::info::COMMANDS,
+        json::get::COMMANDS,
+        json::set::COMMANDS,
+        json::delete::COMMANDS,
+        json::inspect::COMMANDS,
+        json::scalars::COMMANDS,
+        json::arrays::COMMANDS,
         generic::keys::COMMANDS,
         generic::rename_copy::COMMANDS,
         generic::object::COMMANDS,

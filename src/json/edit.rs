@@ -82,6 +82,17 @@ impl<'a> Editor<'a> {
         Ok(result)
     }
 
+    /// Replaces a value by canonical text. Nothing inside the value may be changed otherwise.
+    pub fn replace(
+        &mut self,
+        value: Value,
+        text: Vec<u8>,
+        budget: &mut Budget,
+    ) -> Result<(), EditError> {
+        budget.scan(EDIT_WORK + text.len() / 4)?;
+        self.push(Edit { span: value.span(), text }, budget)
+    }
+
     /// Removes an element or member, neither of which may be changed otherwise.
     pub fn remove(&mut self, value: Value, budget: &mut Budget) -> Result<(), EditError> {
         self.push(Edit { span: value.entry_span(), text: Vec::new() }, budget)

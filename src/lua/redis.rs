@@ -104,6 +104,14 @@ pub fn command(
             }
         }
     };
+    // A reply can be an error in one protocol only.
+    let reply = match reply {
+        Reply::ByProtocol(both) => {
+            let [for_resp2, for_resp3] = *both;
+            if resp3 { for_resp3 } else { for_resp2 }
+        }
+        reply => reply,
+    };
     match reply {
         Reply::Error(text) if which != Some(PCALL) => Err(Error::external(ErrorReply(text.into()))),
         reply => to_lua(lua, reply, resp3),

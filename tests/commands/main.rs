@@ -8,6 +8,7 @@ mod dumps;
 mod events;
 mod golden;
 mod info_fields;
+mod json;
 mod limits;
 mod logins;
 mod lua;

@@ -119,6 +119,7 @@ impl Builder<'_> {
             Group::Geo => "geo",
             Group::HyperLogLog => "hll",
             Group::Stream => "stream",
+            Group::Json => "json",
             _ if spec.name.starts_with("ak.feed|") => "stream",
             _ => values.pick(&TYPES),
         };
@@ -183,6 +184,12 @@ impl Builder<'_> {
             }
             (_, "key") if self.repeats > 100 => values.short_key(self.kind),
             (_, "key") => values.key(self.kind),
+            ("path", _) if !values.one_in(20) => {
+                values.word("$ $ . a $.a $.b $..a $..* $.*[0,-1] $..[?(@>1)] $..*..*..*")
+            }
+            ("json", _) if !values.one_in(20) => {
+                values.word(r#"1 "x" {"a":null} [[1],2.5] {"a":[true,{"a":"x"}],"b":1e308}"#)
+            }
             (_, "pattern") => values.pattern(),
             ("seconds", _) => values.ttl(0, 1000),
             ("milliseconds" | "ttl", _) => values.ttl(0, 1),

@@ -13,6 +13,7 @@ mod campaign;
 mod client_port;
 mod dumps;
 mod import_files;
+mod json;
 mod mutation;
 mod nodes;
 mod peer_port;

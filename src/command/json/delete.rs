@@ -1,0 +1,115 @@
+//! JSON.DEL, JSON.FORGET and JSON.CLEAR, which remove values or their content.
+
+use bytes::Bytes;
+use resp::Reply;
+
+use super::document::{Target, editor, load, select, store};
+use super::errors::NO_KEY;
+use super::metering::metered;
+use crate::command::outcome::{Failure, Outcome};
+use crate::command::parse::wrong_arity;
+use crate::command::spec::access::{DROP, EDIT};
+use crate::command::spec::{Cost, Group, KeySpec, More, Spec, write_kind};
+use crate::json::{Kind, Path, Value, outermost};
+use crate::keyspace::{EventClass, Keyspace};
+
+/// The specs of the commands in this module.
+pub static COMMANDS: &[Spec] = &[
+    Spec {
+        name: "json.del",
+        arity: -2,
+        kind: write_kind!(Target::parse, delete),
+        cost: Cost::VALUE,
+        keys: &[KeySpec::at(1, DROP)],
+        flags: &[],
+        group: Group::Json,
+        since: "1.0.0",
+        syntax: "key [path]",
+        summary: "Deletes the values at a path, and the key if that leaves its document empty.",
+        complexity: "O(N) for a document of N bytes",
+        more: More::NONE,
+    },
+    Spec {
+        name: "json.forget",
+        arity: -2,
+        kind: write_kind!(Target::parse, delete),
+        cost: Cost::VALUE,
+        keys: &[KeySpec::at(1, DROP)],
+        flags: &[],
+        group: Group::Json,
+        since: "1.0.0",
+        syntax: "key [path]",
+        summary: "Deletes the values at a path, and is another name for JSON.DEL.",
+        complexity: "O(N) for a document of N bytes",
+        more: More::NONE,
+    },
+    Spec {
+        name: "json.clear",
+        arity: -2,
+        kind: write_kind!(target_of_clear, clear),
+        cost: Cost::VALUE,
+        keys: &[KeySpec::at(1, EDIT)],
+        flags: &[],
+        group: Group::Json,
+        since: "2.0.0",
+        syntax: "key [path]",
+        summary: "Empties the arrays and objects at a path, and sets the numbers there to 0.",
+        complexity: "O(N) for a document of N bytes",
+        more: More::NONE,
+    },
+];
+
+fn delete(keyspace: &mut Keyspace, Target { key, path }: Target) -> Outcome {
+    let Some((header, text)) = load(keyspace, key)? else { return Ok(Reply::Integer(0)) };
+    let (count, rest) = metered(keyspace, |budget| {
+        if Path::is_root(path) {
+            return Ok((1, None));
+        }
+        let matches = outermost(select(&text, path, budget)?, budget)?;
+        let mut editor = editor(key, &text);
+        matches.iter().try_for_each(|value| editor.remove(*value, budget))?;
+        Ok((matches.len(), editor.finish(budget)?))
+    })?;
+    if count > 0 {
+        match rest.filter(|rest| !matches!(&rest[..], b"{}" | b"[]")) {
+            Some(rest) => store(keyspace, key, &rest, Some(&header))?,
+            None => keyspace.delete(key, &header)?,
+        }
+        keyspace.notify(EventClass::Module, "json.del", key);
+    }
+    Ok(Reply::Integer(count as i64))
+}
+
+fn target_of_clear(args: &[Bytes]) -> Result<Target<'_>, Failure> {
+    if args.len() > 3 { Err(wrong_arity("json.clear").into()) } else { Target::parse(args) }
+}
+
+fn clear(keyspace: &mut Keyspace, Target { key, path }: Target) -> Outcome {
+    let (header, text) = load(keyspace, key)?.ok_or(NO_KEY)?;
+    let (count, changed) = metered(keyspace, |budget| {
+        let matches = outermost(select(&text, path, budget)?, budget)?;
+        let (mut editor, mut count) = (editor(key, &text), 0);
+        for value in matches {
+            if let Some(empty) = cleared(value) {
+                editor.replace(value, empty.to_vec(), budget)?;
+                count += 1;
+            }
+        }
+        Ok((count, editor.finish(budget)?))
+    })?;
+    if let Some(changed) = changed {
+        store(keyspace, key, &changed, Some(&header))?;
+        keyspace.notify(EventClass::Module, "json.clear", key);
+    }
+    Ok(Reply::Integer(count))
+}
+
+/// Returns the text of a value after it is cleared, or `None` if that does not change it.
+fn cleared(value: Value) -> Option<&'static [u8]> {
+    match value.kind() {
+        Kind::Array if value.text() != b"[]" => Some(b"[]"),
+        Kind::Object if value.text() != b"{}" => Some(b"{}"),
+        Kind::Number if value.as_f64() != Some(0.0) => Some(b"0"),
+        _ => None,
+    }
+}

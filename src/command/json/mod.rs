@@ -1,0 +1,16 @@
+//! Commands on JSON documents. [`crate::json`] parses, selects and edits; these modules add the
+//! keys, the replies and the errors of Redis.
+//!
+//! A write computes the whole new text before it stores anything, so an error changes nothing. It
+//! parses its values and paths only when it is applied, where that work is metered and done once.
+
+pub mod arrays;
+pub mod delete;
+mod document;
+mod errors;
+pub mod get;
+pub mod inspect;
+pub mod metering;
+mod replies;
+pub mod scalars;
+pub mod set;
