@@ -41,6 +41,7 @@ pub mod outcome;
 pub mod parse;
 pub mod reply_builder;
 pub mod scripting;
+pub mod search;
 pub mod session;
 pub mod set;
 pub mod size_estimate;

@@ -9,7 +9,8 @@ use bytes::Bytes;
 
 use super::spec::Spec;
 use super::{
-    arakoon, generic, geo, hash, json, list, scripting, session, set, sorted_set, stream, string,
+    arakoon, generic, geo, hash, json, list, scripting, search, session, set, sorted_set, stream,
+    string,
 };
 
 /// Returns the specs of all commands, without subcommands.
@@ -51,6 +52,7 @@ pub fn all() -> impl Iterator<Item = &'static Spec> {
         json::inspect::COMMANDS,
         json::scalars::COMMANDS,
         json::arrays::COMMANDS,
+        search::COMMANDS,
         generic::keys::COMMANDS,
         generic::rename_copy::COMMANDS,
         generic::object::COMMANDS,

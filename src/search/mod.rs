@@ -5,14 +5,18 @@
 //! decides those rows, so their results are replicated state and may change only with a new cluster
 //! version.
 
+pub mod aggregate;
 mod document;
 mod filter;
 mod geo;
 mod matching;
 mod pattern;
+pub mod query;
 mod schema;
+pub mod scoring;
 mod terms;
 mod text;
+pub mod top;
 mod vector;
 
 pub use document::{Document, Failure, Values};

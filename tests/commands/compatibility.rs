@@ -149,7 +149,8 @@ fn the_page_lists_all_commands_of_redis() {
 #[test]
 fn every_command_of_ours_that_redis_has_is_listed() {
     let listed: Vec<&str> = groups().into_iter().flat_map(|(_, names)| names).collect();
-    for spec in table::all().filter(|spec| spec.group != Group::Arakoon) {
+    for spec in table::all().filter(|it| it.group != Group::Arakoon && it.group.module().is_none())
+    {
         assert!(listed.contains(&spec.name), "{} is not listed", spec.name);
     }
     for rows in [NOT_PLANNED, LIMITS] {

@@ -57,7 +57,7 @@ fn fuzz(seed: &mut Seed) {
     assert!(4 * accepted > seed.inputs, "only {accepted} lists of rules were valid");
 }
 
-fn processor_time() -> Duration {
+pub fn processor_time() -> Duration {
     clock_gettime(ClockId::ThreadCPUTime).try_into().expect("the time is positive")
 }
 

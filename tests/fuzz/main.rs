@@ -17,6 +17,7 @@ mod json;
 mod mutation;
 mod nodes;
 mod peer_port;
+mod queries;
 mod scripts;
 mod sender;
 mod stranger;

@@ -15,6 +15,7 @@ use super::selector::{Refusal, Selector};
 use crate::command::admission::Resolved;
 use crate::command::arakoon::once;
 use crate::command::parse::{is, shown, wrong_arity};
+use crate::command::spec::KeyFlags;
 use crate::command::table;
 
 /// The name of the user that a new connection has.
@@ -61,6 +62,30 @@ impl Metered<'_> {
             calls.into_iter().try_for_each(|it| self.user.check_as(&it, reading, &mut budget));
         self.steps.set(self.steps.get() + budget.work_steps());
         checked
+    }
+
+    /// Checks that one selector allows the call `args`, and this access to all keys with these
+    /// prefixes. It is for a command whose keys depend on stored data.
+    pub fn check_prefixes(
+        self,
+        args: &[Bytes],
+        prefixes: &[Bytes],
+        flags: KeyFlags,
+    ) -> Result<(), Denial> {
+        let (index, spec) = table::find_with_index(&args[0]).expect("the call has been admitted");
+        let (mut budget, needed) = (Budget::default(), Permission::needed_for(flags));
+        let mut denied = &args[0];
+        let is_allowed = self.user.all_selectors().any(|selector| {
+            if selector.check(index, spec, args, Reading::Current, &mut budget).is_err() {
+                return false;
+            }
+            let lacks = |prefix: &&Bytes| !selector.keys.allow_prefix(prefix, needed, &mut budget);
+            prefixes.iter().find(lacks).map(|prefix| denied = prefix).is_none()
+        });
+        self.steps.set(self.steps.get() + budget.work_steps());
+        let (reason, detail) = (DenialReason::Key, Some(Detail::Range));
+        let refusal = Refusal { reason, position: 0, object: denied, detail };
+        if is_allowed { Ok(()) } else { Err(self.user.denial(refusal, &budget)) }
     }
 }
 

@@ -158,7 +158,7 @@ impl Applying<'_> {
         }
         self.keyspace.select(call.db);
         let (changes, is_script) = (self.keyspace.changes(), spec.runs_lua());
-        let outcome = self.run_handler(call, admitted)?;
+        let outcome = self.run_handler(call, admitted, context)?;
         panic_if_planted(&call.args);
         self.note_awaited_deletion();
         // As in Redis, a script keeps what it wrote before it raised an error.
@@ -193,7 +193,12 @@ impl Applying<'_> {
     }
 
     /// Builds the context of an admitted command, and runs its handler there.
-    fn run_handler(&mut self, call: &Call, admitted: Admitted) -> Result<Outcome, ApplyError> {
+    fn run_handler(
+        &mut self,
+        call: &Call,
+        admitted: Admitted,
+        place: DeniedIn,
+    ) -> Result<Outcome, ApplyError> {
         let spec = admitted.spec();
         let (script, caller) = (LuaCall::of(spec, &call.args), self.caller(spec));
         let (is_script, keyspace) = (script.is_some(), &mut self.keyspace);
@@ -230,9 +235,9 @@ impl Applying<'_> {
         };
         if is_script {
             (self.observer.on_script)(None);
-            for denial in caller.iter().flat_map(Caller::take_denials) {
-                self.rights.note(DeniedIn::Script, denial);
-            }
+        }
+        for denial in caller.iter().flat_map(Caller::take_denials) {
+            self.rights.note(if is_script { DeniedIn::Script } else { place }, denial);
         }
         Ok(outcome)
     }

@@ -75,6 +75,12 @@ impl Caller {
         self.calls.iter().for_each(|calls| calls.borrow_mut().add(call));
     }
 
+    /// Records that a call has used keys that its arguments do not name, so that a list of the calls
+    /// does not tell which rights the script's reply needs.
+    pub(in crate::command) fn note_unlisted_keys(&self) {
+        self.calls.iter().for_each(|calls| calls.borrow_mut().mark_incomplete());
+    }
+
     pub(in crate::command) fn user(&self) -> Metered<'_> {
         Metered { user: &self.user, steps: &self.steps }
     }

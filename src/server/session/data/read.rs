@@ -8,7 +8,7 @@ use crate::command::context::ReadContext;
 use crate::command::outcome::{Read, settle};
 use crate::command::scripting::state::ScriptState;
 use crate::command::spec::{Behaviour, Group};
-use crate::command::users::Caller;
+use crate::command::users::{Caller, DeniedIn};
 use crate::keyspace::View;
 use crate::planted::{Bug, panic_if_planted, plants};
 use crate::server::clients::limits::LARGE_REPLY_BYTES;
@@ -87,7 +87,8 @@ pub fn run(
         Ok(reply) => reply,
         Err(no_result) => return no_result.handle(cx, call.first_key()),
     };
-    cx.log_script_denials(denials);
+    let place = if spec.runs_lua() { DeniedIn::Script } else { DeniedIn::TopLevel };
+    denials.iter().for_each(|denial| cx.log_denial(place, denial));
     data.reader.ahead = ahead;
     data.reader.count_lookups(lookups);
     data.tracking.end_command();

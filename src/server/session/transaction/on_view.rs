@@ -89,7 +89,8 @@ pub(super) fn run(
         Ok((viewed?, views.observed))
     });
     if matches!(viewed, Ok(Viewed::Parts(_) | Viewed::Aborted(_))) {
-        cx.log_script_denials(denials);
+        let place = if has_scripts { DeniedIn::Script } else { DeniedIn::Transaction };
+        denials.iter().for_each(|denial| cx.log_denial(place, denial));
     }
     match viewed.and_then(|viewed| check_may_publish(cx, viewed)) {
         Ok(Viewed::Parts(parts)) => Some(Ok(merge(data, transaction, parts))),

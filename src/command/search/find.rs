@@ -1,0 +1,231 @@
+//! FT.SEARCH.
+//!
+//! One pass over the matches counts them and keeps the best. Only the keys of the requested page
+//! are read.
+
+use std::cmp::Ordering;
+use std::collections::BTreeSet;
+use std::ops::Bound::{self, Excluded, Included};
+
+use bytes::Bytes;
+
+use super::arguments::{
+    Arguments, check_length, invalid, named_paths, property, unknown_or_lacking, unsupported,
+};
+use super::documents::{Form, Loaded, Selector};
+use super::request::{self, Property, Request, Search, not_in_schema};
+use super::results::Results;
+use crate::command::context::ReadContext;
+use crate::command::json::metering::metered;
+use crate::command::outcome::{Failure, Outcome};
+use crate::command::parse::shown;
+use crate::json::Budget;
+use crate::keyspace::Metering;
+use crate::search::aggregate::{Value, parse_number};
+use crate::search::query::{Circle, Dialect};
+use crate::search::top::Top;
+
+const LACKING_OPTIONS: &[&str] = &[
+    "EXPANDER",
+    "EXPLAINSCORE",
+    "HIGHLIGHT",
+    "PAYLOAD",
+    "SUMMARIZE",
+    "WITHCURSOR",
+    "WITHPAYLOADS",
+    "WITHSORTKEYS",
+];
+
+#[derive(Default)]
+struct Call {
+    request: Request,
+    omits_content: bool,
+    with_scores: bool,
+    /// `RETURN`: each path and its name in the reply.
+    returned: Option<Vec<(Bytes, Bytes)>>,
+    sort_by: Option<Bytes>,
+    is_descending: bool,
+    keys: Option<BTreeSet<Bytes>>,
+    offset: usize,
+    count: usize,
+}
+
+fn bound(args: &mut Arguments, which: &str) -> Result<Bound<f64>, Failure> {
+    let text = args.take().ok_or_else(|| invalid("FILTER requires 3 arguments"))?;
+    let bound = match text.strip_prefix(b"(") {
+        Some(number) => parse_number(number).map(Excluded),
+        None => parse_number(text).map(Included),
+    };
+    bound.ok_or_else(|| invalid(format!("Bad {which} range: {}", shown(text))))
+}
+
+fn parse(mut args: Arguments) -> Result<Call, Failure> {
+    let mut call = Call { count: 10, ..Call::default() };
+    while let [next, ..] = args.0 {
+        let options = &mut call.request.options;
+        if args.accept("NOCONTENT") {
+            call.omits_content = true;
+        } else if args.accept("WITHSCORES") {
+            call.with_scores = true;
+        } else if args.accept("RETURN") {
+            call.returned = Some(named_paths("RETURN", args.list("RETURN")?)?);
+        } else if args.accept("SORTBY") {
+            let name = args.take().ok_or_else(|| invalid("Bad SORTBY arguments"))?;
+            if call.sort_by.replace(property(name)).is_some() {
+                return Err(invalid("Multiple SORTBY steps are not allowed"));
+            }
+            call.is_descending = args.descends();
+        } else if args.accept("LIMIT") {
+            (call.offset, call.count) = request::limit(&mut args)?;
+        } else if args.accept("INKEYS") {
+            call.keys = Some(args.long_list("INKEYS")?.iter().cloned().collect());
+        } else if args.accept("FILTER") {
+            let name = args.value("FILTER")?.clone();
+            options.ranges.push((name, (bound(&mut args, "lower")?, bound(&mut args, "upper")?)));
+            check_length("FILTER", options.ranges.len())?;
+        } else if args.accept("GEOFILTER") {
+            let name = args.value("GEOFILTER")?.clone();
+            let mut number = || args.number("GEOFILTER");
+            let (centre, radius) = ((number()?, number()?), number()?);
+            let circle = Circle::new(centre, radius, args.value("GEOFILTER")?);
+            options.circles.push((name, circle?));
+            check_length("GEOFILTER", options.circles.len())?;
+        } else if !call.request.option(&mut args)? {
+            return Err(unknown_or_lacking(next, LACKING_OPTIONS));
+        }
+    }
+    call.omits_content |= call.returned.as_ref().is_some_and(Vec::is_empty);
+    Ok(call)
+}
+
+/// A document that may be on the requested page.
+struct Candidate {
+    key: Bytes,
+    /// The value of SORTBY, or the score if that decides the order.
+    rank: Value,
+    /// The position among the matches, which orders equal ranks.
+    position: usize,
+    score: f64,
+    distances: Vec<Value>,
+}
+
+/// Returns the number of matches, and those of the requested page.
+fn page(
+    search: &Search,
+    call: &Call,
+    budget: &mut Budget,
+) -> Result<(usize, Vec<Candidate>), Failure> {
+    let query = &search.query;
+    let sort_by = match &call.sort_by {
+        Some(name) => Some(search.property(name)?.ok_or_else(|| not_in_schema(name))?),
+        None => None,
+    };
+    if call.keys.is_some() && query.nearest.is_some() {
+        return Err(unsupported("INKEYS with KNN"));
+    }
+    let by_score = sort_by.is_none() && query.nearest.is_none() && !query.terms.is_empty();
+    let needs_scores = call.count > 0 && (by_score || call.with_scores);
+    let scoring = needs_scores.then(|| search.scoring()).transpose()?;
+    let order = |one: &Candidate, other: &Candidate| -> Ordering {
+        let by_rank = one.rank.sort_order(&other.rank, call.is_descending || by_score);
+        by_rank.then(one.position.cmp(&other.position))
+    };
+    let end = call.offset.saturating_add(call.count);
+    let is_ranked = end > 0 && (by_score || sort_by.is_some());
+    let (mut total, mut top) = (0, Top::new(end));
+    search.each_hit(|hit| {
+        if call.keys.as_ref().is_some_and(|keys| !keys.contains(&hit.found.key)) {
+            return Ok(());
+        }
+        total += 1;
+        if total > end && !is_ranked {
+            return Ok(());
+        }
+        let score = scoring.as_ref().map(|scoring| scoring.score(&hit.found.document, budget));
+        let score = score.unwrap_or(Ok(0.0))?;
+        let rank = match sort_by {
+            Some(property) => search.value(hit, property)?,
+            None if by_score => Value::number(score),
+            None => Value::Missing,
+        };
+        let distances = (0..query.distances.len()).map(Property::Distance);
+        let distances = distances.map(|it| search.value(hit, it)).collect::<Result<Vec<_>, _>>()?;
+        let key = hit.found.key.clone();
+        let bytes = size_of::<Candidate>() + key.len() + rank.bytes() + size_of_val(&*distances);
+        let candidate = Candidate { key, rank, position: total, score, distances };
+        top.push(candidate, bytes, order, budget).map_err(Failure::from)
+    })?;
+    let sorted = top.into_sorted(order, budget)?;
+    Ok((total, sorted.skip(call.offset).collect()))
+}
+
+enum Origin {
+    Distance(usize),
+    Document(Selector),
+}
+
+/// Returns the named values of each result. Without RETURN, the whole document follows them.
+fn columns(
+    search: &Search,
+    call: &Call,
+    budget: &mut Budget,
+) -> Result<Vec<(Bytes, Origin)>, Failure> {
+    let distances = search.query.distances.iter().map(|distance| &distance.name);
+    let implied = distances.chain(&call.sort_by).map(|name| (name.clone(), name.clone()));
+    let (mut columns, mut names) = (Vec::new(), BTreeSet::new());
+    for (path, name) in call.returned.clone().unwrap_or_else(|| implied.collect()) {
+        let origin = match search.distance_named(&path) {
+            Some(at) => Ok(Origin::Distance(at)),
+            None => Selector::new(&search.index.schema, &path, budget).map(Origin::Document),
+        };
+        if names.insert(name.clone()) {
+            columns.push((name, origin?));
+        }
+    }
+    Ok(columns)
+}
+
+fn content(
+    search: &Search,
+    call: &Call,
+    columns: &[(Bytes, Origin)],
+    candidate: &Candidate,
+    budget: &mut Budget,
+) -> Result<Vec<(Bytes, Value)>, Failure> {
+    let is_dialect_3 = call.request.options.dialect == Dialect::Three;
+    let form = if is_dialect_3 { Form::All } else { Form::FirstAsText };
+    let (loaded, mut fields) = (Loaded::open(search.view, &candidate.key)?, Vec::new());
+    search.view.spend(columns.len() as u64 / 16)?;
+    for (name, origin) in columns {
+        let value = match origin {
+            Origin::Distance(at) => candidate.distances[*at].clone(),
+            Origin::Document(selector) => loaded.get(selector, form, budget)?,
+        };
+        search.view.charge_element(value.bytes())?;
+        fields.push((name.clone(), value));
+    }
+    if call.returned.is_none() {
+        let is_new = |field: &(Bytes, Value)| columns.iter().all(|(name, _)| *name != field.0);
+        fields.extend(loaded.all(form)?.into_iter().filter(is_new));
+    }
+    Ok(fields)
+}
+
+pub(super) fn search(context: &ReadContext, args: &[Bytes]) -> Outcome {
+    let call = parse(Arguments(&args[3..]))?;
+    metered(&**context, |budget| run(context, args, &call, budget))
+}
+
+fn run(context: &ReadContext, args: &[Bytes], call: &Call, budget: &mut Budget) -> Outcome {
+    let search = Search::open(context, args, &call.request, budget)?;
+    let columns = columns(&search, call, budget)?;
+    let (total, page) = search.view.briefly(|| page(&search, call, budget))?;
+    let mut results = Results::new(total);
+    for candidate in page {
+        let load = || search.view.briefly(|| content(&search, call, &columns, &candidate, budget));
+        let fields = (!call.omits_content).then(load).transpose()?;
+        let score = call.with_scores.then_some(candidate.score);
+        results.push(search.view, Some(candidate.key), score, fields)?;
+    }
+    Ok(results.finish())
+}

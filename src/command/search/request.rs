@@ -1,0 +1,252 @@
+//! What FT.SEARCH and FT.AGGREGATE share: the options of a query, and finding its documents.
+
+use std::rc::Rc;
+
+use bytes::Bytes;
+
+use super::arguments::{Arguments, bad, invalid, unsupported};
+use super::{definition, rights};
+use crate::command::context::ReadContext;
+use crate::command::limits::limit_error;
+use crate::command::outcome::Failure;
+use crate::command::parse::{integer, shown};
+use crate::command::spec::access::READ;
+use crate::json::Budget;
+use crate::keyspace::{Index, Match, View};
+use crate::search::aggregate::Value;
+use crate::search::query::{self, Dialect, Options, Query, QueryError};
+use crate::search::scoring::{Scorer, Scoring};
+use crate::search::{Pattern, Values, lower_case};
+
+/// The work of parsing one byte of a query, in the unit of [`Budget::scan`].
+pub(super) const PARSE_WORK: usize = 32;
+/// A score treats a word that more documents have as if this many had it. Counting them all would
+/// make a selective query slower as the index grows.
+const HOLDERS_MAX: u64 = 1000;
+
+const SCORERS: [(&str, Scorer); 4] = [
+    ("BM25STD", Scorer::Bm25),
+    ("TFIDF", Scorer::TfIdf),
+    ("TFIDF.DOCNORM", Scorer::TfIdfByLength),
+    ("DOCSCORE", Scorer::Document),
+];
+
+impl From<QueryError> for Failure {
+    fn from(error: QueryError) -> Failure {
+        match error {
+            QueryError::Invalid(text) => invalid(text),
+            QueryError::Unsupported(what) => unsupported(what),
+            QueryError::Limit(cause) => limit_error(cause),
+            QueryError::Exceeded(exceeded) => exceeded.into(),
+        }
+    }
+}
+
+/// The options that both commands have.
+#[derive(Default)]
+pub(super) struct Request {
+    pub(super) options: Options,
+    scorer: Scorer,
+}
+
+impl Request {
+    /// Consumes an option. Returns false if the next argument is none.
+    pub(super) fn option(&mut self, args: &mut Arguments) -> Result<bool, Failure> {
+        let options = &mut self.options;
+        if args.accept("DIALECT") {
+            options.dialect = match args.take().and_then(|number| integer(number)) {
+                Some(1) => Dialect::One,
+                Some(2) => Dialect::Two,
+                Some(3 | 4) => Dialect::Three,
+                _ => return Err(invalid("DIALECT requires a non negative integer >=1 and <= 4")),
+            };
+        } else if args.accept("PARAMS") {
+            self.parameters(args.long_list("PARAMS")?)?;
+        } else if args.accept("VERBATIM") {
+            options.is_verbatim = true;
+        } else if args.accept("NOSTOPWORDS") {
+            options.keeps_stop_words = true;
+        } else if args.accept("LANGUAGE") {
+            options.language = Some(definition::language(args)?);
+        } else if args.accept("INFIELDS") {
+            options.text_fields = args.list("INFIELDS")?.to_vec();
+        } else if args.accept("SLOP") {
+            // -1 means any distance.
+            let slop = args.number("SLOP")?;
+            options.proximity.slop = (slop >= 0.0).then_some(slop as u32);
+        } else if args.accept("INORDER") {
+            options.proximity.in_order = true;
+        } else if args.accept("SCORER") {
+            let name = args.value("SCORER")?;
+            let lacking = || unsupported(format!("the SCORER {}", shown(name)));
+            self.scorer = definition::named(&SCORERS, name).ok_or_else(lacking)?;
+        } else if args.accept("TIMEOUT") {
+            // A query is limited by its work, and never returns a part of its result.
+            args.count("TIMEOUT")
+                .map_err(|_| invalid("TIMEOUT requires a non negative integer"))?;
+        } else if args.accept("FORMAT") {
+            if !args.accept("STRING") {
+                return Err(unsupported(format!("FORMAT {}", shown(args.value("FORMAT")?))));
+            }
+        } else {
+            // The count is always exact.
+            return Ok(args.accept("WITHCOUNT") || args.accept("WITHOUTCOUNT"));
+        }
+        Ok(true)
+    }
+
+    fn parameters(&mut self, list: &[Bytes]) -> Result<(), Failure> {
+        let (pairs, []) = list.as_chunks::<2>() else {
+            return Err(invalid("Parameters must be specified in PARAM VALUE pairs"));
+        };
+        for [name, value] in pairs {
+            if self.options.parameters.0.insert(name.clone(), value.clone()).is_some() {
+                return Err(invalid(format!("Duplicate parameter `{}`", shown(name))));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Reads the offset and the count after LIMIT.
+pub(super) fn limit(args: &mut Arguments) -> Result<(usize, usize), Failure> {
+    if args.0.len() < 2 {
+        return Err(invalid("LIMIT requires two arguments"));
+    }
+    match (args.count("LIMIT"), args.count("LIMIT")) {
+        (Ok(1..), Ok(0)) => Err(invalid("The `offset` of the LIMIT must be 0 when `num` is 0")),
+        (Ok(offset), Ok(count)) => Ok((offset, count)),
+        _ => Err(invalid("LIMIT needs two numeric arguments")),
+    }
+}
+
+pub(super) fn not_in_schema(name: &[u8]) -> Failure {
+    invalid(format!("Property `{}` not loaded nor in schema", shown(name)))
+}
+
+/// A value of a matching document that is known without reading its key.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Property {
+    /// The first value of the field with this number.
+    Field(usize),
+    /// The distance at this position in [`Query::distances`].
+    Distance(usize),
+}
+
+/// A matching document.
+pub(super) struct Hit<'m> {
+    pub(super) found: &'m Match,
+    /// The distance by which a `KNN` clause has selected the document.
+    distance: Option<f64>,
+}
+
+/// A query and its index, on one view.
+pub(super) struct Search<'v, 'a> {
+    pub(super) view: &'v View<'a>,
+    pub(super) index: Rc<Index>,
+    pub(super) query: Query,
+    scorer: Scorer,
+}
+
+impl<'v, 'a> Search<'v, 'a> {
+    /// Finds the index of the call `args`, checks the user's rights, and parses the query.
+    pub(super) fn open(
+        context: &'v ReadContext<'_, 'a>,
+        args: &[Bytes],
+        request: &Request,
+        budget: &mut Budget,
+    ) -> Result<Search<'v, 'a>, Failure> {
+        let view: &View = context;
+        let missing = || invalid(format!("No such index {}", shown(&args[1])));
+        let index = rights::open((view, context.caller()), args, &args[1], READ)?;
+        let index = index.ok_or_else(missing)?;
+        budget.scan(PARSE_WORK * (args[2].len() + args.len()))?;
+        let query = query::parse(&args[2], &index.schema, &request.options, budget)?;
+        Ok(Search { view, index, query, scorer: request.scorer })
+    }
+
+    /// Returns the field or distance with this name.
+    pub(super) fn property(&self, name: &[u8]) -> Result<Option<Property>, Failure> {
+        match self.index.schema.field(name) {
+            Some((_, field)) if field.vector().is_some() => {
+                Err(bad(&shown(name), "A vector field can only be returned or loaded"))
+            }
+            Some((number, _)) => Ok(Some(Property::Field(number))),
+            None => Ok(self.distance_named(name).map(Property::Distance)),
+        }
+    }
+
+    pub(super) fn distance_named(&self, name: &[u8]) -> Option<usize> {
+        self.query.distances.iter().position(|distance| distance.name == name)
+    }
+
+    /// Returns a property. As in Redis, a `SORTABLE` string without `UNF` is in lower case.
+    pub(super) fn value(&self, hit: &Hit, property: Property) -> Result<Value, Failure> {
+        let value = match property {
+            Property::Field(number) => {
+                let field = &self.index.schema.fields[number];
+                let is_normalized = field.is_sortable && !field.is_unnormalized;
+                match hit.found.document.values(number) {
+                    Values::Numbers(numbers) => numbers.first().copied().map(Value::number),
+                    // A copy does not keep the document's whole row in memory.
+                    Values::Strings(texts) => texts.first().map(|text| match is_normalized {
+                        true => Value::Text(lower_case(text).into_owned().into()),
+                        false => Value::Text(Bytes::copy_from_slice(text)),
+                    }),
+                    _ => None,
+                }
+            }
+            Property::Distance(at) if self.query.nearest.is_some_and(|(_, it)| it == at) => {
+                hit.distance.map(Value::number)
+            }
+            Property::Distance(at) => {
+                let query::Distance { field, vector, radius, .. } = &self.query.distances[at];
+                let distance = self.view.distance(&self.index, hit.found, *field, vector)?;
+                distance.filter(|distance| distance <= radius).map(Value::number)
+            }
+        };
+        Ok(value.unwrap_or(Value::Missing))
+    }
+
+    /// Reads the statistics that scores need.
+    pub(super) fn scoring(&self) -> Result<Scoring<'_>, Failure> {
+        let (scorer, schema) = (self.scorer, &self.index.schema);
+        let mut scoring = Scoring { scorer, schema, terms: Vec::new(), documents: 0, words: 0 };
+        if self.query.terms.is_empty() || scorer == Scorer::Document {
+            return Ok(scoring);
+        }
+        let statistics = self.view.index_statistics(&self.index)?;
+        (scoring.documents, scoring.words) = (statistics.documents, statistics.words);
+        for term in &self.query.terms {
+            let holders = match &term.pattern {
+                Pattern::Exact(word) | Pattern::Stemmed { word, .. } => {
+                    self.view.count_word(&self.index, &term.fields, word, HOLDERS_MAX)?
+                }
+                _ => 1,
+            };
+            scoring.terms.push((term, holders));
+        }
+        Ok(scoring)
+    }
+
+    /// Visits the matching documents: by distance if the query has a `KNN` clause, or else by key.
+    pub(super) fn each_hit(
+        &self,
+        mut visit: impl FnMut(&Hit) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        let (index, filter) = (&self.index, &self.query.filter);
+        if let Some((count, at)) = self.query.nearest {
+            let query::Distance { field, vector, .. } = &self.query.distances[at];
+            let nearest = self.view.nearest(index, *field, vector, count, filter)?;
+            return nearest.iter().try_for_each(|(found, distance)| {
+                visit(&Hit { found, distance: Some(*distance) })
+            });
+        }
+        let mut outcome = Ok(());
+        self.view.matches(index, filter, &mut |found| {
+            outcome = visit(&Hit { found, distance: None });
+            Ok(outcome.is_ok())
+        })?;
+        outcome
+    }
+}

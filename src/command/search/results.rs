@@ -1,0 +1,76 @@
+//! The replies of FT.SEARCH and FT.AGGREGATE, which have one shape for each protocol.
+
+use bytes::Bytes;
+use resp::Reply;
+
+use crate::command::outcome::Failure;
+use crate::keyspace::{Metering, View};
+use crate::search::aggregate::{Value, format_number};
+
+/// The results so far, in both shapes.
+pub(super) struct Results {
+    resp2: Vec<Reply>,
+    resp3: Vec<Reply>,
+    total: Reply,
+}
+
+fn name(text: &'static str) -> Reply {
+    Reply::Simple(text.into())
+}
+
+fn reply_of(value: Value) -> Reply {
+    match value {
+        Value::Number(number) => Reply::bulk(format_number(number)),
+        Value::Text(text) => Reply::Bulk(text),
+        Value::List(values) => Reply::Array(values.into_iter().map(reply_of).collect()),
+        Value::Null | Value::Missing => Reply::Null,
+    }
+}
+
+impl Results {
+    /// Starts a reply that reports `total` results before paging.
+    pub(super) fn new(total: usize) -> Results {
+        let total = Reply::Integer(total as i64);
+        Results { resp2: vec![total.clone()], resp3: Vec::new(), total }
+    }
+
+    /// Adds a result with those of the three parts that it has, and charges it.
+    pub(super) fn push(
+        &mut self,
+        view: &View,
+        key: Option<Bytes>,
+        score: Option<f64>,
+        fields: Option<Vec<(Bytes, Value)>>,
+    ) -> Result<(), Failure> {
+        let fields = fields.map(|fields| {
+            let present = fields.into_iter().filter(|(_, value)| !matches!(value, Value::Missing));
+            Reply::Map(present.map(|(name, value)| (Reply::Bulk(name), reply_of(value))).collect())
+        });
+        let parts = [
+            ("id", key.map(Reply::Bulk)),
+            ("score", score.map(Reply::Double)),
+            ("extra_attributes", fields),
+        ];
+        let mut entries = Vec::new();
+        for (label, part) in parts {
+            let Some(part) = part else { continue };
+            view.charge_element(part.memory_bytes())?;
+            self.resp2.push(part.clone());
+            entries.push((name(label), part));
+        }
+        entries.push((name("values"), Reply::Array(Vec::new())));
+        self.resp3.push(Reply::Map(entries));
+        Ok(view.charge_element(8 * size_of::<Reply>())?)
+    }
+
+    pub(super) fn finish(self) -> Reply {
+        let resp3 = vec![
+            (name("attributes"), Reply::Array(Vec::new())),
+            (name("format"), name("STRING")),
+            (name("results"), Reply::Array(self.resp3)),
+            (name("total_results"), self.total),
+            (name("warning"), Reply::Array(Vec::new())),
+        ];
+        Reply::by_protocol(Reply::Array(self.resp2), Reply::Map(resp3))
+    }
+}
