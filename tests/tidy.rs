@@ -14,8 +14,8 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("store", &[]),
     ("disk", &[]),
     ("net", &[]),
-    ("rdb", &[]),
     ("json", &[]),
+    ("rdb", &["json"]),
     ("lua", &[]),
     ("terminal", &[]),
     ("search", &["json"]),
@@ -49,7 +49,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
         ],
     ),
     ("client", &["server::status", "export", "config", "net", "terminal"]),
-    ("import", &["client", "command", "keyspace", "store", "rdb", "net", "terminal"]),
+    ("import", &["client", "command", "keyspace", "store", "rdb", "json", "net", "terminal"]),
     (
         "backup",
         &[

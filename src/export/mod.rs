@@ -16,7 +16,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bytes::Bytes;
 
-use crate::keyspace::{Header, KeyRange, Meta, ReadError, View};
+use crate::keyspace::{
+    ClusterRecord, Header, IndexState, KeyRange, Meta, ReadError, Rules, Type, View,
+};
 use crate::rdb::save::FileWriter;
 pub use crate::rdb::save::Target;
 use crate::store::{Rows, StoreError};
@@ -116,13 +118,16 @@ pub fn write(
     let mut libraries = global.libraries()?;
     let with_deadlines = databases.iter().filter(|(_, counts, _)| counts.expiring_hashes > 0);
     let with_deadlines = with_deadlines.map(|(number, _, view)| (*number, view));
-    let mut dropped = unsupported::check(options, with_deadlines, &libraries)?;
+    let has_documents = Rules::of(ClusterRecord::read_version(rows)?).has_documents;
+    let all = databases.iter().filter(|_| has_documents).map(|(number, _, view)| (*number, view));
+    let mut dropped = Vec::from_iter(unsupported::check_documents(options, all)?);
+    dropped.extend(unsupported::check(options, with_deadlines, &libraries)?);
     dropped.extend(unsupported::remove_atomic(options, &global, &mut libraries)?);
     dropped.extend(unsupported::remove_valkey_only(options, &mut libraries)?);
     if meta.has_feeds && !options.only_functions {
         dropped.push("the definitions of feeds, whose streams are exported".to_owned());
     }
-    if meta.indexes != crate::keyspace::IndexState::None && !options.only_functions {
+    if meta.indexes != IndexState::None && !options.only_functions {
         dropped.push("the definitions of search indexes, whose documents are exported".to_owned());
     }
     if meta.is_importing {
@@ -136,6 +141,9 @@ pub fn write(
     for (number, counts, view) in &databases {
         file.database(*number, counts.keys, counts.keys_with_deadline);
         each_key(view, |name, header, content| {
+            if header.kind == Type::Json && !options.target.has_json() {
+                return Ok(());
+            }
             control.keys_done.fetch_add(1, Ordering::Relaxed);
             values::write(&mut file, view, name, header, content)
         })?;

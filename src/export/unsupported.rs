@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::{ExportError, Options, each_key, values};
 use crate::command::scripting::functions::loads_in_redis;
-use crate::keyspace::View;
+use crate::keyspace::{Type, View};
 
 /// How many names a description lists, and how many bytes of each. The limits keep an error below
 /// the 4 KiB that redis-cli reserves for it.
@@ -54,6 +54,31 @@ pub(super) fn check<'v, 'a: 'v>(
         target.name(),
         found.join(" and ")
     )))
+}
+
+/// Like [`check`], for JSON documents. It must come first, because its advice also covers the data
+/// that `check` finds.
+pub(super) fn check_documents<'v, 'a: 'v>(
+    options: Options,
+    databases: impl Iterator<Item = (u8, &'v View<'a>)>,
+) -> Result<Option<String>, ExportError> {
+    let mut documents = Names::default();
+    for (number, view) in databases.filter(|_| !options.target.has_json()) {
+        each_key(view, |name, header, _| {
+            if header.kind == Type::Json {
+                documents.add(name, number);
+            }
+            Ok(())
+        })?;
+    }
+    match documents.describe("", "JSON document", "JSON documents") {
+        Some(found) if !options.drops_unsupported => Err(ExportError::Unsupported(format!(
+            "a file for {} cannot hold {found}; run arakoon export with --target redis-8 for a \
+             server that has JSON, or with --drop-unsupported to leave them out",
+            options.target.name()
+        ))),
+        found => Ok(found),
+    }
 }
 
 /// Removes the libraries that have a function with the flag `atomic`, because Redis and Valkey would

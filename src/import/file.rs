@@ -15,7 +15,7 @@ use super::rights::{Writes, databases};
 use super::sandbox::TrialImport;
 use super::scratch::Scratch;
 use super::sender::{check_resumable, status};
-use super::translate::{NEEDS_SNAPSHOT, database_number, name_of};
+use super::translate::{INDEXES_NOTE, NEEDS_SNAPSHOT, database_number, name_of};
 use super::undetermined::Doubts;
 use super::{Existing, Options, Sender, nothing_changed};
 use crate::client::Master;
@@ -77,6 +77,9 @@ pub fn run(options: &Options, path: &Path) -> anyhow::Result<Summary> {
     send_all(&mut file, first, &mut sender).and_then(|()| sender.finish()).map_err(left_open)?;
     let (totals, size) = (file.totals, Unit::Bytes.amount(file.bytes_read()));
     drop(file);
+    if totals.has_indexes {
+        print_line(INDEXES_NOTE);
+    }
     let seconds = started.elapsed().as_secs_f64();
     let mut text = format!("Imported {} ({size}) in {seconds:.1} s.\n", totals.content());
     if totals.misfits > 0 {
@@ -87,6 +90,9 @@ pub fn run(options: &Options, path: &Path) -> anyhow::Result<Summary> {
 
 fn dry_run(options: &Options, path: &Path) -> anyhow::Result<Summary> {
     let totals = check(options, path, Misfits::List, DATABASES)?.totals;
+    if totals.has_indexes {
+        print_line(INDEXES_NOTE);
+    }
     let verdict = match totals.misfits {
         0 => "Everything fits.".to_owned(),
         count => format!("{} would not fit; --skip-unsupported leaves that out.", items(count)),

@@ -42,6 +42,8 @@ pub(super) struct Totals {
     pub groups: u64,
     /// Whether a command of an append-only file has used keys, so that it may fail on their data.
     pub has_logged_writes: bool,
+    /// Whether the file has search indexes, which are left out.
+    pub has_indexes: bool,
 }
 
 impl Totals {
@@ -207,12 +209,14 @@ impl FileGroups {
                 self.offset = finding.offset;
                 self.translator.add_finding(&finding)?;
             }
+            Item::Indexes => self.translator.has_indexes = true,
             Item::Aux { name, value } => {
                 if let Some(version) = Version::of_field(&name, &value) {
                     self.translator.version = version.max(self.oldest_version);
                 }
             }
         }
+        self.totals.has_indexes = self.translator.has_indexes;
         Ok(true)
     }
 
@@ -246,11 +250,11 @@ fn conventional_keys(name: &str, args: &[Bytes]) -> anyhow::Result<Vec<Bytes>> {
         "TRIMSLOTS" | "SFLUSH" | "CLUSTER" => {
             bail!("it deletes the keys of a slot without naming them; {NEEDS_SNAPSHOT}")
         }
-        "JSON.MSET" | "TS.MADD" => args[1..].iter().step_by(3).cloned().collect(),
+        "TS.MADD" => args[1..].iter().step_by(3).cloned().collect(),
         "XGROUP" => args.get(2).cloned().into_iter().collect(),
         "FUNCTION" | "SCRIPT" => Vec::new(),
-        // The commands of the search module name an index, which may have the name of a key.
-        _ if name.starts_with("FT.") => Vec::new(),
+        // The other commands of the search module name an index, which may have the name of a key.
+        _ if name.starts_with("FT.") && !name.starts_with("FT.SUG") => Vec::new(),
         _ => args.get(1).cloned().into_iter().collect(),
     })
 }

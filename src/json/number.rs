@@ -68,7 +68,7 @@ pub enum Precision {
 impl Precision {
     /// Returns the shortest decimal that rounds to the same value of this type as `number`, or
     /// `None` if `number` is out of the type's range.
-    pub(super) fn shorten(self, number: f64) -> Option<f64> {
+    pub fn shorten(self, number: f64) -> Option<f64> {
         let rounded = self.round(number)?;
         match self {
             Precision::F64 => Some(rounded),

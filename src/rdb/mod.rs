@@ -5,7 +5,8 @@
 //! ```
 //!
 //! The decoder reads the strings, lists, sets, hashes, sorted sets and streams of Redis 2.6 to 8
-//! and Valkey 7 to 9. Like Redis, it ignores any bytes between the value and the footer.
+//! and Valkey 7 to 9, and JSON documents. Like Redis, it ignores any bytes between the value and the
+//! footer.
 //!
 //! The encoder writes each type in one plain form with the oldest possible version, so that old
 //! servers can read it:
@@ -19,6 +20,7 @@
 //! | sorted set | 5 | 8 | Redis 4.0, the first with binary scores |
 //! | stream | 19 | 10 | Redis 7.0, the first with entry counters |
 //! | stream with a consumer whose active and seen times differ | 21 | 11 | Redis 7.2 |
+//! | JSON document | 7 | 8 | Redis 8, or RedisJSON 2.0 |
 //!
 //! Decoding never panics, and does not allocate on the basis of an unchecked length. Elements are
 //! counted against [`Rules::elements_max`] before they are stored. Decoded strings share the dump's
@@ -75,6 +77,8 @@ pub enum Value {
     SortedSet(Vec<(Bytes, f64)>),
     /// The entries and consumer groups.
     Stream(Stream),
+    /// The text of a JSON document. The decoder does not check that it is valid.
+    Json(Bytes),
 }
 
 /// A field of a hash.
@@ -126,12 +130,15 @@ pub struct Rules {
     pub elements_max: u64,
     /// Whether the stream types of Redis 8.6 and 8.8 are accepted.
     pub reads_new_streams: bool,
+    /// Whether JSON documents are accepted.
+    pub reads_json: bool,
 }
 
 impl Rules {
     /// The decoder settings of the newest cluster version. The element limit bounds memory, because
     /// a decoded element has about 40 bytes of overhead.
-    pub const NEWEST: Rules = Rules { elements_max: 10_000_000, reads_new_streams: true };
+    pub const NEWEST: Rules =
+        Rules { elements_max: 10_000_000, reads_new_streams: true, reads_json: true };
 }
 
 /// The result of verifying a dump's checksum.
@@ -229,6 +236,11 @@ pub fn encode(value: &Value) -> Bytes {
             out.put_u8(kind);
             stream::put(&mut out, stream, form);
             version
+        }
+        Value::Json(text) => {
+            out.put_u8(types::MODULE);
+            json::put(&mut out, text);
+            VERSION_4_0
         }
     };
     sealed(out, version)

@@ -40,6 +40,8 @@ pub enum Target {
     Valkey7,
     /// RDB 12, which adds the expiry times of hash fields. Valkey refuses it.
     Redis7_4,
+    /// The same format, for a server that has the JSON type.
+    Redis8,
     /// RDB 80, which adds the expiry times of hash fields to RDB 11. Redis refuses it.
     Valkey9,
 }
@@ -52,7 +54,7 @@ impl Target {
         ("redis-7.2", Target::Redis7_2),
         ("redis-7.4", Target::Redis7_4),
         ("redis-7", Target::Redis7_0),
-        ("redis-8", Target::Redis7_4),
+        ("redis-8", Target::Redis8),
         ("valkey-7", Target::Valkey7),
         ("valkey-8", Target::Valkey7),
         ("valkey-9", Target::Valkey9),
@@ -82,7 +84,12 @@ impl Target {
 
     /// Returns whether the format holds the expiry times of hash fields.
     pub fn has_field_deadlines(self) -> bool {
-        matches!(self, Target::Redis7_4 | Target::Valkey9)
+        matches!(self, Target::Redis7_4 | Target::Redis8 | Target::Valkey9)
+    }
+
+    /// Returns whether the server has the JSON type.
+    pub fn has_json(self) -> bool {
+        self == Target::Redis8
     }
 
     /// Returns the start of a file, and the Redis version that such a server reports.
@@ -91,7 +98,7 @@ impl Target {
             Target::Redis6 => ("REDIS0009", "6.0.0"),
             Target::Redis7_0 => ("REDIS0010", "7.0.0"),
             Target::Redis7_2 | Target::Valkey7 => ("REDIS0011", "7.2.0"),
-            Target::Redis7_4 => ("REDIS0012", "7.4.0"),
+            Target::Redis7_4 | Target::Redis8 => ("REDIS0012", "7.4.0"),
             Target::Valkey9 => ("VALKEY080", "7.2.4"),
         }
     }

@@ -20,7 +20,7 @@ use super::DecodeError;
 use super::DecodeError::{Format, TooLarge, TooLong, TooMany};
 
 /// The maximum decompressed length of a string. It must be the same on all nodes.
-const TEXT_BYTES_MAX: usize = 16 << 20;
+pub(super) const TEXT_BYTES_MAX: usize = 16 << 20;
 /// The maximum decompressed size of all strings in one value, which guards against compression
 /// bombs. It must be the same on all nodes.
 const INFLATED_BYTES_MAX: usize = 64 << 20;

@@ -7,7 +7,7 @@ use super::DecodeError::{Invalid, UnknownType, Unsupported};
 use super::stream::{self, Form, Stream};
 use super::strings::Reader;
 use super::{DecodeError, Rules, Value};
-use super::{hash, intset, list, listpack, sorted_set, ziplist, zipmap};
+use super::{hash, intset, json, list, listpack, sorted_set, ziplist, zipmap};
 
 pub(super) const STRING: u8 = 0;
 pub(super) const LIST: u8 = 1;
@@ -82,6 +82,10 @@ pub(super) fn read(rest: &mut Reader, version: u16, rules: Rules) -> Result<Valu
         STREAM_2 => Value::Stream(stream::read(rest, Form::Counted)?),
         STREAM_3 => Value::Stream(stream::read(rest, Form::Active)?),
 
+        MODULE if rules.reads_json => match rest.length()? {
+            id if json::is_id(id) => Value::Json(json::read(id, rest)?),
+            _ => return Err(Unsupported("module")),
+        },
         MODULE | MODULE_BEFORE_RELEASE => return Err(Unsupported("module")),
 
         VALKEY_HASH_DEADLINES if version >= VERSION_VALKEY => Value::Hash(hash::from_valkey(rest)?),
@@ -108,7 +112,7 @@ pub(super) fn read(rest: &mut Reader, version: u16, rules: Rules) -> Result<Valu
 /// Checks that a collection has no duplicates and, unless it is a stream, is not empty.
 fn check(value: &Value) -> Result<(), DecodeError> {
     let (is_empty, is_distinct) = match value {
-        Value::String(_) => (false, true),
+        Value::String(_) | Value::Json(_) => (false, true),
         Value::List(elements) => (elements.is_empty(), true),
         Value::Set(members) => (members.is_empty(), are_distinct(members.iter())),
         Value::Hash(fields) => (fields.is_empty(), are_distinct(fields.iter().map(|it| &it.name))),

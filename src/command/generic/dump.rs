@@ -4,6 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use crate::command::collection::check_elements;
+use crate::command::json::metering::metered;
 use crate::command::limits::too_large_to_restore;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{NOT_AN_INTEGER, SYNTAX, check_pair, integer, integer_argument, is};
@@ -12,6 +13,7 @@ use crate::command::spec::{
     Category, Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind,
 };
 use crate::command::stream;
+use crate::json;
 use crate::keyspace::tree::Found;
 use crate::keyspace::{HashField, Keyspace, ReadError, ReplicatedClock, Rules, Stored, Type, View};
 use crate::rdb::{self, Checksum, DecodeError, Dump, Field, Value};
@@ -53,7 +55,8 @@ const V0_RDB_VERSION_MAX: u16 = 12;
 
 /// The RDB decoding rules before cluster version 2. Those versions had no limit on the number of
 /// elements, and their log entries must replay unchanged.
-const RULES_BEFORE_V2: rdb::Rules = rdb::Rules { elements_max: u64::MAX, reads_new_streams: false };
+const RULES_BEFORE_V2: rdb::Rules =
+    rdb::Rules { elements_max: u64::MAX, reads_new_streams: false, reads_json: false };
 
 fn dump(view: &View, args: &[Bytes]) -> Outcome {
     let Some(stored) = view.find(&args[1])? else { return Ok(Reply::Null) };
@@ -65,6 +68,9 @@ fn value_of(view: &View, stored: &Stored) -> Result<Value, Failure> {
     let kind = stored.header.kind;
     if kind == Type::String {
         return Ok(Value::String(stored.content()));
+    }
+    if kind == Type::Json {
+        return Ok(Value::Json(stored.content()));
     }
     let elements = view.elements(stored)?;
     if kind == Type::Stream {
@@ -115,7 +121,8 @@ fn load(dump: &Bytes, rules: &Rules) -> Result<Value, Failure> {
         return Err(wrong().into());
     }
     if rules.restores_with_limits {
-        return dump.value(rdb::Rules::NEWEST).map_err(decode_failure);
+        let rules = rdb::Rules { reads_json: rules.has_documents, ..rdb::Rules::NEWEST };
+        return dump.value(rules).map_err(decode_failure);
     }
     match dump.value(RULES_BEFORE_V2) {
         Ok(value @ Value::String(_)) => Ok(value),
@@ -209,25 +216,44 @@ fn restore(keyspace: &mut Keyspace, call: RestoreCall) -> Outcome {
     }
     let deadline_ms = call.deadline_ms(keyspace.clock())?;
     let value = load(call.dump, keyspace.rules())?;
-    if let Value::String(value) = &value {
-        check_pair(call.key, value.len())?;
-        keyspace.put_string(call.key, value, deadline_ms, old.as_ref())?;
-        keyspace.notify_copied("restore", call.key, old.is_some());
-        return Ok(Reply::OK);
-    }
-    put_collection(keyspace, call.key, &value)?;
-    if deadline_ms != 0
-        && let Some(stored) = keyspace.find(call.key)?
-    {
-        keyspace.set_deadline(call.key, &stored, deadline_ms)?;
+    match &value {
+        Value::String(value) => {
+            check_pair(call.key, value.len())?;
+            keyspace.put_string(call.key, value, deadline_ms, old.as_ref())?;
+        }
+        Value::Json(text) => {
+            let text = restored_document(keyspace, text)?;
+            check_pair(call.key, text.len())?;
+            keyspace.put_json(call.key, &text, deadline_ms, old.as_ref())?;
+        }
+        _ => {
+            put_collection(keyspace, call.key, &value)?;
+            if deadline_ms != 0
+                && let Some(stored) = keyspace.find(call.key)?
+            {
+                keyspace.set_deadline(call.key, &stored, deadline_ms)?;
+            }
+        }
     }
     keyspace.notify_copied("restore", call.key, old.is_some());
     Ok(Reply::OK)
 }
 
+/// Returns the canonical form of the text in a payload.
+fn restored_document(keyspace: &Keyspace, text: &[u8]) -> Result<Vec<u8>, Failure> {
+    metered(keyspace, |budget| match json::parse(text, None, budget) {
+        Ok(document) => Ok(document.text),
+        Err(json::ParseError::Exceeded(exceeded)) => Err(exceeded.into()),
+        Err(error) => {
+            let text = format!("ERR Bad data format: the document is not JSON ({error})");
+            Err(Reply::error(text).into())
+        }
+    })
+}
+
 fn put_collection(keyspace: &mut Keyspace, key: &Bytes, value: &Value) -> Result<(), Failure> {
     match value {
-        Value::String(_) => unreachable!("the caller handles strings"),
+        Value::String(_) | Value::Json(_) => unreachable!("the value is not a collection"),
         Value::List(elements) => {
             check_elements(elements)?;
             let mut list = keyspace.replacement(key, Type::List)?;

@@ -8,6 +8,7 @@ use xxhash_rust::xxh3::xxh3_128;
 use super::server::{bulk, field, is_too_large, items, text};
 use crate::client::has_code;
 use crate::command::string::hyperloglog::registers_of;
+use crate::json::{self, Kind, Number};
 
 /// A value is read only if it has at most this many elements and bytes. That bounds the memory
 /// here, and the time for which the read blocks the source.
@@ -49,6 +50,8 @@ impl Fingerprint {
             "hash" => (b"HLEN", b"HGETALL", &[]),
             "zset" => (b"ZCARD", b"ZRANGE", &[b"0", b"-1", b"WITHSCORES"]),
             "stream" => (b"XLEN", b"XRANGE", &[]),
+            // A document has no length, so that of every document is 1.
+            "ReJSON-RL" => (b"EXISTS", b"JSON.GET", &[]),
             _ => return Ok(Fingerprint { kind, ..Fingerprint::default() }),
         };
         let mut length = integer(require(call, &[measure, key])?).unwrap_or(-1);
@@ -212,6 +215,9 @@ fn hash_value(kind: &str, value: &Reply, length: &mut i64) -> u128 {
             *length = registers.len() as i64;
             xxh3_128(&registers)
         }
+        ("ReJSON-RL", Reply::Bulk(text)) if let Ok(text) = json::canonicalize(text) => {
+            hash_document(json::Value::new(&text))
+        }
         ("set", _) => unordered(1),
         // HLEN also counts the fields that have expired and are not deleted yet.
         ("hash", _) => {
@@ -231,6 +237,23 @@ fn hash_value(kind: &str, value: &Reply, length: &mut i64) -> u128 {
     }
 }
 
+/// Hashes a value of a document without what differs between versions of Redis: the order of keys after
+/// a deletion, and the digits of a number beyond single precision. The parser has limited the nesting.
+fn hash_document(value: json::Value) -> u128 {
+    if let Some(Number::Float(float)) = value.as_number() {
+        return xxh3_128(&(float as f32 + 0.0).to_le_bytes());
+    }
+    if !value.is_container() {
+        return xxh3_128(value.text());
+    }
+    let child = |(at, child): (usize, json::Value)| {
+        let name = child.key().unwrap_or_else(|| at.to_string().into());
+        xxh3_128(&[name.as_bytes(), &hash_document(child).to_le_bytes()].concat())
+    };
+    let is_array = u128::from(value.kind() == Kind::Array);
+    value.children().enumerate().map(child).fold(is_array, u128::wrapping_add)
+}
+
 fn hash_groups(groups: &Reply) -> u128 {
     let group = |group: &Reply| {
         let fields = ["name", "pending", "last-delivered-id"];
@@ -243,4 +266,25 @@ fn hash(replies: &[Reply]) -> u128 {
     let mut encoded = bytes::BytesMut::new();
     replies.iter().for_each(|reply| reply.encode(resp::Protocol::Resp2, &mut encoded));
     xxh3_128(&encoded)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn documents_are_compared_without_key_order_and_last_digits() {
+        let of = |text: &'static str| hash_value("ReJSON-RL", &Reply::bulk(text), &mut 1);
+        let original = of(r#"{"a":[1,0.1],"b":{}}"#);
+        assert_eq!(original, of(r#"{"b": {}, "a": [1, 0.10000000149011612]}"#));
+        for other in [
+            r#"{"a":[0.1,1],"b":{}}"#,
+            r#"{"a":[1,0.1001],"b":{}}"#,
+            r#"{"a":[1.0,0.1],"b":{}}"#,
+            r#"{"a":[1,0.1],"b":[]}"#,
+            r#"{"b":[1,0.1],"a":{}}"#,
+        ] {
+            assert_ne!(original, of(other), "{other}");
+        }
+    }
 }

@@ -115,6 +115,9 @@ pub fn run(options: &Options, source: &Source) -> anyhow::Result<Summary> {
     if output.has_earlier_skips {
         print_line("Note: the copy also lacks what earlier runs of this import have skipped.");
     }
+    if output.has_indexes() {
+        print_line(super::translate::INDEXES_NOTE);
+    }
     summarize(options, output.tally, &report, started.elapsed())
 }
 

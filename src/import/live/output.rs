@@ -125,6 +125,16 @@ impl Output {
         self.sender.as_ref().is_some_and(|sender| sender.confirmed().merges)
     }
 
+    /// Records that the source has search indexes, which are left out.
+    pub fn note_indexes(&mut self) {
+        self.translator.has_indexes = true;
+    }
+
+    /// Returns whether the source has search indexes.
+    pub fn has_indexes(&self) -> bool {
+        self.translator.has_indexes
+    }
+
     /// Returns the keys that are left out.
     pub fn skipped(&self) -> &Skipped {
         self.translator.skipped()
@@ -221,6 +231,10 @@ impl Output {
             Item::Finding(finding) => {
                 self.translator.add_finding(&finding)?;
                 self.take_steps(shard)
+            }
+            Item::Indexes => {
+                self.note_indexes();
+                Ok(())
             }
             Item::Aux { .. } => Ok(()),
         }

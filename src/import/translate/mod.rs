@@ -7,6 +7,7 @@
 
 mod late_checks;
 mod rewrite;
+mod search;
 mod skipped;
 mod uses;
 mod version;
@@ -20,6 +21,8 @@ use resp::Reply;
 
 use self::late_checks::{check_setrange, needs_trial};
 use self::rewrite::rewrite;
+pub(super) use self::search::INDEXES_NOTE;
+use self::search::changes_only_indexes;
 pub(super) use self::skipped::Skipped;
 pub(super) use self::uses::{Effect, reads_by_pattern, uses};
 use self::uses::{Use, has_key_list};
@@ -95,6 +98,8 @@ pub(super) struct Translator {
     pub databases: u32,
     /// The version of the server that has written the next command.
     pub version: Version,
+    /// Whether the input has search indexes, which are left out.
+    pub has_indexes: bool,
     /// The store on which commands are tried. It is opened when it is first needed.
     empty_store: Option<EmptyStore>,
     skipped: Skipped,
@@ -104,7 +109,7 @@ pub(super) struct Translator {
 impl Translator {
     pub fn new(databases: u32) -> Translator {
         let (version, skipped, pending) = Default::default();
-        Translator { databases, version, empty_store: None, skipped, pending }
+        Translator { databases, version, has_indexes: false, empty_store: None, skipped, pending }
     }
 
     pub fn skipped(&self) -> &Skipped {
@@ -127,7 +132,7 @@ impl Translator {
                     self.skip_and_delete(database, &key, &reason)?;
                 }
                 Item::Finding(finding) => self.report(finding.reason.to_string()),
-                Item::Aux { .. } => {}
+                Item::Indexes | Item::Aux { .. } => {}
             }
         }
     }
@@ -164,6 +169,10 @@ impl Translator {
     ) -> anyhow::Result<()> {
         match (name, command.oversized_at) {
             _ if IGNORED.contains(&name) => return Ok(()),
+            _ if changes_only_indexes(name, &command.args)? => {
+                self.has_indexes = true;
+                return Ok(());
+            }
             ("FLUSHALL" | "FLUSHDB" | "SWAPDB", _) => return self.change_databases(name, command),
             // A node of a Redis Cluster logs the keys that it receives under this name.
             ("RESTORE-ASKING", _) => {

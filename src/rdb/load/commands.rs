@@ -122,9 +122,14 @@ impl Key {
         }
     }
 
-    pub fn put_string(&mut self, out: &mut Output, value: Bytes) {
+    /// Refuses the key unless it fits into one row together with `value`.
+    fn check_pair(&mut self, value: &[u8]) {
         let size = (self.name.as_ref().map_or(0, Bytes::len) + value.len()) as u64;
         self.accept(Reason::check_bytes("the key with its value", size, STRING_BYTES_MAX));
+    }
+
+    pub fn put_string(&mut self, out: &mut Output, value: Bytes) {
+        self.check_pair(&value);
         let expiry = self.deadline_ms.take().map(|deadline_ms| ["PXAT".into(), text(deadline_ms)]);
         self.put(out, &["SET"], [value].into_iter().chain(expiry.into_iter().flatten()));
     }
@@ -145,6 +150,11 @@ impl Key {
                 }
             }
             Value::Hash(fields) => self.put_fields(out, &fields),
+            Value::Json(text) => {
+                self.check_pair(&text);
+                self.start(out);
+                self.put(out, &["JSON.SET"], ["$".into(), text]);
+            }
             Value::Stream(_) => unreachable!("streams are not decoded as a whole"),
         }
     }

@@ -134,6 +134,15 @@ impl<'a> Input<'a> {
         self.held_text_bytes
     }
 
+    /// Drops the held bytes if there are more than `limit`. `what` names them in the reason.
+    pub fn limit_held(&mut self, what: &'static str, limit: u64) {
+        if let Some(Ok(held)) = &self.held
+            && let Err(reason) = Reason::check_bytes(what, held.len() as u64, limit)
+        {
+            self.held = Some(Err(reason));
+        }
+    }
+
     /// Stops holding, and returns the bytes that were read since [`Input::hold`].
     pub fn release(&mut self) -> Held {
         self.held.take().unwrap_or(Ok(Vec::new())).map(Bytes::from)

@@ -43,6 +43,8 @@ pub enum Item {
     Command(Command),
     /// Something in the input that a node cannot store. The loader has skipped it.
     Finding(Finding),
+    /// The definitions of search indexes, which the loader has skipped. They hold no data.
+    Indexes,
     /// An auxiliary field of an RDB file, such as `redis-ver` or `repl-stream-db`.
     Aux {
         /// The field's name.
@@ -98,10 +100,10 @@ pub struct Finding {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Reason {
     /// The value belongs to the module type of this name.
-    #[error("the value has the module type {0}, and modules are not supported")]
+    #[error("the value has the module type {0}, which is not supported")]
     Module(String),
     /// The module of this name has stored data that is not a key's value.
-    #[error("the module {0} has stored data of its own, and modules are not supported")]
+    #[error("the module {0} has stored data of its own, and that module is not supported")]
     ModuleData(String),
     /// The value has a type that Redis has and Arakoon lacks.
     #[error("the type {0} is not supported")]

@@ -1,7 +1,9 @@
-//! Skips the data of Redis modules, whose items carry type tags since Redis 4.0.
+//! Reads JSON documents, and skips the other data of Redis modules, whose items carry type tags since
+//! Redis 4.0.
 //!
 //! ```text
 //! value:     module id as a length, items, 0
+//! auxiliary: module id, 2, whether it precedes or follows the keys, items, 0
 //! item:      1 or 2, length       3, f32       4, f64       5, string
 //! metadata:  length, classes: u32 class id, items, 0
 //! ```
@@ -9,25 +11,101 @@
 //! A module id has nine characters of 6 bits and a version of 10 bits. A class id has four
 //! characters and 8 other bits.
 
-use super::Cause;
+use bytes::Bytes;
+
 use super::input::Input;
+use super::values::over_limit;
+use super::{Cause, Reason};
+use crate::json::{DEPTH_MAX, ParseError, canonicalize};
+use crate::rdb::strings::Reader;
+use crate::rdb::{DecodeError, json};
 
 const NAME_CHARACTERS: &[u8; 64] =
     b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
-/// Moves past a module's value or auxiliary data, and returns the name of the module's type.
-pub(super) fn skip_value(input: &mut Input) -> Result<String, Cause> {
-    let name = module_name(input)?;
-    skip_items(input)?;
-    Ok(name)
+/// The types of Redis' search module for indexes and for dictionaries. Their auxiliary data begins with
+/// the number of those, unless it is empty.
+const SEARCH_TYPES: [&str; 2] = ["ft_index0", "scdtype00"];
+/// The type of Valkey's search module.
+const VALKEY_SEARCH_TYPE: &str = "Vk-Search";
+/// The class of the metadata in which the search module keeps the number of an indexed key.
+const SEARCH_CLASS: &str = "D-ID";
+
+/// The largest encoded document that is decoded. The oldest encoding is larger than the text.
+const DOCUMENT_BYTES_MAX: u64 = 64 << 20;
+
+/// What a module has stored outside of the keys.
+pub(super) enum Auxiliary {
+    /// A search module has stored that it has nothing.
+    Empty,
+    /// A search module has stored indexes or dictionaries.
+    Search,
+    /// The data belongs to the module type of this name.
+    Other(String),
 }
 
-/// Moves past the metadata that modules have attached to the next key, and returns the name of its
-/// last class.
-pub(super) fn skip_metadata(input: &mut Input) -> Result<String, Cause> {
-    let mut last = String::new();
+/// Reads a module's value. Returns the canonical text of a document, or why the value does not fit.
+pub(super) fn read_value(input: &mut Input) -> Result<Result<Bytes, Reason>, Cause> {
+    let id = input.length()?;
+    if !json::is_id(id) {
+        skip_items(input)?;
+        return Ok(Err(Reason::Module(name(id >> 10, 9))));
+    }
+    input.hold();
+    while skip_item(input)? {
+        input.limit_held("the encoded document", DOCUMENT_BYTES_MAX);
+    }
+    let items = match input.release() {
+        Ok(items) => items,
+        Err(reason) => return Ok(Err(reason)),
+    };
+    let limit = DEPTH_MAX as u64;
+    let too_deep = Reason::TooLarge {
+        what: "the document",
+        size: limit + 1,
+        limit,
+        unit: "levels of nesting or more",
+    };
+    Ok(match json::read(id, &mut Reader::new(items)).map(|text| canonicalize(&text)) {
+        Ok(Ok(text)) => Ok(text.into()),
+        Ok(Err(ParseError::Syntax(error))) if error.to_string().starts_with("recursion limit") => {
+            Err(too_deep)
+        }
+        Ok(Err(error)) => return Err(Cause::Damaged(format!("a document is not JSON ({error})"))),
+        Err(json::TOO_DEEP) => Err(too_deep),
+        Err(DecodeError::Unsupported(kind)) => Err(Reason::Unsupported(kind)),
+        Err(error) => Err(over_limit(error)?),
+    })
+}
+
+/// Moves past a module's auxiliary data.
+pub(super) fn skip_auxiliary(input: &mut Input) -> Result<Auxiliary, Cause> {
+    let name = module_name(input)?;
+    if !SEARCH_TYPES.contains(&name.as_str()) {
+        skip_items(input)?;
+        return Ok(if name == VALKEY_SEARCH_TYPE {
+            Auxiliary::Search
+        } else {
+            Auxiliary::Other(name)
+        });
+    }
+    input.skip_lengths(2)?;
+    if input.peek()? != Some(2) {
+        return skip_items(input).map(|()| Auxiliary::Empty);
+    }
+    input.skip(1)?;
+    let count = input.length()?;
+    skip_items(input)?;
+    Ok(if count == 0 { Auxiliary::Empty } else { Auxiliary::Search })
+}
+
+/// Moves past the metadata that modules have attached to the next key. Returns the name of its last
+/// class that holds data of users.
+pub(super) fn skip_metadata(input: &mut Input) -> Result<Option<String>, Cause> {
+    let mut last = None;
     for _ in 0..input.length()? {
-        last = name(u64::from(u32::from_le_bytes(input.array()?) >> 8), 4);
+        let class = name(u64::from(u32::from_le_bytes(input.array()?) >> 8), 4);
+        last = Some(class).filter(|class| class != SEARCH_CLASS).or(last);
         skip_items(input)?;
     }
     Ok(last)
@@ -52,14 +130,19 @@ fn name(bits: u64, characters: u32) -> String {
 }
 
 fn skip_items(input: &mut Input) -> Result<(), Cause> {
-    loop {
-        match input.length()? {
-            0 => return Ok(()),
-            1 | 2 => input.skip_lengths(1)?,
-            3 => input.skip(4)?,
-            4 => input.skip(8)?,
-            5 => input.skip_string("a module's string")?,
-            tag => return Err(Cause::Damaged(format!("a module's data has the type tag {tag}"))),
-        }
+    while skip_item(input)? {}
+    Ok(())
+}
+
+/// Moves past one item. Returns `false` if it ends the data.
+fn skip_item(input: &mut Input) -> Result<bool, Cause> {
+    match input.length()? {
+        0 => return Ok(false),
+        1 | 2 => input.skip_lengths(1)?,
+        3 => input.skip(4)?,
+        4 => input.skip(8)?,
+        5 => input.skip_string("the value")?,
+        tag => return Err(Cause::Damaged(format!("a module's data has the type tag {tag}"))),
     }
+    Ok(true)
 }

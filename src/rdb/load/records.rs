@@ -10,6 +10,7 @@ use bytes::Bytes;
 
 use super::commands::{Key, Output};
 use super::input::{Held, Input, STRING_BYTES_MAX};
+use super::modules::Auxiliary;
 use super::values::{Rest, check_type};
 use super::{Cause, Command, Finding, Item, Reason, modules};
 use crate::rdb::opcodes::{
@@ -64,7 +65,7 @@ impl Records {
                 (0..input.length()?).try_for_each(|_| input.skip_lengths(2))?;
                 out.push(finding(Reason::SlotImport, None));
             }
-            MODULE_METADATA => self.metadata = Some(modules::skip_metadata(input)?),
+            MODULE_METADATA => self.metadata = modules::skip_metadata(input)?,
             SLOT_INFO => input.skip_lengths(3)?,
             LIBRARY => {
                 let code = input.string("a function library")?;
@@ -75,7 +76,11 @@ impl Records {
                             which no release reads; delete the functions and save the file again";
                 return Err(Cause::Refused(text.into()));
             }
-            MODULE_AUX => out.push(finding(Reason::ModuleData(modules::skip_value(input)?), None)),
+            MODULE_AUX => match modules::skip_auxiliary(input)? {
+                Auxiliary::Empty => {}
+                Auxiliary::Search => out.push(Item::Indexes),
+                Auxiliary::Other(name) => out.push(finding(Reason::ModuleData(name), None)),
+            },
             IDLE => input.skip_lengths(1)?,
             FREQUENCY => input.skip(1)?,
             AUX => match (input.string("a name")?, input.string("a script")?) {

@@ -11,7 +11,7 @@ use super::streams::Stream;
 use super::{Cause, Reason, modules};
 use crate::rdb::stream::Form;
 use crate::rdb::strings::{Reader, put_length};
-use crate::rdb::{DecodeError, Rules, types};
+use crate::rdb::{DecodeError, Rules, Value, types};
 
 /// The most elements that are decoded at once. Redis' default settings put at most a few thousand
 /// into a listpack. Each one takes about 100 bytes of memory until its command is returned.
@@ -124,7 +124,11 @@ impl Rest {
                     key.put_string(out, value);
                 }
             }
-            types::MODULE => key.refuse(Reason::Module(modules::skip_value(input)?)),
+            types::MODULE => {
+                if let Some(text) = key.accept(modules::read_value(input)?) {
+                    key.put_part(out, Value::Json(text));
+                }
+            }
             types::ARRAY => {
                 skip_array(input)?;
                 key.refuse(Reason::Unsupported("array"));

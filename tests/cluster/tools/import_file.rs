@@ -247,15 +247,33 @@ fn what_does_not_fit_is_listed_and_skipped_only_on_request() {
     import(&cluster, &rdb, "--skip-unsupported").succeeds_with(&["\"far\"", "Skipped 2 items"]);
     assert_eq!(call(&cluster, "KEYS *"), Reply::Array(vec![Reply::bulk("fits")]));
 
-    let lines =
-        ["JSON.SET a $ 1", "RENAME a b", "APPEND b x", "JSON.SET c $ 1", "SET c 1", "INCR c"];
+    let lines = ["BF.ADD a 1", "RENAME a b", "APPEND b x", "BF.ADD c 1", "SET c 1", "INCR c"];
     let aof = write_commands(&cluster, lines.map(str::to_owned));
     import(&cluster, &aof, "--replace --skip-unsupported").succeeds_with(&[
-        "key \"a\" in database 0: the command JSON.SET",
+        "key \"a\" in database 0: the command BF.ADD",
         "key \"b\" in database 0: RENAME needs the skipped key \"a\"",
         "Skipped 3 items",
     ]);
     assert_eq!(call(&cluster, "MGET b c"), Reply::Array(vec![Reply::Null, Reply::bulk("2")]));
+}
+
+#[test]
+fn json_commands_are_imported_and_indexes_are_left_out_with_a_note() {
+    let cluster = Cluster::single_node();
+    let lines = [
+        "_FT._CREATEIFNX i ON JSON SCHEMA $.a TAG",
+        "JSON.MSET a $ [1] b $ 2",
+        "JSON.ARRAPPEND a $ 2.0",
+        "FT.ALIASUPDATE b i",
+        "_FT._DROPINDEXIFX i _FORCEKEEPDOCS",
+    ];
+    let aof = write_commands(&cluster, lines.map(str::to_owned));
+    import(&cluster, &aof, "--dry-run").succeeds_with(&["Everything fits", "FT.CREATE"]);
+    import(&cluster, &aof, "--replace").succeeds_with(&["indexes are not imported"]);
+    let documents = ["[1,2.0]", "2"].map(Reply::bulk).to_vec();
+    assert_eq!(call(&cluster, "JSON.MGET a b ."), Reply::Array(documents));
+    let aof = write_commands(&cluster, ["FT.DROPINDEX i DD".to_owned()]);
+    import(&cluster, &aof, "--replace --skip-unsupported").fails_with(&["without naming them"]);
 }
 
 #[test]

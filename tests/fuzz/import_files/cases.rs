@@ -22,6 +22,7 @@ fn lines(loader: Result<Loader, Error>) -> Vec<String> {
             Some(format!("{database} {}{size}", shown.join(&b' ').escape_ascii()))
         }
         Ok(Item::Finding(finding)) => Some(finding.to_string()),
+        Ok(Item::Indexes) => Some("indexes".to_owned()),
         Ok(Item::Aux { .. }) => None,
         Err(error) => Some(error.to_string()),
     };
@@ -107,11 +108,42 @@ fn what_does_not_fit_is_reported_and_the_rest_is_read() {
         record(0, "k", &string("v")),
     ];
     let expected = [
-        "at byte 9: the module ReJSON-RL has stored data",
-        r#"key "json\n" in database 0, at byte 42: the value has the module type ReJSON-RL"#,
+        "at byte 9: the module MBbloom-- has stored data",
+        r#"key "json\n" in database 0, at byte 42: the value has the module type MBbloom--"#,
         "the type array is not supported",
         r#"key "far" in database 16"#,
         "0 SET k v",
+    ];
+    assert_lines(read(&sealed("REDIS0014", &records.concat())), &expected);
+}
+
+#[test]
+fn documents_are_read_and_the_data_of_the_search_module_is_passed_over() {
+    let document = |version: u64, text: &str| {
+        [length(0x45e2_5238_df91_2c00 | version), vec![5], string(text), vec![0]].concat()
+    };
+    let auxiliary = |id, items: &[u8]| [&[0xf7][..], &length(id), &[2, 1], items, &[0]].concat();
+    let (indexes, dictionaries) = (0x7edf_e29d_d7b1_d018, 0xb1c7_6dca_97b4_d001);
+    let records = [
+        auxiliary(dictionaries, &[]),
+        auxiliary(indexes, &[2, 0]),
+        auxiliary(indexes, &[&[2, 1, 5][..], &string("idx\0"), &[2, 9]].concat()),
+        [&[0xfc][..], &5000i64.to_le_bytes()].concat(),
+        // The search module attaches metadata of the class "D-ID" to the next key.
+        [&[0xf3, 1][..], &(0xf_e203_u32 << 8).to_le_bytes(), &[2, 1, 0]].concat(),
+        record(7, "d", &document(3, "[1, 2.50]")),
+        record(7, "deep", &document(3, &("[".repeat(200) + &"]".repeat(200)))),
+        record(7, "later", &document(9, "1")),
+        record(7, "cut", &document(3, "[1")),
+    ];
+    let expected = [
+        "indexes",
+        "0 DEL d",
+        "0 JSON.SET d $ [1,2.5]",
+        "0 PEXPIREAT d 5000",
+        "128 levels of nesting or more",
+        "ReJSON-RL in an unknown encoding",
+        "damaged: a document is not JSON",
     ];
     assert_lines(read(&sealed("REDIS0014", &records.concat())), &expected);
 }

@@ -62,7 +62,7 @@ fn import(path: &Path, node: &mut Client) {
                 commands.push(command.arguments);
             }
             Item::Finding(finding) => panic!("{finding}"),
-            Item::Aux { .. } => {}
+            Item::Indexes | Item::Aux { .. } => {}
         }
     }
     for batch in commands.chunks(500) {
@@ -92,7 +92,7 @@ fn content(client: &mut Client) -> Content {
 
 fn sorted(mut value: Value) -> Value {
     match &mut value {
-        Value::String(_) | Value::List(_) => {}
+        Value::String(_) | Value::List(_) | Value::Json(_) => {}
         Value::Set(members) => members.sort(),
         Value::Hash(fields) => fields.sort_by_key(|field| field.name.clone()),
         Value::SortedSet(members) => members.sort_by_key(|(name, _)| name.clone()),

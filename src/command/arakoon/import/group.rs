@@ -70,6 +70,13 @@ fn next_command<'a>(rest: &mut &'a [Bytes], databases: usize) -> Result<(u8, &'a
     Ok((db as u8, args))
 }
 
+/// Returns whether a call of AK.IMPORT APPLY contains a JSON or search command.
+pub(super) fn has_module_command(args: &[Bytes]) -> bool {
+    let mut rest = args.get(HEADER_ARGUMENTS..).unwrap_or_default();
+    let mut commands = std::iter::from_fn(|| next_command(&mut rest, DATABASES_MAX).ok());
+    commands.any(|(_, args)| table::find(&args[0]).is_some_and(|it| it.group.module().is_some()))
+}
+
 /// Returns the spec of a command that may be part of a group, or else the error.
 pub fn importable(args: &[Bytes], rules: &Rules) -> Result<&'static Spec, &'static str> {
     const UNKNOWN: &str = "ERR unknown command";
