@@ -5,6 +5,7 @@ use bytes::Bytes;
 use super::acl::DEFAULT_USER;
 use super::admission::Resolved;
 use super::batch::{Batch, BatchError, Call, Item};
+use super::parse::is;
 use super::spec::{Behaviour, Group, KeyFlag, Kind, Spec};
 use super::users::Change;
 
@@ -88,6 +89,11 @@ fn script_of(spec: &Spec, args: &[Bytes]) -> Option<Bytes> {
 fn changed_prefix<'a>(spec: &Spec, args: &'a [Bytes]) -> Option<&'a [u8]> {
     // A script that declares no key finds its keys by itself, for example with KEYS.
     if spec.runs_lua() && spec.keys_of(args).next().is_none() {
+        return Some(&[]);
+    }
+    // The entry does not have the prefixes of an index that is dropped with its documents.
+    let has = |option| args.get(2).is_some_and(|it| is(it, option));
+    if spec.name == "ft.dropindex" && has("DD") || spec.name == "ft.drop" && !has("KEEPDOCS") {
         return Some(&[]);
     }
     // FLUSHALL, FLUSHDB and SWAPDB.

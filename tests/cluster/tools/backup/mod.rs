@@ -2,6 +2,7 @@
 
 mod bucket;
 mod clock;
+mod documents;
 mod files;
 mod history;
 mod limits;
