@@ -170,6 +170,22 @@ fn an_eviction_is_reported_and_spares_the_stream_of_a_feed() {
 }
 
 #[test]
+fn documents_are_counted_evicted_and_refused_like_other_keys() {
+    let client = &mut Client::new();
+    expect(client, "CONFIG SET maxmemory 2000 maxmemory-policy allkeys-lru", "+OK");
+    for key in 0..100 {
+        expect(client, &format!("JSON.SET d{key} $ [1]; JSON.ARRAPPEND d{key} . 2 3"), ":3");
+        assert!(meta(client).used_bytes() <= 2000);
+    }
+    assert!(meta(client).used_bytes() > 1900);
+    client.verify();
+    expect(client, "CONFIG SET maxmemory-policy noeviction maxmemory 100", "+OK");
+    expect(client, "JSON.SET new $ 1", OOM);
+    expect(client, "JSON.ARRAPPEND d99 . 4", OOM);
+    expect(client, "JSON.DEL d99 $[0]; JSON.GET d99", "\"[2,3]\"");
+}
+
+#[test]
 fn a_rollback_restores_every_database_and_both_settings() {
     let client = &mut Client::new();
     expect(

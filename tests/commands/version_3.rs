@@ -3,13 +3,16 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use arakoon::command::acl::User;
+use arakoon::command::users::{Seed, load_form};
 use arakoon::command::{Replies, apply_batch, batch};
-use arakoon::keyspace::{V2, V3};
+use arakoon::keyspace::{V1, V2, V3};
 use arakoon::node::NodeEvent;
+use arakoon::rdb;
 use arakoon::server::{Session, Shared, Step, events};
 use arakoon::store::Rows;
 use bytes::{Bytes, BytesMut};
-use resp::{ReplyDecoder, Request};
+use resp::{Reply, ReplyDecoder, Request};
 use test_support::text;
 
 use crate::support::client::{Client, turn};
@@ -33,13 +36,17 @@ fn words(line: &str) -> Vec<Bytes> {
 }
 
 impl Nodes {
-    /// Starts at cluster version `version`, with the user `app` that has these rules.
-    fn new(version: u16, rules: &str) -> Nodes {
+    fn without_users(version: u16) -> Nodes {
         let (master, shared) = (OneNode::new(1), Arc::new(Shared::new(0)));
         master.set_version(version);
         let session = |id| Session::new(shared.clone(), id, String::new(), String::new());
         let (replica, sessions) = (master.0.lock().rows.clone(), [1, 2, 3].map(session));
-        let mut nodes = Nodes { master, replica, shared, sessions };
+        Nodes { master, replica, shared, sessions }
+    }
+
+    /// Starts at cluster version `version`, with the user `app` that has these rules.
+    fn new(version: u16, rules: &str) -> Nodes {
+        let mut nodes = Nodes::without_users(version);
         nodes.expect(ADMIN, &format!("acl setuser app on nopass {rules}"), "+OK");
         nodes.expect(APP, "auth app x", "+OK");
         nodes
@@ -223,5 +230,78 @@ fn the_groups_that_a_flush_creates_again_count_towards_its_limits() {
         nodes.expect(APP, "flushdb", "+OK");
         nodes.expect(APP, "eval \"return #redis.call('xinfo', 'groups', 'f')\" 0", ":1");
         nodes.assert_replica_is_equal();
+    }
+}
+
+#[test]
+fn at_version_2_logged_commands_do_not_know_documents() {
+    let dump = rdb::encode(&rdb::Value::Json("[1]".into()));
+    let dump: String = dump.iter().map(|byte| format!("\\x{byte:02x}")).collect();
+    let unknown = "-ERR Unknown Redis command called from script";
+    let module = "-ERR Bad data format: values of type module are not supported";
+    let script = "eval \"return redis.pcall('restore', 's', 0, ARGV[1])\" 0";
+    let asks = "eval \"redis.call('incr', 'n') return redis.acl_check_cmd('json.get', 'd')\" 0";
+    for version in [V1, V2, V3] {
+        let mut nodes = Nodes::without_users(version);
+        let refused = if version == V1 { "-ERR Bad data format" } else { module };
+        for (line, old, new) in [
+            ("json.set d $ 1".to_owned(), "-TRYAGAIN JSON.SET needs cluster version 3", "+OK"),
+            ("ft.create i schema f tag".to_owned(), "-TRYAGAIN FT.CREATE needs", "+OK"),
+            (logged("'json.get', 'd'"), unknown, "\"1\""),
+            (logged("'json.set', 'd', '$', '2'"), unknown, "+OK"),
+            (logged("'ft._list'"), unknown, "["),
+            (asks.to_owned(), "-ERR Invalid command passed to redis.acl_check_cmd()", ":1"),
+            (format!("restore r 0 \"{dump}\""), refused, "+OK"),
+            (format!("{script} \"{dump}\""), refused, "+OK"),
+            ("module list".to_owned(), "[]", "[[\"name\", \"ReJSON\""),
+            ("command info json.set".to_owned(), "[null]", "[[\"json.set\""),
+            ("acl cat json".to_owned(), "-ERR Unknown category", "[\"json."),
+        ] {
+            nodes.expect(ADMIN, &line, if version == V3 { new } else { old });
+        }
+        nodes.assert_replica_is_equal();
+    }
+}
+
+#[test]
+fn at_version_2_a_read_of_a_document_stays_out_of_the_log() {
+    let mut client = Client::new();
+    client.node.set_version(V2);
+    let requests = ["set a 1", "json.get d", "set b 1"].map(|it| Request { arguments: words(it) });
+    let (submissions, replies) = client.send(requests.into());
+    assert_eq!(replies, [Reply::OK, Reply::Null, Reply::OK]);
+    assert_eq!(submissions.iter().map(|it| it.count).collect::<Vec<_>>(), [1, 1]);
+}
+
+#[test]
+fn rules_and_imports_that_name_the_new_commands_need_version_3() {
+    let apply = |nodes: &mut Nodes, args: &[Bytes]| {
+        let mut items = BytesMut::new();
+        batch::encode_command(&mut items, 0, args);
+        let entry = batch::seal(1, 0, 1, &[items]);
+        let effects = apply_batch(99, &entry, &mut nodes.replica, Replies::Wanted);
+        text::of(&effects.expect("applies").replies[0])
+    };
+    for version in [V2, V3] {
+        let mut nodes = Nodes::new(version, "~* +@all");
+        let sent = if version == V3 { "+OK" } else { "-TRYAGAIN" };
+        for rules in ["+@json", "-JSON.GET", "+ft.info|i", "(~a -@search)", "+@json reset"] {
+            let line = format!("acl setuser u {rules}");
+            nodes.expect(ADMIN, &line, sent);
+            let reply = apply(&mut nodes, &words(&line));
+            assert_eq!(reply.ends_with("Unknown command or category name in ACL"), version == V2);
+        }
+        let users = [Arc::new(User::new(b"u").with_rules(&words("(+@json)")).expect("valid"))];
+        let reply = apply(&mut nodes, &load_form(&users));
+        assert_eq!(reply, if version == V3 { "+OK" } else { "-ERR syntax error" });
+        let seed = Seed::new(vec![User::clone(&users[0])], None).expect("valid");
+        assert_eq!((seed.min_version(), Seed::default().min_version()), (V3, V2));
+
+        let group = "ak.import apply 1 0 1 s id 0 0 0 4 json.set d $ 1";
+        nodes.expect(ADMIN, "ak.import begin 1 x", "");
+        nodes.expect(ADMIN, group, sent);
+        if version == V2 {
+            assert!(apply(&mut nodes, &words(group)).ends_with("ERR unknown command"));
+        }
     }
 }

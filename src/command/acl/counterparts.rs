@@ -28,7 +28,7 @@ pub const INSPECT_KEY: Counterparts =
     |args| if has(&args[2..], "VALUE") { &[GET] } else { &[&["exists", "get"]] };
 /// For AK.FEED CREATE, which copies the names of keys, and with VALUES their values, to a stream.
 pub const CREATE_FEED: Counterparts = |args| match has(&args[5..], "VALUES") {
-    true => &[KEYS_OR_SCAN, XADD, GET],
+    true => &[KEYS_OR_SCAN, XADD, GET, &["json.get"]],
     false => &[KEYS_OR_SCAN, XADD],
 };
 /// For a subcommand of AK.IMPORT. Some of them delete all data.

@@ -85,6 +85,6 @@ fn explain(error: &RuleError, rules: &[Bytes]) -> String {
         false => format!(", {:?},", shown(&error.rule)),
     };
     format!(
-        "rule {number} after the user's name{quoted} is invalid: {cause}. Remove the rules for Redis modules, which this server does not have"
+        "rule {number} after the user's name{quoted} is invalid: {cause}. Remove the rules for the commands of Redis modules that this server does not have"
     )
 }

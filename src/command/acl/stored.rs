@@ -7,6 +7,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use super::modules::is_module_rule;
 use super::password::PasswordHash;
 use super::selector::Selector;
 use super::user::User;
@@ -35,6 +36,13 @@ impl User {
             selectors: self.all_selectors().map(|selector| selector.rules(true)).collect(),
         };
         postcard::to_stdvec(&stored).expect("encoding into memory cannot fail")
+    }
+
+    /// Returns whether the result of [`User::to_stored`] has a rule that needs cluster version 3.
+    pub fn has_module_rule(stored: &[u8]) -> bool {
+        postcard::from_bytes(stored).is_ok_and(|Stored::First { selectors, .. }| {
+            selectors.iter().flatten().any(|rule| is_module_rule(rule))
+        })
     }
 
     /// Decodes the result of [`User::to_stored`]. Returns `None` if `bytes` is malformed.

@@ -71,9 +71,8 @@ pub(super) fn check(
     if affects_other_nodes && user.is_some_and(|user| must_be_logged(user, spec, node)) {
         return require_version(spec, V2, node);
     }
-    // From version 2 on, a read between pipelined writes may enter the log.
-    let is_local =
-        !affects_other_nodes && needed <= if matches!(spec.kind, Kind::Read(_)) { V2 } else { V1 };
+    // A read between pipelined writes enters the log only if the cluster has its version.
+    let is_local = !affects_other_nodes && (matches!(spec.kind, Kind::Read(_)) || needed <= V1);
     if is_local { Ok(()) } else { require_version(spec, needed, node) }
 }
 

@@ -19,6 +19,9 @@ pub(super) fn docs(spec: &Spec) -> (Reply, Reply) {
     add(&mut docs, "since", Reply::bulk(spec.since));
     add(&mut docs, "group", Reply::bulk(spec.group.name()));
     add(&mut docs, "complexity", Reply::bulk(spec.complexity));
+    if let Some(module) = spec.group.module() {
+        add(&mut docs, "module", Reply::bulk(module));
+    }
     if let Some(deprecated) = spec.more.deprecated {
         add(&mut docs, "doc_flags", statuses(["deprecated"]));
         add(&mut docs, "deprecated_since", Reply::bulk(deprecated.since));

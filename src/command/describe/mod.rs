@@ -35,12 +35,8 @@ const HELP: &[&str] = &[
     "    Print this help.",
 ];
 
-/// Runs COMMAND. The caller has validated the subcommand and its arity.
-pub fn command(args: &[Bytes]) -> Reply {
-    command_among(args, |_| true)
-}
-
-/// Runs COMMAND for a server that has only the commands for which `exists` holds.
+/// Runs COMMAND for a server that has only the commands for which `exists` holds. The caller has
+/// validated the subcommand and its arity.
 pub fn command_among(args: &[Bytes], exists: fn(&Spec) -> bool) -> Reply {
     let all = || table::all().filter(|spec| exists(spec));
     let find = |name: &Bytes| table::find_full(name).filter(|spec| exists(spec));
@@ -86,10 +82,11 @@ fn list(rest: &[Bytes], exists: fn(&Spec) -> bool) -> Reply {
         _ => return SYNTAX,
     };
     match () {
-        // This server does not support Redis modules.
-        () if is(by, "MODULE") => Reply::Array(Vec::new()),
+        () if is(by, "MODULE") => names_where(|spec| {
+            exists(spec) && spec.group.module().is_some_and(|name| is(value, name))
+        }),
         () if is(by, "ACLCAT") => {
-            names_in_category(&String::from_utf8_lossy(value).to_ascii_lowercase(), exists)
+            list_category(&String::from_utf8_lossy(value).to_ascii_lowercase(), exists)
         }
         () if is(by, "PATTERN") => {
             let pattern = value.to_ascii_lowercase();
@@ -99,12 +96,8 @@ fn list(rest: &[Bytes], exists: fn(&Spec) -> bool) -> Reply {
     }
 }
 
-/// Returns the names of all commands in an ACL category, which is given without its `@`.
-pub fn list_category(category: &str) -> Reply {
-    names_in_category(category, |_| true)
-}
-
-fn names_in_category(category: &str, exists: fn(&Spec) -> bool) -> Reply {
+/// Returns the names of the existing commands in an ACL category, which is given without its `@`.
+pub fn list_category(category: &str, exists: fn(&Spec) -> bool) -> Reply {
     let category = Category::ALL.iter().find(|it| it.name() == category);
     names_where(|spec| exists(spec) && category.is_some_and(|category| spec.is_in(*category)))
 }

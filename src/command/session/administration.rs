@@ -228,7 +228,7 @@ static MODULE_SUBCOMMANDS: &[Spec] = &[
                 2,
                 "4.0.0",
                 "",
-                "Returns an empty list, because modules are not supported.",
+                "Lists the Redis modules whose commands are built in: ReJSON and search.",
             )
             .flags(&[Admin, NoScript])
             .tips(&[Tip::NondeterministicOutputOrder])
@@ -238,21 +238,21 @@ static MODULE_SUBCOMMANDS: &[Spec] = &[
         -3,
         "4.0.0",
         "path [arg ...]",
-        "Returns an error, because modules are not supported.",
+        "Returns an error, because modules cannot be loaded.",
     ),
     MODULE.subcommand(
         "module|loadex",
         -3,
         "7.0.0",
         "path [CONFIG name value] ... [ARGS arg ...]",
-        "Returns an error, because modules are not supported.",
+        "Returns an error, because modules cannot be loaded.",
     ),
     MODULE.subcommand(
         "module|unload",
         3,
         "4.0.0",
         "name",
-        "Returns an error, because modules are not supported.",
+        "Returns an error, because modules cannot be unloaded.",
     ),
 ];
 
@@ -357,16 +357,8 @@ pub static COMMANDS: &[Spec] = &[
         "Groups the subcommands that report memory use.",
     )
     .with_subcommands(MEMORY_SUBCOMMANDS),
-    spec(
-        "module",
-        -2,
-        Server::Module,
-        &[],
-        "4.0.0",
-        "",
-        "Groups the module subcommands; modules are not supported.",
-    )
-    .with_subcommands(MODULE_SUBCOMMANDS),
+    spec("module", -2, Server::Module, &[], "4.0.0", "", "Groups the module subcommands.")
+        .with_subcommands(MODULE_SUBCOMMANDS),
     spec(
         "monitor",
         1,

@@ -93,6 +93,11 @@ named! {
     }
 }
 
+impl Category {
+    /// The categories of the commands that come from modules in Redis.
+    pub const OF_MODULES: [Category; 2] = [Category::Json, Category::Search];
+}
+
 impl Spec {
     /// Returns whether the command belongs to an ACL category.
     pub fn is_in(&self, category: Category) -> bool {

@@ -9,7 +9,7 @@ use super::logged_form::{CERTIFICATES, Change, has_manager};
 use super::seed::parts_of;
 use super::table::decode;
 use super::{exceeds_limits, limits_text};
-use crate::command::acl::{DEFAULT_USER, User};
+use crate::command::acl::{DEFAULT_USER, User, module_rule_error};
 use crate::command::limits::limit_error;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::SYNTAX;
@@ -31,13 +31,13 @@ const SET_USER: Spec = Spec {
     syntax: "",
     summary: "Changes the users of the whole cluster.",
     complexity: "O(N) for N rules",
-    more: More { min_version: |_| V2, ..More::NONE },
+    more: More { min_version: version_of_rules, ..More::NONE },
 };
 
 const DELETE_USERS: Spec = Spec {
     name: "acl|deluser",
     kind: write_kind!(after_subcommand, delete_users),
-    more: More { behaviours: &[Behaviour::Deletes], ..SET_USER.more },
+    more: More { behaviours: &[Behaviour::Deletes], min_version: |_| V2, ..More::NONE },
     ..SET_USER
 };
 
@@ -45,11 +45,7 @@ const LOAD: Spec = Spec {
     name: "acl|load",
     arity: -2,
     kind: write_kind!(after_subcommand, load),
-    more: More {
-        behaviours: &[Behaviour::Scans],
-        min_version: |args| if args.len() > 2 && !args.len().is_multiple_of(2) { V3 } else { V2 },
-        ..SET_USER.more
-    },
+    more: More { behaviours: &[Behaviour::Scans], min_version: version_of_load, ..SET_USER.more },
     ..SET_USER
 };
 
@@ -68,6 +64,19 @@ pub(in crate::command) fn logged_spec(change: Change) -> &'static Spec {
         Change::Load => &LOAD,
         Change::RequirePass => &REQUIRE_PASS,
     }
+}
+
+fn version_of_rules(args: &[Bytes]) -> u16 {
+    if args.get(3..).and_then(module_rule_error).is_some() { V3 } else { V2 }
+}
+
+fn version_of_load(args: &[Bytes]) -> u16 {
+    let (rows, certificates) = args.get(2..).unwrap_or_default().as_chunks::<2>();
+    if certificates.is_empty() && !has_module_rule(rows) { V2 } else { V3 }
+}
+
+fn has_module_rule(rows: &[[Bytes; 2]]) -> bool {
+    rows.iter().any(|[_, rules]| User::has_module_rule(rules))
 }
 
 fn after_subcommand(args: &[Bytes]) -> Result<&[Bytes], Reply> {
@@ -98,6 +107,11 @@ fn ok_within_limits(keyspace: &Keyspace) -> Outcome {
 fn change_user(keyspace: &mut Keyspace, name: &[u8], rules: &[Bytes]) -> Outcome {
     keyspace.meter().spend(rules.len() as u64);
     let user = stored(keyspace, name)?.with_rules(rules)?;
+    if !keyspace.rules().has_documents
+        && let Some(error) = module_rule_error(rules)
+    {
+        return Err(error.into());
+    }
     let before = keyspace.user_summary()?;
     keyspace.put_user(name, Some(user.to_stored().into()))?;
     let after = keyspace.user_summary()?;
@@ -134,6 +148,9 @@ fn load(keyspace: &mut Keyspace, rows: &[Bytes]) -> Outcome {
         }
         _ => return Err(SYNTAX.into()),
     };
+    if !keyspace.rules().has_documents && has_module_rule(rows) {
+        return Err(SYNTAX.into());
+    }
     let users = rows.iter().map(|[name, rules]| User::from_stored(name, rules).ok_or(SYNTAX));
     let mut users = users.collect::<Result<Vec<_>, _>>()?;
     let parts = parts_of(users.iter());

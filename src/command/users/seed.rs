@@ -12,7 +12,7 @@ use bytes::Bytes;
 use super::table::{UserTable, decode, needs_no_password};
 use super::{exceeds_limits, limits_text};
 use crate::command::acl::{DEFAULT_USER, PasswordHash, User};
-use crate::keyspace::{Keyspace, Seeded, UserRow};
+use crate::keyspace::{Keyspace, Seeded, UserRow, V2, V3};
 use crate::store::StoreError;
 
 /// The users that a config file defines. The default has none.
@@ -74,6 +74,11 @@ impl Seed {
     /// Returns the users in the form that the log holds.
     pub fn rows(&self) -> Vec<UserRow> {
         self.users.iter().map(|user| (user.name().clone(), user.to_stored().into())).collect()
+    }
+
+    /// Returns the cluster version that seeding these users needs.
+    pub fn min_version(&self) -> u16 {
+        if self.rows().iter().any(|(_, rules)| User::has_module_rule(rules)) { V3 } else { V2 }
     }
 
     /// Returns the parts that this seed fills.

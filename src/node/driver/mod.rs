@@ -170,6 +170,10 @@ pub struct Driver {
     has_reported_no_users: bool,
     /// The parts that `user_seed` fills, which are compared in every step.
     seed_parts: Seeded,
+    /// The cluster version that seeding `user_seed` needs.
+    seed_version: u16,
+    /// Whether the log has said that writes wait for `seed_version`.
+    has_reported_seed_wait: bool,
 
     snapshots: SnapshotSchedule,
     catch_up: CatchUpState,
@@ -284,6 +288,8 @@ impl Driver {
             version_gate: VersionGate::new(start.versions),
             log_marked: 0,
             has_reported_no_users: false,
+            seed_version: start.user_seed.min_version(),
+            has_reported_seed_wait: false,
             seed_parts: start.user_seed.parts(),
             user_seed: start.user_seed,
             snapshots: SnapshotSchedule::new(

@@ -30,7 +30,17 @@ impl Driver {
         }
         // The raise cannot be undone, so the `[auth]` table of only some nodes does not cause it.
         let may_raise = self.cluster_version() >= V2 || self.others_have_auth(environment);
-        if !(may_raise && self.require_version(V2, environment)) {
+        if !(may_raise && self.require_version(self.seed_version, environment)) {
+            // From version 2 on, the log checks rights against the stored users, who are missing.
+            if self.cluster_version() >= V2 {
+                if !std::mem::replace(&mut self.has_reported_seed_wait, true) {
+                    tracing::warn!(
+                        "writes wait for cluster version 3, because the users of [auth] have rules \
+                         for JSON or search; upgrade all members, or remove those rules"
+                    );
+                }
+                return false;
+            }
             let is_raising = self.lead.is_some_and(|lead| self.applied.index < lead.raise);
             return !is_raising && self.now_us >= self.cluster_proposed_until_us;
         }

@@ -15,7 +15,7 @@ use crate::command::parse::{is, shown};
 use crate::keyspace::{ImportRecord, Meta, mean_ttl_ms, script_count};
 use crate::server::clients::mailbox::Kind;
 use crate::server::discovery::replication;
-use crate::server::status::hello;
+use crate::server::status::{hello, modules};
 use crate::server::{NodeInfo, Shared};
 use crate::store::{Rows, StoreError};
 
@@ -67,8 +67,6 @@ enum Shown {
     Default,
     /// The section is included in INFO `all` and `everything`.
     All,
-    /// The section is included only in INFO `everything`.
-    Everything,
 }
 
 type Section = (&'static str, Shown, fn(&Facts, Add));
@@ -81,7 +79,9 @@ const SECTIONS: [Section; 14] = [
     ("Stats", Shown::Default, stats),
     ("Replication", Shown::Default, |facts, add| replication::section(facts.node, add)),
     ("CPU", Shown::Default, cpu),
-    ("Modules", Shown::Everything, |_, _| ()),
+    ("Modules", Shown::Default, |facts, add| {
+        modules::info_values(facts.node).for_each(|value| add("module", &value));
+    }),
     ("Commandstats", Shown::All, commandstats),
     ("Errorstats", Shown::Default, errorstats),
     ("Latencystats", Shown::All, latencystats),
@@ -100,7 +100,6 @@ fn is_shown(title: &str, shown: Shown, asked: &[Bytes]) -> bool {
             asked.is_empty() || names("default") || names("all") || names("everything")
         }
         Shown::All => names("all") || names("everything"),
-        Shown::Everything => names("everything"),
     };
     implied || names(title)
 }

@@ -2,6 +2,7 @@
 
 use resp::{Protocol, Reply};
 
+use super::modules;
 use crate::server::{NodeInfo, NodeRole};
 
 /// The Redis version whose commands and replies this server implements. Clients use it to decide
@@ -37,7 +38,7 @@ pub(in crate::server) fn hello(node: &NodeInfo, client: u64, protocol: Protocol)
         ("id", Reply::Integer(client as i64)),
         ("mode", Reply::bulk("standalone")),
         ("role", Reply::bulk(role)),
-        ("modules", Reply::Array(Vec::new())),
+        ("modules", modules::list(node)),
     ];
     Reply::Map(pairs.map(|(name, value)| (Reply::bulk(name), value)).to_vec())
 }

@@ -9,6 +9,7 @@ pub mod disagreements;
 pub mod exposure;
 pub mod hello;
 pub mod info_fields;
+pub mod modules;
 pub mod probes;
 pub(super) mod process;
 pub mod tls;

@@ -1,5 +1,6 @@
 //! The proxy as a real process, and inside a node.
 
+mod documents;
 mod failover;
 mod more_databases;
 mod sockets;

@@ -8,6 +8,7 @@ use arakoon::keyspace::{
     ScriptLimits,
 };
 use arakoon::node::{AppliedUsers, ReadWaiter, SubmissionReplies, TrackingClients};
+use arakoon::server::status::Versions;
 use arakoon::server::{
     Backend, ClientRefusal, ClientSubmission, FailoverRefused, FailoverRequest, NodeInfo, NodeRole,
     NodeSettings, PeerInfo, Synced, Target,
@@ -166,6 +167,10 @@ impl Backend for OneNode {
             events: node.events,
             data: Meta::read(&node.rows).expect("read the metadata").limits(),
             clients_max: 16_000,
+            versions: Versions {
+                current: ClusterRecord::read_version(&node.rows).ok(),
+                ..Versions::default()
+            },
             ..NodeInfo::default()
         }
     }

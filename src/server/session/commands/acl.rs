@@ -12,7 +12,8 @@ use crate::command::describe;
 use crate::command::parse::{integer_argument, is, shown};
 use crate::command::spec::Category;
 use crate::server::Shared;
-use crate::server::clients::state::ClientState;
+use crate::server::session::context::Context;
+use crate::server::status::modules;
 
 /// The most bits that ACL GENPASS generates.
 const PASSWORD_BITS_MAX: i64 = 4096;
@@ -25,7 +26,8 @@ pub fn reads_users(call: Admitted) -> bool {
 }
 
 /// Runs a subcommand of ACL. Its name and arity have already been validated.
-pub fn acl(shared: &Shared, client: &ClientState, args: &[Bytes]) -> Result<Reply, Reply> {
+pub fn acl(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
+    let (shared, client) = (cx.shared, cx.client);
     let (rest, users) = (&args[2..], &shared.users.current().table);
     match String::from_utf8_lossy(&args[1]).to_ascii_lowercase().as_str() {
         "whoami" => Ok(Reply::Bulk(client.login().name())),
@@ -38,7 +40,7 @@ pub fn acl(shared: &Shared, client: &ClientState, args: &[Bytes]) -> Result<Repl
             Some(user) => Ok(user.dry_run(&rest[1..])),
             None => Err(Reply::error(format!("ERR User '{}' not found", shown(&rest[0])))),
         },
-        "cat" => categories(rest, &args[1]),
+        "cat" => categories(cx, rest, &args[1]),
         "genpass" => password(rest, &args[1]),
         "log" => log(shared, rest, &args[1]),
         "save" => Ok(shared.users.save_reply()),
@@ -67,11 +69,16 @@ fn log(shared: &Shared, rest: &[Bytes], subcommand: &[u8]) -> Result<Reply, Repl
     }
 }
 
-fn categories(rest: &[Bytes], subcommand: &[u8]) -> Result<Reply, Reply> {
+fn categories(cx: Context, rest: &[Bytes], subcommand: &[u8]) -> Result<Reply, Reply> {
+    let has_modules = modules::are_available(&cx.backend.info());
+    let mut all =
+        Category::ALL.iter().filter(|it| has_modules || !Category::OF_MODULES.contains(it));
     match rest {
-        [] => Ok(Reply::Array(Category::ALL.iter().map(|it| Reply::bulk(it.name())).collect())),
-        [name] => match Category::ALL.iter().find(|it| is(name, it.name())) {
-            Some(category) => Ok(describe::list_category(category.name())),
+        [] => Ok(Reply::Array(all.map(|it| Reply::bulk(it.name())).collect())),
+        [name] => match all.find(|it| is(name, it.name())) {
+            Some(category) => {
+                Ok(describe::list_category(category.name(), super::listed_commands(cx)))
+            }
             None => Err(Reply::error(format!("ERR Unknown category '{}'", shown(name)))),
         },
         _ => Err(subcommand_syntax("ACL", subcommand)),

@@ -171,7 +171,7 @@ pub(super) const MEMORY: &[&str] = &[
 pub(super) const MODULE: &[&str] = &[
     "MODULE <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
     "LIST",
-    "    Return an empty list: modules are not supported.",
+    "    List the Redis modules whose commands are built in.",
     "HELP",
     "    Print this help.",
 ];

@@ -25,13 +25,14 @@ use crate::command::admission::{Action, Admitted, unknown_command};
 use crate::command::connection::{Connection, Server};
 use crate::command::describe;
 use crate::command::parse::{DB_OUT_OF_RANGE, integer, is, parse_db, wrong_arity};
+use crate::command::spec::Spec;
 use crate::command::users::{Change, DeniedIn};
 use crate::keyspace::{self, CLUSTER_VERSION, DATABASES_MIN};
 use crate::server::clients::state::ClientFlag;
 use crate::server::discovery::replication;
 use crate::server::info::{self, Databases};
 use crate::server::secrets::REDACTED;
-use crate::server::status::hello;
+use crate::server::status::{hello, modules};
 use crate::server::{ClientRefusal, NodeInfo};
 
 /// Returns whether `number` names a database that only some clusters have.
@@ -91,7 +92,7 @@ pub fn reply(cx: Context, tracking: &mut ClientTracking, place: DeniedIn, call: 
         Connection::ScriptKill => Ok(cx.shared.scripts.running.kill(false)),
         Connection::FunctionKill => Ok(cx.shared.scripts.running.kill(true)),
         Connection::Client => client::run(cx, tracking, args),
-        Connection::Command => Ok(describe::command(args)),
+        Connection::Command => Ok(describe::command_among(args, listed_commands(cx))),
         Connection::Config => admin::config(cx.shared, backend, args),
         Connection::Info => Ok(info(cx, &args[1..])),
         Connection::Server(command) => server_command(cx, command, args),
@@ -140,9 +141,18 @@ pub fn reply(cx: Context, tracking: &mut ClientTracking, place: DeniedIn, call: 
     result.unwrap_or_else(|error| error)
 }
 
+/// Returns the filter for the commands that COMMAND and ACL CAT show. Libraries take a listed JSON or
+/// search command as proof that they can use it.
+fn listed_commands(cx: Context) -> fn(&Spec) -> bool {
+    match modules::are_available(&cx.backend.info()) {
+        true => |_| true,
+        false => |spec| spec.group.module().is_none(),
+    }
+}
+
 fn server_command(cx: Context, command: Server, args: &[Bytes]) -> Result<Reply, Reply> {
     match command {
-        Server::Acl => acl::acl(cx.shared, cx.client, args),
+        Server::Acl => acl::acl(cx, args),
         Server::BgRewriteAof => {
             admin::start_snapshot(cx, "Background append only file rewriting started")
         }
@@ -151,7 +161,7 @@ fn server_command(cx: Context, command: Server, args: &[Bytes]) -> Result<Reply,
         Server::Latency => Ok(admin::latency(cx.shared, args)),
         Server::Lolwut => admin::lolwut(args),
         Server::Memory => Ok(memory::run(cx.backend, args)),
-        Server::Module if is(&args[1], "LIST") => Ok(Reply::Array(Vec::new())),
+        Server::Module if is(&args[1], "LIST") => Ok(modules::list(&cx.backend.info())),
         Server::Module => Ok(help::help(help::MODULE)),
         Server::Shutdown => admin::shutdown(cx.backend, args),
         Server::Slowlog => admin::slowlog(cx.shared.stats.slowlog(), args),

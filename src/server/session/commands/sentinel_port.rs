@@ -77,12 +77,16 @@ pub(super) fn reply(
     })
 }
 
-/// Turns the client port's reply to HELLO into a Sentinel's, which has no role.
+/// Turns the client port's reply to HELLO into a Sentinel's, which has no role and no modules.
 fn as_sentinel(hello: Reply) -> Reply {
     let Reply::Map(mut fields) = hello else { return hello };
     fields.retain(|(name, _)| *name != Reply::bulk("role"));
-    for (_, mode) in fields.iter_mut().filter(|(name, _)| *name == Reply::bulk("mode")) {
-        *mode = Reply::bulk("sentinel");
+    for (name, value) in &mut fields {
+        if *name == Reply::bulk("mode") {
+            *value = Reply::bulk("sentinel");
+        } else if *name == Reply::bulk("modules") {
+            *value = Reply::Array(Vec::new());
+        }
     }
     Reply::Map(fields)
 }

@@ -59,6 +59,7 @@ pub fn batch(data: &mut DataContext, call: Admitted, lookahead: Lookahead) -> Op
     let joins = is_between_writes(data, lookahead)
         && is_suitable(spec)
         && command_bytes(call.args()) <= ARGUMENT_BYTES_MAX
+        && data.cx.has_cluster_version(spec.min_version(call.args()))
         && is_possible(data);
     joins.then(|| {
         let seed = spec.runs_lua().then(|| data.reader.seed());
