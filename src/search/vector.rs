@@ -2,59 +2,64 @@
 //!
 //! Elements of fewer than 32 bits are widened to `f32`. Every sum is taken in a fixed order and
 //! without fused multiplication, so a distance is the same on every processor. That order has
-//! independent lanes, which the compiler turns into vector instructions.
+//! independent lanes for vector instructions.
 
 use std::ops::{Add, Mul, Range, Sub};
 
 use super::{Element, Metric, VectorField};
 use crate::json::Precision;
 
-/// The number of partial sums. Changing it would change distances.
-const LANES: usize = 16;
+/// The number of elements that are computed together, and the number of partial sums. Changing them would
+/// change distances.
+const WIDTH: usize = 4;
+const LANES: usize = 4 * WIDTH;
 
-trait Float:
-    Copy + Default + Into<f64> + Add<Output = Self> + Sub<Output = Self> + Mul<Output = Self>
+trait Arithmetic:
+    Copy + Default + Add<Output = Self> + Sub<Output = Self> + Mul<Output = Self>
 {
 }
-impl Float for f32 {}
-impl Float for f64 {}
 
-/// Returns the sum of `term` over all pairs of elements.
-#[inline]
-fn sum<T: Float>(one: &[T], other: &[T], term: impl Fn(T, T) -> T) -> f64 {
-    let ((one, one_rest), (other, other_rest)) =
-        (one.as_chunks::<LANES>(), other.as_chunks::<LANES>());
-    let mut total = 0.0;
-    if !one.is_empty() {
-        total = lane_sums(one, other, &term).into_iter().fold(0.0, |all, lane| all + lane.into());
-    }
-    one_rest.iter().zip(other_rest).fold(total, |all, (a, b)| all + term(*a, *b).into())
+impl<T: Copy + Default + Add<Output = T> + Sub<Output = T> + Mul<Output = T>> Arithmetic for T {}
+
+trait Float: Arithmetic + Into<f64> {
+    type Register: Arithmetic + From<[Self; WIDTH]> + Into<[Self; WIDTH]>;
 }
 
-/// If this were inlined, the compiler would arrange the lanes for the final sum, and not for the loop.
-#[inline(never)]
-fn lane_sums<T: Float>(
-    one: &[[T; LANES]],
-    other: &[[T; LANES]],
-    term: impl Fn(T, T) -> T,
-) -> [T; LANES] {
-    let mut lanes = [T::default(); LANES];
+impl Float for f32 {
+    type Register = wide::f32x4;
+}
+
+impl Float for f64 {
+    type Register = wide::f64x4;
+}
+
+/// Returns the sum of the products of all pairs of elements, or of their squared differences.
+fn sum<T: Float, const SUBTRACTS: bool>(one: &[T], other: &[T]) -> f64 {
+    fn term<N: Arithmetic>(subtracts: bool, one: N, other: N) -> N {
+        if subtracts { (one - other) * (one - other) } else { one * other }
+    }
+    let ((one, one_rest), (other, other_rest)) =
+        (one.as_chunks::<LANES>(), other.as_chunks::<LANES>());
+    let mut sums = [T::Register::default(); LANES / WIDTH];
     for (one, other) in one.iter().zip(other) {
-        for lane in 0..LANES {
-            lanes[lane] = lanes[lane] + term(one[lane], other[lane]);
+        let (one, other) = (one.as_chunks::<WIDTH>().0, other.as_chunks::<WIDTH>().0);
+        for (at, sum) in sums.iter_mut().enumerate() {
+            *sum = *sum + term(SUBTRACTS, one[at].into(), other[at].into());
         }
     }
-    lanes
+    let lanes: [T; WIDTH] = ((sums[0] + sums[1]) + (sums[2] + sums[3])).into();
+    let rest = one_rest.iter().zip(other_rest).map(|(one, other)| term(SUBTRACTS, *one, *other));
+    lanes.into_iter().chain(rest).fold(0.0, |total, next| total + next.into())
 }
 
 fn product<T: Float>(one: &[T], other: &[T]) -> f64 {
-    sum(one, other, |a, b| a * b)
+    sum::<T, false>(one, other)
 }
 
 /// `squares` is the product of the squared lengths of the vectors.
 fn distance<T: Float>(metric: Metric, one: &[T], other: &[T], squares: f64) -> f64 {
     match metric {
-        Metric::L2 => sum(one, other, |a, b| (a - b) * (a - b)),
+        Metric::L2 => sum::<T, true>(one, other),
         Metric::InnerProduct => 1.0 - product(one, other),
         Metric::Cosine if squares == 0.0 => 1.0,
         Metric::Cosine => (1.0 - product(one, other) / squares.sqrt()).clamp(0.0, 2.0),
