@@ -105,7 +105,7 @@ pub use effects::messages::ChannelMessage;
 pub use effects::recording::{EntryEffects, ReadyKey};
 pub use feeds::{Feed, FeedPosition};
 pub use import::{ImportPosition, ImportRecord, ImportState};
-pub use indexes::{Index, IndexError, IndexState, IndexStatistics, Match};
+pub use indexes::{Index, IndexError, IndexState, IndexStatistics, Match, limit_vector_cache};
 pub use keys::databases::{DATABASES_MAX, DATABASES_MIN, Databases};
 pub use keys::deletion_record::{BOUND_BYTES_MAX, RANGE_DELETIONS_MAX, RangeDeletion};
 pub use keys::header::{FieldDeadlines, HEADER_BYTES, Header, Stored, Type, Version};

@@ -29,6 +29,7 @@ pub(super) use self::directory::{Directory, Indexes};
 pub use self::directory::{Index, IndexState};
 pub use self::layout::IndexStatistics;
 pub use self::matches::Match;
+pub use self::vector_cache::limit_vector_cache;
 pub(super) use self::verify::verify_indexes;
 use crate::store::StoreError;
 

@@ -12,12 +12,13 @@ use parking_lot::Mutex;
 use super::layout::{Bucket, IndexSpace};
 use crate::search::{Vector, VectorField, Vectors};
 
-const BYTES_MAX: usize = 1 << 30;
+/// The size of the cache until [`limit_vector_cache`] is called.
+const DEFAULT_BYTES: usize = 64 << 20;
 /// The memory that a vector, and a bucket, take in addition to their elements and keys.
 const VECTOR_OVERHEAD_BYTES: usize = 24;
 const BUCKET_OVERHEAD_BYTES: usize = 256;
 
-static CACHE: Mutex<Cache> = Mutex::new(Cache::new(BYTES_MAX));
+static CACHE: Mutex<Cache> = Mutex::new(Cache::new(DEFAULT_BYTES));
 
 /// The vectors of one bucket.
 pub(super) struct Loaded {
@@ -121,6 +122,11 @@ impl Cache {
         let buckets = self.shelves.remove(&shelf).unwrap_or_default();
         self.bytes -= buckets.by_number.values().map(|loaded| loaded.bytes).sum::<usize>();
     }
+}
+
+/// Sets the memory that this process may use to keep vectors for searches.
+pub fn limit_vector_cache(bytes: u64) {
+    CACHE.lock().bytes_max = bytes.try_into().unwrap_or(usize::MAX);
 }
 
 /// Returns the vectors of the bucket with this number, if the cache has them with this digest.

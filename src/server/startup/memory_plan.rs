@@ -97,6 +97,11 @@ impl MemoryPlan {
         }
     }
 
+    /// Returns the limit on the cache of vectors, which stays empty until vectors are searched.
+    pub fn vector_cache_bytes(&self) -> u64 {
+        self.store.memory_bytes.saturating_sub(FIXED_BYTES) / 4
+    }
+
     /// Returns a warning if the node may need more memory than it has.
     pub fn warning(&self) -> Option<String> {
         let StoreOptions { memory_bytes, cache_bytes, .. } = self.store;

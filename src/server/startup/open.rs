@@ -132,6 +132,7 @@ fn open_on(
     if let Some(warning) = memory.warning() {
         tracing::warn!("{warning}");
     }
+    crate::keyspace::limit_vector_cache(memory.vector_cache_bytes());
     data_directory::make_private(&node.dir);
     let log_directory = node.dir.join("log");
     disk.create_directory(&log_directory)
