@@ -73,7 +73,8 @@ fn verify_database(
             let found = sum_of_elements(root.level, &root.node, layout, &read)?;
             let stale = content.stale.filter(|_| !is_first).map_or(0, |stale| stale.count);
             let size = stored.header.size + stale;
-            let counts = is_first || stored.header.kind != Type::Stream;
+            // The further trees of a hash have only the fields that expire.
+            let counts = is_first || stored.header.kind == Type::SortedSet;
             if counts && found != size {
                 return Err(wrong(format!("a tree of {key:?} has {found} elements, not {size}")));
             }

@@ -15,6 +15,8 @@ pub mod query;
 mod schema;
 pub mod scoring;
 mod terms;
+#[cfg(test)]
+mod tests;
 mod text;
 pub mod top;
 mod vector;

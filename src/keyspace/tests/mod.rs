@@ -1,6 +1,7 @@
 //! Tests of keys, expiry and read quotas, and the in-memory rows that all keyspace tests use.
 
 mod field_expiry;
+mod indexes;
 mod range_deletion;
 mod stale_members;
 
