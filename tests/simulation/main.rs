@@ -28,6 +28,7 @@ mod proxy;
 mod replica_reads;
 mod rolling_restart;
 mod runner;
+mod search;
 mod trace;
 mod upgrade;
 mod users;

@@ -181,6 +181,8 @@ pub struct Plan {
     pub retries: bool,
     /// Whether the run is the scenario of `eviction.rs`.
     pub evicts: bool,
+    /// Whether the run is the scenario of `search.rs`.
+    pub searches: bool,
     /// Whether the clients go through the proxy; see `proxy/`.
     pub has_proxy: bool,
     /// Whether a supervisor restarts the nodes by their probes; see `rolling_restart.rs`.
@@ -260,6 +262,7 @@ impl Plan {
             imports: false,
             retries: false,
             evicts: false,
+            searches: false,
             has_proxy: false,
             is_supervised: false,
             has_partial_failures: false,

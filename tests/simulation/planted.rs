@@ -114,6 +114,7 @@ const BUGS: &[Bug] = &[
     Bug::AtomicScriptKeepsWrites,
     Bug::VictimNotChecked,
     Bug::OldCollectionStaysCounted,
+    Bug::IndexMissesNewValue,
     Bug::HeartbeatsCountAsProgress,
     Bug::BlockedLeaderStays,
     Bug::HandoverUnproved,
@@ -346,6 +347,7 @@ fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::FeedMissesExpiry
         | Bug::AtomicScriptKeepsWrites => crate::exactly_once::plan(seed),
         Bug::VictimNotChecked | Bug::OldCollectionStaysCounted => crate::eviction::plan(seed),
+        Bug::IndexMissesNewValue => crate::search::plan(seed),
         Bug::BackupTrustsReplica | Bug::BackupIgnoresLease => {
             let plan = Plan { member_count: 3, zones: Vec::new(), ..crate::backup::plan(seed) };
             // With pauses between the writes, a replica has often applied all that it has received.

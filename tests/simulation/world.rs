@@ -345,6 +345,9 @@ impl World {
         if self.plan.retries {
             return self.run_retries();
         }
+        if self.plan.searches {
+            return self.run_search();
+        }
         if self.plan.evicts {
             return self.run_eviction();
         }

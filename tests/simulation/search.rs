@@ -1,0 +1,188 @@
+//! A scenario of its own, in which clients change indexed documents under faults. Every query must
+//! agree with the documents that its transaction reads, and must see its client's latest write.
+
+use bytes::{Bytes, BytesMut};
+use fastrand::Rng;
+use resp::{Reply, encode_request};
+
+use crate::link::Link;
+use crate::plan::Plan;
+use crate::runner::run_seeds;
+use crate::world::World;
+
+const POLL_US: u64 = 20_000;
+const TIMEOUT_US: u64 = 1_000_000;
+const DOCUMENTS: usize = 8;
+const COLOURS: [&str; 3] = ["red", "green", "blue"];
+const CREATE: &str = "FT.CREATE i PREFIX 1 d SCHEMA colour TAG mark TAG \
+                      v VECTOR FLAT 6 TYPE UINT8 DIM 2 DISTANCE_METRIC L2";
+/// Stores the result of a search, so that the stores differ unless all nodes compute the same one.
+const SCRIPT: &str =
+    "redis.call('SET','nearest',cjson.encode(redis.call(unpack(ARGV))));return{'stored'}";
+/// So many keys sort before the documents that filling the index takes a second log entry.
+const FILLERS: usize = 1000;
+
+/// A connection with one pipeline in flight.
+struct Actor {
+    link: Link,
+    requests: usize,
+    /// The colour that the pipeline's transaction searches for.
+    colour: &'static str,
+    until_us: u64,
+}
+
+/// Returns the parameters of the run `seed` of this scenario.
+pub fn plan(seed: u64) -> Plan {
+    Plan { retries: false, searches: true, faults_us: 4_000_000, ..crate::exactly_once::plan(seed) }
+}
+
+/// Returns the commands of a random change.
+fn change(rng: &mut Rng) -> Vec<String> {
+    let [key, other] = [(); 2].map(|()| format!("d{}", rng.usize(..DOCUMENTS)));
+    let (colour, ttl_ms) = (COLOURS[rng.usize(..COLOURS.len())], rng.u32(1..200));
+    let set = format!("HSET {key} colour {colour} v {}", rng.u8(10..100));
+    match rng.u8(..40) {
+        0..3 => vec![format!("DEL {key}")],
+        3..6 => vec![format!("HDEL {key} colour")],
+        6..9 => vec![format!("PEXPIRE {key} {ttl_ms}")],
+        9..12 => vec![format!("HPEXPIRE {key} {ttl_ms} FIELDS 1 colour")],
+        12..15 => vec![format!("RENAME {key} {other}")],
+        15..18 => vec![format!("COPY {key} {other} REPLACE")],
+        18 => vec![format!("SET {key} string PX {ttl_ms}")],
+        19 => vec![format!("MOVE {key} 1"), "SWAPDB 0 1".to_owned(), set, "SWAPDB 0 1".to_owned()],
+        20 => vec!["FT.DROPINDEX i".to_owned(), set],
+        21 if rng.u8(..8) == 0 => vec!["FLUSHALL".to_owned()],
+        _ => vec![set],
+    }
+}
+
+/// Returns the keys in the reply to FT.SEARCH with NOCONTENT, unless it is an error.
+fn found_keys(reply: &Reply) -> Option<Vec<Reply>> {
+    let Reply::Array(parts) = reply else { return None };
+    Some(parts[1..].to_vec())
+}
+
+impl World {
+    /// Runs the clients while the faults last, and for a while afterwards.
+    pub fn run_search(&mut self) {
+        let mut actors = [None, None];
+        while self.violation.is_none() && self.now_us < self.plan.faults_us + TIMEOUT_US {
+            if self.now_us >= self.plan.faults_us && !self.healed {
+                self.heal();
+            }
+            self.run_until(self.now_us + POLL_US);
+            for actor in &mut actors {
+                *actor = self.poll_search_client(actor.take());
+            }
+        }
+        actors.into_iter().flatten().for_each(|it| self.close_by_client(it.link.connection));
+        if self.violation.is_none() {
+            self.await_convergence();
+        }
+        if self.violation.is_none() {
+            self.check_final_state();
+        }
+    }
+
+    /// Returns the client's next state, which is `None` while it has no connection.
+    fn poll_search_client(&mut self, actor: Option<Actor>) -> Option<Actor> {
+        let Some(mut actor) = actor else {
+            let link = Link::new(self.connect(None, self.master()?));
+            return Some(self.send_searches(link));
+        };
+        let connection = &self.connections[actor.link.connection];
+        actor.link.decode(connection.received());
+        let is_waiting = connection.open && self.now_us < actor.until_us;
+        let replies = std::mem::take(&mut actor.link.replies);
+        if replies.len() < actor.requests && is_waiting {
+            actor.link.replies = replies;
+            return Some(actor);
+        }
+        let is_complete = replies.len() == actor.requests;
+        let ([.., Reply::Array(transaction), Reply::Integer(_), own, Reply::Integer(kept)], true) =
+            (&replies[..], is_complete)
+        else {
+            self.close_by_client(actor.link.connection);
+            return None;
+        };
+        // Another client may have dropped the index, or removed the marked document.
+        if let Some(found) = found_keys(own).filter(|_| *kept == 1 && !self.swaps_databases()) {
+            self.tally("own write searched");
+            if found.len() != 1 {
+                self.violate("search", format!("a query has missed its client's write: {own:?}"));
+            }
+        }
+        if replies.contains(&Reply::Array(vec![Reply::bulk("stored")])) {
+            self.tally("script searched");
+        }
+        self.check_transaction(transaction, actor.colour);
+        Some(self.send_searches(actor.link))
+    }
+
+    /// Returns whether the run swaps databases, which can hide a document for a moment.
+    fn swaps_databases(&self) -> bool {
+        self.plan.seed % 2 == 1
+    }
+
+    /// Checks the replies of a transaction that ends with a query and a read of every document.
+    fn check_transaction(&mut self, replies: &[Reply], colour: &'static str) {
+        let (before, colours) = replies.split_at(replies.len() - DOCUMENTS);
+        let Some(found) = before.last().and_then(found_keys) else { return };
+        let is_filling = [Reply::bulk("indexing"), Reply::Integer(1)];
+        if let [.., Reply::Array(info), _] = before
+            && info.chunks(2).any(|pair| pair == is_filling)
+        {
+            self.tally("searched while filling");
+        }
+        let matching = (0..DOCUMENTS).filter(|at| colours[*at] == Reply::Bulk(colour.into()));
+        let expected: Vec<_> =
+            matching.map(|at| Reply::Bulk(Bytes::from(format!("d{at}")))).collect();
+        if found != expected {
+            self.violate("search", format!("{colour} is in {expected:?}, but not in {found:?}"));
+        }
+        self.tally(if found.is_empty() { "nothing found" } else { "documents found" });
+    }
+
+    fn send_searches(&mut self, link: Link) -> Actor {
+        let colour = COLOURS[self.rng.usize(..COLOURS.len())];
+        let search = |query: String| format!("FT.SEARCH i {query} NOCONTENT");
+        let swaps = self.swaps_databases();
+        let mut changes = || {
+            let mut lines: Vec<_> =
+                (0..self.rng.u8(..3)).flat_map(|_| change(&mut self.rng)).collect();
+            lines.retain(|line| swaps || !line.starts_with("SWAPDB"));
+            lines
+        };
+        let (mut lines, inside) = (changes(), changes());
+        let nearest = search("*=>[KNN\t2\t@v\t$v]".to_owned()) + " PARAMS 2 v 55 DIALECT 2";
+        lines.extend([format!("EVAL {SCRIPT} 0 {nearest}"), "MULTI".to_owned(), CREATE.to_owned()]);
+        lines.extend(inside);
+        lines.push("FT.INFO i".to_owned());
+        lines.push(search(format!("@colour:{{{colour}}}")));
+        lines.extend((0..DOCUMENTS).map(|at| format!("HGET d{at} colour")));
+        let (own, mark) = (format!("dx{}", link.connection), format!("m{}", self.rng.u32(..)));
+        lines.extend(["EXEC".to_owned(), format!("HSET {own} mark {mark}")]);
+        lines.extend([search(format!("@mark:{{{mark}}}")), format!("EXISTS {own}")]);
+        if self.plan.seed.is_multiple_of(4) && self.rng.u8(..16) == 0 {
+            let fillers: String = (0..FILLERS).map(|number| format!(" d.{number} 1")).collect();
+            lines.splice(..0, [format!("MSETNX{fillers}"), "FT.DROPINDEX i".to_owned()]);
+        }
+        let mut bytes = BytesMut::new();
+        for line in &lines {
+            // A tab stands for a space inside an argument.
+            let args: Vec<_> = line.split(' ').map(|arg| arg.replace('\t', " ")).collect();
+            encode_request(&args, &mut bytes);
+        }
+        self.send_to_server(link.connection, bytes.freeze());
+        Actor { link, requests: lines.len(), colour, until_us: self.now_us + TIMEOUT_US }
+    }
+}
+
+#[test]
+fn queries_agree_with_their_documents() {
+    let Some(counts) = run_seeds(4, plan) else { return };
+    for what in ["documents found", "nothing found", "own write searched", "script searched"] {
+        assert!(counts.get(what).is_some_and(|count| *count >= 20), "{what}: {counts:?}");
+    }
+    assert!(counts.contains_key("searched while filling"), "{counts:?}");
+}
