@@ -5,7 +5,6 @@ use bytes::Bytes;
 use super::acl::DEFAULT_USER;
 use super::admission::Resolved;
 use super::batch::{Batch, BatchError, Call, Item};
-use super::parse::is;
 use super::spec::{Behaviour, Group, KeyFlag, Kind, Spec};
 use super::users::Change;
 
@@ -91,9 +90,8 @@ fn changed_prefix<'a>(spec: &Spec, args: &'a [Bytes]) -> Option<&'a [u8]> {
     if spec.runs_lua() && spec.keys_of(args).next().is_none() {
         return Some(&[]);
     }
-    // The entry does not have the prefixes of an index that is dropped with its documents.
-    let has = |option| args.get(2).is_some_and(|it| is(it, option));
-    if spec.name == "ft.dropindex" && has("DD") || spec.name == "ft.drop" && !has("KEEPDOCS") {
+    // The drop of an index may delete its documents, whose prefixes the entry does not have.
+    if spec.is_write() && spec.group == Group::Search && spec.does(Behaviour::Deletes) {
         return Some(&[]);
     }
     // FLUSHALL, FLUSHDB and SWAPDB.
