@@ -22,6 +22,7 @@ mod compare;
 mod edit;
 mod layout;
 mod merge;
+mod minify;
 mod number;
 mod parse;
 mod path;

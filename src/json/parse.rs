@@ -8,6 +8,7 @@ use std::fmt;
 use serde::de::{self, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::minify::minify;
 use super::{Budget, Exceeded, Number, Precision, Value};
 
 /// The work of parsing one byte, and of parsing it if numbers are rounded.
@@ -62,6 +63,12 @@ pub fn parse(
 ) -> Result<Document, ParseError> {
     budget.scan(text.len() * if precision.is_some() { ROUNDED_BYTE_WORK } else { BYTE_WORK })?;
     let text = str::from_utf8(text).map_err(|_| ParseError::Encoding)?;
+    if precision.is_none()
+        && let Some(document) = minify(text)
+    {
+        budget.hold(document.text.len())?;
+        return Ok(document);
+    }
     let mut writer = Writer {
         out: Vec::with_capacity(text.len()),
         key_hashes: Vec::new(),
@@ -151,7 +158,7 @@ impl Writer<'_, '_> {
 }
 
 /// Returns whether two of the hashes are equal. It may reorder them.
-fn has_repeats(hashes: &mut [u64]) -> bool {
+pub(super) fn has_repeats(hashes: &mut [u64]) -> bool {
     if hashes.len() <= 32 {
         return (1..hashes.len()).any(|at| hashes[..at].contains(&hashes[at]));
     }

@@ -12,14 +12,14 @@ use crate::mutation::mutated;
 
 const KEYS: [&str; 6] = ["a", "b", "c", "é", "[,:", "\\u0061"];
 const SCALARS: &str = r#"null true false 0 -0 1 -1 1.0 1.50 1e15 1E-7 5e-324 1.7976931348623157e308
-    18446744073709551615 -9223372036854775809 "" "a" "\"" "\\" "}],{" "\u0000\n\/" "\ud83d\ude00é""#;
+    18446744073709551615 -9223372036854775809 "" "a" "eight\tor-more-bytés" "\"" "\\" "}],{" "\u0000\n\/" "\ud83d\ude00é""#;
 const SEGMENTS: &str = r#".a .b ..a ..* .* [*] [0] [-1] [1,0,1] [1:] [:-1:2] ['é','a'] ["[,:"] ..[0]
     [9223372036854775808] [-9223372036854775808:]"#;
 const CONSTANTS: &str = r#"1 -1.5 null true "a" '' "^(?i)[a-é]+$" "(a|\\w){2,9}" "(""#;
 
 #[test]
 fn json_documents_and_paths_agree_with_a_tree() {
-    campaign::run("json", (1000, 200_000), &[documents, paths, plain_paths]);
+    campaign::run("json", (3000, 200_000), &[documents, paths, plain_paths]);
 }
 
 /// A meter that allows about 20 ms of work and 16 MiB.
@@ -41,9 +41,21 @@ fn word(rng: &mut Rng, words: &'static str) -> &'static str {
     words[rng.usize(..words.len())]
 }
 
+/// Returns a number without an exponent. It often has zeros at either end of its fraction.
+fn decimal(rng: &mut Rng) -> String {
+    let (shifts, zeros) = ([rng.u32(..70), rng.u32(..64)], rng.usize(..8));
+    let [whole, fraction] = shifts.map(|shift| rng.u64(..).checked_shr(shift).unwrap_or(0));
+    let sign = if rng.bool() { "-" } else { "" };
+    match rng.usize(..4) {
+        0 => format!("{sign}{whole}"),
+        _ => format!("{sign}{whole}.{}{fraction}", "0".repeat(zeros)),
+    }
+}
+
 fn document(rng: &mut Rng, depth: usize) -> String {
     let count = if rng.usize(..50) == 0 { 40 } else { rng.usize(..5) };
     match rng.usize(..if depth == 0 { 2 } else { 8 }) {
+        0 if rng.bool() => decimal(rng),
         0 => word(rng, SCALARS).to_owned(),
         1 => format!(
             "{:e}",
@@ -123,13 +135,20 @@ fn merged(target: Tree, patch: &Tree) -> Tree {
 fn documents(seed: &mut Seed) {
     while seed.next_input() {
         let rng = &mut seed.rng;
-        let valid = document(rng, 3).into_bytes();
+        let depth = rng.usize(..4);
+        let valid = document(rng, depth).into_bytes();
         let input = if rng.bool() { mutated(rng, &valid) } else { valid };
         let (parsed, expected) = (canonicalize(&input), serde_json::from_slice::<Tree>(&input));
         assert_eq!(parsed.is_ok(), expected.is_ok(), "{}", input.escape_ascii());
         let (Ok(text), Ok(expected)) = (parsed, expected) else { continue };
         assert_canonical(&text);
         assert_eq!(tree_of(Value::new(&text)), expected);
+
+        // The escape keeps the shortcut for plain text from reading the input.
+        let in_array =
+            |text: &[u8], first: &str| [b"[", first.as_bytes(), b",", text, b"]"].concat();
+        let general = canonicalize(&in_array(&input, r#""\/""#)).expect("the input is valid");
+        assert_eq!(general, in_array(&text, r#""/""#), "{}", input.escape_ascii());
 
         let budget = &mut Budget::unlimited();
         let layout = Layout { indent: b"\t", newline: b"\n", space: b" " };
