@@ -256,6 +256,10 @@ impl Builder<'_> {
 /// Returns commands that replace a random key with a fresh value. The value has the type that
 /// appears in the key's name, as in `list:2`.
 pub fn populate(values: &mut Values) -> Vec<Call> {
+    if values.extreme(TYPES.len()) {
+        let document = r#"$ {"a":[1,2.5,true,{"a":"x","b":[]}],"b":7}"#;
+        return vec![[vec![text("json.set"), values.key("json")], words(document)].concat()];
+    }
     let kind = values.pick(&TYPES);
     let key = values.key(kind);
     if kind == "hll" {
