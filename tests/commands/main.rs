@@ -21,6 +21,7 @@ mod programs;
 mod read_ahead;
 mod replicated_results;
 mod replicated_users;
+mod search_limits;
 mod search_model;
 mod sessions;
 mod streams;

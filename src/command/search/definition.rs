@@ -224,6 +224,10 @@ fn vector(args: &mut Arguments) -> Result<VectorField, Failure> {
             return Err(bad(&format!("algorithm {}", shown(name)), &shown(option)));
         }
     }
+    let has = |option: &str| options.iter().any(|(name, _)| name == option);
+    if has("training_threshold") && !has("compression") {
+        return Err(invalid("TRAINING_THRESHOLD is irrelevant when compression was not requested"));
+    }
     let missing = |option: &str| {
         invalid(format!(
             "Missing mandatory parameter: cannot create {} index without specifying {option} argument",

@@ -10,7 +10,7 @@ use super::definition::{ALGORITHMS, ELEMENTS, METRICS, tuning_options};
 use super::rights;
 use crate::command::context::ReadContext;
 use crate::command::outcome::Outcome;
-use crate::command::parse::integer;
+use crate::command::parse::{integer, shown};
 use crate::command::spec::access::READ;
 use crate::keyspace::Metering;
 use crate::search::{Field, FieldKind, Filter, Schema, Source, Values, VectorField, tags};
@@ -79,7 +79,11 @@ pub(super) fn list(context: &ReadContext, args: &[Bytes]) -> Outcome {
 }
 
 pub(super) fn aliases(context: &ReadContext, args: &[Bytes]) -> Outcome {
-    let index = rights::open_existing((context, context.caller()), args, &args[1], READ)?;
+    // Redis added this command after it had given its search errors codes.
+    let missing =
+        || invalid(format!("SEARCH_INDEX_NOT_FOUND Index not found: {}", shown(&args[1])));
+    let index = rights::open((context, context.caller()), args, &args[1], READ)?;
+    let index = index.filter(|index| index.name == args[1]).ok_or_else(missing)?;
     Ok(Reply::Set(strings(&index.aliases)))
 }
 

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::lexer::{Atom, Kind};
 use super::parser::{Parsed, Parser};
-use super::{Proximity, QueryError, shown};
+use super::{DEPTH_MAX, Proximity, QueryError, shown};
 use crate::search::Filter;
 use crate::search::aggregate::parse_number;
 
@@ -45,10 +45,12 @@ impl<'a> Parser<'a> {
         self.expect(Kind::Sign(b'}')).map(|()| attributes)
     }
 
-    /// Parses attributes and applies them to `part`, whose scored terms begin at `first_term`.
+    /// Parses attributes and applies them to `part`, which has this many `tokens` and whose scored
+    /// terms begin at `first_term`.
     pub(super) fn apply_attributes(
         &mut self,
         part: Option<Filter>,
+        tokens: usize,
         first_term: usize,
     ) -> Parsed<Option<Filter>> {
         let (mut proximity, mut weight) = (Proximity::default(), 1.0);
@@ -72,6 +74,10 @@ impl<'a> Parser<'a> {
             }
         }
         self.terms[first_term..].iter_mut().for_each(|term| term.weight *= weight);
+        if proximity != Proximity::default() {
+            // Each level of the part searches the levels below it, and that time counts like memory.
+            self.hold(tokens * DEPTH_MAX)?;
+        }
         part.map(|part| with_proximity(part, proximity)).transpose()
     }
 

@@ -194,12 +194,12 @@ impl<'a> Parser<'a> {
             return Err(QueryError::Limit(format!("a query may nest {DEPTH_MAX} levels")));
         }
         let Strengths { or, and, attributes, .. } = *self.strengths;
-        let first_term = self.terms.len();
+        let (first_token, first_term) = (self.at, self.terms.len());
         let mut left = self.operand()?;
         let has_attributes = self.peek() == Kind::Arrow && self.peek_second() == Kind::Sign(b'{');
         if has_attributes && attributes > outer {
             self.advance();
-            left = self.apply_attributes(left, first_term)?;
+            left = self.apply_attributes(left, self.at - first_token, first_term)?;
         }
         // The stronger operator comes first. Each one is a single list, so the depth of the filter
         // follows the depth of these calls.
