@@ -20,6 +20,7 @@
     compat/bench --sustained                new 1 KiB values for 150 s; not part of --all
     compat/bench --pipelines [--delay 5ms]  one client's pipelines of writes and reads; not part of --all
     compat/bench --features                 writes with AK.ONCE or a feed beside plain ones; not part of --all
+    compat/bench --documents [SCALE]        JSON, indexed writes, queries and vector search; not part of --all
     compat/bench --confined                 5 GB in control groups of 1 GiB, as root; not part of --all
     compat/bench --large                    50 million keys in a control group of 1 GiB, as root; not part of --all
     compat/bench --flushall                 disk space after FLUSHALL; not part of --all
@@ -42,7 +43,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 from cluster import build, target_directory
-from speed import by_size, by_type, experiments, features, held_up, large, memory, pipelines, plot, report, resources, security, sustained, through_proxy, transfer
+from speed import by_size, by_type, documents, experiments, features, held_up, large, memory, pipelines, plot, report, resources, security, sustained, through_proxy, transfer
 from speed.load import WORKLOADS, ArakoonBench, RedisBenchmark, syncs_per_second
 
 MANY_KEYS = 10_000_000
@@ -73,6 +74,8 @@ def parse():
         help=f"new values without pause [{sustained.SECONDS}]")
     add("--pipelines", action="store_true", help="one client's pipelines of writes and reads; --delay applies to them")
     add("--features", action="store_true", help="writes with AK.ONCE or a feed beside plain ones")
+    add("--documents", type=fraction, nargs="?", const=1.0, metavar="SCALE",
+        help="JSON, indexed writes, queries and vector search, with this fraction of the data [1]")
     add("--confined", type=int, nargs="?", const=resources.DATA_MB, metavar="MB",
         help=f"this much data within limited memory [{resources.DATA_MB}]")
     add("--large", type=int, nargs="?", const=large.KEYS, metavar="KEYS",
@@ -86,12 +89,13 @@ def parse():
     add("--load", choices=[ArakoonBench.name, RedisBenchmark.name], default=ArakoonBench.name,
         help="load generator beside Redis")
     add("--only", default="", metavar="TEXT",
-        help='for --redis and --sustained, only loads with this in their names, such as "400 clients"')
+        help='for --redis and --sustained, only loads with this in their names, such as "400 clients"; '
+             f'for --documents, one of {", ".join(documents.PARTS)}')
     add("--engine", choices=["sled", "fjall"], default="sled")
     add("--cache", default="64MiB", help="each node's cache, or default [64MiB]")
     add("--node-memory", metavar="SIZE", help="each node's memory, such as 1GiB [a third of the machine's]")
-    add("--repetitions", type=int, help="[5; with --security 8; with --transfer or --features 3]")
-    add("--seconds", type=int, help="of each measurement [5; with --features 3]")
+    add("--repetitions", type=int, help="[5; with --security 8; with --transfer, --features or --documents 3]")
+    add("--seconds", type=int, help="of each measurement [5; with --features 3; with --documents 2]")
     add("--short", action="store_true", help="one repetition of 2 s each")
     add("--program", type=Path, help="instead of a build of this tree as packages have it")
     add("--directory", type=Path, help="for data, on a real disk [Cargo's target directory]")
@@ -105,6 +109,11 @@ def parse():
     if arguments.features:
         arguments.repetitions = arguments.repetitions or features.REPETITIONS
         arguments.seconds = arguments.seconds or features.SECONDS
+    if arguments.documents:
+        if arguments.only and arguments.only not in documents.PARTS:
+            parser.error(f'with --documents, --only takes one of {", ".join(documents.PARTS)}')
+        arguments.repetitions = arguments.repetitions or documents.REPETITIONS
+        arguments.seconds = arguments.seconds or documents.SECONDS
     arguments.repetitions = arguments.repetitions or (8 if arguments.security else 3 if arguments.transfer else 5)
     arguments.seconds = arguments.seconds or 5
     if arguments.all:
@@ -117,7 +126,7 @@ def parse():
     others = (arguments.gap or arguments.follower or arguments.keys or arguments.background or arguments.transfer
               or arguments.delay or arguments.types or arguments.sizes or arguments.memory or arguments.waiting
               or arguments.proxy or arguments.features or arguments.sustained or arguments.pipelines or arguments.confined or arguments.flushall
-              or arguments.large)
+              or arguments.large or arguments.documents)
     if arguments.security and (arguments.redis or arguments.etcd or others):
         parser.error("--security cannot be combined with other measurements")
     if not (arguments.etcd or others or arguments.security):
@@ -135,6 +144,12 @@ def milliseconds(text):
     if number == text or not float(number) > 0:
         raise ValueError
     return float(number)
+
+
+def fraction(text):
+    if not 0 < float(text) <= 1:
+        raise ValueError
+    return float(text)
 
 
 def describe_machine(program, directory):
@@ -197,6 +212,8 @@ def measure(arguments):
             results["tables"] += [sustained.measure(setting, arguments.sustained, arguments.only)]
         if arguments.features:
             results["tables"] += [features.measure(setting)]
+        if arguments.documents:
+            results["tables"] += documents.measure(setting, arguments.documents, arguments.only)
         if arguments.confined:
             results["tables"] += [resources.within_memory(setting, arguments.group, arguments.confined)]
         if arguments.large:

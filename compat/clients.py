@@ -44,6 +44,8 @@ class Client:
     # Acknowledged jobs that may be lost: one that a worker was taking when the master was killed, if the
     # program gives it to no other worker, or late.
     lost_max: int = 0
+    # The program refuses other databases. At most one program may say so.
+    needs_database_0: bool = False
 
 
 def once(mark, wanted, install):
@@ -266,6 +268,9 @@ def all_programs():
     socket_io = ["@socket.io/redis-streams-adapter@0.3.1", "socket.io@4.8.4", "socket.io-client@4.8.4", "ioredis@6.1.0"]
     sessions = ["express-session@1.19.0", "redis@6.3.1"]
     limits = ["rate-limit-redis@6.0.1", "ioredis@6.1.0"]
+    redisvl = ["redisvl==0.30.0", "redis==8.2.1"]
+    langgraph = ["langgraph-checkpoint-redis==0.5.2", "langgraph==1.3.6", "langchain-core==1.9.7", *redisvl]
+    langchain = ["langchain-redis==0.2.6", "langchain-core==1.9.7", *redisvl]
     return [
         python_program("Celery", "celery_jobs.py", "celery[redis]==5.7.0", **taking),
         python_program("RedBeat", "redbeat_schedule.py", "celery-redbeat==2.4.2", "celery[redis]==5.7.0", **alone),
@@ -278,6 +283,10 @@ def all_programs():
         python_program("Django Channels", "channels_groups.py", "channels-redis==4.3.0", **alone),
         python_program("limits, Flask-Limiter", "flask_limits.py", "limits[redis]==5.8.0", **alone),
         python_program("python-redis-lock", "locks.py", "python-redis-lock==4.0.1", **alone),
+        python_program("LangGraph", "langgraph_checkpoints.py", *langgraph, **alone),
+        python_program("LangChain", "langchain_memory.py", *langchain, **alone),
+        python_program("RedisVL", "redisvl_search.py", *redisvl, **alone),
+        python_program("redis-om", "redis_om_models.py", "redis-om==1.2.0", *redisvl, needs_database_0=True, **alone),
         node_program("BullMQ", "bullmq_jobs.mjs", "bullmq@6.7.6", "ioredis@5"),
         node_program("Bull", "bull_jobs.mjs", "bull@4.16.5"),
         node_program("Bee-Queue", "bee_queue_jobs.mjs", "bee-queue@2.0.0", "ioredis@4"),
