@@ -9,12 +9,14 @@ CAUSES: dict[str, str] = {
     "FT.PROFILE, FT.EXPLAIN and _FT.DEBUG are missing": r"unknown command '_?FT\.(PROFILE|EXPLAIN|DEBUG)",
     "FT.CURSOR and FT.MGET are missing": r"unknown command 'FT\.(CURSOR|MGET)'",
     "search has no settings and no section in INFO": (
-        r"unknown command 'FT\.CONFIG'|CONFIG SET - 'search-|\.test_(config_with_removed_ftconfig|info_exposes_search_info)"
+        r"unknown command 'FT\.CONFIG'|CONFIG SET - 'search-"
+        r"|\.test_(config_with_removed_ftconfig|info_exposes_search_info)"
     ),
     # The suite's helper answers the refusal of FILTER with FT.DROPINDEX, whose error it then reports.
     "an option, language, scorer or reducer is refused by name": (
         r"is not supported; docs/develop/search\.md|\.test_index_definition: .*Unknown index name"
     ),
+    "the test needs the library's default protocol": r"_resp3_bytes_keys\[default-resp3\]: .*'dict' object",
     "SLOP does not reach from one field into the next": r"\.test_client\b.*assert 167 == 94",
     "FIRST_VALUE follows the order of keys, not of writes": r"\.test_aggregations_groupby\b.*RedisAI",
     "the query * gives every document the score 1": r"\.test_aggregations_add_scores\b.*'0\.2'",
