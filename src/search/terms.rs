@@ -59,10 +59,11 @@ pub struct Terms {
 }
 
 impl Terms {
-    /// Returns the terms of a document.
-    pub fn of(schema: &Schema, document: &Document) -> Terms {
+    /// Returns the terms of those fields of a document whose numbers `is_wanted` accepts.
+    pub fn of(schema: &Schema, document: &Document, is_wanted: impl Fn(usize) -> bool) -> Terms {
         let mut terms = Terms { bytes: Vec::with_capacity(256), ..Terms::default() };
-        for (number, field) in schema.fields.iter().enumerate().filter(|(_, it)| it.is_indexed) {
+        let fields = schema.fields.iter().enumerate();
+        for (number, field) in fields.filter(|(number, it)| it.is_indexed && is_wanted(*number)) {
             match (&field.kind, document.values(number)) {
                 (_, Values::Missing) if field.indexes_missing => terms.add(number, MISSING, |_| ()),
                 (_, Values::Numbers(all)) => {

@@ -58,3 +58,121 @@ fn no_index_is_created_below_cluster_version_3() {
     assert_eq!(client.run("FT._LIST"), Reply::Array(Vec::new()));
     assert_eq!(client.run("FT.CREATE i SCHEMA w TEXT"), Reply::OK);
 }
+
+fn count(client: &mut Client, query: &str, parameter: &str) -> Reply {
+    let options = ["LIMIT", "0", "0", "DIALECT", "2", "PARAMS", "2", "p", parameter];
+    client.run_with("FT.SEARCH i", &[&[query][..], &options].concat())
+}
+
+fn total(count: i64) -> Reply {
+    Reply::Array(vec![Reply::Integer(count)])
+}
+
+#[test]
+fn lists_and_expressions_nest_only_up_to_a_limit() {
+    let mut client = with_index();
+    for reducer in ["TOLIST 1 @n", "RANDOM_SAMPLE 2 @n 1"] {
+        let line = |levels| {
+            "FT.AGGREGATE i *".to_owned()
+                + &format!(" GROUPBY 0 REDUCE {reducer} AS n").repeat(levels)
+        };
+        let value = (0..8).fold(Reply::bulk("1"), |inner, _| Reply::Array(vec![inner]));
+        let row = Reply::Array(vec![Reply::bulk("n"), value]);
+        assert_eq!(client.run(&line(8)), Reply::Array(vec![Reply::Integer(1), row]));
+        for levels in [9, 4096] {
+            assert!(is_error(&client.run(&line(levels)), "8 GROUPBY clauses"), "{reducer}");
+        }
+    }
+    // Each pair of parentheses holds one operator of every strength.
+    let deepest = "(".repeat(120) + "1" + &"^1*1+1>1&&1||1)".repeat(120);
+    let reply = client.run_with("FT.AGGREGATE i * APPLY", &[&deepest[..], "AS", "x"]);
+    let row = Reply::Array(vec![Reply::bulk("x"), Reply::bulk("1")]);
+    assert_eq!(reply, Reply::Array(vec![Reply::Integer(1), row]));
+}
+
+#[test]
+fn a_parameter_without_a_word_matches_nothing() {
+    let mut client = with_index();
+    client.run("FT.ALTER i SCHEMA ADD t TAG");
+    client.run("HSET k t word");
+    for (condition, value) in [
+        ("@w:$p", "will"),
+        ("@w:\"$p\"", "!"),
+        ("@w:\"$p\"", "to be"),
+        ("@w:$p*", ""),
+        ("@t:{$p*}", ""),
+    ] {
+        let query = format!("{condition} @n:[1 1]");
+        assert_eq!(count(&mut client, &query, "word"), total(1), "{query}");
+        assert_eq!(count(&mut client, &query, value), total(0), "{query} with {value}");
+    }
+    assert_eq!(count(&mut client, "@w:will @n:[1 1]", ""), total(1));
+}
+
+#[test]
+fn a_later_limit_is_a_step_and_a_name_has_one_value() {
+    let mut client = with_index();
+    client.run("HSET l n 2");
+    let reply = client.run("FT.AGGREGATE i * SORTBY 1 @n LIMIT 0 4 FILTER @n>1 LIMIT 0 1");
+    let row = Reply::Array(vec![Reply::bulk("n"), Reply::bulk("2")]);
+    assert_eq!(reply, Reply::Array(vec![Reply::Integer(1), row]));
+    for start in ["FT.AGGREGATE i * LOAD", "FT.SEARCH i * RETURN"] {
+        let reply = client.run(&format!("{start} 6 n AS x w AS x"));
+        assert!(is_error(&reply, "`x` specified more than once"), "{reply:?}");
+        let once = client.run(&format!("{start} 3 n AS x"));
+        assert_eq!(client.run(&format!("{start} 6 n AS x n AS x")), once);
+    }
+}
+
+#[test]
+fn filling_ends_although_keys_are_appended() {
+    let (mut client, mut numbers) = (Client::new(), 0..);
+    let mut append = |client: &mut Client| {
+        for number in numbers.by_ref().take(1100) {
+            client.run(&format!("HSET a:{number:05} n 1"));
+        }
+    };
+    append(&mut client);
+    client.run("HSET b:0 n 1");
+    assert_eq!(client.run("FT.CREATE i PREFIX 2 a: b: SCHEMA n NUMERIC"), Reply::OK);
+    // One transaction appends more keys than a step of filling examines.
+    client.run("MULTI");
+    append(&mut client);
+    append(&mut client);
+    client.run("EXEC");
+    client.node.propose_clock();
+    let Reply::Array(info) = client.run("FT.INFO i") else { panic!("FT.INFO failed") };
+    assert!(info.chunks(2).any(|pair| pair == [Reply::bulk("indexing"), Reply::Integer(0)]));
+    assert_eq!(count(&mut client, "@n:[1 1]", ""), total(3301));
+    client.verify();
+}
+
+#[test]
+fn few_keys_with_many_rows_in_indexes_are_not_deleted_at_once() {
+    let mut client = Client::new();
+    client.run("FT.CREATE i SCHEMA t TAG");
+    let tags = (0..980).map(|tag| tag.to_string()).collect::<Vec<_>>().join(",");
+    for number in 0..5 {
+        client.run(&format!("HSET d:{number}{} t {tags}", "k".repeat(3990)));
+    }
+    // Only a deletion in steps refuses such a long bound.
+    let end = "e".repeat(70_000);
+    assert!(is_error(&client.run(&format!("AK.DELRANGE [d:0 [{end}")), "the bounds of a range"));
+    assert_eq!(client.run(&format!("AK.DELRANGE [d:1 [{end}")), Reply::Integer(4));
+    assert_eq!(count(&mut client, "*", ""), total(1));
+}
+
+#[test]
+fn a_write_is_charged_only_for_the_terms_of_the_fields_that_it_changes() {
+    let mut client = with_index();
+    client.run_with("HSET k w", &["word".to_owned() + &" ".repeat(1_900_000)]);
+    // Splitting the text twice for each of these commands would exceed the work of a transaction.
+    client.run("MULTI");
+    for _ in 0..350 {
+        client.run("HINCRBY k n 1");
+    }
+    let reply = client.run("EXEC");
+    assert!(matches!(reply, Reply::Array(_)), "{reply:?}");
+    assert_eq!(count(&mut client, "word @n:[351 351]", ""), total(1));
+    client.verify();
+}

@@ -4,7 +4,7 @@
 //! are read.
 
 use std::cmp::Ordering;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{self, Excluded, Included};
 
 use bytes::Bytes;
@@ -13,7 +13,7 @@ use super::arguments::{
     Arguments, check_length, invalid, named_paths, property, unknown_or_lacking, unsupported,
 };
 use super::documents::{Form, Loaded, Selector};
-use super::request::{self, Property, Request, Search, not_in_schema};
+use super::request::{self, Property, Request, Search, not_in_schema, repeated};
 use super::results::Results;
 use crate::command::context::ReadContext;
 use crate::command::json::metering::metered;
@@ -172,14 +172,16 @@ fn columns(
 ) -> Result<Vec<(Bytes, Origin)>, Failure> {
     let distances = search.query.distances.iter().map(|distance| &distance.name);
     let implied = distances.chain(&call.sort_by).map(|name| (name.clone(), name.clone()));
-    let (mut columns, mut names) = (Vec::new(), BTreeSet::new());
+    let (mut columns, mut names) = (Vec::new(), BTreeMap::new());
     for (path, name) in call.returned.clone().unwrap_or_else(|| implied.collect()) {
         let origin = match search.distance_named(&path) {
             Some(at) => Ok(Origin::Distance(at)),
             None => Selector::new(&search.index.schema, &path, budget).map(Origin::Document),
         };
-        if names.insert(name.clone()) {
-            columns.push((name, origin?));
+        match names.insert(name.clone(), path.clone()) {
+            None => columns.push((name, origin?)),
+            Some(earlier) if search.is_same_path(&earlier, &path) => {}
+            Some(_) => return Err(repeated(&name)),
         }
     }
     Ok(columns)

@@ -10,7 +10,8 @@ use super::arguments::{
     Arguments, bad, check_length, invalid, named_paths, property, unknown_or_lacking, unsupported,
 };
 use super::documents::Selector;
-use super::request::{self, PARSE_WORK, Property, Request, Search, not_in_schema};
+use super::request::{self, PARSE_WORK, Property, Request, Search, not_in_schema, repeated};
+use crate::command::limits::limit_error;
 use crate::command::outcome::Failure;
 use crate::command::parse::{is, shown};
 use crate::json::Budget;
@@ -21,6 +22,9 @@ use crate::search::{FieldKind, Source};
 const LACKING_OPTIONS: &[&str] = &["EXPANDER", "EXPLAINSCORE", "PAYLOAD", "WITHSCHEMA"];
 /// The rows that SORTBY keeps without MAX or LIMIT, as in Redis.
 const SORTED_ROWS: usize = 10;
+/// The most GROUPBY clauses that collect lists. Each one can nest values one level deeper, and the
+/// code that compares, copies and encodes values is recursive.
+const LIST_LEVELS_MAX: usize = 8;
 
 /// A function, its arguments and the name of its result.
 type Reduce<'a> = (&'a Bytes, &'a [Bytes], Option<&'a Bytes>);
@@ -130,8 +134,11 @@ struct Planner<'s, 'v, 'a, 'm> {
     /// Whether the rows are groups, which have no document to load from.
     is_grouped: bool,
     loads_all: bool,
-    /// The step since the last GROUPBY that sorts or limits. A LIMIT changes that step.
-    arrangement: Option<usize>,
+    /// The path of each loaded column, by its name.
+    paths: BTreeMap<Bytes, Bytes>,
+    /// The latest step since the last GROUPBY that sorts or limits, and whether it has had a LIMIT.
+    arrangement: Option<(usize, bool)>,
+    list_levels: usize,
 }
 
 impl Plan {
@@ -143,7 +150,9 @@ impl Plan {
             columns: BTreeMap::new(),
             is_grouped: false,
             loads_all: false,
+            paths: BTreeMap::new(),
             arrangement: None,
+            list_levels: 0,
         };
         for (at, distance) in search.query.distances.iter().enumerate() {
             planner.add(distance.name.clone(), Input::Property(Property::Distance(at)))?;
@@ -191,19 +200,28 @@ impl Planner<'_, '_, '_, '_> {
             Clause::Filter(text) => Step::Filter(self.expression(text, parameters)?),
             Clause::Group(names, reducers) => self.group(names, reducers)?,
             Clause::Sort(list, most) => return self.sort(list, *most),
-            Clause::Limit(limit) => match self.arrangement.map(|at| &mut self.plan.steps[at]) {
-                Some(Step::Arrange { offset, count, .. }) => {
-                    (*offset, *count) = *limit;
-                    return Ok(());
-                }
-                _ => {
-                    self.arrangement = Some(self.plan.steps.len());
-                    Step::Arrange { keys: Vec::new(), offset: limit.0, count: limit.1 }
-                }
-            },
+            Clause::Limit(limit) => {
+                self.limit(*limit);
+                return Ok(());
+            }
         };
         self.plan.steps.push(step);
         Ok(())
+    }
+
+    /// As in Redis, a LIMIT sets the page of the preceding SORTBY, and replaces a LIMIT directly
+    /// before it. Any other LIMIT is a step of its own.
+    fn limit(&mut self, limit: (usize, usize)) {
+        let steps = &mut self.plan.steps;
+        let at = match self.arrangement {
+            Some((at, has_limit)) if !has_limit || at + 1 == steps.len() => at,
+            _ => steps.len(),
+        };
+        match steps.get_mut(at) {
+            Some(Step::Arrange { offset, count, .. }) => (*offset, *count) = limit,
+            _ => steps.push(Step::Arrange { keys: Vec::new(), offset: limit.0, count: limit.1 }),
+        }
+        self.arrangement = Some((at, true));
     }
 
     /// Adds a column, and returns its position.
@@ -211,7 +229,7 @@ impl Planner<'_, '_, '_, '_> {
         let column = self.plan.names.len();
         check_length("a row", column + 1)?;
         if self.columns.insert(name.clone(), column).is_some() {
-            return Err(invalid(format!("Property `{}` specified more than once", shown(&name))));
+            return Err(repeated(&name));
         }
         self.plan.names.push(Some(name));
         self.plan.inputs.extend((!self.is_grouped).then_some(input));
@@ -220,8 +238,11 @@ impl Planner<'_, '_, '_, '_> {
 
     fn load(&mut self, path: &Bytes, name: &Bytes) -> Result<usize, Failure> {
         if let Some(column) = self.columns.get(name) {
-            return Ok(*column);
+            let earlier = self.paths.get(name).unwrap_or(name);
+            let is_same = self.search.is_same_path(earlier, path);
+            return if is_same { Ok(*column) } else { Err(repeated(name)) };
         }
+        self.paths.insert(name.clone(), path.clone());
         if let Some(at) = self.search.distance_named(path) {
             return self.add(name.clone(), Input::Property(Property::Distance(at)));
         }
@@ -267,6 +288,7 @@ impl Planner<'_, '_, '_, '_> {
             keys.push((self.column(&property(name))?, list.descends()));
         }
         // A LIMIT directly before SORTBY applies to the sorted rows.
+        let steps = self.plan.steps.len();
         let (offset, count) = match self.plan.steps.last() {
             Some(Step::Arrange { keys, offset, count }) if keys.is_empty() => {
                 let limit = (*offset, *count);
@@ -280,7 +302,7 @@ impl Planner<'_, '_, '_, '_> {
             }
             _ => (0, SORTED_ROWS),
         };
-        self.arrangement = Some(self.plan.steps.len());
+        self.arrangement = Some((self.plan.steps.len(), self.plan.steps.len() < steps));
         let count = most.filter(|most| *most > 0).unwrap_or(count);
         self.plan.steps.push(Step::Arrange { keys, offset, count });
         Ok(())
@@ -302,6 +324,14 @@ impl Planner<'_, '_, '_, '_> {
                 let list = list.iter().map(property).collect::<Vec<_>>().join(&b',');
                 [b"__generated_alias", &function[..], &list].concat().to_ascii_lowercase().into()
             }));
+        }
+        let collects =
+            |it: &(Reducer, _)| matches!(it.0, Reducer::ToList | Reducer::RandomSample(_));
+        self.list_levels += usize::from(reducers.iter().any(collects));
+        if self.list_levels > LIST_LEVELS_MAX {
+            return Err(limit_error(format!(
+                "an aggregation may have {LIST_LEVELS_MAX} GROUPBY clauses with TOLIST or RANDOM_SAMPLE"
+            )));
         }
         (self.is_grouped, self.arrangement) = (true, None);
         self.columns.clear();

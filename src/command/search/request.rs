@@ -124,6 +124,10 @@ pub(super) fn not_in_schema(name: &[u8]) -> Failure {
     invalid(format!("Property `{}` not loaded nor in schema", shown(name)))
 }
 
+pub(super) fn repeated(name: &[u8]) -> Failure {
+    invalid(format!("Property `{}` specified more than once", shown(name)))
+}
+
 /// A value of a matching document that is known without reading its key.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Property {
@@ -174,6 +178,12 @@ impl<'v, 'a> Search<'v, 'a> {
             Some((number, _)) => Ok(Some(Property::Field(number))),
             None => Ok(self.distance_named(name).map(Property::Distance)),
         }
+    }
+
+    /// Returns whether two paths or names of fields select the same value of a document.
+    pub(super) fn is_same_path(&self, one: &[u8], other: &[u8]) -> bool {
+        let path = |name| self.index.schema.field(name).map(|(_, field)| &field.path[..]);
+        one == other || path(one).unwrap_or(one) == path(other).unwrap_or(other)
     }
 
     pub(super) fn distance_named(&self, name: &[u8]) -> Option<usize> {

@@ -92,7 +92,7 @@ fn parse_count(text: &[u8]) -> Result<usize, Reply> {
 fn apply(keyspace: &mut Keyspace, changes: Changes) -> Outcome {
     if let Some(count) = changes.databases {
         if let Some(last) = keyspace.last_used_database().filter(|last| *last >= count) {
-            let reason = format!("database {last} has keys or a feed; remove them first");
+            let reason = format!("database {last} has keys, a feed or an index; remove them first");
             return Err(failed(DATABASES, &reason).into());
         }
         keyspace.set_databases(count);

@@ -5,7 +5,7 @@ use std::cell::OnceCell;
 use bytes::Bytes;
 
 use super::directory::{Listed, encode};
-use super::layout::{Counts, Cursor, IndexSpace};
+use super::layout::{Counts, IndexSpace};
 use super::vector_cache;
 use crate::keyspace::{Keyspace, Metering, ReadError};
 use crate::search::{Field, Filter, Schema, SchemaError};
@@ -126,10 +126,11 @@ impl Keyspace<'_> {
         if let Err(error) = checked.and_then(|()| check_directory(&all)) {
             return Ok(Err(error));
         }
+        let cursor = self.first_cursor(&all[position].prefixes)?;
         let space = IndexSpace(self.meta.take_space());
         self.rows.put(&space.schema_row(), definition);
         self.rows.put(&space.counts_row(), Counts::default().encode());
-        self.rows.put(&space.cursor_row(), encode(&Cursor::default()));
+        self.rows.put(&space.cursor_row(), encode(&cursor));
         self.store_directory(all);
         self.changes += 1;
         self.fill_some(position).map(Ok)

@@ -1,13 +1,15 @@
 //! Adds the documents that existed before an index, in bounded steps and in the order of their keys.
 //!
-//! Writes update the index meanwhile, wherever their keys are. Queries do not use it until it is
-//! complete.
+//! Writes update the index meanwhile, wherever their keys are, so filling ends at the last key that
+//! each prefix had at the start. Queries do not use the index until it is complete.
+
+use bytes::Bytes;
 
 use super::directory::encode;
-use super::layout::Cursor;
+use super::layout::{Cursor, KEY_BYTES_MAX};
 use crate::keyspace::limits::meter::steps_of;
 use crate::keyspace::row_keys::PREFIX_BYTES;
-use crate::keyspace::{KeyRange, Keyspace, Stored, next_key};
+use crate::keyspace::{KeyRange, Keyspace, Stored, after_prefix, next_key};
 use crate::store::{Rows, RowsMut, StoreError};
 
 /// The most keys that one step examines. All nodes must use the same value, as for the next ones.
@@ -24,22 +26,40 @@ impl Keyspace<'_> {
         oldest.map_or(Ok(()), |position| self.fill_some(position))
     }
 
+    /// Returns the cursor of a new index with these prefixes, in the selected database.
+    pub(super) fn first_cursor(&self, prefixes: &[Bytes]) -> Result<Cursor, StoreError> {
+        let mut ends = Vec::new();
+        for prefix in prefixes {
+            let mut end = Some(prefix.to_vec());
+            if let Some((from, to)) = KeyRange::of_prefix(prefix).rows(self.selected_space()) {
+                self.charge_scan_of_keys(&from, &to);
+                self.rows.scan(&from, Some(&to), true, &mut |row, value| {
+                    self.meter().spend(steps_of(row) + steps_of(value));
+                    let key = &row[PREFIX_BYTES..];
+                    end =
+                        key.get(..KEY_BYTES_MAX).map_or_else(|| Some(next_key(key)), after_prefix);
+                    false
+                })?;
+            }
+            ends.push(end);
+        }
+        Ok(Cursor { examined: 0, next: Vec::new(), ends })
+    }
+
+    fn charge_scan_of_keys(&self, from: &[u8], to: &[u8]) {
+        self.rows.skipped_by_scans().inspect(|rows| rows.charge_scan(from, to, self.meter()));
+        self.meter().spend(steps_of(from));
+    }
+
     /// Does one step of filling the index at this position in the directory.
     pub(super) fn fill_some(&mut self, position: usize) -> Result<(), StoreError> {
         let listed = &self.indexes.directory.all()[position];
         let (space, index) = (listed.database_space, listed.open(&*self.rows.unmetered)?);
         let mut cursor = Cursor::read(&self.rows, index.space)?;
         let (mut keys, mut bytes, mut is_last) = (Vec::new(), 0, true);
-        for prefix in &index.prefixes {
-            let mut range = KeyRange::of_prefix(prefix);
-            if range.end.as_ref().is_some_and(|end| *end <= cursor.next) {
-                continue;
-            }
-            range.first =
-                range.first.max(if keys.is_empty() { cursor.next.clone() } else { vec![] });
+        for range in cursor.remaining(&index) {
             let Some((from, to)) = range.rows(space).filter(|_| is_last) else { continue };
-            self.rows.skipped_by_scans().inspect(|rows| rows.charge_scan(&from, &to, self.meter()));
-            self.meter().spend(steps_of(&from));
+            self.charge_scan_of_keys(&from, &to);
             self.rows.scan(&from, Some(&to), false, &mut |row, value| {
                 is_last = keys.len() < KEYS_MAX && bytes < LOADED_BYTES_MAX;
                 if is_last {

@@ -20,7 +20,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::directory::decode;
 use super::{Index, damaged};
 use crate::keyspace::row_keys::{TAG_KEY, prefix};
-use crate::keyspace::{ReadError, View};
+use crate::keyspace::{KeyRange, ReadError, View};
 use crate::store::{Rows, StoreError};
 
 /// The longest key that the rows of an index repeat.
@@ -167,15 +167,28 @@ impl Counts {
 }
 
 /// How far an index has been filled.
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Serialize, Deserialize)]
 pub(super) struct Cursor {
     /// The number of keys that have been examined.
     pub examined: u64,
     /// All documents before this key are in the index.
     pub next: Vec<u8>,
+    /// For each prefix, a bound above the keys that are older than the index.
+    pub ends: Vec<Option<Vec<u8>>>,
 }
 
 impl Cursor {
+    /// Returns the ranges in which documents may be missing from the index. Some may be empty.
+    pub fn remaining(&self, index: &Index) -> impl Iterator<Item = KeyRange> {
+        let ranges = index.prefixes.iter().zip(&self.ends);
+        ranges.filter(|(_, end)| end.as_ref().is_none_or(|end| *end > self.next)).map(
+            |(prefix, end)| KeyRange {
+                first: std::cmp::max(&prefix[..], &self.next[..]).to_vec(),
+                end: end.clone(),
+            },
+        )
+    }
+
     pub fn read(rows: &dyn Rows, space: IndexSpace) -> Result<Cursor, StoreError> {
         decode(&rows.get(&space.cursor_row())?.ok_or_else(damaged)?)
     }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use super::directory::{encode, has_prefix_of, kind_of};
 use super::layout::{Bucket, Counts, bucket_of};
-use super::record::{Footprint, ROW_OVERHEAD_BYTES, Record, steps_of_terms};
+use super::record::{Footprint, ROW_OVERHEAD_BYTES, Record, rows_bytes_of};
 use super::{Index, damaged};
 use crate::keyspace::limits::meter::steps_of;
 use crate::keyspace::{Header, Keyspace, Stored, Type};
@@ -17,6 +17,9 @@ use crate::store::{Rows, RowsMut, StoreError};
 
 /// Testing a key against this many indexes counts as one step.
 const INDEXES_PER_STEP: usize = 64;
+/// The most bytes of rows in indexes that a range deletion deletes at once. All nodes must use the
+/// same value.
+const AT_ONCE_BYTES_MAX: usize = 16 << 20;
 /// The most bytes of a key that the row of the latest failure keeps.
 const FAILED_KEY_BYTES_MAX: usize = 256;
 
@@ -63,6 +66,30 @@ impl Keyspace<'_> {
         Ok(())
     }
 
+    /// Returns whether these keys of the database with this space have so few rows in indexes that a
+    /// range deletion can delete them at once.
+    pub(in crate::keyspace) fn have_few_index_rows(
+        &self,
+        space: u32,
+        keys: &[(Vec<u8>, Header)],
+    ) -> Result<bool, StoreError> {
+        let (all, mut bytes) = (self.indexes.directory.all(), 0);
+        for listed in all.iter().filter(|listed| listed.database_space == space) {
+            self.meter().spend((keys.len() / INDEXES_PER_STEP) as u64);
+            for (key, header) in keys {
+                if header.kind != kind_of(listed.source) || !has_prefix_of(&listed.prefixes, key) {
+                    continue;
+                }
+                let record = self.rows.get(&listed.space.record_row(key))?.unwrap_or_default();
+                bytes += ROW_OVERHEAD_BYTES + key.len() + record.len() + rows_bytes_of(&record);
+                if bytes > AT_ONCE_BYTES_MAX {
+                    return Ok(false);
+                }
+            }
+        }
+        Ok(true)
+    }
+
     /// Makes an index describe `new`, the document at `key` in the database with this space. Unless
     /// `may_be_indexed` is set, the index must not have the key.
     pub(super) fn update_index(
@@ -79,19 +106,16 @@ impl Keyspace<'_> {
         let new = new.map(|new| Record::of(index, (&self.rows, space), key, new)).transpose()?;
         self.meter().spend(steps_of(key) + new.as_ref().map_or(0, |(_, steps)| *steps));
         let new = new.map(|(record, _)| record);
-        let new_row = new.as_ref().map(Record::encode);
-        if new_row == old_row {
+        let old_bytes = old_row.as_deref().map_or(0, rows_bytes_of);
+        if new.as_ref().map(|new| new.encode(old_bytes)) == old_row {
             self.update_vectors(index, key, new.as_ref(), new.as_ref())?;
         } else {
-            let steps = old_row.iter().chain(&new_row).map(|record| steps_of_terms(record));
-            self.meter().spend(steps.sum());
-            let footprint = |record| Footprint::of(index, key, record);
-            let old = old_row.map(Record::decode).transpose()?.map(footprint).unwrap_or_default();
-            let new = new.map(footprint).unwrap_or_default();
+            let old = old_row.map(Record::decode).transpose()?;
+            let [old, new] = Footprint::of_change(index, key, (old, old_bytes), new);
+            self.meter().spend(old.steps + new.steps);
             self.replace_rows(index, key, &old, &new)?;
             match &new.record {
-                Some(Record::Oversized) => self.rows.put(&row, Record::Oversized.encode()),
-                Some(_) => self.rows.put(&row, new_row.unwrap_or_default()),
+                Some(record) => self.rows.put(&row, record.encode(new.rows_bytes)),
                 None => self.rows.delete(&row),
             }
         }

@@ -4,8 +4,9 @@
 //! reading the key, and a write derives the document's old terms from it.
 //!
 //! ```text
-//! record: 0, then for each field: 0 missing; 1, count u32, strings with their lengths as varints;
-//!                                 2, count u32, numbers f64; 3 has vectors
+//! record: 0, the memory for its other rows u32, then for each field:
+//!            0 missing; 1, count u32, strings with their lengths as varints;
+//!            2, count u32, numbers f64; 3 has vectors
 //!         1: a value is invalid
 //!         2: the document is oversized
 //! ```
@@ -111,7 +112,8 @@ impl Record {
         Ok((record, allowance.0.get() + index.schema.fields.len() as u64 / 4))
     }
 
-    pub fn encode(&self) -> Bytes {
+    /// `rows_bytes` is [`Footprint::rows_bytes`].
+    pub fn encode(&self, rows_bytes: usize) -> Bytes {
         let document = match self {
             Record::Indexed(document) => document,
             Record::Invalid(_) => return Bytes::from_static(&[INVALID]),
@@ -119,6 +121,7 @@ impl Record {
         };
         let mut row = Vec::with_capacity(128);
         row.push(INDEXED);
+        row.put_u32(rows_bytes as u32);
         for values in &document.fields {
             match values {
                 Values::Missing => row.push(0),
@@ -158,6 +161,7 @@ impl Record {
 }
 
 fn decode_document(mut row: Bytes) -> Option<Document> {
+    row.try_get_u32().ok()?;
     let mut fields = Vec::new();
     while let Ok(kind) = row.try_get_u8() {
         let count = if matches!(kind, 1 | 2) { row.try_get_u32().ok()? } else { 0 };
@@ -179,9 +183,10 @@ fn decode_document(mut row: Bytes) -> Option<Document> {
     Some(Document { fields })
 }
 
-/// Returns the steps for finding the terms of an encoded record.
-pub(super) fn steps_of_terms(record: &[u8]) -> u64 {
-    (record.len() / RECORD_BYTES_PER_STEP) as u64
+/// Returns the [`Footprint::rows_bytes`] of an encoded record.
+pub(super) fn rows_bytes_of(record: &[u8]) -> usize {
+    record.strip_prefix(&[INDEXED]).and_then(|mut rest| rest.try_get_u32().ok()).unwrap_or(0)
+        as usize
 }
 
 /// A record with everything that follows from it. The default is that of a key without a record.
@@ -190,30 +195,89 @@ pub(super) struct Footprint {
     pub record: Option<Record>,
     pub terms: Terms,
     pub counts: Counts,
+    /// The memory for the rows of the terms and vectors, without the vectors themselves.
+    pub rows_bytes: usize,
+    /// The work of finding the terms.
+    pub steps: u64,
 }
 
 impl Footprint {
     /// Finds the terms of a record. If they are too many, the document is oversized.
     pub fn of(index: &Index, key: &[u8], record: Record) -> Footprint {
-        let (mut terms, mut counts) = (Terms::default(), Counts::default());
+        let mut found = Footprint::default();
         match &record {
             Record::Indexed(document) => {
-                terms = Terms::of(&index.schema, document);
-                let vectors = document.fields.iter().filter(|it| matches!(it, Values::Vectors(_)));
-                let rows = terms.iter().map(<[u8]>::len).chain(vectors.map(|_| 0));
-                let bytes: usize = rows.map(|term| ROW_OVERHEAD_BYTES + term + key.len()).sum();
-                if bytes > ROWS_BYTES_MAX {
-                    return Footprint::of(index, key, Record::Oversized);
-                }
-                (counts.documents, counts.words) = (1, terms.words);
-                counts.terms = terms.iter().len() as u64;
+                found = Footprint::of_fields(index, key, document, |_| true)
             }
-            Record::Invalid(_) => counts.failures = 1,
+            Record::Invalid(_) => found.counts.failures = 1,
             Record::Oversized if key.len() > KEY_BYTES_MAX => {
-                (counts.documents, counts.long_keys) = (1, 1);
+                (found.counts.documents, found.counts.long_keys) = (1, 1);
             }
-            Record::Oversized => (counts.documents, counts.oversized) = (1, 1),
+            Record::Oversized => (found.counts.documents, found.counts.oversized) = (1, 1),
         }
-        Footprint { record: Some(record), terms, counts }
+        match found.rows_bytes > ROWS_BYTES_MAX {
+            true => {
+                Footprint { steps: found.steps, ..Footprint::of(index, key, Record::Oversized) }
+            }
+            false => Footprint { record: Some(record), ..found },
+        }
+    }
+
+    /// Returns the footprints before and after a change. If the document has terms both times, their
+    /// terms and counts leave out the unchanged fields. `old_bytes` is the stored `rows_bytes`.
+    pub fn of_change(
+        index: &Index,
+        key: &[u8],
+        (old, old_bytes): (Option<Record>, usize),
+        new: Option<Record>,
+    ) -> [Footprint; 2] {
+        if let (Some(Record::Indexed(before)), Some(Record::Indexed(after))) = (&old, &new) {
+            let differs = |field| before.values(field) != after.values(field);
+            let [lost, gained] =
+                [before, after].map(|it| Footprint::of_fields(index, key, it, differs));
+            let rows_bytes = (old_bytes + gained.rows_bytes).saturating_sub(lost.rows_bytes);
+            if rows_bytes <= ROWS_BYTES_MAX {
+                return [
+                    Footprint { record: old, rows_bytes: old_bytes, ..lost },
+                    Footprint { record: new, rows_bytes, ..gained },
+                ];
+            }
+        }
+        [old, new].map(|record| record.map(|it| Footprint::of(index, key, it)).unwrap_or_default())
+    }
+
+    /// Returns the share of some fields in the footprint of a document, without the record.
+    fn of_fields(
+        index: &Index,
+        key: &[u8],
+        document: &Document,
+        is_wanted: impl Fn(usize) -> bool,
+    ) -> Footprint {
+        let terms = Terms::of(&index.schema, document, &is_wanted);
+        let (mut vectors, mut bytes) = (0, 0);
+        for (_, values) in document.fields.iter().enumerate().filter(|(at, _)| is_wanted(*at)) {
+            match values {
+                Values::Missing => bytes += 1,
+                Values::Strings(texts) => {
+                    bytes += texts.iter().map(|it| 1 + it.len()).sum::<usize>()
+                }
+                Values::Numbers(numbers) => bytes += 8 * numbers.len(),
+                Values::Vectors(_) => vectors += 1,
+            }
+        }
+        let count = terms.iter().len();
+        let term_bytes: usize = terms.iter().map(<[u8]>::len).sum();
+        Footprint {
+            record: None,
+            counts: Counts {
+                documents: 1,
+                words: terms.words,
+                terms: count as u64,
+                ..Counts::default()
+            },
+            terms,
+            rows_bytes: term_bytes + (count + vectors) * (ROW_OVERHEAD_BYTES + key.len()),
+            steps: (bytes / RECORD_BYTES_PER_STEP) as u64,
+        }
     }
 }

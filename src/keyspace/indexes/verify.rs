@@ -60,24 +60,26 @@ fn expected_rows(
 ) -> Result<RowMap, StoreError> {
     let (space, mut expected, mut counts) = (index.space, RowMap::new(), Counts::default());
     let cursor = index.is_filling.then(|| Cursor::read(rows, space)).transpose()?;
+    let remaining: Vec<_> = cursor.iter().flat_map(|cursor| cursor.remaining(index)).collect();
     let cursor_row = found.get_key_value(&space.cursor_row()[..]).filter(|_| index.is_filling);
     expected.extend(cursor_row.map(|(row, value)| (row.clone(), value.clone())));
     let mut buckets = BTreeMap::<Vec<u8>, Bucket>::new();
     let (first, end) = KeyRange::all().rows(database_space).unwrap_or_default();
     for (row, value) in load(rows, &first, Some(&end))? {
         let (key, stored) = (&row[PREFIX_BYTES..], Stored::decode(value)?);
-        let may_be_absent = cursor.as_ref().is_some_and(|cursor| *key >= *cursor.next);
+        let may_be_absent = remaining.iter().any(|range| range.contains(key));
         let is_pending = may_be_absent && !found.contains_key(&space.record_row(key));
         if stored.header.kind != index.kind() || !index.covers(key) || is_pending {
             continue;
         }
         let (record, _) = Record::of(index, (rows, database_space), key, &stored)?;
-        let Footprint { record, terms, counts: own } = Footprint::of(index, key, record);
+        let Footprint { record, terms, counts: own, rows_bytes, .. } =
+            Footprint::of(index, key, record);
         counts = counts.replace(Counts::default(), own);
         expected.extend(terms.iter().map(|term| (space.term_row(term, key), Bytes::new())));
         expected.extend((own.oversized > 0).then(|| (space.oversized_row(key), Bytes::new())));
         let Some(record) = record else { continue };
-        expected.insert(space.record_row(key), record.encode());
+        expected.insert(space.record_row(key), record.encode(rows_bytes));
         for field in 0..index.schema.fields.len() {
             if let Values::Vectors(Some(vectors)) = record.values(field) {
                 expected.insert(space.vector_row(field, key), vectors.clone());

@@ -64,7 +64,8 @@ impl ScanLimits {
 
 impl Keyspace<'_> {
     /// Deletes all keys in a range of the selected database. A range of at most `at_once_max` rows
-    /// is deleted at once, and a larger one gradually by later log entries.
+    /// is deleted at once, unless its keys have many rows in indexes. Any other is deleted gradually
+    /// by later log entries.
     pub fn remove_range(
         &mut self,
         range: KeyRange,
@@ -73,7 +74,7 @@ impl Keyspace<'_> {
         let space = self.meta.databases[self.database].space;
         let limits = ScanLimits::new(at_once_max, at_once_max, self.bounded);
         let found = self.scan_portion(space, &range, limits, &|_, _| true)?;
-        if found.next.is_none() {
+        if found.next.is_none() && self.have_few_index_rows(space, &found.rows)? {
             let mut removed = 0;
             for (key, header) in found.rows {
                 let hidden = hiding_deletion(&self.deletions, space, &key, &header).is_some();

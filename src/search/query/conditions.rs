@@ -22,6 +22,12 @@ fn affix(before: bool, text: Vec<u8>, after: bool) -> Pattern {
     }
 }
 
+/// Returns the condition for a text without a word that an index has. Only the query's own text is
+/// left out. A parameter matches nothing, so that its value cannot remove a condition.
+fn without_words(text: Kind) -> Option<Filter> {
+    matches!(text, Kind::Atom(Atom::Parameter(_))).then_some(Filter::None)
+}
+
 fn needs_index_empty() -> QueryError {
     let text = "Use `INDEXEMPTY` in field creation in order to index and query for empty strings";
     QueryError::Invalid(text.into())
@@ -50,19 +56,24 @@ impl<'a> Parser<'a> {
                 (0..edits).try_for_each(|_| self.expect(Kind::Sign(b'%')))?;
                 Pattern::Fuzzy(word, edits)
             }
-            _ => self.pattern(false)?,
+            _ => match self.pattern(false)? {
+                Some(pattern) => pattern,
+                None => return Ok(Some(Filter::None)),
+            },
         };
         self.word(pattern).map(Some)
     }
 
-    /// Parses a prefix, a suffix, an infix or a wildcard.
-    fn pattern(&mut self, keeps_case: bool) -> Parsed<Pattern> {
+    /// Parses a prefix, a suffix, an infix or a wildcard. An empty affix matches nothing, and
+    /// gives `None`.
+    fn pattern(&mut self, keeps_case: bool) -> Parsed<Option<Pattern>> {
         let cased = |text: &[u8]| if keeps_case { text.to_vec() } else { lower_case(text).into() };
         let pattern = match self.peek() {
             Kind::Affix { before, atom, after } => {
-                affix(before, cased(&unescape(self.raw(atom)?)), after)
+                let text = cased(&unescape(self.raw(atom)?));
+                (!text.is_empty()).then(|| affix(before, text, after))
             }
-            Kind::Wildcard(text) => Pattern::Wildcard(cased(self.raw(self.quoted(text))?)),
+            Kind::Wildcard(text) => Some(Pattern::Wildcard(cased(self.raw(self.quoted(text))?))),
             _ => return Err(self.syntax_error()),
         };
         self.advance();
@@ -84,12 +95,13 @@ impl<'a> Parser<'a> {
     }
 
     fn plain_word(&mut self) -> Parsed<Option<Filter>> {
+        let kind = self.peek();
         let word = lower_case(&self.value()?).into_owned();
         if word.is_empty() {
             return self.empty_text().map(Some);
         }
         if self.is_dropped(&word) {
-            return Ok(None);
+            return Ok(without_words(kind));
         }
         let pattern = match self.options.is_verbatim {
             true => Pattern::Exact(word),
@@ -118,7 +130,8 @@ impl<'a> Parser<'a> {
     }
 
     fn phrase(&mut self, text: &'a [u8]) -> Parsed<Option<Filter>> {
-        let text = self.raw(self.quoted(text))?;
+        let atom = self.quoted(text);
+        let text = self.raw(atom)?;
         self.advance();
         if text.is_empty() {
             return self.empty_text().map(Some);
@@ -133,7 +146,8 @@ impl<'a> Parser<'a> {
         }
         let fields = self.scope.to_vec();
         Ok(match patterns.len() {
-            0 | 1 => patterns.pop().map(|pattern| Filter::Word { fields, pattern }),
+            0 => without_words(Kind::Atom(atom)),
+            1 => patterns.pop().map(|pattern| Filter::Word { fields, pattern }),
             _ => Some(Filter::Phrase { fields, words: patterns, slop: 0, in_order: true }),
         })
     }
@@ -145,7 +159,7 @@ impl<'a> Parser<'a> {
         let mut parts = Vec::new();
         loop {
             let pattern = self.tag(field.map(|number| &schema.fields[number]))?;
-            parts.extend(field.map(|field| Filter::Tag { field, pattern }));
+            parts.extend(field.zip(pattern).map(|(field, pattern)| Filter::Tag { field, pattern }));
             if !self.accept(Kind::Sign(b'|')) {
                 break;
             }
@@ -154,7 +168,7 @@ impl<'a> Parser<'a> {
         Ok(join(parts, Filter::Or).unwrap_or(Filter::None))
     }
 
-    fn tag(&mut self, field: Option<&Field>) -> Parsed<Pattern> {
+    fn tag(&mut self, field: Option<&Field>) -> Parsed<Option<Pattern>> {
         let kind = field.map(|field| &field.kind);
         let keeps_case = matches!(kind, Some(FieldKind::Tag { is_case_sensitive: true, .. }));
         if !matches!(self.peek(), Kind::Atom(_)) {
@@ -168,7 +182,7 @@ impl<'a> Parser<'a> {
         if tag.is_empty() && field.is_some_and(|field| !field.indexes_empty) {
             return Err(needs_index_empty());
         }
-        Ok(Pattern::Exact(if keeps_case { tag } else { lower_case(&tag).into_owned() }))
+        Ok(Some(Pattern::Exact(if keeps_case { tag } else { lower_case(&tag).into_owned() })))
     }
 
     /// Parses the `(@field)` after `ismissing`.
