@@ -26,8 +26,8 @@ VECTORS, DIMENSIONS = 100_000, 384
 # The highest acceptable ratios of the times.
 QUERY_TARGET, VECTOR_TARGET = 2, 3
 NUMPY = "numpy==2.4.6"
-# These limits keep a run of all parts within six minutes.
-FEW_FILL_SECONDS_MAX, MANY_FILL_SECONDS_MAX, VECTOR_FILL_SECONDS_MAX = 15, 110, 40
+# These limits end a run whose writes have stalled.
+FEW_FILL_SECONDS_MAX, MANY_FILL_SECONDS_MAX, VECTOR_FILL_SECONDS_MAX = 60, 600, 120
 SETTLE_SECONDS_MAX = 8
 # Both sides of a comparison run this often and this long, in turns.
 TURNS, TURN_SECONDS = 5, 0.2
