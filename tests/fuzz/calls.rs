@@ -8,7 +8,7 @@ use arakoon::command::spec::{Behaviour, Flag, Group};
 use arakoon::command::{Kind, Spec, table};
 use bytes::Bytes;
 
-use crate::values::{Inputs, TYPES, Values, text, words};
+use crate::values::{Inputs, KEYS_PER_TYPE, TYPES, Values, text, words};
 use crate::{dumps, scripts};
 
 /// A command's name and arguments.
@@ -256,10 +256,6 @@ impl Builder<'_> {
 /// Returns commands that replace a random key with a fresh value. The value has the type that
 /// appears in the key's name, as in `list:2`.
 pub fn populate(values: &mut Values) -> Vec<Call> {
-    if values.extreme(TYPES.len()) {
-        let document = r#"$ {"a":[1,2.5,true,{"a":"x","b":[]}],"b":7}"#;
-        return vec![[vec![text("json.set"), values.key("json")], words(document)].concat()];
-    }
     let kind = values.pick(&TYPES);
     let key = values.key(kind);
     if kind == "hll" {
@@ -269,6 +265,12 @@ pub fn populate(values: &mut Values) -> Vec<Call> {
     }
     let dump = dumps::valid(values, kind);
     vec![vec![text("restore"), key, text(0), dump, text("replace")]]
+}
+
+/// Returns commands that store a document at each key of the JSON commands.
+pub fn documents() -> impl Iterator<Item = Call> {
+    let document = r#"{"a":[1,2.5,true,{"a":"x","b":[]}],"b":7}"#;
+    (0..KEYS_PER_TYPE).map(move |number| words(&format!("json.set json:{number} $ {document}")))
 }
 
 /// Returns a random command that uses the keyspace or the log.

@@ -59,7 +59,12 @@ impl Sender {
 
     /// Fills random keys. An error describes a server bug.
     pub fn populate(&mut self) -> Result<(), String> {
-        let calls: Vec<Call> = (0..20).flat_map(|_| calls::populate(&mut self.values)).collect();
+        let mut calls: Vec<Call> =
+            (0..20).flat_map(|_| calls::populate(&mut self.values)).collect();
+        // Older releases have no JSON.
+        if self.values.inputs == Inputs::Extreme {
+            calls.extend(calls::documents());
+        }
         self.send(&calls).map(drop)
     }
 

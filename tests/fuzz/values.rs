@@ -6,7 +6,7 @@ use fastrand::Rng;
 
 /// The key types that the fuzzer keeps populated. A key is named after its type, such as `list:2`.
 pub const TYPES: [&str; 8] = ["string", "hash", "list", "set", "zset", "geo", "hll", "stream"];
-const KEYS_PER_TYPE: usize = 5;
+pub const KEYS_PER_TYPE: usize = 5;
 /// An element count that is large enough for a collection to be stored as a B-tree of several
 /// levels.
 pub const LARGE_COLLECTION: usize = 3000;
