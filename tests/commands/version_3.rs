@@ -274,6 +274,16 @@ fn at_version_2_a_read_of_a_document_stays_out_of_the_log() {
 }
 
 #[test]
+fn a_feed_of_values_needs_the_right_to_read_documents_only_from_version_3() {
+    for (version, reply) in [(V2, "+OK"), (V3, "-NOPERM")] {
+        let mut nodes = Nodes::new(version, "~* +@string +@stream +@keyspace");
+        nodes.expect(APP, "ak.feed create names prefix k", "+OK");
+        nodes.expect(APP, "ak.feed create values prefix k values", reply);
+        nodes.assert_replica_is_equal();
+    }
+}
+
+#[test]
 fn rules_and_imports_that_name_the_new_commands_need_version_3() {
     let apply = |nodes: &mut Nodes, args: &[Bytes]| {
         let mut items = BytesMut::new();

@@ -45,6 +45,9 @@ pub enum Reading {
     Version2,
     /// A category allows a command only together with its counterparts in Redis.
     Current,
+    /// Like `Current`, without the right to read JSON documents, which no rule can name below
+    /// cluster version 3. A session checks a write so, and from that version its entry checks the rest.
+    Session,
 }
 
 impl Reading {
@@ -189,7 +192,8 @@ impl Commands {
         args: &[Bytes],
         reading: Reading,
     ) -> bool {
-        self.allowed.has(index) && (reading == Reading::Version2 || !self.would_widen(spec, args))
+        self.allowed.has(index)
+            && (reading == Reading::Version2 || !self.would_widen(spec, args, reading))
             || self.first_arguments.iter().any(|(command, argument)| {
                 *command == index && args.get(1).is_some_and(|it| it.eq_ignore_ascii_case(argument))
             })
@@ -197,8 +201,11 @@ impl Commands {
 
     /// Returns whether a call would achieve what the rules withhold from the commands of Redis,
     /// although no rule asks for its command by name.
-    fn would_widen(&self, spec: &Spec, args: &[Bytes]) -> bool {
-        let is_met = |any: &AnyOf| any.iter().any(|it| self.allows_counterpart(it));
+    fn would_widen(&self, spec: &Spec, args: &[Bytes], reading: Reading) -> bool {
+        let is_met = |any: &AnyOf| {
+            reading == Reading::Session && *any == counterparts::JSON_GET
+                || any.iter().any(|it| self.allows_counterpart(it))
+        };
         !counterparts::of(spec, args).iter().all(is_met)
             && self.last_rule_for(spec.name, &[]) != Some(true)
     }

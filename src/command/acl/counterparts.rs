@@ -12,6 +12,7 @@ use crate::command::spec::{AnyOf, Counterparts, Kind, Spec};
 
 const KEYS_OR_SCAN: AnyOf = &["keys", "scan"];
 const GET: AnyOf = &["get"];
+pub(super) const JSON_GET: AnyOf = &["json.get"];
 const XADD: AnyOf = &["xadd"];
 const SYNC: AnyOf = &["sync"];
 /// REPLICAOF is the administrative command that replaces the data of a Redis server.
@@ -28,7 +29,7 @@ pub const INSPECT_KEY: Counterparts =
     |args| if has(&args[2..], "VALUE") { &[GET] } else { &[&["exists", "get"]] };
 /// For AK.FEED CREATE, which copies the names of keys, and with VALUES their values, to a stream.
 pub const CREATE_FEED: Counterparts = |args| match has(&args[5..], "VALUES") {
-    true => &[KEYS_OR_SCAN, XADD, GET, &["json.get"]],
+    true => &[KEYS_OR_SCAN, XADD, GET, JSON_GET],
     false => &[KEYS_OR_SCAN, XADD],
 };
 /// For a subcommand of AK.IMPORT. Some of them delete all data.

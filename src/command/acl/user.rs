@@ -242,7 +242,7 @@ impl User {
 
     /// Works like [`User::check`], with a budget that several checks can share.
     pub fn check_within(&self, call: &Resolved, budget: &mut Budget) -> Result<(), Denial> {
-        self.check_as(call, Reading::Current, budget)
+        self.check_as(call, Reading::Session, budget)
     }
 
     fn check_as(
@@ -303,7 +303,8 @@ impl User {
         if call.spec().check_arity(args).is_err() {
             return wrong_arity(call.spec().name);
         }
-        self.check(&call).map_or_else(|denial| denial.dry_run_reply(), |()| Reply::OK)
+        let checked = self.check_as(&call, Reading::Current, &mut Budget::default());
+        checked.map_or_else(|denial| denial.dry_run_reply(), |()| Reply::OK)
     }
 
     /// Returns whether some selector allows a channel, or a pattern as PSUBSCRIBE takes it.
