@@ -76,6 +76,14 @@ impl Reply {
         Reply::ByProtocol(Box::new([resp2, resp3]))
     }
 
+    /// Returns what a client with this protocol gets. A reply can be an error in one protocol only.
+    pub fn in_protocol(&self, protocol: Protocol) -> &Reply {
+        match self {
+            Reply::ByProtocol(both) => &both[usize::from(protocol == Protocol::Resp3)],
+            reply => reply,
+        }
+    }
+
     /// Returns an estimate of the reply's size in memory.
     pub fn memory_bytes(&self) -> usize {
         const PART_BYTES: usize = 64;

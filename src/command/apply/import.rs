@@ -4,7 +4,7 @@
 //! One call of AK.IMPORT APPLY has the savepoint and the budget of one command. Unlike in a
 //! transaction, any error rolls it back, together with the source's position.
 
-use resp::Reply;
+use resp::{Protocol, Reply};
 
 use super::item::Verdict;
 use super::{ApplyError, Applying, Replies, spec_of};
@@ -51,8 +51,9 @@ impl Applying<'_> {
         let layout = self.keyspace.database_layout();
         for (db, args) in groups.commands() {
             let call = Call { db, args: args.to_vec() };
-            let cause = match self.run_imported(&call)? {
-                Ok(Reply::Error(text)) | Err(Reply::Error(text)) => text,
+            let (Ok(reply) | Err(reply)) = self.run_imported(&call)?;
+            let cause = match reply.in_protocol(Protocol::Resp2) {
+                Reply::Error(text) => text.clone(),
                 _ if has_other_data && self.keyspace.database_layout() != layout => {
                     "ERR it would flush or swap keys that are not from this source".into()
                 }

@@ -219,13 +219,13 @@ impl Accounting {
     ) {
         let us = shared.clock.now_us().saturating_sub(std::mem::take(&mut self.submission_us));
         let (counters, timed) = (shared.stats.counters(), shared.parameters.latency_tracking());
-        let (mut run_index, mut run_count) = (0, 0);
+        let (mut run_index, mut run_count, protocol) = (0, 0, client.protocol());
         let items = pending.iter().filter(|it| !matches!(it, Pending::Known(_)));
         for (position, item) in items.enumerate() {
             let (Pending::Command(index) | Pending::Transaction(_, index)) = *item else {
                 continue;
             };
-            let reply = outcome.and_then(|replies| match &replies[position] {
+            let reply = outcome.and_then(|replies| match replies[position].in_protocol(protocol) {
                 Reply::Error(text) => Err(&**text),
                 reply => Ok(reply),
             });
@@ -238,7 +238,7 @@ impl Accounting {
                 counters.failed(index);
             }
             if let (Pending::Transaction(layout, _), Ok(Reply::Array(replies))) = (item, reply) {
-                layout.count_applied(counters, replies);
+                layout.count_applied(counters, replies, protocol);
             }
             if index != run_index && run_count > 0 {
                 counters.ran(run_index, run_count, us * run_count, timed);

@@ -61,7 +61,8 @@ impl Responder<'_> {
 
     /// Sends the reply to the current request, or queues it behind earlier writes.
     fn reply(&mut self, reply: Reply) {
-        self.state.accounting.count_reply(self.shared.stats.counters(), &reply);
+        let seen = reply.in_protocol(self.client.protocol());
+        self.state.accounting.count_reply(self.shared.stats.counters(), seen);
         if self.is_restoring() {
             return;
         }

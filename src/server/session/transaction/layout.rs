@@ -8,7 +8,7 @@
 use std::borrow::Cow;
 
 use bytes::Bytes;
-use resp::Reply;
+use resp::{Protocol, Reply};
 
 use super::{Transaction, changes_users};
 use crate::command::admission::{Admitted, OwnedCall};
@@ -240,9 +240,9 @@ impl Layout {
 
     /// Updates the command statistics for the transaction's commands that were applied from the
     /// log, given their replies.
-    pub fn count_applied(&self, counters: &Counters, replies: &[Reply]) {
+    pub fn count_applied(&self, counters: &Counters, replies: &[Reply], protocol: Protocol) {
         for (index, reply) in self.logged.iter().zip(replies) {
-            count_call(counters, *index, reply);
+            count_call(counters, *index, reply.in_protocol(protocol));
         }
     }
 
