@@ -213,6 +213,7 @@ impl FileGroups {
             Item::Aux { name, value } => {
                 if let Some(version) = Version::of_field(&name, &value) {
                     self.translator.version = version.max(self.oldest_version);
+                    self.translator.is_version_known = true;
                 }
             }
         }

@@ -3,6 +3,11 @@
 /// The work of one step. The unit of work is one scanned byte, which takes a nanosecond or two.
 const STEP_WORK: u64 = 1024;
 
+/// The limits that [`Exceeded::Paths`] names.
+const PATH_STEPS_OF_COMMAND: u64 = 500_000;
+const PATH_STEPS_OF_DOCUMENT: u64 = 5_000;
+const DOCUMENT_BYTES_PER_PATH_STEP: usize = 2;
+
 /// The reason why an operation was stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Exceeded {
@@ -12,6 +17,41 @@ pub enum Exceeded {
     /// A regular expression is too long, or repeats too much.
     #[error("a regular expression may have 8 KiB, and 250,000 ranges of characters when expanded")]
     Pattern,
+    /// The paths of a command have used up their [`PathCredit`].
+    #[error(
+        "the paths of a command may take 500,000 steps, and for each document 5,000 more and 512 \
+         per KiB (use fewer paths, or simpler filters)"
+    )]
+    Paths,
+}
+
+/// The steps that the paths of one command may still take. It grows with the command's documents, so
+/// a path that takes quadratic time is refused long before the command's meter would stop it.
+#[derive(Clone, Copy, Debug)]
+pub struct PathCredit {
+    steps: u64,
+    /// The length of the current document, as far as `steps` has been raised for it.
+    document_bytes: usize,
+}
+
+impl Default for PathCredit {
+    fn default() -> PathCredit {
+        PathCredit { steps: PATH_STEPS_OF_COMMAND + PATH_STEPS_OF_DOCUMENT, document_bytes: 0 }
+    }
+}
+
+impl PathCredit {
+    /// Starts another document. What the earlier ones have not used of their own steps is lost.
+    pub fn next_document(&mut self) {
+        let steps = self.steps.min(PATH_STEPS_OF_COMMAND) + PATH_STEPS_OF_DOCUMENT;
+        *self = PathCredit { steps, document_bytes: 0 };
+    }
+
+    fn raise_for(&mut self, document_bytes: usize) {
+        let added = document_bytes.saturating_sub(self.document_bytes);
+        self.steps += (added / DOCUMENT_BYTES_PER_PATH_STEP) as u64;
+        self.document_bytes += added;
+    }
 }
 
 /// The account that a [`Budget`] charges.
@@ -40,15 +80,19 @@ pub struct Budget<'m> {
     /// The work that has not been charged yet. It is below [`STEP_WORK`].
     work: u64,
     bytes: u64,
+    /// A command with several documents must call [`PathCredit::next_document`] for each, and pass
+    /// the credit on if it has several budgets.
+    pub paths: PathCredit,
+    is_in_path: bool,
 }
 
 impl<'m> Budget<'m> {
     /// Creates a budget that charges `meter`.
     pub fn new(meter: &'m dyn Meter) -> Budget<'m> {
-        Budget { meter, work: 0, bytes: 0 }
+        Budget { meter, work: 0, bytes: 0, paths: PathCredit::default(), is_in_path: false }
     }
 
-    /// Creates a budget that is never exceeded. It must not be used with a client's path.
+    /// Creates a budget that charges no meter. It must not be used with a client's path.
     pub fn unlimited() -> Budget<'static> {
         Budget::new(&Unlimited)
     }
@@ -62,7 +106,26 @@ impl<'m> Budget<'m> {
         }
         let steps = self.work / STEP_WORK;
         self.work %= STEP_WORK;
-        if self.meter.spend(steps) { Ok(()) } else { Err(Exceeded::Meter) }
+        if !self.meter.spend(steps) {
+            return Err(Exceeded::Meter);
+        }
+        if self.is_in_path {
+            self.paths.steps = self.paths.steps.checked_sub(steps).ok_or(Exceeded::Paths)?;
+        }
+        Ok(())
+    }
+
+    /// Calls `run`, which evaluates a path on a document, and also charges its work to the credit.
+    pub(super) fn for_path<T>(
+        &mut self,
+        document_bytes: usize,
+        run: impl FnOnce(&mut Self) -> T,
+    ) -> T {
+        self.paths.raise_for(document_bytes);
+        self.is_in_path = true;
+        let result = run(self);
+        self.is_in_path = false;
+        result
     }
 
     /// Charges memory that is about to be allocated.

@@ -28,7 +28,7 @@ mod parse;
 mod path;
 mod value;
 
-pub use self::budget::{Budget, Exceeded, Meter};
+pub use self::budget::{Budget, Exceeded, Meter, PathCredit};
 pub use self::compare::{Numbers, are_equal};
 pub use self::edit::{EditError, Editor, outermost};
 pub use self::layout::Layout;

@@ -43,7 +43,7 @@ pub enum Failure {
 impl From<Exceeded> for Failure {
     fn from(exceeded: Exceeded) -> Failure {
         match exceeded {
-            Exceeded::Meter => Failure::Exceeded,
+            Exceeded::Meter | Exceeded::Paths => Failure::Exceeded,
             other => Failure::Invalid(other.to_string()),
         }
     }

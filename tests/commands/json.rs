@@ -111,3 +111,54 @@ fn expensive_paths_are_refused() {
         assert_refused(&mut client, "JSON.DEL k", &[&path], cause);
     }
 }
+
+const TOO_COSTLY: &str = "limit exceeded: the paths of a command may take";
+
+#[test]
+fn a_quadratic_path_is_refused_and_a_linear_one_is_not() {
+    let mut client = Client::new();
+    let string = |letter: &str| format!("\"{}\"", letter.repeat(2000));
+    client.run(&format!("JSON.SET k $ [{}]", vec![string("a"); 1000].join(",")));
+    let quadratic = format!("$[?$[*]=={}]", string("b"));
+    assert_refused(&mut client, "JSON.GET k", &[&quadratic], TOO_COSTLY);
+    assert_refused(&mut client, "JSON.DEL k", &[&quadratic], TOO_COSTLY);
+
+    // This takes more than the steps of a command, and less than those of its document.
+    let (open, close) = ("[".repeat(100), "]".repeat(100));
+    client.run(&format!("JSON.SET k $ {open}7,\"{}\"{close}", "a".repeat(3 << 20)));
+    assert_eq!(client.run("JSON.GET k $..*[?(@==7)]"), Reply::bulk("[7]"));
+}
+
+#[test]
+fn the_paths_of_a_command_share_one_limit() {
+    let mut client = Client::new();
+    let document = format!("[\"{}\"]", "a".repeat(100_000));
+    client.run_with("JSON.MSET k $", &[&document[..], "k2", "$", &document]);
+    // Each is charged about 320,000 steps for its worst case, and matches at once.
+    let (one, other) = (r#"$[?@=~"a|b{200}"]"#, r#"$[?@=~"a|c{200}"]"#);
+    assert_eq!(client.run_with("JSON.GET k", &[one]), Reply::bulk(document.clone()));
+    assert_refused(&mut client, "JSON.GET k", &[one, other], TOO_COSTLY);
+    assert_refused(&mut client, "JSON.MGET k k2", &[one], TOO_COSTLY);
+    assert_refused(&mut client, "JSON.MSET k", &[one, "1", "k2", one, "1"], TOO_COSTLY);
+
+    client.run("FT.CREATE plain ON JSON SCHEMA $.n NUMERIC");
+    assert_refused(&mut client, "FT.SEARCH plain * RETURN 1", &[one], TOO_COSTLY);
+    client.run_with("FT.CREATE costly ON JSON SCHEMA", &[one, "AS", "a", "TAG"]);
+    assert_refused(&mut client, "FT.SEARCH costly @a:{x}", &[], "limit exceeded");
+}
+
+#[test]
+fn an_error_of_one_protocol_is_counted() {
+    let mut client = Client::new();
+    let fails = "JSON.NUMINCRBY k .s 1";
+    for (protocol, failures) in [(2, 2), (3, 0)] {
+        client.run(&format!("HELLO {protocol}"));
+        for line in [r#"JSON.SET k $ {"s":""}"#, "CONFIG RESETSTAT", fails, "MULTI", fails, "EXEC"]
+        {
+            client.run(line);
+        }
+        let info = text::of(&client.run("INFO commandstats errorstats"));
+        assert!(info.contains(&format!("failed_calls={failures}")), "{info}");
+        assert_eq!(info.contains("errorstat_ERR:count=2"), failures > 0, "{info}");
+    }
+}

@@ -4,10 +4,10 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::document::{Target, editor, load, select, store};
-use super::errors::NO_KEY;
+use super::errors::{NO_KEY, refusal};
 use super::metering::metered;
 use crate::command::outcome::{Failure, Outcome};
-use crate::command::parse::wrong_arity;
+use crate::command::parse::{is, wrong_arity};
 use crate::command::spec::access::{DROP, EDIT};
 use crate::command::spec::{Cost, Group, KeySpec, More, Spec, write_kind};
 use crate::json::{Kind, Path, Value, outermost};
@@ -18,7 +18,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "json.del",
         arity: -2,
-        kind: write_kind!(Target::parse, delete),
+        kind: write_kind!(Deletion::parse, delete),
         cost: Cost::VALUE,
         keys: &[KeySpec::at(1, DROP)],
         flags: &[],
@@ -32,7 +32,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "json.forget",
         arity: -2,
-        kind: write_kind!(Target::parse, delete),
+        kind: write_kind!(Deletion::parse, delete),
         cost: Cost::VALUE,
         keys: &[KeySpec::at(1, DROP)],
         flags: &[],
@@ -59,7 +59,35 @@ pub static COMMANDS: &[Spec] = &[
     },
 ];
 
-fn delete(keyspace: &mut Keyspace, Target { key, path }: Target) -> Outcome {
+/// What happens if a path removes the last member or element of the root. An import chooses it with
+/// an option behind the path, where Redis ignores all arguments.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum IfEmptied {
+    DeleteKey,
+    /// KEEPEMPTY
+    Keep,
+    /// REFUSEEMPTY
+    Refuse,
+}
+
+struct Deletion<'a> {
+    target: Target<'a>,
+    if_emptied: IfEmptied,
+}
+
+impl<'a> Deletion<'a> {
+    fn parse(args: &'a [Bytes]) -> Result<Deletion<'a>, Failure> {
+        let if_emptied = match args.get(3) {
+            Some(option) if is(option, "KEEPEMPTY") => IfEmptied::Keep,
+            Some(option) if is(option, "REFUSEEMPTY") => IfEmptied::Refuse,
+            _ => IfEmptied::DeleteKey,
+        };
+        Ok(Deletion { target: Target::of(args), if_emptied })
+    }
+}
+
+fn delete(keyspace: &mut Keyspace, Deletion { target, if_emptied }: Deletion) -> Outcome {
+    let Target { key, path } = target;
     let Some((header, text)) = load(keyspace, key)? else { return Ok(Reply::Integer(0)) };
     let (count, rest) = metered(keyspace, |budget| {
         if Path::is_root(path) {
@@ -71,9 +99,16 @@ fn delete(keyspace: &mut Keyspace, Target { key, path }: Target) -> Outcome {
         Ok((matches.len(), editor.finish(budget)?))
     })?;
     if count > 0 {
-        match rest.filter(|rest| !matches!(&rest[..], b"{}" | b"[]")) {
+        let is_emptied = matches!(rest.as_deref(), Some(b"{}" | b"[]"));
+        if is_emptied && if_emptied == IfEmptied::Refuse {
+            return Err(refusal(
+                "it empties the document, which Redis 8 then deletes and other servers keep, and \
+                 the version of the source is unknown",
+            ));
+        }
+        match rest.filter(|_| !is_emptied || if_emptied == IfEmptied::Keep) {
             Some(rest) => store(keyspace, key, &rest, Some(&header))?,
-            None => keyspace.delete(key, &header)?,
+            None => keyspace.delete_without_event(key, &header)?,
         }
         keyspace.notify(EventClass::Module, "json.del", key);
     }

@@ -7,14 +7,14 @@ use resp::Reply;
 
 use super::document::{LEGACY_ROOT, Target, parse_path_if_valid, read, select, select_if_valid};
 use super::errors::NO_PATH;
-use super::metering::metered;
+use super::metering::{metered, metered_part};
 use super::replies::{Format, bracketed, each_match};
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{is, wrong_arity};
 use crate::command::reply_builder::ReplyBuilder;
 use crate::command::spec::access::READ;
 use crate::command::spec::{Cost, Group, KeySpec, More, Spec, read_kind};
-use crate::json::{Budget, Layout, Path, Value, push_string};
+use crate::json::{Budget, Layout, Path, PathCredit, Value, push_string};
 use crate::keyspace::{Metering, Type, View};
 
 /// The specs of the commands in this module.
@@ -181,11 +181,13 @@ fn paths_text(document: &[u8], paths: &[&[u8]], budget: &mut Budget) -> Result<B
 fn mget(view: &View, args: &[Bytes]) -> Outcome {
     let (keys, path_text) = (&args[1..args.len() - 1], &args[args.len() - 1]);
     let path = metered(view, |budget| parse_path_if_valid(path_text, budget))?;
-    let text_of = |key: &Bytes| -> Result<Option<Bytes>, Failure> {
+    let mut credit = PathCredit::default();
+    let mut text_of = |key: &Bytes| -> Result<Option<Bytes>, Failure> {
         let stored = view.find(key)?.filter(|stored| stored.header.kind == Type::Json);
         let (Some(stored), Some(path)) = (stored, &path) else { return Ok(None) };
         let document = stored.into_content();
-        metered(view, |budget| {
+        credit.next_document();
+        metered_part(view, &mut credit, |budget| {
             if Path::is_root(path_text) {
                 return root_text(document, path_text, budget).map(Some);
             }

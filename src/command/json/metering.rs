@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use crate::command::limits::limit_error;
 use crate::command::outcome::Failure;
-use crate::json::{self, Budget, Exceeded};
+use crate::json::{self, Budget, Exceeded, PathCredit};
 use crate::keyspace::{Keyspace, Limit, Metering, View};
 
 /// The data that a command runs on, which has the command's meter.
@@ -47,6 +47,20 @@ pub fn metered<T>(
     charges.failure.into_inner().map_or(result, Err)
 }
 
+/// Like [`metered`], for one of several parts of a command, whose paths share `credit`.
+pub(super) fn metered_part<T>(
+    account: &impl Account,
+    credit: &mut PathCredit,
+    run: impl FnOnce(&mut Budget) -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    metered(account, |budget| {
+        budget.paths = *credit;
+        let result = run(budget);
+        *credit = budget.paths;
+        result
+    })
+}
+
 struct Charges<'a, A> {
     account: &'a A,
     failure: Cell<Option<Failure>>,
@@ -73,7 +87,7 @@ impl From<Exceeded> for Failure {
         match exceeded {
             // `metered` replaces this by the failure of the account.
             Exceeded::Meter => Failure::Exceeded(Limit::Steps),
-            Exceeded::Pattern => limit_error(exceeded),
+            Exceeded::Pattern | Exceeded::Paths => limit_error(exceeded),
         }
     }
 }

@@ -1,18 +1,20 @@
 //! JSON.SET, JSON.MSET and JSON.MERGE, which create documents and replace or add values.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use resp::Reply;
 
 use super::document::{Target, check_type, editor, load, parse_path, store};
 use super::errors::{check_depth, refusal};
-use super::metering::metered;
+use super::metering::{metered, metered_part};
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, check_pair, is, wrong_arity};
 use crate::command::spec::access::UPDATE;
 use crate::command::spec::{Cost, Find, Flag, Group, KeySpec, More, Spec, Values, write_kind};
-use crate::json::{self, Budget, Document, Editor, Kind, Last, Path, Precision, Value, outermost};
+use crate::json::{
+    self, Budget, Document, Editor, Kind, Last, Path, PathCredit, Precision, Value, outermost,
+};
 use crate::keyspace::{EventClass, Header, Keyspace, Metering};
 
 /// The specs of the commands in this module.
@@ -232,12 +234,16 @@ fn triples(args: &[Bytes]) -> Result<&[Bytes], Failure> {
 fn mset(keyspace: &mut Keyspace, triples: &[Bytes]) -> Outcome {
     let mut texts = BTreeMap::<&[u8], Vec<u8>>::new();
     let mut changed_keys = Vec::new();
+    let (mut credit, mut seen_keys) = (PathCredit::default(), BTreeSet::new());
     for triple in triples.chunks_exact(3) {
         let call = SetCall::new(triple, Mode::Always);
         let (key, loaded_bytes) = (call.target.key, keyspace.loaded_bytes());
         let stored = if texts.contains_key(key) { None } else { call.load(keyspace)? };
         let old = texts.get(key).map(Vec::as_slice).or(stored.as_ref().map(|(_, text)| &text[..]));
-        let text = metered(keyspace, |budget| call.apply(old, budget))?;
+        if old.is_some_and(|old| !old.is_empty()) && seen_keys.insert(key) {
+            credit.next_document();
+        }
+        let text = metered_part(keyspace, &mut credit, |budget| call.apply(old, budget))?;
         keyspace.refund(keyspace.loaded_bytes().saturating_sub(loaded_bytes));
         if let Some(text) = text {
             check_pair(key, text.len())?;

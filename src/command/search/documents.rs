@@ -1,5 +1,7 @@
 //! Reads the values that RETURN and LOAD name from a hash or a JSON document.
 
+use std::cell::Cell;
+
 use bytes::Bytes;
 
 use crate::command::outcome::Failure;
@@ -59,6 +61,8 @@ enum Content<'v, 'a> {
 pub(super) struct Loaded<'v, 'a> {
     key: Bytes,
     content: Content<'v, 'a>,
+    /// Whether a path has been evaluated on the document.
+    has_credit: Cell<bool>,
 }
 
 impl<'v, 'a> Loaded<'v, 'a> {
@@ -68,7 +72,7 @@ impl<'v, 'a> Loaded<'v, 'a> {
             Some(json) if json.header.kind == Type::Json => Content::Json(json.content()),
             _ => Content::Absent,
         };
-        Ok(Loaded { key: key.clone(), content })
+        Ok(Loaded { key: key.clone(), content, has_credit: Cell::new(false) })
     }
 
     /// Returns all fields of a hash, or a JSON document under the name `$`.
@@ -101,6 +105,9 @@ impl<'v, 'a> Loaded<'v, 'a> {
                 Ok(hash.get(name)?.map_or(Value::Missing, Value::Text))
             }
             (Selector::Path(path), Content::Json(text)) => {
+                if !self.has_credit.replace(true) {
+                    budget.paths.next_document();
+                }
                 budget.briefly(|budget| select(path, text, form, budget)).map_err(Failure::from)
             }
             _ => Ok(Value::Missing),

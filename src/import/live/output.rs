@@ -143,6 +143,7 @@ impl Output {
     /// Translates a command, and adds the result to the open group. `name` is its name in upper case.
     pub fn add(&mut self, shard: &mut Shard, name: &str, command: Incoming) -> anyhow::Result<()> {
         self.translator.version = shard.version;
+        self.translator.is_version_known = true;
         self.translator.add(name, command, &mut |name, args| ask_for_keys(shard, name, args))?;
         self.take_steps(shard)
     }

@@ -5,6 +5,7 @@
 //! that it writes are then skipped too: they are reported, and their outdated values are deleted.
 //! Every key in the cluster therefore has the value that it has in the input.
 
+mod json;
 mod late_checks;
 mod rewrite;
 mod search;
@@ -98,6 +99,8 @@ pub(super) struct Translator {
     pub databases: u32,
     /// The version of the server that has written the next command.
     pub version: Version,
+    /// Whether the input has stated `version`. Otherwise that is only the oldest one possible.
+    pub is_version_known: bool,
     /// Whether the input has search indexes, which are left out.
     pub has_indexes: bool,
     /// The store on which commands are tried. It is opened when it is first needed.
@@ -108,8 +111,16 @@ pub(super) struct Translator {
 
 impl Translator {
     pub fn new(databases: u32) -> Translator {
-        let (version, skipped, pending) = Default::default();
-        Translator { databases, version, has_indexes: false, empty_store: None, skipped, pending }
+        let (version, is_version_known, skipped, pending) = Default::default();
+        Translator {
+            databases,
+            version,
+            is_version_known,
+            has_indexes: false,
+            empty_store: None,
+            skipped,
+            pending,
+        }
     }
 
     pub fn skipped(&self) -> &Skipped {
@@ -195,6 +206,8 @@ impl Translator {
         }
         if command.oversized_at.is_none() {
             rewrite(name, &mut command.args, command.arrival_ms);
+            let version = self.is_version_known.then_some(self.version);
+            json::rewrite_deletion(name, &mut command.args, version);
         }
         match importable(&command.args, Rules::newest()) {
             Ok(spec) => self.add_known(spec, name, command),
@@ -256,6 +269,9 @@ impl Translator {
     ) -> anyhow::Result<Option<String>> {
         if command.oversized_at.is_some() {
             return Ok(Some(format!("{name} exceeds the limits for a value or a command")));
+        }
+        if let Some(cause) = json::difference(name, &command.args) {
+            return Ok(Some(format!("{name} may have another result here: {cause}")));
         }
         let action = admit(&command.args, Origin::Log).ok().map(|call| call.action());
         // A node never sees RESTORE, because it is converted to other commands.

@@ -15,6 +15,8 @@ pub enum Version {
     Before7_4,
     /// Every delivery is followed by XGROUP SETID with that count.
     Current,
+    /// JSON.DEL also deletes a document that it has emptied. No version of Valkey belongs here.
+    Redis8,
 }
 
 impl Version {
@@ -24,6 +26,7 @@ impl Version {
         Some(match (numbers.next()?.ok()?, numbers.next()?.ok()?) {
             (..7, _) => Version::Before7,
             (7, minor) if minor < 4 || is_valkey => Version::Before7_4,
+            (8.., _) if !is_valkey => Version::Redis8,
             _ => Version::Current,
         })
     }

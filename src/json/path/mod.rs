@@ -84,6 +84,22 @@ impl Path {
         self.segments.iter().all(|segment| segment.single().is_some())
     }
 
+    /// Returns whether the path has `..`, without which no match can lie inside another one.
+    pub fn descends(&self) -> bool {
+        self.segments.iter().any(|segment| segment.descends)
+    }
+
+    /// Returns the quoted keys and the indexes of a static path without negative indexes. Two such
+    /// paths match different parts of any document, unless one list begins with the other.
+    pub fn place(&self) -> Option<Vec<Vec<u8>>> {
+        let name = |segment: &Segment| match (segment.single()?, &segment.selector) {
+            (Last::Key(key), _) => Some(key.to_vec()),
+            (_, Selector::Indexes(it)) if it[0] >= 0 => Some(it[0].to_string().into_bytes()),
+            _ => None,
+        };
+        self.segments.iter().map(name).collect()
+    }
+
     /// Returns the last segment of a static path, or `None` for the root and for other paths.
     pub fn last(&self) -> Option<Last<'_>> {
         self.segments.last().filter(|_| self.is_static())?.single()

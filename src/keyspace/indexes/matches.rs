@@ -12,7 +12,7 @@ use super::candidates::Keys;
 use super::layout::Counts;
 use super::record::Record;
 use super::{Index, damaged};
-use crate::json::{self, Budget};
+use crate::json::{self, Budget, PathCredit};
 use crate::keyspace::limits::meter::steps_of;
 use crate::keyspace::row_keys::{PREFIX_BYTES, TAG_FIELD_DEADLINE, index_row};
 use crate::keyspace::{KeyRange, Limit, Metering, ReadError, Type, View, after_prefix, next_key};
@@ -50,6 +50,7 @@ pub(super) struct Evaluation<'v, 'a> {
     pub exceptions: Option<Vec<Bytes>>,
     /// The work that has not been charged yet.
     work: Cell<usize>,
+    path_credit: Cell<PathCredit>,
 }
 
 /// Gives a [`Matcher`] access to the meter and to the vectors of one document.
@@ -93,7 +94,8 @@ impl<'v, 'a> Evaluation<'v, 'a> {
         let counts = Counts::read(view.rows, index.space)?;
         let is_usable = !index.is_filling && counts.long_keys == 0;
         let exceptions = if is_usable { exceptions(view, index, counts)? } else { None };
-        Ok(Evaluation { view, index, filter, counts, exceptions, work: Cell::new(0) })
+        let (work, path_credit) = Default::default();
+        Ok(Evaluation { view, index, filter, counts, exceptions, work, path_credit })
     }
 
     /// Visits the matches in the order of their keys. If `candidates` are given, they must include
@@ -197,12 +199,15 @@ impl<'v, 'a> Evaluation<'v, 'a> {
         view.spend(1 + index.schema.fields.len() as u64 / 4)?;
         let account = Account(view, Cell::new(None));
         let budget = &mut Budget::new(&account);
+        budget.paths = self.path_credit.get();
+        budget.paths.next_document();
         let document = if index.kind() == Type::Json {
             Document::of_json(&index.schema, &index.paths, &stored.content(), budget)
         } else {
             let hash = view.elements(&stored)?;
             Document::of_hash(&index.schema, budget, |name| view.briefly(|| hash.get(name)))?
         };
+        self.path_credit.set(budget.paths);
         match document {
             Ok(document) => self.filtered(Match { key, document }),
             Err(Failure::Invalid(_)) => Ok(None),

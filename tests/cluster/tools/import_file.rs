@@ -277,6 +277,42 @@ fn json_commands_are_imported_and_indexes_are_left_out_with_a_note() {
 }
 
 #[test]
+fn json_commands_give_the_result_of_the_source_or_stop_the_import() {
+    let cluster = Cluster::single_node();
+    let log = |lines: &[&str]| {
+        let lines = [r#"JSON.SET k $ {"a":1}"#].iter().chain(lines);
+        write_commands(&cluster, lines.map(|line| line.to_string()))
+    };
+    for (field, version, expected) in [
+        ("redis-ver", "7.4.0", Reply::bulk("{}")),
+        ("valkey-ver", "8.1.0", Reply::bulk("{}")),
+        ("redis-ver", "8.0.0", Reply::Null),
+    ] {
+        // An empty snapshot without a checksum states the version.
+        let aof = log(&["JSON.DEL k $.a"]);
+        let (name, value) = (field.as_bytes(), version.as_bytes());
+        let aux = [&[0xfa, name.len() as u8], name, &[value.len() as u8], value].concat();
+        let commands = std::fs::read(&aof).expect("the file exists");
+        let file = [&b"REDIS0009"[..], &aux, &[0xff], &[0; 8], &commands].concat();
+        std::fs::write(&aof, file).expect("the file is writable");
+        import(&cluster, &aof, "--replace").succeeds_with(&["Imported"]);
+        assert_eq!(call(&cluster, "JSON.GET k"), expected, "{field} {version}");
+    }
+    import(&cluster, &log(&["JSON.MSET k $.a 2 k $.b 3"]), "--replace")
+        .succeeds_with(&["Imported"]);
+    assert_eq!(call(&cluster, "JSON.GET k"), Reply::bulk(r#"{"a":2,"b":3}"#));
+    for (line, cause) in [
+        ("JSON.MSET k $.b {} k $.b.c 1", "may depend on an earlier change"),
+        ("JSON.MSET k $ [1] k $[0] 2", "may depend on an earlier change"),
+        ("JSON.MSET k $.a[0] 1 k $.a[-1].b 2", "may depend on an earlier change"),
+        ("JSON.MERGE k $..a {}", "may lie inside another"),
+    ] {
+        import(&cluster, &log(&[line]), "--dry-run").fails_with(&[cause]);
+    }
+    import(&cluster, &log(&["JSON.DEL k $.a"]), "--replace").fails_with(&["source is unknown"]);
+}
+
+#[test]
 fn every_key_of_an_append_only_file_is_right_or_listed_and_missing() {
     let cluster = Cluster::single_node();
     let mut redis = Source::start();

@@ -1,0 +1,63 @@
+//! The JSON commands whose result on a node can differ from their result on the source.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+
+use super::Version;
+use crate::json::Path;
+
+/// Makes JSON.DEL treat a document that it empties as the source did. If the source's `version` is
+/// unknown, such a command fails.
+pub(super) fn rewrite_deletion(name: &str, args: &mut Vec<Bytes>, version: Option<Version>) {
+    if !matches!(name, "JSON.DEL" | "JSON.FORGET") || args.len() < 3 {
+        return;
+    }
+    // The source has ignored any further arguments.
+    args.truncate(3);
+    match version {
+        Some(Version::Redis8) => {}
+        Some(_) => args.push("KEEPEMPTY".into()),
+        None => args.push("REFUSEEMPTY".into()),
+    }
+}
+
+/// Returns why a command cannot be imported, if there is a document on which it has another result
+/// than in Redis.
+pub(super) fn difference(name: &str, args: &[Bytes]) -> Option<&'static str> {
+    match (name, args) {
+        ("JSON.MSET", [_, triples @ ..]) if has_dependent_triples(triples) => {
+            Some("one of its paths may depend on an earlier change of the same key")
+        }
+        ("JSON.MERGE", [_, _, path, patch, ..]) if depends_on_order(path, patch) => {
+            Some("one match of its path may lie inside another")
+        }
+        _ => None,
+    }
+}
+
+/// Redis evaluates all paths before the first change, and a node evaluates each in its turn.
+fn has_dependent_triples(triples: &[Bytes]) -> bool {
+    let mut paths_by_key = BTreeMap::<&Bytes, Vec<&Bytes>>::new();
+    for triple in triples.chunks_exact(3) {
+        paths_by_key.entry(&triple[0]).or_default().push(&triple[1]);
+    }
+    let are_independent = |paths: &Vec<&Bytes>| {
+        paths[1..].iter().all(|path| Path::is_root(path)) || are_disjoint(paths)
+    };
+    !paths_by_key.values().all(are_independent)
+}
+
+fn are_disjoint(paths: &[&Bytes]) -> bool {
+    let places = paths.iter().map(|path| Path::parse(path).ok()?.place());
+    places.collect::<Option<Vec<_>>>().is_some_and(|mut places| {
+        places.sort_unstable();
+        places.windows(2).all(|pair| !pair[1].starts_with(&pair[0]))
+    })
+}
+
+/// Redis patches an outer match first, and a node an inner one. A scalar replaces both either way.
+fn depends_on_order(path: &[u8], patch: &[u8]) -> bool {
+    matches!(patch.trim_ascii_start(), [b'{' | b'[', ..])
+        && Path::parse(path).is_ok_and(|path| path.descends())
+}
