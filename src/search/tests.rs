@@ -166,7 +166,7 @@ fn distances_have_fixed_bits_and_are_never_nan() {
         distance(&vector_field(Element::Float32, 100, metric), one, other)
     };
     let all = [Metric::L2, Metric::InnerProduct, Metric::Cosine].map(|it| of(it, &one, &other));
-    assert_eq!(all, [2141.653_808_593_75, 6.838_448_047_637_939_5, 1.203_853_607_177_734_4]);
+    assert_eq!(all, [2_141.653_808_593_75, 6.838_448_047_637_939_5, 1.203_853_607_177_734_4]);
     assert_eq!(of(Metric::Cosine, &one, &one), 0.0);
     assert_eq!(of(Metric::Cosine, &one, &blob(|_| 0.0)), 1.0);
     assert_eq!(of(Metric::L2, &one, &blob(|_| f32::NAN)), f64::INFINITY);

@@ -1,5 +1,6 @@
 //! Fuzzes the query language and the expressions of FT.AGGREGATE, in this process.
 
+use std::ops::Bound::{Excluded, Included};
 use std::time::Duration;
 
 use arakoon::json::Budget;
@@ -166,7 +167,9 @@ fn depth(filter: &Filter, schema: &Schema) -> usize {
         Filter::Word { fields, .. } | Filter::Phrase { fields, .. } => (fields.clone(), "TEXT"),
         Filter::Tag { field, .. } => (vec![*field], "TAG"),
         Filter::Numeric { field, range } => {
-            assert!(range == range, "a bound is NaN");
+            for bound in [range.0, range.1] {
+                assert!(!matches!(bound, Included(it) | Excluded(it) if it.is_nan()));
+            }
             (vec![*field], "NUMERIC")
         }
         Filter::GeoRadius { field, .. } => (vec![*field], "GEO"),
