@@ -30,7 +30,8 @@ pub enum Exceeded {
 #[derive(Clone, Copy, Debug)]
 pub struct PathCredit {
     steps: u64,
-    /// The length of the current document, as far as `steps` has been raised for it.
+    /// The length of the current document, as far as `steps` has been raised for it. It is 0 before
+    /// the first path.
     document_bytes: usize,
 }
 
@@ -83,13 +84,12 @@ pub struct Budget<'m> {
     /// A command with several documents must call [`PathCredit::next_document`] for each, and pass
     /// the credit on if it has several budgets.
     pub paths: PathCredit,
-    is_in_path: bool,
 }
 
 impl<'m> Budget<'m> {
     /// Creates a budget that charges `meter`.
     pub fn new(meter: &'m dyn Meter) -> Budget<'m> {
-        Budget { meter, work: 0, bytes: 0, paths: PathCredit::default(), is_in_path: false }
+        Budget { meter, work: 0, bytes: 0, paths: PathCredit::default() }
     }
 
     /// Creates a budget that charges no meter. It must not be used with a client's path.
@@ -109,23 +109,16 @@ impl<'m> Budget<'m> {
         if !self.meter.spend(steps) {
             return Err(Exceeded::Meter);
         }
-        if self.is_in_path {
+        if self.paths.document_bytes > 0 {
             self.paths.steps = self.paths.steps.checked_sub(steps).ok_or(Exceeded::Paths)?;
         }
         Ok(())
     }
 
-    /// Calls `run`, which evaluates a path on a document, and also charges its work to the credit.
-    pub(super) fn for_path<T>(
-        &mut self,
-        document_bytes: usize,
-        run: impl FnOnce(&mut Self) -> T,
-    ) -> T {
+    /// Begins a path on a document. From now on, all work on this document is charged to the credit
+    /// too. That includes the work on the matches, because a path can match one value many times.
+    pub(super) fn begin_path(&mut self, document_bytes: usize) {
         self.paths.raise_for(document_bytes);
-        self.is_in_path = true;
-        let result = run(self);
-        self.is_in_path = false;
-        result
     }
 
     /// Charges memory that is about to be allocated.

@@ -44,11 +44,27 @@ impl Pattern {
             }
             Pattern::Prefix(prefix) => term.starts_with(prefix),
             Pattern::Suffix(suffix) => term.ends_with(suffix),
-            Pattern::Infix(infix) => memchr::memmem::find(term, infix).is_some(),
+            // The search first reads the whole infix, which `work` does not count.
+            Pattern::Infix(infix) => {
+                infix.len() <= term.len() && memchr::memmem::find(term, infix).is_some()
+            }
             Pattern::Wildcard(pattern) => matches_wildcard(&characters(pattern), &characters(term)),
             Pattern::Fuzzy(word, edits) => {
                 is_within_edits(&characters(word), &characters(term), *edits)
             }
+        }
+    }
+
+    /// Returns the word or the text of the pattern.
+    pub fn text(&self) -> &[u8] {
+        match self {
+            Pattern::Exact(text)
+            | Pattern::Stemmed { word: text, .. }
+            | Pattern::Prefix(text)
+            | Pattern::Suffix(text)
+            | Pattern::Infix(text)
+            | Pattern::Wildcard(text)
+            | Pattern::Fuzzy(text, _) => text,
         }
     }
 

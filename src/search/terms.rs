@@ -193,7 +193,7 @@ impl TermRange {
             Pattern::Prefix(prefix) => Some(starting(prefix)),
             Pattern::Wildcard(text) => {
                 let is_plain = |byte: &&u8| byte.is_ascii() && !b"*?\\".contains(byte);
-                let plain = text.iter().take_while(is_plain).count();
+                let plain = text.iter().take(KEPT_BYTES).take_while(is_plain).count();
                 (plain > 0).then(|| starting(&text[..plain]))
             }
             Pattern::Suffix(_) | Pattern::Infix(_) | Pattern::Fuzzy(..) => None,

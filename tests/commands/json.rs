@@ -123,6 +123,10 @@ fn a_quadratic_path_is_refused_and_a_linear_one_is_not() {
     assert_refused(&mut client, "JSON.GET k", &[&quadratic], TOO_COSTLY);
     assert_refused(&mut client, "JSON.DEL k", &[&quadratic], TOO_COSTLY);
 
+    let repeats = format!("$[{}]", vec!["0"; 2000].join(","));
+    client.run(&format!("JSON.SET k $ [[{}]]", vec![string("a"); 200].join(",")));
+    assert_refused(&mut client, "JSON.ARRINDEX k", &[&repeats, &string("b")], TOO_COSTLY);
+
     // This takes more than the steps of a command, and less than those of its document.
     let (open, close) = ("[".repeat(100), "]".repeat(100));
     client.run(&format!("JSON.SET k $ {open}7,\"{}\"{close}", "a".repeat(3 << 20)));

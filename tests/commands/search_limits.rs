@@ -1,5 +1,7 @@
 //! The limits of queries, and the cluster version that the search commands need.
 
+use std::time::{Duration, Instant};
+
 use resp::Reply;
 
 use crate::support::client::{Client, is_error};
@@ -175,4 +177,21 @@ fn a_write_is_charged_only_for_the_terms_of_the_fields_that_it_changes() {
     assert!(matches!(reply, Reply::Array(_)), "{reply:?}");
     assert_eq!(count(&mut client, "word @n:[351 351]", ""), total(1));
     client.verify();
+}
+
+/// Each of these took minutes while its long argument was read again for each word or column.
+#[test]
+fn a_long_argument_is_not_read_again_without_a_charge() {
+    let mut client = with_index();
+    client.run_with("HSET k w", &["ab ".repeat(20_000)]);
+    for number in 0..100 {
+        client.run(&format!("HSET k{number} n {number}"));
+    }
+    let (long, started) = ("x".repeat(4 << 20), Instant::now());
+    let reply = client.run_with("FT.SEARCH i *$p* NOCONTENT DIALECT 2 PARAMS 2 p", &[&long]);
+    assert_eq!(reply, Reply::Array(vec![Reply::Integer(0)]));
+    let sort = format!("FT.AGGREGATE i * APPLY $p AS x SORTBY 20000 {}MAX 1", "@x ".repeat(20_000));
+    let reply = client.run_with(&format!("{sort} DIALECT 2 PARAMS 2 p"), &[&long[..1 << 18]]);
+    assert!(matches!(&reply, Reply::Array(rows) if rows.len() == 2), "{reply:?}");
+    assert!(started.elapsed() < Duration::from_secs(20));
 }

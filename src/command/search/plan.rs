@@ -2,7 +2,7 @@
 //!
 //! The two are separate passes, because PARAMS and DIALECT may follow the clauses that use them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
@@ -279,13 +279,17 @@ impl Planner<'_, '_, '_, '_> {
     }
 
     fn sort(&mut self, list: &[Bytes], most: Option<usize>) -> Result<(), Failure> {
-        let (mut list, mut keys) = (Arguments(list), Vec::new());
+        let (mut list, mut keys, mut columns) = (Arguments(list), Vec::new(), BTreeSet::new());
         while let Some(name) = list.take() {
             if !name.starts_with(b"@") {
                 let text = format!("MISSING ASC or DESC after sort field ({})", shown(name));
                 return Err(invalid(text));
             }
-            keys.push((self.column(&property(name))?, list.descends()));
+            let key = (self.column(&property(name))?, list.descends());
+            // A repeated column cannot change the order, and comparing it again is not charged.
+            if columns.insert(key.0) {
+                keys.push(key);
+            }
         }
         // A LIMIT directly before SORTBY applies to the sorted rows.
         let steps = self.plan.steps.len();

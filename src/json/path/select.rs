@@ -23,11 +23,10 @@ pub(super) fn select<'a>(
     root: Value<'a>,
     budget: &mut Budget,
 ) -> Result<Vec<Value<'a>>, Exceeded> {
-    budget.for_path(root.text().len(), |budget| {
-        budget.scan(root_terms * VISIT_WORK)?;
-        let (root_matches, patterns) = (vec![None; root_terms], Patterns::default());
-        Selection { root, root_matches, patterns, budget }.follow(segments, root)
-    })
+    budget.begin_path(root.text().len());
+    budget.scan(root_terms * VISIT_WORK)?;
+    let (root_matches, patterns) = (vec![None; root_terms], Patterns::default());
+    Selection { root, root_matches, patterns, budget }.follow(segments, root)
 }
 
 struct Selection<'a, 'b, 'm> {

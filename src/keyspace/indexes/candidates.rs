@@ -130,6 +130,7 @@ impl Attempt<'_, '_> {
         pattern: &Pattern,
         keys: &mut Keys,
     ) -> Result<bool, ReadError> {
+        self.view.charge_hashes(fields, pattern.text())?;
         all(fields, |field| match TermRange::of_pattern(*field, pattern) {
             Some(ranges) => all(&ranges, |range| self.add_terms(range, keys)),
             None => Ok(false),
@@ -180,6 +181,11 @@ impl View<'_> {
         }
     }
 
+    /// Charges for looking up `text` in each of the fields, which hashes a long text every time.
+    fn charge_hashes(&self, fields: &[usize], text: &[u8]) -> Result<(), ReadError> {
+        self.spend(fields.len() as u64 * (text.len() as u64 >> 10))
+    }
+
     /// Visits the key of each row of a range of terms, until `visit` returns false.
     fn scan_terms(
         &self,
@@ -202,6 +208,7 @@ impl View<'_> {
         word: &[u8],
         count_max: u64,
     ) -> Result<u64, ReadError> {
+        self.charge_hashes(fields, word)?;
         let mut count = 0;
         for field in fields {
             self.scan_terms(index, &TermRange::of_text(*field, word), &mut |_| {

@@ -60,7 +60,9 @@ pub fn find(leaf: &[u8], name: &[u8], layout: Layout) -> Result<Option<Entry>, S
     // Most lookups are for a new name that is about to be inserted, and a substring search quickly
     // shows that it is absent. Skip that search in an oversized leaf, which has only one entry to
     // compare.
-    if leaf.len() <= NODE_BYTES_MAX && memchr::memmem::find(leaf, name).is_none() {
+    if name.len() > leaf.len()
+        || leaf.len() <= NODE_BYTES_MAX && memchr::memmem::find(leaf, name).is_none()
+    {
         return Ok(None);
     }
     let (last, mut at) = (name.last(), 0);
