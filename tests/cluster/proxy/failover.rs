@@ -168,6 +168,10 @@ fn a_proxy_that_is_given_two_clusters_writes_to_neither() {
 #[test]
 fn the_clients_of_a_cluster_that_was_replaced_are_closed() {
     let mut cluster = Cluster::single_node();
+    // A new master serves before it has logged the identity by which the proxy knows the cluster.
+    eventually("the cluster has an identity", || {
+        (!cluster.report(0)?.text("cluster_identity").is_empty()).then_some(())
+    });
     let proxy = Proxy::start_with(&["--connect", cluster.address(0), "--timeout", "1m"]);
     let mut client = connect(&proxy.address);
     assert_eq!(ask(&mut client, "SET w old; WATCH w; MULTI; SET w mine"), "+OK +OK +OK +QUEUED");
