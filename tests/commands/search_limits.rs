@@ -179,19 +179,19 @@ fn a_write_is_charged_only_for_the_terms_of_the_fields_that_it_changes() {
     client.verify();
 }
 
-/// Each of these took minutes while its long argument was read again for each word or column.
+/// Each of these is too slow if its long argument is read again for each word or column.
 #[test]
 fn a_long_argument_is_not_read_again_without_a_charge() {
     let mut client = with_index();
     client.run_with("HSET k w", &["ab ".repeat(20_000)]);
-    for number in 0..100 {
+    for number in 0..150 {
         client.run(&format!("HSET k{number} n {number}"));
     }
     let (long, started) = ("x".repeat(4 << 20), Instant::now());
     let reply = client.run_with("FT.SEARCH i *$p* NOCONTENT DIALECT 2 PARAMS 2 p", &[&long]);
     assert_eq!(reply, Reply::Array(vec![Reply::Integer(0)]));
-    let sort = format!("FT.AGGREGATE i * APPLY $p AS x SORTBY 20000 {}MAX 1", "@x ".repeat(20_000));
-    let reply = client.run_with(&format!("{sort} DIALECT 2 PARAMS 2 p"), &[&long[..1 << 18]]);
+    let sort = format!("FT.AGGREGATE i * APPLY $p AS x SORTBY 4000 {}MAX 1", "@x ".repeat(4000));
+    let reply = client.run_with(&format!("{sort} DIALECT 2 PARAMS 2 p"), &[&long[..1 << 20]]);
     assert!(matches!(&reply, Reply::Array(rows) if rows.len() == 2), "{reply:?}");
-    assert!(started.elapsed() < Duration::from_secs(20));
+    assert!(started.elapsed() < Duration::from_secs(10));
 }
