@@ -7,7 +7,7 @@ use super::{Pattern, Point, Vector};
 /// A condition on a document. Fields are given by their numbers in the [`super::Schema`].
 ///
 /// A condition on a field with several values holds if it holds for one of them. It never holds for
-/// a field of another type, or with `NOINDEX`. Evaluation is recursive, so whoever builds a filter
+/// a field of another type, or with `NOINDEX`. Evaluation is recursive, so the code that builds a filter
 /// must limit its depth.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Filter {

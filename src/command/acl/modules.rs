@@ -11,7 +11,7 @@ use crate::command::parse::is;
 use crate::command::spec::Category;
 use crate::command::table;
 
-/// Returns the error that an older node has for the first such rule among the arguments of ACL SETUSER.
+/// Returns the error that an older release gives for the first JSON or search rule in ACL SETUSER.
 pub fn module_rule_error(arguments: &[Bytes]) -> Option<Reply> {
     let has_one = |(_, rule): &(usize, Bytes)| match &rule[..] {
         [b'(', inside @ .., b')'] => {

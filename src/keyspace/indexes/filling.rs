@@ -26,7 +26,7 @@ impl Keyspace<'_> {
         oldest.map_or(Ok(()), |position| self.fill_some(position))
     }
 
-    /// Returns the cursor of a new index with these prefixes, in the selected database.
+    /// Returns the position at which filling starts for a new index in the selected database.
     pub(super) fn first_cursor(&self, prefixes: &[Bytes]) -> Result<Cursor, StoreError> {
         let mut ends = Vec::new();
         for prefix in prefixes {

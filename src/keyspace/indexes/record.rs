@@ -56,9 +56,9 @@ pub(super) enum Record {
 
 /// Counts the steps of taking the values from one document, and enforces the limits.
 #[derive(Default)]
-struct Allowance(Cell<u64>);
+struct DocumentMeter(Cell<u64>);
 
-impl json::Meter for Allowance {
+impl json::Meter for DocumentMeter {
     fn spend(&self, steps: u64) -> bool {
         self.0.set(self.0.get().saturating_add(steps).min(STEPS_MAX));
         self.0.get() < STEPS_MAX
@@ -91,8 +91,8 @@ impl Record {
         if key.len() > KEY_BYTES_MAX {
             return Ok((Record::Oversized, 0));
         }
-        let allowance = Allowance::default();
-        let budget = &mut Budget::new(&allowance);
+        let meter = DocumentMeter::default();
+        let budget = &mut Budget::new(&meter);
         let document = if stored.header.kind == Type::Json {
             Document::of_json(&index.schema, &index.paths, &stored.content(), budget)
         } else {
@@ -109,7 +109,7 @@ impl Record {
             Err(Failure::Invalid(reason)) => Record::Invalid(reason),
             Err(Failure::Exceeded) => Record::Oversized,
         };
-        Ok((record, allowance.0.get() + index.schema.fields.len() as u64 / 4))
+        Ok((record, meter.0.get() + index.schema.fields.len() as u64 / 4))
     }
 
     /// `rows_bytes` is [`Footprint::rows_bytes`].

@@ -155,7 +155,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Counts memory of the result. Short tokens can stand for long parameters or many fields.
+    /// Counts the memory of the parsed query, in which a short token can expand to a long value.
     pub(super) fn hold(&mut self, bytes: usize) -> Parsed<()> {
         self.bytes = self.bytes.saturating_add(bytes);
         if self.bytes > RESOLVED_BYTES_MAX {
