@@ -101,7 +101,7 @@ spec:
       containers:
         - name: arakoon
           # Replace this by the name under which you have pushed the image.
-          image: localhost/arakoon:0.3.0
+          image: localhost/arakoon:0.4.0
           args: [serve, --config, /etc/arakoon/cluster.toml]
           env:
             - name: ARAKOON_NODE

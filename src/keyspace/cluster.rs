@@ -20,13 +20,15 @@ pub const V1: u16 = 1;
 pub const V2: u16 = 2;
 /// Cluster version 3. `docs/internals/formats.md` lists what differs from version 2.
 pub const V3: u16 = 3;
+/// Cluster version 4. `docs/internals/formats.md` lists what differs from version 3.
+pub const V4: u16 = 4;
 
 /// The highest cluster version that this program supports.
 ///
 /// A change needs a new version if it alters the effect of an existing log entry: the rows written,
 /// a reply that a script sees, or the work charged against the command's limits. The cluster
 /// version is itself raised through the log, so an old entry always replays as it first ran.
-pub const CLUSTER_VERSION: u16 = V3;
+pub const CLUSTER_VERSION: u16 = V4;
 
 /// The error for data that was written under a newer cluster version than this program supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

@@ -93,7 +93,7 @@ mod verify;
 mod view;
 mod writer;
 
-pub use cluster::{CLUSTER_VERSION, ClusterRecord, Identity, NewerVersion, V1, V2, V3};
+pub use cluster::{CLUSTER_VERSION, ClusterRecord, Identity, NewerVersion, V1, V2, V3, V4};
 pub use collections::bulk_load::HashField;
 pub use collections::editing::Collection;
 pub use collections::layouts::score_of;

@@ -83,8 +83,8 @@ impl Upgrading {
 fn a_new_cluster_has_the_highest_version() {
     let cluster = Cluster::start();
     (0..3).for_each(|member_id| wait_for_version(&cluster, member_id, CLUSTER_VERSION));
-    wait_for_status(&cluster, "Cluster version 3; highest supported: n1 3, n2 3, n3 3.");
-    assert_eq!(cluster.redis_cli(cluster.master(), &["ak.upgrade"]), "3");
+    wait_for_status(&cluster, "Cluster version 4; highest supported: n1 4, n2 4, n3 4.");
+    assert_eq!(cluster.redis_cli(cluster.master(), &["ak.upgrade"]), "4");
 }
 
 #[test]
@@ -108,8 +108,8 @@ fn old_and_new_nodes_serve_together_and_take_over_from_each_other() {
     // A cluster of version 0 moves to version 1 without any delay. Every other upgrade starts only
     // after ten minutes.
     (0..3).for_each(|member_id| wait_for_version(&it.cluster, member_id, released_version.max(1)));
-    wait_for_status(&it.cluster, "Upgrade: version 3 begins in 9m");
-    assert_eq!(it.upgrade_command(), "3");
+    wait_for_status(&it.cluster, "Upgrade: version 4 begins in 9m");
+    assert_eq!(it.upgrade_command(), "4");
     it.write();
 }
 
@@ -126,7 +126,7 @@ fn a_rollback_works_until_the_raise_and_is_refused_after_it() {
 
     it.roll(0..2, program());
     let obstacle = format!("n3 supports only version {released_version}");
-    wait_for_status(&it.cluster, &format!("Upgrade: version 3 is blocked because {obstacle}."));
+    wait_for_status(&it.cluster, &format!("Upgrade: version 4 is blocked because {obstacle}."));
     // The cluster version must not be raised while a node is down. Even if that node was upgraded,
     // it may restart with the old binary.
     if !is_version_0 {
@@ -134,18 +134,18 @@ fn a_rollback_works_until_the_raise_and_is_refused_after_it() {
     }
     it.cluster.stop(2);
     eventually("the raise is refused", || {
-        let expected = "TRYAGAIN AK.UPGRADE needs cluster version 3, but n3 is not connected";
+        let expected = "TRYAGAIN AK.UPGRADE needs cluster version 4, but n3 is not connected";
         it.upgrade_command().starts_with(expected).then_some(())
     });
     it.cluster.set_program(2, &program());
     it.cluster.start_node(2);
-    eventually("the raise", || (it.upgrade_command() == "3").then_some(()));
+    eventually("the raise", || (it.upgrade_command() == "4").then_some(()));
     (0..3).for_each(|member_id| wait_for_version(&it.cluster, member_id, CLUSTER_VERSION));
 
     it.cluster.stop(2);
     it.cluster.set_program(2, &it.released);
     let (exit, output) = it.cluster.refuses_to_start(2);
-    assert!(!exit.success() && output.contains("has format version 5"), "{exit}: {output}");
+    assert!(!exit.success() && output.contains("has format version 7"), "{exit}: {output}");
 
     // With an empty data directory the old release starts, but the other nodes refuse to admit it.
     std::fs::remove_dir_all(it.cluster.dir(2)).expect("the node has a directory");

@@ -10,6 +10,7 @@
 use std::path::Path;
 use std::process::Command;
 
+use arakoon::keyspace::CLUSTER_VERSION;
 use tempfile::TempDir;
 use test_support::{Cluster, eventually, run};
 
@@ -132,7 +133,7 @@ fn data_of_cluster_version_2_keeps_its_users_and_feeds_through_the_raise() {
         assert_eq!(ask(&["acl", "users"]), "default\nreader\nwriter");
         assert_eq!(ask(&["set", "watched:a", "again"]), "OK");
         assert_eq!(ask(&["xlen", "changes"]), changes.to_string());
-        assert_eq!(ask(&["ak.upgrade"]), "3");
+        assert_eq!(ask(&["ak.upgrade"]), CLUSTER_VERSION.to_string());
         cluster.stop(0);
         cluster.start_node(0);
     }
@@ -145,22 +146,22 @@ fn a_cluster_of_version_1_is_raised_by_command_or_after_the_configured_time() {
         |cluster: &Cluster, arguments: &[&str]| cluster.redis_cli(cluster.master(), arguments);
     let report = eventually("a report", || cluster.report(0));
     assert_eq!(report.text("cluster_version"), "1");
-    assert_eq!(report.text("node_versions"), "n1=3");
-    assert_eq!(report.text("cluster_upgrade"), "version 3 waits for AK.UPGRADE");
+    assert_eq!(report.text("node_versions"), format!("n1={CLUSTER_VERSION}"));
+    assert_eq!(report.text("cluster_upgrade"), format!("version {CLUSTER_VERSION} waits for AK.UPGRADE"));
     let script = ["eval", "redis.call('incr', 'runs') return redis.pcall('ak.upgrade').err", "0"];
     assert!(ask(&cluster, &script).contains("Unknown Redis command"));
     for call in ["'ak.import'", "'ak.import', 'status'", "'ak.backup', 'status'", "'sync'"] {
         let script = format!("redis.call('incr', 'runs') return redis.pcall({call}).err");
         assert!(ask(&cluster, &["eval", &script, "0"]).contains("Unknown Redis"), "{call}");
     }
-    assert_eq!(ask(&cluster, &["ak.upgrade"]), "3");
+    assert_eq!(ask(&cluster, &["ak.upgrade"]), CLUSTER_VERSION.to_string());
     assert!(ask(&cluster, &script).contains("not allowed"));
     cluster.kill(0);
     cluster.start_node(0);
-    wait_for_version(&cluster, 0, 3);
+    wait_for_version(&cluster, 0, CLUSTER_VERSION);
     assert_eq!(ask(&cluster, &["dbsize"]), "39");
     drop(cluster);
 
     let cluster = start(unpack(VERSION_1), "fjall", "upgrade_after = \"500ms\"");
-    wait_for_version(&cluster, 0, 3);
+    wait_for_version(&cluster, 0, CLUSTER_VERSION);
 }
