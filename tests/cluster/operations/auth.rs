@@ -2,11 +2,13 @@
 
 use std::io::Write;
 use std::net::TcpStream;
+use std::path::PathBuf;
+use std::process::Command;
 
 use tempfile::TempDir;
 use test_support::{
     Access, Client, Cluster, REPLY_TIMEOUT, eventually, program, released_program, report_skipped,
-    text,
+    run, text,
 };
 
 use super::recover::recover;
@@ -176,11 +178,21 @@ fn recovery_keeps_the_users_unless_it_is_asked_to_reset_them() {
     }
 }
 
+/// Returns the released program if it is one of the two with the number 0.1.0.
+fn release_without_users() -> Option<PathBuf> {
+    let is_first = |program: &PathBuf| {
+        run(Command::new(program).arg("--version")).stdout.starts_with(b"arakoon 0.1.")
+    };
+    let released = released_program().filter(is_first);
+    if released.is_none() {
+        report_skipped("set ARAKOON_RELEASED to the program of a release 0.1.0");
+    }
+    released
+}
+
 #[test]
 fn each_node_enforces_its_config_while_an_old_node_blocks_the_seeding() {
-    let Some(released) = released_program() else {
-        return report_skipped("set ARAKOON_RELEASED to the program of an earlier release");
-    };
+    let Some(released) = release_without_users() else { return };
     let dir = TempDir::new().expect("create a directory");
     let mut cluster = Cluster::start_with_program(dir, 3, "", &released);
     super::recover::set(&cluster, "key");
@@ -218,9 +230,7 @@ fn each_node_enforces_its_config_while_an_old_node_blocks_the_seeding() {
 
 #[test]
 fn the_writes_of_a_user_that_only_the_masters_config_has_do_not_raise_the_version() {
-    let Some(released) = released_program() else {
-        return report_skipped("set ARAKOON_RELEASED to the program of an earlier release");
-    };
+    let Some(released) = release_without_users() else { return };
     let dir = TempDir::new().expect("create a directory");
     let mut cluster = Cluster::start_with_program(dir, 2, "", &released);
     super::recover::set(&cluster, "key");

@@ -6,6 +6,8 @@
 //! - `cluster-version-1-fjall`: what the release 1847d37 wrote for the commands in
 //!   `cluster-version-1.txt`.
 //! - `cluster-version-2-sled`: likewise for the release 5fb7eb9c and `cluster-version-2.txt`.
+//! - `cluster-version-3-*`: likewise for the release 047b05e6 and `cluster-version-3.txt`, which has
+//!   documents, indexes and a memory limit.
 
 use std::path::Path;
 use std::process::Command;
@@ -22,6 +24,8 @@ const VERSION_1: &str = "cluster-version-1-fjall";
 const VERSION_1_STATE: (u64, &str) = (58, "cfd7fe57dea35cb0");
 const VERSION_2: &str = "cluster-version-2-sled";
 const VERSION_2_STATE: (u64, &str) = (25, "4fb2b90c507bbb1e");
+const VERSION_3: &str = "cluster-version-3-sled";
+const VERSION_3_STATE: (u64, &str) = (24, "6545d79c8cf86917");
 
 /// Starts a single-node cluster on this fixture.
 pub fn open(fixture: &str, engine: &'static str) -> Cluster {
@@ -105,6 +109,8 @@ fn a_log_of_an_earlier_cluster_version_replays_to_the_same_state() {
         (VERSION_1, VERSION_1_STATE, &["3a", "15"], "fjall"),
         (VERSION_2, VERSION_2_STATE, &["19"], "fjall"),
         (VERSION_2, VERSION_2_STATE, &["19", "c"], "sled"),
+        (VERSION_3, VERSION_3_STATE, &["18"], "sled"),
+        (VERSION_3, VERSION_3_STATE, &["18", "d"], "fjall"),
     ] {
         let dir = unpack(fixture);
         let node = dir.path().join("n1");
@@ -140,6 +146,31 @@ fn data_of_cluster_version_2_keeps_its_users_and_feeds_through_the_raise() {
 }
 
 #[test]
+fn data_of_cluster_version_3_keeps_its_documents_indexes_and_limit_through_the_raise() {
+    for (fixture, engine) in [(VERSION_3, "sled"), ("cluster-version-3-fjall", "fjall")] {
+        let mut cluster = open(fixture, engine);
+        wait_for_version(&cluster, 0, 3);
+        for _ in 0..2 {
+            let ask = |line: &str| {
+                cluster.redis_cli(cluster.master(), &line.split(' ').collect::<Vec<_>>())
+            };
+            assert_eq!(ask("json.get doc:2 $.tags"), r#"[["red","large"]]"#);
+            assert_eq!(ask("ft.search documents fox nocontent sortby price"), "2\ndoc:1\ndoc:2");
+            assert_eq!(ask("ft.search users grace nocontent"), "1\nuser:2");
+            assert_eq!(ask("config get maxmemory"), "maxmemory\n60000");
+            assert_eq!(ask("-n 19 get far"), "away");
+            assert_eq!(
+                [ask("llen list"), ask("scard union"), ask("xlen changes")],
+                ["390", "200", "2"]
+            );
+            assert_eq!(ask("ak.upgrade"), CLUSTER_VERSION.to_string());
+            cluster.stop(0);
+            cluster.start_node(0);
+        }
+    }
+}
+
+#[test]
 fn a_cluster_of_version_1_is_raised_by_command_or_after_the_configured_time() {
     let mut cluster = start(unpack(VERSION_1), "fjall", "upgrade_after = \"never\"");
     let ask =
@@ -147,7 +178,10 @@ fn a_cluster_of_version_1_is_raised_by_command_or_after_the_configured_time() {
     let report = eventually("a report", || cluster.report(0));
     assert_eq!(report.text("cluster_version"), "1");
     assert_eq!(report.text("node_versions"), format!("n1={CLUSTER_VERSION}"));
-    assert_eq!(report.text("cluster_upgrade"), format!("version {CLUSTER_VERSION} waits for AK.UPGRADE"));
+    assert_eq!(
+        report.text("cluster_upgrade"),
+        format!("version {CLUSTER_VERSION} waits for AK.UPGRADE")
+    );
     let script = ["eval", "redis.call('incr', 'runs') return redis.pcall('ak.upgrade').err", "0"];
     assert!(ask(&cluster, &script).contains("Unknown Redis command"));
     for call in ["'ak.import'", "'ak.import', 'status'", "'ak.backup', 'status'", "'sync'"] {
