@@ -265,6 +265,11 @@ impl Store {
         }
     }
 
+    /// Returns the disk space that the engine's files take. This lists its directories.
+    pub fn disk_bytes(&self) -> u64 {
+        self.shared.engine.rewrite().map_or(0, |files| files.disk_bytes())
+    }
+
     /// Returns the number of frozen memtables that are waiting to be flushed.
     pub fn frozen_memtables(&self) -> usize {
         self.shared.memtables.read().frozen.len()

@@ -67,6 +67,15 @@ pub fn env_number(variable: &str, default: usize) -> usize {
     }
 }
 
+/// Returns the seeds that `ARAKOON_SEEDS` selects, as `FROM..TO` or as a count, or else `0..count`.
+pub fn selected_seeds(count: u64) -> std::ops::Range<u64> {
+    let number = |text: &str| text.parse().unwrap_or_else(|_| panic!("{text:?} is not a seed"));
+    std::env::var("ARAKOON_SEEDS").map_or(0..count, |text| match text.split_once("..") {
+        Some((from, to)) => number(from)..number(to),
+        None => 0..number(&text),
+    })
+}
+
 /// Returns the first of `count` consecutive free ports whose peer and HTTP ports are free too.
 ///
 /// The ports are below the ephemeral range, so no outgoing connection takes the port of a node

@@ -58,8 +58,8 @@ impl EngineChoice {
     /// A store that was written under another name is rebuilt, also by earlier releases.
     pub fn name(&self) -> &'static str {
         match self {
-            EngineChoice::Sled { .. } => "sled with blocks",
-            EngineChoice::Fjall { .. } => "fjall with partitioned tables",
+            EngineChoice::Sled { .. } => "sled with a digest",
+            EngineChoice::Fjall { .. } => "fjall without its journal",
             EngineChoice::Memory(_) => "memory",
         }
     }

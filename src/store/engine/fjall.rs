@@ -1,15 +1,15 @@
 //! The engine adapter for fjall 3.
 //!
 //! fjall is an LSM tree: batches go to its journal and write buffer, and from there to sorted
-//! tables that are compacted in the background. A batch reaches the operating system with
-//! [`Engine::flush`] and the disk with [`Engine::sync`].
+//! tables that are compacted in the background. The journal is never replayed (see [`opening`]), so
+//! [`Engine::flush`] writes the buffer to a table.
 //!
 //! After a power failure fjall holds a prefix of the batches, or fails to open. It syncs a table
-//! before the manifest names it, and replaces the manifest atomically. It replays its journal up to
-//! the first incomplete batch, and syncs one journal before it begins the next. An ingestion first
-//! writes all earlier batches to a table.
+//! before the manifest names it, and replaces the manifest atomically. An ingestion first writes all
+//! earlier batches to a table.
 
 mod long_keys;
+mod opening;
 mod snapshot;
 
 use std::fs::{self, File};
@@ -86,6 +86,7 @@ const RECLAIM_ROUNDS: u8 = 2;
 const FREE_BYTES_MIN: u64 = 128 << 20;
 /// The approximate memory overhead per row in a write buffer.
 const BUFFERED_ROW_BYTES: usize = 100;
+const TABLE_WAIT: Duration = Duration::from_millis(1);
 const COMPACTION_WAIT: Duration = Duration::from_millis(10);
 const COMPACTION_WAITS_MAX: usize = 1000;
 
@@ -116,18 +117,19 @@ impl FjallEngine {
 
     /// Counts `bytes` toward the write buffer. At half the limit, it waits a bounded time until
     /// the previous buffer is written, and then begins a new one.
-    fn limit_write_buffers(
-        &self,
-        Files { rows, database }: &Files,
-        bytes: u64,
-    ) -> fjall::Result<()> {
+    fn limit_write_buffers(&self, files: &Files, bytes: u64) -> fjall::Result<()> {
         let Some(bytes_max) = self.write_buffers_bytes else { return Ok(()) };
         if self.buffered_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes < bytes_max / 2 {
             return Ok(());
         }
-        self.buffered_bytes.store(0, Ordering::Relaxed);
-        let waits = |_: &usize| rows.sealed_memtable_count() > 0;
+        let waits = |_: &usize| files.rows.sealed_memtable_count() > 0;
         (0..COMPACTION_WAITS_MAX).take_while(waits).for_each(|_| thread::sleep(COMPACTION_WAIT));
+        self.begin_write_buffer(files)
+    }
+
+    /// Begins a new write buffer. fjall writes the previous one to a table in the background.
+    fn begin_write_buffer(&self, Files { rows, database }: &Files) -> fjall::Result<()> {
+        self.buffered_bytes.store(0, Ordering::Relaxed);
         // fjall halts writes at 30 level-0 tables, and only a flush starts a compaction. If small
         // buffers reached that number during one long compaction, the halt would never end.
         while rows.l0_table_count() >= L0_STALL_TRIGGER && database.active_compactions() > 0 {
@@ -138,6 +140,7 @@ impl FjallEngine {
 
     fn open_files(&self) -> Result<Files, StoreError> {
         fs::create_dir_all(&self.directory)?;
+        opening::prepare(&self.directory)?;
         self.guarded(|| {
             let database = Database::builder(&self.directory)
                 .cache_size(self.cache_capacity_bytes)
@@ -166,11 +169,6 @@ impl FjallEngine {
     fn request_compactions(rows: &Keyspace) -> fjall::Result<()> {
         rows.remove(UNUSED_KEY)?;
         rows.rotate_memtable().map(drop)
-    }
-
-    fn persist(&self, mode: PersistMode) -> Result<(), StoreError> {
-        let files = self.files()?;
-        self.guarded(|| files.database.persist(mode))
     }
 
     fn drop_files(&self) -> Result<(), StoreError> {
@@ -246,10 +244,6 @@ impl Ingest for FjallEngine {
                     None => ingestion.write_tombstone(&row[..])?,
                 }
             }
-            // After a crash, fjall replays the journal entries that are newer than all its tables.
-            // If compaction removed every row of the ingested tables, fjall would therefore replay
-            // stale writes. That cannot happen, because the row that holds the applied log index is
-            // never deleted.
             self.writes.fetch_add(1, Ordering::SeqCst);
             ingestion.finish()?;
             self.reclaim_rounds.store(RECLAIM_ROUNDS, Ordering::Relaxed);
@@ -346,11 +340,21 @@ impl Engine for FjallEngine {
     }
 
     fn flush(&self) -> Result<(), StoreError> {
-        self.persist(PersistMode::Buffer)
+        let files = self.files()?;
+        self.guarded(|| {
+            self.begin_write_buffer(&files)?;
+            while files.rows.sealed_memtable_count() > 0 {
+                // This fails if the thread that writes the table has failed.
+                files.database.persist(PersistMode::Buffer)?;
+                thread::sleep(TABLE_WAIT);
+            }
+            Ok(())
+        })
     }
 
+    /// fjall syncs each table and manifest that it writes.
     fn sync(&self) -> Result<(), StoreError> {
-        self.persist(PersistMode::SyncAll)
+        self.flush()
     }
 
     fn wipe(&self) -> Result<(), StoreError> {

@@ -6,6 +6,8 @@
 //!   may be split into several, because those rows mark the state as incomplete meanwhile.
 //! - After the process is killed, the engine holds a prefix of the batches that includes everything
 //!   up to the last [`Engine::flush`].
+//! - Damaged files never lose a row or bring an old one back unnoticed. Opening the engine fails, or
+//!   the read does.
 //!
 //! An engine that does not keep a prefix after a power failure as well is then rebuilt. Engines
 //! treat values as opaque. [`checksum`] adds and verifies the checksum inside each value.
@@ -125,9 +127,7 @@ pub trait Ingest {
     /// Returns the length of the longest row key that can be ingested.
     fn row_bytes_max(&self) -> usize;
 
-    /// Applies sorted changes atomically and writes them to the operating system. At least one
-    /// change must set a row that is never deleted, such as the applied index. Otherwise compaction
-    /// could drop all the new files, and the engine would replay older writes after a crash.
+    /// Applies sorted changes atomically and writes them to the operating system.
     fn ingest(&self, changes: &mut dyn Iterator<Item = Change>) -> Result<(), StoreError>;
 }
 

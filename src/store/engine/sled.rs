@@ -1,8 +1,9 @@
 //! The engine adapter for sled 0.34.
 //!
-//! The adapter works around six behaviours of sled:
+//! The adapter works around seven behaviours of sled:
 //! - Its `flush` does not fsync, so [`Engine::sync`] also syncs the file `db`.
 //! - It panics on corruption, both when opening and later, so every call is guarded.
+//! - It can recover outdated pages from a damaged file, so [`digest`] verifies the whole state.
 //! - It clears a tree row by row, so [`Engine::wipe`] deletes and recreates the files instead.
 //! - Its index and its writes cost much for each key, so [`blocks`] stores many rows under one.
 //! - It deadlocks if too many of its disk writes are queued, so [`blocks`] flushes it regularly.
@@ -17,6 +18,7 @@
 
 mod block;
 mod blocks;
+mod digest;
 mod large_values;
 mod long_rows;
 #[cfg(test)]

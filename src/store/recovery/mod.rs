@@ -112,25 +112,24 @@ impl Store {
         if reason_to_rebuild.is_none() && choice.was_open_interrupted()? {
             reason_to_rebuild = Some(RebuildReason::OpenInterrupted);
         }
+        let opening_mark = RebuildReason::OpenInterrupted.to_string();
+        let opening = ControlState { mark: opening_mark.clone(), ..running.clone() };
         let mut opened = None;
         if reason_to_rebuild.is_none() {
             // Update the control file, which records whether the engine can be reused, before
             // touching the engine. That way only `close` records a clean stop.
             //
             // While the engine opens, the file says that a rebuild is needed. Otherwise a corrupt
-            // length field that makes the engine abort on allocation would crash every start.
+            // length field that makes the engine abort on allocation would crash every start. The
+            // same holds for a panic on one of its threads, until those are watched.
             //
             // If the control file is missing, do not create it until the engine is found to be
             // empty. Otherwise a crash here would hide that it was missing.
             if !missing {
-                let mark = RebuildReason::OpenInterrupted.to_string();
-                ControlState { mark, ..running.clone() }.write(&*control_file)?;
+                opening.write(&*control_file)?;
             }
             match validate::open_and_validate(&choice, &*journal, running.synced_index, missing) {
-                Ok(Ok(validated)) => {
-                    running.write(&*control_file)?;
-                    opened = Some(validated);
-                }
+                Ok(Ok(validated)) => opened = Some(validated),
                 Ok(Err(rebuild_reason)) => reason_to_rebuild = Some(rebuild_reason),
                 Err(error) => {
                     if !missing {
@@ -143,7 +142,7 @@ impl Store {
         let half = rebuild::reopen(&choice, &*control_file, &found, &running)?;
         let (half, rebuild_progress) = half.unzip();
         let (control, engine, flusher, applied) = match (opened, half, &reason_to_rebuild) {
-            (Some((engine, flusher, applied)), ..) => (running, engine, flusher, applied),
+            (Some((engine, flusher, applied)), ..) => (opening, engine, flusher, applied),
             (None, Some((engine, control)), _) => (control, engine, Flusher::default(), 0),
             (None, None, rebuild_reason) => {
                 let reason =
@@ -188,6 +187,11 @@ impl Store {
         if choice.has_threads() {
             watch_threads(&shared);
         }
+        shared.update_control_file(|control| {
+            if control.mark == opening_mark {
+                control.mark.clear();
+            }
+        })?;
         Ok((Store { shared }, Opened { applied, rebuild_reason: reason_to_rebuild }))
     }
 }

@@ -1,5 +1,6 @@
 //! Tests of the store on real files, with sled and with fjall.
 
+mod damage;
 mod power_failure;
 mod reclaim;
 
@@ -148,7 +149,12 @@ fn switching_engines_forces_a_rebuild() {
 fn the_formats_of_earlier_releases_are_rebuilt() {
     use crate::store::control_file::{ControlRead, ControlState};
 
-    for (engine, before) in [(sled as Choice, "sled with value files"), (fjall, "fjall")] {
+    for (engine, before) in [
+        (sled as Choice, "sled with value files"),
+        (sled, "sled with blocks"),
+        (fjall, "fjall"),
+        (fjall, "fjall with partitioned tables"),
+    ] {
         let directory = synced(engine);
         let file = RealFile::new(directory.path().join("store.trust"));
         let ControlRead::Found(state) = ControlState::read(&file).expect("reads") else {
@@ -206,94 +212,10 @@ fn a_failure_or_panic_while_opening_sled_forces_a_rebuild() {
     }
 }
 
-#[test]
-fn sled_with_flipped_bits_never_answers_wrongly() {
-    for seed in 0..10 {
-        let directory = synced(sled);
-        let path = directory.path().join("engine/db");
-        let mut bytes = fs::read(&path).expect("reads");
-        let used = bytes.iter().rposition(|byte| *byte != 0).expect("is not empty");
-        let mut random = fastrand::Rng::with_seed(seed);
-        for _ in 0..20 {
-            bytes[random.usize(0..used)] ^= 1 << random.u8(0..8);
-        }
-        fs::write(&path, bytes).expect("writes");
-        let (store, opened) = open(sled, directory.path());
-        if opened.rebuild_reason.is_some() {
-            continue;
-        }
-        assert_eq!(opened.applied, 3);
-        for name in ["a", "b", "c"] {
-            match store.read().get(&row(1, name)) {
-                Ok(value) => assert_eq!(value, Some("3".into()), "seed {seed}"),
-                Err(error) => assert!(matches!(error, StoreError::Damaged(_)), "{error}"),
-            }
-        }
-    }
-}
-
 /// Returns all files below a directory.
 fn files(directory: &Path) -> Vec<std::path::PathBuf> {
     let entries = fs::read_dir(directory).expect("lists").map(|entry| entry.expect("lists").path());
     entries.flat_map(|path| if path.is_dir() { files(&path) } else { vec![path] }).collect()
-}
-
-/// The environment variable that passes the corrupt store's directory to the child process.
-const DAMAGED: &str = "ARAKOON_TEST_DAMAGED_STORE";
-
-/// Flips bits in fjall's files and opens the store in a child process. A corrupt length may make
-/// fjall abort on allocation; the next process must then rebuild.
-#[test]
-fn fjall_with_flipped_bits_never_answers_wrongly() {
-    if let Some(directory) = std::env::var_os(DAMAGED) {
-        return open_damaged(Path::new(&directory));
-    }
-    let mut opened_at_once = 0;
-    for seed in 0..40 {
-        let directory = synced(fjall);
-        let mut random = fastrand::Rng::with_seed(seed);
-        let mut files = files(&directory.path().join("engine"));
-        files.retain(|file| fs::metadata(file).expect("exists").len() > 0);
-        files.sort();
-        let path = &files[random.usize(..files.len())];
-        let mut bytes = fs::read(path).expect("reads");
-        // Corrupt only the used part of the file, because fjall does not read the preallocated
-        // zeros.
-        let used = bytes.iter().rposition(|byte| *byte != 0).expect("is not empty");
-        for _ in 0..3 {
-            bytes[random.usize(0..=used)] ^= 1 << random.u8(0..8);
-        }
-        fs::write(path, bytes).expect("writes");
-        let opens = || {
-            let test = std::env::current_exe().expect("has a path");
-            let name = "store::tests::files::fjall_with_flipped_bits_never_answers_wrongly";
-            let mut process = std::process::Command::new(test);
-            process.args(["--exact", name, "--quiet"]).env(DAMAGED, directory.path());
-            process.output().expect("starts")
-        };
-        let first = opens();
-        opened_at_once += i32::from(first.status.success());
-        if !first.status.success() {
-            assert_eq!(first.status.code(), None, "seed {seed}: {first:?}");
-            assert!(opens().status.success(), "seed {seed}");
-        }
-    }
-    assert!(opened_at_once > 20, "{opened_at_once} of 40 seeds");
-}
-
-fn open_damaged(directory: &Path) {
-    let (store, opened) = open(fjall, directory);
-    if opened.rebuild_reason.is_some() {
-        assert_eq!(apply(&store, &["a"]), 1);
-        return;
-    }
-    assert_eq!(opened.applied, 3);
-    for name in ["a", "b", "c"] {
-        match store.read().get(&row(1, name)) {
-            Ok(value) => assert_eq!(value, Some("3".into())),
-            Err(error) => assert!(matches!(error, StoreError::Damaged(_)), "{error}"),
-        }
-    }
 }
 
 #[test]

@@ -103,6 +103,7 @@ fn ingested_rows_replace_older_ones() {
             }
         }
         if step % 20 == 19 {
+            fjall.flush().expect("flushes");
             drop(fjall);
             fjall = FjallEngine::open(path.clone(), 1 << 20).expect("opens");
         }

@@ -90,6 +90,11 @@ impl Block {
         &self.key
     }
 
+    /// Returns the value in sled.
+    pub fn stored(&self) -> &[u8] {
+        &self.value
+    }
+
     pub fn low(&self) -> &[u8] {
         &self.value[CHECKSUM_BYTES + LENGTH_BYTES..self.rows_at]
     }

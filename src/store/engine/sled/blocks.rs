@@ -13,14 +13,15 @@
 //! segment empties the queue in time.
 
 use std::convert::Infallible;
-use std::mem;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
+use std::{iter, mem};
 
 use bytes::Bytes;
 use sled::transaction::TransactionError;
 use sled::{IVec, Transactional};
 
 use super::block::{Block, block_key, encode, push_row, take_row};
+use super::digest::{DigestRecord, share_of};
 use super::guarded;
 use super::long_rows::{self, LONG_ROW, STUB_BYTES, is_long, stub_of};
 use crate::store::change::Change;
@@ -41,10 +42,33 @@ pub(super) type Visit<'a> = dyn FnMut(&[u8], &[u8]) -> Result<bool, StoreError> 
 /// A key of sled and its new value. `None` removes the key.
 pub(super) type Write = (IVec, Option<IVec>);
 
+/// Writes that sled applies atomically.
+#[derive(Default)]
+struct Step {
+    writes: Vec<Write>,
+    /// The digest of the blocks and long rows that they replace or remove.
+    replaced: u64,
+}
+
+impl Step {
+    fn append(&mut self, mut other: Step) {
+        self.writes.append(&mut other.writes);
+        self.replaced = self.replaced.wrapping_add(other.replaced);
+    }
+
+    /// Returns the digest after this step.
+    fn applied_to(&self, digest: u64) -> u64 {
+        let added = self.writes.iter().filter_map(|(_, value)| value.as_deref()).map(share_of);
+        added.fold(digest.wrapping_sub(self.replaced), u64::wrapping_add)
+    }
+}
+
 /// The rows in a sled database. Only one thread may write at a time.
 pub(super) struct Blocks {
     db: sled::Db,
     long_rows: sled::Tree,
+    digest_record: DigestRecord,
+    digest: AtomicU64,
     block_bytes: usize,
     unflushed_bytes: AtomicUsize,
 }
@@ -87,14 +111,17 @@ fn merge(block: &Block, changes: &[Change], rows: &mut Vec<u8>) {
 }
 
 impl Blocks {
-    /// Opens the rows in `db`. A new database gets one empty block.
+    /// Opens and verifies the rows in `db`. A new database gets one empty block.
     pub fn open(db: sled::Db, block_bytes: usize) -> Result<Blocks, StoreError> {
-        if guarded(|| db.first())?.is_none() {
-            let (key, value) = encode(&[], None, &[]);
-            guarded(|| db.insert(key, value))?;
-        }
         let long_rows = guarded(|| db.open_tree(long_rows::TREE))?;
-        Ok(Blocks { db, long_rows, block_bytes, unflushed_bytes: AtomicUsize::new(0) })
+        let (digest_record, digest) = DigestRecord::verify(&db, [&db, &long_rows])?;
+        let (digest, unflushed_bytes) = (AtomicU64::new(digest), AtomicUsize::new(0));
+        let blocks = Blocks { db, long_rows, digest_record, digest, block_bytes, unflushed_bytes };
+        if guarded(|| blocks.db.first())?.is_none() {
+            let (key, value) = encode(&[], None, &[]);
+            blocks.commit_steps(vec![Step { writes: vec![(key, Some(value))], replaced: 0 }])?;
+        }
+        Ok(blocks)
     }
 
     #[cfg(test)]
@@ -174,15 +201,20 @@ impl Blocks {
         changes.sort_unstable_by(|one, other| one.0.cmp(&other.0));
         let long: Vec<Change> = changes.extract_if(.., |(row, _)| is_long(row)).collect();
         if long.is_empty() {
-            return self.write_blocks(&changes, is_atomic, Vec::new());
+            return self.write_blocks(&changes, is_atomic, Step::default());
         }
         let (mut stubs, writes) = long_rows::prepare(&self.long_rows, &long)?;
+        let mut replaced = 0;
+        for (key, _) in &writes {
+            let old = guarded(|| self.long_rows.get(key))?;
+            replaced = old.as_deref().map_or(0, share_of).wrapping_add(replaced);
+        }
         if is_atomic {
             stubs.append(&mut changes);
             stubs.sort_unstable_by(|one, other| one.0.cmp(&other.0));
         }
-        self.write_blocks(&changes, false, Vec::new())?;
-        self.write_blocks(&stubs, true, writes)
+        self.write_blocks(&changes, false, Step::default())?;
+        self.write_blocks(&stubs, true, Step { writes, replaced })
     }
 
     /// Applies the sorted changes in `left`, and the writes in `batch`. An atomic batch of sled
@@ -192,45 +224,42 @@ impl Blocks {
         &self,
         mut left: &[Change],
         is_atomic: bool,
-        mut batch: Vec<Write>,
+        mut batch: Step,
     ) -> Result<(), StoreError> {
-        let mut batch_bytes = 0;
+        let (mut steps, mut batch_bytes) = (Vec::new(), 0);
         while let Some((row, _)) = left.first() {
-            let mut writes = Vec::new();
-            self.rewrite(self.block_of(row)?, &mut left, &mut writes)?;
-            if !is_atomic && writes.len() == 1 {
-                self.commit(writes)?;
+            let step = self.rewrite(self.block_of(row)?, &mut left)?;
+            if !is_atomic && step.writes.len() == 1 {
+                steps.push(step);
                 continue;
             }
-            batch_bytes += bytes_of(&writes);
-            batch.append(&mut writes);
+            batch_bytes += bytes_of(&step.writes);
+            batch.append(step);
             if !is_atomic && batch_bytes >= UNFLUSHED_BYTES_MAX / 2 {
-                self.commit(mem::take(&mut batch))?;
+                steps.push(mem::take(&mut batch));
                 batch_bytes = 0;
             }
         }
-        if batch.is_empty() { Ok(()) } else { self.commit(batch) }
+        steps.extend(Some(batch).filter(|batch| !batch.writes.is_empty()));
+        if steps.is_empty() { Ok(()) } else { self.commit_steps(steps) }
     }
 
-    /// Applies the leading `changes` that belong to `block`, removes them from the list, and adds
-    /// the resulting blocks to `writes`. A block that gets too small takes in the following ones.
-    fn rewrite(
-        &self,
-        mut block: Block,
-        changes: &mut &[Change],
-        writes: &mut Vec<Write>,
-    ) -> Result<(), StoreError> {
+    /// Applies the leading `changes` that belong to `block`, removes them from the list, and returns
+    /// the resulting blocks. A block that gets too small takes in the following ones.
+    fn rewrite(&self, mut block: Block, changes: &mut &[Change]) -> Result<Step, StoreError> {
+        let mut step = Step::default();
         let (low, mut rows) = (block.low().to_vec(), Vec::with_capacity(2 * self.block_bytes));
         loop {
             let is_own = |(row, _): &Change| block.high().is_none_or(|high| row[..] < *high);
             let (own, later) = changes.split_at(changes.partition_point(is_own));
             merge(&block, own, &mut rows);
             *changes = later;
+            step.replaced += share_of(block.stored());
             let Some(high) = block.high().filter(|_| rows.len() < self.block_bytes / 4) else {
-                self.split(&low, block.high(), &rows, writes);
-                return Ok(());
+                self.split(&low, block.high(), &rows, &mut step.writes);
+                return Ok(step);
             };
-            writes.push((block.key().clone(), None));
+            step.writes.push((block.key().clone(), None));
             block = self.block_of(high)?;
         }
     }
@@ -259,6 +288,22 @@ impl Blocks {
             }
         }
         push(encode(low, high, &rows[start..]));
+    }
+
+    /// Records the digests that `steps` lead through, and then applies them in order.
+    fn commit_steps(&self, steps: Vec<Step>) -> Result<(), StoreError> {
+        let before = self.digest.load(Relaxed);
+        let digests = steps.iter().scan(before, |digest, step| {
+            *digest = step.applied_to(*digest);
+            Some(*digest)
+        });
+        self.digest_record.write(iter::once(before).chain(digests))?;
+        for step in steps {
+            let digest = step.applied_to(self.digest.load(Relaxed));
+            self.commit(step.writes)?;
+            self.digest.store(digest, Relaxed);
+        }
+        Ok(())
     }
 
     /// Applies `writes` atomically. Of two writes of one key, the later one counts.

@@ -41,52 +41,6 @@ fn sled_is_rebuilt_after_a_power_failure() {
     assert_eq!(opened, Opened { applied: 0, rebuild_reason: Some(RebuildReason::BootChanged) });
 }
 
-#[test]
-fn lost_sectors_of_the_journals_never_leave_a_wrong_state() {
-    let mut reused = 0;
-    for seed in 0..24 {
-        let directory = tempfile::tempdir().expect("a directory");
-        let (mut random, mut states) = (Rng::with_seed(seed), vec![Model::new()]);
-        let options = StoreOptions { ingest_rows_min: usize::MAX, ..options() };
-        let (store, _) =
-            Store::open(options, place(fjall, directory.path(), "boot 1")).expect("opens");
-        let (mut synced, mut synced_bytes) = (0, 0);
-        // Opening the file cuts off its preallocated zeros, so that its length is its contents.
-        store.close(0).expect("closes");
-        let options = store.options().clone();
-        drop(store);
-        let (store, _) =
-            Store::open(options, place(fjall, directory.path(), "boot 1")).expect("opens");
-        let journal = directory.path().join("engine/0.jnl");
-        for step in 0..10 {
-            change(&store, &mut states, &mut random, 4);
-            flush(&store);
-            if step == 3 {
-                synced = store.sync().expect("syncs");
-                synced_bytes = fs::metadata(&journal).expect("exists").len() as usize;
-            }
-        }
-        change(&store, &mut states, &mut random, 8);
-        store.freeze_for_flush();
-        for _ in 0..random.u8(..3) {
-            store.flush_step(&|| u64::MAX).expect("flushes");
-        }
-        drop(store);
-        let mut bytes = fs::read(&journal).expect("reads");
-        for _ in 0..random.u8(1..3) {
-            let sector = random.usize(synced_bytes..bytes.len()) / 512 * 512;
-            let end = if random.bool() { bytes.len() } else { bytes.len().min(sector + 512) };
-            bytes[sector.max(synced_bytes)..end].fill(0);
-        }
-        fs::write(&journal, bytes).expect("writes");
-        if random.bool() {
-            RealFile::new(directory.path().join("drain.journal")).remove().expect("removes");
-        }
-        reused += usize::from(is_reused(directory.path(), &states, synced));
-    }
-    assert!((4..24).contains(&reused), "{reused} stores were reused");
-}
-
 /// An ext4 file system in a file. That file lacks whatever is only in the file system's cache.
 struct Mounted(PathBuf);
 

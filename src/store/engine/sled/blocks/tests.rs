@@ -195,6 +195,28 @@ fn a_lost_or_changed_block_is_damage() {
 }
 
 #[test]
+fn an_outdated_block_or_long_row_is_found_when_the_database_opens() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let blocks = open(directory.path(), 100);
+    let row = |number: u8| Bytes::from(vec![number; if number < 38 { 1 } else { STUB_BYTES }]);
+    let write = |rows: std::ops::Range<u8>, value: &'static str| {
+        blocks.write(rows.map(|it| (row(it), Some(value.into()))).collect(), false).expect("writes")
+    };
+    write(0..40, "old");
+    let trees = [&*blocks.db, &blocks.long_rows];
+    let old = trees.map(|tree| tree.iter().next().expect("has a row").expect("reads"));
+    write(0..40, "new");
+    write(20..21, "later");
+    let reopened = || Blocks::open(blocks.db.clone(), 100).map(drop);
+    for (tree, (key, value)) in trees.into_iter().zip(old) {
+        reopened().expect("is intact");
+        let current = tree.insert(&key, value).expect("reverts").expect("exists");
+        assert!(matches!(reopened(), Err(StoreError::Damaged(_))));
+        tree.insert(key, current).expect("repairs");
+    }
+}
+
+#[test]
 fn a_long_row_is_not_written_again_with_its_neighbours() {
     let directory = tempfile::tempdir().expect("a directory");
     let blocks = open(directory.path(), BLOCK_BYTES);
