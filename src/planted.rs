@@ -19,6 +19,10 @@ pub enum Bug {
     BlockedPopUnmarked,
     /// A proxy does not select its client's database on a new connection.
     DatabaseNotRestored,
+    /// A node whose snapshot differs from the majority's goes on as before.
+    DivergedNodeServes,
+    /// A master whose disk is nearly full does not hand over.
+    FullMasterStays,
     /// A follower marks its log with the new leader's ballot before catching up with that leader.
     /// The follower can then win elections against nodes with longer logs.
     HalfSyncedOutranks,

@@ -122,7 +122,8 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: { path: /readyz, port: http }
+            # Pods with full disks stay in the Service, so that clients can still read and delete.
+            httpGet: { path: "/readyz?exclude=disk", port: http }
             # DNS may return a pod's previous address for 30 s. Updates and drains wait until all nodes and
             # proxies can know the new one.
             initialDelaySeconds: 30

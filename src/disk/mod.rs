@@ -41,6 +41,11 @@ pub trait Disk: Send + Sync {
     /// Renames `from` to `to`, replacing any existing file at `to`. Durable only after
     /// [`Disk::sync_directory`].
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
+    /// Gives the file `from` the second name `to`, if the file system has hard links. Durable only
+    /// after [`Disk::sync_directory`].
+    fn link(&self, _from: &Path, _to: &Path) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
     /// Removes a file. Durable only after [`Disk::sync_directory`].
     fn remove(&self, path: &Path) -> io::Result<()>;
     /// Returns the sorted names of the files in a directory, or nothing if it does not exist.

@@ -331,6 +331,11 @@ impl Disk for SimulatedDisk {
         self.change_name(NameChange::Rename(from.to_owned(), to.to_owned()))
     }
 
+    fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        let content = self.state.lock().names.get(from).cloned().ok_or_else(|| missing(from))?;
+        self.change_name(NameChange::Create(to.to_owned(), content))
+    }
+
     fn remove(&self, path: &Path) -> io::Result<()> {
         if !self.state.lock().names.contains_key(path) {
             return Err(missing(path));

@@ -7,6 +7,7 @@
 
 use std::sync::Arc;
 
+use super::condition::DiskSpace;
 use super::member_request::MemberRequest;
 use super::message::{NodeMessage, SnapshotChunk, SnapshotId};
 use super::read_index::ReadIndexUser;
@@ -77,6 +78,16 @@ pub enum SnapshotJob {
     /// Verifies a fetched snapshot and loads it into the store. The result is
     /// [`Input::SnapshotInstalled`].
     Install(SnapshotId),
+    /// Loads this node's own snapshot into the store, which must be at its index, so that the store
+    /// gets new and smaller files. The result is [`Input::StoreReloaded`].
+    Reload(SnapshotId),
+    /// Records durably that this node's snapshot differs from the majority's, and keeps it as evidence.
+    MarkDiverged {
+        /// This node's snapshot.
+        name: SnapshotId,
+        /// The hashes that the nodes have reported, as text for the operator.
+        report: String,
+    },
 }
 
 /// An input to the consensus loop: a message, a request, or the result of a job.
@@ -133,8 +144,15 @@ pub enum Input {
     SnapshotInstalled(Option<SnapshotInfo>),
     /// The log was compacted, and now starts after this index.
     Compacted(Index),
-    /// The disk became nearly full (`true`), or has enough free space again (`false`).
-    DiskNearlyFull(bool),
+    /// The space on the disk has changed.
+    DiskSpace {
+        /// The space that is left.
+        space: DiskSpace,
+        /// The size of the store's files and of its unflushed changes.
+        store_bytes: u64,
+    },
+    /// A [`SnapshotJob::Reload`] has ended.
+    StoreReloaded,
     /// Whether the log is about to run out of space, so that even deletions must be refused.
     LogFull(bool),
     /// An operator's request to let the cluster skip logged commands that panic when applied, even

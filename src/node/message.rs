@@ -4,6 +4,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use super::condition::Condition;
 use super::read_index::ReadIndex;
 use crate::paxos;
 use crate::peers::decode;
@@ -33,7 +34,7 @@ pub enum NodeMessage {
         /// The cluster version, which a witness cannot learn from the log. `None` likewise.
         cluster_version: Option<u16>,
     },
-    /// The sender has written this snapshot. The receiver compares the hash with its own.
+    /// The sender has this snapshot. The receiver compares the hash with its own.
     SnapshotDigest(SnapshotId),
     /// Requests a chunk of the partly fetched snapshot `partial`. Without such a snapshot, it
     /// requests the first chunk of the receiver's newest snapshot.
@@ -75,7 +76,8 @@ pub enum NodeMessage {
         /// The number of subscriptions on the replying node that received the published message.
         receivers: u64,
     },
-    /// Tells the leader that the sender skipped commands that panicked (`driver/skips.rs`).
+    /// Tells the leader that the sender skipped commands that panicked (`driver/skips.rs`), or that
+    /// its data differs for another reason (`driver/divergence.rs`).
     Skipped {
         /// Identifies the commands that the sender skipped because they panicked.
         digest: u64,
@@ -118,6 +120,9 @@ pub enum NodeMessage {
         /// The description, as a JSON object.
         json: Bytes,
     },
+    /// The sender's condition (`driver/conditions.rs`). Only nodes that support cluster version 4 get
+    /// this message.
+    Condition(Condition),
 }
 
 /// Identifies a snapshot. Snapshots of the same index have the same hash on all nodes.

@@ -21,6 +21,7 @@
 pub mod apply;
 pub mod backup;
 pub mod clock;
+mod condition;
 pub mod disaster_recovery;
 mod driver;
 pub mod environment;
@@ -45,6 +46,7 @@ mod version_gate;
 
 pub use apply::{Applier, UsersNeeded};
 pub use clock::{StampClock, StampFloor};
+pub use condition::{Condition, DiskSpace};
 pub use driver::{Driver, DriverSetup, ServingSettings, write_timeout_us};
 pub use environment::{Environment, HandOverRequest, Input};
 pub use event::{AppliedUsers, Callback, EventListener, NodeEvent};

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use super::clock::StampFloor;
+use super::condition::DiskSpace;
 use super::message::SnapshotId;
 use super::refusal::Refusal;
 use super::version_gate::MemberVersions;
@@ -147,6 +148,14 @@ pub struct Status {
     pub snapshot: Option<SnapshotId>,
     /// A log index at which the snapshots of two nodes differ, and the id of one of the two nodes.
     pub snapshot_mismatch: Option<(Index, NodeId)>,
+    /// Whether this node's data differs from the majority's, and has not been replaced yet.
+    pub has_diverged: bool,
+    /// How often that has been found since the node started.
+    pub divergences: u64,
+    /// The space on this node's disk.
+    pub disk: DiskSpace,
+    /// The nodes that a handover does not choose now.
+    pub unfit: NodeSet,
     /// The index, if any, at which the leader's log contradicts an entry that this node knows to be
     /// chosen.
     pub conflict: Option<Index>,

@@ -111,9 +111,10 @@ impl Replica {
         }
         // A candidate that cannot sync its promise would only make the leader's ballot outdated.
         let can_sync = self.disk_stall_us() <= self.settings.lease_us;
+        let is_fit = !self.catching_up && !self.unfit.contains(self.settings.node);
         if self.is_witness() {
             self.send_hint();
-        } else if !self.catching_up && can_sync && self.may_campaign() {
+        } else if is_fit && can_sync && self.may_campaign() {
             self.pre_vote();
         }
     }

@@ -46,6 +46,21 @@ impl Replica {
         self.probed_peers = peers;
     }
 
+    /// Sets the nodes that should not lead, for example because their disks are full. This node does
+    /// not campaign by itself while it is among them. As the leader, it nominates one of them only if it
+    /// must step down and has no other choice.
+    pub fn set_unfit(&mut self, nodes: NodeSet) {
+        self.unfit = nodes;
+    }
+
+    /// Returns whether this leader could go on committing if the followers in `failed` stopped.
+    pub fn could_commit_without(&self, failed: NodeSet) -> bool {
+        let span_us = self.settings.zone_silence_us();
+        let (voting, holding) =
+            self.nodes_where(|it| self.is_working(it, span_us) && !failed.contains(it.node));
+        self.ability_of(voting, holding).is_some()
+    }
+
     /// Sets how long this node's store has made no progress, although it has work to do.
     pub fn set_store_wait(&mut self, wait_us: u64) {
         self.store_wait_us = wait_us;
@@ -166,7 +181,10 @@ impl Replica {
         }
         let since_us = *health.blocked_since_us.get_or_insert(now_us);
         self.survey(since_us);
-        let able = self.best_successors(since_us);
+        let mut able = self.best_successors(since_us);
+        if able.iter().any(|node| !self.unfit.contains(*node)) {
+            able.retain(|node| !self.unfit.contains(*node));
+        }
         let found_us = &mut self.leading()?.health.successor_since_us;
         *found_us = found_us.or(Some(now_us)).filter(|_| !able.is_empty());
         // A node that returns may reach another node first, and this one a moment later.

@@ -189,7 +189,9 @@ impl Replica {
                 && self.members.list.get(progress.node).is_some_and(Member::is_data_voter)
         };
         let eligible = leading.progress.iter().filter(is_eligible);
-        eligible.max_by_key(|it| (!self.has_stalled(it), it.matched)).map(|progress| progress.node)
+        let rank =
+            |it: &&Progress| (!self.has_stalled(it), !self.unfit.contains(it.node), it.matched);
+        eligible.max_by_key(rank).map(|progress| progress.node)
     }
 
     /// Arranges for the leader's own vote to be counted as soon as all entries appended so far are

@@ -215,6 +215,8 @@ pub struct Replica {
     pub(super) failed_leaderships: u32,
     /// See [`Replica::set_probed_peers`].
     pub(super) probed_peers: NodeSet,
+    /// See [`Replica::set_unfit`].
+    pub(super) unfit: NodeSet,
     pub(super) probing: Probing,
     /// See [`Replica::set_store_wait`].
     pub(super) store_wait_us: u64,
@@ -276,6 +278,7 @@ impl Replica {
             stuck_count: 0,
             failed_leaderships: 0,
             probed_peers: NodeSet::EMPTY,
+            unfit: NodeSet::EMPTY,
             probing: Probing::default(),
             store_wait_us: 0,
             slow_sources: NodeSet::EMPTY,

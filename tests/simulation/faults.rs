@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use arakoon::disk::Disk;
 use arakoon::node::startup::StartError;
-use arakoon::node::{HandOverRequest, Input, NodeMessage};
+use arakoon::node::{DiskSpace, HandOverRequest, Input, NodeMessage};
 use arakoon::paxos::{Incarnation, Message, NodeId};
 use arakoon::store::{MemoryEngine, MemoryFile};
 use arakoon::transaction_log::LogError;
@@ -85,7 +85,7 @@ impl World {
                     self.machines[node].wall_offset_ms = jump_ms;
                 }
                 let full = self.rng.u8(..8) == 0;
-                self.input(node, Input::DiskNearlyFull(full));
+                self.report_disk(node, full);
             }
             Fault::SlowDisk => {
                 let us = self.rng.u64(..4_000_000);
@@ -150,15 +150,22 @@ impl World {
         let used = u64::MAX - machine.disk.bytes_free(&directory()).unwrap_or(u64::MAX);
         machine.disk.set_capacity(Some(used + free));
         if self.rng.bool() {
-            self.input(node, Input::DiskNearlyFull(true));
+            self.report_disk(node, true);
         }
         let us = self.rng.u64(..5_000_000);
         self.after(us, Event::DiskFreed { node });
     }
 
+    /// Tells a node whether its disk is nearly full. A store that seems large is then reloaded.
+    pub fn report_disk(&mut self, node: usize, is_full: bool) {
+        let space = if is_full { DiskSpace::NearlyFull } else { DiskSpace::Enough };
+        let store_bytes = if self.now_us.is_multiple_of(2) { 1 << 30 } else { 0 };
+        self.input(node, Input::DiskSpace { space, store_bytes });
+    }
+
     pub fn free_disk(&mut self, node: usize) {
         self.machines[node].disk.set_capacity(None);
-        self.input(node, Input::DiskNearlyFull(false));
+        self.report_disk(node, false);
     }
 
     /// Deletes the log directory or the snapshot directory. Without its log a node rejoins as a
@@ -496,7 +503,7 @@ impl World {
                 let generation = machine.generation;
                 self.after(1_000, Event::Start { node, generation });
             } else {
-                self.input(node, Input::DiskNearlyFull(false));
+                self.report_disk(node, false);
             }
         }
     }

@@ -148,6 +148,7 @@ pub struct PendingSave {
 pub enum ApplyWork {
     Job(ApplyJob),
     Install(SnapshotId),
+    Reload(SnapshotId),
     Freeze(Position),
 }
 

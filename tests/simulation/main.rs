@@ -8,10 +8,12 @@ mod checker;
 mod clients;
 mod connections;
 mod disaster;
+mod divergence;
 mod eviction;
 mod exactly_once;
 mod faults;
 mod final_state;
+mod full_disks;
 mod import;
 mod link;
 mod machine;
@@ -35,7 +37,8 @@ mod users;
 mod world;
 
 use plan::Plan;
-use runner::{replay, run, run_many, selected_seed, selected_seeds};
+use runner::{replay, run, run_many, selected_seed};
+use test_support::selected_seeds;
 
 /// The same allocator as in the `arakoon` binary.
 #[global_allocator]

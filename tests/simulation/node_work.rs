@@ -221,6 +221,13 @@ impl World {
         match work {
             ApplyWork::Job(job) => self.apply(node, job),
             ApplyWork::Install(name) => self.install(node, name),
+            ApplyWork::Reload(name) => match process.applier.reload(&process.snapshots, name) {
+                Ok(()) => {
+                    self.users.count("stores reloaded");
+                    self.input(node, Input::StoreReloaded);
+                }
+                Err(error) => self.fail(node, error.to_string()),
+            },
             ApplyWork::Freeze(position) => match process.applier.freeze(position) {
                 Some(frozen) => {
                     process.snapshot_jobs.push_back(SnapshotWork::Write(Box::new(frozen)));
@@ -343,6 +350,9 @@ impl World {
             SnapshotJob::Install(name) => {
                 return self.queue_apply_work(node, ApplyWork::Install(name));
             }
+            SnapshotJob::Reload(name) => {
+                return self.queue_apply_work(node, ApplyWork::Reload(name));
+            }
             SnapshotJob::Write(at) => return self.queue_apply_work(node, ApplyWork::Freeze(at)),
             _ => {}
         }
@@ -415,7 +425,12 @@ impl World {
                 let (name, size_bytes) = (chunk.name, chunk.size_bytes);
                 self.input(node, Input::SnapshotChunkStored { name, kept_bytes, size_bytes });
             }
-            SnapshotWork::Job(SnapshotJob::Install(_) | SnapshotJob::Write(_)) => {
+            SnapshotWork::Job(SnapshotJob::MarkDiverged { name, report }) => {
+                process.snapshots.mark_diverged(name, &report)?;
+            }
+            SnapshotWork::Job(
+                SnapshotJob::Install(_) | SnapshotJob::Reload(_) | SnapshotJob::Write(_),
+            ) => {
                 unreachable!("these jobs go to the apply queue")
             }
         }

@@ -104,7 +104,7 @@ impl World {
             self.now_us + RETURNS_WITHIN_US + u64::from(store_hangs) * HUNG_STORE_US;
         let end_us = steady_from_us + SERVES_FOR_US + WRITE_EVERY_US;
         failures.iter().for_each(|failure| self.inject_failure(*failure, end_us));
-        self.check_service(&failures, steady_from_us);
+        self.check_service(&format!("{failures:?}"), steady_from_us);
         for failure in &failures {
             if let Failure::HungDisk(node) = *failure
                 && probes::readiness(self.observe(node).as_ref()).is_ok()
@@ -169,7 +169,7 @@ impl World {
     }
 
     /// Writes large values, and checks that they are acknowledged steadily from `steady_from_us` on.
-    fn check_service(&mut self, failures: &[Failure], steady_from_us: u64) {
+    pub fn check_service(&mut self, failures: &str, steady_from_us: u64) {
         let mut served_at_us = steady_from_us;
         let is_acknowledged = Arc::new(AtomicBool::new(false));
         while self.now_us < steady_from_us + SERVES_FOR_US && self.violation.is_none() {
@@ -186,13 +186,13 @@ impl World {
             }
             if self.now_us > served_at_us + GAP_US_MAX {
                 let nodes = self.describe_nodes();
-                let what = format!("no write is acknowledged despite {failures:?}\n{nodes}");
+                let what = format!("no write is acknowledged despite {failures}\n{nodes}");
                 self.violate("service returns", what);
             }
         }
     }
 
-    fn submit_large_write(&mut self, node: usize, is_acknowledged: Arc<AtomicBool>) {
+    pub fn submit_large_write(&mut self, node: usize, is_acknowledged: Arc<AtomicBool>) {
         let mut items = BytesMut::new();
         let value = Bytes::from(vec![b'v'; PACKET_BYTES]);
         batch::encode_command(&mut items, DATABASE, &["set".into(), "large".into(), value]);

@@ -189,6 +189,10 @@ pub struct Plan {
     pub is_supervised: bool,
     /// Whether links and disks fail partly, and stay so; see `partial_failures.rs`.
     pub has_partial_failures: bool,
+    /// Whether disks stay nearly full; see `full_disks.rs`.
+    pub fills_disks: bool,
+    /// Whether stores silently lose a row; see `divergence.rs`.
+    pub diverges: bool,
     #[cfg(feature = "planted-bugs")]
     pub planted: Option<arakoon::planted::Bug>,
 }
@@ -266,6 +270,8 @@ impl Plan {
             has_proxy: false,
             is_supervised: false,
             has_partial_failures: false,
+            fills_disks: false,
+            diverges: false,
             #[cfg(feature = "planted-bugs")]
             planted: None,
         };

@@ -118,6 +118,8 @@ const BUGS: &[Bug] = &[
     Bug::HeartbeatsCountAsProgress,
     Bug::BlockedLeaderStays,
     Bug::HandoverUnproved,
+    Bug::FullMasterStays,
+    Bug::DivergedNodeServes,
     Bug::ReadIndexReused,
     Bug::ReadIndexWithoutLease,
     Bug::ReplicaAppliesBeforeMaster,
@@ -368,6 +370,8 @@ fn plan(seed: u64, bug: Bug) -> Plan {
         Bug::HeartbeatsCountAsProgress | Bug::BlockedLeaderStays | Bug::HandoverUnproved => {
             crate::partial_failures::plan(seed)
         }
+        Bug::FullMasterStays => crate::full_disks::plan(seed),
+        Bug::DivergedNodeServes => crate::divergence::plan(seed),
         Bug::ReadIndexWithoutLease => {
             (plan.clients, plan.replica_readers, plan.think_us) = (6, 6, 10_000);
             (plan.member_count, plan.zones, plan.lease_us) = (5, Vec::new(), 100_000);

@@ -5,6 +5,8 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use test_support::selected_seeds;
+
 use crate::checker::Violation;
 use crate::checker::history::{Op, Outcome};
 use crate::plan::Plan;
@@ -102,14 +104,6 @@ fn number(text: &str) -> u64 {
 /// Returns the seed that `ARAKOON_SEED` selects for a replay.
 pub fn selected_seed() -> Option<u64> {
     std::env::var("ARAKOON_SEED").ok().map(|text| number(&text))
-}
-
-/// Returns the seeds that `ARAKOON_SEEDS` selects with `N` or `FROM..TO`, or else the first `count`.
-pub fn selected_seeds(count: u64) -> std::ops::Range<u64> {
-    std::env::var("ARAKOON_SEEDS").map_or(0..count, |text| match text.split_once("..") {
-        Some((from, to)) => number(from)..number(to),
-        None => 0..number(&text),
-    })
 }
 
 /// Runs one seed and prints its summary. If `ARAKOON_TRACE` is set, every event is printed.

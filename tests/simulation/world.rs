@@ -361,6 +361,12 @@ impl World {
         if self.plan.has_partial_failures {
             self.run_partial_failures();
         }
+        if self.plan.fills_disks {
+            self.run_full_disks();
+        }
+        if self.plan.diverges {
+            self.run_divergence();
+        }
         let backup = self.plan.backup.then(|| self.run_with_backup());
         self.run_until(faults_us);
         if self.violation.is_some() {
@@ -671,7 +677,7 @@ impl World {
         if let Some(index) = status.conflict {
             self.violate("one history", format!("n{} reports a conflict at {index}", node + 1));
         }
-        if let Some((index, other)) = status.snapshot_mismatch {
+        if let Some((index, other)) = status.snapshot_mismatch.filter(|_| !self.plan.diverges) {
             self.violate(
                 "snapshot hashes",
                 format!("n{} differs from {other} at {index}", node + 1),

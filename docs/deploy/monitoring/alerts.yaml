@@ -56,6 +56,21 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reports that the data of two nodes differs."
           description: Run arakoon status, and keep the data directories.
+      - alert: ArakoonDataRepaired
+        expr: increase(arakoon_divergences_total[1d]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "The data of {{ $labels.instance }} differed from the majority's."
+          description: The node repairs itself. Check its disk and memory, and keep its directory diverged.
+      - alert: ArakoonDiskFull
+        expr: arakoon_disk_full == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has less than disk_reserve free."
+          description: Free or add space, or delete data. The node stops when its disk is full.
       - alert: ArakoonWritesRefused
         expr: arakoon_writes_refused == 1 and arakoon_lease_remaining_seconds > 0
         for: 1m

@@ -104,6 +104,29 @@ tests:
               description: Run arakoon status, and keep the data directories.
   - interval: 1m
     input_series:
+      - series: arakoon_divergences_total{job="arakoon", instance="a"}
+        values: 0x10 1x10
+      - series: arakoon_disk_full{job="arakoon", instance="a"}
+        values: 0x10 1x10
+    alert_rule_test:
+      - {alertname: ArakoonDataRepaired, eval_time: 10m}
+      - alertname: ArakoonDataRepaired
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: arakoon, instance: a}
+            exp_annotations:
+              summary: The data of a differed from the majority's.
+              description: The node repairs itself. Check its disk and memory, and keep its directory diverged.
+      - {alertname: ArakoonDiskFull, eval_time: 11m}
+      - alertname: ArakoonDiskFull
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: arakoon, instance: a}
+            exp_annotations:
+              summary: a has less than disk_reserve free.
+              description: Free or add space, or delete data. The node stops when its disk is full.
+  - interval: 1m
+    input_series:
       - series: arakoon_writes_refused{job="arakoon", instance="a"}
         values: 1x20
       - series: arakoon_lease_remaining_seconds{job="arakoon", instance="a"}

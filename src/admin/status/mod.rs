@@ -134,9 +134,14 @@ impl ClusterStatus {
         nodes.peek().is_some() && nodes.all(|(_, it)| it.has_opened_log() && it.last_index == 0)
     }
 
-    /// Returns whether a master has a quorum, no data differs, and no member is misplaced.
+    /// Returns whether a master accepts writes, no data differs, and no member is misplaced.
     pub fn is_healthy(&self) -> bool {
-        self.has_quorum() && self.inconsistent().is_empty() && self.misplaced().is_empty()
+        let accepts_writes =
+            self.master().is_some_and(|(_, it)| it.health.writes_refused.is_none());
+        self.has_quorum()
+            && accepts_writes
+            && self.inconsistent().is_empty()
+            && self.misplaced().is_empty()
     }
 
     /// Returns the number of chosen entries that a node has not applied, if there is a master to

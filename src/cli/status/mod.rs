@@ -93,7 +93,10 @@ fn summary(cluster: &ClusterStatus) -> String {
             let why = status.health.trouble.as_deref().unwrap_or("it has no quorum");
             format!("\nMaster {name} at {client}, but {why}.\n")
         }
-        Some((MemberInfo { name, client, .. }, _)) => format!("\nMaster {name} at {client}.\n"),
+        Some((MemberInfo { name, client, .. }, status)) => match &status.health.writes_refused {
+            Some(why) => format!("\nMaster {name} at {client}, but it refuses writes: {why}.\n"),
+            None => format!("\nMaster {name} at {client}.\n"),
+        },
     };
     text += &members::describe(&cluster.named());
     let inconsistent = cluster.inconsistent().join(", ");

@@ -202,6 +202,7 @@ impl Applier {
             self.emit(NodeEvent::UsersChanging(snapshot.name.index.0));
         }
         snapshots.load(snapshot.name, &self.store)?;
+        snapshots.end_divergence(snapshot.name)?;
         index_once_ids(&self.store.entry())?;
         let meta = Meta::read(&self.store.read())?;
         self.applied = Applied {
@@ -221,6 +222,20 @@ impl Applier {
         self.emit(NodeEvent::Changed(Changed::ALL, TrackingClients::default()));
         self.emit(NodeEvent::Swapped);
         Ok(Some(snapshot))
+    }
+
+    /// Rebuilds the store from this node's snapshot of its present state. Nothing happens if the
+    /// snapshot has another index or is damaged.
+    pub fn reload(
+        &mut self,
+        snapshots: &SnapshotDirectory,
+        name: SnapshotId,
+    ) -> Result<(), SnapshotFileError> {
+        if name.index == self.applied.index && snapshots.verify(name).is_ok() {
+            snapshots.load(name, &self.store)?;
+            index_once_ids(&self.store.entry())?;
+        }
+        Ok(())
     }
 
     /// Applies the entries. Each entry becomes visible atomically before its clients get their

@@ -113,6 +113,8 @@ impl Source {
             Some(
                 "this node has skipped a command that panicked, and waits for the cluster's decision",
             )
+        } else if status.has_diverged {
+            Some("this node's data differs from the majority's")
         } else if status.conflict.is_some() {
             Some("this node's log contradicts the master's")
         } else if status.is_replaced {

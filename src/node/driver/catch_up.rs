@@ -6,7 +6,7 @@
 
 use super::Driver;
 use crate::node::environment::{Environment, SnapshotJob};
-use crate::node::message::{NodeMessage, SnapshotChunk, SnapshotId};
+use crate::node::message::{SnapshotChunk, SnapshotId};
 use crate::node::snapshot::{Fetch, SnapshotInfo, SnapshotSize};
 use crate::node::status::CatchUp;
 use crate::paxos::NodeId;
@@ -48,7 +48,11 @@ impl Driver {
             // new cluster has no leader yet. Keep the sender as a fallback source.
             Some(fetch) => fetch.fall_back_to(from),
             None => {
-                tracing::info!(%from, "too far behind to catch up from the log; fetching a snapshot");
+                let reason = match self.divergence.has_diverged {
+                    true => "this node's data must be replaced",
+                    false => "too far behind to catch up from the log",
+                };
+                tracing::info!(%from, "{reason}; fetching a snapshot");
                 self.catch_up.fetch = Some(Fetch::new(from, now_us));
             }
         }
@@ -99,9 +103,13 @@ impl Driver {
     pub(super) fn on_snapshot_installed(&mut self, installed: Option<SnapshotInfo>) {
         self.catch_up.fetch = None;
         let Some(installed) = installed else { return };
-        let node = self.node();
+        if std::mem::take(&mut self.divergence.has_diverged) {
+            self.snapshots.clear();
+        }
         // The fetched snapshot now counts as one of this node's own.
-        self.snapshots.written(node, installed.name, installed.size);
+        self.snapshots.written(installed.name, installed.size);
+        self.divergence.announce_now();
+        self.reclaim.store_replaced(installed.size);
         self.applied.index = installed.position.index;
         self.applied.stamp_ms = installed.stamp_ms;
         self.dispatched = installed.position.index;
@@ -133,12 +141,10 @@ impl Driver {
         size: SnapshotSize,
         environment: &mut dyn Environment,
     ) {
-        let node = self.node();
-        self.snapshots.written(node, name, size);
-        for other in self.others() {
-            environment.send(other, NodeMessage::SnapshotDigest(name));
-        }
+        self.snapshots.written(name, size);
+        self.divergence.announce_now();
         self.log_pins.written();
         self.compact_log(environment);
+        self.end_reclaim_snapshot(name.index, environment);
     }
 }

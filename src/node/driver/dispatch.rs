@@ -69,7 +69,8 @@ impl Driver {
         {
             let bytes: usize = self.dispatched_bytes.iter().map(|(_, bytes)| bytes).sum();
             let full = bytes > APPLY_BYTES_MAX || environment.is_memory_full();
-            if full || self.catch_up.installing() || self.awaits_replacement() {
+            let is_halted = self.awaits_replacement() || self.replaces_store();
+            if full || is_halted || self.catch_up.installing() {
                 return;
             }
             let from = self.dispatched.next();

@@ -96,6 +96,7 @@ impl Driver {
     /// Returns whether a handover has paused writes.
     pub(super) fn pauses_writes(&self) -> bool {
         self.hand_over.is_some_and(|it| it.paused_since_us.is_some())
+            || self.holds_writes_for_successor()
     }
 
     pub(super) fn hand_over_state(&self) -> HandOverState {
@@ -109,6 +110,13 @@ impl Driver {
     pub(super) fn advance_handover(&mut self, environment: &mut dyn Environment) {
         let Some(mut handover) = self.hand_over else { return };
         if !self.serves() {
+            self.hand_over = None;
+            return;
+        }
+        if handover.order.target.is_some_and(|node| self.conditions.unfit.contains(node)) {
+            tracing::warn!(
+                "handover cancelled, because the successor's disk is nearly full or its data is being replaced; this node remains the master"
+            );
             self.hand_over = None;
             return;
         }
@@ -192,12 +200,17 @@ impl Driver {
         self.successors(target).max_by_key(|it| it.matched)
     }
 
-    /// Iterates over the voters that respond and store entries, considering only `target` if it is given.
+    /// Iterates over the nodes that may take over, considering only `target` if it is given.
     fn successors(&self, target: Option<NodeId>) -> impl Iterator<Item = FollowerStatus> + use<> {
+        let unfit = self.conditions.unfit;
+        let is_wanted = move |node| !unfit.contains(node) && target.is_none_or(|it| it == node);
+        self.working_voters().filter(move |it| is_wanted(it.node))
+    }
+
+    /// Iterates over the followers that could lead, respond and store entries.
+    pub(super) fn working_voters(&self) -> impl Iterator<Item = FollowerStatus> + use<> {
         let lease_us = self.lease_us();
-        self.replica.followers().into_iter().filter(move |it| {
-            let works = it.silent_us < lease_us && !it.is_stalled;
-            it.may_lead && works && target.is_none_or(|node| node == it.node)
-        })
+        let followers = self.replica.followers().into_iter();
+        followers.filter(move |it| it.may_lead && it.silent_us < lease_us && !it.is_stalled)
     }
 }

@@ -79,6 +79,9 @@ impl Driver {
         offset_bytes: u64,
         environment: &mut dyn Environment,
     ) {
+        if self.divergence.has_diverged {
+            return;
+        }
         let base = self.replica.base().index;
         // A snapshot is usable only if this node still has all log entries after it.
         let usable = |name: &SnapshotId| name.index >= base;
@@ -125,7 +128,7 @@ impl Driver {
             let has_begun = self.log_pins.write_at_us != write_at_us;
             if has_begun {
                 self.log_pins.requested = Some(self.dispatched);
-                self.snapshots.writes_for_backup(self.dispatched);
+                self.snapshots.writes_alone(self.dispatched);
             }
         }
     }
@@ -138,6 +141,7 @@ impl Driver {
         if let Some(position) = position.filter(|position| position.index > Index(0))
             && self.now_us() >= self.log_pins.write_at_us
             && !self.catch_up.installing()
+            && !self.replaces_store()
         {
             self.log_pins.write_at_us = u64::MAX;
             environment.snapshot(SnapshotJob::Write(position));
@@ -155,7 +159,7 @@ impl Driver {
         let newest = self.snapshots.newest().map_or(Index(0), |name| name.index);
         let state_bytes = self.snapshots.newest_size().state_bytes;
         let logged_bytes_max = LOGGED_BYTES_MAX.max(state_bytes.saturating_mul(STATES_LOGGED_MAX));
-        let (pins, disk_nearly_full) = (&mut self.log_pins.pins, self.disk_nearly_full);
+        let (pins, disk_nearly_full) = (&mut self.log_pins.pins, self.conditions.disk.is_short());
         let before = pins.len();
         pins.retain(|node, pin| {
             let follower = followers.iter().find(|follower| follower.node == *node);
@@ -188,9 +192,13 @@ impl Driver {
     }
 
     /// Compacts the part of the log that is needed neither by this node's snapshots nor by a
-    /// follower that catches up from a snapshot.
+    /// follower that catches up from a snapshot. On a nearly full disk only the newest snapshot counts.
     pub(super) fn compact_log(&self, environment: &mut dyn Environment) {
-        if let Some(below) = self.snapshots.log_needed_from() {
+        let needed_from = match self.conditions.disk.is_short() {
+            true => self.snapshots.newest().map(|name| name.index.next()),
+            false => self.snapshots.log_needed_from(),
+        };
+        if let Some(below) = needed_from {
             let pinned = self.log_pins.pins.values().map(|pin| pin.after.next());
             environment.compact_log(pinned.fold(below, Ord::min));
         }

@@ -302,7 +302,8 @@ impl Driver {
             && self.replica.state().voting
             && self.status.has_caught_up
             && self.replica.chosen().0 <= self.applied.index.0 + super::CANDIDATE_BACKLOG_MAX
-            && !self.disk_nearly_full
+            && !self.conditions.disk.is_short()
+            && !self.replaces_store()
             && !self.status.is_stalled()
             && !self.stopping()
             && self.applied.skipped.is_none();

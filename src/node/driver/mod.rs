@@ -14,14 +14,17 @@
 
 mod catch_up;
 mod clock_entries;
+mod conditions;
 mod config_consent;
 mod dispatch;
+mod divergence;
 mod handover;
 mod log_pins;
 mod members;
 mod proposals;
 mod propose;
 mod publish_status;
+mod reclaim;
 mod replica_reads;
 mod skips;
 mod users;
@@ -31,16 +34,20 @@ use std::sync::Arc;
 
 use self::catch_up::CatchUpState;
 use self::clock_entries::ClockEntries;
+use self::conditions::Conditions;
+use self::divergence::Divergence;
 use self::handover::HandOver;
 use self::log_pins::LogPins;
 use self::members::MemberChanges;
 use self::proposals::Proposals;
+use self::reclaim::Reclaim;
 use self::replica_reads::ReplicaReads;
 use self::skips::SkipState;
 use crate::command::delete_only;
 use crate::command::users::Seed;
 use crate::keyspace::{Seeded, V2, V3};
 use crate::node::clock::{SLEW_OFFSET_MS_MAX, StampClock, WallClockReports};
+use crate::node::condition::DiskSpace;
 use crate::node::environment::{Applied, Environment, Input, ReadPurpose};
 use crate::node::eviction::Eviction;
 use crate::node::message::{NodeMessage, SnapshotId};
@@ -92,6 +99,8 @@ pub struct DriverSetup {
     pub applied: Applied,
     /// This node's snapshots with their sizes, oldest first.
     pub snapshots: Vec<(SnapshotId, SnapshotSize)>,
+    /// Whether the data is known to differ from the majority's.
+    pub has_diverged: bool,
     /// The number of bytes that are appended to the log between two snapshots.
     pub snapshot_every_bytes: u64,
     /// The number of bytes appended to the log since the newest snapshot.
@@ -178,7 +187,9 @@ pub struct Driver {
     snapshots: SnapshotSchedule,
     catch_up: CatchUpState,
     log_pins: LogPins,
-    disk_nearly_full: bool,
+    conditions: Conditions,
+    reclaim: Reclaim,
+    divergence: Divergence,
     skips: SkipState,
     log_full: bool,
     stopping_since_us: Option<u64>,
@@ -245,6 +256,10 @@ impl Driver {
             queued: 0,
             snapshot: None,
             snapshot_mismatch: None,
+            has_diverged: start.has_diverged,
+            divergences: 0,
+            disk: DiskSpace::Enough,
+            unfit: NodeSet::EMPTY,
             conflict: None,
             is_replaced: false,
             has_users: applied.has_users,
@@ -292,6 +307,7 @@ impl Driver {
             has_reported_seed_wait: false,
             seed_parts: start.user_seed.parts(),
             user_seed: start.user_seed,
+            reclaim: Reclaim::new(start.snapshots.iter().map(|(_, size)| *size)),
             snapshots: SnapshotSchedule::new(
                 start.snapshots,
                 start.snapshot_every_bytes,
@@ -300,7 +316,8 @@ impl Driver {
             catch_up: CatchUpState::default(),
             log_pins: LogPins::default(),
             skips: SkipState::default(),
-            disk_nearly_full: false,
+            conditions: Conditions::default(),
+            divergence: Divergence::new(start.has_diverged),
             log_full: false,
             stopping_since_us: None,
             handed_over: false,
@@ -349,6 +366,7 @@ impl Driver {
             self.replica.distrust_lease(self.now_us);
         }
         self.watch_store(environment);
+        self.exchange_conditions(environment);
         self.replica.tick(self.now_us);
         let waits_for_store = self.dispatched < self.replica.chosen()
             || to_apply >= UNAPPLIED_ENTRIES_MAX
@@ -365,6 +383,9 @@ impl Driver {
         self.advance_replicated_clock(environment);
         self.track_versions(environment);
         self.settle_skips(environment);
+        self.settle_divergence(environment);
+        self.make_way_for_space();
+        self.reclaim_space(environment);
         self.advance_members(environment);
         self.propose(environment);
         self.dispatch(environment);
@@ -473,7 +494,7 @@ impl Driver {
             }
             Input::Read(ReadPurpose::Apply { from, .. }, entries) => {
                 self.reading_for_apply = false;
-                if from == self.dispatched.next() && !entries.is_empty() {
+                if from == self.dispatched.next() && !entries.is_empty() && !self.replaces_store() {
                     for entry in &entries {
                         let (read, known) =
                             (entry.position(), self.replica.position_at(entry.index));
@@ -489,6 +510,7 @@ impl Driver {
             Input::SnapshotFailed(index) => {
                 self.snapshots.failed(index, now_us);
                 self.log_pins.write_failed(now_us);
+                self.end_reclaim_snapshot(index, environment);
             }
             Input::SnapshotDamaged(name) => self.on_snapshot_damaged(name, environment),
             Input::SnapshotChunkStored { name, kept_bytes, size_bytes } => {
@@ -501,7 +523,12 @@ impl Driver {
                 self.on_snapshot_installed(installed);
             }
             Input::Compacted(base) => self.replica.compact(base.min(self.replica.chosen())),
-            Input::DiskNearlyFull(full) => self.disk_nearly_full = full,
+            Input::DiskSpace { space, store_bytes } => {
+                self.conditions.disk = space;
+                self.reclaim.space_changed(store_bytes);
+                self.make_way_for_space();
+            }
+            Input::StoreReloaded => self.on_store_reloaded(environment),
             Input::LogFull(full) => self.log_full = full,
             Input::SkipFailedCommands => self.skips.confirms_any = true,
             Input::Stop => self.stopping_since_us = self.stopping_since_us.or(Some(now_us)),
@@ -583,7 +610,8 @@ impl Driver {
                     self.report_wall_clock(from, environment);
                 }
             }
-            NodeMessage::SnapshotDigest(name) => self.snapshots.compare(from, name),
+            NodeMessage::SnapshotDigest(name) => self.divergence.comparison.note(from, name),
+            NodeMessage::Condition(condition) => self.conditions.note(from, condition, self.now_us),
             NodeMessage::SnapshotRequest { partial, offset_bytes } => {
                 self.on_snapshot_request(from, partial, offset_bytes, environment);
             }
@@ -596,6 +624,9 @@ impl Driver {
             }
             NodeMessage::Skipped { digest, index } => {
                 self.on_skipped(from, digest, index, environment);
+            }
+            NodeMessage::SkipsRejected { snapshot } if self.divergence.has_diverged => {
+                self.on_replacement(from, snapshot, environment);
             }
             NodeMessage::SkipsRejected { snapshot } => {
                 self.on_skips_rejected(from, snapshot, environment);

@@ -16,6 +16,7 @@ use crate::planted::{Bug, plants};
 impl Driver {
     pub(super) fn established(&self) -> bool {
         self.applied.skipped.is_none()
+            && !self.replaces_store()
             && self.lead.is_some_and(|lead| {
                 self.applied.index >= lead.establish || plants(Bug::ServesBeforeEstablished)
             })
@@ -30,6 +31,7 @@ impl Driver {
         if self.replica.is_leader() {
             return match self.established() {
                 false if self.applied.skipped.is_some() => Refusal::UNCONFIRMED,
+                false if self.replaces_store() => Refusal::Loading("the store is being rebuilt"),
                 true => Refusal::ClusterDown("the master has lost contact with a quorum"),
                 false => Refusal::TryAgain("the new master is not ready yet"),
             };
@@ -102,9 +104,7 @@ impl Driver {
                 }
             }));
         }
-        self.disk_nearly_full.then_some(Refusal::Misconf(
-            "the disk is nearly full; only commands that delete data are accepted, until the log is full too",
-        ))
+        self.refusal_for_space()
     }
 
     fn role(&self) -> Role {
@@ -189,7 +189,11 @@ impl Driver {
             followers: self.replica.followers(),
             queued: self.proposals.queued() + self.proposals.in_flight(),
             snapshot: self.snapshots.newest(),
-            snapshot_mismatch: self.snapshots.mismatch(),
+            snapshot_mismatch: self.divergence.comparison.mismatch(),
+            has_diverged: self.divergence.has_diverged,
+            divergences: self.divergence.count,
+            disk: self.conditions.disk,
+            unfit: self.conditions.unfit,
             conflict: self.replica.conflict(),
             is_replaced: self.replica.is_replaced(),
             has_users: self.applied.has_users,

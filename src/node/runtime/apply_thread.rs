@@ -20,6 +20,9 @@ pub(super) fn run(mut applier: Applier, context: &ThreadContext) {
             let done = match job {
                 StoreJob::Apply(job) => apply(&mut applier, job, context),
                 StoreJob::Install(name) => install(&mut applier, name, context),
+                StoreJob::Reload(name) => (applier.reload(&context.snapshots, name))
+                    .map(|()| context.inbox.push(Input::StoreReloaded))
+                    .map_err(|error| error.to_string()),
                 StoreJob::Freeze(position) => {
                     match applier.freeze(position) {
                         Some(frozen) => context.frozen.replace(frozen),

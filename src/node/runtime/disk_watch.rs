@@ -3,23 +3,27 @@
 //!
 //! Unflushed memtables go to the engine even if writes are refused, so disk space of their size
 //! must stay free in addition to the configured reserve. A snapshot may use most of the reserve,
-//! because it lets log compaction free more than that once the store has flushed. It may not use
-//! the space kept for the memtables. Other programs, or nodes that share the disk, may fill the
+//! because it lets log compaction free more than that once the store has flushed. Only a small
+//! one may use the space kept for the memtables. Other programs, or nodes that share the disk, may fill the
 //! disk too. The memtables then stay in memory, because an engine that runs out of space stops the
 //! node.
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+
+use parking_lot::Mutex;
 
 use crate::disk::Disk;
+use crate::node::condition::DiskSpace;
 
 /// Writes resume only once an extra margin is free, so that a disk at the limit does not change
-/// state with every write. The margin is the reserve divided by this value.
+/// state with every write. The margin is the needed space divided by this value.
 const MARGIN_DIVISOR: u64 = 8;
 /// Snapshots and flushes must leave some disk space free: the configured disk reserve divided by
 /// this value.
 const KEPT_FREE_DIVISOR: u64 = 4;
+/// A disk is exhausted once half of the reserve is used, and less than this is free.
+const EXHAUSTED_BYTES_MAX: u64 = 8 << 30;
 
 /// The node's directory, and the space that must stay free in it.
 #[derive(Clone)]
@@ -49,12 +53,14 @@ impl DataDirectory {
 }
 
 /// The free space on the disk, and the demands on it.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(super) struct DiskUsage {
     pub free_bytes: u64,
     pub reserve_bytes: u64,
     /// The size of the changes in unflushed memtables.
     pub unflushed_bytes: u64,
+    /// The space for a second snapshot, while the node has only one.
+    pub snapshot_bytes: u64,
     /// The log could not preallocate its next segment file.
     pub lacks_segment: bool,
 }
@@ -63,44 +69,65 @@ impl DiskUsage {
     /// Returns whether disk space is low enough that optional files, such as spare log segments,
     /// should be removed. This happens well before writes are refused.
     pub fn is_scarce(&self) -> bool {
-        let reserve_bytes = self.reserve_bytes.saturating_mul(2);
-        self.free_bytes < self.unflushed_bytes.saturating_add(reserve_bytes)
+        self.lacks(self.reserve_bytes.saturating_mul(2).saturating_add(self.snapshot_bytes))
+    }
+
+    /// Returns whether less than `bytes` would be free after flushing the memtables.
+    fn lacks(&self, bytes: u64) -> bool {
+        self.free_bytes < self.unflushed_bytes.saturating_add(bytes)
+    }
+
+    /// Classifies the free space. It needs a margin to improve on `before`.
+    fn space(&self, before: DiskSpace) -> DiskSpace {
+        let lacks = |bytes: u64, lacked: bool| {
+            self.lacks(bytes.saturating_add(if lacked { bytes / MARGIN_DIVISOR } else { 0 }))
+        };
+        let last_bytes = (self.reserve_bytes / 2).min(EXHAUSTED_BYTES_MAX);
+        let needed_bytes = self.reserve_bytes.saturating_add(self.snapshot_bytes);
+        if self.lacks_segment || lacks(last_bytes, before == DiskSpace::Exhausted) {
+            DiskSpace::Exhausted
+        } else if lacks(needed_bytes, before.is_short()) {
+            DiskSpace::NearlyFull
+        } else {
+            DiskSpace::Enough
+        }
     }
 }
 
-/// The latest assessment of whether the disk is running out of space. Clones share it.
+/// The latest measurement of the disk, and its assessment. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub(super) struct DiskWatch {
-    nearly_full: Arc<AtomicBool>,
-    too_full_for_snapshots: Arc<AtomicBool>,
-    scarce: Arc<AtomicBool>,
-}
+pub(super) struct DiskWatch(Arc<Mutex<(DiskUsage, DiskSpace)>>);
 
 impl DiskWatch {
-    /// Updates the assessment of disk space from `usage`. Returns `Some(is_nearly_full)` if that
-    /// state has changed, and `None` otherwise.
-    pub fn update(&self, usage: DiskUsage) -> Option<bool> {
-        self.scarce.store(usage.is_scarce(), Ordering::SeqCst);
-        let DiskUsage { free_bytes, reserve_bytes, unflushed_bytes, lacks_segment } = usage;
-        let before = self.nearly_full.load(Ordering::SeqCst);
-        let margin = if before { reserve_bytes / MARGIN_DIVISOR } else { 0 };
-        let needed = unflushed_bytes.saturating_add(reserve_bytes).saturating_add(margin);
-        let now = lacks_segment || free_bytes < needed;
-        self.nearly_full.store(now, Ordering::SeqCst);
-        let needed_after_snapshot =
-            unflushed_bytes.saturating_add(reserve_bytes / KEPT_FREE_DIVISOR);
-        self.too_full_for_snapshots.store(free_bytes < needed_after_snapshot, Ordering::SeqCst);
+    /// Records a measurement. Returns the new assessment if that has changed.
+    pub fn update(&self, usage: DiskUsage) -> Option<DiskSpace> {
+        let mut latest = self.0.lock();
+        let (before, now) = (latest.1, usage.space(latest.1));
+        *latest = (usage, now);
         (now != before).then_some(now)
     }
 
     /// Returns whether disk space was low at the latest measurement; see [`DiskUsage::is_scarce`].
     pub fn is_scarce(&self) -> bool {
-        self.scarce.load(Ordering::SeqCst)
+        self.0.lock().0.is_scarce()
     }
 
-    /// Returns whether a snapshot that is being written must be cancelled to free its space.
-    pub fn is_too_full_for_snapshots(&self) -> bool {
-        self.too_full_for_snapshots.load(Ordering::SeqCst)
+    /// Returns whether less than the reserve was free at the latest measurement.
+    pub fn is_nearly_full(&self) -> bool {
+        self.0.lock().1.is_short()
+    }
+
+    /// Returns the free space at the latest measurement.
+    pub fn free_bytes(&self) -> u64 {
+        self.0.lock().0.free_bytes
+    }
+
+    /// Returns whether a snapshot that began with `free_before_bytes` must be cancelled to free its
+    /// space. It may always take half of that, because only a snapshot frees the space of deleted data.
+    pub fn is_too_full_for_snapshot(&self, free_before_bytes: u64) -> bool {
+        let (usage, _) = *self.0.lock();
+        usage.lacks(usage.reserve_bytes / KEPT_FREE_DIVISOR)
+            && usage.free_bytes <= free_before_bytes / 2
     }
 }
 
@@ -114,58 +141,42 @@ fn flush_budget_bytes(free_bytes: u64, reserve_bytes: u64) -> u64 {
 mod tests {
     use super::*;
 
-    fn look(watch: &DiskWatch, free_bytes: u64, lacks_segment: bool) -> Option<bool> {
-        watch.update(DiskUsage {
-            free_bytes,
-            reserve_bytes: 80,
-            unflushed_bytes: 100,
-            lacks_segment,
-        })
+    use DiskSpace::{Enough, Exhausted, NearlyFull};
+
+    fn usage(free_bytes: u64) -> DiskUsage {
+        DiskUsage { free_bytes, reserve_bytes: 80, unflushed_bytes: 100, ..DiskUsage::default() }
     }
 
     #[test]
     fn unflushed_bytes_stay_free_in_addition_to_the_reserve() {
         let watch = DiskWatch::default();
-        assert_eq!(look(&watch, 180, false), None);
-        assert_eq!(look(&watch, 179, false), Some(true));
-        assert_eq!(look(&watch, 189, false), None, "the margin is not free yet");
-        assert_eq!(look(&watch, 190, false), Some(false));
-        let all = u64::MAX;
-        let usage = DiskUsage {
-            free_bytes: 1,
-            reserve_bytes: all,
-            unflushed_bytes: all,
-            lacks_segment: false,
-        };
-        assert_eq!(watch.update(usage), Some(true));
+        let changes = [180, 179, 189, 190, 139, 144, 145].map(|it| watch.update(usage(it)));
+        let expected =
+            [None, Some(NearlyFull), None, Some(Enough), Some(Exhausted), None, Some(NearlyFull)];
+        assert_eq!(changes, expected);
+        let huge = DiskUsage { reserve_bytes: u64::MAX, unflushed_bytes: u64::MAX, ..usage(1) };
+        assert_eq!(watch.update(huge), Some(Exhausted));
     }
 
     #[test]
     fn space_is_scarce_before_writes_are_refused() {
-        let usage = |free_bytes: u64| DiskUsage {
-            free_bytes,
-            reserve_bytes: 80,
-            unflushed_bytes: 100,
-            lacks_segment: false,
-        };
         assert_eq!([usage(259).is_scarce(), usage(260).is_scarce()], [true, false]);
     }
 
     #[test]
-    fn a_missing_next_segment_counts_as_a_full_disk() {
-        let watch = DiskWatch::default();
-        assert_eq!(look(&watch, 1000, true), Some(true));
-        assert_eq!(look(&watch, 1000, true), None);
-        assert_eq!(look(&watch, 1000, false), Some(false));
+    fn a_missing_segment_or_space_for_a_second_snapshot_counts_as_a_full_disk() {
+        assert_eq!(DiskUsage { lacks_segment: true, ..usage(1000) }.space(Enough), Exhausted);
+        assert_eq!(DiskUsage { snapshot_bytes: 821, ..usage(1000) }.space(Enough), NearlyFull);
+        assert_eq!(DiskUsage { snapshot_bytes: 820, ..usage(1000) }.space(Enough), Enough);
     }
 
     #[test]
-    fn a_snapshot_may_use_the_reserve_but_not_the_space_for_memtables() {
+    fn only_a_small_snapshot_may_use_the_space_for_memtables() {
         let watch = DiskWatch::default();
-        look(&watch, 120, false);
-        assert!(!watch.is_too_full_for_snapshots());
-        look(&watch, 119, false);
-        assert!(watch.is_too_full_for_snapshots());
+        watch.update(usage(120));
+        assert!(!watch.is_too_full_for_snapshot(1000));
+        watch.update(usage(119));
+        assert!(watch.is_too_full_for_snapshot(238) && !watch.is_too_full_for_snapshot(237));
     }
 
     #[test]

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use super::disk_watch::{DataDirectory, DiskUsage};
 use super::shared::{IDLE_SLEEP, ThreadContext};
+use crate::node::condition::DiskSpace;
 use crate::node::environment::Input;
 use crate::transaction_log::{LogError, SegmentPreparer};
 
@@ -50,17 +51,22 @@ pub(super) fn run(
         };
         let reserve_bytes = data_directory.reserve_bytes;
         let unflushed_bytes = context.store.unflushed().changes_bytes as u64;
-        let usage = DiskUsage { free_bytes, reserve_bytes, unflushed_bytes, lacks_segment };
+        let snapshot_bytes = context.snapshots.bytes_for_second();
+        let usage =
+            DiskUsage { free_bytes, reserve_bytes, unflushed_bytes, snapshot_bytes, lacks_segment };
         is_scarce = usage.is_scarce();
         if is_scarce && let Err(error) = preparer.remove_spares() {
             return (context.fatal)(&format!("the transaction log failed: {error}"));
         }
-        if let Some(full) = context.disk_watch.update(usage) {
-            let text = match full {
-                true => {
-                    "the disk is nearly full; as master this node refuses writes until space is freed"
+        if let Some(space) = context.disk_watch.update(usage) {
+            let text = match space {
+                DiskSpace::Enough => "the disk has enough free space again; accepting writes",
+                DiskSpace::NearlyFull => {
+                    "the disk is nearly full; this node accepts no writes as master until space is freed"
                 }
-                false => "the disk has enough free space again; accepting writes",
+                DiskSpace::Exhausted => {
+                    "the disk is nearly full and its reserve is running out; free space, or this node will stop"
+                }
             };
             tracing::warn!(
                 free_bytes,
@@ -69,7 +75,10 @@ pub(super) fn run(
                 cannot_create_log_file = lacks_segment,
                 "{text}"
             );
-            context.inbox.push(Input::DiskNearlyFull(full));
+            let keep_bytes_max = if space.is_short() { reserve_bytes / 8 } else { u64::MAX };
+            context.log_writer.limit_kept_bytes(keep_bytes_max);
+            let store_bytes = context.store.disk_bytes() + unflushed_bytes;
+            context.inbox.push(Input::DiskSpace { space, store_bytes });
         }
         let is_log_full = lacks_segment && preparer.is_active_nearly_full();
         if std::mem::replace(&mut was_log_full, is_log_full) != is_log_full {

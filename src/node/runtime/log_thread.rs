@@ -36,6 +36,8 @@ pub(super) struct LogWriter {
     fatal: Fatal,
     on_sync: SyncListener,
     keep_bytes: u64,
+    /// See [`LogWriter::limit_kept_bytes`].
+    keep_bytes_max: AtomicU64,
     /// The highest log index for which compaction was requested. Entries below it may be dropped.
     below: AtomicU64,
 }
@@ -50,7 +52,13 @@ impl LogWriter {
         keep_bytes: u64,
     ) -> LogWriter {
         let (log, jobs, below) = (Mutex::new(log), JobQueue::default(), AtomicU64::new(0));
-        LogWriter { log, jobs, inbox, fatal, on_sync, keep_bytes, below }
+        let keep_bytes_max = AtomicU64::new(u64::MAX);
+        LogWriter { log, jobs, inbox, fatal, on_sync, keep_bytes, keep_bytes_max, below }
+    }
+
+    /// Limits the tail that compaction keeps for lagging followers, while the disk lacks space.
+    pub fn limit_kept_bytes(&self, keep_bytes_max: u64) {
+        self.keep_bytes_max.store(keep_bytes_max, Ordering::SeqCst);
     }
 
     /// Returns the last index in the log. Call it after [`LogWriter::run`] has returned.
@@ -147,10 +155,11 @@ impl LogWriter {
         let before = log.base().index;
         let (mut low, mut high) =
             (before.0, store.map_or(below.0, |store| below.0.min(store.synced() + 1)));
+        let keep_bytes = self.keep_bytes.min(self.keep_bytes_max.load(Ordering::SeqCst));
         // Binary search for the highest index from which the log still holds `keep_bytes`.
         while low < high {
             let middle = low.midpoint(high) + 1;
-            match log.bytes_since(Index(middle)) >= self.keep_bytes {
+            match log.bytes_since(Index(middle)) >= keep_bytes {
                 true => low = middle,
                 false => high = middle - 1,
             }

@@ -4,12 +4,12 @@
 //! |---|---|---|---|
 //! | driver | [`Driver::step`] and the peer connections; never work for clients | the inbox and a timer | |
 //! | log | appends, syncs and compacts the log | its job queue | `Saved`, `Compacted` |
-//! | apply | writes to the store and replies to clients | `StoreJob` | `Applied`, `SnapshotInstalled` |
+//! | apply | writes to the store and replies to clients | `StoreJob` | `Applied`, `SnapshotInstalled`, `StoreReloaded` |
 //! | read | reads old log entries; serves and stores snapshot chunks | `ReadJob` | `Read`, `SnapshotChunkStored` |
 //! | load | 16 threads that read rows from a slow disk for clients and the apply thread | the store's queue | |
 //! | snapshot | writes snapshots at a throttled pace | `FrozenState` | `SnapshotWritten`, `SnapshotFailed` |
 //! | flush | flushes memtables to the engine | a timer | |
-//! | housekeeping | prepares log segments and monitors free space | a timer | `DiskNearlyFull`, `LogFull` |
+//! | housekeeping | prepares log segments and monitors free space | a timer | `DiskSpace`, `LogFull` |
 //! | engine watch | checks the health of the store's engine | a timer | |
 //!
 //! A disk failure ends the process immediately ([`Fatal`]) and is never retried.

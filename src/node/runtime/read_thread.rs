@@ -54,6 +54,9 @@ fn read(
             let (name, size_bytes) = (chunk.name, chunk.size_bytes);
             context.inbox.push(Input::SnapshotChunkStored { name, kept_bytes, size_bytes });
         }
+        ReadJob::MarkDiverged { name, report } => {
+            context.snapshots.mark_diverged(name, &report).map_err(|error| error.to_string())?;
+        }
         ReadJob::SnapshotWritten(name, size) => {
             context.inbox.push(Input::SnapshotWritten { name, size });
         }

@@ -27,6 +27,7 @@ pub(super) const SLEEP_MAX: Duration = Duration::from_millis(100);
 pub(super) enum StoreJob {
     Apply(ApplyJob),
     Install(SnapshotId),
+    Reload(SnapshotId),
     Freeze(Position),
 }
 
@@ -35,6 +36,7 @@ pub(super) enum ReadJob {
     Serve { to: NodeId, partial: Option<SnapshotId>, offset_bytes: u64 },
     Release(NodeId),
     Keep(SnapshotChunk),
+    MarkDiverged { name: SnapshotId, report: String },
     SnapshotWritten(SnapshotId, SnapshotSize),
 }
 

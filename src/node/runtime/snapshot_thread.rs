@@ -32,7 +32,10 @@ pub(super) fn run(context: &ThreadContext) {
         // If several point-in-time states are waiting to be written as snapshots, write only the
         // newest. Holding on to the older ones would keep memtables from being flushed.
         let Some(frozen) = waiting.drain(..).next_back() else { continue };
-        let mut next_sleep_bytes = PIECE_BYTES;
+        if let Err(error) = make_room(context) {
+            return (context.fatal)(&format!("cannot remove a snapshot: {error}"));
+        }
+        let (mut next_sleep_bytes, free_bytes) = (PIECE_BYTES, context.disk_watch.free_bytes());
         let (mut began, mut applied) = (Instant::now(), context.store.applied());
         let long_at = began + LONG;
         let written = context.snapshots.write(&frozen, |done_bytes| {
@@ -52,13 +55,17 @@ pub(super) fn run(context: &ThreadContext) {
             if context.stopping.load(Ordering::SeqCst) {
                 return Err(SnapshotFileError::Stopped);
             }
-            match context.disk_watch.is_too_full_for_snapshots() {
+            match context.disk_watch.is_too_full_for_snapshot(free_bytes) {
                 true => Err(SnapshotFileError::DiskFull),
                 false => Ok(()),
             }
         });
         let index = frozen.position.index;
         drop(frozen);
+        let written = written.and_then(|snapshot| match context.disk_watch.is_nearly_full() {
+            true => context.snapshots.keep_only(snapshot.name).map(|()| snapshot),
+            false => Ok(snapshot),
+        });
         match written {
             Ok(snapshot) => {
                 tracing::info!(
@@ -79,5 +86,19 @@ pub(super) fn run(context: &ThreadContext) {
             }
             Err(error) => return (context.fatal)(&format!("cannot write a snapshot: {error}")),
         }
+    }
+}
+
+/// Removes the older snapshot if the disk is nearly full and the newer one is intact. The next snapshot
+/// then has room unless the data has grown.
+fn make_room(context: &ThreadContext) -> Result<(), SnapshotFileError> {
+    match &context.snapshots.list()[..] {
+        [_, newest]
+            if context.disk_watch.is_nearly_full()
+                && context.snapshots.verify(newest.name).is_ok() =>
+        {
+            context.snapshots.keep_only(newest.name)
+        }
+        _ => Ok(()),
     }
 }

@@ -80,6 +80,11 @@ impl Environment for ThreadEnvironment {
             }
             SnapshotJob::Keep(chunk) => self.context.read_jobs.push(ReadJob::Keep(chunk)),
             SnapshotJob::Install(name) => self.context.store_jobs.push(StoreJob::Install(name)),
+            SnapshotJob::Reload(name) => self.context.store_jobs.push(StoreJob::Reload(name)),
+            // The same thread stores chunks, so the marker exists before any later installation.
+            SnapshotJob::MarkDiverged { name, report } => {
+                self.context.read_jobs.push(ReadJob::MarkDiverged { name, report });
+            }
         }
     }
 

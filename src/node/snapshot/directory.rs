@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
+use super::divergence::DIVERGED;
 use super::error::{SnapshotFileError, io_at, snapshot_at};
 use super::file_io::{FileSink, FileSource};
 use crate::disk::{Disk, DiskFile, Open};
@@ -81,7 +82,7 @@ pub(crate) fn position_of(meta: &SnapshotMeta) -> Position {
 #[derive(Clone)]
 pub struct SnapshotDirectory {
     pub(super) disk: Arc<dyn Disk>,
-    directory: PathBuf,
+    pub(super) directory: PathBuf,
     cluster_id: String,
     /// Snapshots of a cluster version above this one are not loaded.
     highest_version: u16,
@@ -131,6 +132,9 @@ impl SnapshotDirectory {
         };
         let mut snapshots = Vec::new();
         for name in this.disk.list(directory).map_err(at)? {
+            if name == DIVERGED {
+                continue;
+            }
             if !name.ends_with(".head") {
                 // This file was being written or fetched when the node stopped.
                 this.disk.remove(&directory.join(&name)).map_err(at)?;
@@ -200,6 +204,24 @@ impl SnapshotDirectory {
     /// Returns the total size of the snapshot files.
     pub fn bytes_on_disk(&self) -> u64 {
         self.snapshots.lock().iter().map(|snapshot| snapshot.size.file_bytes).sum()
+    }
+
+    /// Returns the space that a second snapshot would take, if there is only one.
+    pub fn bytes_for_second(&self) -> u64 {
+        match &self.snapshots.lock()[..] {
+            [only] => only.size.file_bytes,
+            _ => 0,
+        }
+    }
+
+    /// Removes the older snapshots if `name` is the newest. The caller must have verified it.
+    pub fn keep_only(&self, name: SnapshotId) -> Result<(), SnapshotFileError> {
+        let mut snapshots = self.snapshots.lock();
+        if snapshots.last().is_none_or(|newest| newest.name != name) {
+            return Ok(());
+        }
+        let older = snapshots.len() - 1;
+        snapshots.drain(..older).try_for_each(|it| self.remove_if_there(&self.path(it.name.index)))
     }
 
     /// Writes a snapshot, verifies it by reading it back, and only then gives it its final name.

@@ -3,7 +3,9 @@
 //! The file format is in the top-level `snapshot` module. The consensus driver's part in a transfer
 //! is in `driver/catch_up.rs` (receiver) and `driver/log_pins.rs` (sender).
 
+mod comparison;
 mod directory;
+mod divergence;
 mod error;
 mod fetch;
 mod file_io;
@@ -13,6 +15,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 
+pub(super) use comparison::SnapshotComparison;
 pub(crate) use directory::position_of;
 pub use directory::{FrozenState, SnapshotDirectory, SnapshotInfo, SnapshotSize};
 pub use error::SnapshotFileError;

@@ -1,12 +1,8 @@
-//! Decides when a snapshot is due, and checks that all nodes' snapshots of an index have the same
-//! hash.
+//! Decides when a snapshot is due.
 
 use super::directory::SnapshotSize;
 use crate::node::message::SnapshotId;
-use crate::paxos::{Index, NodeId};
-
-/// The number of snapshot digests that are remembered for comparison.
-const DIGESTS_MAX: usize = 32;
+use crate::paxos::Index;
 
 /// The delay before a failed snapshot is requested again. The usual cause is a full disk.
 const RETRY_AFTER_US: u64 = 60_000_000;
@@ -19,8 +15,7 @@ const INTERVAL_FACTOR_MAX: u64 = 4;
 /// the snapshots during a long load would take quadratic time.
 const STATE_DIVISOR: u64 = 4;
 
-/// The consensus loop's record of this node's snapshots and of the hashes of the other nodes'
-/// snapshots.
+/// The consensus loop's record of this node's snapshots.
 #[derive(Debug)]
 pub(in crate::node) struct SnapshotSchedule {
     /// This node's verified snapshots, oldest first. At most two are kept.
@@ -32,15 +27,12 @@ pub(in crate::node) struct SnapshotSchedule {
     /// The index of this leader's latest snapshot request. It is cleared when this node's own
     /// snapshot at or after that index is written or fails, or when leadership ends.
     outstanding: Option<Index>,
-    /// The index of a snapshot that only this node writes, for a backup.
-    for_backup: Option<Index>,
+    /// The index of a snapshot that only this node writes, for a backup or to free space.
+    written_alone: Option<Index>,
     /// The time at which a failed snapshot is requested again.
     retry_at_us: Option<u64>,
     /// The number of consecutive snapshots that have failed.
     failures: u32,
-    digests: Vec<(NodeId, SnapshotId)>,
-    /// A log index, and two nodes whose snapshots at that index differ.
-    mismatch: Option<(Index, [NodeId; 2])>,
 }
 
 impl SnapshotSchedule {
@@ -55,11 +47,9 @@ impl SnapshotSchedule {
             since_bytes,
             wanted: false,
             outstanding: None,
-            for_backup: None,
+            written_alone: None,
             retry_at_us: None,
             failures: 0,
-            digests: Vec::new(),
-            mismatch: None,
         }
     }
 
@@ -102,8 +92,8 @@ impl SnapshotSchedule {
 
     /// Records that this node alone writes a snapshot at `index`. That must not postpone the next
     /// snapshot of all nodes, without which the others cannot compact their logs.
-    pub fn writes_for_backup(&mut self, index: Index) {
-        self.for_backup = Some(index);
+    pub fn writes_alone(&mut self, index: Index) {
+        self.written_alone = Some(index);
     }
 
     /// Records that this node's snapshot at `index` failed, and schedules a retry.
@@ -127,6 +117,16 @@ impl SnapshotSchedule {
         self.local.last().map(|(name, _)| *name)
     }
 
+    /// Returns this node's snapshots, newest first.
+    pub fn local(&self) -> impl Iterator<Item = SnapshotId> {
+        self.local.iter().rev().map(|(name, _)| *name)
+    }
+
+    /// Forgets all snapshots, because they hold data that has been replaced.
+    pub fn clear(&mut self) {
+        self.local.clear();
+    }
+
     /// Returns the size of the newest snapshot.
     pub fn newest_size(&self) -> SnapshotSize {
         self.local.last().map_or(SnapshotSize::default(), |(_, size)| *size)
@@ -144,8 +144,8 @@ impl SnapshotSchedule {
         Some(self.local[older].0.index.next())
     }
 
-    pub fn written(&mut self, node: NodeId, name: SnapshotId, size: SnapshotSize) {
-        if self.for_backup.take_if(|index| *index == name.index).is_none() {
+    pub fn written(&mut self, name: SnapshotId, size: SnapshotSize) {
+        if self.written_alone.take_if(|index| *index == name.index).is_none() {
             self.since_bytes = 0;
         }
         self.outstanding.take_if(|outstanding| *outstanding <= name.index);
@@ -157,36 +157,6 @@ impl SnapshotSchedule {
         if self.local.len() > 2 {
             self.local.remove(0);
         }
-        self.compare(node, name);
-    }
-
-    /// Records the hash of a node's snapshot and compares it with other nodes' hashes for the same
-    /// index. Different hashes mean that the nodes' states have diverged.
-    pub fn compare(&mut self, node: NodeId, name: SnapshotId) {
-        let known = self.digests.iter().find(|(_, known)| known.index == name.index);
-        if let Some((other, known)) = known
-            && known.hash != name.hash
-        {
-            tracing::error!(
-                index = %name.index, %node, %other,
-                "SNAPSHOT MISMATCH: two nodes have different data at this index; keep copies of their \
-                 directories for a bug report, then wipe the node that differs from the others"
-            );
-            self.mismatch = Some((name.index, [node, *other]));
-        }
-        self.digests.push((node, name));
-        // Clear the mismatch once both nodes report the same later snapshot, which happens after
-        // the diverged node has been wiped.
-        self.mismatch.take_if(|(index, nodes)| {
-            *index < name.index && nodes.iter().all(|node| self.digests.contains(&(*node, name)))
-        });
-        if self.digests.len() > DIGESTS_MAX {
-            self.digests.remove(0);
-        }
-    }
-
-    pub fn mismatch(&self) -> Option<(Index, NodeId)> {
-        self.mismatch.map(|(index, [node, _])| (index, node))
     }
 }
 
@@ -201,19 +171,19 @@ mod tests {
     #[test]
     fn the_log_is_needed_after_the_older_of_two_snapshots() {
         let mut schedule = SnapshotSchedule::new(Vec::new(), 100, 0);
-        schedule.written(NodeId(0), name(10, 1), SnapshotSize::default());
+        schedule.written(name(10, 1), SnapshotSize::default());
         assert_eq!(schedule.log_needed_from(), None, "one snapshot is not enough");
-        schedule.written(NodeId(0), name(20, 2), SnapshotSize::default());
+        schedule.written(name(20, 2), SnapshotSize::default());
         assert_eq!(schedule.log_needed_from(), Some(Index(11)));
-        schedule.written(NodeId(0), name(30, 3), SnapshotSize::default());
+        schedule.written(name(30, 3), SnapshotSize::default());
         assert_eq!(schedule.log_needed_from(), Some(Index(21)));
     }
 
     #[test]
     fn a_snapshot_for_a_backup_does_not_postpone_that_of_all_nodes() {
         let mut schedule = SnapshotSchedule::new(Vec::new(), 100, 60);
-        schedule.writes_for_backup(Index(10));
-        schedule.written(NodeId(0), name(10, 1), SnapshotSize::default());
+        schedule.writes_alone(Index(10));
+        schedule.written(name(10, 1), SnapshotSize::default());
         schedule.logged(60);
         assert!(schedule.due(0));
     }
@@ -228,12 +198,12 @@ mod tests {
             schedule.want(true);
             assert!(!schedule.due(0), "the first is still outstanding");
         }
-        schedule.written(NodeId(0), name(10, 1), SnapshotSize::default());
+        schedule.written(name(10, 1), SnapshotSize::default());
         schedule.failed(Index(19), 0);
         schedule.want(true);
         assert!(!schedule.due(0), "older snapshots do not complete the request");
 
-        schedule.written(NodeId(0), name(20, 2), SnapshotSize::default());
+        schedule.written(name(20, 2), SnapshotSize::default());
         assert!(!schedule.due(0), "requests in the meantime are dropped");
         schedule.want(true);
         assert!(schedule.due(0));
@@ -262,7 +232,7 @@ mod tests {
             assert!(!schedule.due(later_us - 1) && schedule.due(later_us), "attempt {attempt}");
             now_us = later_us;
         }
-        schedule.written(NodeId(0), name(20, 2), SnapshotSize::default());
+        schedule.written(name(20, 2), SnapshotSize::default());
         assert!(!schedule.due(u64::MAX), "a snapshot was written");
         schedule.proposed(Index(30));
         schedule.failed(Index(30), 0);
@@ -285,26 +255,11 @@ mod tests {
             (1800, 1000, 500),
             (9000, 1000, 2250),
         ] {
-            schedule.written(NodeId(0), name(10, 1), SnapshotSize { file_bytes, state_bytes });
+            schedule.written(name(10, 1), SnapshotSize { file_bytes, state_bytes });
             schedule.logged(enough - 1);
             assert!(!schedule.due(0), "{state_bytes}");
             schedule.logged(1);
             assert!(schedule.due(0), "{state_bytes}");
         }
-    }
-
-    #[test]
-    fn different_hashes_at_one_index_are_reported() {
-        let mut schedule = SnapshotSchedule::new(Vec::new(), 100, 0);
-        schedule.compare(NodeId(1), name(10, 1));
-        schedule.written(NodeId(0), name(10, 1), SnapshotSize::default());
-        assert_eq!(schedule.mismatch(), None);
-        schedule.compare(NodeId(2), name(10, 2));
-        assert_eq!(schedule.mismatch(), Some((Index(10), NodeId(2))));
-        schedule.written(NodeId(0), name(20, 3), SnapshotSize::default());
-        schedule.compare(NodeId(1), name(20, 3));
-        assert!(schedule.mismatch().is_some(), "the node that differed has not reported yet");
-        schedule.compare(NodeId(2), name(20, 3));
-        assert_eq!(schedule.mismatch(), None);
     }
 }

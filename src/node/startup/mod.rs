@@ -194,6 +194,7 @@ pub fn open(
         recovered,
         applied,
         snapshots: snapshots.list().iter().map(|snapshot| (snapshot.name, snapshot.size)).collect(),
+        has_diverged: snapshots.has_diverged()?,
         snapshot_every_bytes: settings.snapshot_every_bytes,
         versions: settings.versions,
         user_seed: Arc::default(),

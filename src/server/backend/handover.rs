@@ -43,4 +43,7 @@ pub enum FailoverRefused {
     /// The target is not a reachable voting replica.
     #[error("the target is not a replica")]
     NotReplica,
+    /// The target, or each possible one, could not accept writes as the master.
+    #[error("the target's disk is nearly full, or its data is being replaced")]
+    Unfit,
 }

@@ -147,6 +147,16 @@ impl Metrics {
             flag(health.writes_refused.is_some()),
         );
         self.add(
+            "disk_full",
+            "Whether less than disk_reserve is free.",
+            flag(node.status.disk.is_short()),
+        );
+        self.add(
+            "divergences",
+            "Times that this node's data was found to differ from the majority's.",
+            count(node.status.divergences),
+        );
+        self.add(
             "snapshot_mismatch",
             "Whether the snapshots of two nodes differ.",
             flag(health.snapshot_mismatch.is_some()),

@@ -34,10 +34,11 @@ enum Resource {
     File(&'static str, &'static str),
 }
 
-fn route(path: &str) -> Option<Route> {
+fn route(path: &str, query: Option<&str>) -> Option<Route> {
     let file = |media_type, content| Route::Protected(Resource::File(media_type, content));
     Some(match path {
         "/livez" => Route::Probe(probes::liveness),
+        "/readyz" if query == Some("exclude=disk") => Route::Probe(probes::readiness_without_disk),
         "/readyz" => Route::Probe(probes::readiness),
         "/master" => Route::Probe(probes::mastership),
         "/metrics" => Route::Protected(Resource::Metrics),
@@ -53,7 +54,7 @@ fn route(path: &str) -> Option<Route> {
 
 /// Returns the response to a request. The library leaves out the body for HEAD.
 pub(super) async fn respond(site: Arc<Site>, visitor: &Visitor, request: &Parts) -> Response {
-    match route(request.uri.path()) {
+    match route(request.uri.path(), request.uri.query()) {
         None => {
             text(StatusCode::NOT_FOUND, "not found; try /, /metrics, /livez, /readyz or /master")
         }

@@ -203,7 +203,9 @@ impl Backend for NodeBackend {
 
     fn follows(&self) -> Result<(), ClientRefusal> {
         match self.handle.status() {
-            Some(_) if self.handle.counts().is_unconfirmed() => Err(ClientRefusal::Loading),
+            Some(status) if status.has_diverged || self.handle.counts().is_unconfirmed() => {
+                Err(ClientRefusal::Loading)
+            }
             Some(status) if !self.is_leaderless(&status) => Ok(()),
             _ => Err(ClientRefusal::Loading),
         }
@@ -349,6 +351,9 @@ impl Backend for NodeBackend {
             if status.role != Role::Replica {
                 return Err(FailoverRefused::NoReplica);
             }
+            if status.has_diverged || status.disk.is_short() {
+                return Err(FailoverRefused::Unfit);
+            }
             if status.master.is_none() && !order.force {
                 return Err(FailoverRefused::NoMaster);
             }
@@ -370,10 +375,16 @@ impl Backend for NodeBackend {
                         == *id
                 };
                 let found = eligible.find(|it| has_id(it)).ok_or(FailoverRefused::NotReplica)?;
+                if status.unfit.contains(found.node) {
+                    return Err(FailoverRefused::Unfit);
+                }
                 Some(found.node)
             }
             Target::Any | Target::Own => {
-                eligible.next().ok_or(FailoverRefused::NoReplica)?;
+                eligible.clone().next().ok_or(FailoverRefused::NoReplica)?;
+                eligible
+                    .find(|it| !status.unfit.contains(it.node))
+                    .ok_or(FailoverRefused::Unfit)?;
                 None
             }
         };

@@ -317,7 +317,9 @@ pub struct Health {
 impl Health {
     /// Returns whether the node has found that its data differs from another node's.
     pub fn data_differs(&self) -> bool {
-        self.snapshot_mismatch.is_some() || self.history_conflict.is_some()
+        self.snapshot_mismatch.is_some()
+            || self.history_conflict.is_some()
+            || self.trouble.as_ref().is_some_and(|it| it.starts_with("DIVERGED"))
     }
 
     /// Returns whether the node runs on a directory that the cluster ignores.

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use crate::node::{Role, Status};
+use crate::node::{Refusal, Role, Status};
 use crate::paxos::MemberRole;
 use crate::planted::{Bug, plants};
 
@@ -54,7 +54,7 @@ pub fn liveness(node: Option<&Observation>) -> Verdict {
     }
 }
 
-/// Returns whether the node is the master and can acknowledge writes.
+/// Returns whether the node is the master and reaches enough nodes to acknowledge writes.
 pub fn mastership(node: Option<&Observation>) -> Verdict {
     let node = in_service(node)?;
     let status = &node.status;
@@ -67,6 +67,10 @@ pub fn mastership(node: Option<&Observation>) -> Verdict {
         {
             Err("the node leads, but has no quorum")
         }
+        // Clients must still reach this master, to read and to delete.
+        Role::Master | Role::Leader if status.write_refusal.is_some() => {
+            Ok("the node is the master, but refuses writes because a disk is nearly full")
+        }
         Role::Master | Role::Leader => Ok("the node is the master"),
         Role::Replica | Role::Witness | Role::Learner | Role::Joining => {
             Err("the node is not the master")
@@ -77,6 +81,20 @@ pub fn mastership(node: Option<&Observation>) -> Verdict {
 /// Returns whether the node does its full part. While all nodes are ready, any one of them may be
 /// restarted or wiped without the loss of a majority or of an acknowledged write.
 pub fn readiness(node: Option<&Observation>) -> Verdict {
+    let reason = readiness_without_disk(node)?;
+    let status = &in_service(node)?.status;
+    match status.write_refusal {
+        _ if status.disk.is_short() => Err("the node's disk is nearly full"),
+        Some(Refusal::Misconf(_)) => {
+            Err("the node refuses writes because other disks are nearly full")
+        }
+        _ => Ok(reason),
+    }
+}
+
+/// Like [`readiness`], whatever space the disks have. Where readiness decides which nodes clients
+/// can reach, they must still be able to delete data when all disks are full.
+pub fn readiness_without_disk(node: Option<&Observation>) -> Verdict {
     let node = in_service(node)?;
     let (status, own) = (&node.status, node.status.membership.own());
     let is_learner = own.role == MemberRole::Learner
@@ -111,6 +129,9 @@ fn in_service(node: Option<&Observation>) -> Result<&Observation, &'static str> 
         None => Err(LOADING),
         Some(node) if node.status.is_stopping => Err(STOPPING),
         Some(node) if node.is_unconfirmed => Err("the node has skipped a command that panicked"),
+        Some(node) if node.status.has_diverged => {
+            Err("the node's data differs from the majority's")
+        }
         Some(node) if node.status.is_stalled() => Err("the node does not store entries"),
         Some(node) => Ok(node),
     }

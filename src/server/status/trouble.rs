@@ -49,6 +49,20 @@ pub(in crate::server) fn trouble(
              one; stop this node, and start it with the newer directory or an empty one{join}"
         ));
     }
+    if status.has_diverged {
+        return Some(
+            "DIVERGED: its data differs from the majority's, so it serves nothing until it has fetched theirs; \
+             check its disk and memory"
+                .to_owned(),
+        );
+    }
+    if status.disk.is_short() {
+        return Some(
+            "DISK FULL: less than `disk_reserve` is free, so it accepts no writes as the master; free space \
+             on its disk, or delete data"
+                .to_owned(),
+        );
+    }
     if status.disk_has_stalled {
         return Some(
             "STALLED: writes to its log or store do not complete, so it counts as failed; check the disk"

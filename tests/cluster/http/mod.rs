@@ -44,7 +44,7 @@ pub fn get(address: &str, path: &str) -> Option<Response> {
 }
 
 /// Writes the config of nodes with HTTP ports, but starts none. `each` has further lines for each node.
-fn stopped(settings: &str, each: &[&str]) -> Cluster {
+pub fn stopped(settings: &str, each: &[&str]) -> Cluster {
     let mut cluster = Cluster::stopped(each.len() as u16, settings);
     let lines = |(node, more)| format!("http = \"{}\"\n{more}", cluster.http_address(node));
     let lines: Vec<String> = each.iter().enumerate().map(lines).collect();
@@ -52,13 +52,13 @@ fn stopped(settings: &str, each: &[&str]) -> Cluster {
     cluster
 }
 
-fn passes(cluster: &Cluster, node: usize, path: &str) -> bool {
+pub fn passes(cluster: &Cluster, node: usize, path: &str) -> bool {
     get(&cluster.http_address(node), path).is_some_and(|it| it.status == 200)
 }
 
 /// Waits for a response with this status whose body contains `text`, and returns the body.
 #[track_caller]
-fn wait_for(cluster: &Cluster, node: usize, path: &str, status: u16, text: &str) -> String {
+pub fn wait_for(cluster: &Cluster, node: usize, path: &str, status: u16, text: &str) -> String {
     eventually(&format!("{path} of node {node} replies {status} {text}"), || {
         let response = get(&cluster.http_address(node), path)?;
         (response.status == status && response.body.contains(text)).then_some(response.body)

@@ -1,6 +1,6 @@
 //! Nodes on a disk that fills up. The disk is a small tmpfs, which only root can mount.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use resp::Reply;
@@ -17,14 +17,14 @@ const VALUE_BYTES: usize = 1000;
 const KEYS_AT_ONCE: usize = 100;
 
 /// A tmpfs that is unmounted on drop.
-struct SmallDisk {
+pub struct SmallDisk {
     directory: TempDir,
     mib: usize,
 }
 
 impl SmallDisk {
     /// Returns `None` and reports the test as skipped if mounting is not permitted.
-    fn mount(mib: usize) -> Option<SmallDisk> {
+    pub fn mount(mib: usize) -> Option<SmallDisk> {
         let directory = TempDir::new().expect("create the mount point");
         let size = format!("size={mib}m");
         let mounted = run(Command::new("mount")
@@ -39,6 +39,10 @@ impl SmallDisk {
         );
         report_skipped("only root can mount a tmpfs");
         None
+    }
+
+    pub fn path(&self) -> &Path {
+        self.directory.path()
     }
 
     /// Creates a file that leaves only [`FREE_MIB`] free. Deleting it frees space again.

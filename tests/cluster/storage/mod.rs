@@ -2,7 +2,9 @@
 //! while they are applied.
 
 mod corruption;
+mod divergence;
 mod engines;
 mod full_disk;
+mod full_nodes;
 mod panics;
 pub mod released_formats;

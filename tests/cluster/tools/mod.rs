@@ -20,7 +20,7 @@ use test_support::{Cluster, TLS_REQUIRED, eventually, program, run};
 const PASSWORD: &str = "top-sesame";
 
 /// What a run of the program has printed on stdout and stderr, and whether it succeeded.
-struct Outcome {
+pub struct Outcome {
     succeeded: bool,
     text: String,
 }
@@ -36,12 +36,12 @@ impl Outcome {
     }
 
     #[track_caller]
-    fn succeeds_with(&self, phrases: &[&str]) {
+    pub fn succeeds_with(&self, phrases: &[&str]) {
         assert!(self.succeeded && self.has(phrases), "expected {phrases:?}: {}", self.text);
     }
 
     #[track_caller]
-    fn fails_with(&self, phrases: &[&str]) {
+    pub fn fails_with(&self, phrases: &[&str]) {
         assert!(!self.succeeded && self.has(phrases), "expected {phrases:?}: {}", self.text);
     }
 
@@ -59,7 +59,7 @@ fn command(cluster: &Cluster, line: &str) -> Command {
 }
 
 #[track_caller]
-fn arakoon(cluster: &Cluster, line: &str) -> Outcome {
+pub fn arakoon(cluster: &Cluster, line: &str) -> Outcome {
     Outcome::of(&mut command(cluster, line))
 }
 

@@ -39,6 +39,9 @@ const FROZEN_MEMTABLES_MAX: usize = 4;
 const INTERVAL: Duration = Duration::from_secs(300);
 /// While no writes arrive, any unflushed data is flushed this long after the last flush.
 const INTERVAL_PAUSED: Duration = Duration::from_secs(30);
+/// On a nearly full disk, the log is compacted only as far as the store has flushed, so it flushes this
+/// often.
+const INTERVAL_DISK_FULL: Duration = Duration::from_secs(1);
 /// Writes count as paused when no entry was applied for this long.
 const PAUSE: Duration = Duration::from_secs(1);
 /// While writes are arriving, the flush thread sleeps between steps, for up to this multiple of the
@@ -59,6 +62,7 @@ pub struct Backlog {
     pub log_bytes: u64,
     /// The number of bytes that flushes may still write to the disk.
     pub budget_bytes: u64,
+    pub is_disk_nearly_full: bool,
     pub frozen_memtables: usize,
     pub memtables: MemtableUsage,
 }
@@ -106,7 +110,11 @@ impl Governor {
             self.is_flushing = false;
             self.flushed_at = now;
         }
-        let interval = if self.is_paused(now) { INTERVAL_PAUSED } else { INTERVAL };
+        let interval = match () {
+            () if backlog.is_disk_nearly_full => INTERVAL_DISK_FULL,
+            () if self.is_paused(now) => INTERVAL_PAUSED,
+            () => INTERVAL,
+        };
         let waited = (now - self.flushed_at).as_secs_f64() / interval.as_secs_f64();
         let is_due = self.filled(backlog) / FLUSH_THRESHOLD + waited >= 1.0;
         let freezes = is_due && backlog.applied > backlog.flushed;
@@ -208,6 +216,7 @@ mod tests {
             flushed: 5,
             log_bytes: 1000,
             budget_bytes: u64::MAX,
+            is_disk_nearly_full: false,
             frozen_memtables: 0,
             memtables: memtables(0.01),
         }

@@ -68,6 +68,7 @@ impl Flusher<'_> {
             flushed,
             log_bytes: self.log.bytes_since(Index(flushed + 1)),
             budget_bytes: self.data_directory.flush_budget_bytes()?,
+            is_disk_nearly_full: self.context.disk_watch.is_nearly_full(),
             frozen_memtables: store.frozen_memtables(),
             memtables: store.unflushed(),
         })

@@ -80,6 +80,7 @@ pub(super) fn failover(args: &[Bytes], backend: &dyn Backend) -> Reply {
         }
         Err(FailoverRefused::NotReplica) => not_a_replica(),
         Err(FailoverRefused::NoMaster) => Reply::error("ERR FAILOVER needs a master."),
+        Err(refused @ FailoverRefused::Unfit) => Reply::error(format!("ERR {refused}")),
     }
 }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use resp::Reply;
 
 use super::{Parked, Parking};
+use crate::server::ClientRefusal;
 use crate::server::NodeInfo;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::session::context::{Context, Wait};
@@ -28,8 +29,10 @@ pub const NOT_WRITTEN: Reply = Reply::Error(Cow::Borrowed(
 pub fn run(cx: Context, parking: &mut Parking) -> Result<Reply, Wait> {
     let permitted =
         if parking.is_parked() { cx.backend.may_write() } else { cx.backend.write_snapshot() };
-    if let Err(refusal) = permitted {
-        return Ok(cx.refuse_read(refusal, None));
+    match permitted {
+        // A snapshot frees disk space.
+        Ok(()) | Err(ClientRefusal::Misconf(_)) => {}
+        Err(refusal) => return Ok(cx.refuse_read(refusal, None)),
     }
     let (info, now_us) = (cx.backend.info(), cx.now_us());
     let mut saving = match parking.parked.take() {

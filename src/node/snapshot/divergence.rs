@@ -1,0 +1,84 @@
+//! The files of a node whose data differs from the majority's.
+//!
+//! The empty file `diverged` among the snapshots exists until another node's snapshot has replaced the
+//! data. The directory `diverged` beside them keeps the evidence of the latest case: this node's
+//! snapshot, the one that replaced it, and the reported hashes. The snapshots there are hard links.
+
+use std::io;
+use std::path::PathBuf;
+
+use super::directory::SnapshotDirectory;
+use super::error::{SnapshotFileError, io_at};
+use crate::disk::Open;
+use crate::node::message::SnapshotId;
+
+/// The name of both the marker and the directory of evidence.
+pub(super) const DIVERGED: &str = "diverged";
+
+impl SnapshotDirectory {
+    /// Returns whether the data is known to differ from the majority's.
+    pub fn has_diverged(&self) -> Result<bool, SnapshotFileError> {
+        let names = self.disk.list(&self.directory).map_err(io_at(&self.directory))?;
+        Ok(names.iter().any(|name| name == DIVERGED))
+    }
+
+    /// Records that the snapshot `name` differs from the majority's, and keeps it with `report`.
+    pub fn mark_diverged(&self, name: SnapshotId, report: &str) -> Result<(), SnapshotFileError> {
+        let marker = self.directory.join(DIVERGED);
+        self.remove_if_there(&marker)?;
+        self.disk.open(&marker, Open::CreateNew).map_err(io_at(&marker))?;
+        self.disk.sync_directory(&self.directory).map_err(io_at(&marker))?;
+        let evidence = self.evidence_directory();
+        let keep = || {
+            self.disk.create_directory(&evidence)?;
+            for earlier in self.disk.list(&evidence)? {
+                self.disk.remove(&evidence.join(earlier))?;
+            }
+            self.keep_as("own", name)?;
+            let file = self.disk.open(&evidence.join("hashes.txt"), Open::CreateNew)?;
+            file.write_at(report.as_bytes(), 0)
+        };
+        warn_if_lost(keep());
+        Ok(())
+    }
+
+    /// Removes the marker and all other snapshots, if the data had diverged. The store must have
+    /// loaded the snapshot `name` of another node.
+    pub(in crate::node) fn end_divergence(
+        &self,
+        name: SnapshotId,
+    ) -> Result<(), SnapshotFileError> {
+        if !self.has_diverged()? {
+            return Ok(());
+        }
+        warn_if_lost(self.keep_as("majority", name));
+        self.keep_only(name)?;
+        // The marker goes last, so that no rebuild trusts one of the other snapshots.
+        self.disk.sync_directory(&self.directory).map_err(io_at(&self.directory))?;
+        self.remove_if_there(&self.directory.join(DIVERGED))?;
+        tracing::warn!(
+            evidence = %self.evidence_directory().display(),
+            "this node's data has been replaced by the majority's; check its disk and memory, and keep the \
+             evidence for a bug report"
+        );
+        self.disk.sync_directory(&self.directory).map_err(io_at(&self.directory))
+    }
+
+    fn evidence_directory(&self) -> PathBuf {
+        self.directory.with_file_name(DIVERGED)
+    }
+
+    fn keep_as(&self, prefix: &str, name: SnapshotId) -> io::Result<()> {
+        let evidence = self.evidence_directory();
+        let kept = evidence.join(format!("{prefix}-{:016x}.head", name.index.0));
+        self.disk.link(&self.path(name.index), &kept)?;
+        self.disk.sync_directory(&evidence)
+    }
+}
+
+/// The repair must not depend on the evidence.
+fn warn_if_lost(kept: io::Result<()>) {
+    if let Err(error) = kept {
+        tracing::warn!(%error, "cannot keep the evidence of the differing data");
+    }
+}

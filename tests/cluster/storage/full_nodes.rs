@@ -1,0 +1,156 @@
+//! Nodes with disks of their own, which other files fill.
+
+use std::fs::{self, File};
+use std::io::Write;
+
+use resp::Reply;
+use test_support::{Cluster, eventually};
+
+use super::full_disk::SmallDisk;
+use crate::http::{self, passes, wait_for};
+use crate::load::Load;
+use crate::tools::arakoon;
+
+const SETTINGS: &str = "disk_reserve = \"32MiB\"\nlog_segment = \"1MiB\"";
+/// The free space of a disk that is nearly full, and of one that is exhausted.
+const NEARLY_FULL_MIB: u64 = 29;
+const EXHAUSTED_MIB: u64 = 12;
+
+/// The cluster comes first, so that its nodes end before their disks are unmounted.
+struct Nodes {
+    cluster: Cluster,
+    disks: Vec<SmallDisk>,
+}
+
+impl Nodes {
+    fn start(count: usize) -> Option<Nodes> {
+        let disks: Vec<_> = (0..count).map(|_| SmallDisk::mount(256)).collect::<Option<_>>()?;
+        let mut cluster = http::stopped(SETTINGS, &vec![""; count]);
+        for (node, disk) in disks.iter().enumerate() {
+            std::os::unix::fs::symlink(disk.path(), cluster.dir(node)).expect("create the link");
+        }
+        cluster.start_all();
+        cluster.wait_until_healthy();
+        Some(Nodes { cluster, disks })
+    }
+
+    /// Fills a node's disk until `free_mib` are left, although the node frees what it can.
+    fn fill(&self, node: usize, free_mib: u64) {
+        let path = self.disks[node].path();
+        let mut file = File::options().append(true).create(true).open(path.join("other")).unwrap();
+        let applied = || self.cluster.report(node)?.number("applied_index");
+        let mut settled = 0;
+        eventually("the disk stays full", || {
+            let space = rustix::fs::statvfs(path).expect("query the disk");
+            let excess = (space.f_bavail * space.f_frsize).saturating_sub(free_mib << 20);
+            file.write_all(&vec![0; excess as usize]).expect("fill the disk");
+            let report = self.cluster.report(node)?;
+            let is_idle =
+                ["head_index", "drained_index"].iter().all(|it| report.number(it) == applied());
+            settled = if excess == 0 && is_idle { settled + 1 } else { 0 };
+            (settled > 20).then_some(())
+        });
+    }
+
+    fn free(&self, node: usize) {
+        fs::remove_file(self.disks[node].path().join("other")).expect("remove the file");
+    }
+
+    fn set(&self) -> Option<Reply> {
+        self.cluster.call(self.cluster.master_now()?, &["SET", "probe", "1"]).ok()
+    }
+
+    fn await_writes(&self) {
+        eventually("writes are accepted", || (self.set()? == Reply::OK).then_some(()));
+    }
+
+    fn await_misconf(&self, reason: &str) {
+        eventually("writes are refused", || match self.set()? {
+            Reply::Error(text) if text.starts_with("MISCONF") && text.contains(reason) => Some(()),
+            _ => None,
+        });
+    }
+}
+
+#[test]
+fn a_full_master_hands_over_and_no_handover_chooses_a_full_node() {
+    let Some(nodes) = Nodes::start(3) else { return };
+    let (cluster, first) = (&nodes.cluster, nodes.cluster.master());
+    let (second, spared) = ((first + 1) % 3, (first + 2) % 3);
+    nodes.fill(second, NEARLY_FULL_MIB);
+    nodes.fill(first, NEARLY_FULL_MIB);
+    let load = Load::start(cluster);
+    load.wait_for(50);
+    load.stop().check(cluster);
+    assert_eq!(cluster.master(), spared);
+    assert!(!cluster.log(second).contains("elected leader"));
+
+    wait_for(cluster, first, "/readyz", 503, "disk is nearly full");
+    wait_for(cluster, first, "/readyz?exclude=disk", 200, "replica");
+    wait_for(cluster, first, "/metrics", 200, "arakoon_disk_full 1");
+    assert!(passes(cluster, spared, "/readyz"));
+    arakoon(cluster, "status --config cluster.toml").succeeds_with(&["DISK FULL"]);
+    let to_first = format!("failover --config cluster.toml --to n{}", first + 1);
+    for line in [&to_first, "failover --config cluster.toml"] {
+        arakoon(cluster, line).fails_with(&["disk is nearly full"]);
+    }
+    assert!(cluster.redis_cli(first, &["CLUSTER", "FAILOVER"]).contains("disk is nearly full"));
+
+    nodes.free(first);
+    wait_for(cluster, first, "/readyz", 200, "replica");
+    arakoon(cluster, &to_first).succeeds_with(&[]);
+}
+
+#[test]
+fn writes_do_not_use_up_the_disks_of_the_replicas_that_they_need() {
+    let Some(nodes) = Nodes::start(3) else { return };
+    let (cluster, master) = (&nodes.cluster, nodes.cluster.master());
+    nodes.fill((master + 1) % 3, EXHAUSTED_MIB);
+    nodes.await_writes();
+    nodes.fill((master + 2) % 3, EXHAUSTED_MIB);
+    nodes.await_misconf("on replicas");
+    arakoon(cluster, "status --config cluster.toml").fails_with(&["refuses writes", "DISK FULL"]);
+    wait_for(cluster, master, "/readyz", 503, "other disks");
+    wait_for(cluster, master, "/master", 200, "refuses writes");
+    assert_eq!(cluster.redis_cli(master, &["DEL", "probe"]), "1");
+    nodes.free((master + 1) % 3);
+    nodes.await_writes();
+}
+
+/// The values compress well, so that only the store's files can give back enough space.
+fn deleting_half_of_the_keys_brings_writes_back(count: usize) {
+    const KEYS: usize = 6000;
+    let Some(mut nodes) = Nodes::start(count) else { return };
+    let script =
+        format!("for i = 1, {KEYS} do redis.call('set', 'key' .. i, ARGV[1]) end return 1");
+    let fill = ["EVAL", &script, "0", &"v".repeat(4000)];
+    assert_eq!(nodes.cluster.redis_cli(nodes.cluster.master(), &fill), "1");
+    // A graceful stop flushes the store.
+    nodes.cluster.wait_until_healthy();
+    nodes.cluster.stop_all();
+    nodes.cluster.start_all();
+    nodes.cluster.wait_until_healthy();
+    let cluster = &nodes.cluster;
+    (0..count).for_each(|node| nodes.fill(node, NEARLY_FULL_MIB));
+    nodes.await_misconf("the disk is nearly full;");
+    assert_eq!(cluster.redis_cli(cluster.master(), &["SAVE"]), "OK");
+    arakoon(cluster, "status --config cluster.toml").fails_with(&["refuses writes", "DISK FULL"]);
+
+    let keys: Vec<String> = (1..=KEYS).step_by(2).map(|it| format!("key{it}")).collect();
+    let delete: Vec<&str> = ["DEL"].into_iter().chain(keys.iter().map(String::as_str)).collect();
+    assert_eq!(cluster.call(cluster.master(), &delete).expect("a reply"), Reply::Integer(3000));
+    nodes.await_writes();
+    (0..count).for_each(|node| drop(wait_for(cluster, node, "/readyz", 200, "")));
+    assert_eq!(cluster.redis_cli(cluster.master(), &["DBSIZE"]), "3001");
+    assert_eq!(cluster.redis_cli(cluster.master(), &["STRLEN", "key6000"]), "4000");
+}
+
+#[test]
+fn deleting_data_frees_the_disk_of_a_single_node() {
+    deleting_half_of_the_keys_brings_writes_back(1);
+}
+
+#[test]
+fn deleting_data_frees_the_disks_of_all_nodes() {
+    deleting_half_of_the_keys_brings_writes_back(3);
+}
