@@ -311,6 +311,10 @@ pub enum Bug {
     VictimNotChecked,
     /// The size of a collection before a change still counts towards `maxmemory`.
     OldCollectionStaysCounted,
+    /// Nodes choose further keys themselves when the master has named too few for eviction.
+    UnnamedKeyEvicted,
+    /// Removing a range of elements subtracts their mean size from that of the collection.
+    RemovedSizeEstimated,
     /// `/readyz` passes on a node with a new disk once it has caught up, before it is admitted.
     LearnerIsReadyBeforeAdmit,
     /// `/livez` fails while the node knows no master.

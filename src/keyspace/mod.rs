@@ -118,7 +118,8 @@ pub use limits::metered_rows::ScriptRows;
 pub use limits::metering::{Candidate, Metering};
 pub use limits::slices::part_of;
 pub use maxmemory::{
-    DataLimits, EvictionOrder, EvictionPolicy, KeySize, Maxmemory, Sample, Victims, sample_keys,
+    DataLimits, EvictionOrder, EvictionPolicy, KeyMove, KeySize, Maxmemory, Sample, Victims,
+    sample_keys,
 };
 pub use once::{OnceId, OnceQueue, index_once_ids};
 pub use random::Random;

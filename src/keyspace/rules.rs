@@ -112,6 +112,16 @@ rules! {
         /// RESTORE accepts JSON documents, and ACL rules may name the JSON and search commands.
         has_documents,
     }
+    V4 {
+        /// Nodes evict only keys that the policy has chosen, and an entry ends if it has too few.
+        evicts_only_by_policy,
+        /// Above `maxmemory`, expired keys and fields are deleted before any key is evicted.
+        expires_before_evicting,
+        /// Removing a range of elements subtracts their real size instead of an estimate.
+        measures_removed_elements,
+        /// Without memory, HEXPIRE runs, and SORT and GEORADIUS are refused even if they only read.
+        refuses_like_redis_8,
+    }
 }
 
 static ALL: [Rules; CLUSTER_VERSION as usize + 1] =

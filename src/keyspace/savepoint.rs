@@ -22,6 +22,7 @@ pub(super) struct Savepoint {
     ready_keys: usize,
     published: usize,
     sizes: usize,
+    moves: usize,
     events: EventClasses,
     feeds: FeedsSavepoint,
     indexes: Directory,
@@ -151,6 +152,7 @@ impl Keyspace<'_> {
             ready_keys: self.effects.ready_keys.len(),
             published: self.effects.published.len(),
             sizes: self.effects.sizes.len(),
+            moves: self.effects.moves.len(),
             events: self.effects.event_classes,
             feeds: self.feeds.savepoint(),
             indexes: self.indexes.directory.clone(),
@@ -187,6 +189,7 @@ impl Keyspace<'_> {
         self.effects.ready_keys.truncate(before.ready_keys);
         self.effects.published.truncate(before.published);
         self.effects.sizes.truncate(before.sizes);
+        self.effects.moves.truncate(before.moves);
         self.effects.event_classes = before.events;
         self.feeds.roll_back(before.feeds);
         self.indexes.directory = before.indexes;

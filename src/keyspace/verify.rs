@@ -5,12 +5,14 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 
 use super::collections::layouts::layouts_of;
+use super::collections::measuring::measure_stored;
 use super::indexes::verify_indexes;
 use super::keys::header::{HEADER_BYTES, Stored, Type};
 use super::keys::meta::{Database, Meta};
 use super::row_keys::{PREFIX_BYTES, TAG_KEY, prefix};
 use super::tree::{Content, Location, NODE_TAG, read_node, sum_of_elements};
 use super::users::verify_users;
+use super::{ClusterRecord, Rules};
 use crate::store::{Rows, StoreError};
 
 /// Checks the key counts and sizes, the element counts of all collections, the totals of the users,
@@ -48,6 +50,8 @@ fn verify_database(
             database.keys
         )));
     }
+    let has_exact_sizes = Rules::of(ClusterRecord::read_version(rows)?).measures_removed_elements
+        && !meta.maxmemory.is_measuring;
     let (mut nodes, mut bytes) = (BTreeSet::new(), 0);
     for (key, row) in keys {
         let stored = Stored::decode(row)?;
@@ -61,6 +65,10 @@ fn verify_database(
         content.all_nodes(rows, location, &mut |node, _| {
             nodes.insert(Bytes::copy_from_slice(&location.row(node)));
         })?;
+        let real = measure_stored(rows, database.space, stored.header.kind, &content)?;
+        if has_exact_sizes && real != content.bytes {
+            return Err(wrong(format!("{key:?} has {real} bytes but counts {}", content.bytes)));
+        }
         if let Some(stale) = content.stale
             && !meta.garbage.purges(rows, stale.queue_number, database.space, &key)?
         {

@@ -149,7 +149,12 @@ impl<'a> Keyspace<'a> {
     /// Applies a record of the cluster's identity, members and version; see
     /// [`ClusterRecord::adopt`].
     pub fn adopt_cluster(&mut self, record: &ClusterRecord) -> Result<(), StoreError> {
-        record.adopt(&mut self.rows)
+        record.adopt(&mut self.rows)?;
+        let raised = Rules::of(ClusterRecord::read_version(&*self.rows.unmetered)?);
+        if raised.measures_removed_elements && !self.rules.measures_removed_elements {
+            self.begin_remeasuring();
+        }
+        Ok(())
     }
 
     /// Sets the offset by which the replicated clock is ahead of real time.
@@ -415,7 +420,9 @@ impl<'a> Keyspace<'a> {
         old: Option<&Header>,
     ) -> Result<(), StoreError> {
         let header = Header { version: self.version, ..stored.header };
-        let content = self.requeue_purge(name, header.kind, stored.content())?;
+        let content = self.remeasured(self.selected_space(), header.kind, stored.content())?;
+        let content = self.requeue_purge(name, header.kind, content)?;
+        self.note_moved(self.selected(), key, name);
         self.put(name, header, &content, old)?;
         self.changes += 1;
         // If the value is a collection, its tree nodes now belong to the new key, so only the old
@@ -436,6 +443,7 @@ impl<'a> Keyspace<'a> {
         match source.header.kind.is_collection() {
             true => {
                 let content = self.copy_nodes(from, source)?;
+                let content = self.remeasured(self.selected_space(), header.kind, content)?;
                 let content = self.requeue_purge(key, header.kind, content)?;
                 self.put(key, header, &content, old)
             }

@@ -114,6 +114,8 @@ const BUGS: &[Bug] = &[
     Bug::AtomicScriptKeepsWrites,
     Bug::VictimNotChecked,
     Bug::OldCollectionStaysCounted,
+    Bug::UnnamedKeyEvicted,
+    Bug::RemovedSizeEstimated,
     Bug::IndexMissesNewValue,
     Bug::HeartbeatsCountAsProgress,
     Bug::BlockedLeaderStays,
@@ -348,7 +350,10 @@ fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::OnceIndexNotRebuilt
         | Bug::FeedMissesExpiry
         | Bug::AtomicScriptKeepsWrites => crate::exactly_once::plan(seed),
-        Bug::VictimNotChecked | Bug::OldCollectionStaysCounted => crate::eviction::plan(seed),
+        Bug::VictimNotChecked
+        | Bug::OldCollectionStaysCounted
+        | Bug::UnnamedKeyEvicted
+        | Bug::RemovedSizeEstimated => crate::eviction::plan(seed),
         Bug::IndexMissesNewValue => crate::search::plan(seed),
         Bug::BackupTrustsReplica | Bug::BackupIgnoresLease => {
             let plan = Plan { member_count: 3, zones: Vec::new(), ..crate::backup::plan(seed) };

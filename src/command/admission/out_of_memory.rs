@@ -6,6 +6,7 @@ use std::borrow::Cow;
 use resp::Reply;
 
 use crate::command::spec::{Behaviour, Flag, Spec};
+use crate::keyspace::Rules;
 
 /// The reply to a command or script that may add data.
 pub const OUT_OF_MEMORY: Reply =
@@ -18,8 +19,9 @@ pub const EXEC_OUT_OF_MEMORY: Reply = Reply::Error(Cow::Borrowed(
 ));
 
 /// Returns whether a command is refused. AK.ONCE is judged by the commands that it wraps.
-pub fn needs_memory(spec: &Spec) -> bool {
-    spec.has(Flag::DenyOom) && !spec.does(Behaviour::RunsOnce)
+pub fn needs_memory(spec: &Spec, rules: &Rules) -> bool {
+    let is_opposite = !rules.refuses_like_redis_8 && spec.does(Behaviour::HadOppositeOomFlag);
+    spec.has(Flag::DenyOom) != is_opposite && !spec.does(Behaviour::RunsOnce)
 }
 
 /// What a script that may write is allowed to do.

@@ -62,8 +62,9 @@ impl Applying<'_> {
         calls: &[Call],
     ) -> Result<Verdict, ApplyError> {
         self.atomically(|applying| {
+            let rules = applying.keyspace.rules();
             if applying.keyspace.maxmemory().is_out_of_memory
-                && calls.iter().filter_map(spec_of).any(needs_memory)
+                && calls.iter().filter_map(spec_of).any(|spec| needs_memory(spec, rules))
             {
                 return Ok(Err(EXEC_OUT_OF_MEMORY));
             }
@@ -150,7 +151,7 @@ impl Applying<'_> {
         if usize::from(call.db) >= self.keyspace.databases() {
             return Ok(Err(DB_OUT_OF_RANGE));
         }
-        if self.keyspace.maxmemory().is_out_of_memory && needs_memory(spec) {
+        if self.keyspace.maxmemory().is_out_of_memory && needs_memory(spec, self.keyspace.rules()) {
             return Ok(Err(OUT_OF_MEMORY));
         }
         if let Err(error) = update_streams_for(&mut self.keyspace, spec, &call.args) {

@@ -6,8 +6,9 @@
 //! `once.rs` the requests of AK.ONCE, and `rounds.rs` those of proxies.
 //!
 //! All changes and replies of an entry stay in memory until the entry is fully applied. Once the
-//! entry's budget is used up, its remaining commands are deferred: they do not run, and the master
-//! proposes them again. This bounds memory, and no command fails because of another.
+//! entry's budget or its keys to evict are used up, its remaining commands are deferred: they do
+//! not run, and the master proposes them again. This bounds memory, and no command fails because
+//! of another.
 
 mod decoding;
 mod import;
@@ -45,8 +46,8 @@ use super::spec::Spec;
 use super::users::{Denied, Seed, UserTable};
 use crate::command::scripting::state::ScriptState;
 use crate::keyspace::{
-    Changed, ClusterRecord, EntryEffects, EventClasses, KeySize, Keyspace, Published, Quota,
-    ReadError, ReadyKey, Version, Victims,
+    Changed, ClusterRecord, EntryEffects, EventClasses, KeyMove, KeySize, Keyspace, Maxmemory,
+    Published, Quota, ReadError, ReadyKey, Version, Victims,
 };
 use crate::planted::{Bug, plants};
 use crate::store::{Rows, RowsMut, StoreError};
@@ -81,7 +82,7 @@ pub struct Effects {
     pub expired_keys: usize,
     /// The number of hash fields that were deleted because they had expired.
     pub expired_fields: usize,
-    /// Whether `maxmemory` is set after the entry.
+    /// Whether `maxmemory` or its policy may be set after the entry.
     pub has_maxmemory: bool,
     /// The number of keys that were evicted.
     pub evicted_keys: usize,
@@ -89,6 +90,10 @@ pub struct Effects {
     pub lacked_victims: bool,
     /// The changed keys in order, while the master chooses keys for eviction.
     pub sizes: Vec<KeySize>,
+    /// The renamed and moved keys in order, while the master records the use of keys.
+    pub moves: Vec<KeyMove>,
+    /// The keys that scripts have used without declaring them, with their databases.
+    pub undeclared_keys: Vec<(Option<u8>, Bytes)>,
     /// The number of changes to keys, not counting deletions due to expiry.
     pub changes: u64,
     /// How far the replicated clock is known to be ahead of real time, in milliseconds.
@@ -262,10 +267,12 @@ pub fn apply_batch_observed(
     let replies = applying.run_items(&mut batch, payload)?;
     let effects = applying.finish(replies)?;
     Ok(Effects {
+        expired_keys: effects.expired_keys + recorded.expired_keys,
         expired_fields: recorded.expired_fields,
         evicted_keys: recorded.evicted_keys,
         lacked_victims: recorded.lacked_victims,
         sizes: recorded.sizes,
+        moves: recorded.moves,
         filled: recorded.ready_keys,
         swapped: recorded.swapped,
         published: recorded.published,
@@ -377,11 +384,13 @@ impl<'a> Applying<'a> {
         // Cap the preallocation. A `Reply` takes more memory than the smallest encoded operation,
         // so a corrupt count could otherwise allocate far more than the entry's size.
         let mut replies = Vec::with_capacity(batch.count.min(4096) as usize);
-        let mut next = Next::default();
+        let (mut next, bytes_at_start) = (Next::default(), self.keyspace.used_bytes());
         'items: while next.read(batch, payload, &mut self.keyspace)? {
             for mut item in next.items.drain(..) {
                 if !replies.is_empty() {
-                    if self.keyspace.rules().has_budgets && self.is_entry_full() {
+                    if self.keyspace.rules().has_budgets && self.is_entry_full()
+                        || self.keyspace.has_outgrown_victims(bytes_at_start)
+                    {
                         break 'items;
                     }
                     self.keyspace.next_item();
@@ -464,6 +473,7 @@ impl<'a> Applying<'a> {
                 keyspace.collect_garbage()?;
                 keyspace.delete_expired_once_ids(expired_keys_max)?;
                 keyspace.expire_sessions(expired_keys_max)?;
+                keyspace.continue_remeasuring()?;
                 keyspace.continue_counting()?;
                 keyspace.continue_filling()?;
                 keyspace.evict_excess(usize::from(expired_keys_max))?;
@@ -485,6 +495,7 @@ impl<'a> Applying<'a> {
     /// Ends the entry, and collects the effects that the keyspace does not record.
     fn finish(mut self, replies: Vec<Reply>) -> Result<Effects, ApplyError> {
         self.keyspace.leave_round()?;
+        self.keyspace.evict_remaining_victims()?;
         self.keyspace.append_feed_events()?;
         // An eviction here would cause more events, so a clock entry makes room for the streams.
         self.keyspace.evict_after_item(u64::MAX)?;
@@ -497,7 +508,8 @@ impl<'a> Applying<'a> {
             stamp_ms: meta.clock_ms,
             ahead_ms: meta.ahead_ms,
             earliest_deadline_ms: meta.earliest_deadline_ms(),
-            has_maxmemory: meta.maxmemory.is_on(),
+            has_maxmemory: meta.maxmemory != Maxmemory::default(),
+            undeclared_keys: self.scripts.take_undeclared_keys(),
             changes,
             users,
             denials,

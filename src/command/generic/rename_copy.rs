@@ -144,8 +144,7 @@ fn move_value(
 }
 
 /// The size in bytes of the largest collection that can be copied at cluster version 1. Later
-/// versions charge the bytes actually copied to the command's budget instead. They do so because a
-/// collection's recorded size is only an estimate after a bulk deletion.
+/// versions charge the bytes actually copied to the command's budget instead.
 const COPIED_BYTES_MAX: u64 = 256 << 20;
 
 /// Returns an error if the value is too large to copy to this key.
@@ -220,6 +219,7 @@ fn move_key(keyspace: &mut Keyspace, (key, to_db): (&Bytes, u8)) -> Outcome {
     }
     check_copy(keyspace, key, &stored)?;
     keyspace.put_copy(key, from_db, &stored, None)?;
+    keyspace.note_moved(from_db, key, key);
     keyspace.select(from_db);
     keyspace.delete_without_event(key, &stored.header)?;
     keyspace.notify(EventClass::Generic, "move_from", key);

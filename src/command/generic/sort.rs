@@ -72,8 +72,14 @@ const SORT_RO: Spec = Spec {
     },
 };
 
-/// The spec for SORT without STORE, which is a read.
-static SORT_READING: Spec = Spec { name: "sort", kind: read_kind!(sort), ..SORT_RO };
+/// The spec for SORT without STORE, which is a read. As in Redis, it gets OOM nevertheless.
+static SORT_READING: Spec = Spec {
+    name: "sort",
+    kind: read_kind!(sort),
+    flags: &[Flag::DenyOom],
+    more: More { behaviours: &[Behaviour::NeedsV1, Behaviour::HadOppositeOomFlag], ..SORT_RO.more },
+    ..SORT_RO
+};
 
 fn reading(args: &[Bytes]) -> Option<&'static Spec> {
     let stores = Call::parse(args, true).is_ok_and(|call| call.destination.is_some());

@@ -13,7 +13,8 @@ use crate::command::reply_builder::ReplyBuilder;
 use crate::command::sorted_set::ranges::store;
 use crate::command::spec::access::{OVERWRITE, READ};
 use crate::command::spec::{
-    Begin, Cost, Deprecated, Flag, Group, KeyFlags, KeySpec, More, Spec, read_kind, write_kind,
+    Begin, Behaviour, Cost, Deprecated, Flag, Group, KeyFlags, KeySpec, More, Spec, read_kind,
+    write_kind,
 };
 use crate::keyspace::{Elements, Keyspace, Metering, ReadError, Type, View};
 
@@ -134,10 +135,19 @@ const GEORADIUSBYMEMBER_RO: Spec = Spec {
 
 /// The spec for GEORADIUS without STORE or STOREDIST, which is a read.
 static GEORADIUS_READING: Spec =
-    Spec { name: "georadius", kind: read_kind!(georadius), ..GEORADIUS_RO };
+    denying_oom(Spec { name: "georadius", kind: read_kind!(georadius), ..GEORADIUS_RO });
 /// The spec for GEORADIUSBYMEMBER without STORE or STOREDIST, which is a read.
-static GEORADIUSBYMEMBER_READING: Spec =
-    Spec { name: "georadiusbymember", kind: read_kind!(georadiusbymember), ..GEORADIUSBYMEMBER_RO };
+static GEORADIUSBYMEMBER_READING: Spec = denying_oom(Spec {
+    name: "georadiusbymember",
+    kind: read_kind!(georadiusbymember),
+    ..GEORADIUSBYMEMBER_RO
+});
+
+/// As in Redis, a command that can store its result gets OOM even if it only reads.
+const fn denying_oom(spec: Spec) -> Spec {
+    let more = More { behaviours: &[Behaviour::HadOppositeOomFlag], ..spec.more };
+    Spec { flags: &[Flag::DenyOom], more, ..spec }
+}
 
 const fn destination(word: &'static str, start: usize) -> KeySpec {
     KeySpec { begin: Begin::Keyword { word, start }, ..KeySpec::at(0, OVERWRITE) }

@@ -9,7 +9,9 @@ use crate::command::collection::{collection, elements};
 use crate::command::outcome::Outcome;
 use crate::command::parse::{TimeFormat, is};
 use crate::command::spec::access::{READ, UPDATE};
-use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
+use crate::command::spec::{
+    Behaviour, Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind,
+};
 use crate::keyspace::{Keyspace, Type, View};
 
 /// The spec of HEXPIRE, which is also the template for the other write commands in this module.
@@ -19,13 +21,13 @@ const HEXPIRE: Spec = Spec {
     kind: write_kind!(ExpireCall::parse_hexpire, expire),
     cost: Cost::ARGUMENTS,
     keys: &[KeySpec::at(1, UPDATE)],
-    flags: &[Flag::DenyOom, Flag::Fast],
+    flags: &[Flag::Fast],
     group: Group::Hash,
     since: "7.4.0",
     syntax: "key seconds [NX | XX | GT | LT] FIELDS numfields:integer field ...",
     summary: "Gives hash fields a TTL in seconds.",
     complexity: "O(N log M) for N given fields in a hash of M",
-    more: More::NONE,
+    more: More { behaviours: &[Behaviour::HadOppositeOomFlag], ..More::NONE },
 };
 
 /// The spec of HTTL, which is also the template for the other read commands in this module.
@@ -72,9 +74,9 @@ pub static COMMANDS: &[Spec] = &[
         name: "hpersist",
         arity: -5,
         kind: write_kind!(key_and_fields, persist),
-        flags: &[Flag::Fast],
         syntax: "key FIELDS numfields:integer field ...",
         summary: "Removes the expiry time of hash fields.",
+        more: More::NONE,
         ..HEXPIRE
     },
     HTTL,

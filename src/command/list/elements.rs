@@ -112,7 +112,7 @@ pub static COMMANDS: &[Spec] = &[
         since: "1.0.0",
         syntax: "key start stop:integer",
         summary: "Keeps only the elements of a list between two indexes.",
-        complexity: "O(log N) for a list of N elements",
+        complexity: "O(log N + M) for N elements, of which M are removed",
         more: More { dry_run: Some(trims_nothing), ..More::NONE },
     },
     Spec {

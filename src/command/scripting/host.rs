@@ -10,7 +10,7 @@ use resp::Reply;
 use super::run::Job;
 use super::{questions, trace};
 use crate::command::acl::Reading;
-use crate::command::admission::out_of_memory::{OUT_OF_MEMORY, WhenOutOfMemory, needs_memory};
+use crate::command::admission::out_of_memory::{OUT_OF_MEMORY, needs_memory};
 use crate::command::admission::{
     Action, Admitted, NOT_ALLOWED, Origin, Reason, Rejection, ScriptMode, admit,
 };
@@ -167,6 +167,7 @@ fn read_for_script(spec: &Spec, read: Read, context: &ReadContext, args: &[Bytes
 /// Executes the commands of a script that is being applied from the log.
 pub(super) struct FromLog<'k, 'a> {
     context: WriteContext<'k, 'a>,
+    declared_keys: &'k [Bytes],
     read_only: bool,
     /// Whether a command that may add data gets OOM. That ends with the script's first write.
     refuses_additions: bool,
@@ -185,7 +186,7 @@ pub(super) struct FromLog<'k, 'a> {
 impl<'k, 'a> FromLog<'k, 'a> {
     pub(super) fn new(
         context: WriteContext<'k, 'a>,
-        job: &Job,
+        job: &Job<'k>,
         limits: ScriptLimits,
         seed: u64,
     ) -> FromLog<'k, 'a> {
@@ -194,9 +195,9 @@ impl<'k, 'a> FromLog<'k, 'a> {
             limits,
             uncounted_instructions: 0,
             seed,
-            refuses_additions: context.maxmemory().is_out_of_memory
-                && job.when_out_of_memory == WhenOutOfMemory::MayNotAddFirst,
+            refuses_additions: context.maxmemory().is_out_of_memory && job.may_not_add_first(),
             context,
+            declared_keys: job.keys,
             read_only: job.read_only,
             written: Meter::new(Quota::of_bytes(limits.written_bytes)),
             commands: 0,
@@ -252,11 +253,14 @@ impl<'k, 'a> FromLog<'k, 'a> {
     fn run(&mut self, call: Admitted) -> Result<Outcome, Failure> {
         let (spec, args) = (call.spec(), call.args());
         update_streams_for(&mut self.context, spec, args)?;
+        if self.context.maxmemory().policy.ranks_by_use() {
+            let db = Some(self.context.selected());
+            self.context.scripts().note_use(db, call, self.declared_keys);
+        }
+        let rules = self.context.rules();
         let outcome = match call.action() {
             Action::Write { .. } if self.read_only => Ok(Reply::error(READ_ONLY)),
-            Action::Write { .. } if self.refuses_additions && needs_memory(spec) => {
-                Ok(OUT_OF_MEMORY)
-            }
+            _ if self.refuses_additions && needs_memory(spec, rules) => Ok(OUT_OF_MEMORY),
             Action::Write { .. }
                 if spec.does(Behaviour::ChangesDatabase)
                     && let Err(error) = check_databases(args, self.context.databases()) =>
@@ -366,7 +370,10 @@ pub(super) enum StopReason {
 /// Executes the commands of a script that runs on a read-only view of the keyspace.
 pub(super) struct OnView<'v, 'a> {
     context: &'v ReadContext<'v, 'a>,
+    declared_keys: &'v [Bytes],
     read_only: bool,
+    /// Whether a command that may add data gets OOM without memory. That ends with the first write.
+    may_not_add: bool,
     /// Counts the arguments of the script's writes and messages.
     written: Meter<'static>,
     /// The database that the script has selected, if it called SELECT.
@@ -382,12 +389,14 @@ pub(super) struct OnView<'v, 'a> {
 impl<'v, 'a> OnView<'v, 'a> {
     pub(super) fn new(
         context: &'v ReadContext<'v, 'a>,
-        read_only: bool,
+        job: &Job<'v>,
         written_bytes: u64,
     ) -> OnView<'v, 'a> {
         OnView {
             context,
-            read_only,
+            declared_keys: job.keys,
+            read_only: job.read_only,
+            may_not_add: job.may_not_add_first() && context.rules().refuses_like_redis_8,
             written: Meter::new(Quota::of_bytes(written_bytes)),
             database: None,
             commands: 0,
@@ -445,6 +454,17 @@ impl<'v, 'a> OnView<'v, 'a> {
         let spec = call.spec();
         self.commands += 1;
         trace::record(self.database, &args);
+        self.context.scripts().note_use(self.database, call, self.declared_keys);
+        if self.may_not_add && needs_memory(spec, self.context.rules()) {
+            let is_refused = self.context.is_out_of_memory();
+            if is_refused.map_err(|it| self.stop(StopReason::Failed(it.into())))? {
+                // The log refuses a write, because earlier entries may still free memory.
+                return match spec.is_write() {
+                    true => Err(self.stop(StopReason::Writes)),
+                    false => Ok(OUT_OF_MEMORY),
+                };
+            }
+        }
         match call.action() {
             Action::Write { .. } if self.read_only => Ok(Reply::error(READ_ONLY)),
             Action::Write { check, .. } => {
@@ -452,6 +472,7 @@ impl<'v, 'a> OnView<'v, 'a> {
                     return self.reply(Err(failure));
                 }
                 self.context.scripts().note_write();
+                self.may_not_add = false;
                 self.run_on_view(|context| {
                     call.dry_run().map_or(Ok(None), |dry_run| dry_run(context, &args))
                 })

@@ -52,6 +52,11 @@ impl Job<'_> {
     fn needs_memory(&self) -> bool {
         !self.read_only && self.when_out_of_memory == WhenOutOfMemory::IsRefused
     }
+
+    /// Returns whether the script's first write must not add data while there is no memory.
+    pub fn may_not_add_first(&self) -> bool {
+        !self.read_only && self.when_out_of_memory == WhenOutOfMemory::MayNotAddFirst
+    }
 }
 
 pub(super) fn run_from_log(context: &mut WriteContext, job: &Job) -> Outcome {
@@ -162,7 +167,7 @@ pub(super) fn run_on_view(context: &ReadContext, job: &Job) -> Result<Option<Rep
     let limits = Limits::new(instructions.min(allowed.instructions), allowed.memory_bytes as usize);
     let is_brief = instructions < allowed.instructions;
     let limits = if is_brief { limits.trial() } else { limits };
-    let mut host = OnView::new(context, job.read_only, allowed.written_bytes);
+    let mut host = OnView::new(context, job, allowed.written_bytes);
     let (ended, used) = with_engine(|engine| {
         let ended = engine.run(job.program, job.keys, job.arguments, limits, &mut host);
         (ended, engine.instructions_used())
@@ -208,7 +213,7 @@ fn run_read_only_from_log(context: &ReadContext, meter: &Meter, job: &Job) -> Ou
     let first_step = prepare_meter(meter, job, limits);
     let (checkpoint, quota) = (meter.checkpoint(), context.meter().left());
     let attempt = |engine: &mut Engine, lua_limits| {
-        let mut host = OnView::new(context, true, limits.written_bytes);
+        let mut host = OnView::new(context, job, limits.written_bytes);
         let ended = engine.run(job.program, job.keys, job.arguments, lua_limits, &mut host);
         if ended.is_err() {
             meter.restore(&checkpoint);

@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
 
+use crate::command::admission::Admitted;
 use crate::keyspace::{ChannelMessage, ReadBytes};
 
 /// The inputs of a request's scripts, and what they have done besides writing rows.
@@ -20,7 +21,15 @@ pub struct ScriptState {
     tried_write: Cell<bool>,
     published: RefCell<Vec<ChannelMessage>>,
     read_keys: RefCell<(Vec<Bytes>, ReadBytes)>,
+    undeclared_keys: RefCell<(Vec<UsedKey>, ReadBytes)>,
 }
+
+/// A key with its database, where `None` stands for the one that the client has selected.
+type UsedKey = (Option<u8>, Bytes);
+
+/// How many of a script's declared keys are compared with each key that it uses. The others count as
+/// used twice.
+const COMPARED_KEYS_MAX: usize = 16;
 
 impl ScriptState {
     /// Sets the flag through which SCRIPT KILL stops the next script that runs on a view.
@@ -57,6 +66,21 @@ impl ScriptState {
     pub(super) fn note_read<'k>(&self, keys: impl Iterator<Item = &'k Bytes>) {
         let (read, bytes) = &mut *self.read_keys.borrow_mut();
         read.extend(keys.take_while(|key| bytes.admit(key)).cloned());
+    }
+
+    /// Records the keys of a script's call for eviction. The session records those in `declared`.
+    pub(super) fn note_use(&self, db: Option<u8>, call: Admitted, declared: &[Bytes]) {
+        if call.spec().uses_keys() {
+            let declared = &declared[..declared.len().min(COMPARED_KEYS_MAX)];
+            let keys = call.keys().filter(|key| !declared.contains(key));
+            let (used, bytes) = &mut *self.undeclared_keys.borrow_mut();
+            used.extend(keys.take_while(|key| bytes.admit(key)).map(|key| (db, key.clone())));
+        }
+    }
+
+    /// Takes the keys that scripts have used without declaring them.
+    pub fn take_undeclared_keys(&self) -> Vec<UsedKey> {
+        self.undeclared_keys.take().0
     }
 
     /// Takes the keys that scripts have read on a view, or `None` if there were too many to record.

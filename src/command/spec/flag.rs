@@ -94,6 +94,8 @@ pub enum Behaviour {
     NeedsCaller,
     /// The command exists to mark its keys as used, so it does that even with CLIENT NO-TOUCH.
     Touches,
+    /// Below cluster version 4, a logged call gets OOM exactly if it lacks [`Flag::DenyOom`].
+    HadOppositeOomFlag,
 }
 
 named! {

@@ -285,6 +285,19 @@ impl Spec {
             .any(|it| matches!(it, RunsScript | RunsNamedScript | RunsFunction))
     }
 
+    /// Returns whether a call counts as a use of its keys, for eviction. As in Redis, a read that
+    /// only describes a key, such as EXISTS or TTL, does not.
+    pub fn uses_keys(&self) -> bool {
+        match self.kind {
+            Kind::Connection(_) => false,
+            Kind::Read(_) => {
+                !matches!(self.group, Group::Generic | Group::Server)
+                    || self.does(Behaviour::Touches)
+            }
+            Kind::Write { .. } => true,
+        }
+    }
+
     /// Returns whether any error from the command rolls back its transaction.
     pub fn is_assertion(&self) -> bool {
         self.more.assertion.is_some()

@@ -28,7 +28,7 @@ pub static COMMANDS: &[Spec] = &[
         since: "5.0.0",
         syntax: "key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [(MAXLEN | MINID) [= | ~] threshold [LIMIT count]] (* | id) (field value) ...",
         summary: "Appends an entry to a stream, and returns its id.",
-        complexity: "O(log N) for a stream of N entries",
+        complexity: "O(log N + M) for N entries, of which M are trimmed",
         more: More { tips: &[Tip::NondeterministicOutput], ..More::NONE },
     },
     Spec {

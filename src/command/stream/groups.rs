@@ -119,7 +119,7 @@ static SUBCOMMANDS: &[Spec] = &[
         since: "5.0.0",
         syntax: "key group",
         summary: "Deletes a consumer group and its consumers.",
-        complexity: "O(log N) for N pending entries",
+        complexity: "O(N) for N pending entries",
         more: More::NONE,
     },
     Spec {

@@ -24,7 +24,7 @@ pub static COMMANDS: &[Spec] = &[Spec {
     since: "5.0.0",
     syntax: "key (MAXLEN | MINID) [= | ~] threshold [LIMIT count] [KEEPREF | DELREF | ACKED]",
     summary: "Deletes the oldest entries of a stream, and returns their number.",
-    complexity: "O(log N) for N entries; DELREF and ACKED add O(M log N) for M pending entries in the trimmed range",
+    complexity: "O(log N + M) for N entries, of which M are removed; DELREF and ACKED add O(log N) for each pending one",
     more: More { tips: &[Tip::NondeterministicOutput], ..More::NONE },
 }];
 

@@ -11,11 +11,13 @@ use bytes::Bytes;
 
 use super::editing::Collection;
 use super::layouts::{HASHED_PAIRS, SEQUENCE, SORTED_NAMES};
+use super::measuring::Tally;
 use crate::keyspace::tree::{Action, Keep, Layout, NodeList, Seek, hash_order};
+use crate::planted::{Bug, plants};
 use crate::store::StoreError;
 
 /// Up to this many elements are removed one by one. Unlike bulk removal, that merges underfull tree
-/// nodes and keeps the collection's byte size exact.
+/// nodes.
 const ONE_BY_ONE_MAX: u64 = 16;
 /// After a range of members is removed, a sorted set rebuilds its member-to-score index if at most
 /// one member in this many remains.
@@ -38,8 +40,8 @@ impl Collection<'_, '_> {
         self.rules().edits_in_bulk && elements > ONE_BY_ONE_MAX
     }
 
-    /// Removes adjacent elements from one tree, in a time that does not depend on their number.
-    /// Afterwards the collection's size in bytes is only an estimate.
+    /// Removes adjacent elements from one tree, without rewriting their leaves. Below cluster
+    /// version 4, the collection's size in bytes is only an estimate afterwards.
     pub(in crate::keyspace) fn remove_range(
         &mut self,
         tree: usize,
@@ -52,12 +54,19 @@ impl Collection<'_, '_> {
         self.cache.flush(&mut self.keyspace.rows);
         let (rows, mut gone) = (&self.keyspace.rows, NodeList::default());
         let removed = ranks.end - ranks.start;
-        self.trees[tree].remove_range(layout, ranks, rows, &mut self.cache, &mut gone)?;
+        let mut cut = Tally::new(self.kind, &self.trees);
+        let add = &mut |entries: &[u8]| cut.add(entries);
+        self.trees[tree].remove_range(layout, ranks, rows, &mut self.cache, &mut gone, add)?;
+        if self.rules().measures_removed_elements && !plants(Bug::RemovedSizeEstimated) {
+            let has_removed_most = tree == 0 && removed > self.count / 2;
+            self.bytes = self.measure_after_cut(cut, &gone, has_removed_most)?;
+        } else if tree == 0 {
+            let bytes = u128::from(self.bytes) * u128::from(removed) / u128::from(self.count);
+            self.bytes -= bytes as u64;
+        }
         self.keyspace.free_subtrees(self.cache.location(), &gone);
         self.touch();
         if tree == 0 {
-            let bytes = u128::from(self.bytes) * u128::from(removed) / u128::from(self.count);
-            self.bytes -= bytes as u64;
             self.count -= removed;
         }
         Ok(())
@@ -91,7 +100,7 @@ impl Collection<'_, '_> {
         Ok(removed)
     }
 
-    /// Removes the elements at these ranks of a list, in logarithmic time.
+    /// Removes the elements at these ranks of a list.
     pub fn cut_list(&mut self, ranks: Range<u64>) -> Result<(), StoreError> {
         self.remove_range(0, SEQUENCE, ranks)
     }
@@ -126,9 +135,7 @@ impl Collection<'_, '_> {
                 self.mark_stale(ranks.clone())?;
             }
         }
-        // Restore the size estimate, so that the removals above are not counted twice.
-        // `remove_range` reduces the estimate for both the score-ordered tree and the
-        // member-to-score index, which hold the same bytes.
+        // `remove_range` reduces the size for both trees, so the removals above must not count.
         self.bytes = bytes;
         self.remove_range(0, SORTED_NAMES, ranks)?;
         if self.trees.len() > 1 && (rebuilds || self.trees[0].level == 0) {
@@ -162,6 +169,9 @@ impl Collection<'_, '_> {
             self.bytes = 0;
             self.build_member_index(&members, &hash_order(members.len(), |at| &members[at].0));
             self.bytes *= 2;
+        }
+        if self.rules().measures_removed_elements {
+            self.bytes = self.measure()?;
         }
         Ok(())
     }

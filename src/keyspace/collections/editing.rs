@@ -328,7 +328,7 @@ impl<'k, 'a> Collection<'k, 'a> {
             let replaced = self.change(1, HASHED_PAIRS, Seek::Name(member), Action::Set(&value))?;
             if old.is_none() && replaced.is_some() {
                 // The replaced entry of the member-to-score index was left over from a removed
-                // member. The collection's size estimate did not include it, so add the new entry's
+                // member. The collection's size did not include it, so add the new entry's
                 // size.
                 self.bytes += entry_bytes(member, &value, HASHED_PAIRS) as u64;
                 self.reduce_stale(1);

@@ -7,5 +7,6 @@ pub(super) mod field_expiry;
 pub(super) mod garbage;
 pub(super) mod garbage_queue;
 pub(super) mod layouts;
+pub(super) mod measuring;
 pub(super) mod reading;
 pub(super) mod stale_members;

@@ -101,7 +101,7 @@ impl Collection<'_, '_> {
         let mut valid = valid.into_iter();
         let removed =
             self.retain(1, HASHED_PAIRS, ranks.clone(), &mut |_, _| valid.next() != Some(false))?;
-        // The sorted set's size estimate already excludes removed members, so purging them from the
+        // The sorted set's size already excludes removed members, so purging them from the
         // member-to-score index must not change it.
         self.bytes = bytes;
         // When the cleanup of stale members reaches the end of the member-to-score index, it

@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use super::key_accesses::{Changed, KeyAccess, ReadBytes};
 use super::key_events::{EventClasses, Published};
-use crate::keyspace::{KeySize, Type, Version};
+use crate::keyspace::{KeyMove, KeySize, Type, Version};
 use crate::planted::{Bug, plants};
 
 /// What a log entry does besides changing rows. The applier owns this record, and
@@ -30,12 +30,16 @@ pub struct EntryEffects {
     /// The number of expired hash fields that were deleted in the background. A hash that expired
     /// as a whole counts as one field.
     pub expired_fields: usize,
+    /// The number of expired keys that were deleted to make room.
+    pub expired_keys: usize,
     /// The number of keys that were evicted.
     pub evicted_keys: usize,
     /// Whether more keys had to be evicted than the master had named.
     pub lacked_victims: bool,
     /// The changed keys in order, while the master chooses keys for eviction.
     pub sizes: Vec<KeySize>,
+    /// The renamed and moved keys in order, while the master records the use of keys.
+    pub moves: Vec<KeyMove>,
     /// The names of the written users, even if the writes were rolled back. It is `None` if neither
     /// a user nor their summary was written.
     pub written_users: Option<Vec<Bytes>>,

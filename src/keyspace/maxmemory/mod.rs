@@ -2,27 +2,37 @@
 //!
 //! `size.rs` counts that size, `eviction.rs` deletes keys when it exceeds the limit, and `walk.rs`
 //! visits the keys of all databases for both. None of this runs while there is no limit.
+//! `version_3.rs` and `remeasuring.rs` deal with the entries and sizes of older cluster versions.
 //!
 //! ```text
 //! row:    space 0, tag `W`; absent while both settings have their defaults
-//! value:  limit u64, policy u8, out of memory u8, number of databases u16, the size of each u64,
+//! value:  limit u64, policy u8, flags u8, number of databases u16, the size of each u64,
 //!         then the first row that is not counted yet, if there is one
 //! ```
 
 mod eviction;
+mod expiring;
+mod remeasuring;
 mod size;
+mod version_3;
+mod victims;
 mod walk;
 
 use bytes::{Buf, BufMut, Bytes};
 
 pub(super) use self::eviction::Evicting;
-pub use self::eviction::{KeySize, Victims};
+pub use self::victims::{KeyMove, KeySize, Victims};
 pub use self::walk::{Sample, sample_keys};
 use super::{DATABASES_MIN, Databases, HEADER_BYTES, Keyspace, Meta, View};
 use crate::store::{Rows, RowsMut, StoreError};
 
 const ROW: [u8; 5] = [0, 0, 0, 0, b'W'];
 const FIXED_BYTES: usize = 8 + 1 + 1 + 2;
+const OUT_OF_MEMORY: u8 = 1;
+const MEASURING: u8 = 2;
+/// Writes may exceed the limit by this fraction of it before they wait for evictions. All nodes must
+/// use the same value.
+const TOLERANCE_DIVISOR: u64 = 32;
 
 /// The order in which a policy evicts keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,6 +79,11 @@ impl EvictionPolicy {
         POLICIES[usize::from(self.0)].1
     }
 
+    /// Returns whether the order depends on when keys are used.
+    pub fn ranks_by_use(self) -> bool {
+        matches!(self.order(), Some(EvictionOrder::Lru | EvictionOrder::Lfu))
+    }
+
     /// Returns whether only keys with a TTL are evicted.
     pub fn is_volatile(self) -> bool {
         self.name().starts_with("volatile")
@@ -84,6 +99,8 @@ pub struct Maxmemory {
     pub policy: EvictionPolicy,
     /// Whether the data exceeds the limit and no key can be evicted. It changes only between items.
     pub is_out_of_memory: bool,
+    /// Whether collections may still have the estimated sizes of an older cluster version.
+    pub is_measuring: bool,
     /// The first row key that the sizes of the databases do not include yet.
     uncounted_from: Option<Bytes>,
 }
@@ -97,6 +114,11 @@ impl Maxmemory {
     /// Returns whether keys that existed when the limit was set are still being counted.
     pub fn is_counting(&self) -> bool {
         self.uncounted_from.is_some()
+    }
+
+    /// Returns by how much writes may exceed the limit before they wait for evictions.
+    pub fn tolerance_bytes(&self) -> u64 {
+        self.limit_bytes / TOLERANCE_DIVISOR
     }
 
     /// Returns whether the master must choose keys for eviction. The expiry index already has the
@@ -124,15 +146,19 @@ impl Maxmemory {
         if row.len() < FIXED_BYTES {
             return Err(damaged());
         }
-        let (limit_bytes, policy, is_out_of_memory) =
-            (row.get_u64(), EvictionPolicy(row.get_u8()), row.get_u8() != 0);
+        let (limit_bytes, policy, flags) =
+            (row.get_u64(), EvictionPolicy(row.get_u8()), row.get_u8());
+        let (is_out_of_memory, is_measuring) = (flags & OUT_OF_MEMORY != 0, flags & MEASURING != 0);
         let sizes_bytes = usize::from(row.get_u16()) * 8;
         if usize::from(policy.0) >= POLICIES.len() || row.len() < sizes_bytes {
             return Err(damaged());
         }
         let sizes = row.split_to(sizes_bytes);
         let uncounted_from = Some(row).filter(|it| !it.is_empty());
-        Ok((Maxmemory { limit_bytes, policy, is_out_of_memory, uncounted_from }, sizes))
+        Ok((
+            Maxmemory { limit_bytes, policy, is_out_of_memory, is_measuring, uncounted_from },
+            sizes,
+        ))
     }
 
     pub(super) fn write(&self, rows: &mut dyn RowsMut, databases: &Databases) {
@@ -142,7 +168,8 @@ impl Maxmemory {
         let count = if self.is_on() { databases.count() } else { 0 };
         let mut row = Vec::with_capacity(FIXED_BYTES + 8 * count);
         row.put_u64(self.limit_bytes);
-        row.put_slice(&[self.policy.0, self.is_out_of_memory.into()]);
+        let flags = if self.is_out_of_memory { OUT_OF_MEMORY } else { 0 };
+        row.put_slice(&[self.policy.0, flags | if self.is_measuring { MEASURING } else { 0 }]);
         row.put_u16(count as u16);
         databases.iter().take(count).for_each(|database| row.put_u64(database.bytes));
         row.put_slice(self.uncounted_from.as_deref().unwrap_or_default());
@@ -204,9 +231,14 @@ impl Meta {
             && self.used_bytes().max(HEADER_BYTES as u64) > self.maxmemory.limit_bytes
     }
 
-    /// Returns whether clock entries must count or evict keys.
+    /// Returns whether the data exceeds the limit, and keys can be evicted.
+    pub fn awaits_evictions(&self) -> bool {
+        self.exceeds_maxmemory() && !self.maxmemory.is_out_of_memory
+    }
+
+    /// Returns whether clock entries must measure, count or evict keys.
     pub(super) fn has_maxmemory_work(&self) -> bool {
-        self.maxmemory.is_counting() || self.exceeds_maxmemory() && !self.maxmemory.is_out_of_memory
+        self.maxmemory.is_measuring || self.maxmemory.is_counting() || self.awaits_evictions()
     }
 }
 
@@ -239,13 +271,15 @@ impl Keyspace<'_> {
         policy: EvictionPolicy,
     ) -> Result<(), StoreError> {
         let before = std::mem::take(&mut self.meta.maxmemory);
-        self.meta.maxmemory = Maxmemory { limit_bytes, policy, ..Maxmemory::default() };
+        let is_measuring = before.is_measuring;
+        self.meta.maxmemory =
+            Maxmemory { limit_bytes, policy, is_measuring, ..Maxmemory::default() };
         if before.is_on() && limit_bytes > 0 {
             self.meta.maxmemory.uncounted_from = before.uncounted_from;
         } else {
             (0..self.databases()).for_each(|db| self.database_mut(db).bytes = 0);
             self.meta.maxmemory.uncounted_from = (limit_bytes > 0).then_some(walk::FIRST_ROW);
-            self.rows.delete(&eviction::HAND_ROW);
+            self.rows.delete(&version_3::HAND_ROW);
             self.continue_counting()?;
         }
         self.meta.maxmemory.write(&mut self.rows, &self.meta.databases);

@@ -65,6 +65,9 @@ impl Keyspace<'_> {
             let may_evict = new.is_some_and(|(header, _)| self.may_evict(database, key, header));
             self.note_size(database, key, new_bytes.filter(|_| may_evict));
         }
+        if let Some((header, _)) = new {
+            self.evicting.expiring.note_deadline(header.deadline_ms);
+        }
         let space = self.meta.databases[database].space;
         if let Some(from) = &self.meta.maxmemory.uncounted_from
             && with_key_row(space, key, |row| row >= &from[..])

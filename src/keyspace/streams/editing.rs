@@ -55,9 +55,10 @@ impl Collection<'_, '_> {
     }
 
     /// Removes a range of records of the same kind from the tree that holds the consumer groups.
-    /// The stream's size estimate is reduced as if each record were as large as the first.
+    /// Below cluster version 4, each record counts as large as the first.
     pub(super) fn cut_records(&mut self, ranks: Range<u64>) -> Result<(), StoreError> {
-        if self.rules().subtracts_cut_records && !ranks.is_empty() {
+        let rules = self.rules();
+        if rules.subtracts_cut_records && !rules.measures_removed_elements && !ranks.is_empty() {
             let mut each = 0;
             self.walk(GROUPS, ranks.start, false, &mut |found| {
                 each = entry_bytes(&found.name, &found.value, SORTED_PAIRS) as u64;
@@ -121,7 +122,7 @@ impl Collection<'_, '_> {
         Ok(self.change(0, SORTED_PAIRS, Seek::Name(&id.bytes()), Action::Remove)?.is_some())
     }
 
-    /// Removes the first `count` entries, in logarithmic time.
+    /// Removes the first `count` entries.
     pub fn trim(&mut self, count: u64) -> Result<(), StoreError> {
         self.remove_range(0, SORTED_PAIRS, 0..count)
     }

@@ -5,8 +5,9 @@ use bytes::{Buf, BufMut, Bytes};
 
 use super::branch::children;
 use super::cache::read;
+use super::cut::VisitEntries;
 use super::leaf::{put_string, string_at};
-use super::node::Data;
+use super::node::{Data, Nodes};
 use super::{Id, Location, U48_BYTES, damaged, read_u48, u48};
 use crate::store::{Rows, StoreError};
 
@@ -206,6 +207,19 @@ impl NodeList {
     pub fn add_children(&mut self, level: u8, branch: &[u8]) -> Result<(), StoreError> {
         let children = children(branch)?;
         self.0.extend(children.iter().map(|child| (level - 1, child.node)));
+        Ok(())
+    }
+
+    /// Visits the leaves of all listed subtrees, in no particular order.
+    pub fn visit_leaves(
+        mut self,
+        nodes: &impl Nodes<Error = StoreError>,
+        visit: &mut VisitEntries,
+    ) -> Result<(), StoreError> {
+        while let Some((level, node)) = self.0.pop() {
+            let bytes = nodes.node(node)?;
+            if level == 0 { visit(&bytes)? } else { self.add_children(level, &bytes)? }
+        }
         Ok(())
     }
 

@@ -11,10 +11,14 @@ use super::node::Data;
 use super::order::Layout;
 use crate::store::{Rows, StoreError};
 
+/// Gets adjacent encoded entries of one leaf.
+pub type VisitEntries<'f> = dyn FnMut(&[u8]) -> Result<(), StoreError> + 'f;
+
 impl Root {
     /// Removes the elements at the positions `ranks`. The time taken depends only on the tree's
-    /// height. Detached subtrees are added to `gone`, and the caller must delete them. The tree's
-    /// node cache must not hold modified nodes.
+    /// height. Detached subtrees are added to `gone`, and the caller must delete them. `removed`
+    /// gets the entries that are cut out of other leaves. The tree's node cache must not hold
+    /// modified nodes.
     pub fn remove_range(
         &mut self,
         layout: Layout,
@@ -22,26 +26,28 @@ impl Root {
         rows: &dyn Rows,
         cache: &mut Cache,
         gone: &mut NodeList,
+        removed: &mut VisitEntries,
     ) -> Result<(), StoreError> {
         let node = std::mem::take(&mut self.node);
-        self.node = Cut { layout, rows, cache, gone }.node(self.level, node, ranks)?;
+        self.node = Cut { layout, rows, cache, gone, removed }.node(self.level, node, ranks)?;
         self.shrink(cache, rows)
     }
 }
 
-struct Cut<'c> {
+struct Cut<'c, 'f> {
     layout: Layout,
     rows: &'c dyn Rows,
     cache: &'c mut Cache,
     gone: &'c mut NodeList,
+    removed: &'c mut VisitEntries<'f>,
 }
 
-impl Cut<'_> {
+impl Cut<'_, '_> {
     fn node(&mut self, level: u8, node: Data, ranks: Range<u64>) -> Result<Data, StoreError> {
         if level == 0 { self.leaf(node, ranks) } else { self.branch(level, &node, ranks) }
     }
 
-    fn leaf(&self, mut leaf: Data, ranks: Range<u64>) -> Result<Data, StoreError> {
+    fn leaf(&mut self, mut leaf: Data, ranks: Range<u64>) -> Result<Data, StoreError> {
         let (mut at, mut begin) = (0, 0);
         for rank in 0..ranks.end {
             if rank == ranks.start {
@@ -50,6 +56,7 @@ impl Cut<'_> {
             let entry = entry_at(&leaf, at, self.layout)?;
             at = entry.ok_or_else(|| damaged("a leaf has fewer elements than its count"))?.end();
         }
+        (self.removed)(&leaf[begin..at])?;
         leaf.splice(begin..at, &[]);
         Ok(leaf)
     }

@@ -17,7 +17,7 @@ use crate::command::apply::{
 use crate::command::limits::Rollback;
 use crate::command::users::{Denied, UserTable};
 use crate::keyspace::{
-    Changed, ClusterRecord, EventClasses, Identity, Meta, Published, Skipped, index_once_ids,
+    Changed, ClusterRecord, EventClasses, Identity, Meta, Published, Rules, Skipped, index_once_ids,
 };
 use crate::node::environment::{Applied, ApplyJob};
 use crate::node::event::{AppliedUsers, EventListener, NodeEvent};
@@ -492,7 +492,8 @@ impl Applier {
         let (eviction, is_batch) = (&self.counts.eviction, matches!(entry.value, Value::Batch(_)));
         if (effects.has_maxmemory || !is_batch || eviction.is_on()) && eviction.is_leading() {
             let meta = Meta::read(&self.store.read())?;
-            eviction.applied(entry.index.0, meta, effects);
+            let rules = Rules::of(cluster.map_or(0, |(_, version)| version));
+            eviction.applied(entry.index.0, meta, rules, effects);
         }
         self.note_users(effects.users.clone())
     }

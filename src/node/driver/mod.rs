@@ -370,7 +370,8 @@ impl Driver {
         self.replica.tick(self.now_us);
         let waits_for_store = self.dispatched < self.replica.chosen()
             || to_apply >= UNAPPLIED_ENTRIES_MAX
-            || !environment.admits_writes();
+            || !environment.admits_writes()
+            || self.eviction.holds_writes();
         if waits_for_store && environment.store_makes_progress() {
             self.proposals.wait_for_store(self.now_us, self.replica.chosen());
         }
@@ -424,6 +425,7 @@ impl Driver {
         let awaits_clock_entry = self.clock_entries.is_in_flight();
         behind
             || awaits_clock_entry
+            || self.eviction.is_on() && self.proposals.queued() > 0 && unapplied > 0
             || becomes_master
             || self.stopping()
             || self.hand_over.is_some()

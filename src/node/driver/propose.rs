@@ -86,6 +86,13 @@ impl Driver {
             && last - self.replica.chosen().0 < UNCHOSEN_ENTRIES_MAX
             && last - self.applied.index.0 < UNAPPLIED_ENTRIES_MAX
             && environment.admits_writes()
+            && (!self.eviction.holds_writes() || self.stopping())
+    }
+
+    /// Clock entries pause for the sake of writes, unless those wait for their evictions.
+    fn may_propose_clock(&self) -> bool {
+        self.clock_entries.may_propose(self.now_us)
+            || self.eviction.holds_writes() && !self.clock_entries.is_in_flight()
     }
 
     /// Returns a new offset of the replicated clock from real time, once a majority agrees on one.
@@ -110,9 +117,7 @@ impl Driver {
             self.applied.earliest_deadline_ms.and_then(|at| self.stamp_ms().checked_sub(at));
         if let Some(ahead_ms) = self.correction_ms(environment) {
             batch::encode_real_time(&mut items, ahead_ms);
-        } else if let Some(late_ms) =
-            late_ms.filter(|_| self.clock_entries.may_propose(self.now_us))
-        {
+        } else if let Some(late_ms) = late_ms.filter(|_| self.may_propose_clock()) {
             batch::encode_clock(&mut items, self.clock_entries.expired_keys_max());
             evicted_keys_max = self.clock_entries.expired_keys_max().into();
             let index = self.replica.last().index.next();

@@ -11,16 +11,14 @@ use super::usage::Usage;
 /// as a whole, so that its victims are the best ones and not only the best of a sample.
 pub(super) const KEYS_MAX: usize = 1 << 16;
 const NAME_BYTES_MAX: usize = 16 << 20;
-/// A longer key is never named in an entry. The nodes find it when they run out of victims.
-const KEY_BYTES_MAX: usize = 64 << 10;
 
 #[derive(Clone)]
 pub(super) struct Candidate {
-    pub db: u8,
+    pub space: u32,
     pub key: Bytes,
     /// The size that evicting the key frees.
     pub bytes: u64,
-    /// The time of the last change, which counts as a use. A script may change undeclared keys.
+    /// The time of the last change, which counts as a use.
     pub written_ms: u64,
 }
 
@@ -49,22 +47,31 @@ impl Pool {
         self.members.contains_key(&id)
     }
 
-    pub fn clear(&mut self) {
-        *self = Pool::new(self.random.u64(..));
+    pub fn members(&self) -> impl Iterator<Item = (KeyId, &Candidate)> {
+        self.members.iter().map(|(id, (_, candidate))| (*id, candidate))
+    }
+
+    /// Removes the keys of all other spaces, and returns their number.
+    pub fn keep_spaces(&mut self, spaces: &[u32]) -> usize {
+        let gone = self.members().filter(|(_, candidate)| !spaces.contains(&candidate.space));
+        let gone: Vec<KeyId> = gone.map(|(id, _)| id).collect();
+        for id in &gone {
+            self.remove(*id);
+        }
+        gone.len()
     }
 
     /// Adds or replaces a key. A full pool then drops its worst key.
     pub fn put(&mut self, id: KeyId, candidate: Candidate, usage: Option<&Usage>) {
         self.remove(id);
-        if candidate.key.len() > KEY_BYTES_MAX {
-            return;
-        }
         let rank =
             usage.map_or_else(|| self.random.u64(..), |it| it.rank(id, candidate.written_ms));
         self.name_bytes += candidate.key.len();
         self.members.insert(id, (rank, candidate));
         self.available.insert((rank, id));
-        while self.members.len() > KEYS_MAX || self.name_bytes > NAME_BYTES_MAX {
+        while self.members.len() > KEYS_MAX
+            || self.name_bytes > NAME_BYTES_MAX && self.members.len() > 1
+        {
             let worst = if usage.is_some() { self.available.last().copied() } else { self.any() };
             let Some((_, worst)) = worst else { break };
             self.remove(worst);
@@ -79,8 +86,9 @@ impl Pool {
         true
     }
 
-    /// Returns the best available key, which is not available again until [`Pool::give_back`].
-    pub fn take_best(&mut self, usage: Option<&Usage>) -> Option<(KeyId, Candidate)> {
+    /// Returns the best available key with its rank. It is not available again until
+    /// [`Pool::give_back`].
+    pub fn take_best(&mut self, usage: Option<&Usage>) -> Option<(KeyId, u64, Candidate)> {
         // Concurrent reads could raise ranks without end.
         let mut updates_left = self.available.len();
         loop {
@@ -91,7 +99,7 @@ impl Pool {
                 self.members.get_mut(&id).expect("an available key is a member");
             *rank = usage.map_or(old, |usage| usage.rank(id, candidate.written_ms).max(old));
             if *rank == old || updates_left == 0 {
-                return Some((id, candidate.clone()));
+                return Some((id, *rank, candidate.clone()));
             }
             updates_left -= 1;
             self.available.insert((*rank, id));

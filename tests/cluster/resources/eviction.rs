@@ -51,8 +51,11 @@ fn the_limit_holds_under_pipelines_and_after_a_failover_and_keys_in_use_stay() {
         for round in 0..10 {
             assert!(!for_each(&mut client, "GET", &hot).contains(&Reply::Null), "{phase} {round}");
             for_each(&mut client, "SET", &names(&format!("cold{phase}:{round}:"), 500));
-            assert!(info(&mut client, "maxmemory_used") <= LIMIT);
+            assert!(info(&mut client, "maxmemory_used") <= LIMIT + LIMIT / 32 + 100);
         }
+        eventually("the excess is evicted", || {
+            (info(&mut client, "maxmemory_used") <= LIMIT).then_some(())
+        });
         assert!(info(&mut client, "maxmemory_used") > LIMIT - 200);
         assert!(info(&mut client, "evicted_keys") > 2500);
         tracker.set_timeout(WAIT_TIMEOUT);
@@ -74,6 +77,40 @@ fn the_limit_holds_under_pipelines_and_after_a_failover_and_keys_in_use_stay() {
     assert!(ask(&mut client, "EXEC").starts_with("-EXECABORT"));
     assert_eq!(ask(&mut client, "CONFIG SET maxmemory 0"), "+OK");
     assert_eq!(ask(&mut client, "SET a 1"), "+OK");
+}
+
+#[test]
+fn clients_whose_short_commands_add_much_cannot_outrun_eviction() {
+    const LIMIT: u64 = 1_000_000;
+    const VALUE_BYTES: u64 = 20_000;
+    const CLIENTS: u64 = 4;
+    let cluster = Cluster::single_node();
+    let connect = || cluster.connect(cluster.master()).expect("connect");
+    let mut client = connect();
+    ask(&mut client, &format!("CONFIG SET maxmemory {LIMIT} maxmemory-policy allkeys-lru"));
+    for_each(&mut client, "SET", &names("small", 12_000));
+    let mut peak = 0;
+    std::thread::scope(|scope| {
+        let write = |(number, mut writer): (u64, Client)| {
+            let command = |key| ["SETRANGE".into(), key, VALUE_BYTES.to_string(), "x".into()];
+            let keys = names(&format!("large{number}:"), 200);
+            let commands: Vec<Vec<String>> =
+                keys.into_iter().map(|it| command(it).into()).collect();
+            scope.spawn(move || {
+                writer.set_timeout(WAIT_TIMEOUT);
+                let replies = writer.pipeline(&commands).expect("the server replies");
+                assert_eq!(replies.iter().find(|it| matches!(it, Reply::Error(_))), None);
+            })
+        };
+        let writers: Vec<_> = (0..CLIENTS).map(|number| (number, connect())).map(write).collect();
+        while !writers.iter().all(|writer| writer.is_finished()) {
+            peak = peak.max(info(&mut client, "maxmemory_used"));
+        }
+    });
+    assert!(peak <= LIMIT + LIMIT / 32 + (CLIENTS + 1) * (VALUE_BYTES + 100), "{peak} bytes");
+    eventually("the excess is evicted", || {
+        (info(&mut client, "maxmemory_used") <= LIMIT).then_some(())
+    });
 }
 
 /// Reads keys with a Zipf distribution over ten times `capacity`, and stores those that are missing.
@@ -120,7 +157,7 @@ fn the_hit_rate_is_close_to_that_of_redis() {
         ask(&mut ours, &format!("CONFIG SET maxmemory {limit} maxmemory-policy {policy}"));
         let found = hit_rate(&mut ours, capacity);
         println!("{policy} with {count} keys: Redis hits {expected:.3}, Arakoon {found:.3}");
-        assert_eq!(keys(&mut ours), count);
+        eventually("the excess is evicted", || (keys(&mut ours) == count).then_some(()));
         assert!(found >= 0.9 * expected, "{policy}: {found} against {expected}");
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use arakoon::node::Eviction;
 use arakoon::server::{ClientSubmission, Session, Shared, Step};
 use bytes::{Bytes, BytesMut};
 use resp::{Reply, ReplyDecoder, Request};
@@ -22,6 +23,15 @@ impl Client {
         let shared = Arc::new(Shared::new(0));
         let session = Session::new(shared, 1, String::new(), String::new());
         Client { node: Arc::new(OneNode::new(1_000_000)), session }
+    }
+
+    /// Returns a new session on an empty node that chooses keys for eviction, as a master does.
+    pub fn evicting() -> Client {
+        let (shared, eviction) = (Arc::new(Shared::new(0)), Arc::new(Eviction::default()));
+        eviction.set_leading(true);
+        let node = Arc::new(OneNode::new(1_000_000));
+        node.0.lock().eviction = Some(shared.eviction.get_or_init(|| eviction).clone());
+        Client { node, session: Session::new(shared, 1, String::new(), String::new()) }
     }
 
     /// Sends one request, and returns its reply.

@@ -1,13 +1,17 @@
 //! A fake single-node backend without a log. It applies each submitted write immediately.
 
+use std::sync::Arc;
+
 use arakoon::command::apply::{Mode, apply_batch_as};
 use arakoon::command::{Replies, batch};
 use arakoon::config::Allowed;
 use arakoon::keyspace::{
     CLUSTER_VERSION, Changed, ClusterRecord, EventClasses, Identity, Meta, Published, ReadyKey,
-    ScriptLimits,
+    Rules, ScriptLimits,
 };
-use arakoon::node::{AppliedUsers, ReadWaiter, SubmissionReplies, TrackingClients};
+use arakoon::node::{
+    AppliedUsers, Demand, Eviction, ReadWaiter, SubmissionReplies, TrackingClients,
+};
 use arakoon::server::status::Versions;
 use arakoon::server::{
     Backend, ClientRefusal, ClientSubmission, FailoverRefused, FailoverRequest, NodeInfo, NodeRole,
@@ -65,6 +69,10 @@ pub struct Node {
     pub changed: Vec<(Changed, TrackingClients)>,
     /// If set, the node is a replica with consistent reads, and these reads wait for a read index.
     pub read_waiters: Option<Vec<ReadWaiter>>,
+    /// If set, entries name the keys to evict, as those of a master do.
+    pub eviction: Option<Arc<Eviction>>,
+    /// The highest size that counted towards `maxmemory` after an entry, while `eviction` is set.
+    pub peak_bytes: u64,
 }
 
 /// A fake single-node backend for client sessions in tests.
@@ -272,20 +280,45 @@ impl OneNode {
         &self,
         submission: ClientSubmission,
     ) -> Result<SubmissionReplies, ClientRefusal> {
+        let is_clock = matches!(
+            batch::Items::new(submission.items.clone(), 1).next_item(),
+            Ok(Some(batch::Item::Clock { .. }))
+        );
+        let eviction = self.0.lock().eviction.clone();
+        for waits in 0.. {
+            if is_clock || !eviction.as_ref().is_some_and(|it| it.holds_writes()) {
+                break;
+            }
+            assert!(waits < 1000, "eviction does not catch up");
+            self.propose_clock();
+        }
         let mut node = self.0.lock();
         node.submissions += 1;
         if let Some(refusal) = &node.outcome {
             return Err(refusal.clone());
         }
         node.index += 1;
-        let entry = batch::seal(node.stamp_ms, 0, submission.count, &[submission.items]);
+        let mut entry = batch::seal(node.stamp_ms, 0, submission.count, &[submission.items]);
         let index = node.index;
+        let demand = match is_clock {
+            true => Demand::Excess(batch::EXPIRED_PER_CLOCK_MAX.into()),
+            false => Demand::Writes(entry.len() as u64),
+        };
+        if let Some(victims) = eviction.as_ref().and_then(|it| it.choose(index, demand)) {
+            entry = batch::add_victims(&entry, &victims.encode());
+        }
         node.rows.index = None;
         let mode = Mode::read(&node.rows, Replies::Wanted).expect("a map cannot fail");
         let mode = Mode { notes_reads: submission.tracking_clients.tracks_any_reads(), ..mode };
         let mut effects =
             apply_batch_as(index, &entry, &mut node.rows, mode).expect("a map cannot fail");
         node.rows.index = Some(index);
+        if let Some(eviction) = eviction {
+            let meta = Meta::read(&node.rows).expect("a map cannot fail");
+            node.peak_bytes = node.peak_bytes.max(meta.used_bytes());
+            eviction.applied(index, meta, Rules::of(mode.cluster_version), &effects);
+            eviction.refill(&node.rows).expect("a map cannot fail");
+        }
         node.changes += effects.changes;
         node.filled.extend(effects.filled);
         node.swapped |= effects.swapped;

@@ -12,6 +12,7 @@ use crate::command::scripting::state::ScriptState;
 use crate::command::users::Caller;
 use crate::keyspace::View;
 use crate::server::session::context::Handled;
+use crate::server::session::maxmemory::note_use_by_scripts;
 
 /// Dry-runs a write on a read-only view. Returns its outcome if it would change nothing, and `None`
 /// if it must go through the log.
@@ -59,6 +60,9 @@ pub fn reply(data: &mut DataContext, call: Admitted) -> Result<Option<Reply>, No
             denials = caller.as_ref().map(Caller::take_denials).unwrap_or_default();
             let reply = outcome.map(settle).transpose()?;
             script_reads.iter().for_each(|reads| reads.track(&scripts, budget));
+            if reply.is_some() {
+                note_use_by_scripts(cx, cx.client.db(), &scripts, now_ms);
+            }
             published = scripts.take_published();
             Ok((reply, Observed { write: scripts.tried_write(), ..Observed::of(&view) }))
         })?;

@@ -13,6 +13,7 @@ use crate::keyspace::View;
 use crate::planted::{Bug, panic_if_planted, plants};
 use crate::server::clients::limits::LARGE_REPLY_BYTES;
 use crate::server::session::context::{Handled, Lookahead};
+use crate::server::session::maxmemory::note_use_by_scripts;
 
 /// The number of a command's keys that are prefetched together.
 const PREFETCHED_KEYS_MAX: usize = 1024;
@@ -69,6 +70,9 @@ pub fn run(
         let reply = reply?;
         panic_if_planted(args);
         script_reads.iter().for_each(|reads| reads.track(&scripts, budget));
+        if spec.runs_lua() {
+            note_use_by_scripts(cx, db, &scripts, now_ms);
+        }
         lookups = view.hits_and_misses();
         let mut observed = Observed::of(&view);
         if let Some(run) =

@@ -26,6 +26,7 @@ use crate::server::session::context::{Context, Handled, Response};
 use crate::server::session::data::reader::{BRIEF, NoResult, Observed};
 use crate::server::session::data::tracking::ScriptReads;
 use crate::server::session::data::{DataContext, dry_run, questions, scan, scripts};
+use crate::server::session::maxmemory::note_use_by_scripts;
 use crate::store::{Rows, StoreError};
 
 /// If a transaction's scripts publish more bytes than this in a dry run, the transaction goes
@@ -196,6 +197,7 @@ impl<'a> Job<'a> {
                     let has_hit_limit = matches!(&outcome, Some(Err(it)) if it.rolls_back());
                     let reply = outcome.map(settle).transpose()?;
                     self.script_reads.iter().for_each(|reads| reads.track(scripts, budget));
+                    note_use_by_scripts(self.cx, db, scripts, context.now_ms());
                     Ok(Part { reply, has_hit_limit, published: scripts.take_published() })
                 })?,
             };

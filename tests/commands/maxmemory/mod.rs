@@ -1,4 +1,8 @@
-//! `maxmemory` and `databases` on a node whose entries name no victims.
+//! `maxmemory` and `databases`.
+
+mod out_of_memory;
+mod policies;
+mod sizes;
 
 use arakoon::command::batch;
 use arakoon::keyspace::{Meta, Published, V2, V3};
@@ -35,6 +39,25 @@ fn has_notified(client: &Client, channel: &str, key: &str) -> bool {
         }
         _ => false,
     })
+}
+
+/// Applies clock entries until nothing is left to count or evict.
+fn settle(client: &Client) {
+    for _ in 0..1000 {
+        let meta = meta(client);
+        if meta.earliest_deadline_ms().is_none_or(|due_ms| due_ms > meta.clock_ms) {
+            return;
+        }
+        client.node.propose_clock();
+    }
+    panic!("clock entries do not finish their work");
+}
+
+/// Returns a client whose node evicts by the rules of cluster version 3, with no victims named.
+fn at_version_3() -> Client {
+    let client = Client::new();
+    client.node.set_version(V3);
+    client
 }
 
 fn fill(client: &mut Client, prefix: &str, keys: usize) {
@@ -121,11 +144,11 @@ fn without_a_key_to_evict_writes_get_oom_as_in_redis() {
 }
 
 #[test]
-fn every_policy_keeps_the_limit_and_spares_what_it_must() {
+fn at_version_3_every_policy_keeps_the_limit_without_named_victims() {
     let orders =
         ["allkeys", "volatile"].map(|it| ["lru", "lfu", "random"].map(|by| format!("{it}-{by}")));
     for policy in orders.as_flattened().iter().map(String::as_str).chain(["volatile-ttl"]) {
-        let client = &mut Client::new();
+        let client = &mut at_version_3();
         expect(
             client,
             &format!("SET kept 1; CONFIG SET maxmemory 5000 maxmemory-policy {policy}"),
@@ -154,24 +177,29 @@ fn every_policy_keeps_the_limit_and_spares_what_it_must() {
 
 #[test]
 fn an_eviction_is_reported_and_spares_the_stream_of_a_feed() {
-    let client = &mut Client::new();
+    let client = &mut Client::evicting();
     expect(client, "CONFIG SET notify-keyspace-events Ee; AK.FEED CREATE feed PREFIX k", "+OK");
     expect(
         client,
         "CONFIG SET maxmemory 3000 maxmemory-policy allkeys-lru; SET k 1; WATCH k",
         "+OK",
     );
-    expect(client, "SETRANGE large 5000 x; MULTI; SET other 1; EXEC", "null array");
+    client.node.0.lock().stamp_ms += 1;
+    expect(client, "SETRANGE large 5000 x", ":5001");
+    settle(client);
+    expect(client, "MULTI; SET other 1; EXEC", "null array");
     assert!(has_notified(client, "__keyevent@0__:evicted", "k"));
     assert!(reply(client, "XRANGE feed - +").contains("\"key\", \"k\", \"event\", \"evicted\""));
-    expect(client, "CONFIG SET maxmemory 50; SET k 1", OOM);
+    expect(client, "CONFIG SET maxmemory 50", "+OK");
+    settle(client);
+    expect(client, "SET k 1", OOM);
     assert_eq!(meta(client).earliest_deadline_ms(), None);
     expect(client, "XLEN feed", ":2");
 }
 
 #[test]
 fn documents_are_counted_evicted_and_refused_like_other_keys() {
-    let client = &mut Client::new();
+    let client = &mut Client::evicting();
     expect(client, "CONFIG SET maxmemory 2000 maxmemory-policy allkeys-lru", "+OK");
     for key in 0..100 {
         expect(client, &format!("JSON.SET d{key} $ [1]; JSON.ARRAPPEND d{key} . 2 3"), ":3");
@@ -301,7 +329,7 @@ fn object_freq_says_whether_an_lfu_policy_is_selected() {
 
 #[test]
 fn while_keys_are_counted_only_clock_entries_evict() {
-    let client = &mut Client::new();
+    let client = &mut at_version_3();
     fill(client, "k", 21_000);
     expect(client, "CONFIG SET maxmemory 1000 maxmemory-policy allkeys-lru; SET a 1", "+OK");
     expect(client, "DBSIZE", ":21001");
