@@ -229,7 +229,7 @@ fn send_all(
                 };
                 file.note(&format!(
                     "WARNING: {} may differ from the source's, because it depends on a command \
-                     whose result Redis does not define; {NEEDS_SNAPSHOT}{more}",
+                     whose result Redis does not define, or on the stream of a feed; {NEEDS_SNAPSHOT}{more}",
                     describe_key(database, &key)
                 ));
             }

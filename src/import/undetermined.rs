@@ -3,6 +3,9 @@
 //! Redis logs a few commands as they were sent, although their result depends on its encodings, hash
 //! seeds or version. The cluster applies them too, but may get another result. A key that such a
 //! command writes is *in doubt* until it is replaced, and so is every key that is computed from it.
+//!
+//! The stream of one of the cluster's feeds has entries that the source lacks, or exists only here. So
+//! a key is also in doubt if such a stream is renamed, moved, copied or swapped to it.
 
 use std::collections::BTreeSet;
 
@@ -11,6 +14,7 @@ use resp::Reply;
 
 use super::Sender;
 use super::equal_scores::EqualScores;
+use super::live::feed_streams;
 use super::translate::{Effect, database_number, name_of, reads_by_pattern, uses};
 use crate::command::parse::is;
 use crate::command::table::find_call;
@@ -18,11 +22,16 @@ use crate::command::table::find_call;
 /// A key with its database.
 type Key = (u32, Bytes);
 
+/// The commands that can give a stream another name or database.
+const MOVES_KEYS: [&str; 5] = ["SWAPDB", "RENAME", "RENAMENX", "MOVE", "COPY"];
+
 /// The keys in doubt.
 #[derive(Default)]
 pub(super) struct Doubts {
     keys: BTreeSet<Key>,
     scores: EqualScores,
+    /// The streams of the cluster's feeds, once a command could have moved one.
+    feeds: Option<BTreeSet<Key>>,
 }
 
 /// What a command means for the keys in doubt.
@@ -32,7 +41,7 @@ pub(super) struct Observed {
     pub is_dependent: bool,
     /// The keys that it newly puts in doubt.
     pub new: Vec<Key>,
-    /// The keys that are no longer in doubt, because it replaces or deletes them.
+    /// The keys in doubt and the streams of feeds that it replaces or deletes.
     pub settled: Vec<Key>,
 }
 
@@ -55,7 +64,11 @@ impl Doubts {
             None => may_have_ties(args) || releases_deleted_entry((database, args), sender)?,
         };
         self.scores.observe(database, args);
-        let is_relevant = is_undetermined || !self.keys.is_empty();
+        let moves_keys = MOVES_KEYS.iter().any(|name| is(&args[0], name));
+        if moves_keys && self.feeds.is_none() {
+            self.feeds = Some(feed_streams(sender.target()?)?.into_iter().collect());
+        }
+        let is_relevant = is_undetermined || moves_keys || !self.keys.is_empty();
         let Some(spec) = is_relevant.then(|| find_call(args)).flatten() else {
             return Ok(Observed::default());
         };
@@ -63,31 +76,40 @@ impl Doubts {
         if let ("SWAPDB", [_, one, other]) = (name.as_str(), args)
             && let Some((one, other)) = database_number(one).zip(database_number(other))
         {
-            let swap = |at| {
-                if at == one {
-                    other
-                } else if at == other {
-                    one
-                } else {
-                    at
-                }
-            };
-            self.keys = self.keys.iter().map(|(at, key)| (swap(*at), key.clone())).collect();
+            return Ok(Observed { new: self.swap_databases(one, other), ..Observed::default() });
         }
         let uses = uses(spec, &name, database, args);
-        let mut inputs = uses.iter().filter(|it| it.effect != Effect::Replaces);
+        let is_feed = |key: &Key| moves_keys && self.feeds.iter().any(|all| all.contains(key));
+        let inputs = uses.iter().filter(|it| it.effect != Effect::Replaces);
+        let mut inputs = inputs.map(|it| (it.database, it.key.clone()));
         let is_dependent = (!self.keys.is_empty() && reads_by_pattern(&name, args))
-            || inputs.any(|it| self.keys.contains(&(it.database, it.key.clone())));
+            || inputs.any(|key| self.keys.contains(&key) || is_feed(&key));
         let mut observed = Observed { is_dependent, ..Observed::default() };
         for it in uses.iter().filter(|it| it.effect != Effect::Reads) {
             let key = (it.database, it.key.clone());
             if !(is_undetermined || is_dependent) || it.effect == Effect::MovesAway {
-                observed.settled.extend(self.keys.take(&key));
+                if self.keys.remove(&key) || is_feed(&key) {
+                    observed.settled.push(key);
+                }
             } else if self.keys.insert(key.clone()) {
                 observed.new.push(key);
             }
         }
         Ok(observed)
+    }
+
+    /// Records a SWAPDB, and returns the keys that it newly puts in doubt. A feed stays with its
+    /// database, and leaves its old stream in the other one.
+    fn swap_databases(&mut self, one: u32, other: u32) -> Vec<Key> {
+        let swap = |(database, key): &Key| match *database {
+            it if it == one => (other, key.clone()),
+            it if it == other => (one, key.clone()),
+            it => (it, key.clone()),
+        };
+        let feeds = self.feeds.get_or_insert_default();
+        self.keys = self.keys.iter().map(swap).filter(|key| !feeds.contains(key)).collect();
+        let left = feeds.iter().map(swap).filter(|key| !feeds.contains(key));
+        left.filter(|key| self.keys.insert(key.clone())).collect()
     }
 }
 

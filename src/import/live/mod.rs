@@ -37,6 +37,7 @@ use self::output::{CopyKept, Output, Tally, has_skipped};
 use self::replica::{Feed, LinkSettings, Replica};
 use self::scan::Scanned;
 use self::server::cluster_key_counts;
+pub(super) use self::server::feed_streams;
 use self::shards::Shard;
 pub use self::source::Source;
 use self::verify::{Imported, verify};

@@ -219,7 +219,9 @@ pub(super) fn cluster_key_counts(target: &mut Master) -> anyhow::Result<KeyCount
 
 /// Returns the database and the stream of each of the cluster's feeds. They outlast `--replace`, and
 /// get entries that the source does not have. A user who may not list them is told of none.
-pub(super) fn feed_streams(target: &mut Master) -> anyhow::Result<Vec<(u32, bytes::Bytes)>> {
+pub(in crate::import) fn feed_streams(
+    target: &mut Master,
+) -> anyhow::Result<Vec<(u32, bytes::Bytes)>> {
     let stream = |feed: &Reply| match field(feed, "db")? {
         Reply::Integer(database) => {
             Some((u32::try_from(*database).ok()?, bulk(field(feed, "stream")?)?.clone()))

@@ -72,6 +72,29 @@ fn the_streams_of_feeds_are_not_compared() {
 }
 
 #[test]
+fn the_stream_of_a_feed_does_not_end_up_in_another_key() {
+    let cluster = Cluster::single_node();
+    let source = Redis::start("");
+    assert_eq!(ask(&cluster, "AK.FEED CREATE changes PREFIX app:"), Reply::OK);
+    let own = "XADD changes 1-1 f v";
+    for (before, during) in [
+        ("PING", "SWAPDB 0 1\nSELECT 1\nRPUSH changes a"),
+        ("PING", "SWAPDB 0 1\nSWAPDB 1 2\nSWAPDB 0 1"),
+        ("PING", "SWAPDB 0 1\nFLUSHDB\nSWAPDB 0 1\nFLUSHALL\nSET app:2 x"),
+        ("PING", "RENAMENX app:1 changes"),
+        ("SELECT 1\nSET changes x", "SELECT 1\nMOVE changes 0"),
+        (own, "SWAPDB 0 1"),
+        (own, "SET app:2 x\nCOPY changes copy\nRENAME changes other"),
+        (own, "SET app:2 x\nMOVE changes 1"),
+    ] {
+        source.run(&format!("FLUSHALL\nSET app:1 x\n{before}"));
+        let importer = Importer::follow(&cluster, &source.address(), "--replace");
+        source.run(during);
+        importer.cut_over(&["feeds, which were not compared: 1"]);
+    }
+}
+
+#[test]
 fn fields_that_have_expired_on_the_source_are_no_difference() {
     for source in ["ARAKOON_REDIS_8", "ARAKOON_VALKEY"].into_iter().filter_map(start_named) {
         let cluster = Cluster::single_node();
