@@ -5,6 +5,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 
+use super::logging::DEFAULT_FILTER;
 use super::path_parser;
 use crate::dev::{self, Options};
 
@@ -36,6 +37,9 @@ pub struct DevArgs {
 
 /// Runs the cluster until it is stopped. `log` is the log level of its nodes.
 pub fn run(args: &DevArgs, log: Option<&str>) -> anyhow::Result<ExitCode> {
+    // A cluster for trying things out needs far fewer clients than a low limit on open files allows.
+    let quiet = format!("{DEFAULT_FILTER},arakoon::server::startup::open_files=error");
+    let log = log.or(std::env::var_os("RUST_LOG").is_none().then_some(&quiet));
     dev::run(
         &Options {
             nodes: args.nodes,

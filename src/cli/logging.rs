@@ -22,6 +22,9 @@ use crate::terminal::background_writer::{BackgroundWriter, Unwritten};
 /// How long the process waits at exit for a slow reader to consume the log.
 const FINISH_WITHIN: Duration = Duration::from_secs(1);
 
+/// The engines log internal details at the level `info`, which operators cannot use.
+pub const DEFAULT_FILTER: &str = "info,sled=warn,fjall=warn,lsm_tree=warn";
+
 static LOG: OnceLock<BackgroundWriter> = OnceLock::new();
 
 /// Starts logging, once per process. `level` is the value of `--log`. It defaults to RUST_LOG, and
@@ -33,8 +36,7 @@ pub fn start(level: Option<&str>) -> anyhow::Result<()> {
         None => match std::env::var("RUST_LOG") {
             Ok(level) => EnvFilter::try_new(&level)
                 .with_context(|| format!("invalid RUST_LOG={level} (example: RUST_LOG=debug)"))?,
-            // The engines log internal details at the level `info`, which operators cannot use.
-            Err(_) => EnvFilter::new("info,sled=warn,fjall=warn,lsm_tree=warn"),
+            Err(_) => EnvFilter::new(DEFAULT_FILTER),
         },
     };
     let stderr =

@@ -244,3 +244,19 @@ fn dev_requires_tls_and_keeps_its_authority() {
     assert_eq!(std::fs::read(&ca).expect("the authority exists"), authority);
     eventually("the value is read", || (call(&["get", "a"]) == "1").then_some(()));
 }
+
+#[test]
+fn a_low_limit_on_open_files_causes_no_warning() {
+    let _machine = lock_machine();
+    let (dir, port) = (TempDir::new().expect("create a directory"), free_ports(4));
+    let mut command = Command::new("sh");
+    command.args(["-c", "ulimit -n 1024 && exec \"$@\"", "sh"]).arg(program());
+    command.args(["dev", "--port", &port.to_string(), "--dir"]).arg(dir.path());
+    let mut dev = Dev::spawn(command.env_remove("RUST_LOG"));
+    let mut text = dev.table.clone();
+    // The warning would precede a process's other lines.
+    while !["n1 |", "n2 |", "n3 |", "proxy |"].iter().all(|name| text.contains(name)) {
+        assert!(dev.output.read_line(&mut text).expect("read the output") > 0, "{text}");
+    }
+    assert!(!text.contains("open files"), "{text}");
+}
