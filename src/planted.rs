@@ -193,6 +193,10 @@ pub enum Bug {
     RecoveryPrefersLongestLog,
     /// `arakoon recover` discards the entries that the surviving node does not know to be chosen.
     RecoveryDropsTail,
+    /// `arakoon recover` begins the new log at the index after the surviving node's last.
+    RecoveryContinuesIndexes,
+    /// `arakoon recover` keeps the key versions of entries that are not known to be chosen.
+    RecoveryKeepsUnconfirmedVersions,
     /// TIME in a script returns the node's local time instead of the log entry's timestamp.
     ScriptUsesLocalTime,
     /// The iteration order of Lua's `pairs` in a script differs between nodes.

@@ -63,6 +63,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "backup",
             "client",
             "server",
+            "keyspace",
             "node",
             "command",
             "transaction_log",

@@ -75,7 +75,7 @@ pub fn prepare(join: &Join) -> anyhow::Result<()> {
     if stored.as_ref().is_some_and(|stored| stored.identity.0 != list.identity) {
         bail!(
             "{} has the data of another cluster. If it was recovered or restored, leave out --join; \
- otherwise choose another directory",
+             otherwise keep it, and choose another directory",
             directory.display()
         );
     }

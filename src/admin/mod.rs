@@ -1,4 +1,5 @@
-//! The tools that set up a cluster and operate it. Each module has the logic of one subcommand.
+//! The tools that set up a cluster and operate it. Each module but `new_cluster` has the logic of one
+//! subcommand.
 
 pub mod certificates;
 pub mod check;
@@ -6,5 +7,6 @@ pub mod failover;
 pub mod init;
 pub mod join;
 pub mod members;
+pub mod new_cluster;
 pub mod recover;
 pub mod status;

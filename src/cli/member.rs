@@ -233,7 +233,7 @@ fn remove(master: &mut Master, name: &str, is_confirmed: bool) -> anyhow::Result
     }
     members::remove(master, name)?;
     print(&format!(
-        "{name} is removed. If it is running, its process exits. Disable its service, and then you can delete its directory.\n"
+        "{name} is removed. If it is running, its process exits. Disable its service. You can delete its directory once `arakoon status` shows that the cluster is healthy.\n"
     ))?;
     Ok(ExitCode::SUCCESS)
 }

@@ -8,14 +8,14 @@ use clap::Args;
 
 use super::backup::location_parser;
 use super::path_parser;
-use crate::admin::recover::OPEN_IMPORT_WARNING;
+use crate::admin::new_cluster;
 use crate::backup::restore::{self, Restored};
 use crate::backup::{Location, Until};
 use crate::config::{Config, parse_memory};
 use crate::server::ServerOptions;
 use crate::server::startup::open;
-use crate::terminal::print;
 use crate::terminal::progress::Unit;
+use crate::terminal::{print, shell_word};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -60,7 +60,7 @@ pub struct RestoreArgs {
 /// Restores the backup into an empty data directory, and says how to start the cluster.
 pub fn run(args: &RestoreArgs) -> anyhow::Result<ExitCode> {
     let options = options(args)?;
-    let Restored { keys, moment, has_users, is_importing } = restore::run(
+    let Restored { keys, moment, cluster_id, origin, has_users, is_importing } = restore::run(
         &args.from,
         &options,
         args.until,
@@ -76,11 +76,9 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<ExitCode> {
             (true, false) => ", with the users and passwords of that moment",
             (true, true) => ", without the users",
         },
-        next_steps(args, &options),
+        next_steps(args, &options, &cluster_id),
     ))?;
-    if is_importing {
-        print(OPEN_IMPORT_WARNING)?;
-    }
+    print(&new_cluster::warnings(&origin, is_importing))?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -105,25 +103,27 @@ fn options(args: &RestoreArgs) -> anyhow::Result<ServerOptions> {
     Ok(options)
 }
 
-fn next_steps(args: &RestoreArgs, options: &ServerOptions) -> String {
-    let own = &options.node().name;
-    let others: Vec<String> =
-        options.membership.names().into_iter().filter(|it| it != own).collect();
-    let start = match &args.config {
-        None => format!("--dir {}", args.dir.display()),
-        Some(file) => format!("--config {} --node {own}", file.display()),
-    };
-    let others = match others.is_empty() {
-        true => String::new(),
-        false => format!(
-            "Before that, stop all old nodes that this config reaches, including witnesses. Start {} with \
-             empty directories and this config, without --join, and do not restore there. They copy the data from \
-             {own}, and the cluster serves clients once all its nodes run.\n",
-            others.join(", ")
-        ),
+/// `cluster_id` is that of the cluster that was backed up.
+fn next_steps(args: &RestoreArgs, options: &ServerOptions, cluster_id: &str) -> String {
+    let steps = match &args.config {
+        Some(file) => {
+            let stop = " that this config reaches, including witnesses and learners.";
+            new_cluster::next_steps(file, &options.node().name, &options.membership.names(), stop)
+        }
+        None => {
+            let note = match cluster_id == options.config.cluster.id {
+                true => "",
+                false => {
+                    "That is a standalone node. A node with a config file cannot use this directory; restore \
+                     with --config and --node for that.\n"
+                }
+            };
+            let dir = shell_word(&args.dir.display().to_string());
+            format!("Next, run: arakoon serve --dir {dir}\n{note}")
+        }
     };
     format!(
-        "Next, run: arakoon serve {start}\n{others}Keys whose expiry time has passed expire when the cluster \
-         starts. It is a new cluster, so back it up to a new directory or prefix.\n"
+        "{steps}Keys whose expiry time has passed expire when the cluster starts. It is a new cluster, so back it \
+         up to a new directory or prefix.\n"
     )
 }

@@ -67,7 +67,7 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<ExitCode> {
         Ended::Removed => {
             notify::status("removed from its cluster; disable this service");
             tracing::warn!(
-                "this node has been removed from its cluster, and exits; you can delete its directory"
+                "this node has been removed from its cluster, and exits; keep its directory until `arakoon status` shows that the cluster is healthy"
             );
             Ok(ExitCode::SUCCESS)
         }

@@ -27,6 +27,7 @@
 //! |---|---|---|---|
 //! | 0 | `M` | | [`Meta`]: the replicated clock, the databases and their counts |
 //! | 0 | `C` | | [`ClusterRecord`]: the cluster's identity, members and version |
+//! | 0 | `C` | 1 | [`ClusterOrigin`]: the recovery or restore that made the cluster |
 //! | 0 | `Y` | | [`Databases`] from number 16 on |
 //! | 0 | `W` | none, or 1 | [`Maxmemory`], or where the search for keys to evict continues |
 //! | 0 | `P` | | [`Skipped`]: commands that panicked on this node |
@@ -79,6 +80,7 @@ mod keys;
 mod limits;
 mod maxmemory;
 mod once;
+mod origin;
 mod random;
 mod row_keys;
 mod rules;
@@ -122,6 +124,7 @@ pub use maxmemory::{
     sample_keys,
 };
 pub use once::{OnceId, OnceQueue, index_once_ids};
+pub use origin::{ClusterOrigin, OriginKind};
 pub use random::Random;
 pub use rules::Rules;
 pub use scripting::libraries::Function;

@@ -121,6 +121,8 @@ rules! {
         measures_removed_elements,
         /// Without memory, HEXPIRE runs, and SORT and GEORADIUS are refused even if they only read.
         refuses_like_redis_8,
+        /// In a recovered or restored cluster, generated stream ids and new feeds continue from its origin.
+        continues_from_origin,
     }
 }
 

@@ -244,7 +244,7 @@ pub(super) fn cluster_mismatch(
     {
         return Some(format!(
             "{name} has data from another cluster than {own_name}, although both clusters are named {:?} \
-             (identities {theirs:032x} and {ours:032x}); check the data directories of both nodes",
+             (identities {theirs:032x} and {ours:032x}); keep both directories, and follow the advice of `arakoon status`",
             membership.cluster_name()
         ));
     }
@@ -256,6 +256,10 @@ pub(super) fn cluster_mismatch(
     };
     (!agree).then(|| {
         let theirs = theirs.members.join(", ");
-        format!("{name} lists the members {theirs}, but {own_name} lists {}", ours.join(", "))
+        format!(
+            "{name} lists the members {theirs}, but {own_name} lists {}; all nodes need the same members in \
+             their configs, after `arakoon recover` or `restore` those that were given to that command",
+            ours.join(", ")
+        )
     })
 }

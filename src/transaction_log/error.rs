@@ -33,7 +33,8 @@ pub enum LogError {
         "the transaction log is damaged: {} at byte {offset}: {reason}. This node may have lost \
          its promises and cannot continue. Check the disk; then, while a majority of the \
          cluster runs without this node, move the directory {} away and start the node again: it \
-         rejoins as a new incarnation and copies the data from the other nodes",
+         rejoins as a new incarnation and copies the data from the other nodes. Without such a majority, \
+         keep the directory, and run `arakoon recover`",
         file.display(), file.parent().unwrap_or(Path::new(".")).display()
     )]
     Damaged {
@@ -48,7 +49,8 @@ pub enum LogError {
     #[error(
         "{} belongs to node {found_node:?} of cluster {found_cluster:?}, but this is node \
          {wanted_node:?} of cluster {wanted_cluster:?}: correct the directory, name or cluster id \
-         in the configuration",
+         in the configuration. A node never starts from a copy of another node's directory; move such a \
+         copy away, and the node fetches the data itself",
         directory.display()
     )]
     Foreign {

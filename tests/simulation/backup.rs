@@ -167,7 +167,7 @@ impl World {
             }
         }
         match replay(&opened, None) {
-            Ok(replayed) => self.check_restore(&replayed),
+            Ok(replayed) => self.check_restore(&opened, &replayed),
             Err(error) => self.violate("backup", error.to_string()),
         }
     }
@@ -263,7 +263,7 @@ impl World {
     }
 
     /// Restores onto a new machine, at first with a disk that fails.
-    fn check_restore(&mut self, replayed: &Replayed) {
+    fn check_restore(&mut self, backup: &Backup, replayed: &Replayed) {
         let mut machine = Machine::new(0, &self.plan, &mut self.rng);
         let disk: Arc<dyn Disk> = Arc::new(machine.disk.clone());
         let (before, last) = (rows(&replayed.store), replayed.applied.index);
@@ -273,6 +273,7 @@ impl World {
             members: node_settings(&self.plan, 0).membership.names(),
             member_id: NodeId(0),
             incarnation: Incarnation(1),
+            now_ms: machine.wall_ms(self.now_us),
             log: Options::with_segment_bytes(self.plan.segment_bytes),
             resets_users: false,
             skips_failed_commands: false,
@@ -280,7 +281,7 @@ impl World {
         };
         let destination = Destination {
             cluster_id: "simulated".to_owned(),
-            index: restore::first_index(last, 0),
+            reached: restore::reached(backup, replayed),
             cluster,
         };
         for is_interrupted in [true, false] {
@@ -293,7 +294,7 @@ impl World {
             let written = restore::write(&disk, &directory(), replayed, &destination, &mut |_| ());
             if !is_interrupted {
                 written
-                    .and_then(|()| restore::finish(&*disk, &directory()))
+                    .and_then(|_| restore::finish(&*disk, &directory()))
                     .expect("the disk works");
             }
             machine.disk.crash(true);
@@ -393,9 +394,9 @@ fn rows(store: &Store) -> Option<State> {
     exported.ok().map(|()| rows)
 }
 
-/// Drops the rows that name the cluster and its members.
+/// Drops the rows that name the cluster, its origin and its members.
 fn data(mut state: State) -> State {
-    state.retain(|(row, _)| !matches!(row[..], [0, 0, 0, 0, b'C' | b'L']));
+    state.retain(|(row, _)| !matches!(row[..], [0, 0, 0, 0, b'C' | b'L'] | [0, 0, 0, 0, b'C', 1]));
     state
 }
 

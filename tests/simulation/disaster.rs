@@ -3,17 +3,18 @@
 //!
 //! One survivor holds every entry that any node has applied, so no data may be lost and the usual
 //! history checks still apply. The other survivor, often a deposed master, restarts with its old
-//! data before the operator wipes it.
+//! data before the operator wipes it. Just before that it is recovered too, as if its operator had
+//! missed the first recovery. Nothing that a client could see may recur in the result.
 
 use std::sync::Arc;
 
 use arakoon::disk::Disk;
-use arakoon::keyspace::Identity;
+use arakoon::keyspace::{Identity, KeyRange, View};
 use arakoon::node::disaster_recovery::{self, NewCluster, Survivor};
 use arakoon::paxos::{Ballot, Incarnation, Index, NodeId, Rank, Value};
 use arakoon::transaction_log::Options;
 
-use crate::machine::{Machine, directory};
+use crate::machine::{Machine, WALL_START_MS, directory};
 use crate::world::{Event, World};
 
 /// How often the survivors' logs are compared while waiting for a deposed master.
@@ -87,7 +88,71 @@ impl World {
                 continue;
             }
             self.crash(node, false);
+            if !has_joined && self.is_intact(node) {
+                self.check_second_recovery(node);
+            }
             self.machines[node].wipe();
+        }
+    }
+
+    /// Recovers a survivor that may lack applied entries, or hold others at their indexes. The result
+    /// must begin above all that was applied, and have no key version of a contradicted entry.
+    fn check_second_recovery(&mut self, node: usize) {
+        if self.survey(node).is_none() {
+            return;
+        }
+        let fresh = Incarnation(u64::MAX >> 1);
+        // A recovery takes time, unlike in the simulation.
+        let cluster = NewCluster { now_ms: self.true_ms() + 1, ..self.new_cluster(node, fresh, 0) };
+        let machine = &mut self.machines[node];
+        let disk: Arc<dyn Disk> = Arc::new(machine.disk.clone());
+        let Ok(opened) = machine.open(&self.plan, fresh, 0, self.now_us) else { return };
+        let (reader, last) = (opened.log.reader(), opened.log.last().index);
+        let is_contradicted = |(index, (ballot, _)): &(u64, &(Ballot, u64))| {
+            reader.position_at(Index(*index)).is_some_and(|it| it.ballot != *ballot)
+        };
+        let contradicted = (1..).zip(&self.applied).find(is_contradicted).map(|(index, _)| index);
+        // The other faults of the seed can make the recovery fail.
+        if disaster_recovery::recover(&disk, &directory(), opened, &cluster, &mut |_| ()).is_err() {
+            return;
+        }
+        let Ok(opened) = machine.open(&self.plan, fresh, 0, self.now_us) else { return };
+        let (origin, seen) = (opened.log.base(), self.applied.len() as u64 + self.skipped_indexes);
+        let round = self.applied.iter().map(|(ballot, _)| ballot.round).max().unwrap_or(0);
+        if origin.index.0 <= seen || origin.ballot.round <= round {
+            let what =
+                format!("the log begins at {origin:?}, after entry {seen} and round {round}");
+            return self.violate("nothing recurs", what);
+        }
+        let (rows, mut reused) = (opened.store.read(), None);
+        let view = View::open(&rows, 0, 0, 0).expect("the store is in memory");
+        let searched = view.search(&KeyRange::of_prefix(b""), false, &mut |_, header, _| {
+            let version = header.version;
+            reused = contradicted.filter(|first| (*first..=last.0).contains(&version.index));
+            reused.is_none()
+        });
+        if let (Ok(()), Some(first)) = (searched, reused) {
+            let what = format!("a key keeps its version, although entry {first} was not chosen");
+            self.violate("nothing recurs", what);
+        }
+    }
+
+    /// Returns the correct time of day, on which a recovery relies.
+    fn true_ms(&self) -> u64 {
+        WALL_START_MS + self.now_us / 1000
+    }
+
+    fn new_cluster(&self, node: usize, incarnation: Incarnation, identity: u128) -> NewCluster {
+        NewCluster {
+            identity: Identity(identity),
+            members: (1..=self.plan.member_count).map(|number| format!("n{number}")).collect(),
+            member_id: NodeId(node as u8),
+            incarnation,
+            now_ms: self.true_ms(),
+            log: Options::with_segment_bytes(self.plan.segment_bytes),
+            resets_users: false,
+            skips_failed_commands: false,
+            cluster_file: Vec::new(),
         }
     }
 
@@ -173,16 +238,8 @@ impl World {
     fn recover(&mut self, node: usize) {
         let fresh =
             Incarnation(self.machines[node].wall_ms(self.now_us) * 1000 + self.rng.u64(..1000));
-        let cluster = NewCluster {
-            identity: Identity(self.rng.u128(..)),
-            members: (1..=self.plan.member_count).map(|number| format!("n{number}")).collect(),
-            member_id: NodeId(node as u8),
-            incarnation: fresh,
-            log: Options::with_segment_bytes(self.plan.segment_bytes),
-            resets_users: false,
-            skips_failed_commands: false,
-            cluster_file: Vec::new(),
-        };
+        let identity = self.rng.u128(..);
+        let cluster = self.new_cluster(node, fresh, identity);
         let Some(before) = self.survey(node) else { return };
         let (mut interruptions, mut tail) = (self.rng.u8(..4), Vec::new());
         while self.survey(node).is_some_and(|survivor| survivor.rank == before.rank) {
@@ -221,8 +278,8 @@ impl World {
             let power = self.rng.bool();
             self.crash(node, power);
         }
-        // Recovery has applied the survivor's whole log. Starting the new cluster uses one more log
-        // index.
+        // Recovery has applied the survivor's whole log. The new cluster's origin counts as one more
+        // entry.
         for entry in &tail {
             self.check_applied(node, entry);
             if let Value::Batch(batch) = &entry.value {
@@ -233,6 +290,7 @@ impl World {
         }
         let Some(after) = self.survey(node) else { return };
         self.applied.push((after.rank.ballot, 0));
+        self.skipped_indexes = after.rank.index.0 - self.applied.len() as u64;
         self.machines[node].durable = Default::default();
         self.note(node, "recovered", (after.rank.index.0, 0));
     }

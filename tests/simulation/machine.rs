@@ -34,7 +34,7 @@ use crate::plan::Plan;
 use crate::world::Event;
 
 /// Wall time at the start of every run, in milliseconds since the epoch.
-const WALL_START_MS: u64 = 1_700_000_000_000;
+pub const WALL_START_MS: u64 = 1_700_000_000_000;
 
 /// Returns the data directory, which is the same on every simulated disk.
 pub fn directory() -> PathBuf {

@@ -292,7 +292,8 @@ impl World {
         let mut hasher = DefaultHasher::new();
         postcard::to_stdvec(&entry.value).expect("writing to memory cannot fail").hash(&mut hasher);
         let mine = (entry.ballot, hasher.finish());
-        let offset = entry.index.0 as usize - 1;
+        let offset = (entry.index.0 - 1).checked_sub(self.skipped_indexes);
+        let offset = offset.unwrap_or(entry.index.0 - 1) as usize;
         if offset == self.applied.len() {
             self.applied.push(mine);
             self.lists.note_applied(entry);

@@ -30,6 +30,8 @@ const BUGS: &[Bug] = &[
     Bug::RecoveredNodeJoinsOldCluster,
     Bug::RecoveryPrefersLongestLog,
     Bug::RecoveryDropsTail,
+    Bug::RecoveryContinuesIndexes,
+    Bug::RecoveryKeepsUnconfirmedVersions,
     Bug::WipedNodeVotes,
     Bug::VoteBeforeSync,
     Bug::ServesBeforeEstablished,
@@ -325,6 +327,8 @@ fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::ScriptUsesLocalRounding => plan,
         Bug::RecoveredNodeJoinsOldCluster
         | Bug::RecoveryPrefersLongestLog
+        | Bug::RecoveryContinuesIndexes
+        | Bug::RecoveryKeepsUnconfirmedVersions
         | Bug::RecoveryDropsTail => {
             plan.disaster = true;
             plan.clients = 11;

@@ -196,6 +196,8 @@ pub struct World {
     pub violation: Option<Violation>,
     /// The ballot and hash of each entry that any node has applied, in order from index 1.
     pub applied: Vec<(Ballot, u64)>,
+    /// The number of indexes that a recovery has skipped, which `applied` leaves out.
+    pub skipped_indexes: u64,
     /// The highest value of the replicated clock that any node has applied.
     pub clock_ms: u64,
     /// The largest lead that the replicated clock had over real time at any moment when a master
@@ -273,6 +275,7 @@ impl World {
             trace: Trace::new(),
             violation: None,
             applied: Vec::new(),
+            skipped_indexes: 0,
             clock_ms: 0,
             clock_base: None,
             leadership_clock: None,

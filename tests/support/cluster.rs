@@ -305,11 +305,13 @@ impl Cluster {
         self.spawn(member, self.serve(member).arg(flag));
     }
 
-    fn spawn(&mut self, member: usize, command: &mut Command) {
+    /// Starts a stopped node with a command from [`Cluster::serve`].
+    pub fn spawn(&mut self, member: usize, command: &mut Command) {
         self.nodes[member].process.start(command).expect("start the node");
     }
 
-    fn serve(&self, member: usize) -> Command {
+    /// Returns the command that runs a node.
+    pub fn serve(&self, member: usize) -> Command {
         let mut command = self.nodes[member].process.command(&[]).expect("open the log file");
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
         command
@@ -329,6 +331,11 @@ impl Cluster {
         }
         let output = process.wait_with_output().expect("read the output");
         (output.status, String::from_utf8_lossy(&output.stderr).to_string())
+    }
+
+    /// Returns whether a node has been started, and has not been stopped or killed since.
+    pub fn is_running(&self, member: usize) -> bool {
+        self.nodes[member].process.pid().is_some()
     }
 
     /// Returns the process id of a running node.

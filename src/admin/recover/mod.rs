@@ -14,6 +14,7 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 use anyhow::{Context, bail};
 
 use self::search::Running;
+use crate::admin::new_cluster;
 use crate::admin::recover::survivors::{OldCluster, Survivors};
 use crate::client::ClientOptions;
 use crate::config::Config;
@@ -26,9 +27,6 @@ use crate::server::startup::{ClusterIdentity, data_directory, open};
 use crate::terminal::print;
 use crate::terminal::progress::Unit;
 
-/// The warning about a new cluster in which an import is open.
-pub const OPEN_IMPORT_WARNING: &str = "WARNING: an import was open at that moment, so the data may be \
-    incomplete, and clients cannot write. Resume the import, or end it with AK.IMPORT FINISH or ABORT.\n";
 /// How often progress is logged.
 const PROGRESS_EVERY: Duration = Duration::from_secs(2);
 /// The last second that RFC 3339 can express, in ms since the epoch.
@@ -141,7 +139,7 @@ pub fn run(request: &Request) -> anyhow::Result<bool> {
         resets_users: request.reset_users,
         ..open::new_cluster(&options)
     };
-    let Recovered { kept, is_importing } =
+    let Recovered { kept, origin, is_importing } =
         disaster_recovery::recover(&disk, dir, opened, &cluster, &mut log_progress(own.rank.index))
             .context("the recovery failed, but no data was lost; fix the cause and run it again")?;
     // The staging directory now contains only empty directories, so a failure to remove it is
@@ -151,34 +149,17 @@ pub fn run(request: &Request) -> anyhow::Result<bool> {
         "{name} is now the first node of a new cluster of {names}. The old data is kept in {}.\n{next}",
         kept.display()
     ))?;
-    if is_importing {
-        print(OPEN_IMPORT_WARNING)?;
-    }
+    print(&new_cluster::warnings(&origin, is_importing))?;
     Ok(true)
 }
 
-/// Says how to start the new cluster. All old nodes must stop first, because an empty node takes the
-/// identity of the first cluster that it meets, and passes it on.
+/// Says how to start the new cluster. `running` names the old nodes that still run.
 fn next_steps(request: &Request, members: &[String], running: &[&str]) -> String {
-    let (name, config) = (&request.node, request.config.display());
-    let running = match running.is_empty() {
-        true => String::new(),
-        false => format!(" Still running: {}.", running.join(", ")),
-    };
-    let others: Vec<&str> = members.iter().filter(|it| *it != name).map(String::as_str).collect();
-    let others = match others.is_empty() {
-        true => String::new(),
-        false => format!(
-            "3. Move the directories of {} away, and start those nodes with the same config, without --join. They \
-             copy the data from {name}, and the cluster serves clients once all of them are running.\n",
-            others.join(", ")
-        ),
-    };
-    format!(
-        "Next:\n\
-         1. Before you start any node, stop all nodes of the old cluster, including witnesses and learners.{running}\n\
-         2. Start {name}, without --join: arakoon serve --config {config} --node {name}\n{others}"
-    )
+    let mut stop = ", including witnesses and learners.".to_owned();
+    if !running.is_empty() {
+        stop += &format!(" Still running: {}.", running.join(", "));
+    }
+    new_cluster::next_steps(&request.config, &request.node, members, &stop)
 }
 
 fn describe(name: &str, own: &Survivor) -> String {
@@ -187,8 +168,8 @@ fn describe(name: &str, own: &Survivor) -> String {
         format!("; its last write was at {}", humantime::format_rfc3339_seconds(time))
     });
     format!(
-        "{name} has {} in its log that it knows to be committed, and {}{updated}.\n{name}: {}\n",
-        Unit::Items("entries").amount(own.chosen.0),
+        "{name} knows its log to be committed up to index {}, and has {}{updated}.\n{name}: {}\n",
+        own.chosen,
         Unit::Items("further entries").amount(own.rank.index.0 - own.chosen.0),
         survivors::rank_text(own.rank),
     )

@@ -12,6 +12,7 @@ use crate::client::{ClientError, Connector};
 use crate::config::Config;
 use crate::server::NodeInfo;
 use crate::server::status::MemberInfo;
+use crate::terminal::progress::Unit;
 
 /// How long a node may take to accept the connection and reply. It is long, so that a busy node is
 /// not taken for a lost one.
@@ -59,7 +60,7 @@ pub fn run(
                 report.name.clone_from(&member.name);
             }
             if report.is_master() {
-                running.master = Some(master_error(&report.name, config));
+                running.master = Some(master_error(&report, config, &request.node, old));
             }
             old.add_report(&report);
             running.reports.push(report);
@@ -77,9 +78,19 @@ pub fn run(
 }
 
 /// The cluster of a master would keep running alongside the recovered one.
-fn master_error(name: &str, config: &Config) -> anyhow::Error {
+fn master_error(master: &NodeInfo, config: &Config, own: &str, old: &OldCluster) -> anyhow::Error {
+    let name = &master.name;
     let unlisted = if config.node(name).is_none() { " (the config does not list it)" } else { "" };
-    anyhow!("{name} is the master of a running cluster{unlisted}, so there is nothing to recover")
+    let rest = match old.is_foreign(master.cluster_identity.as_ref()) {
+        false => ", so there is nothing to recover".to_owned(),
+        true => format!(
+            " with {}, but the data of {own} is from another cluster. To keep the data of {own} instead, stop \
+             all nodes of the running cluster, move their directories away, and run this command again. \
+             Nothing was changed",
+            Unit::Items("keys").amount(master.keys)
+        ),
+    };
+    anyhow!("{name} is the master of a running cluster{unlisted}{rest}")
 }
 
 /// Returns an error if a node that could not be queried may be running. `is_config` says whether its

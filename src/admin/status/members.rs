@@ -24,7 +24,7 @@ pub(super) fn present(
         return queried;
     }
     let answers = |node: &QueriedNode| {
-        node.status().is_some_and(|it| cluster.objection(&node.member.name, it, false).is_none())
+        node.status().is_some_and(|it| cluster.objection(&node.member.name, it).is_none())
     };
     let reports = query::fetch_all(connector, &members, query::REPLY_TIMEOUT);
     let nodes =

@@ -1,6 +1,7 @@
 //! Queries every node of a cluster, and judges the cluster's health from their reports.
 
 mod members;
+pub mod other_clusters;
 mod strangers;
 
 pub use self::strangers::Reference;
@@ -80,9 +81,7 @@ impl ClusterStatus {
 
     /// Explains why the node that has answered is not the member.
     pub fn objection(&self, node: &QueriedNode) -> Option<String> {
-        let serves_alone =
-            self.cluster.serves_alone(self.nodes.iter().filter_map(QueriedNode::status));
-        self.cluster.objection(&node.member.name, node.status()?, serves_alone)
+        self.cluster.objection(&node.member.name, node.status()?)
     }
 
     /// Returns the names of the members that are not what they seem: another node answers in their

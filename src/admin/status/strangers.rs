@@ -1,5 +1,6 @@
 //! Tells the members of the queried cluster from other nodes that answer at their addresses.
 
+use super::other_clusters::describe_origin;
 use crate::server::status::NodeInfo;
 
 /// The name and identity of the cluster that `arakoon status` describes.
@@ -34,35 +35,27 @@ impl Reference {
         !differ(&self.id, &status.cluster_id) && identities.is_none_or(|(ours, its)| ours == its)
     }
 
-    /// Returns whether this cluster has a master with a quorum among `nodes`, and no other one has.
-    pub(super) fn serves_alone<'a>(&self, nodes: impl Iterator<Item = &'a NodeInfo>) -> bool {
-        let mut masters = nodes.filter(|it| it.is_master() && it.has_quorum).peekable();
-        masters.peek().is_some() && masters.all(|it| self.includes(it))
+    /// Returns whether the node that answers at the address of the member `name` has another name, or
+    /// another cluster id.
+    pub(super) fn is_wrong_address(&self, name: &str, status: &NodeInfo) -> bool {
+        differ(name, &status.name) || differ(&self.id, &status.cluster_id)
     }
 
-    /// Explains why the node that answers at the address of the member `name` is not that member. It
-    /// advises to give up that node's data only if this cluster `serves_alone`.
-    pub(super) fn objection(
-        &self,
-        name: &str,
-        status: &NodeInfo,
-        serves_alone: bool,
-    ) -> Option<String> {
-        if differ(name, &status.name) || differ(&self.id, &status.cluster_id) {
+    /// Explains why the node that answers at the address of the member `name` is not that member.
+    pub(super) fn objection(&self, name: &str, status: &NodeInfo) -> Option<String> {
+        if self.is_wrong_address(name, status) {
             return Some(format!(
-                "WRONG ADDRESS: {} of the cluster {:?} answers here; correct the client address of {name}",
+                "WRONG ADDRESS: {} of the cluster {:?} answers here; correct the client address of {name}, or \
+                 stop that node if a recovery or restore has replaced its cluster",
                 status.name, status.cluster_id
             ));
         }
-        let advice = match serves_alone {
-            true => "stop it, move its directory away, and start it with --join",
-            false => {
-                "decide which of the two has your data, which after `arakoon recover` is that of the recovered \
-                 node; then stop the nodes of the other one, move their directories away, and start them with --join"
-            }
-        };
+        let origin = describe_origin(status).map_or(String::new(), |it| format!(", {it}"));
         (!self.includes(status)).then(|| {
-            format!("OTHER CLUSTER: it belongs to another cluster with the same id; {advice}")
+            format!(
+                "OTHER CLUSTER: it belongs to another cluster with the same id{origin}; keep its directory, \
+                 which may have the only copy of that data"
+            )
         })
     }
 }

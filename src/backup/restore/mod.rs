@@ -8,13 +8,13 @@ use std::sync::Arc;
 
 use anyhow::{Context, bail};
 
-pub use self::node::{Destination, begin, finish, first_index, write};
+pub use self::node::{Destination, begin, finish, reached, write};
 use super::{BackupState, Location, Moment, Replay, Until};
 use crate::disk::{Disk, RealDisk};
-use crate::keyspace::Meta;
-use crate::node::clock::wall_ms;
+use crate::keyspace::{ClusterOrigin, Meta};
 use crate::node::disaster_recovery::{self, NewCluster};
 use crate::node::startup::{CLUSTER_FILE, KEPT, RESTORE_MARKER, STAGING};
+use crate::paxos::Index;
 use crate::server::ServerOptions;
 use crate::server::startup::{data_directory, expect_users, open};
 use crate::terminal::progress::{Progress, Unit};
@@ -34,6 +34,10 @@ pub struct Restored {
     pub keys: u64,
     /// The moment of the data.
     pub moment: Moment,
+    /// The `id` of the cluster that was backed up.
+    pub cluster_id: String,
+    /// Where the new cluster begins.
+    pub origin: ClusterOrigin,
     /// Whether the cluster had users at that moment.
     pub has_users: bool,
     /// Whether an import was open at that moment.
@@ -70,28 +74,30 @@ pub fn run(
     let meta = Meta::read(&state.replayed.store.read())?;
     let destination = Destination {
         cluster_id: options.config.cluster.id.clone(),
-        index: first_index(backup.last_index(), wall_ms()),
+        reached: reached(&backup, &state.replayed),
         cluster: NewCluster { resets_users, ..open::new_cluster(options) },
     };
     let progress = Progress::start("writing the snapshot", Unit::Bytes, None);
-    write(&disk, directory, &state.replayed, &destination, &mut |step| {
+    let origin = write(&disk, directory, &state.replayed, &destination, &mut |step| {
         if let disaster_recovery::Progress::Written(bytes) = step {
             progress.set(bytes);
         }
     })?;
     drop((progress, state));
     if has_users && !resets_users {
-        expect_users(directory, destination.index).context("cannot write the file `has-users`")?;
+        expect_users(directory, Index(origin.index))
+            .context("cannot write the file `has-users`")?;
     }
     remove(directory, TEMPORARY.iter())?;
     finish(&*disk, directory)?;
     let keys = meta.databases.iter().map(|database| database.keys).sum();
-    Ok(Restored { keys, moment, has_users, is_importing: meta.is_importing })
+    let cluster_id = backup.manifest.cluster_id.clone();
+    Ok(Restored { keys, moment, cluster_id, origin, has_users, is_importing: meta.is_importing })
 }
 
 /// Fails unless `directory` holds nothing, or only what an interrupted restore has left.
 fn check_empty(directory: &Path) -> anyhow::Result<()> {
-    let context = || format!("cannot read {}", directory.display());
+    let context = || format!("cannot read {}; this user must own it", directory.display());
     let was_interrupted = directory.join(RESTORE_MARKER).exists();
     for entry in std::fs::read_dir(directory).with_context(context)? {
         let name = entry.with_context(context)?.file_name();
@@ -101,8 +107,9 @@ fn check_empty(directory: &Path) -> anyhow::Result<()> {
         let is_left_over = was_interrupted && own.any(|own| text.split('.').next() == Some(own));
         if !is_left_over && !HARMLESS.contains(&&*text) {
             bail!(
-                "{} is not empty (it holds {name:?}), and a restore never overwrites data; stop the node and \
-                 move that directory away, or choose another one. Nothing was changed",
+                "{} is not empty (it holds {name:?}), and a restore never overwrites data; stop the node, and \
+                 move that directory away, or all its contents if it is a mount point. Keep them until the \
+                 restored cluster serves your data. Nothing was changed",
                 directory.display()
             );
         }

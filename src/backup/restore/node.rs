@@ -7,40 +7,39 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use crate::backup::Backup;
 use crate::backup::error::{BackupError, at};
 use crate::backup::replay::Replayed;
 use crate::disk::{Disk, Open};
-use crate::keyspace::ClusterRecord;
-use crate::node::disaster_recovery::{NewCluster, NewNode, Progress, RecoverError, stage};
+use crate::keyspace::{ClusterOrigin, ClusterRecord, OriginKind};
+use crate::node::backup::protocol::real_ms;
+use crate::node::disaster_recovery::{
+    NewCluster, OldState, Progress, Reached, RecoverError, stage,
+};
 use crate::node::members_row::members;
 use crate::node::startup::{RESTORE_MARKER, switch};
-use crate::paxos::{Ballot, Incarnation, Index, Position};
+use crate::paxos::{Incarnation, Position};
 use crate::planted::{Bug, plants};
 
-/// The least distance between a backup's last index and the first index of the restored cluster.
-const INDEX_JUMP_MIN: u64 = 1 << 32;
-
-/// The names of a restored node, and where its log starts.
+/// The new cluster of a restored node.
 #[derive(Clone, Debug)]
 pub struct Destination {
     /// The `id` in the config of the new cluster.
     pub cluster_id: String,
-    /// The result of [`first_index`].
-    pub index: Index,
+    /// The result of [`reached`].
+    pub reached: Reached,
     /// The new cluster.
     pub cluster: NewCluster,
 }
 
-/// Returns the index at which a cluster starts that is restored at `now_ms` from a backup that ends
-/// at `last`.
-///
-/// A key's version contains the index of its last change. Clients may hold versions from the old
-/// cluster, which can have run beyond the backup, or from an earlier restore of the same backup. The
-/// new index must be above all of those. The current time in microseconds is, because a cluster
-/// chooses fewer than a million entries per second. That time is also below 2^53, so Lua's
-/// floating-point numbers represent it exactly.
-pub fn first_index(last: Index, now_ms: u64) -> Index {
-    Index(last.0.saturating_add(INDEX_JUMP_MIN).max(now_ms.saturating_mul(1000)))
+/// Returns how far the cluster of `backup` is known to have come after the state `replayed`.
+pub fn reached(backup: &Backup, replayed: &Replayed) -> Reached {
+    let Position { index, ballot } = replayed.position;
+    let chains = || backup.manifest.chains.iter().filter(|chain| chain.last_index > index.0);
+    let ends = chains().map(|chain| real_ms(chain.stamp_ms, chain.ahead_ms.unwrap_or(0)));
+    let corrections = chains().flat_map(|chain| &chain.corrections).filter(|it| it.index > index.0);
+    let time_ms = ends.chain(corrections.map(|it| it.before_ms)).max().unwrap_or(0);
+    Reached { index: backup.last_index(), round: ballot.round, time_ms }
 }
 
 /// Marks `directory`, which holds no data, as being restored.
@@ -64,30 +63,25 @@ pub fn write(
     replayed: &Replayed,
     destination: &Destination,
     progress: &mut dyn FnMut(Progress),
-) -> Result<(), BackupError> {
-    let Destination { cluster_id, index, mut cluster } = destination.clone();
+) -> Result<ClusterOrigin, BackupError> {
+    let Destination { cluster_id, reached, mut cluster } = destination.clone();
     if plants(Bug::RestoreKeepsIdentity)
         && let Some(old) = ClusterRecord::read(&replayed.store.read())?
     {
         cluster.identity = old.identity;
     }
-    // The new ballot and incarnation must be higher than any in the backup, as after `arakoon recover`.
-    let known = members(&replayed.store.read())?.into_iter().max();
-    let incarnation = Incarnation(known.unwrap_or(0).saturating_add(1));
-    let ballot = Ballot {
-        round: replayed.position.ballot.round + 1,
-        node: cluster.member_id,
-        incarnation: cluster.incarnation.max(incarnation),
-    };
-    let node = NewNode {
-        cluster_id,
-        node_name: cluster.members[usize::from(cluster.member_id.0)].clone(),
-        origin: Position { index, ballot },
+    let old = OldState {
+        kind: OriginKind::Restore,
+        store: &replayed.store,
+        applied: replayed.applied,
+        reached,
+        incarnation: Incarnation(members(&replayed.store.read())?.into_iter().max().unwrap_or(0)),
+        unconfirmed: None,
     };
     let staging = switch::begin(&**disk, directory).map_err(RecoverError::Files)?;
-    stage(disk, &staging, &replayed.store, replayed.applied, node, &cluster, progress)?;
+    let origin = stage(disk, &staging, &old, cluster_id, &cluster, progress)?;
     switch::commit(&**disk, directory, &cluster.cluster_file).map_err(RecoverError::Files)?;
-    Ok(())
+    Ok(origin)
 }
 
 /// Lets a node start from `directory`, after [`write()`] has succeeded.

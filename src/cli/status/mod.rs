@@ -13,7 +13,7 @@ use clap::Args;
 use serde_json::{Map, Value, json};
 
 use super::cluster_args::ClusterArgs;
-use crate::admin::status::{ClusterStatus, QueriedNode};
+use crate::admin::status::{ClusterStatus, QueriedNode, other_clusters};
 use crate::client::{ClientError, Report};
 use crate::server::status::disagreements::describe_claim;
 use crate::server::status::{MemberInfo, NodeInfo, NodeState};
@@ -84,7 +84,14 @@ fn summary(cluster: &ClusterStatus) -> String {
         }
         None if cluster.is_empty() => {
             "\nNo master: the nodes that answer have no data yet. A new cluster serves once all of its \
-             nodes have started.\n"
+             nodes have started.\nAfter `arakoon restore` or `recover`, one of them must start from the directory \
+             that the command has written.\n"
+                .to_owned()
+        }
+        None if cluster.reachable().any(|(_, it)| other_clusters::is_waiting(it)) => {
+            "\nNo master: a restored or recovered cluster serves once all of its nodes have the data. Start the \
+             others\nwith empty directories and the same config, without --join. If one has run beside the old \
+             cluster,\nstop it first, and move its directory away.\n"
                 .to_owned()
         }
         None => "\nNo master: clients get CLUSTERDOWN until a majority of the nodes elects one.\n"
@@ -109,6 +116,7 @@ fn summary(cluster: &ClusterStatus) -> String {
             "Not every node is the member that it should be; see the note for {misplaced}.\n"
         );
     }
+    text.extend(other_clusters::advice(cluster));
     if let Some(name) = cluster.open_import() {
         text += &format!(
             "The import {name:?} is open, so clients cannot write and no key expires. If it was \
@@ -185,6 +193,7 @@ fn to_json(cluster: &ClusterStatus) -> Value {
         "suspended_zones": members::suspended_zones(&cluster.named()),
         "consistent": cluster.inconsistent().is_empty() && cluster.nodes.iter().all(|it| cluster.objection(it).is_none()),
         "misplaced": cluster.misplaced(),
+        "advice": other_clusters::advice(cluster),
         "cluster_version": versions::cluster_version(cluster.reachable().map(|(_, it)| it)),
         "warnings": warnings,
         "nodes": cluster.nodes.iter().map(node).collect::<Vec<_>>(),
@@ -334,22 +343,36 @@ n1    n1:4000  master       2.n1    12    11      11       0    480ms  3     -  
     }
 
     #[test]
-    fn a_node_is_told_to_give_up_its_data_only_if_the_other_cluster_alone_serves() {
-        let (master, replica) = ("part:master\nquorum:1\nballot:2.n1", "part:replica");
-        for (ours, theirs, is_told) in [
-            (master, replica, true),
-            (replica, replica, false),
-            (replica, master, false),
-            (master, master, false),
-        ] {
-            let mut status = cluster(1);
-            let ours = Report::parse(&format!("{ours}\ncluster_id:c\ncluster_identity:aa"));
-            status.cluster = Reference::most_common(&[&ours.status], "c");
-            status.nodes[0].report = Ok(ours);
-            status.nodes[1].report = Ok(Report::parse(&format!("{theirs}\ncluster_identity:bb")));
-            let text = to_text(&status);
-            assert_eq!(text.contains("stop it, move its directory away"), is_told, "{text}");
-        }
+    fn each_of_two_clusters_is_described_with_the_steps_that_keep_it() {
+        let report = |fields: &str| {
+            let members = "member1:name=n1,client=a:1\nmember2:name=n2,client=b:1";
+            Report::parse(&format!("{fields}\nballot:2.n1\ncluster_id:c\n{members}"))
+        };
+        let old = report("node:n1\npart:master\nquorum:1\ncluster_identity:aa\nlist_epoch:1");
+        let restored = "node:n2\npart:joining\nlast_index:9\nkeys:5\ncluster_identity:bb\n\
+                        origin:command=restore,time_ms=2000,data_ms=1000,index=9,ids_ms=7000";
+        let mut status = cluster(1);
+        status.cluster = Reference::most_common(&[&old.status], "c");
+        (status.nodes[0].report, status.nodes[1].report) = (Ok(old), Ok(report(restored)));
+        let expected = "
+The cluster of n2 was restored at 1970-01-01T00:00:02.000Z with the data of 1970-01-01T00:00:01.000Z. \
+It has 5 keys, and waits for its other nodes. To keep it:
+  1. Stop n1, and any node of another cluster that is not shown here.
+  2. Move the directories of n1 away.
+  3. Start n1 with the config of n2, without --join.
+
+The cluster of n1 has 0 keys, and serves clients. To keep it:
+  1. Stop n2, and any node of another cluster that is not shown here.
+  2. Move the directories of n2 away.
+  3. Start n2 with --join n1:4000.
+";
+        assert!(to_text(&status).contains(expected), "{}", to_text(&status));
+        assert!(to_json(&status)["advice"].as_str().is_some_and(|it| it.contains(expected)));
+
+        status.nodes[0].report =
+            Ok(report("node:n1\npart:leaderless\nwitness:1\ncluster_identity:aa"));
+        let text = to_text(&status);
+        assert!(text.contains("only the witness answers") && !text.contains("Stop n2"), "{text}");
     }
 
     #[test]

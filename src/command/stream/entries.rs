@@ -162,7 +162,10 @@ fn add(keyspace: &mut Keyspace, call: Add) -> Outcome {
     }
     let mut stream = collection(keyspace, call.key, Type::Stream)?;
     let mut state = stream.state()?;
-    let id = call.id(state.last, now_ms)?;
+    let mut id = call.id(state.last, now_ms)?;
+    if matches!(call.id, NewId::Next) {
+        id = stream.unused_id(id, now_ms)?;
+    }
     state = StreamState { last: id, added: add_to_counter(&stream, state.added, 1), ..state };
     stream.append(id, call.fields)?;
     stream.note("xadd");

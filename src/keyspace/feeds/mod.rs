@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 
 use self::recording::FeedEvent;
 pub(super) use self::recording::is_stream_of_feed;
-use super::{Keyspace, ReadError, StreamId, View};
+use super::{ClusterOrigin, Keyspace, ReadError, ReadStream, StreamId, Type, View};
 use crate::store::{Rows, RowsMut, StoreError};
 
 const ROW: [u8; 5] = [0, 0, 0, 0, b'E'];
@@ -50,10 +50,17 @@ pub struct Feed {
 /// after the stream is deleted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct FeedPosition {
-    /// The number of the latest change. Changes are numbered from 1 without gaps.
+    /// The number of the latest change. Changes are numbered from 1, with a gap at each
+    /// [`ClusterOrigin`].
     pub seq: u64,
     /// The id after which the entry of the next change will follow.
     pub last: StreamId,
+}
+
+impl FeedPosition {
+    fn after(self, origin: &ClusterOrigin) -> FeedPosition {
+        FeedPosition { seq: origin.index.max(self.seq + 1), last: origin.raise(self.last, 0) }
+    }
 }
 
 impl Feed {
@@ -160,10 +167,31 @@ impl Keyspace<'_> {
         let mut all = self.feeds().to_vec();
         match all.iter_mut().find(|old| (old.db, &old.stream) == (feed.db, &feed.stream)) {
             Some(old) => *old = feed.clone(),
-            None => all.push(feed.clone()),
+            None => {
+                // The old cluster may have had this feed after the moment of the data.
+                if let Some(origin) = self.origin()? {
+                    let position = FeedPosition::default().after(&origin);
+                    feed.write_position(&mut self.rows, position);
+                }
+                all.push(feed.clone());
+            }
         }
         self.store_feeds(all);
         self.prepare_feed_stream(&feed)
+    }
+
+    /// Moves every feed beyond the numbers and ids that the cluster before `origin` may have used. The
+    /// gap in the numbers tells consumers to read the keys again.
+    pub(super) fn continue_feeds(&mut self, origin: &ClusterOrigin) -> Result<(), StoreError> {
+        for feed in self.feeds().to_vec() {
+            self.select(feed.db);
+            let mut position = feed.read_position(&self.rows)?;
+            let stored = self.find(&feed.stream)?.filter(|it| it.header.kind == Type::Stream);
+            let stream = self.collection(&feed.stream, Type::Stream, stored.as_ref())?;
+            position.last = position.last.max(stream.state()?.last);
+            feed.write_position(&mut self.rows, position.after(origin));
+        }
+        Ok(())
     }
 
     /// Removes the feeds for which `ends` is true, and returns their number. Each gets a last entry.

@@ -3,12 +3,13 @@
 //!
 //! [`survey`] and [`outranks`] decide which survivor that is. [`recover`] replays its whole log,
 //! writes the result as a snapshot under a new cluster identity, and creates a log that begins
-//! after that snapshot. The new cluster is bootstrapped like any other, once all its nodes hold the
-//! snapshot.
+//! after that snapshot, at an index that `origin.rs` chooses. The new cluster is bootstrapped like
+//! any other, once all its nodes hold the snapshot.
 //!
 //! The node's old log and snapshots stay valid until `startup/switch.rs` replaces them in one
 //! atomic step.
 
+mod origin;
 mod salvage;
 #[cfg(test)]
 mod tests;
@@ -19,8 +20,11 @@ use std::sync::Arc;
 use crate::command::apply::{ApplyError, reset_users};
 use crate::command::batch::Batch;
 use crate::disk::Disk;
-use crate::keyspace::{ClusterRecord, Identity, Meta, Skipped};
+use crate::keyspace::{
+    ClusterOrigin, ClusterRecord, EntryEffects, Identity, Keyspace, Meta, OriginKind, Skipped,
+};
 use crate::node::apply::Applier;
+use crate::node::backup::protocol::real_ms;
 use crate::node::environment::{Applied, ApplyJob};
 use crate::node::members_row::forget_members;
 use crate::node::snapshot::{FrozenState, SnapshotDirectory, SnapshotInfo};
@@ -33,6 +37,7 @@ use crate::planted::{Bug, plants};
 use crate::store::{FlushProgress, FrozenView, Store, StoreError};
 use crate::transaction_log::{self, LogError, Reader, TransactionLog};
 
+pub use self::origin::{Reached, is_ahead_of_clock};
 pub use self::salvage::{Salvaged, salvage};
 
 /// How many bytes of log entries to read at a time.
@@ -100,6 +105,8 @@ pub struct NewCluster {
     /// The survivor's new incarnation, which identifies one lifetime of its disk. A higher one is
     /// used if this one does not exceed all incarnations of the old cluster.
     pub incarnation: Incarnation,
+    /// The time of day, in ms since the epoch.
+    pub now_ms: u64,
     /// The operator allows the cluster to start without the commands that panic during the replay.
     pub skips_failed_commands: bool,
     /// The new cluster starts without users, so that its config can seed them again.
@@ -115,6 +122,8 @@ pub struct NewCluster {
 pub struct Recovered {
     /// The directory to which the node's old log and snapshots were moved.
     pub kept: PathBuf,
+    /// Where the new cluster begins.
+    pub origin: ClusterOrigin,
     /// Whether an import is open in the new cluster.
     pub is_importing: bool,
 }
@@ -217,42 +226,56 @@ pub fn recover(
     if opened.applier.applied().skipped.is_some() && !cluster.skips_failed_commands {
         return Err(RecoverError::Skipped);
     }
-    let origin = origin(&opened, cluster);
-    let transaction_log::Identity { cluster_id, node_name, .. } = opened.log.identity().clone();
-    let node = NewNode { cluster_id, node_name, origin };
-    stage(disk, &staging, &opened.store, opened.applier.applied(), node, cluster, progress)?;
+    let (state, last, log) = (opened.log.state(), opened.log.last(), opened.log.identity().clone());
+    let round = state.promised.round.max(last.ballot.round);
+    let old = OldState {
+        kind: OriginKind::Recover,
+        store: &opened.store,
+        applied: opened.applier.applied(),
+        reached: Reached { index: last.index, round, time_ms: 0 },
+        incarnation: state.members.iter().copied().fold(log.incarnation, Ord::max),
+        unconfirmed: at_chosen.is_some().then(|| opened.start.recovered.chosen.next()),
+    };
+    let origin = stage(disk, &staging, &old, log.cluster_id, cluster, progress)?;
     let is_importing = Meta::read(&opened.store.read())?.is_importing;
     drop((at_chosen, opened));
-    Ok(Recovered { kept: switch::commit(&**disk, directory, &cluster.cluster_file)?, is_importing })
+    let kept = switch::commit(&**disk, directory, &cluster.cluster_file)?;
+    Ok(Recovered { kept, origin, is_importing })
 }
 
-/// The first node of a new cluster.
-pub(crate) struct NewNode {
-    /// The `id` in the new cluster's config.
-    pub cluster_id: String,
-    pub node_name: String,
-    /// The position at which the new cluster's log begins.
-    pub origin: Position,
+/// The data from which a new cluster is made.
+pub(crate) struct OldState<'a> {
+    pub kind: OriginKind,
+    pub store: &'a Store,
+    /// The description of the state in `store`.
+    pub applied: Applied,
+    /// How far the old cluster is known to have come, which may be beyond that state.
+    pub reached: Reached,
+    /// The highest incarnation that the old cluster is known to have had.
+    pub incarnation: Incarnation,
+    /// The first applied entry that is not known to be chosen, if there is one.
+    pub unconfirmed: Option<Index>,
 }
 
-/// Durably writes the snapshot and the empty log of `node` into `staging`. The snapshot holds the
-/// state of `store`, which `applied` describes, under the identity of `cluster`.
+/// Durably writes the snapshot and the empty log of the first node of `cluster` into `staging`. The
+/// snapshot holds the state `old` under the identity of `cluster`, whose config has `cluster_id`.
 pub(crate) fn stage(
     disk: &Arc<dyn Disk>,
     staging: &Path,
-    store: &Store,
-    applied: Applied,
-    NewNode { cluster_id, node_name, origin }: NewNode,
+    old: &OldState,
+    cluster_id: String,
     cluster: &NewCluster,
     progress: &mut dyn FnMut(Progress),
-) -> Result<(), RecoverError> {
-    let frozen = state_at(origin, store, applied, cluster)?;
+) -> Result<ClusterOrigin, RecoverError> {
+    let (new, origin) = choose_origin(old, cluster)?;
+    let frozen = state_at(&new, origin, old, cluster)?;
     let snapshots = SnapshotDirectory::open(disk.clone(), &staging.join("heads"), &cluster_id)?;
     snapshots.write(&frozen, |bytes| {
         progress(Progress::Written(bytes));
         Ok(())
     })?;
     let incarnation = origin.ballot.incarnation;
+    let node_name = cluster.members[usize::from(cluster.member_id.0)].clone();
     let identity = transaction_log::Identity { cluster_id, node_name, incarnation };
     let mut log =
         TransactionLog::create(disk.clone(), &staging.join("log"), &cluster.log, identity)?;
@@ -263,7 +286,8 @@ pub(crate) fn stage(
         chosen: origin.index,
         ..Save::default()
     })?;
-    Ok(log.sync().map(drop)?)
+    log.sync()?;
+    Ok(new)
 }
 
 /// Applies the whole log, and flushes along the way so that memory stays within the store's limit.
@@ -315,25 +339,30 @@ pub(crate) fn apply_offline(
     Ok(())
 }
 
-/// Returns the position at which the new cluster's log begins. Its ballot has a higher round and a
-/// higher incarnation (disk lifetime id) than any that the surviving node has seen.
-fn origin(opened: &OpenedNode, cluster: &NewCluster) -> Position {
-    let (state, last) = (opened.log.state(), opened.log.last());
-    let known = state.members.iter().copied().fold(opened.log.identity().incarnation, Ord::max);
+/// Returns the new cluster's origin, and the position at which its log begins. That position has a
+/// higher incarnation (disk lifetime id) than any that the old cluster is known to have had.
+fn choose_origin(
+    old: &OldState,
+    cluster: &NewCluster,
+) -> Result<(ClusterOrigin, Position), StoreError> {
+    let Applied { index, stamp_ms, ahead_ms, .. } = old.applied;
+    let earlier_ms = ClusterOrigin::read(&old.store.read(), index.0)?.map_or(0, |it| it.ids_ms);
+    let reached = Reached { time_ms: old.reached.time_ms.max(earlier_ms), ..old.reached };
+    let origin = origin::choose(old.kind, cluster.now_ms, real_ms(stamp_ms, ahead_ms), reached);
     let ballot = Ballot {
-        round: state.promised.round.max(last.ballot.round) + 1,
+        round: origin::round(&origin, reached),
         node: cluster.member_id,
-        incarnation: cluster.incarnation.max(Incarnation(known.0 + 1)),
+        incarnation: cluster.incarnation.max(Incarnation(old.incarnation.0.saturating_add(1))),
     };
-    Position { index: last.index.next(), ballot }
+    Ok((origin, Position { index: Index(origin.index), ballot }))
 }
 
-/// Writes the new cluster's identity into the replayed state, and freezes that state at `origin`,
-/// the position where the new log starts.
+/// Writes the new cluster's identity and origin into the replayed state, and freezes that state at
+/// `position`, where the new log starts.
 fn state_at(
-    origin: Position,
-    store: &Store,
-    applied: Applied,
+    origin: &ClusterOrigin,
+    position: Position,
+    &OldState { store, applied, unconfirmed, .. }: &OldState,
     cluster: &NewCluster,
 ) -> Result<FrozenState, StoreError> {
     // The cluster version is kept, because the new cluster's nodes may run an older release. The
@@ -347,10 +376,16 @@ fn state_at(
     record.write(&mut rows);
     forget_members(&mut rows);
     Skipped::forget(&mut rows);
+    let mut effects = EntryEffects::default();
+    // The ids of new collections contain the index, so this step and `reset_users` need different ones.
+    let mut keyspace = Keyspace::begin(&mut rows, &mut effects, origin.index - 1, 0, 0)?;
+    keyspace.set_cluster_version(version);
+    keyspace.set_origin(origin, unconfirmed.map(|index| index.0))?;
+    keyspace.finish();
     if cluster.resets_users {
-        reset_users(&mut rows, origin.index.0)?;
+        reset_users(&mut rows, origin.index)?;
     }
     rows.commit(next);
     let view = store.freeze();
-    Ok(FrozenState { position: origin, stamp_ms: applied.stamp_ms, changes: applied.changes, view })
+    Ok(FrozenState { position, stamp_ms: applied.stamp_ms, changes: applied.changes, view })
 }

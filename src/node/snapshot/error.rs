@@ -44,7 +44,10 @@ pub enum SnapshotFileError {
     #[error("the disk is nearly full")]
     DiskFull,
     /// The snapshot belongs to another cluster.
-    #[error("{path} is a snapshot of another cluster, {cluster_id:?}")]
+    #[error(
+        "{path} is a snapshot of another cluster, {cluster_id:?}; correct the directory or the cluster id in the \
+         config. If it was restored, move the node's directory away, and restore again with --config and --node"
+    )]
     Foreign {
         /// The file.
         path: PathBuf,

@@ -21,7 +21,7 @@ pub enum StartError {
     #[error(transparent)]
     Snapshot(#[from] SnapshotFileError),
     /// A restore into the directory was interrupted or has failed.
-    #[error("{}: a restore into this directory did not finish; run `arakoon restore` again, or remove the directory", .0.display())]
+    #[error("{}: a restore into this directory did not finish; run `arakoon restore` again. To give that restore up, move the directory away", .0.display())]
     UnfinishedRestore(PathBuf),
     /// The config makes a witness of a node that holds data.
     #[error("{}: this node holds data, so the config cannot make it a witness; take the role out of the config, and add a witness with `arakoon member add --role witness`", .0.display())]
@@ -38,7 +38,7 @@ pub enum StartError {
     /// does not record the members' names.
     #[error(
         "{directory}: belongs to a cluster of {known} nodes, but the config lists {listed}; list the \
-         same nodes as before, or choose another directory for a new cluster"
+         same nodes as before, or keep this directory and choose another one for a new cluster"
     )]
     OtherMembers {
         /// The node's directory.
@@ -63,7 +63,9 @@ pub enum StartError {
     /// rebuilt.
     #[error(
         "{directory}: the log starts after entry {base}, but no intact snapshot reaches that entry; \
-         remove the directory and restart the node, which then copies its data from the others"
+         check the disk. If a majority of the cluster runs without this node, move the directory away and \
+         start the node again, which then copies the data. Otherwise keep the directory, and run `arakoon \
+         recover` on another node or `arakoon restore`"
     )]
     NoSnapshot {
         /// The node's directory.

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use super::NodeBackend;
 use crate::disk::{Disk, RealDisk};
-use crate::keyspace::{CLUSTER_VERSION, Meta};
+use crate::keyspace::{CLUSTER_VERSION, ClusterOrigin, Meta};
 use crate::node::{self, Role, Status};
 use crate::paxos::{FollowerStatus, NodeId};
 use crate::server::discovery::sentinel_events::Event;
@@ -110,8 +110,10 @@ impl NodeBackend {
         let meta = Meta::read(&store.read());
         let data = meta.as_ref().map(Meta::limits).unwrap_or_default();
         let keys = meta.map_or(0, |meta| meta.databases.iter().map(|database| database.keys).sum());
+        let origin = ClusterOrigin::read(&store.read(), status.applied.0).unwrap_or_default();
         let (role, state) = self.role_and_state(&status);
         let node = NodeInfo {
+            origin,
             role,
             state: Some(state),
             cluster_identity: status.cluster.map(|(identity, _)| identity.to_string()),

@@ -1,18 +1,22 @@
 //! Creates and locks a node's data directory, and keeps its files from other users.
 
 use std::fs::{self, File, Permissions};
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
-use rustix::fs::{FlockOperation, flock};
+use rustix::fs::{Access, FlockOperation, access, flock};
+use rustix::io::Errno;
+use rustix::process::geteuid;
 
 use crate::config::refuse_url;
 use crate::disk::Disk;
-use crate::node::startup::{KEPT, STAGING};
+use crate::node::startup::{CLUSTER_FILE, KEPT, STAGING};
 
 /// The entries of a data directory that can hold keys or password hashes, each up to its first dot.
 const DATA: [&str; 6] = ["log", "heads", "store", "spill", STAGING, KEPT];
+/// The other entries that a node opens.
+const SMALL_FILES: [&str; 3] = ["lock", CLUSTER_FILE, "has-users"];
 /// The permissions of the group and of all other users.
 const OTHERS: u32 = 0o077;
 
@@ -70,9 +74,42 @@ pub fn make_private(directory: &Path) {
     }
 }
 
+/// Returns `path` or something below it that belongs to another user, and that this one cannot use.
+/// `is_used` selects among the entries of `path` itself.
+fn find_foreign(path: &Path, is_used: &dyn Fn(&str) -> bool) -> Option<(PathBuf, u32)> {
+    let metadata = fs::symlink_metadata(path).ok()?;
+    let is_denied = || access(path, Access::READ_OK | Access::WRITE_OK) == Err(Errno::ACCESS);
+    if metadata.uid() != geteuid().as_raw() && is_denied() {
+        return Some((path.to_owned(), metadata.uid()));
+    }
+    let entries = metadata.is_dir().then(|| fs::read_dir(path))?.ok()?.flatten();
+    let mut used = entries.filter(|entry| is_used(&entry.file_name().to_string_lossy()));
+    used.find_map(|entry| find_foreign(&entry.path(), &|_| true))
+}
+
+/// Fails if another user has written files of the node, as root does with a restore or a recovery. The
+/// node would otherwise take an unreadable snapshot for a damaged one.
+fn check_owner(directory: &Path) -> anyhow::Result<()> {
+    let is_used = |name: &str| {
+        let stem = name.split('.').next().unwrap_or(name);
+        (DATA.contains(&stem) && stem != KEPT) || SMALL_FILES.contains(&name)
+    };
+    // The directory itself may be a symbolic link.
+    let real = fs::canonicalize(directory).unwrap_or_else(|_| directory.to_owned());
+    let Some((path, owner)) = find_foreign(&real, &is_used) else { return Ok(()) };
+    let user = geteuid().as_raw();
+    bail!(
+        "{} belongs to the user {owner}, but this process runs as {user}, which must own the directory and its \
+         files. The data is intact. If {user} is the node's user, run as root: chown -R {user} '{}'",
+        path.display(),
+        real.display().to_string().replace('\'', "'\\''")
+    )
+}
+
 /// Locks the directory until the returned file is dropped. Two processes in one directory would
 /// corrupt it.
 pub fn lock(directory: &Path) -> anyhow::Result<File> {
+    check_owner(directory)?;
     let path = directory.join("lock");
     let file = File::options().create(true).truncate(false).write(true).open(&path);
     let file = file.with_context(|| {

@@ -203,6 +203,7 @@ pub fn new_cluster(options: &ServerOptions) -> NewCluster {
         skips_failed_commands: false,
         resets_users: false,
         incarnation: new_incarnation(),
+        now_ms: clock::wall_ms(),
         log: transaction_log::Options::with_segment_bytes(options.config.cluster.log_segment_bytes),
     }
 }

@@ -73,9 +73,9 @@ impl Disagreements {
 /// Explains that the node `other` dials the node `name` as a member of another cluster.
 pub fn describe_claim(name: &str, other: &str) -> String {
     format!(
-        "OTHER CLUSTER: {other} counts {name} as a member of another cluster with the same id. If {name} has \
-         lost its data and started a second cluster, stop it, move its directory away, and start it with \
-         --join; if {other} is left over from before a recovery, stop that node"
+        "OTHER CLUSTER: {other} counts {name} as a member of another cluster with the same id. If {other} is \
+         left over from before a recovery or restore, stop that node. If instead {name} has lost its data and \
+         started a second cluster, stop it, move its directory away, and start it with --join"
     )
 }
 

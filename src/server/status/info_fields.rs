@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use serde::Serializer;
 
 use super::{FollowerInfo, MemberInfo, NodeInfo, NodeRole, NodeState, SnapshotTransfer};
-use crate::keyspace::{EventClasses, V1};
+use crate::keyspace::{ClusterOrigin, EventClasses, OriginKind, V1};
 use crate::paxos::Rank;
 
 /// The unparsed values of an INFO section, by field name.
@@ -134,10 +134,11 @@ const MEMBER_FIELDS: &[Field] = &[
 ];
 
 /// The INFO fields that a node adds while they are not empty.
-const DISAGREEMENT_FIELDS: &[Field] = &[
+const OPTIONAL_FIELDS: &[Field] = &[
     field!("settings_differ", health.disagreements.settings),
     field!("address_problems", health.disagreements.addresses),
     field!("claimed_by", health.disagreements.claimed_by),
+    field!("origin", origin),
 ];
 
 /// Returns the field names and values of the `arakoon` section of INFO, in order.
@@ -149,7 +150,7 @@ pub fn encode(node: &NodeInfo) -> Vec<(String, String)> {
     let table = table.chain(if has_user_warnings { USER_FIELDS } else { &[] });
     let has_list = node.list_epoch > 0 || node.is_witness;
     let table = table.chain(if has_list { MEMBER_FIELDS } else { &[] });
-    let table = table.chain(DISAGREEMENT_FIELDS.iter().filter(|it| !(it.encode)(node).is_empty()));
+    let table = table.chain(OPTIONAL_FIELDS.iter().filter(|it| !(it.encode)(node).is_empty()));
     let fields = table.map(|field| (field.name.to_owned(), (field.encode)(node)));
     let members = (1..).zip(&node.members).map(|(number, member)| {
         let MemberInfo { name, client, peer, zone, role, state, replaces } = member;
@@ -194,7 +195,7 @@ pub fn decode(fields: &RawFields) -> NodeInfo {
         TLS_FIELDS,
         EXPOSURE_FIELDS,
         USER_FIELDS,
-        DISAGREEMENT_FIELDS,
+        OPTIONAL_FIELDS,
         MEMBER_FIELDS,
     ]
     .into_iter()
@@ -346,6 +347,27 @@ impl InfoValue for SnapshotTransfer {
         let (received, total) = numbers.split_once(" of ")?;
         let (received_bytes, total_bytes) = (received.parse().ok()?, total.parse().ok()?);
         Some(SnapshotTransfer { received_bytes, total_bytes })
+    }
+}
+
+impl InfoValue for ClusterOrigin {
+    fn to_text(&self) -> String {
+        let ClusterOrigin { kind, made_ms, data_ms, index, ids_ms } = self;
+        let command = if *kind == OriginKind::Restore { "restore" } else { "recover" };
+        format!(
+            "command={command},time_ms={made_ms},data_ms={data_ms},index={index},ids_ms={ids_ms}"
+        )
+    }
+
+    fn from_text(text: &str) -> Option<ClusterOrigin> {
+        let is_restore = attribute::<String>(text, "command")? == "restore";
+        Some(ClusterOrigin {
+            kind: if is_restore { OriginKind::Restore } else { OriginKind::Recover },
+            made_ms: attribute(text, "time_ms")?,
+            data_ms: attribute(text, "data_ms")?,
+            index: attribute(text, "index")?,
+            ids_ms: attribute(text, "ids_ms")?,
+        })
     }
 }
 

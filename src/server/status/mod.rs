@@ -23,7 +23,7 @@ use self::exposure::UnauthenticatedPorts;
 use self::info_fields::serialize_as_text;
 use self::tls::TlsInfo;
 use self::user_warnings::UserWarnings;
-use crate::keyspace::{DataLimits, EventClasses};
+use crate::keyspace::{ClusterOrigin, DataLimits, EventClasses};
 use crate::paxos::{MemberRole, MemberState, Membership, Rank};
 
 /// The status of a node at one moment. A number that the node does not know is 0.
@@ -33,6 +33,9 @@ pub struct NodeInfo {
     pub cluster_id: String,
     /// The random identity that the cluster chose at bootstrap, in hexadecimal.
     pub cluster_identity: Option<String>,
+    /// The recovery or restore that has made the cluster, if any.
+    #[serde(skip)]
+    pub origin: Option<ClusterOrigin>,
     /// This node's name in the config file.
     pub name: String,
     /// The `host:port` that this node advertises to clients.

@@ -46,7 +46,7 @@ pub(in crate::server) fn trouble(
     if status.is_replaced {
         return Some(format!(
             "OUTDATED DIRECTORY: the cluster has admitted a newer directory of this node, and ignores this \
-             one; stop this node, and start it with the newer directory or an empty one{join}"
+             one; stop this node, keep this directory, and start it with the newer one or an empty one{join}"
         ));
     }
     if status.has_diverged {

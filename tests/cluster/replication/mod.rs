@@ -7,4 +7,4 @@ mod quorum;
 mod quorum_loss;
 mod restart;
 pub mod snapshot_transfer;
-mod wall_clocks;
+pub mod wall_clocks;

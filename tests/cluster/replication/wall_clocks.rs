@@ -8,7 +8,7 @@ use test_support::{Cluster, eventually, report_skipped};
 
 const AHEAD_SECONDS: u64 = 5 * 3600;
 
-fn libfaketime() -> Option<PathBuf> {
+pub fn libfaketime() -> Option<PathBuf> {
     let libraries = std::fs::read_dir("/usr/lib").ok()?;
     let place = |directory: PathBuf| directory.join("faketime/libfaketimeMT.so.1");
     libraries.flatten().map(|entry| place(entry.path())).find(|path| path.is_file())

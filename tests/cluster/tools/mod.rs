@@ -7,6 +7,7 @@ mod growing;
 mod import_file;
 mod open_clusters;
 mod recover;
+mod restore;
 mod securing;
 mod setting_up;
 mod warnings;

@@ -108,7 +108,8 @@ impl OldCluster {
         self.member(name)?.zone.as_ref().filter(|zone| self.suspended_zones.contains(zone))
     }
 
-    pub(super) fn is_foreign(&self, identity: Option<&String>) -> bool {
+    /// Returns whether `identity` is known to be another than that of the node that is recovered.
+    pub fn is_foreign(&self, identity: Option<&String>) -> bool {
         self.identity.as_ref().zip(identity).is_some_and(|(own, other)| own != other)
     }
 
