@@ -245,6 +245,8 @@ pub enum Bug {
     /// A backup in an object store names its files as in a directory, so that a writer which has
     /// been displaced can overwrite or remove them.
     BackupReusesNames,
+    /// A backup notices lost snapshots, but takes its files of entries for granted.
+    BackupOverlooksLostLog,
     /// A restored cluster has the identity of the cluster that was backed up.
     RestoreKeepsIdentity,
     /// An importer stores its position with a later request than the commands before that position.

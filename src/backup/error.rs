@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::storage::StorageFailure;
+use super::storage::{NO_BUCKET, StorageFailure};
 use crate::keyspace::NewerVersion;
 use crate::node::disaster_recovery::RecoverError;
 use crate::paxos::Index;
@@ -25,8 +25,8 @@ pub enum BackupError {
     Storage(String),
     /// A file of the backup is missing, truncated or altered.
     #[error(
-        "{} is damaged: {reason}; replace it from another copy of the backup, or write a new backup \
-         to an empty directory",
+        "{} is damaged: {reason}; replace it from another copy of the backup. If the cluster still \
+         runs, you can remove the file instead, and `arakoon backup --to` then repairs the backup",
         path.display()
     )]
     Damaged {
@@ -42,6 +42,9 @@ pub enum BackupError {
         .0.display()
     )]
     Expired(PathBuf),
+    /// A file is not as the archiver has left it. [`super::Archiver::reopen`] finds out more.
+    #[error("{} was removed or changed by something else", .0.display())]
+    Changed(PathBuf),
     /// The request cannot be carried out. The text says why, and what to do instead.
     #[error("{0}")]
     Refused(String),
@@ -73,6 +76,35 @@ pub enum BackupError {
 }
 
 impl BackupError {
+    /// Returns the text without the advice about a damaged file.
+    pub(super) fn cause(&self) -> String {
+        match self {
+            BackupError::Damaged { path, reason } => {
+                format!("{} is damaged: {reason}", path.display())
+            }
+            other => other.to_string(),
+        }
+    }
+
+    /// Returns the name of the file that could not be used.
+    pub(super) fn file_name(&self) -> Option<String> {
+        let (BackupError::Damaged { path, .. } | BackupError::Io { path, .. }) = self else {
+            return None;
+        };
+        Some(path.file_name()?.to_str()?.to_owned())
+    }
+
+    /// Returns whether the object store has replied that the bucket does not exist.
+    pub(super) fn lacks_bucket(&self) -> bool {
+        matches!(self, BackupError::Storage(text) if text.contains(NO_BUCKET))
+    }
+
+    /// Returns whether a write has found no space.
+    pub(super) fn is_full(&self) -> bool {
+        use io::ErrorKind::{QuotaExceeded, StorageFull};
+        matches!(self, BackupError::Io { error, .. } if matches!(error.kind(), StorageFull | QuotaExceeded))
+    }
+
     /// Returns whether a file or an upload does not exist.
     pub(super) fn is_not_found(&self) -> bool {
         matches!(self, BackupError::Io { error, .. } if error.kind() == io::ErrorKind::NotFound)

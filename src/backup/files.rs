@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::error::{BackupError, at};
-use super::manifest::{Tag, is_data_file};
+use super::manifest::Tag;
 use super::storage::{Medium, NewFile, Storage};
 use crate::planted::{Bug, plants};
 
@@ -18,11 +18,24 @@ pub(super) struct Files {
     known: BTreeSet<String>,
     /// The number of tags that were handed out.
     tags: u64,
+    /// The last file that the storage has refused to remove. The next removal begins after it.
+    refused: Option<String>,
+    /// Why the storage has refused that, until the reason is taken.
+    pub refusal: Option<BackupError>,
 }
 
 impl Files {
-    pub fn new(storage: Arc<dyn Storage>, names: impl Iterator<Item = String>) -> Files {
-        Files { storage, known: names.filter(|name| is_data_file(name)).collect(), tags: 0 }
+    pub fn new(storage: Arc<dyn Storage>) -> Files {
+        Files { storage, known: BTreeSet::new(), tags: 0, refused: None, refusal: None }
+    }
+
+    /// Takes the responsibility for files that exist already.
+    pub fn adopt(&mut self, names: impl Iterator<Item = String>) {
+        self.known.extend(names);
+    }
+
+    pub fn knows(&self, name: &str) -> bool {
+        self.known.contains(name)
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
@@ -54,17 +67,23 @@ impl Files {
         }
     }
 
-    /// Removes up to `count_max` files that are not `needed`.
+    /// Removes up to `count_max` files that are not `needed`. It stops without an error at a file
+    /// that it may not remove.
     pub fn remove_all_but(
         &mut self,
         needed: &BTreeSet<String>,
         count_max: usize,
     ) -> Result<(), BackupError> {
-        let unneeded: Vec<String> =
-            self.known.difference(needed).take(count_max).cloned().collect();
-        for name in unneeded {
+        let mut unneeded: Vec<String> = self.known.difference(needed).cloned().collect();
+        let tried = unneeded.partition_point(|name| Some(name) <= self.refused.as_ref());
+        unneeded.rotate_left(tried);
+        for name in unneeded.into_iter().take(count_max) {
             match self.storage.remove(&name) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+                    (self.refusal, self.refused) = (Some(at(&self.path(&name))(error)), Some(name));
+                    break;
+                }
                 removed => removed.map_err(at(&self.path(&name)))?,
             }
             self.known.remove(&name);

@@ -1,23 +1,31 @@
 //! The manifest, which lists the files of a backup. A backup holds exactly what its manifest lists.
 //! The manifest is replaced atomically, after those files are durable.
 
-use std::path::Path;
-
 use serde::{Deserialize, Serialize};
 
-use super::error::{BackupError, at, damaged};
 use super::moment::Moment;
-use super::storage::{MANIFEST, Revision, Storage};
-use crate::node::backup::protocol::real_ms;
-use crate::paxos::Index;
+use super::replay::Marks;
+use crate::node::backup::protocol::{ballot_text, real_ms};
+use crate::paxos::{Index, Position};
 
-const SNAPSHOT_SUFFIX: &str = ".snapshot";
-const SEGMENT_SUFFIX: &str = ".entries";
+/// The kinds of files that a manifest names.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum FileKind {
+    Snapshot,
+    Segment,
+    /// See [`super::manifest_file`].
+    List,
+}
 
-const MAGIC: &str = "arakoon-backup";
-/// The highest version of the format of all files in a backup. Version 2 adds [`Manifest::writer`]
-/// and tags. A backup without them keeps version 1, which earlier releases read.
-const VERSION: u32 = 2;
+impl FileKind {
+    fn suffix(self) -> &'static str {
+        match self {
+            FileKind::Snapshot => ".snapshot",
+            FileKind::Segment => ".entries",
+            FileKind::List => ".list",
+        }
+    }
+}
 
 /// The part of a file's name that makes it unique in an object store.
 pub(super) type Tag = Option<String>;
@@ -41,7 +49,8 @@ pub(super) struct Manifest {
 pub(super) struct Chain {
     /// Oldest first. It is empty only in memory, while the first snapshot is being fetched.
     pub snapshots: Vec<SnapshotFile>,
-    /// Oldest first. The first may begin before the first snapshot's index.
+    /// Oldest first. The first may begin before the first snapshot's index. After the manifest was
+    /// rebuilt, a segment may begin before the end of the previous one.
     pub segments: Vec<Segment>,
     pub last_index: u64,
     pub last_ballot: String,
@@ -70,10 +79,13 @@ pub(super) struct SnapshotFile {
     pub hash: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tag: Tag,
+    /// See [`super::losses`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lost: bool,
 }
 
 /// A file with the records of consecutive entries. Anything after `bytes` is not part of the backup.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Segment {
     pub first_index: u64,
     pub last_index: u64,
@@ -81,6 +93,12 @@ pub(super) struct Segment {
     pub checksum: u32,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tag: Tag,
+    /// See [`super::losses`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lost: bool,
+    /// The latest time of its entries on the replicated clock. It is set if the next segment is lost.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stamp_ms: Option<u64>,
 }
 
 /// A range of moments to which a backup can be restored.
@@ -96,27 +114,46 @@ pub struct Coverage {
     pub bytes: u64,
 }
 
+/// Returns ranges of moments as part of a sentence.
+pub(super) fn describe(ranges: &[Coverage]) -> String {
+    let texts: Vec<String> = ranges.iter().map(|it| format!("{} to {}", it.from, it.to)).collect();
+    if texts.is_empty() { "nothing".to_owned() } else { texts.join(", and ") }
+}
+
 pub(super) fn snapshot_name(index: u64, tag: &Tag) -> String {
-    file_name(index, tag, SNAPSHOT_SUFFIX)
+    file_name(index, tag, FileKind::Snapshot)
 }
 
-fn file_name(index: u64, tag: &Tag, suffix: &str) -> String {
+pub(super) fn list_name(index: u64, tag: String) -> String {
+    file_name(index, &Some(tag), FileKind::List)
+}
+
+fn file_name(index: u64, tag: &Tag, kind: FileKind) -> String {
     match tag {
-        None => format!("{index:020}{suffix}"),
-        Some(tag) => format!("{index:020}-{tag}{suffix}"),
+        None => format!("{index:020}{}", kind.suffix()),
+        Some(tag) => format!("{index:020}-{tag}{}", kind.suffix()),
     }
 }
 
-/// Returns whether `name` is that of a snapshot or a segment. Such a name holds no path.
-pub(super) fn is_data_file(name: &str) -> bool {
-    let stem = name.strip_suffix(SNAPSHOT_SUFFIX).or(name.strip_suffix(SEGMENT_SUFFIX));
+/// Returns the kind, the index and the tag in the name of a backup's file. Such a name holds no path.
+pub(super) fn parse_name(name: &str) -> Option<(FileKind, u64, Tag)> {
+    let kinds = [FileKind::Snapshot, FileKind::Segment, FileKind::List];
+    let (kind, stem) = kinds.iter().find_map(|it| Some((*it, name.strip_suffix(it.suffix())?)))?;
     let is_word = |it: &str| !it.is_empty() && it.bytes().all(|byte| byte.is_ascii_alphanumeric());
-    let is_index = |it: &str| it.len() == 20 && it.parse::<u64>().is_ok();
-    match stem.unwrap_or_default().split('-').collect::<Vec<_>>()[..] {
-        [index] => is_index(index),
-        [index, writer, count] => is_index(index) && is_word(writer) && is_word(count),
-        _ => false,
-    }
+    let (index, tag) = match stem.split('-').collect::<Vec<_>>()[..] {
+        [index] => (index, None),
+        [index, writer, count] if is_word(writer) && is_word(count) => {
+            (index, Some(format!("{writer}-{count}")))
+        }
+        _ => return None,
+    };
+    let number = index.parse::<i64>().ok().filter(|_| index.len() == 20 && is_word(index))?;
+    Some((kind, number.unsigned_abs(), tag))
+}
+
+/// Returns whether `name` is that of a snapshot, a segment or a list.
+pub(super) fn is_data_file(name: &str) -> bool {
+    parse_name(name).is_some()
 }
 
 /// An entry that corrected the cluster's clock.
@@ -138,11 +175,11 @@ impl SnapshotFile {
 impl Segment {
     /// Returns a segment without entries yet.
     pub fn beginning_at(first: Index) -> Segment {
-        Segment { first_index: first.0, last_index: 0, bytes: 0, checksum: 0, tag: None }
+        Segment { first_index: first.0, ..Segment::default() }
     }
 
     pub fn name(&self) -> String {
-        file_name(self.first_index, &self.tag, SEGMENT_SUFFIX)
+        file_name(self.first_index, &self.tag, FileKind::Segment)
     }
 }
 
@@ -169,27 +206,53 @@ impl Chain {
         snapshots.chain(self.segments.iter().map(|it| (it.name(), it.bytes)))
     }
 
+    /// Makes an entry the chain's last. The caller adds it to a segment.
+    pub fn add_entry(&mut self, position: Position, marks: &Marks) {
+        let index = position.index.0;
+        self.stamp_ms = self.stamp_ms.max(marks.stamp_ms);
+        if marks.stamp_ms != 0 {
+            // The entry's time supersedes what the nodes have reported before it.
+            self.complete_ms = 0;
+        }
+        if let Some(ahead_ms) = marks.ahead_ms {
+            self.corrections.push(Correction {
+                index,
+                before_ms: real_ms(self.stamp_ms, self.ahead_ms.unwrap_or(0)),
+                after_ms: real_ms(self.stamp_ms, ahead_ms),
+            });
+            self.ahead_ms = Some(ahead_ms);
+        }
+        if marks.confirms_skips {
+            self.skips_index = index;
+        }
+        if let Some(empty) = self.snapshots.first_mut().filter(|it| it.time_ms == 0) {
+            empty.time_ms = real_ms(marks.stamp_ms, self.ahead_ms.unwrap_or(0));
+        }
+        self.last_index = index;
+        self.last_ballot = ballot_text(position.ballot);
+    }
+
     /// Returns whether the segments hold every entry from the first snapshot to the end.
     fn is_contiguous(&self) -> bool {
         let Some(first) = self.snapshots.first() else { return false };
         let mut reached = first.index;
-        for (number, segment) in self.segments.iter().enumerate() {
-            let before = segment.first_index.wrapping_sub(1);
-            if !(before == reached || number == 0 && before < reached) {
+        for segment in &self.segments {
+            if segment.first_index.wrapping_sub(1) > reached || segment.last_index < reached {
                 return false;
             }
             reached = segment.last_index;
         }
         reached == self.last_index
             && i64::try_from(reached).is_ok()
+            && self.snapshots.is_sorted_by_key(|it| it.index)
             && self.snapshots.iter().all(|it| (first.index..=reached).contains(&it.index))
     }
 }
 
 impl Manifest {
-    /// Returns the ranges of moments that the chains cover, oldest first.
+    /// Returns the ranges of moments that can be restored, oldest first.
     pub fn coverage(&self) -> Vec<Coverage> {
-        self.chains.iter().filter_map(Chain::coverage).collect()
+        self.usable().chains.iter().filter_map(Chain::coverage).collect()
     }
 
     /// Returns the name and the size of each file.
@@ -197,68 +260,30 @@ impl Manifest {
         self.chains.iter().flat_map(Chain::files)
     }
 
-    /// Reads the manifest. Returns `None` if there is none.
-    pub fn read(storage: &dyn Storage) -> Result<Option<(Manifest, Revision)>, BackupError> {
-        let path = storage.location().join(MANIFEST);
-        let Some((bytes, revision)) = storage.read_manifest().map_err(at(&path))? else {
-            return Ok(None);
+    /// Returns whether a manifest that was read keeps the invariants.
+    pub fn is_consistent(&self) -> bool {
+        (!self.chains.is_empty() || self.writer.is_some())
+            && self.chains.iter().all(Chain::is_contiguous)
+            && self.files().all(|(name, _)| is_data_file(&name))
+    }
+
+    /// Returns the lowest version of the format that can hold this manifest in one file. Version 2
+    /// adds the writer and its tags, and version 3 lost files and segments that overlap.
+    pub fn version(&self) -> u32 {
+        let overlaps = |chain: &Chain| {
+            chain.segments.windows(2).any(|pair| pair[1].first_index <= pair[0].last_index)
         };
-        Ok(Some((Manifest::decode(&String::from_utf8_lossy(&bytes), &path)?, revision)))
-    }
-
-    fn decode(text: &str, path: &Path) -> Result<Manifest, BackupError> {
-        // A transfer or an editor may have changed the line ends, or added a byte order mark.
-        let text = text.trim_start_matches('\u{feff}');
-        let (heading, body) = text.split_once('\n').unwrap_or((text, ""));
-        let [MAGIC, version, checksum] = heading.split_whitespace().collect::<Vec<_>>()[..] else {
-            return Err(damaged(
-                path,
-                format!("it does not begin with `{MAGIC}`, a version and a checksum"),
-            ));
-        };
-        match version.parse::<u32>() {
-            Ok(1..=VERSION) => {}
-            Ok(newer) if newer > VERSION => {
-                return Err(BackupError::Refused(format!(
-                    "{} has format version {newer}, but this program reads only up to {VERSION}; use a newer release",
-                    path.display()
-                )));
-            }
-            _ => return Err(damaged(path, "its version is invalid")),
+        let has_tags = || self.files().any(|(name, _)| name.contains('-'));
+        match self.writer {
+            _ if self.lost_files().next().is_some() || self.chains.iter().any(overlaps) => 3,
+            Some(_) => 2,
+            None if has_tags() => 3,
+            None => 1,
         }
-        if checksum != checksum_of(body) {
-            return Err(damaged(path, "its checksum is wrong, so it was truncated or edited"));
-        }
-        let manifest: Manifest = serde_json::from_str(body).map_err(|why| damaged(path, why))?;
-        if version != manifest.version().to_string() {
-            return Err(damaged(path, "its version does not fit its content"));
-        }
-        if manifest.chains.is_empty() && manifest.writer.is_none()
-            || !manifest.chains.iter().all(Chain::is_contiguous)
-            || !manifest.files().all(|(name, _)| is_data_file(&name))
-        {
-            return Err(damaged(path, "the files that it lists do not fit together"));
-        }
-        Ok(manifest)
-    }
-
-    fn version(&self) -> u32 {
-        if self.writer.is_some() { 2 } else { 1 }
-    }
-
-    /// Durably replaces the manifest that has the revision `old`.
-    pub fn write(
-        &self,
-        storage: &dyn Storage,
-        old: Option<&Revision>,
-    ) -> Result<Revision, BackupError> {
-        let body = serde_json::to_string_pretty(self).expect("a manifest is plain data");
-        let text = format!("{MAGIC} {} {}\n{body}\n", self.version(), checksum_of(&body));
-        storage.replace_manifest(&text, old).map_err(at(&storage.location().join(MANIFEST)))
     }
 
     /// Drops the files that only moments more than `keep_ms` before `now_ms` need. The newest
-    /// snapshot and the entries after it are always kept.
+    /// snapshot and the entries after it are always kept. The manifest must not be damaged.
     pub fn retain(&mut self, keep_ms: u64, now_ms: u64) {
         let oldest_ms = now_ms.saturating_sub(keep_ms);
         let is_expired = |pair: &&[Chain]| {
@@ -273,16 +298,11 @@ impl Manifest {
         let Some(chain) = self.chains.first_mut() else { return };
         let needed =
             chain.snapshot_before(&chain.first_period_reaching(oldest_ms, now_ms), oldest_ms);
-        chain.snapshots.drain(..needed);
+        let intact = chain.snapshots.iter().take(needed + 1).rposition(|it| !it.lost);
+        chain.snapshots.drain(..intact.unwrap_or(needed));
         if let Some(first) = chain.snapshots.first() {
             chain.corrections.retain(|correction| correction.index > first.index);
             chain.segments.retain(|segment| segment.last_index > first.index);
         }
     }
-}
-
-/// Returns the CRC32C of the lines of `body`, each without the blanks around it.
-fn checksum_of(body: &str) -> String {
-    let append = |checksum, line: &str| crc32c::crc32c_append(checksum, line.trim().as_bytes());
-    format!("{:08x}", body.lines().fold(0, append))
 }

@@ -4,13 +4,15 @@
 //!
 //! | Module | Job |
 //! |---|---|
-//! | `archiver` | Fetches snapshots and entries, and commits them. |
+//! | `archiver` | Fetches snapshots and entries, commits them, and replaces lost ones. |
 //! | `files`, `tail` | Name, write and remove the archiver's files. |
 //! | `history` | Lists the writes in the log. |
-//! | `manifest` | Lists the files and the moments that they cover. |
+//! | `losses` | Finds lost files, and the moments that remain. |
+//! | `manifest`, `manifest_file` | List the files and the moments that they cover, and store that. |
 //! | `periods` | Finds a time of day in a log whose clock was corrected. |
 //! | `reader` | Reads and verifies the files. |
 //! | `replay` | Rebuilds the state at a moment. |
+//! | `salvage` | Rebuilds a lost manifest from the other files. |
 //!
 //! Those modules open no connection and read no clock, so the simulator runs them too. They reach
 //! the files through [`storage`]. [`mod@write`], [`restore`] and [`export`] drive them for the subcommands.
@@ -20,14 +22,15 @@ mod error;
 pub mod export;
 mod files;
 mod history;
+mod losses;
 mod manifest;
+mod manifest_file;
 mod moment;
 mod periods;
 mod reader;
 mod replay;
-mod requests;
 pub mod restore;
-mod snapshot_retries;
+mod salvage;
 mod state;
 pub mod storage;
 mod tail;
@@ -37,7 +40,7 @@ use std::sync::Arc;
 
 use anyhow::bail;
 
-pub use self::archiver::{Archiver, ArchiverOptions, Call, Step};
+pub use self::archiver::{Archiver, ArchiverOptions, Call, Findings, Step};
 pub use self::error::BackupError;
 pub use self::history::Filter;
 pub use self::manifest::Coverage;
@@ -50,9 +53,16 @@ use self::storage::Storage;
 pub use crate::command::logged_writes::LoggedWrite;
 use crate::terminal::progress::{Progress, Unit, print_line};
 
-/// Opens the backup in `storage`.
+/// Opens the backup in `storage`, and warns if its manifest is lost.
 pub fn open(storage: &Arc<dyn Storage>) -> anyhow::Result<Backup> {
-    Ok(Backup::open(storage.clone())?)
+    let backup = Backup::open_or_salvage(storage.clone())?;
+    if let Some(cause) = backup.rebuilt_because() {
+        print_line(&format!(
+            "WARNING: {cause}. The other files cover {}, but later ones may be lost too",
+            backup.describe_coverage()
+        ));
+    }
+    Ok(backup)
 }
 
 /// Tells the user if the time in `option` has no offset.
@@ -64,27 +74,31 @@ pub fn explain_time(option: &str, time: Option<Until>) {
 
 /// Opens a backup and reads all its files. It prints each damaged file, and then fails.
 pub fn verify(storage: &Arc<dyn Storage>) -> anyhow::Result<Backup> {
+    let (backup, errors) = find_damage(storage)?;
+    errors.iter().for_each(|error| print_line(&error.to_string()));
+    if !errors.is_empty() {
+        let location = storage.location().display();
+        bail!("the backup in {location} is damaged; files that fail: {}", errors.len());
+    }
+    Ok(backup)
+}
+
+/// Opens a backup and reads all its files. Returns an error for each one that is damaged.
+fn find_damage(storage: &Arc<dyn Storage>) -> anyhow::Result<(Backup, Vec<BackupError>)> {
     loop {
         let backup = open(storage)?;
         let bytes = backup.coverage().iter().map(|range| range.bytes).sum();
         let progress = Progress::start("verifying", Unit::Bytes, Some(bytes));
         let mut errors = backup.verify(&mut |bytes| progress.add(bytes));
         drop(progress);
-        if errors.is_empty() {
-            return Ok(backup);
-        }
         if let Some(error) = errors.pop_if(|it| matches!(it, BackupError::Storage(_))) {
             return Err(error.into());
         }
         // If a running `backup --keep` has removed files, the check is repeated with the new manifest.
+        let is_final = errors.is_empty();
         errors.retain(|error| !matches!(error, BackupError::Expired(_)));
-        if !errors.is_empty() {
-            errors.iter().for_each(|error| print_line(&error.to_string()));
-            bail!(
-                "the backup in {} is damaged; files that fail: {}",
-                storage.location().display(),
-                errors.len()
-            );
+        if is_final || !errors.is_empty() {
+            return Ok((backup, errors));
         }
     }
 }

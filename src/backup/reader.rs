@@ -8,8 +8,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::error::{BackupError, at, damaged};
-use super::manifest::{Chain, Coverage, Manifest, Segment, SnapshotFile};
-use super::storage::{Medium, Storage, StoredFile};
+use super::losses::Listing;
+use super::manifest::{Chain, Coverage, Manifest, Segment, SnapshotFile, describe, is_data_file};
+use super::manifest_file::{Found, Stored};
+use super::salvage::{self, Salvaged};
+use super::storage::{INCOMPLETE, Medium, Storage, StoredFile};
 use crate::keyspace::Meta;
 use crate::node::backup::protocol::hash_text;
 use crate::node::backup::records::Records;
@@ -21,13 +24,21 @@ const BUFFER_BYTES: usize = 256 << 10;
 /// The most files that are held open. The store of a replay needs descriptors too.
 const HELD_FILES_MAX: usize = 256;
 
+const NO_MANIFEST: &str = "it has no file `manifest`";
+
 /// Is called for each entry that is read, until it returns `Break`.
 type VisitEntry<'a> = &'a mut dyn FnMut(Entry) -> Result<ControlFlow<()>, BackupError>;
 
 /// A backup as its manifest described it when it was opened.
 pub struct Backup {
     pub(super) storage: Arc<dyn Storage>,
+    /// The moments that can be restored.
     pub(super) manifest: Manifest,
+    /// The highest index that the backup has had, even if that entry is lost.
+    last_index: Index,
+    lost_files: usize,
+    /// See [`Backup::rebuilt_because`].
+    rebuilt_because: Option<String>,
     /// The files that [`Backup::hold`] has opened, by name.
     held: HashMap<String, StoredFile>,
 }
@@ -35,22 +46,78 @@ pub struct Backup {
 impl Backup {
     /// Reads the manifest of the backup in `storage`.
     pub fn open(storage: Arc<dyn Storage>) -> Result<Backup, BackupError> {
-        let cause = match Manifest::read(&*storage)? {
-            Some((manifest, _)) if !manifest.chains.is_empty() => {
-                return Ok(Backup::with_manifest(storage, manifest));
-            }
-            Some(_) => "its first snapshot is unfinished",
-            None => "it has no file `manifest`",
-        };
-        Err(BackupError::Refused(format!(
-            "{} holds no complete backup, because {cause}; name the place that `arakoon backup --to` \
-             wrote, and run that command again if it was interrupted",
-            storage.location().display()
-        )))
+        match Stored::read(&*storage)? {
+            Found::Intact(stored) => Backup::with_manifest(storage, &stored.manifest).if_usable(),
+            Found::Damaged(_, error) => Err(error),
+            Found::Absent => Err(no_backup(&*storage, NO_MANIFEST)),
+        }
     }
 
-    pub(super) fn with_manifest(storage: Arc<dyn Storage>, manifest: Manifest) -> Backup {
-        Backup { storage, manifest, held: HashMap::new() }
+    /// Like [`Backup::open`], but a manifest that is missing or damaged is rebuilt in memory, for
+    /// which all files are read.
+    pub fn open_or_salvage(storage: Arc<dyn Storage>) -> Result<Backup, BackupError> {
+        let (cause, error) = match Stored::read(&*storage)? {
+            Found::Intact(stored) => {
+                return Backup::with_manifest(storage, &stored.manifest).if_usable();
+            }
+            Found::Damaged(_, error) => (error.cause(), error),
+            Found::Absent => ("the manifest is missing".into(), no_backup(&*storage, NO_MANIFEST)),
+        };
+        let listing = Listing::read(&*storage)?;
+        let names = listing.names();
+        if names.contains(INCOMPLETE) || !names.iter().any(|name| is_data_file(name)) {
+            return Err(error);
+        }
+        let progress = salvage::show_progress(&names);
+        let Salvaged { manifest, last_index } =
+            salvage::salvage(&*storage, &names, Some(&progress))?;
+        if manifest.chains.is_empty() {
+            return Err(no_backup(&*storage, &format!("{cause}, and no snapshot is intact")));
+        }
+        let backup = Backup::with_manifest(storage, &manifest);
+        Ok(Backup { last_index: Index(last_index), rebuilt_because: Some(cause), ..backup })
+    }
+
+    pub(super) fn with_manifest(storage: Arc<dyn Storage>, manifest: &Manifest) -> Backup {
+        Backup {
+            storage,
+            manifest: manifest.usable(),
+            last_index: Index(manifest.chains.iter().map(|it| it.last_index).max().unwrap_or(0)),
+            lost_files: manifest.lost_files().count(),
+            rebuilt_because: None,
+            held: HashMap::new(),
+        }
+    }
+
+    fn if_usable(self) -> Result<Backup, BackupError> {
+        match (self.manifest.chains.is_empty(), self.lost_files) {
+            (false, _) => Ok(self),
+            (true, 0) => Err(no_backup(&*self.storage, "its first snapshot is unfinished")),
+            (true, _) => Err(no_backup(&*self.storage, "each of its moments needs a lost file")),
+        }
+    }
+
+    /// Returns what is wrong with the stored manifest, if it had to be rebuilt. The backup may then
+    /// have had later entries than its files show.
+    pub fn rebuilt_because(&self) -> Option<&str> {
+        self.rebuilt_because.as_deref()
+    }
+
+    /// Returns the number of files that the backup's writer has found to be lost.
+    pub fn lost_files(&self) -> usize {
+        self.lost_files
+    }
+
+    /// Fails if the last moment of the backup needs a file that is known to be lost.
+    pub fn check_end(&self) -> Result<(), BackupError> {
+        if self.manifest.chains.iter().any(|chain| chain.last_index == self.last_index.0) {
+            return Ok(());
+        }
+        Err(BackupError::Refused(format!(
+            "the backup has lost files, so its last moments cannot be restored; it still covers {}. \
+             Choose one of those with --until, or let `arakoon backup --to` repair it from the cluster",
+            self.describe_coverage()
+        )))
     }
 
     /// Returns the directory or the URL of the backup.
@@ -74,13 +141,12 @@ impl Backup {
 
     /// Returns the ranges of moments that the backup covers, as part of a sentence.
     pub fn describe_coverage(&self) -> String {
-        let ranges = self.coverage().into_iter().map(|it| format!("{} to {}", it.from, it.to));
-        ranges.collect::<Vec<_>>().join(", and ")
+        describe(&self.coverage())
     }
 
-    /// Returns the highest index in the backup.
+    /// Returns the highest index that the backup has had, even if that entry is lost.
     pub fn last_index(&self) -> Index {
-        Index(self.manifest.chains.iter().map(|chain| chain.last_index).max().unwrap_or(0))
+        self.last_index
     }
 
     /// Opens the first of these files, so that they stay readable if retention removes them.
@@ -106,8 +172,8 @@ impl Backup {
         if matches!(error, BackupError::Storage(_)) {
             return error;
         }
-        match Manifest::read(&*self.storage) {
-            Ok(Some((now, _))) if !now.files().any(|(it, _)| it == name) => {
+        match Stored::read(&*self.storage) {
+            Ok(Found::Intact(now)) if !now.manifest.files().any(|(it, _)| it == name) => {
                 BackupError::Expired(self.path(name))
             }
             Err(unavailable @ BackupError::Storage(_)) => unavailable,
@@ -117,7 +183,10 @@ impl Backup {
 
     /// Returns the segment of the present manifest into which a running backup has merged `segment`.
     fn successor(&self, segment: &Segment) -> Result<Segment, BackupError> {
-        let chains = Manifest::read(&*self.storage)?.map(|(now, _)| now.chains).unwrap_or_default();
+        let chains = match Stored::read(&*self.storage)? {
+            Found::Intact(now) => now.manifest.chains,
+            _ => Vec::new(),
+        };
         let includes = |it: &Segment| {
             it.first_index <= segment.first_index && segment.last_index <= it.last_index
         };
@@ -229,14 +298,13 @@ impl Backup {
         Ok(ControlFlow::Continue(()))
     }
 
-    fn read_segment(
+    pub(super) fn read_segment(
         &self,
         segment: &Segment,
         visit: VisitEntry,
     ) -> Result<ControlFlow<()>, BackupError> {
         let path = self.path(&segment.name());
-        let input = FileReader { file: self.open_file(&segment.name())?, offset: 0 };
-        let input = BufReader::with_capacity(BUFFER_BYTES, input);
+        let input = buffered(self.open_file(&segment.name())?);
         let mut records = Records::new(input, segment.bytes, Index(segment.first_index));
         let explain = |error: io::Error| match error.kind() {
             io::ErrorKind::InvalidData => damaged(&path, error),
@@ -264,7 +332,7 @@ impl Backup {
 
 pub(super) type OpenSnapshot = SnapshotReader<StoredFile>;
 
-/// Opens a snapshot file, reads all of it, and checks that it has this index and hash.
+/// Opens a snapshot file that was just saved, reads all of it, and checks that it has this index and hash.
 pub(super) fn verify_snapshot(
     storage: &dyn Storage,
     name: &str,
@@ -272,7 +340,11 @@ pub(super) fn verify_snapshot(
     hash: &str,
 ) -> Result<OpenSnapshot, BackupError> {
     let path = storage.location().join(name);
-    let reader = open_snapshot(open(storage, name)?, &path, index, hash)?;
+    let file = open(storage, name).map_err(|error| match error {
+        BackupError::Damaged { path, .. } => BackupError::Changed(path),
+        error => error,
+    })?;
+    let reader = open_snapshot(file, &path, index, hash)?;
     reader.verify().map_err(in_snapshot(&path))?;
     Ok(reader)
 }
@@ -308,7 +380,35 @@ pub(super) fn in_snapshot(path: &Path) -> impl Fn(SnapshotError) -> BackupError 
     }
 }
 
-fn open(storage: &dyn Storage, name: &str) -> Result<StoredFile, BackupError> {
+fn no_backup(storage: &dyn Storage, cause: &str) -> BackupError {
+    BackupError::Refused(format!(
+        "{} holds no complete backup, because {cause}; name the place that `arakoon backup --to` \
+         wrote, and run that command again if it was interrupted",
+        storage.location().display()
+    ))
+}
+
+/// Returns the size of a file, or `None` if it is missing.
+pub(super) fn length_of(storage: &dyn Storage, name: &str) -> Result<Option<u64>, BackupError> {
+    match storage.open(name).and_then(|file| file.length()) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        length => length.map(Some).map_err(at(&storage.location().join(name))),
+    }
+}
+
+/// Opens a file to read it from the start.
+pub(super) fn read_file(
+    storage: &dyn Storage,
+    name: &str,
+) -> Result<impl Read + use<>, BackupError> {
+    open(storage, name).map(buffered)
+}
+
+fn buffered(file: StoredFile) -> BufReader<FileReader> {
+    BufReader::with_capacity(BUFFER_BYTES, FileReader { file, offset: 0 })
+}
+
+pub(super) fn open(storage: &dyn Storage, name: &str) -> Result<StoredFile, BackupError> {
     let path = storage.location().join(name);
     storage.open(name).map_err(|error| match error.kind() {
         io::ErrorKind::NotFound => damaged(&path, "the file is missing"),

@@ -10,7 +10,7 @@ use super::moment::{Moment, Until};
 use super::reader::{Backup, in_snapshot};
 use crate::command::batch::{Batch, BatchError, Item};
 use crate::command::users::UserTable;
-use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, NewerVersion};
+use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, Identity, NewerVersion};
 use crate::node::Applier;
 use crate::node::backup::protocol::real_ms;
 use crate::node::disaster_recovery::apply_offline;
@@ -71,6 +71,8 @@ pub(super) struct Marks {
     pub ahead_ms: Option<i64>,
     /// Whether the entry makes all nodes skip commands that have panicked.
     pub confirms_skips: bool,
+    /// The cluster's identity, if the entry has a cluster record.
+    pub identity: Option<Identity>,
 }
 
 impl Marks {
@@ -83,6 +85,7 @@ impl Marks {
             match item {
                 Item::RealTime { ahead_ms } => marks.ahead_ms = Some(ahead_ms),
                 Item::ConfirmSkips { .. } => marks.confirms_skips = true,
+                Item::Cluster(record) => marks.identity = Some(record.identity),
                 _ => {}
             }
         }
@@ -185,6 +188,9 @@ impl Backup {
 
     /// Returns the newest chain that covers `until`, and where its replay stops.
     fn locate(&self, until: Option<Until>) -> Result<(&Chain, Until), BackupError> {
+        if until.is_none() {
+            self.check_end()?;
+        }
         let until = until.unwrap_or(Until::Index(self.last_index()));
         let covers = |chain: &&Chain| {
             chain.coverage().is_some_and(|range| match until {

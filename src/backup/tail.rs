@@ -14,6 +14,7 @@ use crate::paxos::Index;
 /// The open end of a chain. Its methods keep the last elements of the chain's `segments` current.
 pub(super) struct Tail {
     sink: Sink,
+    first: Index,
     bytes: u64,
     is_saved: bool,
 }
@@ -40,7 +41,11 @@ impl Tail {
             Medium::Objects { .. } => Sink::Buffer { records: Vec::new(), pieces: 1 },
         };
         segments.push(segment);
-        Ok(Tail { sink, bytes: 0, is_saved: false })
+        Ok(Tail { sink, first, bytes: 0, is_saved: false })
+    }
+
+    pub fn first(&self) -> Index {
+        self.first
     }
 
     pub fn bytes(&self) -> u64 {

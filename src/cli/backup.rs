@@ -94,7 +94,12 @@ pub fn run(args: &BackupArgs) -> anyhow::Result<ExitCode> {
         (Some(location), ..) => write(args, location)?,
         (_, Some(location), _) => {
             let backup = verify(&location.read()?)?;
-            print(&format!("{}All files are intact.\n", describe(&backup)))?;
+            print(&describe(&backup))?;
+            check_whole(&backup)?;
+            print(&format!(
+                "All {}files are intact.\n",
+                if backup.lost_files() > 0 { "other " } else { "" }
+            ))?;
         }
         (.., Some(location)) => list(location)?,
         (None, None, None) => unreachable!("clap requires one of them"),
@@ -110,9 +115,21 @@ fn list(location: &Location) -> anyhow::Result<()> {
         let checked = backup.check_sizes();
         if !matches!(checked, Err(BackupError::Expired(_))) {
             print(&describe(&backup))?;
-            return Ok(checked?);
+            checked?;
+            return check_whole(&backup);
         }
     }
+}
+
+/// Fails if the backup has lost its manifest, or files that its last moment needs.
+fn check_whole(backup: &Backup) -> anyhow::Result<()> {
+    backup.check_end()?;
+    anyhow::ensure!(
+        backup.rebuilt_because().is_none(),
+        "the backup has no usable manifest. `arakoon restore` works without one, and `arakoon \
+         backup --to` writes a new one"
+    );
+    Ok(())
 }
 
 /// Describes the ranges of moments that a backup covers.
@@ -128,8 +145,14 @@ fn describe(backup: &Backup) -> String {
         ]
     };
     let rows: Vec<Vec<String>> = backup.coverage().iter().map(row).collect();
+    let losses = match backup.lost_files() {
+        0 => String::new(),
+        count => {
+            format!("The backup has lost {count} of its files; these ranges do not need them.\n")
+        }
+    };
     format!(
-        "The backup of the cluster {:?} in {} covers:\n{}{}",
+        "The backup of the cluster {:?} in {} covers:\n{}{}{losses}",
         backup.cluster_id(),
         backup.location().display(),
         table::render(&["from", "to", "first index", "last index", "snapshots", "size"], &rows),

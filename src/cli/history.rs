@@ -135,6 +135,7 @@ fn columns(moment: Moment, write: &LoggedWrite, filter: &Filter, keys_max: usize
     if write.keys.len() > keys_max {
         keys.push(format!("({} more)", write.keys.len() - keys_max));
     }
+    keys.extend(write.settings.iter().map(|name| word(&name.to_ascii_lowercase())));
     keys.extend(
         write.prefix.iter().map(|it| if it.is_empty() { "*".into() } else { word(it) + "*" }),
     );

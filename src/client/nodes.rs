@@ -33,6 +33,16 @@ impl Nodes {
         &self.addresses[0]
     }
 
+    /// Returns the addresses of the nodes that are not in use.
+    pub fn other_addresses(&self) -> &[String] {
+        &self.addresses[1..]
+    }
+
+    /// Returns what opens the connections.
+    pub fn connector(&self) -> &Connector {
+        &self.connector
+    }
+
     /// Adds the unknown ones of `addresses`, until `count_max` are known.
     pub fn learn(&mut self, addresses: impl IntoIterator<Item = String>, count_max: usize) {
         for address in addresses {

@@ -19,6 +19,8 @@ pub struct LoggedWrite {
     pub command: &'static str,
     /// The SHA1 of the script, or the name of the function, that it runs.
     pub script: Option<Bytes>,
+    /// The names of the settings that CONFIG SET changes.
+    pub settings: Vec<Bytes>,
     /// The keys among its arguments. A call with invalid arguments has none.
     pub keys: Vec<Bytes>,
     /// The prefix, possibly empty, of the further keys that it can change.
@@ -59,6 +61,7 @@ pub fn writes_of(payload: &Bytes) -> Result<Vec<LoggedWrite>, BatchError> {
                 db: *db,
                 command: spec.name,
                 script: script_of(spec, args),
+                settings: settings_of(spec, args).filter(|_| is_valid).cloned().collect(),
                 keys: spec.keys_of(args).filter(|_| is_valid).cloned().collect(),
                 prefix: changed_prefix(spec, args).filter(|_| is_valid).map(Bytes::copy_from_slice),
                 is_in_transaction,
@@ -83,6 +86,11 @@ fn script_of(spec: &Spec, args: &[Bytes]) -> Option<Bytes> {
         }
     };
     is_name.then(|| Bytes::clone(first))
+}
+
+fn settings_of<'a>(spec: &Spec, args: &'a [Bytes]) -> impl Iterator<Item = &'a Bytes> {
+    let pairs = if spec.name.starts_with("config|") { args.get(2..) } else { None };
+    pairs.unwrap_or_default().iter().step_by(2)
 }
 
 fn changed_prefix<'a>(spec: &Spec, args: &'a [Bytes]) -> Option<&'a [u8]> {

@@ -1,6 +1,7 @@
 //! A scenario of its own, in which a backup follows the cluster under the usual workload and
 //! faults. The backup turns to random nodes, and its own process and disk fail too. With an odd
-//! seed it writes to an object store, where a process that was taken for dead goes on writing.
+//! seed it writes to an object store, where a process that was taken for dead goes on writing. In
+//! half of the runs, the backup also loses files, which it must notice and replace.
 //!
 //! The nodes' states are sampled along the way. At the end, a replay of the backup must give each
 //! sampled state that it covers, and a restore must give the final state under a new identity.
@@ -56,6 +57,8 @@ pub struct Scenario {
     displaced: Option<Archiver>,
     /// The last index of the last commit that succeeded.
     committed: Index,
+    /// Whether files were lost since the backup last passed a check of all its files.
+    has_losses: bool,
     samples: Vec<(Index, State)>,
     /// The barriers of each process, by node and generation.
     confirmations: BTreeMap<(usize, u64), Arc<Confirmations>>,
@@ -101,6 +104,7 @@ impl World {
             archiver,
             displaced,
             committed,
+            has_losses: false,
             samples,
             confirmations,
             timeline,
@@ -115,6 +119,7 @@ impl World {
                 }
                 1..4 if backup.objects.is_some() => backup.displaced = backup.archiver.take(),
                 1 => backup.disk.fail_from_change(backup.disk.changes() + self.rng.u64(..12)),
+                4..8 if self.plan.seed % 4 < 2 => backup.lose_files(&mut self.rng),
                 _ => {}
             }
             self.run_until(self.plan.faults_us.min(self.now_us + pause_us));
@@ -190,11 +195,15 @@ impl World {
         let confirmations = backup.confirmations.entry((node, machine.generation)).or_default();
         let source = Source::new(handle, process.log.reader(), process.snapshots.clone())
             .with_confirmations(confirmations.clone());
+        let had_losses = backup.has_losses;
         let stepped = backup.step(&source, self.plan.seed, commits);
         let was_displaced = stepped.is_ok() && backup.step_displaced(&source);
         process.sessions.take_inputs().into_iter().for_each(|input| self.input(node, input));
-        if was_displaced {
-            self.count("writer displaced");
+        let is_checked = had_losses && !backup.has_losses;
+        if was_displaced || is_checked {
+            self.count(if is_checked { "losses checked" } else { "writer displaced" });
+        }
+        if (was_displaced || is_checked) && !backup.has_losses {
             let damage =
                 Backup::open(backup.storage()).ok().and_then(|it| it.verify(&mut |_| ()).pop());
             damage.into_iter().for_each(|error| self.violate("backup", error.to_string()));
@@ -216,6 +225,12 @@ impl World {
             Err(BackupError::Compacted(_)) => {
                 self.count("gap");
                 backup.archiver.iter_mut().for_each(Archiver::accept_gap);
+            }
+            Err(BackupError::Changed(_)) if backup.has_losses => {
+                self.count("loss noticed");
+                if backup.archiver.as_mut().is_some_and(|it| it.reopen().is_err()) {
+                    backup.crash(false);
+                }
             }
             Err(BackupError::Io { .. }) => {
                 self.count("disk failed");
@@ -328,6 +343,24 @@ impl Scenario {
         self.disk.crash(power);
     }
 
+    /// Removes or truncates one file, or each file with a random probability.
+    fn lose_files(&mut self, rng: &mut fastrand::Rng) {
+        let Ok(mut files) = self.storage().list() else { return };
+        rng.shuffle(&mut files);
+        files.truncate([1, 1, 1 + rng.usize(..=files.len()), files.len()][rng.usize(..4)]);
+        for (name, _) in files {
+            let path = Path::new(DIRECTORY).join(&name);
+            match (&self.objects, self.disk.contents(&path)) {
+                (Some(objects), _) => objects.lose(&name),
+                (_, Some(content)) if rng.bool() => {
+                    self.disk.truncate(&path, rng.u64(..=content.len() as u64));
+                }
+                _ => drop(self.disk.remove(&path)),
+            }
+        }
+        (self.has_losses, self.displaced) = (true, None);
+    }
+
     fn storage(&self) -> Arc<dyn Storage> {
         let directory = || Directory::at(Arc::new(self.disk.clone()), Path::new(DIRECTORY));
         self.objects.as_ref().map_or_else(directory, ObjectStore::connect)
@@ -349,14 +382,21 @@ impl Scenario {
             snapshot_every_bytes: 64 << 10,
             segment_bytes: 16 << 10,
             keep_ms: seed.is_multiple_of(3).then_some(3_000),
+            items_max: 4,
         };
         let end =
             |archiver: &Archiver| archiver.coverage().pop().map_or(Index(0), |it| it.to.index);
         let archiver = match &mut self.archiver {
             Some(archiver) => archiver,
             None => {
-                let opened = Archiver::open(self.storage(), options)?;
-                assert!(end(&opened) >= self.committed, "a crash has undone a commit");
+                let mut opened = Archiver::closed(self.storage(), options);
+                // A repair must not hide that the backup has destroyed one of its own files.
+                let lost = opened.reopen()?.lost;
+                assert!(self.has_losses || lost.is_empty(), "{lost:?} are lost without a cause");
+                assert!(
+                    self.has_losses || end(&opened) >= self.committed,
+                    "a crash has undone a commit"
+                );
                 self.archiver.insert(opened)
             }
         };
@@ -364,6 +404,10 @@ impl Scenario {
         if commits {
             archiver.commit(HOST_CLOCK_MS)?;
             self.committed = end(archiver);
+            if self.has_losses && !archiver.is_taking_snapshot() {
+                archiver.check_all()?;
+                self.has_losses = false;
+            }
         }
         Ok(step)
     }
@@ -410,6 +454,8 @@ fn a_backup_gives_the_states_of_the_cluster() {
         "gap",
         "disk failed",
         "writer displaced",
+        "loss noticed",
+        "losses checked",
         "restored",
         "replica confirmed",
     ] {

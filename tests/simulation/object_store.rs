@@ -32,6 +32,11 @@ impl ObjectStore {
         self.state().rng = None;
     }
 
+    /// Removes an object, as a lifecycle rule does.
+    pub fn lose(&self, name: &str) {
+        self.state().objects.remove(name);
+    }
+
     /// Returns the store as a new process sees it.
     pub fn connect(&self) -> Arc<dyn Storage> {
         let mut state = self.state();

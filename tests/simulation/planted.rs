@@ -106,6 +106,7 @@ const BUGS: &[Bug] = &[
     Bug::BackupTrustsReplica,
     Bug::BackupIgnoresLease,
     Bug::BackupReusesNames,
+    Bug::BackupOverlooksLostLog,
     Bug::RestoreKeepsIdentity,
     Bug::OffsetApartFromData,
     Bug::ImportExpires,
@@ -366,6 +367,7 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             plan.only(&[(Fault::Pause, 2.0), (Fault::Partition, 1.0)])
         }
         Bug::BackupReusesNames => Plan { member_count: 3, ..crate::backup::plan(2 * seed + 1) },
+        Bug::BackupOverlooksLostLog => Plan { member_count: 3, ..crate::backup::plan(4 * seed) },
         Bug::BackupTakesUnchosen | Bug::RestoreKeepsIdentity => {
             Plan { member_count: 3, ..crate::backup::plan(seed) }
         }
@@ -449,7 +451,7 @@ fn first_seed(bug: Bug) -> u64 {
         | Bug::ReleaseFromAnyNode
         | Bug::ReadIndexWithoutLease => 13,
         Bug::GateTrustsClosedLink | Bug::ProposedWriteReportedRefused => 9,
-        Bug::BackupReusesNames => 7,
+        Bug::BackupReusesNames => 25,
         Bug::IndexBeforeRows => 5,
         _ => 0,
     }

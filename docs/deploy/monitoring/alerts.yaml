@@ -149,3 +149,10 @@ groups:
         annotations:
           summary: "The newest backup of {{ $labels.job }} is more than 26 hours old."
           description: Check the output of arakoon backup.
+      - alert: ArakoonBackupDamaged
+        expr: max by (job) (arakoon_backup_damaged) == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: "The backup of {{ $labels.job }} has lost files, so the latest writes cannot be restored."
+          description: The backup is repairing itself. Check its output, and find out what removes its files.

@@ -270,3 +270,18 @@ tests:
             exp_annotations:
               summary: The newest backup of arakoon is more than 26 hours old.
               description: Check the output of arakoon backup.
+  # The backup loses files after ten minutes, and needs five to repair itself.
+  - interval: 1m
+    input_series:
+      - series: arakoon_backup_damaged{job="arakoon", instance="a"}
+        values: 0x9 1x4 0x10
+    alert_rule_test:
+      - {alertname: ArakoonBackupDamaged, eval_time: 9m}
+      - alertname: ArakoonBackupDamaged
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: arakoon}
+            exp_annotations:
+              summary: The backup of arakoon has lost files, so the latest writes cannot be restored.
+              description: The backup is repairing itself. Check its output, and find out what removes its files.
+      - {alertname: ArakoonBackupDamaged, eval_time: 16m}

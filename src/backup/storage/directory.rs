@@ -69,7 +69,8 @@ impl Storage for Directory {
         };
         let mut bytes = vec![0; file.length()?.min(MANIFEST_BYTES_MAX) as usize];
         file.read_at(&mut bytes, 0)?;
-        Ok(Some((bytes, Revision::default())))
+        let revision = revision_of(&bytes);
+        Ok(Some((bytes, revision)))
     }
 
     fn prepare(&self, has_manifest: bool) -> io::Result<()> {
@@ -86,6 +87,10 @@ impl Storage for Directory {
     }
 
     fn replace_manifest(&self, text: &str, old: Option<&Revision>) -> io::Result<Revision> {
+        // The lock cannot prevent that the directory is replaced, for example by a mount.
+        if self.read_manifest()?.map(|(_, revision)| revision).as_ref() != old {
+            return Err(io::ErrorKind::AlreadyExists.into());
+        }
         let mut file = self.create(NEW_MANIFEST, text.len() as u64)?;
         file.append(text.as_bytes())?;
         file.save()?;
@@ -93,11 +98,13 @@ impl Storage for Directory {
         self.disk.sync_directory(&self.path)?;
         self.disk.rename(&self.path.join(NEW_MANIFEST), &self.path.join(MANIFEST))?;
         self.disk.sync_directory(&self.path)?;
-        if old.is_none() {
-            self.remove_if_present(INCOMPLETE)?;
-        }
-        Ok(Revision::default())
+        self.remove_if_present(INCOMPLETE)?;
+        Ok(revision_of(text.as_bytes()))
     }
+}
+
+fn revision_of(manifest: &[u8]) -> Revision {
+    Revision(blake3::hash(manifest).to_string())
 }
 
 struct GrowingFile {
@@ -107,6 +114,10 @@ struct GrowingFile {
 
 impl NewFile for GrowingFile {
     fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
+        // A write beyond the end would hide the loss behind zeros.
+        if self.file.length()? < self.bytes {
+            return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the file was truncated"));
+        }
         self.file.write_at(bytes, self.bytes)?;
         self.bytes += bytes.len() as u64;
         Ok(())

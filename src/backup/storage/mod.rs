@@ -12,7 +12,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 pub use self::directory::Directory;
-pub use self::location::Location;
+pub use self::location::{Location, WriteLock};
 use crate::snapshot::ReadAt;
 
 pub(super) const MANIFEST: &str = "manifest";
@@ -21,8 +21,10 @@ pub(super) const LOCK: &str = "lock";
 /// This file exists until a directory has its first manifest. It shows that the other files are
 /// from an interrupted backup, and not from a complete one that has lost its manifest.
 pub(super) const INCOMPLETE: &str = "incomplete";
+/// The error code of an object store for a missing bucket.
+pub(super) const NO_BUCKET: &str = "NoSuchBucket";
 /// A larger file is not read as a manifest. This size lists about 100 TiB of entries.
-const MANIFEST_BYTES_MAX: u64 = 256 << 20;
+pub(super) const MANIFEST_BYTES_MAX: u64 = 256 << 20;
 
 /// How a storage treats its files.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,7 +63,7 @@ pub trait Storage: Send + Sync {
     fn open(&self, name: &str) -> io::Result<StoredFile>;
     /// Begins a file that the manifest does not list. An object must get exactly `bytes` bytes.
     fn create(&self, name: &str, bytes: u64) -> io::Result<Box<dyn NewFile>>;
-    /// Removes a file.
+    /// Removes a file. An error of the kind [`io::ErrorKind::PermissionDenied`] concerns only that file.
     fn remove(&self, name: &str) -> io::Result<()>;
     /// Reads the manifest. Returns `None` if there is none.
     fn read_manifest(&self) -> io::Result<Option<(Vec<u8>, Revision)>>;
@@ -69,8 +71,8 @@ pub trait Storage: Send + Sync {
     fn prepare(&self, _has_manifest: bool) -> io::Result<()> {
         Ok(())
     }
-    /// Atomically and durably replaces the manifest, after all files that were saved. Where another
-    /// writer is possible, it fails unless the manifest still has the revision `old`.
+    /// Atomically and durably replaces the manifest, after all files that were saved. It fails with
+    /// the kind [`io::ErrorKind::AlreadyExists`] unless the manifest still has the revision `old`.
     fn replace_manifest(&self, text: &str, old: Option<&Revision>) -> io::Result<Revision>;
 }
 

@@ -15,4 +15,4 @@ mod source;
 
 pub use confirmation::Confirmations;
 pub use protocol::{NO_SNAPSHOT, Request, SourceStatus};
-pub use source::Source;
+pub use source::{BackupReport, Source};

@@ -23,9 +23,9 @@ pub const NO_SNAPSHOT: &str = "NOSNAPSHOT ";
 pub enum Request {
     /// Asks for the [`SourceStatus`].
     Status,
-    /// Asks for the description of the node's newest snapshot. If that is older than this index,
-    /// the node begins to write a new one. The reply is then null, or a [`NO_SNAPSHOT`] error if
-    /// the node's last attempt has failed.
+    /// Asks for the descriptions of the node's snapshots at or after this index. If it has none,
+    /// the node begins to write one. The reply is then null, or a [`NO_SNAPSHOT`] error if the
+    /// node's last attempt has failed.
     Snapshot(Index),
     /// Asks for a part of a snapshot file. The reply is null if the node no longer has the file.
     Read {
@@ -41,6 +41,9 @@ pub enum Request {
     Log(Index),
     /// Reports that a backup covers this time of day, in ms since the epoch, for the node's metrics.
     Saved(u64),
+    /// Like [`Request::Saved`], but the backup has lost files that its later moments need. The time
+    /// is 0 if no moment can be restored.
+    Damaged(u64),
 }
 
 impl Request {
@@ -53,6 +56,7 @@ impl Request {
             [name, index] if is(name, "SNAPSHOT") => Some(Request::Snapshot(Index(number(index)?))),
             [name, index] if is(name, "LOG") => Some(Request::Log(Index(number(index)?))),
             [name, time] if is(name, "SAVED") => Some(Request::Saved(number(time)?)),
+            [name, time] if is(name, "DAMAGED") => Some(Request::Damaged(number(time)?)),
             [name, index, hash, offset] if is(name, "READ") => Some(Request::Read {
                 index: Index(number(index)?),
                 hash: text(hash)?,
@@ -69,6 +73,7 @@ impl Request {
             Request::Snapshot(index) => vec!["SNAPSHOT".to_owned(), index.to_string()],
             Request::Log(index) => vec!["LOG".to_owned(), index.to_string()],
             Request::Saved(time_ms) => vec!["SAVED".to_owned(), time_ms.to_string()],
+            Request::Damaged(time_ms) => vec!["DAMAGED".to_owned(), time_ms.to_string()],
             Request::Read { index, hash, offset_bytes } => {
                 vec!["READ".to_owned(), index.to_string(), hash.clone(), offset_bytes.to_string()]
             }
@@ -165,16 +170,26 @@ pub(crate) struct Offer {
 }
 
 impl Offer {
-    pub fn encode(self) -> Reply {
-        Reply::Array(vec![
+    /// Encodes the reply to [`Request::Snapshot`]: the newest offer, and then a list of the `older`
+    /// ones, oldest first.
+    pub fn encode(self, older: Vec<Offer>) -> Reply {
+        let older = older.into_iter().map(|offer| Reply::Array(offer.fields())).collect();
+        let mut fields = self.fields();
+        fields.push(Reply::Array(older));
+        Reply::Array(fields)
+    }
+
+    fn fields(self) -> Vec<Reply> {
+        vec![
             integer(self.index.0),
             Reply::bulk(self.ballot),
             integer(self.stamp_ms),
             integer(self.file_bytes),
             Reply::bulk(self.hash),
-        ])
+        ]
     }
 
+    /// Decodes the newest offer in the reply to [`Request::Snapshot`].
     pub fn decode(reply: &Reply) -> Option<Offer> {
         let Reply::Array(fields) = reply else { return None };
         let [index, ballot, stamp, bytes, hash, ..] = &fields[..] else { return None };
@@ -185,6 +200,13 @@ impl Offer {
             file_bytes: number(bytes)?,
             hash: text(hash)?,
         })
+    }
+
+    /// Decodes the oldest of the further offers. Releases before 0.4.0 make none.
+    pub fn decode_oldest(reply: &Reply) -> Option<Offer> {
+        let Reply::Array(fields) = reply else { return None };
+        let Reply::Array(older) = fields.get(5)? else { return None };
+        Offer::decode(older.first()?)
     }
 }
 

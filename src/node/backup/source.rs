@@ -6,7 +6,6 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use resp::Reply;
@@ -41,8 +40,17 @@ pub struct Source {
     snapshots: SnapshotDirectory,
     /// The snapshots that backups are reading, the least recently read first.
     open: Mutex<Vec<OpenSnapshot>>,
-    saved_ms: AtomicU64,
+    report: Mutex<BackupReport>,
     confirmations: Arc<Confirmations>,
+}
+
+/// What a backup has last reported to this process.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct BackupReport {
+    /// The latest time of day that can be restored, in ms since the epoch, or 0 if there is none.
+    pub saved_ms: u64,
+    /// Whether the backup has lost files that its later moments need.
+    pub is_damaged: bool,
 }
 
 #[derive(Clone)]
@@ -55,8 +63,8 @@ struct OpenSnapshot {
 impl Source {
     /// Creates the source of a running node.
     pub fn new(handle: Handle, log: Reader, snapshots: SnapshotDirectory) -> Source {
-        let (open, saved_ms, confirmations) = Default::default();
-        Source { handle, log, snapshots, open, saved_ms, confirmations }
+        let (open, report, confirmations) = Default::default();
+        Source { handle, log, snapshots, open, report, confirmations }
     }
 
     /// Continues with the barriers of an earlier source of the same process.
@@ -64,10 +72,9 @@ impl Source {
         Source { confirmations, ..self }
     }
 
-    /// Returns the time of day that a backup has last reported to cover, in ms since the epoch, or 0
-    /// if none has reported to this process.
-    pub fn saved_ms(&self) -> u64 {
-        self.saved_ms.load(Ordering::Relaxed)
+    /// Returns what a backup has last reported.
+    pub fn report(&self) -> BackupReport {
+        *self.report.lock()
     }
 
     /// Replies to a request. [`Request::Read`] and [`Request::Log`] read from the disk.
@@ -77,9 +84,11 @@ impl Source {
         };
         let served = match (request, self.obstacle(&status, self.is_master(&status, u64::MAX))) {
             (Request::Status, _) => Ok(self.status(&status).encode()),
-            (Request::Saved(time_ms), _) => {
+            (Request::Saved(time_ms) | Request::Damaged(time_ms), _) => {
                 // A time in the future would silence the alert about old backups.
-                self.saved_ms.store(wall_ms().min(*time_ms), Ordering::Relaxed);
+                let saved_ms = wall_ms().min(*time_ms);
+                let is_damaged = matches!(request, Request::Damaged(_));
+                *self.report.lock() = BackupReport { saved_ms, is_damaged };
                 Ok(Reply::OK)
             }
             (_, Some(obstacle)) => Ok(Reply::error(format!("TRYAGAIN {obstacle}"))),
@@ -171,18 +180,18 @@ impl Source {
     fn offer(&self, status: &Status, oldest: Index) -> Reply {
         // The backup also needs the entries after the snapshot, and the log starts after `base`.
         let oldest = oldest.max(status.base);
-        match self.snapshots.newest().filter(|it| it.name.index >= oldest) {
-            Some(SnapshotInfo { name, position, stamp_ms, size, .. }) => Offer {
-                index: name.index,
-                ballot: ballot_text(position.ballot),
-                stamp_ms,
-                file_bytes: size.file_bytes,
-                hash: hash_text(&name.hash),
-            }
-            .encode(),
-            None if oldest == Index(0) => {
-                Offer { ballot: ballot_text(Ballot::ZERO), ..Offer::default() }.encode()
-            }
+        let empty = Offer { ballot: ballot_text(Ballot::ZERO), ..Offer::default() };
+        let describe = |SnapshotInfo { name, position, stamp_ms, size, .. }| Offer {
+            index: name.index,
+            ballot: ballot_text(position.ballot),
+            stamp_ms,
+            file_bytes: size.file_bytes,
+            hash: hash_text(&name.hash),
+        };
+        let all = std::iter::once(empty).chain(self.snapshots.list().into_iter().map(describe));
+        let mut offers: Vec<Offer> = all.filter(|it| it.index >= oldest).collect();
+        match offers.pop() {
+            Some(newest) => newest.encode(offers),
             None => {
                 let failure =
                     self.snapshots.last_failure().filter(|_| !self.snapshots.is_writing());

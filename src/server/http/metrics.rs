@@ -289,7 +289,7 @@ impl Metrics {
 
     fn add_storage(&mut self, info: &NodeInfo, node: &Reporter) {
         let (syncs, sync_us) = node.shared.stats.log_syncs();
-        let backed_up_ms = node.backend.backup_source().map_or(0, |source| source.saved_ms());
+        let backup = node.backup_report();
         self.add(
             "log_sync_duration_seconds",
             "The time that syncs of the log took.",
@@ -332,7 +332,12 @@ impl Metrics {
         self.add(
             "backup_timestamp_seconds",
             "The last moment that a backup has saved from this node since it started, or 0.",
-            seconds(backed_up_ms),
+            seconds(backup.saved_ms),
+        );
+        self.add(
+            "backup_damaged",
+            "1 while the backup reports that it has lost files which its latest moments need.",
+            flag(backup.is_damaged),
         );
     }
 

@@ -15,12 +15,14 @@ use tokio::time::{sleep, timeout};
 
 use super::usage::{Usage, UsageMeter};
 use crate::keyspace::V2;
+use crate::node::backup::{BackupReport, Source};
+use crate::node::clock::wall_ms;
 use crate::node::{NodeMessage, Outbox, PeerOutbox};
 use crate::paxos::{Membership, NodeId};
-use crate::server::Shared;
 use crate::server::node_backend::NodeBackend;
 use crate::server::statistics::histogram::COARSE_BUCKETS;
 use crate::server::status::probes;
+use crate::server::{Backend, Shared};
 
 /// A larger report is dropped.
 const REPORT_BYTES_MAX: usize = 64 << 10;
@@ -53,6 +55,9 @@ pub struct NodeReport {
     durations: Vec<u64>,
     /// It is `None` in a first report, and from releases up to 0.2.0.
     usage: Option<Usage>,
+    /// The age of the latest moment that a backup has reported to this node, if it has reported one.
+    backup_age_ms: Option<u64>,
+    is_backup_damaged: bool,
 }
 
 /// The requests and reports that have arrived. The consensus thread adds them without waiting.
@@ -125,6 +130,7 @@ impl Reporter {
         for (_, histogram) in counters.histograms() {
             durations.iter_mut().zip(histogram.coarse()).for_each(|(sum, count)| *sum += count);
         }
+        let backup = self.backup_report();
         Some(NodeReport {
             state: self.backend.role_and_state(&node.status).1.name().to_owned(),
             not_ready: probes::readiness(Some(&node)).err().map(str::to_owned),
@@ -137,7 +143,14 @@ impl Reporter {
             commands: counters.commands().iter().map(|(_, count)| count.calls).sum(),
             durations,
             usage: self.usage.read(&self.backend),
+            backup_age_ms: (backup.saved_ms > 0).then(|| wall_ms().saturating_sub(backup.saved_ms)),
+            is_backup_damaged: backup.is_damaged,
         })
+    }
+
+    /// Returns what a backup has last reported to this node.
+    pub fn backup_report(&self) -> BackupReport {
+        self.backend.backup_source().map(Source::report).unwrap_or_default()
     }
 
     /// Sends this node's report to the peers that ask for it. It never returns.

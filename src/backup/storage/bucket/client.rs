@@ -2,23 +2,23 @@
 //!
 //! The library's own retries are off. They cannot wait without a limit, warn, or notice a stop signal.
 
-use std::error::Error;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, bail};
+use anyhow::Context;
 use bytes::Bytes;
-use object_store::aws::{AmazonS3, AmazonS3Builder};
-use object_store::client::{HttpError, HttpErrorKind};
+use object_store::aws::AmazonS3;
 use object_store::path::Path as Key;
-use object_store::{ObjectStore, ObjectStoreExt, PutMode, RetryConfig, RetryError};
+use object_store::{ObjectStore, ObjectStoreExt, PutMode, RetryConfig};
 use parking_lot::Mutex;
 use tokio::runtime::Runtime;
 
-use super::BucketUrl;
+use super::conditions::Conditions;
+use super::failure::{Failure, classify};
 use super::transport::Transport;
+use super::{BucketUrl, environment};
 use crate::backup::format_time;
 use crate::backup::storage::{Revision, StorageFailure};
 use crate::node::clock::wall_ms;
@@ -27,6 +27,8 @@ use crate::terminal::stop_signals;
 
 /// How long the first request is repeated. Its failure usually means a wrong setting.
 const FIRST_PATIENCE: Duration = Duration::from_secs(10);
+/// How long a request is repeated while the store refuses it.
+const REFUSAL_PATIENCE: Duration = Duration::from_secs(10);
 /// How long a later request is repeated.
 const PATIENCE: Duration = Duration::from_secs(300);
 /// How long a request is repeated after a stop signal.
@@ -36,28 +38,8 @@ const PAUSES: (Duration, Duration) = (Duration::from_millis(50), Duration::from_
 /// A request that succeeds within this time causes no warning.
 const WARN_AFTER: Duration = Duration::from_secs(1);
 const WARN_EVERY: Duration = Duration::from_secs(60);
-/// The error codes that S3 asks clients to retry, although their status may be 200 or 400.
-const TEMPORARY_CODES: [&str; 6] = [
-    "InternalError",
-    "SlowDown",
-    "ServiceUnavailable",
-    "RequestTimeout",
-    "IncompleteBody",
-    "Throttling",
-];
-
-/// Why one attempt of a request has failed.
-#[derive(Debug, PartialEq, Eq)]
-pub enum Failure {
-    /// The object or the multipart upload does not exist.
-    Missing,
-    /// The condition of a write does not hold, or another write to the object interfered.
-    Conflict,
-    /// Another attempt may succeed. This one may have taken effect.
-    Temporary(String),
-    /// Another attempt would fail too.
-    Permanent(String),
-}
+/// The pauses between the attempts of [`briefly`].
+const BRIEF_PAUSES_MS: [u64; 3] = [25, 75, 200];
 
 /// How long a request is repeated.
 pub struct Patience {
@@ -98,25 +80,18 @@ pub struct Client {
     pub patience: Patience,
     /// Whether the store has replied to any request.
     has_replied: AtomicBool,
+    pub conditions: Mutex<Conditions>,
+    /// When the last write of the manifest or the lock that succeeded was begun.
+    pub written_at: Mutex<Instant>,
 }
 
 impl Client {
     pub fn new(url: &BucketUrl, patience: Patience) -> anyhow::Result<Client> {
-        let mut builder = AmazonS3Builder::new();
-        let mut names = Vec::new();
-        // A variable that is empty counts as unset, as in the AWS tools.
-        for (name, value) in std::env::vars_os() {
-            let (Some(name), Some(value)) = (name.to_str(), value.to_str()) else { continue };
-            let value = value.trim();
-            if name.starts_with("AWS_") && !value.is_empty() {
-                check_variable(name, value)?;
-                if let Ok(key) = name.to_ascii_lowercase().parse() {
-                    builder = builder.with_config(key, value);
-                }
-                names.push(name.to_owned());
-            }
-        }
-        check_credentials(&names, std::env::var("AWS_EC2_METADATA_DISABLED").ok().as_deref())?;
+        let builder = environment::builder()?;
+        let conditions = match environment::lacks_conditions(&builder) {
+            true => Conditions::Unsupported,
+            false => Conditions::Quoted,
+        };
         let s3 = builder
             .with_bucket_name(&url.bucket)
             .with_disable_bulk_delete(true)
@@ -125,8 +100,16 @@ impl Client {
             .build()
             .with_context(|| format!("cannot open {url}; check the AWS_* variables"))?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
-        let (prefix, location) = (url.prefix.clone(), url.to_string());
-        Ok(Client { s3, runtime, prefix, location, patience, has_replied: AtomicBool::new(false) })
+        Ok(Client {
+            s3,
+            runtime,
+            prefix: url.prefix.clone(),
+            location: url.to_string(),
+            patience,
+            has_replied: AtomicBool::new(false),
+            conditions: Mutex::new(conditions),
+            written_at: Mutex::new(Instant::now()),
+        })
     }
 
     pub fn location(&self) -> &str {
@@ -153,7 +136,7 @@ impl Client {
     pub fn get_once(&self, name: &str) -> Result<Option<(Bytes, Revision)>, Failure> {
         let got = self.once(async |s3| {
             let object = s3.get(&self.key(name)).await?;
-            let revision = Revision(object.meta.e_tag.clone().unwrap_or_default());
+            let revision = revision_of(object.meta.e_tag.as_deref());
             Ok((object.bytes().await?, revision))
         });
         match got {
@@ -164,9 +147,11 @@ impl Client {
 
     /// Makes one attempt to write a small object.
     pub fn put_once(&self, name: &str, bytes: Bytes, mode: PutMode) -> Result<Revision, Failure> {
-        let key = self.key(name);
-        let put = self.once(async |s3| s3.put_opts(&key, bytes.into(), mode.into()).await)?;
-        Ok(Revision(put.e_tag.unwrap_or_default()))
+        let (key, began) = (self.key(name), Instant::now());
+        let put = self.once(async |s3| s3.put_opts(&key, bytes.into(), mode.into()).await);
+        let put = put.map_err(Failure::of_bucket)?;
+        *self.written_at.lock() = began;
+        Ok(revision_of(put.e_tag.as_deref()))
     }
 
     /// Sends a request that is safe to repeat.
@@ -177,9 +162,26 @@ impl Client {
         self.retry(|| self.once(&request))
     }
 
+    /// Like [`Client::request`], for a request that needs no existing object.
+    pub fn request_to_bucket<T>(
+        &self,
+        request: impl AsyncFn(&AmazonS3) -> object_store::Result<T>,
+    ) -> io::Result<T> {
+        self.retry(|| self.once(&request).map_err(Failure::of_bucket))
+    }
+
+    /// Like [`Client::request`], for an object that should exist. One 404 does not make it missing.
+    pub fn read<T>(
+        &self,
+        request: impl AsyncFn(&AmazonS3) -> object_store::Result<T>,
+    ) -> io::Result<T> {
+        self.retry(|| briefly(Failure::is_missing, || self.once(&request)))
+    }
+
     /// Calls `attempt` until it succeeds, it fails permanently, or the patience ends.
     pub fn retry<T>(&self, mut attempt: impl FnMut() -> Result<T, Failure>) -> io::Result<T> {
         let (began, mut pause, mut warned_at) = (Instant::now(), PAUSES.0, None::<Instant>);
+        let mut refused_at = None;
         loop {
             let attempt_began = Instant::now();
             let reason = match attempt() {
@@ -192,6 +194,12 @@ impl Client {
                 }
                 Err(Failure::Missing) => return Err(io::ErrorKind::NotFound.into()),
                 Err(Failure::Permanent(reason)) => return Err(self.error(&reason)),
+                Err(Failure::Refused(reason)) => {
+                    if refused_at.get_or_insert(attempt_began).elapsed() > REFUSAL_PATIENCE {
+                        return Err(self.error(&reason));
+                    }
+                    reason
+                }
                 Err(Failure::Conflict) => "concurrent requests conflict".to_owned(),
                 Err(Failure::Temporary(reason)) => reason,
             };
@@ -241,137 +249,24 @@ impl Client {
     }
 }
 
-/// Refuses the values that cannot become part of a request. The message never shows a value.
-fn check_variable(name: &str, value: &str) -> anyhow::Result<()> {
-    let is_url = || {
-        let uri = value.parse::<ureq::http::Uri>().ok();
-        uri.is_some_and(|it| {
-            matches!(it.scheme_str(), Some("http" | "https"))
-                && it.query().is_none()
-                && !value.contains('@')
-        })
-    };
-    if ["AWS_ENDPOINT", "AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3"].contains(&name) && !is_url() {
-        bail!("{name} must be a URL without a login, such as https://s3.example:9000");
-    }
-    let is_sent = ["AWS_ACCESS_KEY_ID", "AWS_SESSION_TOKEN", "AWS_REGION", "AWS_DEFAULT_REGION"];
-    if is_sent.contains(&name) && !value.bytes().all(|byte| byte.is_ascii_graphic()) {
-        bail!("{name} holds a blank or another character that is not allowed");
-    }
-    Ok(())
-}
-
-/// Fails if the variables with these `names` would lead to the machine's role against the user's wish.
-fn check_credentials(names: &[String], metadata_disabled: Option<&str>) -> anyhow::Result<()> {
-    const SOURCES: [&str; 5] = [
-        "AWS_ACCESS_KEY_ID",
-        "AWS_SECRET_ACCESS_KEY",
-        "AWS_WEB_IDENTITY_TOKEN_FILE",
-        "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
-        "AWS_CONTAINER_CREDENTIALS_FULL_URI",
-    ];
-    let has = |name: &str| names.iter().any(|it| it == name);
-    let is_disabled = metadata_disabled.is_some_and(|it| it.eq_ignore_ascii_case("true"));
-    if !SOURCES.into_iter().any(has) && (is_disabled || has("AWS_PROFILE")) {
-        bail!(
-            "no credentials for the object store; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. \
-             Profiles are not read, but `aws configure export-credentials --format env` prints one"
-        );
-    }
-    Ok(())
-}
-
-fn classify(error: &object_store::Error) -> Failure {
-    use object_store::Error::{AlreadyExists, Precondition};
-    let causes = || std::iter::successors(Some(error as &(dyn Error + 'static)), |&it| it.source());
-    if let Some(http) = causes().find_map(|it| it.downcast_ref::<HttpError>()) {
-        let reason = printable(&http.source().map_or(http.to_string(), ToString::to_string));
-        return match http.kind() {
-            HttpErrorKind::InvalidRequest => Failure::Permanent(reason),
-            _ => Failure::Temporary(reason),
-        };
-    }
-    let reply = causes().find_map(|it| it.downcast_ref::<RetryError>());
-    let status = reply.and_then(RetryError::status).map(|it| it.as_u16());
-    let failure = match status {
-        Some(status) => {
-            classify_reply(status, reply.and_then(RetryError::body).unwrap_or_default())
-        }
-        None => Failure::Permanent(printable(&error.to_string())),
-    };
-    match (failure, error) {
-        (Failure::Missing, AlreadyExists { .. } | Precondition { .. }) => Failure::Conflict,
-        (failure, _) => failure,
-    }
-}
-
-fn classify_reply(status: u16, body: &str) -> Failure {
-    let element = |name: &str| {
-        let (_, rest) = body.split_once(&format!("<{name}>"))?;
-        rest.split_once('<').map(|(text, _)| text)
-    };
-    let (code, message) = (element("Code").unwrap_or_default(), element("Message"));
-    let reason = format!("HTTP {status} {code} {}", message.unwrap_or_default());
-    let reason = printable(reason.trim_end().trim_end_matches('.'));
-    let advice = match status {
-        _ if TEMPORARY_CODES.contains(&code) => return Failure::Temporary(reason),
-        _ if code == "NoSuchBucket" => "create the bucket first",
-        // S3 gives a code, except in the empty reply to HEAD. A gateway in front of a store that is down
-        // may send its own page, which says nothing about the object.
-        404 if code.is_empty() && !body.trim().is_empty() => return Failure::Temporary(reason),
-        404 => return Failure::Missing,
-        304 | 409 | 412 => return Failure::Conflict,
-        501 => "the store must support conditional writes and multipart uploads",
-        408 | 429 | 500.. => return Failure::Temporary(reason),
-        401 | 403 => "check the credentials, their rights, and this machine's clock",
-        _ if code.contains("Token") => "renew the credentials",
-        _ => "check AWS_REGION and AWS_ENDPOINT_URL",
-    };
-    Failure::Permanent(format!("{reason}; {advice}"))
-}
-
-/// Shortens a text from a server, and makes it safe for a terminal.
-fn printable(text: &str) -> String {
-    text.chars().take(400).map(|it| if it.is_control() { ' ' } else { it }).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_failures_that_can_pass_are_repeated() {
-        let reply = |status, code: &str| {
-            classify_reply(status, &format!("<Error><Code>{code}</Code></Error>"))
-        };
-        for (status, code) in
-            [(503, ""), (429, ""), (200, "InternalError"), (400, "RequestTimeout")]
-        {
-            assert!(matches!(reply(status, code), Failure::Temporary(_)), "{status}");
-        }
-        for (status, code) in [(403, ""), (404, "NoSuchBucket"), (501, ""), (200, "InvalidPart")] {
-            assert!(matches!(reply(status, code), Failure::Permanent(_)), "{status}");
-        }
-        assert_eq!(reply(404, "NoSuchUpload"), Failure::Missing);
-        assert_eq!(classify_reply(404, ""), Failure::Missing);
-        assert!(matches!(classify_reply(404, "404 page not found"), Failure::Temporary(_)));
-        assert_eq!(reply(409, "ConditionalRequestConflict"), Failure::Conflict);
-    }
-
-    #[test]
-    fn a_profile_is_not_replaced_by_the_role_of_the_machine() {
-        let names = ["AWS_PROFILE", "AWS_ACCESS_KEY_ID"].map(str::to_owned);
-        assert!(check_credentials(&names[..1], None).is_err());
-        assert!(check_credentials(&[], Some("True")).is_err());
-        assert!(check_credentials(&names, Some("true")).is_ok());
-        assert!(check_credentials(&[], None).is_ok());
-    }
-
-    #[test]
-    fn an_endpoint_is_a_url_without_a_login() {
-        assert!(check_variable("AWS_ENDPOINT_URL", "http://127.0.0.1:9000/").is_ok());
-        for wrong in ["127.0.0.1:9000", "s3://bucket", "http://a:b@127.0.0.1", "http://a b"] {
-            assert!(check_variable("AWS_ENDPOINT_URL", wrong).is_err(), "{wrong}");
+/// Repeats `attempt` a few times within a moment while its failure `is_doubtful`.
+pub fn briefly<T>(
+    is_doubtful: fn(&Failure) -> bool,
+    attempt: impl Fn() -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    for pause_ms in BRIEF_PAUSES_MS {
+        match attempt() {
+            Err(failure) if is_doubtful(&failure) => {
+                std::thread::sleep(Duration::from_millis(pause_ms));
+            }
+            result => return result,
         }
     }
+    attempt()
+}
+
+/// Returns an ETag without its quotes, which some stores omit, and without the mark of a weak one,
+/// which a gateway can add.
+fn revision_of(e_tag: Option<&str>) -> Revision {
+    Revision(e_tag.unwrap_or_default().trim_start_matches("W/").trim_matches('"').to_owned())
 }

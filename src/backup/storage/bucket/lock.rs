@@ -1,10 +1,10 @@
 //! Refuses a second writer while the first is alive.
 //!
-//! A writer keeps changing the object `lock`. A newcomer watches an existing one, and proceeds only
-//! if it does not change, so no two clocks are compared. The lock merely keeps two writers from
-//! displacing each other. The backup's safety rests on the conditional writes of the manifest.
+//! A writer keeps changing the manifest, or else the object `lock`. A newcomer that finds a lock
+//! watches both, and proceeds only if neither changes, so no two clocks are compared. The lock merely
+//! keeps two writers from displacing each other. The backup's safety rests on the conditional
+//! writes of the manifest.
 
-use std::io;
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::time::{Duration, Instant};
@@ -13,13 +13,16 @@ use anyhow::bail;
 use bytes::Bytes;
 use object_store::{ObjectStoreExt, PutMode};
 
-use super::client::{Client, Failure};
-use super::if_match;
-use crate::backup::storage::{LOCK, Revision};
+use super::client::{Client, briefly};
+use crate::backup::storage::{LOCK, MANIFEST};
 
-const RENEW_EVERY: Duration = Duration::from_secs(3);
-/// A lock that does not change for this long belongs to a writer that has died.
-const EXPIRES_AFTER: Duration = Duration::from_secs(10);
+/// The lock is written when neither it nor the manifest was written for this long. An idle backup
+/// writes its manifest more often, so the lock then costs no PUT.
+const RENEW_AFTER: Duration = Duration::from_secs(8);
+/// The least time between two attempts to renew the lock.
+const RENEW_PAUSE: Duration = Duration::from_millis(500);
+/// A writer that changes nothing for this long has died.
+const EXPIRES_AFTER: Duration = Duration::from_secs(12);
 const WATCH_EVERY: Duration = Duration::from_millis(500);
 /// How long the removal of the lock may delay the exit. A store that hangs keeps it until it expires.
 const RELEASE_WITHIN: Duration = Duration::from_secs(5);
@@ -34,32 +37,34 @@ impl Lock {
     pub fn acquire(client: Arc<Client>, holder: String) -> anyhow::Result<Lock> {
         wait_until_free(&client)?;
         let content = move |count: u64| Bytes::from(format!("{holder} {count}\n"));
-        let first = content(0);
-        client.retry(|| client.put_once(LOCK, first.clone(), PutMode::Overwrite))?;
+        if let Err(error) = client.probe_conditions(&content(0)) {
+            release(&client);
+            return Err(error);
+        }
         let (stop, stopped) = mpsc::channel();
         let (end, ended) = mpsc::channel();
         let renewer = client.clone();
         std::thread::Builder::new().name("lock".into()).spawn(move || {
+            let left = || RENEW_AFTER.saturating_sub(renewer.written_at.lock().elapsed());
             let mut count = 0;
-            while stopped.recv_timeout(RENEW_EVERY) == Err(RecvTimeoutError::Timeout) {
-                count += 1;
-                // The writer's own requests report an outage.
-                let _ = renewer.put_once(LOCK, content(count), PutMode::Overwrite);
+            while stopped.recv_timeout(left().max(RENEW_PAUSE)) == Err(RecvTimeoutError::Timeout) {
+                // A lifecycle rule or a displaced writer may have removed the lock.
+                if left().is_zero() || renewer.get_once(LOCK) == Ok(None) {
+                    count += 1;
+                    // The writer's own requests report an outage.
+                    let _ = renewer.put_once(LOCK, content(count), PutMode::Overwrite);
+                }
             }
-            // A lock that remains only delays the next writer.
-            let _ = renewer.once(async |s3| s3.delete(&renewer.key(LOCK)).await);
+            release(&renewer);
             let _ = end.send(());
         })?;
-        let lock = Lock { renewing: Some((stop, ended)) };
-        if !checks_conditions(&client, &first)? {
-            bail!(
-                "{}: the store ignores If-Match or If-None-Match on writes, so two backups could \
-                 destroy each other's files; upgrade it, or write to a directory and copy that",
-                client.location()
-            );
-        }
-        Ok(lock)
+        Ok(Lock { renewing: Some((stop, ended)) })
     }
+}
+
+/// A lock that remains only delays the next writer, so a failure is ignored.
+fn release(client: &Client) {
+    let _ = briefly(|_| true, || client.once(async |s3| s3.delete(&client.key(LOCK)).await));
 }
 
 impl Drop for Lock {
@@ -72,7 +77,8 @@ impl Drop for Lock {
 }
 
 fn wait_until_free(client: &Client) -> anyhow::Result<()> {
-    let read = || client.retry(|| client.get_once(LOCK));
+    let get = |name: &str| client.retry(|| client.get_once(name));
+    let read = || get(LOCK)?.map(|lock| get(MANIFEST).map(|it| (lock, it))).transpose();
     let Some(first) = read()? else { return Ok(()) };
     let seconds = EXPIRES_AFTER.as_secs();
     client.note("", &format!("is locked; checking for {seconds} s whether that backup still runs"));
@@ -91,16 +97,4 @@ fn wait_until_free(client: &Client) -> anyhow::Result<()> {
         }
     }
     Ok(())
-}
-
-/// Returns whether the store refuses both kinds of conditional write to the existing lock.
-fn checks_conditions(client: &Client, content: &Bytes) -> io::Result<bool> {
-    let is_refused = |mode: PutMode| {
-        client.retry(|| match client.put_once(LOCK, content.clone(), mode.clone()) {
-            Err(Failure::Conflict) => Ok(true),
-            written => written.map(|_| false),
-        })
-    };
-    let other = Revision(format!("\"{:032}\"", 0));
-    Ok(is_refused(PutMode::Create)? && is_refused(if_match(&other))?)
 }

@@ -4,12 +4,20 @@
 //! | Module | Job |
 //! |---|---|
 //! | `client` | Sends requests, and repeats them during an outage. |
+//! | `conditions` | Makes writes conditional, in the way that the store supports. |
+//! | `environment` | Reads the `AWS_*` variables. |
+//! | `failure` | Tells which failures can pass, and names the remedy for the others. |
 //! | `lock` | Refuses a second writer while the first is alive. |
+//! | `no_proxy` | Matches a server against `NO_PROXY`. |
 //! | `transfer` | Reads and uploads large objects in parts. |
 //! | `transport` | Carries the library's requests over HTTP. |
 
 mod client;
+mod conditions;
+mod environment;
+mod failure;
 mod lock;
+mod no_proxy;
 mod transfer;
 mod transport;
 
@@ -20,11 +28,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use object_store::path::Path as Key;
-use object_store::{ObjectStore, ObjectStoreExt, PutMode, UpdateVersion};
+use object_store::{ObjectStore, ObjectStoreExt};
 
 pub use self::client::Patience;
-use self::client::{Client, Failure};
-use self::lock::Lock;
+use self::client::{Client, briefly};
+use self::failure::Failure;
+pub use self::lock::Lock;
 use self::transfer::{Download, Upload};
 use super::{MANIFEST, Medium, NewFile, Revision, Storage, StoredFile};
 
@@ -95,7 +104,8 @@ impl Storage for Bucket {
 
     fn list(&self) -> io::Result<Vec<(String, Option<u64>)>> {
         let prefix = self.client.prefix();
-        let listed = self.client.request(async |s3| s3.list_with_delimiter(Some(prefix)).await)?;
+        let listed =
+            self.client.request_to_bucket(async |s3| s3.list_with_delimiter(Some(prefix)).await)?;
         let objects = listed.objects.into_iter().map(|it| (it.location, Some(it.size)));
         let all = objects.chain(listed.common_prefixes.into_iter().map(|it| (it, None)));
         // A web console represents an empty folder by an object with the prefix's own name.
@@ -113,40 +123,43 @@ impl Storage for Bucket {
 
     fn remove(&self, name: &str) -> io::Result<()> {
         let key = self.client.key(name);
-        self.client.request(async |s3| s3.delete(&key).await)
+        // A bucket may forbid removals for good, which must not keep the log from being saved.
+        let attempt = || match briefly(Failure::is_refusal, || {
+            self.client.once(async |s3| s3.delete(&key).await)
+        }) {
+            Err(Failure::Refused(reason) | Failure::Permanent(reason)) => Ok(Err(reason)),
+            removed => removed.map(Ok),
+        };
+        let removed = self.client.retry(attempt)?;
+        removed.map_err(|reason| io::Error::new(io::ErrorKind::PermissionDenied, reason))
     }
 
     fn read_manifest(&self) -> io::Result<Option<(Vec<u8>, Revision)>> {
-        let found = self.client.retry(|| self.client.get_once(MANIFEST))?;
-        Ok(found.map(|(bytes, revision)| (bytes.into(), revision)))
+        let read = || self.client.get_once(MANIFEST)?.ok_or(Failure::Missing);
+        match self.client.retry(|| briefly(Failure::is_missing, read)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            found => found.map(|(bytes, revision)| Some((bytes.into(), revision))),
+        }
     }
 
     fn replace_manifest(&self, text: &str, old: Option<&Revision>) -> io::Result<Revision> {
         let (client, bytes) = (&self.client, Bytes::copy_from_slice(text.as_bytes()));
-        client.retry(|| {
-            let mode = old.map_or(PutMode::Create, if_match);
-            match client.put_once(MANIFEST, bytes.clone(), mode) {
-                Ok(revision) => return Ok(revision),
+        let written = client.retry(|| {
+            match client.put_if(MANIFEST, bytes.clone(), old) {
+                Ok(revision) => return Ok(Some(revision)),
                 Err(Failure::Conflict) => {}
                 Err(other) => return Err(other),
             }
             // An earlier attempt may have succeeded without a reply. The text names this writer, so
             // no other writer can have stored it.
             match client.get_once(MANIFEST)? {
-                Some((stored, revision)) if stored == bytes => Ok(revision),
+                Some((stored, revision)) if stored == bytes => Ok(Some(revision)),
                 stored if stored.as_ref().map(|(_, revision)| revision) == old => {
-                    Err(Failure::Temporary("concurrent requests conflict".to_owned()))
+                    Err(conditions::wrongly_rejected())
                 }
-                _ => Err(Failure::Permanent(
-                    "another backup has taken over this prefix, or its manifest was changed; run only \
-                     one backup for each prefix"
-                        .to_owned(),
-                )),
+                _ => Ok(None),
             }
-        })
+        })?;
+        written.ok_or_else(|| io::ErrorKind::AlreadyExists.into())
     }
-}
-
-fn if_match(revision: &Revision) -> PutMode {
-    PutMode::Update(UpdateVersion { e_tag: Some(revision.0.clone()), version: None })
 }

@@ -30,7 +30,7 @@ pub struct Download {
 impl Download {
     pub fn open(client: Arc<Client>, name: &str) -> io::Result<Download> {
         let key = client.key(name);
-        let bytes = client.request(async |s3| s3.head(&key).await)?.size;
+        let bytes = client.read(async |s3| s3.head(&key).await)?.size;
         Ok(Download { client, key, bytes, part: Mutex::default() })
     }
 }
@@ -44,8 +44,7 @@ impl ReadAt for Download {
         if part.0 != start || part.1.is_empty() {
             self.client.check_stop()?;
             let end = self.bytes.min(start.saturating_add(PART_BYTES));
-            let bytes =
-                self.client.request(async |s3| s3.get_range(&self.key, start..end).await)?;
+            let bytes = self.client.read(async |s3| s3.get_range(&self.key, start..end).await)?;
             *part = (start, bytes);
         }
         let rest = part.1.get((offset - start) as usize..).unwrap_or_default();
@@ -82,7 +81,7 @@ impl Upload {
         let (client, key) = (&self.client, &self.key);
         let id = match self.id.clone() {
             Some(id) => id,
-            None => client.request(async |s3| s3.create_multipart(key).await)?,
+            None => client.request_to_bucket(async |s3| s3.create_multipart(key).await)?,
         };
         self.id = Some(id.clone());
         let (number, part) = (self.parts.len(), Bytes::from(std::mem::take(&mut self.buffer)));
@@ -109,7 +108,9 @@ impl NewFile for Upload {
     fn save(&mut self) -> io::Result<()> {
         if self.id.is_none() {
             let whole = Bytes::from(std::mem::take(&mut self.buffer));
-            let put = self.client.request(async |s3| s3.put(&self.key, whole.clone().into()).await);
+            let put = self
+                .client
+                .request_to_bucket(async |s3| s3.put(&self.key, whole.clone().into()).await);
             return put.map(drop);
         }
         let id = self.send_part()?;
@@ -118,7 +119,7 @@ impl NewFile for Upload {
             // An attempt whose reply was lost may have completed the upload. No other upload has
             // this name, so the object exists only in that case.
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                client.request(async |s3| s3.head(key).await)?;
+                client.read(async |s3| s3.head(key).await)?;
             }
             completed => drop(completed?),
         }

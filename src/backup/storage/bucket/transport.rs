@@ -5,17 +5,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use http_body_util::BodyExt;
+use md5::{Digest, Md5};
 use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
 };
+use rustls::CertificateError;
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject;
 use ureq::Agent;
-use ureq::http::{Method, Request, Response};
+use ureq::http::{HeaderValue, Method, Request, Response, StatusCode};
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
 
+use super::no_proxy;
 use crate::backup::storage::MANIFEST_BYTES_MAX;
 use crate::net::tls::provider;
 
@@ -25,10 +30,12 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Debug)]
 pub struct Transport {
-    /// For HTTPS. It uses the proxy that the environment names.
-    encrypted: Agent,
-    /// For HTTP. It uses no proxy, which would see the credentials from a metadata service.
-    plain: Agent,
+    /// It uses the proxy that the environment names.
+    proxied: Agent,
+    /// For the servers in `no_proxy`, and for HTTP, where a proxy would see the credentials from a
+    /// metadata service.
+    direct: Agent,
+    no_proxy: Vec<String>,
 }
 
 impl Transport {
@@ -50,21 +57,40 @@ impl Transport {
                 .tls_config(tls.clone())
         };
         Ok(Transport {
-            encrypted: config().build().new_agent(),
-            plain: config().proxy(None).build().new_agent(),
+            proxied: config().build().new_agent(),
+            direct: config().proxy(None).build().new_agent(),
+            no_proxy: no_proxy::entries(),
         })
     }
 
-    fn send(&self, request: Request<&[u8]>) -> Result<HttpResponse, ureq::Error> {
-        let is_plain = request.uri().scheme_str() == Some("http");
-        let agent = if is_plain { &self.plain } else { &self.encrypted };
+    fn send(&self, mut request: Request<&[u8]>) -> Result<HttpResponse, ureq::Error> {
+        let is_direct = request.uri().scheme_str() == Some("http")
+            || self.no_proxy.iter().any(|entry| no_proxy::matches(entry, request.uri()));
+        let agent = if is_direct { &self.direct } else { &self.proxied };
+        add_checksum(&mut request);
         let response = match *request.method() {
             Method::PUT | Method::POST => agent.run(request)?,
             _ => agent.run(request.map(drop))?,
         };
-        let (head, body) = response.into_parts();
+        let (mut head, body) = response.into_parts();
+        // `rclone serve s3` sends a range with the status of a whole object.
+        if head.status == StatusCode::OK && head.headers.contains_key("content-range") {
+            head.status = StatusCode::PARTIAL_CONTENT;
+        }
         let body = body.into_with_config().limit(MANIFEST_BYTES_MAX).read_to_vec()?;
         Ok(Response::from_parts(head, body.into()))
+    }
+}
+
+/// Adds `Content-MD5` to an upload, because a bucket with Object Lock refuses one without a checksum.
+/// Many stores lack S3's newer checksums, and only S3 Express lacks this one. It need not be signed.
+fn add_checksum(request: &mut Request<&[u8]>) {
+    let excludes =
+        |name: &str| name.starts_with("x-amz-checksum-") || name == "x-amz-s3session-token";
+    let is_excluded = request.headers().keys().any(|name| excludes(name.as_str()));
+    if request.method() == Method::PUT && !request.body().is_empty() && !is_excluded {
+        let digest = HeaderValue::try_from(STANDARD.encode(Md5::digest(request.body())));
+        request.headers_mut().insert("content-md5", digest.expect("base64 is ASCII"));
     }
 }
 
@@ -93,21 +119,39 @@ impl HttpService for Transport {
         let (head, body) = request.into_parts();
         let body = body.collect().await?.to_bytes();
         self.send(Request::from_parts(head, &body[..])).map_err(|error| {
-            let (kind, advice) = match is_untrusted(&error) {
-                true => (HttpErrorKind::InvalidRequest, "; name its authority in AWS_CA_BUNDLE"),
-                false => (HttpErrorKind::Request, ""),
+            let (kind, text) = match rejected_certificate(&error) {
+                Some(why) => (HttpErrorKind::InvalidRequest, format!("{error}; {}", remedy(why))),
+                None => (HttpErrorKind::Request, error.to_string()),
             };
-            HttpError::new_boxed(kind, format!("{server}: {error}{advice}").into())
+            HttpError::new_boxed(kind, format!("{server}: {text}").into())
         })
     }
 }
 
-/// Returns whether the server's certificate was rejected.
-fn is_untrusted(error: &ureq::Error) -> bool {
+/// Returns why the server's certificate was rejected, if it was.
+fn rejected_certificate(error: &ureq::Error) -> Option<&CertificateError> {
     let tls = match error {
         ureq::Error::Rustls(error) => Some(error),
         ureq::Error::Io(error) => error.get_ref().and_then(|it| it.downcast_ref::<rustls::Error>()),
         _ => None,
     };
-    matches!(tls, Some(rustls::Error::InvalidCertificate(_)))
+    if let Some(rustls::Error::InvalidCertificate(why)) = tls { Some(why) } else { None }
+}
+
+fn remedy(why: &CertificateError) -> &'static str {
+    use CertificateError::*;
+    match why {
+        // rustls passes this error on from webpki without a variant of its own.
+        Other(other) if other.to_string().contains("CaUsedAsEndEntity") => {
+            "the store's certificate is marked as an authority; create one with `openssl req -x509 \
+             -addext basicConstraints=critical,CA:FALSE ...`, and name it in AWS_CA_BUNDLE"
+        }
+        NotValidForName | NotValidForNameContext { .. } => {
+            "the certificate's subjectAltName must list the host of AWS_ENDPOINT_URL"
+        }
+        Expired | ExpiredContext { .. } | NotValidYet | NotValidYetContext { .. } => {
+            "renew the store's certificate, or correct this machine's clock"
+        }
+        _ => "AWS_CA_BUNDLE must name a file with the authority that has signed the certificate",
+    }
 }

@@ -16,6 +16,8 @@ import { SPANS_MS, draw } from "./charts.js";
  * @property {number} commands
  * @property {number[]} durations
  * @property {Usage | null} usage
+ * @property {number | null} backup_age_ms
+ * @property {boolean} is_backup_damaged
  *
  * @typedef {object} Usage What a node holds and uses; see usage.rs.
  * @property {number} keys
@@ -44,6 +46,8 @@ import { SPANS_MS, draw } from "./charts.js";
 
 const POLL_EVERY_MS = 1000;
 const REPLY_TIMEOUT_MS = 4000;
+/** The age at which the alert ArakoonBackupOld fires. */
+const BACKUP_OLD_MS = 26 * 3_600_000;
 const PERCENTILES = [
   { name: "median", share: 0.5, tone: "series-6" },
   { name: "99th percentile", share: 0.99, tone: "series-3" },
@@ -142,6 +146,7 @@ function show(overview) {
   setText("keys", keys === undefined ? NONE : formatCount(keys));
   setText("rate", rates.size > 0 ? formatCount(sum([...rates.values()])) : NONE);
   setText("clients", formatCount(sum(nodes.map(({ report }) => report?.clients ?? 0))));
+  setText("backup", ...backupAge(nodes));
   update(byId("nodes"), nodes.map(nodeRow));
   update(byId("events"), overview.events.map(eventItem));
   showCharts(overview);
@@ -165,6 +170,19 @@ function verdict({ master, nodes, suspended_zones }) {
     return [`Zone lost: ${suspended_zones.join(", ")}`, "bad"];
   }
   return nodes.every((node) => health(node)[1] === "good") ? ["Healthy", "good"] : ["Degraded", "warning"];
+}
+
+/**
+ * Returns the age of the latest moment that a backup has reported to any node, and its tone.
+ * @param {Member[]} nodes
+ * @returns {[string, string]}
+ */
+function backupAge(nodes) {
+  if (nodes.some(({ report }) => report?.is_backup_damaged)) {
+    return ["damaged", "bad"];
+  }
+  const ageMs = Math.min(...nodes.map(({ report }) => report?.backup_age_ms ?? Infinity));
+  return ageMs === Infinity ? [NONE, ""] : [formatUptime(ageMs), ageMs > BACKUP_OLD_MS ? "warning" : ""];
 }
 
 /**

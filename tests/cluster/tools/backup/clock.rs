@@ -36,8 +36,13 @@ impl Scene {
         let directory = cluster.file().with_file_name("backup");
         std::fs::create_dir(&directory).expect("create the directory");
         let (snapshot_every_bytes, segment_bytes) = (NEVER, NEVER);
-        let options =
-            ArchiverOptions { snapshot_every_ms, snapshot_every_bytes, segment_bytes, keep_ms };
+        let options = ArchiverOptions {
+            snapshot_every_ms,
+            snapshot_every_bytes,
+            segment_bytes,
+            keep_ms,
+            items_max: 4,
+        };
         let archiver =
             Archiver::open(Directory::at(Arc::new(RealDisk), &directory), options).expect("opens");
         let mut node = ScriptedNode::default();

@@ -17,10 +17,11 @@ use test_support::{Cluster, run};
 use super::{BACK_UP, RESTORE, arakoon, ask};
 
 /// Returns a stopped node, and the fixture's directory beside its config.
-fn unpack() -> (Cluster, PathBuf) {
+pub fn unpack(fixture: &str) -> (Cluster, PathBuf) {
     let cluster = Cluster::stopped(1, "redis_cluster = false");
     let directory = cluster.file().with_file_name("backup");
-    let archive = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/backup-1.tar.gz");
+    let archive =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/fixtures/{fixture}.tar.gz"));
     let beside = cluster.file().with_file_name(".");
     assert!(
         run(Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(beside)).status.success()
@@ -29,7 +30,7 @@ fn unpack() -> (Cluster, PathBuf) {
 }
 
 /// Returns the files with this extension, oldest first.
-fn files(directory: &Path, extension: &str) -> Vec<PathBuf> {
+pub fn files(directory: &Path, extension: &str) -> Vec<PathBuf> {
     let paths = std::fs::read_dir(directory).expect("list").map(|it| it.expect("a file").path());
     let mut paths: Vec<_> =
         paths.filter(|it| it.extension().is_some_and(|it| it == extension)).collect();
@@ -39,7 +40,7 @@ fn files(directory: &Path, extension: &str) -> Vec<PathBuf> {
 
 #[test]
 fn a_backup_of_format_1_is_restored() {
-    let (mut cluster, _) = unpack();
+    let (mut cluster, _) = unpack("backup-1");
     let moment =
         std::fs::read_to_string(cluster.file().with_file_name("before-flush")).expect("read");
     let (index, time) = moment.trim().split_once(' ').expect("an index and a time");
@@ -64,7 +65,7 @@ fn a_backup_of_format_1_is_restored() {
 
 #[test]
 fn the_writes_of_the_released_format_are_listed() {
-    let (cluster, _) = unpack();
+    let (cluster, _) = unpack("backup-1");
     arakoon(&cluster, "history --from backup --key after").succeeds_with(&[
         "FLUSHALL",
         " after\n",
@@ -74,7 +75,7 @@ fn the_writes_of_the_released_format_are_listed() {
 
 #[test]
 fn every_flipped_byte_and_every_truncation_is_detected() {
-    let (_cluster, directory) = unpack();
+    let (_cluster, directory) = unpack("backup-1");
     let is_intact = || {
         Backup::open(Directory::at(Arc::new(RealDisk), &directory))
             .is_ok_and(|it| it.verify(&mut |_| ()).is_empty())
@@ -111,7 +112,7 @@ fn every_flipped_byte_and_every_truncation_is_detected() {
 
 #[test]
 fn a_failed_restore_leaves_no_node_that_starts() {
-    let (mut cluster, directory) = unpack();
+    let (mut cluster, directory) = unpack("backup-1");
     let last = files(&directory, "entries").pop().expect("a file of entries");
     let original = std::fs::read(&last).expect("read");
     std::fs::write(&last, &original[..original.len() - 1]).expect("write");
@@ -131,14 +132,21 @@ fn a_failed_restore_leaves_no_node_that_starts() {
 
 #[test]
 fn a_directory_with_other_files_or_a_newer_format_is_refused() {
-    let (cluster, directory) = unpack();
+    let (mut cluster, directory) = unpack("backup-1");
     let manifest = std::fs::read_to_string(directory.join("manifest")).expect("read");
-    std::fs::write(directory.join("manifest"), manifest.replacen(" 1 ", " 3 ", 1)).expect("write");
-    arakoon(&cluster, RESTORE).fails_with(&["format version 3", "newer release"]);
-    // The files of a backup that has lost its manifest are not overwritten.
+    std::fs::write(directory.join("manifest"), manifest.replacen(" 1 ", " 4 ", 1)).expect("write");
+    arakoon(&cluster, RESTORE).fails_with(&["format version 4", "newer release"]);
+    arakoon(&cluster, BACK_UP).fails_with(&["format version 4"]);
+    std::fs::create_dir(directory.with_file_name("other")).expect("create the directory");
+    std::fs::write(directory.with_file_name("other/manifest"), "cargo").expect("write");
+    arakoon(&cluster, "backup --config cluster.toml --to other").fails_with(&["holds other files"]);
+
+    // The files of another cluster's backup stay, even if it has lost its manifest.
     std::fs::remove_file(directory.join("manifest")).expect("remove");
-    arakoon(&cluster, super::BACK_UP).fails_with(&["holds other files"]);
-    assert_eq!(files(&directory, "snapshot").len(), 2);
+    let before = [files(&directory, "snapshot"), files(&directory, "entries")];
+    cluster.start_all();
+    arakoon(&cluster, &format!("{BACK_UP} --keep 1ms")).fails_with(&["another cluster"]);
+    assert_eq!([files(&directory, "snapshot"), files(&directory, "entries")], before);
 }
 
 #[test]

@@ -48,7 +48,7 @@ fn writes_are_listed_without_values_and_filtered() {
     );
     send(&proxy, &["AUTH app sesame", "HSET user:1 sesame sesame"]);
     send(cluster.address(0), &["AK.DELPREFIX user:", "DEL 1 2 3 4 5 6 7 8 9 10 11 12", "FLUSHALL"]);
-    send(cluster.address(0), &["CONFIG SET maxmemory 1gb"]);
+    send(cluster.address(0), &["CONFIG SET MaxMemory 1gb databases 20"]);
     let sha = cluster.redis_cli(0, &["SCRIPT", "LOAD", script]);
     arakoon(&cluster, BACK_UP).succeeds_with(&[]);
 
@@ -64,7 +64,7 @@ fn writes_are_listed_without_values_and_filtered() {
         "default 0 AK.DELPREFIX - user:*",
         "default 0 DEL - 1 2 3 4 5 6 7 8 9 10 (2 more)",
         "default 0 FLUSHALL - *",
-        "default 0 CONFIG|SET -",
+        "default 0 CONFIG|SET - maxmemory databases",
     ];
     assert_eq!(listed(&cluster, "")[..all.len()], all);
     assert_eq!(listed(&cluster, "--command FlushAll,acl"), [all[0], all[10]]);
@@ -103,6 +103,14 @@ fn invalid_calls_in_a_transaction_show_no_values() {
     arakoon(&cluster, BACK_UP).succeeds_with(&[]);
     let all = listed(&cluster, "");
     assert!(all.len() == 6 && !all.concat().contains("sesame"), "{all:?}");
+}
+
+#[test]
+fn a_new_password_shows_only_the_name_of_its_setting() {
+    let cluster = Cluster::single_node();
+    ask(&cluster, &["CONFIG", "SET", "requirepass", "sesame"]);
+    arakoon(&cluster, &format!("{BACK_UP} --pass sesame")).succeeds_with(&[]);
+    assert_eq!(listed(&cluster, ""), ["default 0 CONFIG|SET - requirepass"]);
 }
 
 #[test]

@@ -6,7 +6,9 @@ mod documents;
 mod files;
 mod history;
 mod limits;
+mod losses;
 mod procedure;
+mod released;
 mod scripted;
 mod unavailable;
 
@@ -58,11 +60,12 @@ impl Follower {
         kill_process(Pid::from_child(&self.process), signal).expect("signal the backup");
     }
 
-    /// Stops the backup with SIGTERM, which must succeed.
-    fn stop(mut self) {
+    /// Stops the backup with SIGTERM, which must succeed, and returns its output.
+    fn stop(mut self) -> String {
         self.signal(Signal::TERM);
         let status = eventually("the backup exits", || self.process.try_wait().expect("poll"));
         assert!(status.success() && self.text().contains("Fetched"), "{}", self.text());
+        self.text()
     }
 }
 

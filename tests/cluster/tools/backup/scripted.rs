@@ -13,6 +13,8 @@ const BALLOT: &str = "0.0.0";
 pub struct ScriptedNode {
     /// The replicated clock.
     pub stamp_ms: u64,
+    /// The node provides no entry and no snapshot before this index.
+    pub compacted_index: usize,
     ahead_ms: i64,
     /// Each entry's record, and its time of day. A snapshot without rows has no clock offset, so
     /// that time is also its replicated clock.
@@ -66,7 +68,7 @@ impl ScriptedNode {
                 Reply::Null,
                 Reply::Array(Vec::new()),
             ],
-            ("SNAPSHOT", Some("0")) => {
+            ("SNAPSHOT", Some("0")) if self.compacted_index == 0 => {
                 vec![number(0), Reply::bulk(BALLOT), number(0), number(0), Reply::bulk("")]
             }
             ("SNAPSHOT", _) => {
@@ -78,6 +80,9 @@ impl ScriptedNode {
             ("READ", _) => return Reply::bulk(self.snapshot.clone()),
             (_, after) => {
                 let after = after.and_then(|it| it.parse().ok()).expect("LOG has an index");
+                if after < self.compacted_index {
+                    return Reply::Null;
+                }
                 let records = self.entries[after..].iter().map(|(record, _)| record.clone());
                 std::iter::once(Reply::bulk(BALLOT)).chain(records).collect()
             }

@@ -1,13 +1,15 @@
 //! Backups and exports while a node cannot provide a snapshot, or the master cannot be reached.
 
 use std::net::TcpListener;
+use std::path::Path;
 
 use arakoon::node::backup::SourceStatus;
 use arakoon::node::clock::wall_ms;
 use resp::Reply;
 use test_support::{Cluster, eventually, report_skipped};
 
-use super::{BACK_UP, Follower, arakoon, ask};
+use super::files::files;
+use super::{BACK_UP, Follower, arakoon, ask, restore};
 
 /// A replica that loses contact on a busy machine would make the backup choose another node.
 const LONG_LEASE: &str = "lease = \"2s\"";
@@ -45,7 +47,11 @@ fn damage_snapshot(cluster: &Cluster) {
         let mut paths = files.filter_map(|file| Some(file.ok()?.path()));
         paths.find(|path| path.extension().is_some_and(|it| it == "head"))
     });
-    let mut bytes = std::fs::read(&path).expect("read the snapshot");
+    flip_bit(&path);
+}
+
+fn flip_bit(path: &Path) {
+    let mut bytes = std::fs::read(path).expect("read the snapshot");
     bytes[40] ^= 1;
     std::fs::write(path, bytes).expect("write the snapshot");
 }
@@ -113,12 +119,17 @@ fn another_node_stands_in_for_one_with_a_damaged_snapshot() {
 
 #[test]
 fn a_backup_fails_with_the_cause_if_the_only_snapshot_is_damaged_or_missing() {
-    let cluster = Cluster::single_node();
-    damage_snapshot(&cluster);
+    // A restored node has no log before its snapshot.
+    let mut cluster = Cluster::single_node();
+    arakoon(&cluster, BACK_UP).succeeds_with(&[]);
+    restore(&mut cluster, "");
+    std::fs::remove_dir_all(cluster.file().with_file_name("backup")).expect("remove the backup");
+    ask(&cluster, &["SET", "key", "value"]);
+    ask(&cluster, &["SAVE"]);
+    let snapshots = files(&cluster.dir(0).join("heads"), "head");
+    snapshots.iter().for_each(|path| flip_bit(path));
     arakoon(&cluster, BACK_UP).fails_with(&["no node can provide a snapshot", "BGSAVE"]);
-    for file in std::fs::read_dir(cluster.dir(0).join("heads")).expect("list the snapshots") {
-        std::fs::remove_file(file.expect("a file").path()).expect("remove the snapshot");
-    }
+    std::fs::remove_file(snapshots.last().expect("a snapshot")).expect("remove the snapshot");
     arakoon(&cluster, BACK_UP).fails_with(&["no node can provide a snapshot", "cannot be read"]);
     arakoon(&cluster, "backup --list backup").fails_with(&["no complete backup"]);
     ask(&cluster, &["BGSAVE"]);

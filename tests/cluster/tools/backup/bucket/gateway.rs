@@ -16,6 +16,8 @@ pub enum Fate {
     ReplyLost,
     /// The client gets the reply without its last bytes.
     ReplyCut,
+    /// The client gets the status 200 in place of 206.
+    RangeAsWhole,
 }
 
 /// Starts a gateway, and returns its address. `decide` gets the head of each request in lower case.
@@ -62,6 +64,9 @@ fn serve(mut client: &TcpStream, store: &str, decide: impl Fn(&str) -> Fate) -> 
     match fate {
         Fate::ReplyLost => Ok(()),
         Fate::ReplyCut => client.write_all(&reply[..reply.len().saturating_sub(10)]),
+        Fate::RangeAsWhole if reply.starts_with(b"HTTP/1.1 206") => {
+            client.write_all(&[b"HTTP/1.1 200", &reply[12..]].concat())
+        }
         _ => client.write_all(&reply),
     }
 }

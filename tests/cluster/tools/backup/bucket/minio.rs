@@ -3,11 +3,11 @@
 use std::fs::File;
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 use tempfile::TempDir;
-use test_support::{eventually, free_ports, report_skipped};
+use test_support::{eventually, free_ports, report_skipped, run};
 
 pub const KEY_ID: &str = "tester";
 pub const SECRET: &str = "store-sesame";
@@ -82,6 +82,24 @@ impl Minio {
         let mut names: Vec<_> = entries.map(|it| it.file_name().display().to_string()).collect();
         names.sort();
         names
+    }
+
+    /// Stores a file as an object.
+    pub fn upload(&self, file: &Path, key: &str) {
+        let mut curl = Command::new("curl");
+        curl.args([
+            "-fsS",
+            "--noproxy",
+            "*",
+            "--retry",
+            "5",
+            "--aws-sigv4",
+            "aws:amz:us-east-1:s3",
+        ])
+        .args(["-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", "--user"])
+        .args([format!("{KEY_ID}:{SECRET}"), format!("http://{}/bucket/{key}", self.address)]);
+        let output = run(curl.arg("-T").arg(file));
+        assert!(output.status.success(), "{output:?}");
     }
 
     /// Removes an object behind the server's back.

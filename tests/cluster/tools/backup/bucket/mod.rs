@@ -3,6 +3,7 @@
 
 mod gateway;
 mod minio;
+mod quirks;
 
 use std::collections::HashMap;
 use std::process::Command;
@@ -18,7 +19,7 @@ use self::gateway::Fate;
 use self::minio::{KEY_ID, Minio, SECRET};
 use super::super::Outcome;
 use super::procedure::documented;
-use super::{Follower, ask, command, lose_all};
+use super::{Follower, ask, command, lose_all, released};
 
 const BACK_UP: &str = "backup --config cluster.toml --to s3://bucket/demo";
 const FOLLOW: &str = "backup --config cluster.toml --to s3://bucket/demo --follow --keep 7d";
@@ -113,6 +114,17 @@ fn a_flushall_is_undone_from_a_store_that_was_unreachable() {
 }
 
 #[test]
+fn a_released_backup_is_restored_and_continued() {
+    let Some(minio) = Minio::started() else { return };
+    let cluster = released::start();
+    for file in std::fs::read_dir(cluster.file().with_file_name("prefix")).expect("list").flatten()
+    {
+        minio.upload(&file.path(), &format!("demo/{}", file.file_name().display()));
+    }
+    released::check(cluster, "s3://bucket/demo", |it, line| Tools(it, &minio.address).run(line));
+}
+
+#[test]
 fn failed_requests_are_repeated_and_an_interrupted_upload_is_no_backup() {
     let Some((cluster, minio)) = node_and_store() else { return };
     // Random bytes keep the snapshot larger than one part.
@@ -166,7 +178,7 @@ fn failed_requests_are_repeated_and_an_interrupted_upload_is_no_backup() {
     assert!(parts.load(Ordering::SeqCst) >= 6, "the snapshot was not uploaded in parts");
     tools.run("restore --from s3://bucket/demo --dir restored").succeeds_with(&["Restored 2 keys"]);
 
-    let snapshot = minio.objects("demo").into_iter().find(|it| it.ends_with(".snapshot"));
+    let snapshot = minio.objects("demo").into_iter().rfind(|it| it.ends_with(".snapshot"));
     minio.lose(&format!("demo/{}", snapshot.expect("a snapshot")));
     direct.run("backup --list s3://bucket/demo").fails_with(&[".snapshot is damaged"]);
 }
@@ -332,4 +344,12 @@ fn the_certificate_of_the_store_is_verified() {
     Outcome::of(&mut command).fails_with(&["certificate", "AWS_CA_BUNDLE"]);
     Outcome::of(command.env("AWS_CA_BUNDLE", cluster.tls_file("ca.crt")))
         .succeeds_with(&["complete and verified"]);
+
+    // `openssl req -x509` marks a self-signed certificate as an authority too.
+    minio.kill();
+    for (from, to) in [("ca.crt", "public.crt"), ("ca.key", "private.key")] {
+        std::fs::copy(cluster.tls_file(from), minio.tls_file(to)).expect("copy the file");
+    }
+    minio.start();
+    Outcome::of(&mut command).fails_with(&["CA:FALSE"]);
 }

@@ -1,16 +1,21 @@
 //! `arakoon backup --to`: drives the archiver. It chooses the node, and decides when to commit,
 //! when a gap is final, and when the backup is complete.
 
+mod requests;
+mod snapshot_retries;
+mod upkeep;
+
 use std::fmt;
+use std::sync::Arc;
 use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
 
 use anyhow::bail;
 
+use self::snapshot_retries::{SnapshotRetries, describe_failures};
+use self::upkeep::Upkeep;
 use super::Backup;
-use super::requests;
-use super::snapshot_retries::SnapshotRetries;
-use super::snapshot_retries::describe_failures;
+use super::storage::{Medium, Storage, WriteLock};
 use crate::backup::{Archiver, ArchiverOptions, BackupError, Location, Step, format_time};
 use crate::client::{ClientError, Connector, Nodes};
 use crate::node::backup::SourceStatus;
@@ -38,6 +43,10 @@ const STOP_PATIENCE: Duration = Duration::from_secs(5);
 const SNAPSHOT_EVERY_BYTES: u64 = 1 << 30;
 /// See [`ArchiverOptions::segment_bytes`].
 const SEGMENT_BYTES: u64 = 64 << 20;
+/// See [`ArchiverOptions::items_max`]. An object store bills each byte of each commit.
+const ITEMS_MAX_IN_BUCKET: usize = 8;
+/// In a directory, a longer manifest costs little, and earlier releases can still read it.
+const ITEMS_MAX_IN_DIRECTORY: usize = 256;
 
 /// How a backup is written.
 #[derive(Clone, Copy, Debug)]
@@ -71,26 +80,37 @@ pub fn run(
     location: &Location,
     options: Options,
 ) -> anyhow::Result<Written> {
-    let Options { follows, keep, snapshot_every, commit_every, on_started } = options;
+    let Options { follows, keep, snapshot_every, on_started, .. } = options;
     let (nodes, stop) = (Nodes::new(connector, addresses), stop_signals::watch()?);
-    let (storage, _lock) = location.write(follows)?;
+    let (storage, lock) = location.write(follows)?;
+    let medium = storage.medium().clone();
     let ms = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
-    let options = ArchiverOptions {
+    let archiver_options = ArchiverOptions {
         snapshot_every_ms: ms(snapshot_every),
         snapshot_every_bytes: SNAPSHOT_EVERY_BYTES,
         segment_bytes: SEGMENT_BYTES,
         keep_ms: keep.map(ms),
+        items_max: if medium == Medium::Files {
+            ITEMS_MAX_IN_DIRECTORY
+        } else {
+            ITEMS_MAX_IN_BUCKET
+        },
     };
     let mut run = Run {
-        archiver: Archiver::open(storage.clone(), options)?,
+        archiver: Archiver::closed(storage.clone(), archiver_options),
+        medium,
+        lock,
+        options,
+        upkeep: Upkeep::new(),
         nodes,
         stop,
-        progress: Some(Progress::start("backing up", Unit::Bytes, None)),
+        has_signal: false,
+        is_stopped: false,
+        progress: Some(start_progress()),
         fetched_bytes: 0,
         served_at: Instant::now(),
         on_started: Some(on_started),
         warned_at: None,
-        follows,
         is_compacted: false,
         is_refused: false,
         target: None,
@@ -98,23 +118,22 @@ pub fn run(
         snapshot_asked_at: None,
         snapshot_warned_at: None,
     };
-    let mut doubt = run.catch_up(follows)?;
-    if follows {
+    run.open()?;
+    run.served_at = Instant::now();
+    let (backup, doubt) = if follows {
+        let doubt = run.catch_up()?;
         run.progress = None;
-        doubt = run.follow(doubt, commit_every)?;
+        let doubt = run.follow(doubt)?;
+        // The files were checked as they arrived, and a stop must be quick.
+        (super::open(&storage)?, doubt)
     } else {
-        run.archiver.finish_removal()?;
-    }
-    let Run { progress, fetched_bytes, mut nodes, archiver, .. } = run;
-    drop(progress);
-    // With `--follow`, the files were checked as they arrived, and a stop must be quick.
-    let backup = if follows { super::open(&storage)? } else { super::verify(&storage)? };
-    if let Some(range) = archiver.coverage().last().filter(|_| !follows) {
-        // The connection may have ended while the files were verified.
-        nodes.disconnect();
-        requests::report_saved(&mut nodes, range.to.time_ms);
-    }
-    Ok(Written { backup, fetched_bytes, doubt })
+        run.write_once(&storage)?
+    };
+    Ok(Written { backup, fetched_bytes: run.fetched_bytes, doubt })
+}
+
+fn start_progress() -> Progress {
+    Progress::start("backing up", Unit::Bytes, None)
 }
 
 /// Why a backup may lack writes that the cluster has acknowledged.
@@ -148,9 +167,16 @@ struct Target {
 
 struct Run {
     archiver: Archiver,
+    medium: Medium,
+    lock: WriteLock,
+    options: Options,
+    upkeep: Upkeep,
     nodes: Nodes,
     stop: Receiver<()>,
-    follows: bool,
+    /// Whether a stop signal has arrived that [`Run::pause`] has not returned yet.
+    has_signal: bool,
+    /// Whether it has returned one.
+    is_stopped: bool,
     progress: Option<Progress>,
     fetched_bytes: u64,
     /// When a step last succeeded.
@@ -173,10 +199,37 @@ struct Run {
 }
 
 impl Run {
+    /// Catches up and verifies all files. Those that are damaged are replaced like lost ones.
+    fn write_once(
+        &mut self,
+        storage: &Arc<dyn Storage>,
+    ) -> anyhow::Result<(Backup, Option<Doubt>)> {
+        loop {
+            let doubt = self.catch_up()?;
+            self.attempt(Archiver::finish_removal)?;
+            self.warn_of_refusal();
+            self.progress = None;
+            let (backup, mut errors) = super::find_damage(storage)?;
+            // The connection may have ended while the files were verified.
+            self.nodes.disconnect();
+            self.archiver.distrust(errors.iter().filter_map(BackupError::file_name));
+            match errors.pop() {
+                Some(error) => self.recover(error)?,
+                None if backup.rebuilt_because().is_some() => self.check_all()?,
+                None => {
+                    backup.check_end()?;
+                    self.report();
+                    return Ok((backup, doubt));
+                }
+            }
+            (self.progress, self.served_at) = (Some(start_progress()), Instant::now());
+        }
+    }
+
     /// Fetches and commits everything that the cluster had acknowledged when the backup began.
     /// Returns the reason if that is not certain.
-    fn catch_up(&mut self, follows: bool) -> anyhow::Result<Option<Doubt>> {
-        let had_backup = !self.archiver.coverage().is_empty();
+    fn catch_up(&mut self) -> anyhow::Result<Option<Doubt>> {
+        let (follows, had_backup) = (self.options.follows, self.has_backup());
         let never_gives_up = follows && had_backup;
         let mut goal = None;
         loop {
@@ -185,14 +238,18 @@ impl Run {
                 goal = goal.or(self.target);
             }
             // Without `--follow`, a snapshot that is due is completed, unless no node provides it.
-            let awaits_snapshot = self.archiver.is_taking_snapshot()
+            let awaits_files = self.archiver.is_taking_snapshot()
+                || self.archiver.is_refetching()
                 || step.as_ref().is_some_and(|it| it.snapshot_failure.is_some());
             if let Some(goal) = goal.filter(|goal| self.has_reached(goal))
                 && step.is_some()
-                && (follows || !awaits_snapshot)
+                && (follows || !awaits_files)
+                && self.commit()?
             {
-                self.commit()?;
                 return Ok(goal.doubt);
+            }
+            if never_gives_up {
+                self.keep_up()?;
             }
             let is_refused = self.is_refused && self.nodes.have_all_failed();
             let waits = never_gives_up || self.served_at.elapsed() < NODES_PATIENCE;
@@ -204,7 +261,7 @@ impl Run {
             }
             if self.pause(step.map_or(0, |step| step.fetched_bytes)) {
                 match (follows, had_backup) {
-                    (true, true) => self.commit()?,
+                    (true, true) => drop(self.commit()?),
                     (false, true) => bail!("interrupted; the backup is as it was before"),
                     (_, false) => bail!("interrupted before the backup was complete; run it again"),
                 }
@@ -215,65 +272,55 @@ impl Run {
 
     /// Archives the log until a signal arrives, and then up to the cluster's chosen index.
     /// `doubt` is the result of [`Run::catch_up`], and the result is the same for the stop.
-    fn follow(
-        &mut self,
-        doubt: Option<Doubt>,
-        commit_every: Duration,
-    ) -> anyhow::Result<Option<Doubt>> {
+    fn follow(&mut self, doubt: Option<Doubt>) -> anyhow::Result<Option<Doubt>> {
         let state = doubt.map_or("is complete".to_owned(), |doubt| doubt.to_string());
         self.note(&format!("the backup {state}; following the log of {}", self.nodes.address()));
-        let mut committed_at = Instant::now();
         loop {
             let fetched_bytes = self.step()?.map_or(0, |step| step.fetched_bytes);
-            if committed_at.elapsed() >= commit_every {
-                self.commit()?;
-                committed_at = Instant::now();
-            }
+            self.keep_up()?;
             if self.pause(fetched_bytes) {
                 break;
             }
         }
+        self.upkeep.failures = 0;
         self.commit()?;
+        self.check_all()?;
         let stopped_at = Instant::now();
         self.target = None;
-        let doubt = loop {
+        loop {
             let fetched_bytes = self.step()?.map(|step| step.fetched_bytes);
-            if let Some(target) = self.target.filter(|target| self.has_reached(target)) {
-                break target.doubt;
+            if let Some(target) = self.target.filter(|target| self.has_reached(target))
+                && self.commit()?
+            {
+                return Ok(target.doubt);
             }
             if stopped_at.elapsed() > STOP_PATIENCE || self.pause(fetched_bytes.unwrap_or(0)) {
-                self.note("WARNING: stopping without the cluster's latest entries");
-                break Some(Doubt::NotCaughtUp);
+                break;
             }
-        };
+        }
+        self.note("WARNING: stopping without the cluster's latest entries");
         self.commit()?;
-        Ok(doubt)
+        if self.archiver.is_damaged() || !self.has_backup() {
+            bail!("stopped before the backup was repaired; run the command again to repair it");
+        }
+        Ok(Some(Doubt::NotCaughtUp))
     }
 
     fn has_reached(&self, target: &Target) -> bool {
         self.archiver.restorable() >= Some(target.index)
     }
 
-    fn commit(&mut self) -> Result<(), BackupError> {
-        self.archiver.commit(wall_ms())?;
-        // A single run reports only after its files are verified.
-        if let Some(range) = self.archiver.coverage().last().filter(|_| self.follows)
-            && self.nodes.is_connected()
-        {
-            requests::report_saved(&mut self.nodes, range.to.time_ms);
-        }
-        Ok(())
-    }
-
     /// Runs one step of the archiver. If the node fails, switches to the next one and returns `None`.
     fn step(&mut self) -> anyhow::Result<Option<Step>> {
-        self.archiver.pause_snapshots(self.retries.is_paused());
+        let is_delayed = self.upkeep.delays_snapshots() && self.archiver.restorable().is_some();
+        self.archiver.pause_snapshots(self.retries.is_paused() || is_delayed);
         let stepped = self.archiver.step(&mut |command| {
             requests::call(&mut self.nodes, command).map_err(|error| {
                 self.is_refused |= matches!(error, ClientError::Refused(_));
                 error.to_string()
             })
         });
+        self.report_damage();
         let reason = match stepped {
             Ok(step) => match self.check_lag(&step.status) {
                 Ok(()) => {
@@ -288,7 +335,12 @@ impl Run {
                 error.to_string()
             }
             Err(BackupError::Node(reason)) => reason,
-            Err(error) => return Err(error.into()),
+            Err(error) => {
+                self.recover(error)?;
+                // The time that the storage has taken does not count against the nodes.
+                self.served_at = Instant::now();
+                return Ok(None);
+            }
         };
         // The first failure may follow a long wait for the storage, which is not the nodes' fault.
         if self.nodes.failures().is_empty() && self.served_at.elapsed() > NODES_PATIENCE {
@@ -407,9 +459,17 @@ impl Run {
     }
 
     /// Pauses unless the last step was busy. Returns whether a signal has asked for a stop.
-    fn pause(&self, fetched_bytes: u64) -> bool {
+    fn pause(&mut self, fetched_bytes: u64) -> bool {
         let pause = if fetched_bytes < BUSY_BYTES { POLL_EVERY } else { Duration::ZERO };
-        self.stop.recv_timeout(pause).is_ok()
+        let stops = std::mem::take(&mut self.has_signal) || self.stop.recv_timeout(pause).is_ok();
+        self.is_stopped |= stops;
+        stops
+    }
+
+    /// Returns whether a stop signal has arrived at any time.
+    fn is_stopping(&mut self) -> bool {
+        self.has_signal |= self.stop.try_recv().is_ok();
+        self.has_signal || self.is_stopped
     }
 
     fn note(&self, text: &str) {

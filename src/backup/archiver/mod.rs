@@ -4,20 +4,25 @@
 //! while a large snapshot is copied. Chosen entries are the same on all nodes, so any step may go
 //! to another node. What the steps have fetched becomes part of the backup at [`Archiver::commit`].
 
-use std::sync::Arc;
+mod recovery;
+mod refetch;
+
+use std::collections::BTreeSet;
 
 use resp::Reply;
 
+pub use self::recovery::Findings;
+use self::refetch::Refetch;
 use super::error::{BackupError, at};
 use super::files::Files;
-use super::manifest::{Chain, Correction, Coverage, Manifest, SnapshotFile, Tag, snapshot_name};
-use super::reader::{Backup, read_ahead_ms, verify_snapshot};
+use super::manifest::{Chain, Coverage, Manifest, SnapshotFile, Tag, snapshot_name};
+use super::manifest_file::Stored;
+use super::reader::{read_ahead_ms, verify_snapshot};
 use super::replay::Marks;
-use super::storage::{INCOMPLETE, LOCK, Medium, NewFile, Revision, Storage};
+use super::storage::NewFile;
 use super::tail::Tail;
 use crate::node::backup::protocol::{
-    self, CLOCK_TOLERANCE_MS, NO_SNAPSHOT, Offer, Request, SourceStatus, ballot_text, hash_text,
-    real_ms,
+    self, CLOCK_TOLERANCE_MS, NO_SNAPSHOT, Offer, Request, SourceStatus, hash_text, real_ms,
 };
 use crate::node::backup::records::Records;
 use crate::paxos::Index;
@@ -43,6 +48,8 @@ pub struct ArchiverOptions {
     /// How long a moment stays restorable. Files that only older moments need are removed. `None`
     /// keeps all files.
     pub keep_ms: Option<u64>,
+    /// The most finished files that the manifest itself lists. Further ones are in separate lists.
+    pub items_max: usize,
 }
 
 /// The result of [`Archiver::step`].
@@ -60,15 +67,35 @@ pub struct Step {
 }
 
 /// Writes one backup. The caller must keep other archivers out of a directory. After an error
-/// other than [`BackupError::Node`] and [`BackupError::Compacted`], it must not be used further.
+/// other than [`BackupError::Node`] and [`BackupError::Compacted`], it needs [`Archiver::reopen`].
 pub struct Archiver {
     files: Files,
     options: ArchiverOptions,
     /// Everything that has been fetched, committed or not. Its last chain has no snapshot while
     /// the first one is being fetched.
     manifest: Manifest,
-    /// The manifest in the storage.
-    committed: Option<(Manifest, Revision)>,
+    /// What was committed, with the losses that have been found since.
+    committed: Stored,
+    /// Whether the storage holds exactly `committed`.
+    is_stored: bool,
+    /// See [`Archiver::has_news`].
+    has_news: bool,
+    /// Whether this archiver has taken over the backup.
+    was_open: bool,
+    /// See [`Archiver::knows_cluster`].
+    knows_cluster: bool,
+    /// The files that have the right size but a wrong content.
+    damaged_files: BTreeSet<String>,
+    /// The number of calls of [`Archiver::check_some`].
+    checks: usize,
+    /// See [`Archiver::pause_snapshots`].
+    pauses_snapshots: bool,
+    fetching: Fetching,
+}
+
+/// The state that [`Archiver::reopen`] drops.
+#[derive(Default)]
+struct Fetching {
     /// The end of the last chain. If it is `None`, the next entry begins a file.
     tail: Option<Tail>,
     transfer: Option<Transfer>,
@@ -76,8 +103,10 @@ pub struct Archiver {
     awaited: Option<Index>,
     /// The index of the last snapshot that was damaged or unreadable on a node.
     damaged: Option<Index>,
-    /// See [`Archiver::pause_snapshots`].
-    pauses_snapshots: bool,
+    /// Whether a node's older snapshot was chosen, and the backup has not caught up since. The node
+    /// compacts the log after that snapshot first, so a second attempt takes the newest.
+    has_tried_older: bool,
+    refetch: Refetch,
     /// Whether the last chain has ended at a gap, so that the next snapshot begins a new one.
     has_gap: bool,
     /// The `available` and `complete_ms` of a status, until the last chain has reached that index.
@@ -98,103 +127,60 @@ impl Transfer {
     }
 }
 
-/// What a storage holds.
-struct Contents {
-    names: Vec<String>,
-    /// It was read after `names`.
-    manifest: Option<(Manifest, Revision)>,
-}
-
-impl Contents {
-    fn read(storage: &dyn Storage) -> Result<Contents, BackupError> {
-        let listed = storage.list().map_err(at(storage.location()))?;
-        let names: Vec<String> = listed.into_iter().map(|(name, _)| name).collect();
-        let manifest = Manifest::read(storage)?;
-        let is_ours = names.iter().any(|name| name == INCOMPLETE) || manifest.is_some();
-        match names.iter().find(|name| !is_ours && *name != LOCK && *name != "lost+found") {
-            None => Ok(Contents { names, manifest }),
-            Some(name) => Err(BackupError::Refused(format!(
-                "{} is not a backup, but holds other files such as {name:?}; choose an empty {}",
-                storage.location().display(),
-                storage.medium().place()
-            ))),
-        }
-    }
-}
-
 impl Archiver {
-    /// Fails unless `storage` is empty, or holds a backup or the remains of an interrupted one.
-    pub fn check_storage(storage: &dyn Storage) -> Result<(), BackupError> {
-        Contents::read(storage).map(drop)
-    }
-
-    /// Begins a backup in `storage`, or continues the one that it holds.
-    pub fn open(
-        storage: Arc<dyn Storage>,
-        options: ArchiverOptions,
-    ) -> Result<Archiver, BackupError> {
-        let Contents { names, manifest: mut committed } = Contents::read(&*storage)?;
-        let mut manifest = committed.as_ref().map(|(it, _)| it.clone()).unwrap_or_default();
-        Backup::with_manifest(storage.clone(), manifest.clone()).check_sizes()?;
-        storage.prepare(committed.is_some()).map_err(at(storage.location()))?;
-        if let Medium::Objects { writer } = storage.medium() {
-            // After this write, no earlier writer can commit. All of `names` come from those writers,
-            // so the ones that the manifest does not list can be removed.
-            manifest.writer = Some(writer.clone());
-            let revision = manifest.write(&*storage, committed.as_ref().map(|(_, it)| it))?;
-            committed = Some((manifest.clone(), revision));
-        }
-        let names = names.into_iter().chain(manifest.files().map(|(name, _)| name));
-        let mut archiver = Archiver {
-            files: Files::new(storage, names),
-            options,
-            manifest,
-            committed,
-            tail: None,
-            transfer: None,
-            awaited: None,
-            damaged: None,
-            pauses_snapshots: false,
-            has_gap: false,
-            complete: None,
-        };
-        archiver.remove_unlisted(usize::MAX)?;
-        Ok(archiver)
-    }
-
     /// Returns the ranges of moments that the committed backup covers, oldest first.
     pub fn coverage(&self) -> Vec<Coverage> {
-        self.committed.as_ref().map(|(it, _)| it.coverage()).unwrap_or_default()
+        self.committed.manifest.coverage()
+    }
+
+    /// Returns whether the last moment of the committed backup needs a lost file.
+    pub fn is_damaged(&self) -> bool {
+        self.committed.manifest.is_damaged()
+    }
+
+    /// Returns whether a commit would add files or entries, and not merely extend the covered time.
+    pub fn has_news(&self) -> bool {
+        self.has_news
+    }
+
+    /// Returns whether a node has shown that this is a backup of its cluster.
+    pub fn knows_cluster(&self) -> bool {
+        self.knows_cluster
+    }
+
+    /// Returns why the storage has refused to remove a file, if it has since the last call.
+    pub fn take_refusal(&mut self) -> Option<BackupError> {
+        self.files.refusal.take()
     }
 
     /// Returns the last index that was fetched, or `None` while a restore to that index would need a
-    /// snapshot that is not fetched yet.
+    /// file that is lost, or a snapshot that is not fetched yet.
     pub fn restorable(&self) -> Option<Index> {
-        let chain = self.manifest.chains.last().filter(|_| !self.has_gap)?;
-        (chain.snapshots.last()?.index >= chain.skips_index).then_some(Index(chain.last_index))
+        let chain = self.manifest.chains.last().filter(|_| !self.fetching.has_gap)?;
+        (chain.base()?.index >= chain.skips_index).then_some(Index(chain.last_index))
     }
 
     /// Returns whether a snapshot is awaited or being fetched.
     pub fn is_taking_snapshot(&self) -> bool {
-        self.awaited.is_some() || self.transfer.is_some()
+        self.fetching.awaited.is_some() || self.fetching.transfer.is_some()
     }
 
     /// Returns the bytes fetched and the size of the snapshot that is being fetched.
     pub fn transfer(&self) -> Option<(u64, u64)> {
-        self.transfer.as_ref().map(|it| (it.offset_bytes, it.offer.file_bytes))
+        self.fetching.transfer.as_ref().map(|it| (it.offset_bytes, it.offer.file_bytes))
     }
 
     /// Stops or resumes the requests for snapshots. Entries are fetched in either case.
     pub fn pause_snapshots(&mut self, pauses: bool) {
         self.pauses_snapshots = pauses;
-        self.awaited = self.awaited.filter(|_| !pauses);
+        self.fetching.awaited = self.fetching.awaited.filter(|_| !pauses);
     }
 
     /// Gives up the entries that the nodes have compacted. The next step begins a new chain. Call it
     /// after [`BackupError::Compacted`], once the other nodes have been tried.
     pub fn accept_gap(&mut self) {
         self.abandon_transfer();
-        self.has_gap = true;
+        self.fetching.has_gap = true;
     }
 
     /// Fetches the next entries and the next part of a snapshot from one node.
@@ -211,6 +197,8 @@ impl Archiver {
                 Err(error) => return Err(error),
             };
         fetched_bytes += self.fetch_entries(call, &status)?;
+        fetched_bytes += self.refetch(call, &status)?;
+        self.fetching.has_tried_older &= self.restorable() < Some(status.available);
         self.note_complete(&status);
         Ok(Step { status, fetched_bytes, snapshot, snapshot_failure })
     }
@@ -219,10 +207,12 @@ impl Archiver {
     /// that belong to it. `status` must come from a node of this backup's cluster.
     pub fn note_complete(&mut self, status: &SourceStatus) {
         if status.complete_ms != 0 {
-            self.complete = Some((status.available, status.complete_ms));
+            self.fetching.complete = Some((status.available, status.complete_ms));
         }
-        let Some(chain) = self.manifest.chains.last_mut().filter(|_| !self.has_gap) else { return };
-        let reached = self.complete.take_if(|(index, _)| index.0 <= chain.last_index);
+        let Some(chain) = self.manifest.chains.last_mut().filter(|_| !self.fetching.has_gap) else {
+            return;
+        };
+        let reached = self.fetching.complete.take_if(|(index, _)| index.0 <= chain.last_index);
         // The time of a later entry supersedes the report.
         let Some((_, time_ms)) = reached.filter(|(index, _)| index.0 == chain.last_index) else {
             return;
@@ -238,21 +228,36 @@ impl Archiver {
     /// `now_ms` is the time of day on this machine. A file must be too old both by that clock and by
     /// the cluster's, so that one wrong clock cannot remove it.
     pub fn commit(&mut self, now_ms: u64) -> Result<(), BackupError> {
-        if let (Some(keep_ms), Some(last)) = (self.options.keep_ms, self.manifest.coverage().pop())
+        self.expire(now_ms);
+        if let Some((tail, chain)) =
+            self.fetching.tail.as_mut().zip(self.manifest.chains.last_mut())
         {
-            self.manifest.retain(keep_ms, now_ms.min(last.to.time_ms));
-        }
-        if let Some((tail, chain)) = self.tail.as_mut().zip(self.manifest.chains.last_mut()) {
             tail.save(&mut self.files, &mut chain.segments, false)?;
         }
         let mut complete = self.manifest.clone();
         complete.chains.retain(|chain| !chain.snapshots.is_empty());
-        let (old, revision) = self.committed.as_ref().map(|(it, revision)| (it, revision)).unzip();
-        if !complete.chains.is_empty() && old != Some(&complete) {
-            let revision = complete.write(&*self.files.storage, revision)?;
-            self.committed = Some((complete, revision));
+        if !complete.chains.is_empty() && (!self.is_stored || self.committed.manifest != complete) {
+            let tail = self.fetching.tail.as_ref().map(Tail::first);
+            let open_from =
+                tail.into_iter().chain(self.fetching.transfer.as_ref().map(|it| it.offer.index));
+            let open_from = open_from.min().map_or(u64::MAX, |index| index.0);
+            self.committed.replace(complete, &mut self.files, open_from, self.options.items_max)?;
+            self.is_stored = true;
         }
+        self.has_news = false;
         self.remove_unlisted(REMOVED_PER_COMMIT_MAX)
+    }
+
+    /// Drops the files that are too old from the manifest in memory. While the last moment cannot be
+    /// restored, the older ones are all that the backup has.
+    fn expire(&mut self, now_ms: u64) {
+        if let Some(keep_ms) = self.options.keep_ms
+            && self.knows_cluster
+            && !self.manifest.is_damaged()
+            && let Some(last) = self.manifest.chains.iter().rev().find_map(Chain::coverage)
+        {
+            self.manifest.retain(keep_ms, now_ms.min(last.to.time_ms));
+        }
     }
 
     /// Removes all files that [`Archiver::commit`] has left for later. Call it only after a commit.
@@ -284,6 +289,7 @@ impl Archiver {
         if chains.is_empty() {
             cluster_identity.clone_from(&status.identity);
         }
+        self.knows_cluster = true;
         Ok(())
     }
 
@@ -300,13 +306,13 @@ impl Archiver {
     /// Returns the index that the next snapshot must include, or `None` if no snapshot is due.
     fn snapshot_due(&self) -> Option<Index> {
         let Some(chain) = self.manifest.chains.last() else { return Some(Index(0)) };
-        let newest = chain.snapshots.last()?;
-        if self.has_gap {
+        let first = chain.snapshots.first()?;
+        if self.fetching.has_gap {
             return Some(Index(chain.last_index).next());
         }
-        if chain.skips_index > newest.index {
-            return Some(Index(chain.skips_index));
-        }
+        let least = first.index.max(chain.skips_index).max(self.fetching.refetch.given_up_index);
+        let newest = chain.snapshots.iter().rfind(|it| !it.lost).filter(|it| it.index >= least);
+        let Some(newest) = newest else { return Some(Index(least)) };
         let since = chain.segments.iter().filter(|it| it.first_index > newest.index);
         let bytes: u64 = since.map(|segment| segment.bytes).sum();
         // The snapshot's time is in the future if the cluster's clock was ahead when it was taken.
@@ -336,21 +342,34 @@ impl Archiver {
 
     /// Requests a snapshot if one is due, and begins its transfer once the node offers it.
     fn begin_snapshot(&mut self, call: Call, status: &SourceStatus) -> Result<(), BackupError> {
-        if self.transfer.is_some() || self.pauses_snapshots {
+        if self.fetching.transfer.is_some() || self.pauses_snapshots {
             return Ok(());
         }
         // Repeat the same request until it is met. On a busy cluster, a snapshot would never
         // include the index that is the latest when it is finished.
-        self.awaited = self.awaited.or_else(|| self.snapshot_due());
-        let Some(awaited) = self.awaited else { return Ok(()) };
+        self.fetching.awaited = self.fetching.awaited.or_else(|| self.snapshot_due());
+        let Some(awaited) = self.fetching.awaited else { return Ok(()) };
         // A node replaces a damaged file only if it is asked for a later index, which it must have
         // applied. On an idle cluster, another node's snapshot at the same index has to do.
-        let later = self.damaged.map(Index::next).filter(|later| *later <= status.available);
+        let later =
+            self.fetching.damaged.map(Index::next).filter(|later| *later <= status.available);
         let oldest = later.map_or(awaited, |later| later.max(awaited));
-        let mut offer = match ask(call, &Request::Snapshot(oldest))? {
+        let reply = match ask(call, &Request::Snapshot(oldest))? {
             Reply::Null => return Ok(()),
-            reply => Offer::decode(&reply).filter(|it| it.index >= oldest).ok_or_else(malformed)?,
+            reply => reply,
         };
+        let mut offer =
+            Offer::decode(&reply).filter(|it| it.index >= oldest).ok_or_else(malformed)?;
+        let mut next = None;
+        // An older snapshot covers more moments, perhaps the one before a mistake.
+        if let Some(older) = Offer::decode_oldest(&reply).filter(|it| it.index >= oldest)
+            && self.restorable().is_none()
+            && !std::mem::replace(&mut self.fetching.has_tried_older, true)
+        {
+            // The empty state costs nothing, so the newest snapshot is fetched as well.
+            next = (older.index == Index(0)).then_some(offer.index);
+            offer = older;
+        }
         let tag = self.files.new_tag();
         let name = snapshot_name(offer.index.0, &tag);
         let mut file = self.files.create(&name, offer.file_bytes)?;
@@ -361,7 +380,7 @@ impl Archiver {
             offset_bytes = bytes.len() as u64;
             (offer.file_bytes, offer.hash) = (offset_bytes, hash);
         }
-        if self.has_gap || self.manifest.chains.is_empty() {
+        if self.fetching.has_gap || self.manifest.chains.is_empty() {
             self.close_tail()?;
             self.manifest.chains.push(Chain {
                 last_index: offer.index.0,
@@ -370,22 +389,22 @@ impl Archiver {
                 ..Chain::default()
             });
         }
-        (self.awaited, self.has_gap) = (None, false);
-        self.transfer = Some(Transfer { offer, tag, file, offset_bytes });
+        (self.fetching.awaited, self.fetching.has_gap) = (next, false);
+        self.fetching.transfer = Some(Transfer { offer, tag, file, offset_bytes });
         Ok(())
     }
 
     /// Discards the snapshot that is being fetched. If it is the first of its chain, the chain is
     /// discarded too.
     fn abandon_transfer(&mut self) {
-        (self.transfer, self.awaited) = (None, None);
+        (self.fetching.transfer, self.fetching.awaited) = (None, None);
         if self.manifest.chains.pop_if(|chain| chain.snapshots.is_empty()).is_some() {
-            (self.tail, self.has_gap) = (None, true);
+            (self.fetching.tail, self.fetching.has_gap) = (None, true);
         }
     }
 
     fn fetch_snapshot(&mut self, call: Call) -> Result<u64, BackupError> {
-        let Some(Transfer { offer, tag, file, offset_bytes }) = &mut self.transfer else {
+        let Some(Transfer { offer, tag, file, offset_bytes }) = &mut self.fetching.transfer else {
             return Ok(0);
         };
         let left = offer.file_bytes - *offset_bytes;
@@ -416,7 +435,7 @@ impl Archiver {
     /// Discards the snapshot that is being fetched because it is damaged, and returns the error.
     fn reject_snapshot(&mut self, index: Index, reason: &str) -> BackupError {
         self.abandon_transfer();
-        self.damaged = Some(index);
+        self.fetching.damaged = Some(index);
         BackupError::NoSnapshot(format!(
             "the one at index {index} is damaged ({reason}); check the node's disk, and run BGSAVE \
              on the master to replace it"
@@ -430,7 +449,8 @@ impl Archiver {
         let is_ready = |it: &mut Transfer| {
             it.offset_bytes == it.offer.file_bytes && it.offer.index.0 <= reached
         };
-        let Some(Transfer { offer, tag, mut file, .. }) = self.transfer.take_if(is_ready) else {
+        let Some(Transfer { offer, tag, mut file, .. }) = self.fetching.transfer.take_if(is_ready)
+        else {
             return Ok(None);
         };
         let name = snapshot_name(offer.index.0, &tag);
@@ -450,18 +470,28 @@ impl Archiver {
         if chain.snapshots.is_empty() {
             chain.set_initial_offset(ahead_ms);
         }
-        chain.snapshots.push(SnapshotFile {
+        let mut snapshot = SnapshotFile {
             index: offer.index.0,
             time_ms: real_ms(offer.stamp_ms, ahead_ms),
             bytes: offer.file_bytes,
             hash: offer.hash,
             tag,
-        });
+            lost: false,
+        };
+        match chain.snapshots.binary_search_by_key(&snapshot.index, |it| it.index) {
+            Ok(lost) => {
+                snapshot.time_ms = chain.snapshots[lost].time_ms;
+                chain.snapshots[lost] = snapshot;
+            }
+            Err(position) => chain.snapshots.insert(position, snapshot),
+        }
+        self.damaged_files.remove(&name);
+        self.has_news = true;
         Ok(Some(offer.index))
     }
 
     fn fetch_entries(&mut self, call: Call, status: &SourceStatus) -> Result<u64, BackupError> {
-        let Some(chain) = self.manifest.chains.last().filter(|_| !self.has_gap) else {
+        let Some(chain) = self.manifest.chains.last().filter(|_| !self.fetching.has_gap) else {
             return Ok(0);
         };
         let (after, mut fetched_bytes) = (Index(chain.last_index), 0);
@@ -488,50 +518,29 @@ impl Archiver {
     /// Checks the records of the entries from `first` on, and adds them to the last chain.
     fn append(&mut self, first: Index, bytes: &[u8]) -> Result<(), BackupError> {
         let mut records = Records::new(bytes, bytes.len() as u64, first);
-        let (mut marks, mut last) = (Vec::new(), None);
+        let mut marks = Vec::new();
         while let Some(entry) =
             records.next_entry().map_err(|it| BackupError::Node(it.to_string()))?
         {
-            marks.push((entry.index, Marks::of(&entry)?));
-            last = Some(entry.position());
+            marks.push((entry.position(), Marks::of(&entry)?));
         }
-        let Some(last) = last else { return Ok(()) };
-        if self.tail.as_ref().is_some_and(|it| it.bytes() >= self.options.segment_bytes) {
+        let Some((last, _)) = marks.last() else { return Ok(()) };
+        if self.fetching.tail.as_ref().is_some_and(|it| it.bytes() >= self.options.segment_bytes) {
             self.close_tail()?;
         }
         let chain = self.manifest.chains.last_mut().expect("entries belong to a chain");
-        let tail = match &mut self.tail {
+        let tail = match &mut self.fetching.tail {
             Some(tail) => tail,
             none => none.insert(Tail::open(&mut self.files, &mut chain.segments, first)?),
         };
         tail.append(&self.files, &mut chain.segments, (first, last.index), bytes)?;
-        for (index, Marks { stamp_ms, ahead_ms, confirms_skips }) in marks {
-            chain.stamp_ms = chain.stamp_ms.max(stamp_ms);
-            if stamp_ms != 0 {
-                // The entry's time supersedes what the nodes have reported before it.
-                chain.complete_ms = 0;
-            }
-            if let Some(ahead_ms) = ahead_ms {
-                chain.corrections.push(Correction {
-                    index: index.0,
-                    before_ms: real_ms(chain.stamp_ms, chain.ahead_ms.unwrap_or(0)),
-                    after_ms: real_ms(chain.stamp_ms, ahead_ms),
-                });
-                chain.ahead_ms = Some(ahead_ms);
-            }
-            if confirms_skips {
-                chain.skips_index = index.0;
-            }
-            if let Some(empty) = chain.snapshots.first_mut().filter(|it| it.time_ms == 0) {
-                empty.time_ms = real_ms(stamp_ms, chain.ahead_ms.unwrap_or(0));
-            }
-        }
-        (chain.last_index, chain.last_ballot) = (last.index.0, ballot_text(last.ballot));
+        marks.iter().for_each(|(position, marks)| chain.add_entry(*position, marks));
+        self.has_news = true;
         Ok(())
     }
 
     fn close_tail(&mut self) -> Result<(), BackupError> {
-        match self.tail.take().zip(self.manifest.chains.last_mut()) {
+        match self.fetching.tail.take().zip(self.manifest.chains.last_mut()) {
             Some((mut tail, chain)) => tail.save(&mut self.files, &mut chain.segments, true),
             None => Ok(()),
         }
@@ -540,8 +549,8 @@ impl Archiver {
     /// Removes up to `count_max` files that are no longer needed. The manifest in memory must list
     /// every file that the committed one does.
     fn remove_unlisted(&mut self, count_max: usize) -> Result<(), BackupError> {
-        let listed = self.manifest.files().map(|(name, _)| name);
-        let needed = listed.chain(self.transfer.iter().map(Transfer::name)).collect();
+        let listed = self.manifest.files().chain(self.committed.lists()).map(|(name, _)| name);
+        let needed = listed.chain(self.fetching.transfer.iter().map(Transfer::name)).collect();
         self.files.remove_all_but(&needed, count_max)
     }
 }

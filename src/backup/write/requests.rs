@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use resp::Reply;
 
-use crate::client::{ClientError, Nodes};
+use crate::client::{Client, ClientError, Nodes};
 use crate::node::backup::{NO_SNAPSHOT, Request, SourceStatus};
 
 /// How long a node may take to report its status.
@@ -37,10 +37,33 @@ pub fn call(nodes: &mut Nodes, command: &[String]) -> Result<Reply, ClientError>
     }
 }
 
-/// Tells the node in use that the backup covers `time_ms`. Only its metrics depend on that, so a
-/// failure is ignored.
-pub fn report_saved(nodes: &mut Nodes, time_ms: u64) {
-    let _ = nodes.exchange(SAVED_TIMEOUT, |client| client.call(&Request::Saved(time_ms).command()));
+/// Tells the node in use that the backup covers `time_ms`, and whether it has lost later moments. Only
+/// the node's metrics depend on that, so a failure is ignored.
+pub fn report(nodes: &mut Nodes, time_ms: u64, is_damaged: bool) {
+    let _ = nodes.exchange(SAVED_TIMEOUT, |client| send_report(client, time_ms, is_damaged));
+}
+
+/// Like [`report`], for all other nodes at the same time.
+pub fn report_to_others(nodes: &Nodes, time_ms: u64, is_damaged: bool) {
+    let connector = nodes.connector();
+    let tell = move |address: &str| {
+        let mut client = connector.open(address, SAVED_TIMEOUT)?;
+        connector.log_in(&mut client)?;
+        send_report(&mut client, time_ms, is_damaged)
+    };
+    std::thread::scope(|scope| {
+        for address in nodes.other_addresses() {
+            scope.spawn(move || drop(tell(address)));
+        }
+    });
+}
+
+fn send_report(client: &mut Client, time_ms: u64, is_damaged: bool) -> Result<Reply, ClientError> {
+    // A release before 0.4.0 refuses DAMAGED, but it can still lower its time.
+    if is_damaged && client.call(&Request::Damaged(time_ms).command())? == Reply::OK {
+        return Ok(Reply::OK);
+    }
+    client.call(&Request::Saved(time_ms).command())
 }
 
 /// Returns the master's status, whose chosen index includes every write that was acknowledged

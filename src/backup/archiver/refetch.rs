@@ -1,0 +1,100 @@
+//! Fetches lost segments again, as far back as a node's log reaches. The manifest's checksum proves
+//! that the new file equals the lost one.
+
+use super::{Archiver, Call, ask, malformed};
+use crate::backup::error::BackupError;
+use crate::backup::manifest::Segment;
+use crate::node::backup::protocol::{self, Request, SourceStatus};
+use crate::node::backup::records::Records;
+use crate::paxos::Index;
+
+/// A segment is given up after this many failed requests, because a node may be unable to read an
+/// old part of its log.
+const FAILURES_MAX: u32 = 3;
+
+/// The progress with the lost segments of the last chain. The newest comes first.
+#[derive(Default)]
+pub(super) struct Refetch {
+    /// The lost segments up to this index cannot be fetched.
+    pub given_up_index: u64,
+    /// The records so far, and the index of the last.
+    partial: Option<(Vec<u8>, Index)>,
+    failures: u32,
+}
+
+impl Archiver {
+    /// Returns whether a lost segment can still be fetched again.
+    pub fn is_refetching(&self) -> bool {
+        self.next_lost_segment().is_some()
+    }
+
+    /// Returns the position of the newest lost segment that follows a usable snapshot.
+    fn next_lost_segment(&self) -> Option<usize> {
+        let chain = self.manifest.chains.last().filter(|_| !self.fetching.has_gap)?;
+        let intact = chain.snapshots.iter().find(|it| !it.lost).map(|it| it.index);
+        let coming = self.fetching.transfer.as_ref().map(|it| it.offer.index.0);
+        let after =
+            intact.into_iter().chain(coming).min()?.max(self.fetching.refetch.given_up_index);
+        chain.segments.iter().rposition(|it| it.lost && it.last_index > after)
+    }
+
+    /// Fetches the next part of a lost segment, and returns its size.
+    pub(super) fn refetch(
+        &mut self,
+        call: Call,
+        status: &SourceStatus,
+    ) -> Result<u64, BackupError> {
+        let partial = self.fetching.refetch.partial.take();
+        let Some(number) = self.next_lost_segment() else { return Ok(0) };
+        let segment = &mut self.manifest.chains.last_mut().expect("has a segment").segments[number];
+        if status.available.0 < segment.last_index {
+            return Ok(0);
+        }
+        let refetch = &mut self.fetching.refetch;
+        let (mut records, mut last) =
+            partial.unwrap_or((Vec::new(), Index(segment.first_index - 1)));
+        let before = records.len();
+        if let Err(error) = fetch(call, segment, &mut records, &mut last) {
+            refetch.failures += 1;
+            if refetch.failures < FAILURES_MAX {
+                return Err(error);
+            }
+        }
+        let fetched_bytes = (records.len() - before) as u64;
+        if fetched_bytes > 0 && last.0 < segment.last_index {
+            refetch.partial = Some((records, last));
+            return Ok(fetched_bytes);
+        }
+        refetch.failures = 0;
+        if (records.len() as u64, crc32c::crc32c(&records)) == (segment.bytes, segment.checksum) {
+            (segment.tag, segment.lost) = (self.files.new_tag(), false);
+            self.damaged_files.remove(&segment.name());
+            self.files.put(&segment.name(), &records)?;
+            self.has_news = true;
+        } else {
+            refetch.given_up_index = segment.last_index;
+        }
+        Ok(fetched_bytes)
+    }
+}
+
+/// Appends the records of `segment` after `last`, unless the node has compacted them.
+fn fetch(
+    call: Call,
+    segment: &Segment,
+    records: &mut Vec<u8>,
+    last: &mut Index,
+) -> Result<(), BackupError> {
+    let bytes = match ask(call, &Request::Log(*last))? {
+        resp::Reply::Null => return Ok(()),
+        reply => protocol::decode_log(&reply).ok_or_else(malformed)?.1,
+    };
+    let mut fetched = Records::new(&bytes[..], bytes.len() as u64, last.next());
+    while last.0 < segment.last_index
+        && let Some(entry) = fetched.next_entry().map_err(|it| BackupError::Node(it.to_string()))?
+    {
+        *last = entry.index;
+    }
+    records.extend_from_slice(&bytes[..fetched.offset as usize]);
+    Ok(())
+}

@@ -1,0 +1,203 @@
+//! Finds the files of a backup that are lost, and the moments that remain without them.
+//!
+//! A lost file stays in its chain with a mark, and so do the files that depend on it. Only retention
+//! removes them. A file that is put back, or fetched again, therefore restores all its moments.
+
+use std::collections::{BTreeSet, HashMap};
+use std::ops::ControlFlow;
+
+use super::error::{BackupError, at};
+use super::manifest::{Chain, Manifest, Segment, SnapshotFile};
+use super::reader::{Backup, length_of};
+use super::replay::Marks;
+use super::storage::Storage;
+use crate::planted::{Bug, plants};
+
+/// A listing is trusted once this many files that it lacks have proved to be missing.
+const CONFIRMED_MISSES_MAX: u32 = 8;
+
+/// The names and sizes of the files in a storage.
+pub(super) struct Listing {
+    sizes: HashMap<String, Option<u64>>,
+    confirmed_misses: u32,
+}
+
+impl Listing {
+    pub fn read(storage: &dyn Storage) -> Result<Listing, BackupError> {
+        let sizes = storage.list().map_err(at(storage.location()))?.into_iter().collect();
+        Ok(Listing { sizes, confirmed_misses: 0 })
+    }
+
+    /// Returns the names in order.
+    pub fn names(&self) -> BTreeSet<&str> {
+        self.sizes.keys().map(String::as_str).collect()
+    }
+
+    pub fn contains(&self, name: &str) -> bool {
+        self.sizes.contains_key(name)
+    }
+
+    /// Returns whether a file exists and has at least `bytes`. Some stores list new objects late, so
+    /// a file that the listing lacks is looked up.
+    pub fn has(
+        &mut self,
+        storage: &dyn Storage,
+        name: &str,
+        bytes: u64,
+    ) -> Result<bool, BackupError> {
+        let length = match self.sizes.get(name) {
+            Some(Some(length)) => Some(*length),
+            None if self.confirmed_misses >= CONFIRMED_MISSES_MAX => None,
+            _ => length_of(storage, name)?,
+        };
+        self.confirmed_misses += u32::from(length.is_none());
+        Ok(length >= Some(bytes))
+    }
+}
+
+/// Brings the marks of a manifest up to date.
+pub(super) struct Audit<'a> {
+    /// It reads the files. Its own manifest is not used.
+    pub reader: Backup,
+    pub listing: &'a mut Listing,
+    /// The files that are known to have a wrong content. The audit adds those that it finds.
+    pub damaged: &'a mut BTreeSet<String>,
+}
+
+impl Audit<'_> {
+    /// Marks the files that are missing, truncated or damaged, and unmarks those that are back.
+    /// Returns the names of the files that it has marked.
+    pub fn run(&mut self, manifest: &mut Manifest) -> Result<Vec<String>, BackupError> {
+        let before: BTreeSet<String> = manifest.lost_files().map(|(name, _)| name).collect();
+        for chain in manifest.chains.iter_mut().rev() {
+            let mut is_next_lost = false;
+            for segment in chain.segments.iter_mut().rev() {
+                self.check_segment(segment, is_next_lost)?;
+                is_next_lost = segment.lost;
+            }
+            for snapshot in chain.snapshots.iter_mut().rev() {
+                let name = snapshot.name();
+                snapshot.lost = !self.exists(&name, snapshot.bytes, snapshot.lost)?
+                    || snapshot.lost
+                        && !self.passes(name, self.reader.verified_snapshot(snapshot).map(drop))?;
+            }
+        }
+        let lost = manifest.lost_files().map(|(name, _)| name);
+        Ok(lost.filter(|name| !before.contains(name)).collect())
+    }
+
+    fn check_segment(&mut self, segment: &mut Segment, is_last: bool) -> Result<(), BackupError> {
+        if plants(Bug::BackupOverlooksLostLog) {
+            return Ok(());
+        }
+        if !self.exists(&segment.name(), segment.bytes, segment.lost)? {
+            segment.lost = true;
+        } else if segment.lost || is_last && segment.stamp_ms.is_none() {
+            let mut stamp_ms = 0;
+            let read = self.reader.read_segment(segment, &mut |entry| {
+                stamp_ms = stamp_ms.max(Marks::of(&entry)?.stamp_ms);
+                Ok(ControlFlow::Continue(()))
+            });
+            segment.lost = !self.passes(segment.name(), read.map(drop))?;
+            segment.stamp_ms = (!segment.lost).then_some(stamp_ms);
+        }
+        Ok(())
+    }
+
+    fn exists(&mut self, name: &str, bytes: u64, is_lost: bool) -> Result<bool, BackupError> {
+        if self.damaged.contains(name) || is_lost && !self.listing.contains(name) {
+            return Ok(false);
+        }
+        self.listing.has(&*self.reader.storage, name, bytes)
+    }
+
+    /// Returns whether a file was read without damage.
+    fn passes(&mut self, name: String, read: Result<(), BackupError>) -> Result<bool, BackupError> {
+        match read {
+            Err(BackupError::Damaged { .. } | BackupError::Expired(_)) => {
+                self.damaged.insert(name);
+                Ok(false)
+            }
+            read => read.map(|()| true),
+        }
+    }
+}
+
+impl Manifest {
+    /// Returns the name and the size of each file that is marked as lost.
+    pub fn lost_files(&self) -> impl Iterator<Item = (String, u64)> + '_ {
+        self.chains.iter().flat_map(|chain| {
+            let snapshots = chain.snapshots.iter().filter(|it| it.lost);
+            let segments = chain.segments.iter().filter(|it| it.lost);
+            (snapshots.map(|it| (it.name(), it.bytes)))
+                .chain(segments.map(|it| (it.name(), it.bytes)))
+        })
+    }
+
+    /// Returns whether the last moment needs a lost file.
+    pub fn is_damaged(&self) -> bool {
+        let last = self.chains.iter().rfind(|chain| !chain.snapshots.is_empty());
+        last.is_some_and(|chain| chain.base().is_none())
+    }
+
+    /// Returns the manifest of the moments that can be restored. It lists no lost file.
+    pub fn usable(&self) -> Manifest {
+        Manifest {
+            cluster_id: self.cluster_id.clone(),
+            cluster_identity: self.cluster_identity.clone(),
+            writer: self.writer.clone(),
+            chains: self.chains.iter().flat_map(Chain::usable_parts).collect(),
+        }
+    }
+}
+
+impl Chain {
+    /// Returns the newest snapshot from which the chain's end can be restored.
+    pub fn base(&self) -> Option<&SnapshotFile> {
+        let lost_index = self.segments.iter().rfind(|it| it.lost).map_or(0, |it| it.last_index);
+        self.snapshots.iter().rfind(|it| !it.lost).filter(|it| it.index >= lost_index)
+    }
+
+    /// Splits the chain at its lost segments. Each part begins with a snapshot.
+    fn usable_parts(&self) -> Vec<Chain> {
+        let mut parts: Vec<Chain> = Vec::new();
+        for snapshot in self.snapshots.iter().filter(|it| !it.lost) {
+            if parts.last().is_none_or(|part| part.last_index < snapshot.index) {
+                let after = self.segments.partition_point(|it| it.last_index <= snapshot.index);
+                let segments: Vec<Segment> =
+                    self.segments[after..].iter().take_while(|it| !it.lost).cloned().collect();
+                let last_index = segments.last().map_or(snapshot.index, |it| it.last_index);
+                parts.push(Chain { segments, last_index, ..Chain::default() });
+            }
+            parts.last_mut().expect("was just added").snapshots.push(snapshot.clone());
+        }
+        // The empty state is no moment of the cluster unless an entry with a time follows it.
+        let is_blank = |part: &Chain| match (&part.snapshots[..], &part.segments[..]) {
+            ([only], []) => only.index == 0,
+            ([only], [segment]) => only.index == 0 && segment.stamp_ms == Some(0),
+            _ => false,
+        };
+        parts.retain(|part| part.last_index == self.last_index || !is_blank(part));
+        parts.iter_mut().for_each(|part| self.set_times(part));
+        parts
+    }
+
+    fn set_times(&self, part: &mut Chain) {
+        let range = part.snapshots[0].index + 1..=part.last_index;
+        part.corrections =
+            self.corrections.iter().filter(|it| range.contains(&it.index)).copied().collect();
+        // Each later correction has changed the offset by the difference of its two times.
+        let later = self.corrections.iter().filter(|it| it.index > part.last_index);
+        let ahead_ms = later.fold(self.ahead_ms.unwrap_or(0), |ahead_ms, it| {
+            ahead_ms.wrapping_add_unsigned(it.after_ms).wrapping_sub_unsigned(it.before_ms)
+        });
+        part.ahead_ms = Some(ahead_ms);
+        let newest = part.snapshots.last().expect("a part has a snapshot");
+        if part.last_index == self.last_index {
+            (part.stamp_ms, part.complete_ms) = (self.stamp_ms, self.complete_ms);
+        } else {
+            let stamp_ms = part.segments.last().and_then(|it| it.stamp_ms).filter(|it| *it != 0);
+            part.stamp_ms = stamp_ms.unwrap_or(newest.time_ms.saturating_add_signed(ahead_ms));
+        }
+    }
+}

@@ -1,0 +1,168 @@
+//! Rebuilds a lost manifest from the snapshots and the files of entries, which describe themselves.
+//!
+//! The files may include some that were never committed. That does no harm, because every entry that
+//! a backup fetches is chosen. Files can overlap, and each counts up to its first damaged record.
+
+use std::collections::BTreeSet;
+use std::io;
+
+use super::error::{BackupError, at};
+use super::manifest::{Chain, FileKind, Manifest, Segment, SnapshotFile, Tag, parse_name};
+use super::reader::{in_snapshot, length_of, open, read_ahead_ms, read_file};
+use super::replay::Marks;
+use super::storage::Storage;
+use crate::keyspace::ClusterRecord;
+use crate::node::backup::protocol::{ballot_text, hash_text, real_ms};
+use crate::node::backup::records::Records;
+use crate::node::snapshot::position_of;
+use crate::paxos::Index;
+use crate::snapshot::{SnapshotError, SnapshotReader};
+use crate::terminal::progress::{Progress, Unit};
+
+/// What the files of a backup amount to.
+pub(super) struct Salvaged {
+    /// It has no chain if no snapshot is intact.
+    pub manifest: Manifest,
+    /// The highest index that the files' names or contents show. No chain may reach it.
+    pub last_index: u64,
+}
+
+/// A file's index, tag and name.
+type File<'a> = (u64, Tag, &'a str);
+
+/// Reads the files with these names. `progress` counts them.
+pub(super) fn salvage(
+    storage: &dyn Storage,
+    names: &BTreeSet<&str>,
+    progress: Option<&Progress>,
+) -> Result<Salvaged, BackupError> {
+    // The index in a name has a fixed width, so the files are in the order of the log.
+    let of_kind = |wanted: FileKind| {
+        names.iter().filter_map(move |name| {
+            let (kind, index, tag) = parse_name(name)?;
+            (kind == wanted).then_some((index, tag, *name))
+        })
+    };
+    let mut segments = of_kind(FileKind::Segment).peekable();
+    let mut manifest = Manifest::default();
+    let done = || progress.into_iter().for_each(|it| it.add(1));
+    for snapshot in of_kind(FileKind::Snapshot) {
+        let last = manifest.chains.last().and_then(|chain| chain.snapshots.last());
+        if last.is_none_or(|last| last.index != snapshot.0) {
+            add_snapshot(storage, &mut manifest, snapshot)?;
+        }
+        done();
+        let continues = |manifest: &Manifest, first: u64| {
+            manifest.chains.last().is_some_and(|chain| first <= chain.last_index + 1)
+        };
+        while let Some(segment) = segments.next_if(|it| continues(&manifest, it.0)) {
+            add_segment(storage, &mut manifest, segment)?;
+            done();
+        }
+    }
+    let named = of_kind(FileKind::Snapshot).chain(segments).map(|(index, ..)| index);
+    let last_index = named.chain(manifest.chains.last().map(|it| it.last_index)).max().unwrap_or(0);
+    Ok(Salvaged { manifest, last_index })
+}
+
+/// Starts a progress bar for [`salvage`].
+pub(super) fn show_progress(names: &BTreeSet<&str>) -> Progress {
+    Progress::start("reading the files", Unit::Items("files"), Some(names.len() as u64))
+}
+
+/// Returns the size of a file that was just listed. Leaving it out because of a passing failure
+/// would make a writer remove it.
+fn listed_length(storage: &dyn Storage, name: &str) -> Result<u64, BackupError> {
+    length_of(storage, name)?.ok_or_else(|| BackupError::Changed(storage.location().join(name)))
+}
+
+/// Adds an intact snapshot to the last chain, or begins a chain with it.
+fn add_snapshot(
+    storage: &dyn Storage,
+    manifest: &mut Manifest,
+    (index, tag, name): File,
+) -> Result<(), BackupError> {
+    let (path, bytes) = (storage.location().join(name), listed_length(storage, name)?);
+    let opened = open(storage, name).and_then(|file| match SnapshotReader::open(file) {
+        Err(newer @ SnapshotError::Version(_)) => {
+            Err(BackupError::Refused(format!("{}: {newer}; use a newer release", path.display())))
+        }
+        reader => reader.and_then(|it| it.verify().map(|()| it)).map_err(in_snapshot(&path)),
+    });
+    let reader = match opened {
+        Ok(reader) if reader.footer().meta.index == index => reader,
+        Ok(_) | Err(BackupError::Damaged { .. }) => return Ok(()),
+        Err(error) => return Err(error),
+    };
+    let (footer, ahead_ms) = (reader.footer(), read_ahead_ms(&reader, &path)?);
+    let row = reader.rows_from(ClusterRecord::ROW).and_then(|mut rows| rows.next().transpose());
+    let row = row.map_err(in_snapshot(&path))?.filter(|(row, _)| *row == ClusterRecord::ROW);
+    if let Some(record) = row.and_then(|(_, value)| ClusterRecord::decode(&value)) {
+        let identity = record.identity.to_string();
+        if *manifest.cluster_identity.get_or_insert_with(|| identity.clone()) != identity {
+            return Err(BackupError::Refused(format!(
+                "{} belongs to another cluster than the files before it; move one cluster's files away",
+                path.display()
+            )));
+        }
+    }
+    manifest.cluster_id.clone_from(&footer.meta.cluster_id);
+    if manifest.chains.last().is_none_or(|chain| chain.last_index < index) {
+        manifest.chains.push(Chain {
+            last_index: index,
+            last_ballot: ballot_text(position_of(&footer.meta).ballot),
+            stamp_ms: footer.meta.stamp_ms,
+            ahead_ms: Some(ahead_ms),
+            ..Chain::default()
+        });
+    }
+    manifest.chains.last_mut().expect("was just added").snapshots.push(SnapshotFile {
+        index,
+        time_ms: real_ms(footer.meta.stamp_ms, ahead_ms),
+        bytes,
+        hash: hash_text(&footer.hash),
+        tag,
+        lost: false,
+    });
+    Ok(())
+}
+
+/// Extends the last chain by the intact entries of a file that begins before its end.
+fn add_segment(
+    storage: &dyn Storage,
+    manifest: &mut Manifest,
+    (first, tag, name): File,
+) -> Result<(), BackupError> {
+    let chain = manifest.chains.last_mut().expect("a chain is being continued");
+    let bytes = listed_length(storage, name)?;
+    let mut records = Records::new(read_file(storage, name)?, bytes, Index(first));
+    let reached = chain.last_index;
+    loop {
+        match records.next_entry() {
+            Ok(Some(entry)) if entry.index.0 > chain.last_index => {
+                let marks = Marks::of(&entry)?;
+                if let Some(identity) = marks.identity {
+                    manifest.cluster_identity.get_or_insert(identity.to_string());
+                }
+                chain.add_entry(entry.position(), &marks);
+            }
+            Ok(Some(_)) => {}
+            Err(error) if error.kind() != io::ErrorKind::InvalidData => {
+                return Err(at(&storage.location().join(name))(error));
+            }
+            Ok(None) | Err(_) => break,
+        }
+    }
+    if chain.last_index > reached {
+        // This file may have absorbed the one before it.
+        chain.segments.pop_if(|before| before.first_index == first);
+        chain.segments.push(Segment {
+            last_index: chain.last_index,
+            bytes: records.offset,
+            checksum: records.checksum,
+            tag,
+            ..Segment::beginning_at(Index(first))
+        });
+    }
+    Ok(())
+}
