@@ -30,8 +30,8 @@ use runner::{run, run_many};
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// The seeds of an ordinary test run.
-const SEEDS: std::ops::Range<u64> = 0..2_000;
+/// The number of seeds in an ordinary test run.
+const SEEDS: u64 = 2_000;
 
 fn variable<T>(name: &str, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
     let text = std::env::var(name).ok()?;
@@ -41,11 +41,7 @@ fn variable<T>(name: &str, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
 /// `ARAKOON_SEEDS=FROM..TO` selects other seeds. With `ARAKOON_SECONDS=N`, the test runs seeds from
 /// `FROM` on for that long.
 fn run_seeds(plan: fn(u64) -> Plan, replay: &str) {
-    let range = |text: &str| {
-        let (from, to) = text.split_once("..")?;
-        Some(from.parse().ok()?..to.parse().ok()?)
-    };
-    let seeds = variable("ARAKOON_SEEDS", range).unwrap_or(SEEDS);
+    let seeds = test_support::selected_seeds(SEEDS);
     let seconds = variable("ARAKOON_SECONDS", |text| text.parse().ok());
     let end = if seconds.is_some() { u64::MAX } else { seeds.end };
     let failed = run_many(plan, replay, seeds.start..end, seconds.map(Duration::from_secs));

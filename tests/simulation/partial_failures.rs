@@ -16,7 +16,7 @@ use bytes::{Bytes, BytesMut};
 use fastrand::Rng;
 
 use crate::plan::Plan;
-use crate::runner::run_scenario;
+use crate::runner::run_seeds;
 use crate::world::{CHANNELS, World};
 
 /// The zone of each node, or `-` without zones. The node in zone `w` is a witness.
@@ -213,6 +213,6 @@ impl World {
 
 #[test]
 fn service_returns_whenever_a_healthy_quorum_exists() {
-    let Some(counts) = run_scenario("ARAKOON_PARTIAL", 28, plan) else { return };
+    let Some(counts) = run_seeds(28, plan) else { return };
     assert!(counts.len() >= 5, "a kind of failure never occurred: {counts:?}");
 }

@@ -203,7 +203,3 @@ fn run_counting(
     );
     (failed, counts.into_inner().expect("the lock is not poisoned"))
 }
-
-pub fn run_scenario(_: &str, count: u64, plan: fn(u64) -> Plan) -> Option<Counts> {
-    run_seeds(count, plan)
-}

@@ -15,6 +15,7 @@ pub mod differential;
 mod process;
 mod redis;
 pub mod text;
+mod variables;
 
 use std::io::Write;
 use std::net::TcpListener;
@@ -26,6 +27,7 @@ pub use cluster::{Cluster, TLS_REQUIRED, lock_machine};
 pub use config::{ClusterConfig, NodeConfig};
 pub use process::{NodeProcess, peak_memory_mib, program, redis_cli, released_program, run};
 pub use redis::Redis;
+pub use variables::{check_variables, env_number, selected_seeds};
 
 /// How long a test waits for a condition before it fails.
 pub const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -57,23 +59,6 @@ pub fn eventually<T>(condition: &str, mut probe: impl FnMut() -> Option<T>) -> T
         assert!(Instant::now() < deadline, "timed out after {timeout:?}: {condition}");
         std::thread::sleep(POLL_INTERVAL);
     }
-}
-
-/// Returns the number in an environment variable, or `default` if the variable is not set.
-pub fn env_number(variable: &str, default: usize) -> usize {
-    match std::env::var(variable) {
-        Ok(text) => text.parse().unwrap_or_else(|_| panic!("{variable} must be a number")),
-        Err(_) => default,
-    }
-}
-
-/// Returns the seeds that `ARAKOON_SEEDS` selects, as `FROM..TO` or as a count, or else `0..count`.
-pub fn selected_seeds(count: u64) -> std::ops::Range<u64> {
-    let number = |text: &str| text.parse().unwrap_or_else(|_| panic!("{text:?} is not a seed"));
-    std::env::var("ARAKOON_SEEDS").map_or(0..count, |text| match text.split_once("..") {
-        Some((from, to)) => number(from)..number(to),
-        None => 0..number(&text),
-    })
 }
 
 /// Returns the first of `count` consecutive free ports whose peer and HTTP ports are free too.

@@ -18,6 +18,7 @@ pub fn peak_memory_mib(pid: u32) -> Option<u64> {
 /// Returns the program under test: `ARAKOON_PROGRAM`, or else the one that Cargo built with the
 /// tests.
 pub fn program() -> PathBuf {
+    crate::check_variables();
     let named = ["ARAKOON_PROGRAM", "CARGO_BIN_EXE_arakoon"].into_iter().find_map(path_from_env);
     named.unwrap_or_else(|| {
         // The test was started without Cargo. The test executable is in `deps/`, one level below
