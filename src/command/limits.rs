@@ -69,8 +69,6 @@ pub fn read_exceeded(limit: Limit) -> Reply {
 /// The command that has rolled back a transaction.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Rollback {
-    /// The position of the transaction's reply, among the replies that it comes with.
-    pub item: usize,
     /// The position of the command among the transaction's logged commands, counted from 0.
     pub position: usize,
     /// The command's name.

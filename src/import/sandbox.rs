@@ -9,7 +9,7 @@ use resp::Reply;
 
 use super::group::Group;
 use super::scratch::Scratch;
-use crate::command::apply::{Mode, Replies, apply_batch_as};
+use crate::command::apply::{Ending, Mode, Replies, apply_batch_as};
 use crate::command::batch::{encode_command, seal};
 use crate::keyspace::{CLUSTER_VERSION, DATABASES_MAX};
 use crate::store::{
@@ -105,6 +105,10 @@ fn apply(store: &Store, args: &[Bytes]) -> anyhow::Result<(Reply, bool, EntryRow
     let mut rows = store.entry();
     let mode = Mode { cluster_version: CLUSTER_VERSION, ..Mode::read(&rows, Replies::Wanted)? };
     let mut effects = apply_batch_as(index, &batch, &mut rows, mode)?;
-    let reply = effects.replies.pop().context("a command has no reply")?;
-    Ok((reply, effects.undone_items > 0, rows))
+    match effects.outcomes.pop().map(|outcome| outcome.ending) {
+        Some(Ending::Applied(reply)) => Ok((reply, false, rows)),
+        ending => {
+            Ok((ending.and_then(Ending::into_reply).context("a command has no reply")?, true, rows))
+        }
+    }
 }

@@ -123,6 +123,8 @@ rules! {
         refuses_like_redis_8,
         /// In a recovered or restored cluster, generated stream ids and new feeds continue from its origin.
         continues_from_origin,
+        /// An item that lacks answers is recorded neither in its proxy's round nor for AK.ONCE.
+        forgets_unanswered_items,
     }
 }
 

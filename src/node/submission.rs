@@ -4,38 +4,25 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use resp::Reply;
 
 use super::refusal::Refusal;
 use super::tracking::TrackingClients;
-use crate::command::apply::PendingCount;
-use crate::command::limits::Rollback;
-use crate::command::users::Denied;
+use crate::command::apply::ItemOutcome;
 
 /// The result of applying the commands that one client submitted together.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SubmissionReplies {
-    /// One reply per item (a command or a transaction). If there are fewer, the first item without
-    /// a reply is tentative, and neither it nor a later one was applied.
-    pub replies: Vec<Reply>,
-    /// The replies that still lack the number of deleted elements, which a background range
-    /// deletion is counting. Each reply is identified by its position among the submitted commands.
-    pub pending_counts: Vec<PendingCount>,
+    /// The outcome of each item. None is `NotRun::EntryFull`, because the node proposes those again.
+    pub outcomes: Vec<ItemOutcome>,
     /// The timestamp of the commands' log entry, converted from the replicated clock to real time,
     /// in ms since the epoch.
     pub time_ms: u64,
-    /// The commands that were denied when they were applied, for ACL LOG.
-    pub denials: Vec<Denied>,
-    /// The commands that rolled back their transactions.
-    pub rollbacks: Vec<Rollback>,
-    /// How many of the last items did not run, because the earlier replies are too large. Their
-    /// replies are errors.
-    pub left_out: usize,
-    /// How many of the last items were refused after the earlier ones had been applied. Their replies are
-    /// errors, and they may have been applied too.
-    pub refused: usize,
-    /// The keyspace hits and misses of the tentative reads.
-    pub lookups: (u64, u64),
+}
+
+impl<T: Into<ItemOutcome>> FromIterator<T> for SubmissionReplies {
+    fn from_iter<I: IntoIterator<Item = T>>(outcomes: I) -> SubmissionReplies {
+        SubmissionReplies { outcomes: outcomes.into_iter().map(Into::into).collect(), time_ms: 0 }
+    }
 }
 
 /// The replies to the writes that a client submitted, or the reason why there are none.
@@ -102,12 +89,6 @@ pub struct Waiter {
 }
 
 impl Waiter {
-    /// Returns whether `replies` replies from the log entry complete all commands that the client
-    /// submitted together.
-    pub(super) fn is_finished_by(&self, replies: usize) -> bool {
-        replies == self.remainder.as_ref().map_or(self.count, |it| it.count) as usize
-    }
-
     /// Delivers the outcome, unless one has been delivered already.
     pub fn answer(&mut self, outcome: Outcome) {
         if let Some(respond) = self.respond.take() {

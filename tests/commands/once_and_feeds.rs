@@ -1,6 +1,7 @@
 //! AK.ONCE, feeds and atomic scripts, where a golden script cannot show it: sizes, stored rows,
 //! replicas, exports and the cluster version.
 
+use arakoon::command::apply::ItemOutcome;
 use arakoon::command::{Replies, apply_batch, batch};
 use arakoon::export::{self, Control, Options};
 use arakoon::keyspace::{Meta, V1};
@@ -204,6 +205,10 @@ fn an_older_cluster_applies_new_flags_and_commands_as_older_nodes_do() {
         batch::encode_command(&mut items, 0, &args);
         let (entry, rows) = (batch::seal(1, 0, 1, &[items]), &mut client.node.0.lock().rows);
         let effects = apply_batch(1, &entry, rows, Replies::Wanted).expect("a map cannot fail");
-        assert!(is_error(&effects.replies[0], error), "{args:?}: {:?}", effects.replies);
+        assert!(
+            is_error(&ItemOutcome::replies(&effects.outcomes)[0], error),
+            "{args:?}: {:?}",
+            ItemOutcome::replies(&effects.outcomes)
+        );
     }
 }

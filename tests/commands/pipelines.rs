@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use arakoon::command::apply::{Replies, apply_batch};
+use arakoon::command::apply::{Ending, ItemOutcome, NotRun, Replies, apply_batch};
 use arakoon::command::batch;
 use arakoon::keyspace::V1;
 use arakoon::server::{ClientRefusal, ClientSubmission, Session, Shared, Step};
@@ -124,7 +124,9 @@ fn many_large_reads_log_a_linear_number_of_items() {
 #[test]
 fn the_reads_of_one_submission_hold_a_few_mebibytes() {
     let (submissions, _) = client().send(repeated("INCR a; GET large", 40));
-    let replies = client().node.propose(submissions[0].clone()).expect("applies").replies;
+    let replies = ItemOutcome::replies(
+        &client().node.propose(submissions[0].clone()).expect("applies").outcomes,
+    );
     let bytes: usize = replies.iter().map(Reply::memory_bytes).sum();
     assert!((3 << 20..5 << 20).contains(&bytes), "{bytes} bytes");
 }
@@ -140,10 +142,12 @@ fn a_replica_returns_the_same_items_and_applies_those_of_other_clients() {
             apply_batch(9, &entry, &mut client.node.0.lock().rows, replies).expect("applies")
         };
         let effects = apply(&master, Replies::Wanted);
-        let returned: Vec<_> = effects.tentative.iter().map(|it| it.returned_from).collect();
-        assert_eq!(returned, [Some(1), None], "{long}");
-        assert_eq!(effects.replies[4], Reply::bulk("1"));
-        assert_eq!(apply(&replica, Replies::Unwanted).tentative, effects.tentative);
+        assert_eq!(effects.outcomes[4].ending, Ending::Applied(Reply::bulk("1")));
+        for effects in [effects, apply(&replica, Replies::Unwanted)] {
+            let is_returned = |it: &ItemOutcome| it.ending == Ending::NotRun(NotRun::Returned);
+            let returned: Vec<_> = effects.outcomes.iter().map(is_returned).collect();
+            assert_eq!(returned, [false, true, true, false, false, false], "{long}");
+        }
         for mut client in [master, replica] {
             assert_eq!(client.run("MGET a b"), Reply::Array(["1", "2"].map(Reply::bulk).to_vec()));
         }

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use arakoon::command::acl::{PasswordHash, User, parse_file};
+use arakoon::command::apply::ItemOutcome;
 use arakoon::command::batch;
 use arakoon::command::users::{
-    DeniedIn, Seed, USERS_MAX, UserTable, load_form, load_form_for_certificates,
+    Denied, DeniedIn, Seed, USERS_MAX, UserTable, load_form, load_form_for_certificates,
 };
 use arakoon::command::{Effects, Replies, apply_batch};
 use arakoon::keyspace::{ClusterRecord, Identity, V2, V3, verify};
@@ -72,8 +73,10 @@ impl Log {
             }
         }
         let effects = self.apply_items(items, entry.len());
-        assert_eq!(effects.replies.len(), entry.len());
-        for (reply, (_, commands, expected)) in effects.replies.iter().map(text::of).zip(entry) {
+        assert_eq!(ItemOutcome::replies(&effects.outcomes).len(), entry.len());
+        for (reply, (_, commands, expected)) in
+            ItemOutcome::replies(&effects.outcomes).iter().map(text::of).zip(entry)
+        {
             assert!(reply.starts_with(expected), "{commands}: {reply}");
         }
         effects
@@ -89,7 +92,7 @@ impl Log {
     fn load(&mut self, users: &[Arc<User>]) -> String {
         let mut items = BytesMut::new();
         batch::encode_command(&mut items, 0, &load_form(users));
-        text::of(&self.apply_items(items, 1).replies[0])
+        text::of(&ItemOutcome::replies(&self.apply_items(items, 1).outcomes)[0])
     }
 
     fn users(&self) -> UserTable {
@@ -104,6 +107,13 @@ impl Log {
         let hash = PasswordHash::of(password.as_bytes());
         self.users().get(user.as_bytes()).is_some_and(|user| user.accepts(&hash))
     }
+}
+
+/// Returns the denials of an entry, each with the position of its item.
+fn denials_of(effects: &Effects) -> impl Iterator<Item = (usize, &Denied)> {
+    effects.outcomes.iter().enumerate().flat_map(|(item, outcome)| {
+        outcome.details.iter().flat_map(|it| &it.denials).map(move |denied| (item, denied))
+    })
 }
 
 #[test]
@@ -121,7 +131,7 @@ fn each_item_has_the_rights_of_its_place_in_the_entry() {
         ("default", "ACL SETUSER default -set", "+OK"),
         ("default", "SET b 2", "-NOPERM User default has no permissions to run the 'set'"),
     ]);
-    let denials: Vec<_> = effects.denials.iter().map(|it| (it.item, it.context)).collect();
+    let denials: Vec<_> = denials_of(&effects).map(|(item, it)| (item, it.context)).collect();
     let expected = [(4, DeniedIn::TopLevel), (5, DeniedIn::Transaction), (10, DeniedIn::TopLevel)];
     assert_eq!(denials, expected);
 }
@@ -153,7 +163,7 @@ fn scripts_and_functions_have_the_rights_of_their_caller() {
         ("ann", "EVAL return__redis.acl_check_cmd('get') 0", "-ERR wrong number"),
         ("default", &format!("{set} b"), "+OK"),
     ]);
-    let denials: Vec<_> = effects.denials.iter().map(|it| (it.item, it.context)).collect();
+    let denials: Vec<_> = denials_of(&effects).map(|(item, it)| (item, it.context)).collect();
     assert_eq!(denials, [3, 4, 5].map(|item| (item, DeniedIn::Script)));
 }
 
@@ -247,7 +257,7 @@ fn a_load_counts_on_certificates_only_if_it_says_so() {
     assert!(log.load(file.users()).contains("no enabled user"));
     let mut items = BytesMut::new();
     batch::encode_command(&mut items, 0, &load_form_for_certificates(file.users()));
-    assert_eq!(text::of(&log.apply_items(items, 1).replies[0]), "+OK");
+    assert_eq!(text::of(&ItemOutcome::replies(&log.apply_items(items, 1).outcomes)[0]), "+OK");
     assert_eq!(log.names(), ["default", "ops"]);
 }
 
@@ -290,7 +300,7 @@ fn a_denial_keeps_only_the_start_of_a_long_key() {
         ("ann", script, "-ERR ACL failure in script"),
         ("ann", &format!("SET {} 1", "z".repeat(5000)), "-NOPERM"),
     ]);
-    let lengths: Vec<_> = effects.denials.iter().map(|it| it.denial.object.len()).collect();
+    let lengths: Vec<_> = denials_of(&effects).map(|(_, it)| it.denial.object.len()).collect();
     assert_eq!(lengths, [1024, 1024]);
 }
 

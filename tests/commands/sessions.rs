@@ -4,6 +4,7 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use arakoon::command::apply::ItemOutcome;
 use arakoon::command::batch;
 use arakoon::keyspace::{Changed, V1};
 use arakoon::node::{NodeEvent, ReadIndex, TrackingClients};
@@ -59,7 +60,7 @@ fn a_malformed_assertion_in_the_log_undoes_its_transaction() {
         charge: 0,
         tracking_clients: TrackingClients::default(),
     });
-    let replies = replies.expect("apply the submission").replies;
+    let replies = ItemOutcome::replies(&replies.expect("apply the submission").outcomes);
     assert!(is_error(&replies[0], "invalid version"), "{replies:?}");
     assert_eq!(client.ask(&[b"GET", b"a"]), Reply::Null);
 }
@@ -155,7 +156,9 @@ fn version_1_refuses_results_that_are_too_large_together() {
         charge: 0,
         tracking_clients: TrackingClients::default(),
     };
-    let replies = client.node.propose(submission).expect("apply the submission").replies;
+    let replies = ItemOutcome::replies(
+        &client.node.propose(submission).expect("apply the submission").outcomes,
+    );
     let refused = replies.iter().filter(|reply| is_error(reply, "TRYAGAIN")).count();
     assert_eq!(refused, 50 - (576 << 20) / 16_000_001);
     assert_eq!(client.ask(&[b"DBSIZE"]), Reply::Integer(51 - refused as i64));
@@ -188,7 +191,9 @@ fn version_1_bounds_short_writes_to_a_value_that_became_long() {
             charge: 0,
             tracking_clients: TrackingClients::default(),
         };
-        let replies = client.node.propose(submission).expect("apply the submission").replies;
+        let replies = ItemOutcome::replies(
+            &client.node.propose(submission).expect("apply the submission").outcomes,
+        );
         let done = replies.iter().filter(|reply| !matches!(reply, Reply::Error(_))).count();
         assert_eq!(done, (576 << 20) / 16_000_001, "{lines:?}");
         assert!(is_error(&replies[done], "TRYAGAIN"), "{lines:?}");

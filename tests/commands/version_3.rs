@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use arakoon::command::acl::User;
+use arakoon::command::apply::ItemOutcome;
 use arakoon::command::users::{Seed, load_form};
 use arakoon::command::{Replies, apply_batch, batch};
 use arakoon::keyspace::{V1, V2, V3};
@@ -115,7 +116,10 @@ fn sessions_read_rules_strictly_and_entries_of_version_2_keep_their_verdicts() {
         batch::encode_command(&mut items, 0, &words("ak.delprefix n"));
         let entry = batch::seal(1, 0, 1, &[items]);
         let effects = apply_batch(9, &entry, &mut nodes.replica, Replies::Wanted).expect("applies");
-        assert_eq!(text::of(&effects.replies[0]).starts_with("-NOPERM"), version == V3);
+        assert_eq!(
+            text::of(&ItemOutcome::replies(&effects.outcomes)[0]).starts_with("-NOPERM"),
+            version == V3
+        );
     }
     let mut nodes = Nodes::new(V2, "~* &* +@all -replicaof");
     nodes.expect(APP, "ak.import begin 1 x replace", "-NOPERM");
@@ -290,7 +294,7 @@ fn rules_and_imports_that_name_the_new_commands_need_version_3() {
         batch::encode_command(&mut items, 0, args);
         let entry = batch::seal(1, 0, 1, &[items]);
         let effects = apply_batch(99, &entry, &mut nodes.replica, Replies::Wanted);
-        text::of(&effects.expect("applies").replies[0])
+        text::of(&ItemOutcome::replies(&effects.expect("applies").outcomes)[0])
     };
     for version in [V2, V3] {
         let mut nodes = Nodes::new(version, "~* +@all");

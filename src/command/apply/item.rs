@@ -12,7 +12,8 @@ use std::cell::Cell;
 use resp::Reply;
 
 use super::{
-    ApplyError, Applying, FAILED_AFTER_CHANGE, NOT_COUNTED, admit_from_log, spec_of, unknown,
+    ApplyError, Applying, Ending, FAILED_AFTER_CHANGE, NOT_COUNTED, NotRun, admit_from_log,
+    spec_of, unknown,
 };
 use crate::command::acl::{Metered, Reading};
 use crate::command::admission::out_of_memory::{EXEC_OUT_OF_MEMORY, OUT_OF_MEMORY, needs_memory};
@@ -41,7 +42,7 @@ pub(super) type Verdict = Result<Reply, Reply>;
 
 impl Applying<'_> {
     /// Runs an item that the decoder has found to be a command or a transaction.
-    pub(super) fn client_item(&mut self, item: &Item) -> Result<Verdict, ApplyError> {
+    pub(super) fn client_item(&mut self, item: &Item) -> Result<Ending, ApplyError> {
         match item {
             Item::Command(call) => self.command(call),
             Item::Transaction { watches, calls } => self.transaction(watches, calls),
@@ -49,7 +50,7 @@ impl Applying<'_> {
         }
     }
 
-    pub(super) fn command(&mut self, call: &Call) -> Result<Verdict, ApplyError> {
+    pub(super) fn command(&mut self, call: &Call) -> Result<Ending, ApplyError> {
         self.part = 0;
         self.atomically(|applying| applying.run_for_client(call, DeniedIn::TopLevel))
     }
@@ -60,7 +61,7 @@ impl Applying<'_> {
         &mut self,
         watches: &[Watch],
         calls: &[Call],
-    ) -> Result<Verdict, ApplyError> {
+    ) -> Result<Ending, ApplyError> {
         self.atomically(|applying| {
             let rules = applying.keyspace.rules();
             if applying.keyspace.maxmemory().is_out_of_memory
@@ -89,9 +90,9 @@ impl Applying<'_> {
                     Ok(error @ Reply::Error(_)) if spec.is_assertion() => return Ok(Err(error)),
                     Ok(reply) => replies.push(reply),
                     Err(error) => {
-                        let (item, name) = (applying.position, spec.name);
-                        let reply = rolled_back(position, name, &error);
-                        applying.rollbacks.push(Rollback { item, position, name, error });
+                        let reply = rolled_back(position, spec.name, &error);
+                        applying.details.rollback =
+                            Some(Rollback { position, name: spec.name, error });
                         return Ok(Err(reply));
                     }
                 }
@@ -103,20 +104,21 @@ impl Applying<'_> {
     fn atomically(
         &mut self,
         run: impl FnOnce(&mut Self) -> Result<Verdict, ApplyError>,
-    ) -> Result<Verdict, ApplyError> {
-        let pending_counts = self.pending_counts.len();
+    ) -> Result<Ending, ApplyError> {
         self.keyspace.begin_item(self.tentative_quota);
-        let verdict = run(self)?;
         // A transaction continues after a missing answer, so that one attempt finds the questions
-        // of all its scripts. Its outcome then means nothing, even if that is an error.
-        let verdict = questions::request_for_answers().map_or(verdict, Err);
-        let keep = verdict.is_ok() || plants(Bug::LimitKeepsWrites);
+        // of all its scripts. Its verdict then means nothing, even if that is an error.
+        let ending = match (run(self)?, questions::unanswered()) {
+            (_, Some(questions)) => Ending::NotRun(NotRun::LacksAnswers(questions)),
+            (Ok(reply), None) => Ending::Applied(reply),
+            (Err(error), None) => Ending::RolledBack(error),
+        };
+        let keep = matches!(ending, Ending::Applied(_)) || plants(Bug::LimitKeepsWrites);
         self.held_bytes += self.keyspace.end_item(keep);
         if !keep {
-            self.pending_counts.truncate(pending_counts);
-            self.done.undone_items += 1;
+            self.details.pending_counts.clear();
         }
-        Ok(verdict)
+        Ok(ending)
     }
 
     fn run_for_client(&mut self, call: &Call, context: DeniedIn) -> Result<Verdict, ApplyError> {

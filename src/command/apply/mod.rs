@@ -13,14 +13,15 @@
 mod decoding;
 mod import;
 mod item;
+mod item_outcome;
 mod once;
 mod rights;
 mod rounds;
 mod tentative;
 mod version_1;
+mod version_3;
 
 use std::cell::{Cell, RefCell};
-use std::convert::identity;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -28,26 +29,27 @@ use bytes::Bytes;
 use resp::Reply;
 
 use self::decoding::{Next, NextItem};
+pub use self::item_outcome::{Details, Ending, ItemOutcome, NotRun, PendingCount};
 use self::rights::Rights;
 pub use self::rights::reset_users;
-pub use self::rounds::{NOT_IN_ROUND, RecordedItem};
-pub use self::tentative::TentativeOutcome;
+pub use self::rounds::RecordedItem;
+use self::tentative::Tentative;
 use self::version_1::SharedLimits;
 use super::acl::{Metered, Reading};
 use super::admission::{Admitted, Origin, Reason, Rejection, Resolved, admit};
 use super::arakoon::feeds::may_reach_stream;
 use super::arakoon::once::needs::CallList;
 use super::batch::{Batch, BatchError, Call, Item, LEVEL_BOUNDED, Watch};
-use super::limits::{ENTRY_BYTES_MAX, ENTRY_STEPS_MAX, Rollback};
+use super::limits::{ENTRY_BYTES_MAX, ENTRY_STEPS_MAX};
 use super::outcome::{FAILED_AFTER_CHANGE, NOT_COUNTED};
 use super::scripting::LuaCall;
 use super::scripting::questions::Answers;
 use super::spec::Spec;
-use super::users::{Denied, Seed, UserTable};
+use super::users::{Seed, UserTable};
 use crate::command::scripting::state::ScriptState;
 use crate::keyspace::{
     Changed, ClusterRecord, EntryEffects, EventClasses, KeyMove, KeySize, Keyspace, Maxmemory,
-    Published, Quota, ReadError, ReadyKey, Version, Victims,
+    Published, Quota, ReadError, ReadyKey, Victims,
 };
 use crate::planted::{Bug, plants};
 use crate::store::{Rows, RowsMut, StoreError};
@@ -60,13 +62,8 @@ pub const REMOVED_PER_CLOCK_MAX: usize = 250;
 /// The replies and side effects of an applied entry.
 #[derive(Debug, Default, PartialEq)]
 pub struct Effects {
-    /// One reply for each command, transaction or internal operation that ran; those deferred to a
-    /// later entry have no reply. A transaction's reply is an array, `NullArray` if a watched key
-    /// changed, or the error that rolled it back. Internal operations reply OK.
-    pub replies: Vec<Reply>,
-    /// The range deletions that continue in later log entries, in the order of this entry's
-    /// commands. Their replies (the number of deleted keys) are not known yet.
-    pub pending_counts: Vec<PendingCount>,
+    /// The outcome of each item, in order.
+    pub outcomes: Vec<ItemOutcome>,
     /// Whether the deletion of a large key range finished, so that its client can now get the
     /// number of deleted keys.
     pub range_deletion_ended: bool,
@@ -116,27 +113,6 @@ pub struct Effects {
     pub changed: Changed,
     /// The users after the entry, if it may have changed them.
     pub users: Option<Arc<UserTable>>,
-    /// The commands that were denied for lack of rights, in order.
-    pub denials: Vec<Denied>,
-    /// The commands that rolled back their transactions, in order.
-    pub rollbacks: Vec<Rollback>,
-    /// How many commands and transactions were rolled back, for example at a limit.
-    pub undone_items: usize,
-    /// The outcome for each pipeline that has tentative items, in order.
-    pub tentative: Vec<TentativeOutcome>,
-}
-
-/// A reply that is null until the deletion of a large key range finishes, and then becomes the
-/// number of deleted keys. See `keyspace::RangeDeletion`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct PendingCount {
-    /// The position in the entry of the command or transaction that the reply belongs to.
-    pub item: usize,
-    /// The position of the command in its transaction, or 0 outside of one.
-    pub part: usize,
-    /// The id of the background range deletion that the client waits for. The reply is the number
-    /// of keys that it deletes.
-    pub deletion: Version,
 }
 
 /// An entry could not be applied. Except for [`ApplyError::FailedAfterChange`], this stops the
@@ -264,8 +240,8 @@ pub fn apply_batch_observed(
             .set_victims(Victims::decode(victims).ok_or(BatchError::Damaged("invalid victims"))?);
     }
     let mut applying = Applying::new(keyspace, mode, users, observer);
-    let replies = applying.run_items(&mut batch, payload)?;
-    let effects = applying.finish(replies)?;
+    let outcomes = applying.run_items(&mut batch, payload)?;
+    let effects = applying.finish(outcomes)?;
     Ok(Effects {
         expired_keys: effects.expired_keys + recorded.expired_keys,
         expired_fields: recorded.expired_fields,
@@ -328,14 +304,13 @@ struct Applying<'a> {
     has_failed_assertion: bool,
     /// The calls of its scripts, from cluster version 3 on.
     once_calls: Option<Rc<RefCell<CallList>>>,
-    pending_counts: Vec<PendingCount>,
-    rollbacks: Vec<Rollback>,
+    /// What the running item has to report besides its reply.
+    details: Details,
     /// The total size of the changes and replies that this log entry has produced so far, in bytes.
     /// It covers all finished commands and transactions, even those that were rolled back, and
     /// counts against the entry's memory limit.
     held_bytes: u64,
-    tentative: Vec<TentativeOutcome>,
-    tentative_steps_left: u64,
+    tentative: Tentative,
     /// The quota of the running item, if it is tentative.
     tentative_quota: Option<Quota>,
     /// The reads that [`Bug::TentativeReadRunsLast`] postpones, with their positions.
@@ -367,11 +342,9 @@ impl<'a> Applying<'a> {
             is_once: false,
             has_failed_assertion: false,
             once_calls: None,
-            pending_counts: Vec::new(),
-            rollbacks: Vec::new(),
+            details: Details::default(),
             held_bytes: 0,
-            tentative: Vec::new(),
-            tentative_steps_left: tentative::ENTRY_STEPS,
+            tentative: Tentative::default(),
             tentative_quota: None,
             late_reads: Vec::new(),
             lookups: (0, 0),
@@ -379,40 +352,58 @@ impl<'a> Applying<'a> {
         }
     }
 
-    /// Runs the entry's items until it is full, and returns their replies.
-    fn run_items(&mut self, batch: &mut Batch, payload: &[u8]) -> Result<Vec<Reply>, ApplyError> {
-        // Cap the preallocation. A `Reply` takes more memory than the smallest encoded operation,
-        // so a corrupt count could otherwise allocate far more than the entry's size.
-        let mut replies = Vec::with_capacity(batch.count.min(4096) as usize);
+    /// Runs the entry's items until it is full, and returns the outcomes of all.
+    fn run_items(
+        &mut self,
+        batch: &mut Batch,
+        payload: &[u8],
+    ) -> Result<Vec<ItemOutcome>, ApplyError> {
+        // A corrupt count must not allocate far more than the entry's size.
+        let count = payload.len().min(batch.count as usize);
+        let mut outcomes = Vec::with_capacity(count.min(4096));
         let (mut next, bytes_at_start) = (Next::default(), self.keyspace.used_bytes());
         'items: while next.read(batch, payload, &mut self.keyspace)? {
             for mut item in next.items.drain(..) {
-                if !replies.is_empty() {
+                if !outcomes.is_empty() {
                     if self.keyspace.rules().has_budgets && self.is_entry_full()
                         || self.keyspace.has_outgrown_victims(bytes_at_start)
                     {
+                        outcomes.resize(count, NotRun::EntryFull.into());
                         break 'items;
                     }
                     self.keyspace.next_item();
                 }
-                self.position = replies.len();
+                self.position = outcomes.len();
                 let used_bytes = self.keyspace.used_bytes();
-                replies.push(match item.round.take() {
+                let ending = match item.round.take() {
                     Some(mark) if !self.is_returned(self.position) => {
                         self.item_of_round(&mark, item)?
                     }
                     _ => self.run_item(item)?,
-                });
+                };
+                outcomes.push(self.outcome(ending));
                 self.keyspace.evict_after_item(used_bytes)?;
             }
         }
         for (position, call) in std::mem::take(&mut self.late_reads) {
-            replies[position] = self.command(&call)?.unwrap_or_else(identity);
+            outcomes[position] = self.command(&call)?.into();
         }
-        Ok(replies)
+        Ok(outcomes)
     }
 
-    fn run_item(&mut self, next: NextItem) -> Result<Reply, ApplyError> {
+    /// Completes the outcome of the item that has just ended.
+    fn outcome(&mut self, ending: Ending) -> ItemOutcome {
+        self.details.denials = self.rights.take_denials();
+        let has_details = !self.details.is_empty();
+        let details = has_details.then(|| Box::new(std::mem::take(&mut self.details)));
+        ItemOutcome {
+            ending: version_3::hide_record(ending),
+            lookups: self.tentative.take_lookups(),
+            details,
+        }
+    }
+
+    fn run_item(&mut self, next: NextItem) -> Result<Ending, ApplyError> {
         let NextItem { following, level, script_seed, user, once, answers, item, .. } = next;
         let (position, progress) = (self.position, self.observer.progress);
         let has_budgets = self.keyspace.rules().has_budgets;
@@ -424,38 +415,36 @@ impl<'a> Applying<'a> {
         let is_from_client = matches!(item, Item::Command(_) | Item::Transaction { .. });
         self.keyspace.effects().item = is_from_client.then_some(position as u32);
         progress.running.set(Some(position));
-        let begun = self.rights.begin_item(position, user);
-        let reply = match item {
-            _ if self.is_returned(position) => Reply::Null,
+        let begun = self.rights.begin_item(user);
+        let ending = match item {
+            _ if self.is_returned(position) => Ending::NotRun(NotRun::Returned),
             _ if progress.skipped.contains(&position) => {
                 self.keyspace.skip_item(position)?;
                 self.done.changes_skips = true;
-                Reply::error(FAILED_AFTER_CHANGE)
+                Ending::RolledBack(Reply::error(FAILED_AFTER_CHANGE))
             }
-            _ if let Err(deleted) = begun => deleted,
+            _ if let Err(deleted) = begun => Ending::RolledBack(deleted),
             Item::Command(call)
                 if plants(Bug::TentativeReadRunsLast)
                     && following.is_some()
                     && spec_of(&call).is_some_and(|spec| !spec.is_write()) =>
             {
                 self.late_reads.push((position, call));
-                Reply::Null
+                Ending::Applied(Reply::Null)
             }
             item if has_budgets && let Some(mark) = once => self.once(&mark, &item)?,
             item if has_budgets && let Some(following) = following => {
                 self.tentative_item(&item, position, following)?
             }
-            item if has_budgets && is_from_client => {
-                self.client_item(&item)?.unwrap_or_else(identity)
-            }
+            item if has_budgets && is_from_client => self.client_item(&item)?,
             Item::Command(call) => self.command_v1(&call)?,
             Item::Transaction { watches, calls } => self.transaction_v1(&watches, &calls)?,
-            Item::CloseRound(round) => self.close_round(&round)?,
-            item => self.run_internal(item).map(|()| Reply::OK)?,
+            Item::CloseRound(round) => Ending::Applied(self.close_round(&round)?),
+            item => self.run_internal(item).map(|()| Ending::Applied(Reply::OK))?,
         };
         progress.running.set(None);
         self.rights.end_item(&mut self.keyspace)?;
-        Ok(reply)
+        Ok(ending)
     }
 
     /// Runs an item that a node has proposed itself.
@@ -493,7 +482,7 @@ impl<'a> Applying<'a> {
     }
 
     /// Ends the entry, and collects the effects that the keyspace does not record.
-    fn finish(mut self, replies: Vec<Reply>) -> Result<Effects, ApplyError> {
+    fn finish(mut self, outcomes: Vec<ItemOutcome>) -> Result<Effects, ApplyError> {
         self.keyspace.leave_round()?;
         self.keyspace.evict_remaining_victims()?;
         self.keyspace.append_feed_events()?;
@@ -501,10 +490,9 @@ impl<'a> Applying<'a> {
         self.keyspace.evict_after_item(u64::MAX)?;
         let changes = self.keyspace.changes();
         let meta = self.keyspace.finish();
-        let (users, denials) = self.rights.finish();
+        let users = self.rights.finish();
         Ok(Effects {
-            replies,
-            pending_counts: self.pending_counts,
+            outcomes,
             stamp_ms: meta.clock_ms,
             ahead_ms: meta.ahead_ms,
             earliest_deadline_ms: meta.earliest_deadline_ms(),
@@ -512,9 +500,6 @@ impl<'a> Applying<'a> {
             undeclared_keys: self.scripts.take_undeclared_keys(),
             changes,
             users,
-            denials,
-            rollbacks: self.rollbacks,
-            tentative: self.tentative,
             ..self.done
         })
     }
@@ -528,8 +513,7 @@ impl<'a> Applying<'a> {
     /// Records that the reply of the last command is the count of a range deletion, if it is.
     fn note_awaited_deletion(&mut self) {
         if let Some(deletion) = self.keyspace.effects().awaited_deletion.take() {
-            let (item, part) = (self.position, self.part);
-            self.pending_counts.push(PendingCount { item, part, deletion });
+            self.details.pending_counts.push(PendingCount { part: self.part, deletion });
         }
     }
 
@@ -572,6 +556,15 @@ impl<'a> Applying<'a> {
     /// returns `Reply::Null`.
     fn if_wanted(&self, reply: Reply) -> Reply {
         if self.wanted == Replies::Wanted { reply } else { Reply::Null }
+    }
+
+    /// Applies [`Applying::if_wanted`] to the reply of an item.
+    fn drop_unwanted(&self, ending: Ending) -> Ending {
+        match ending {
+            Ending::Applied(reply) => Ending::Applied(self.if_wanted(reply)),
+            Ending::RolledBack(reply) => Ending::RolledBack(self.if_wanted(reply)),
+            other => other,
+        }
     }
 }
 

@@ -9,12 +9,11 @@
 //! first attempt did.
 
 use std::cell::Cell;
-use std::convert::identity;
 use std::rc::Rc;
 
 use resp::Reply;
 
-use super::{ApplyError, Applying, Replies};
+use super::{ApplyError, Applying, Ending, Replies};
 use crate::command::acl::{Metered, Reading};
 use crate::command::admission::Resolved;
 use crate::command::arakoon::once::needs::Needs;
@@ -30,17 +29,18 @@ const RULES_CHANGED: &str = "APPLIED the write with this id has run, but its rep
      because the user's rules have changed since; do not send it again";
 
 impl Applying<'_> {
-    pub(super) fn once(&mut self, mark: &OnceMark, item: &Item) -> Result<Reply, ApplyError> {
+    pub(super) fn once(&mut self, mark: &OnceMark, item: &Item) -> Result<Ending, ApplyError> {
         self.keyspace.delete_expired_once_ids(DELETED_PER_REQUEST)?;
-        let reply = match self.keyspace.once_record(&mark.id)? {
+        let ending = match self.keyspace.once_record(&mark.id)? {
             Some(stored) => {
                 let (reply, needs) = record::reply_to_repeat(mark, &stored)?;
                 self.held_bytes += reply.memory_bytes() as u64;
-                self.check_repeat(item, &needs).err().unwrap_or(reply)
+                self.check_repeat(item, &needs)
+                    .map_or_else(Ending::RolledBack, |()| Ending::Applied(reply))
             }
             None => self.run_and_store(mark, item)?,
         };
-        Ok(self.if_wanted(reply))
+        Ok(self.drop_unwanted(ending))
     }
 
     fn check_repeat(&mut self, item: &Item, needs: &Needs) -> Result<(), Reply> {
@@ -72,28 +72,27 @@ impl Applying<'_> {
         })
     }
 
-    fn run_and_store(&mut self, mark: &OnceMark, item: &Item) -> Result<Reply, ApplyError> {
+    fn run_and_store(&mut self, mark: &OnceMark, item: &Item) -> Result<Ending, ApplyError> {
         // Every node stores the reply, so every node needs it.
         let wanted = std::mem::replace(&mut self.wanted, Replies::Wanted);
-        let pending_counts = self.pending_counts.len();
         (self.is_once, self.has_failed_assertion) = (true, false);
         self.once_calls = self.keyspace.rules().checks_rights_of_repeats.then(Rc::default);
-        let verdict = self.client_item(item)?;
+        let ending = self.client_item(item)?;
         (self.wanted, self.is_once) = (wanted, false);
         let calls = self.once_calls.take().map(|calls| calls.take()).unwrap_or_default();
-        let uses_id = match (&verdict, item) {
-            (Ok(Reply::NullArray), Item::Transaction { .. }) => false,
-            (Ok(_), _) => true,
-            (Err(_), _) => self.has_failed_assertion,
+        let uses_id = match (&ending, item) {
+            (Ending::Applied(Reply::NullArray), Item::Transaction { .. }) => false,
+            (Ending::Applied(_), _) => true,
+            _ => self.has_failed_assertion,
         };
-        let reply = verdict.unwrap_or_else(identity);
-        if uses_id {
-            let is_complete = self.pending_counts.len() == pending_counts;
+        let old_record = self.record_of_unanswered(&ending);
+        if let Some(reply) = old_record.as_ref().or(ending.reply()).filter(|_| uses_id) {
+            let is_complete = self.details.pending_counts.is_empty();
             let needs = calls.into_needs(self.rights.user_of_scripts());
-            let record = record::encode(mark, is_complete.then_some(&reply), &needs);
+            let record = record::encode(mark, is_complete.then_some(reply), &needs);
             self.held_bytes += record.len() as u64;
             self.keyspace.put_once_record(mark.id, record);
         }
-        Ok(reply)
+        Ok(ending)
     }
 }

@@ -38,25 +38,24 @@ pub(super) struct Rights {
     has_changed: bool,
     /// The user of the running item. It is kept for the next item, which often has the same.
     user: Arc<User>,
-    /// The position of the running item in the entry.
-    item: usize,
+    /// The denials of the running item.
     denials: Vec<Denied>,
+    /// The number of denials that earlier items have reported.
+    reported: usize,
 }
 
 impl Rights {
     pub(super) fn new(table: &Arc<UserTable>) -> Rights {
         let (table, user) = (table.clone(), table.default_user().clone());
-        Rights { table, has_changed: false, user, item: 0, denials: Vec::new() }
+        Rights { table, has_changed: false, user, denials: Vec::new(), reported: 0 }
     }
 
     pub(super) fn table(&self) -> &UserTable {
         &self.table
     }
 
-    /// Selects the user of the item at position `item`. Returns the item's reply if that user has
-    /// been deleted.
-    pub(super) fn begin_item(&mut self, item: usize, name: Option<&[u8]>) -> Result<(), Reply> {
-        self.item = item;
+    /// Selects the user of the next item. Returns the item's reply if that user has been deleted.
+    pub(super) fn begin_item(&mut self, name: Option<&[u8]>) -> Result<(), Reply> {
         let name = name.unwrap_or(DEFAULT_USER);
         if self.user.name() != name {
             let deleted = || Reply::error(format!("NOPERM User {} has been deleted", shown(name)));
@@ -77,14 +76,20 @@ impl Rights {
 
     /// Records that a command of the running item was denied.
     pub(super) fn note(&mut self, context: DeniedIn, denial: Denial) {
-        if self.denials.len() < DENIALS_MAX {
-            self.denials.push(Denied { item: self.item, context, denial });
+        if self.reported + self.denials.len() < DENIALS_MAX {
+            self.denials.push(Denied { context, denial });
         }
     }
 
     /// Drops the denials of the running item.
     pub(super) fn forget_denials_of_item(&mut self) {
-        self.denials.retain(|denied| denied.item != self.item);
+        self.denials.clear();
+    }
+
+    /// Takes the denials of the item that has ended.
+    pub(super) fn take_denials(&mut self) -> Vec<Denied> {
+        self.reported += self.denials.len();
+        std::mem::take(&mut self.denials)
     }
 
     /// Parses the users that the finished item has written, and ends the feeds for which they no
@@ -105,8 +110,8 @@ impl Rights {
         Ok(())
     }
 
-    /// Returns the users if the entry may have changed them, and the denials.
-    pub(super) fn finish(self) -> (Option<Arc<UserTable>>, Vec<Denied>) {
-        (self.has_changed.then_some(self.table), self.denials)
+    /// Returns the users if the entry may have changed them.
+    pub(super) fn finish(self) -> Option<Arc<UserTable>> {
+        self.has_changed.then_some(self.table)
     }
 }

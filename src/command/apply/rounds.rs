@@ -8,21 +8,16 @@
 //!
 //! Strings and replies are encoded as in `stored_reply.rs`.
 
-use std::convert::identity;
-
 use bytes::{Buf, BufMut, Bytes};
 use resp::Reply;
 
 use super::decoding::NextItem;
-use super::{ApplyError, Applying, Replies, spec_of};
+use super::{ApplyError, Applying, Ending, NotRun, Replies, spec_of};
 use crate::command::batch::{Call, Item, RoundMark};
 use crate::command::stored_reply::{put_reply, take_reply};
 use crate::keyspace::Round;
 use crate::planted::{Bug, plants};
 use crate::store::StoreError;
-
-/// The reply to an item that has not run, because its round is closed or unknown. No command returns it.
-pub const NOT_IN_ROUND: Reply = Reply::Push(Vec::new());
 
 /// A reply is kept if the records of its round stay within this size, which holds one value of the largest
 /// size. All nodes must use the same value.
@@ -81,21 +76,23 @@ impl Applying<'_> {
         &mut self,
         mark: &RoundMark,
         next: NextItem,
-    ) -> Result<Reply, ApplyError> {
+    ) -> Result<Ending, ApplyError> {
         if !self.keyspace.enter_round(&mark.round, mark.position)? {
-            return Ok(NOT_IN_ROUND);
+            return Ok(Ending::NotRun(NotRun::RoundClosed));
         }
         let postponed = read_to_postpone(&next.item);
         // Every node stores the reply, so every node needs it.
         let wanted = std::mem::replace(&mut self.wanted, Replies::Wanted);
-        let pending_counts = self.pending_counts.len();
-        let reply = self.run_item(next)?;
+        let ending = self.run_item(next)?;
         self.wanted = wanted;
-        let keeps_waiting =
-            mark.waits && matches!(reply, Reply::Null | Reply::NullArray | Reply::Error(_));
-        if !keeps_waiting && !self.is_returned(self.position) {
-            let is_complete = self.pending_counts.len() == pending_counts;
-            let kept = Some(postponed.as_ref().unwrap_or(&reply));
+        let keeps_waiting = |reply: &Reply| {
+            mark.waits && matches!(reply, Reply::Null | Reply::NullArray | Reply::Error(_))
+        };
+        let old_record = self.record_of_unanswered(&ending);
+        if let Some(reply) = old_record.as_ref().or(ending.reply()).filter(|it| !keeps_waiting(it))
+        {
+            let is_complete = self.details.pending_counts.is_empty();
+            let kept = Some(postponed.as_ref().unwrap_or(reply));
             let kept = kept.filter(|it| is_complete && it.memory_bytes() <= REPLY_MEMORY_MAX);
             let clock = self.keyspace.clock();
             let mut added = 0;
@@ -106,7 +103,7 @@ impl Applying<'_> {
             });
             self.held_bytes += added as u64;
         }
-        Ok(self.if_wanted(reply))
+        Ok(self.drop_unwanted(old_record.map_or(ending, Ending::Applied)))
     }
 
     /// Closes a round. [`RecordedItem::all_in`] decodes the reply.
@@ -128,7 +125,7 @@ impl Applying<'_> {
                 && let [Reply::Integer(db), Reply::Bulk(name), Reply::Bulk(key)] = &call[..]
             {
                 let call = Call { db: *db as u8, args: vec![name.clone(), key.clone()] };
-                item.reply = Some(self.client_item(&Item::Command(call))?.unwrap_or_else(identity));
+                item.reply = self.client_item(&Item::Command(call))?.into_reply();
             }
             RecordedItem::encode(&item.context, item.time_ms, item.reply.as_ref(), &mut replaced);
         }

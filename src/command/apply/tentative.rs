@@ -7,10 +7,7 @@
 //! never runs on the apply thread, and no later write of its client can overtake it. The items of
 //! other clients are not affected. The constants are part of cluster version 2.
 
-use resp::Reply;
-
-use super::item::Verdict;
-use super::{ApplyError, Applying};
+use super::{ApplyError, Applying, Ending, NotRun};
 use crate::command::batch::Item;
 use crate::keyspace::Quota;
 use crate::planted::{Bug, plants};
@@ -22,26 +19,39 @@ const ITEM_QUOTA: Quota = Quota { steps: 2_000, bytes: 1 << 20 };
 const PIPELINE_QUOTA: Quota = Quota { steps: 20_000, bytes: 4 << 20 };
 /// The steps that all tentative items of an entry share. Their rows may be on disk, and every writer
 /// waits while they are read.
-pub(super) const ENTRY_STEPS: u64 = 40_000;
+const ENTRY_STEPS: u64 = 40_000;
 
-/// What became of the tentative items of one pipeline.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TentativeOutcome {
-    /// The position in the entry that follows the pipeline's last item.
-    pub end: usize,
-    /// The position of the item that was returned, if any. The replies from there to `end` are
-    /// placeholders.
-    pub returned_from: Option<usize>,
-    /// The keyspace hits and misses of the reads that were kept.
-    pub lookups: (u64, u64),
+/// The state of an entry's tentative items.
+pub(super) struct Tentative {
+    /// The position in the entry that follows the last item of the latest pipeline.
+    end: usize,
+    /// Whether an item of that pipeline was returned.
+    is_returned: bool,
+    /// What is left of that pipeline's quota.
     left: Quota,
+    entry_steps_left: u64,
+    /// The keyspace hits and misses of the running item, if it is a read that was kept.
+    lookups: (u64, u64),
+}
+
+impl Default for Tentative {
+    fn default() -> Tentative {
+        let (left, entry_steps_left) = (PIPELINE_QUOTA, ENTRY_STEPS);
+        Tentative { end: 0, is_returned: false, left, entry_steps_left, lookups: (0, 0) }
+    }
+}
+
+impl Tentative {
+    pub fn take_lookups(&mut self) -> (u64, u64) {
+        std::mem::take(&mut self.lookups)
+    }
 }
 
 impl Applying<'_> {
     /// Returns whether the item at `position` follows a returned item of its pipeline.
     pub(super) fn is_returned(&self, position: usize) -> bool {
-        let covers = |it: &TentativeOutcome| it.returned_from.is_some() && position < it.end;
-        self.tentative.last().is_some_and(covers) && !plants(Bug::ReturnedWritesApplied)
+        let Tentative { end, is_returned, .. } = self.tentative;
+        is_returned && position < end && !plants(Bug::ReturnedWritesApplied)
     }
 
     /// Runs the tentative item at `position`, which `following` more items of its pipeline follow.
@@ -50,54 +60,48 @@ impl Applying<'_> {
         item: &Item,
         position: usize,
         following: u16,
-    ) -> Result<Reply, ApplyError> {
-        let end = position + 1 + usize::from(following);
-        let mut outcome = self.tentative.pop_if(|it| it.end == end).unwrap_or(TentativeOutcome {
-            end,
-            returned_from: None,
-            lookups: (0, 0),
-            left: PIPELINE_QUOTA,
-        });
+    ) -> Result<Ending, ApplyError> {
+        let (end, state) = (position + 1 + usize::from(following), &mut self.tentative);
+        if state.end != end {
+            (state.end, state.is_returned, state.left) = (end, false, PIPELINE_QUOTA);
+        }
         let quota = Quota {
-            steps: ITEM_QUOTA.steps.min(outcome.left.steps).min(self.tentative_steps_left),
-            bytes: ITEM_QUOTA.bytes.min(outcome.left.bytes),
+            steps: ITEM_QUOTA.steps.min(state.left.steps).min(state.entry_steps_left),
+            bytes: ITEM_QUOTA.bytes.min(state.left.bytes),
         };
         let (checkpoint, steps, bytes) =
             (self.keyspace.meter().checkpoint(), self.keyspace.meter().steps(), self.held_bytes);
-        let reply = match self.run_within(item, quota)? {
-            Ok(reply) => {
-                let left = &mut outcome.left;
+        let ending = match self.run_within(item, quota)? {
+            applied @ Ending::Applied(_) => {
+                let left = &mut self.tentative.left;
                 left.steps = left.steps.saturating_sub(self.keyspace.meter().steps() - steps);
                 left.bytes = left.bytes.saturating_sub(self.held_bytes - bytes);
                 if matches!(item, Item::Command(_)) {
-                    outcome.lookups.0 += self.lookups.0;
-                    outcome.lookups.1 += self.lookups.1;
+                    self.tentative.lookups = self.lookups;
                 }
-                reply
+                applied
             }
-            Err(_) => {
+            _ => {
                 // The work of a script that was stopped can differ between nodes, so the entry is
                 // charged a fixed amount.
                 self.keyspace.meter().restore(&checkpoint);
                 self.keyspace.meter().spend(quota.steps);
                 self.held_bytes = bytes;
                 self.rights.forget_denials_of_item();
-                self.rollbacks.pop_if(|rollback| rollback.item == position);
-                outcome.returned_from.get_or_insert(position);
-                Reply::Null
+                (self.details.rollback, self.tentative.is_returned) = (None, true);
+                Ending::NotRun(NotRun::Returned)
             }
         };
         let spent = self.keyspace.meter().steps().saturating_sub(steps);
-        self.tentative_steps_left = self.tentative_steps_left.saturating_sub(spent);
-        self.tentative.push(outcome);
-        Ok(reply)
+        self.tentative.entry_steps_left = self.tentative.entry_steps_left.saturating_sub(spent);
+        Ok(ending)
     }
 
-    fn run_within(&mut self, item: &Item, quota: Quota) -> Result<Verdict, ApplyError> {
+    fn run_within(&mut self, item: &Item, quota: Quota) -> Result<Ending, ApplyError> {
         self.lookups = (0, 0);
         self.tentative_quota = Some(quota);
-        let verdict = self.client_item(item);
+        let ending = self.client_item(item);
         self.tentative_quota = None;
-        verdict
+        ending
     }
 }

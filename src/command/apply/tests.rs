@@ -60,11 +60,11 @@ fn a_command_that_fails_after_a_change_is_rolled_back_alone() {
     let applied = apply_batch_as(2, &entry, &mut rows, mode).unwrap();
     let refused = || Reply::error(super::FAILED_AFTER_CHANGE);
     let replies = [Reply::OK, refused(), Reply::Integer(2), refused(), refused()];
-    assert_eq!(applied.replies, replies);
+    assert_eq!(ItemOutcome::replies(&applied.outcomes), replies);
     let entry = batch(3, &["mget a b c new", "dbsize"]);
     let applied = apply_batch(3, &entry, &mut rows, Replies::Wanted).unwrap();
     let values = ["2", "1", "1"].map(Reply::bulk).into_iter().chain([Reply::Null]).collect();
-    assert_eq!(applied.replies, [Reply::Array(values), Reply::Integer(3)]);
+    assert_eq!(ItemOutcome::replies(&applied.outcomes), [Reply::Array(values), Reply::Integer(3)]);
 }
 
 #[derive(Clone, Default, PartialEq, Debug)]
@@ -146,12 +146,12 @@ fn replies_to_each_item_and_reports_snapshots_and_expiry_times() {
     let lines = ["SET a 1 PX 50", "incr a", "head", "GET a", "incr b"];
     let applied = apply_batch(1, &batch(1000, &lines), &mut rows, Replies::Wanted).unwrap();
     let replies = [Reply::OK, Reply::Integer(2), Reply::OK, Reply::bulk("2"), Reply::Integer(1)];
-    assert_eq!(applied.replies, replies);
+    assert_eq!(ItemOutcome::replies(&applied.outcomes), replies);
     assert!(applied.snapshot_requested);
     assert_eq!(applied.earliest_deadline_ms, Some(1050));
     let applied =
         apply_batch(2, &batch(1050, &["clock", "get a"]), &mut rows, Replies::Wanted).unwrap();
-    assert_eq!(applied.replies, [Reply::OK, Reply::Null]);
+    assert_eq!(ItemOutcome::replies(&applied.outcomes), [Reply::OK, Reply::Null]);
     assert_eq!((applied.stamp_ms, applied.earliest_deadline_ms), (1050, None));
 }
 
@@ -168,7 +168,8 @@ fn an_entry_of_many_items_is_applied_in_order() {
     let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
     let mut rows = Map::default();
     let applied = apply_batch(1, &batch(1, &lines), &mut rows, Replies::Wanted).unwrap();
-    for (round, replies) in applied.replies.chunks(202).take(3).enumerate() {
+    for (round, replies) in ItemOutcome::replies(&applied.outcomes).chunks(202).take(3).enumerate()
+    {
         let sums = (0..100).map(|n| Reply::Integer(round as i64 + n));
         let transaction =
             Reply::Array(vec![Reply::bulk("z"), Reply::OK, Reply::OK, Reply::Integer(8)]);
@@ -178,7 +179,10 @@ fn an_entry_of_many_items_is_applied_in_order() {
             .collect();
         assert_eq!(replies, expected);
     }
-    assert_eq!(applied.replies[606..], [Reply::Integer(1), Reply::bulk("8"), Reply::Null]);
+    assert_eq!(
+        ItemOutcome::replies(&applied.outcomes)[606..],
+        [Reply::Integer(1), Reply::bulk("8"), Reply::Null]
+    );
 }
 
 #[test]
@@ -196,13 +200,13 @@ fn a_transaction_runs_only_while_its_watched_versions_hold() {
     for version in [Version::ABSENT, Version { index: 7, position: 0 }] {
         let before = rows.clone();
         let applied = apply_batch(8, &transaction(version), &mut rows, Replies::Wanted).unwrap();
-        assert_eq!(applied.replies, [Reply::NullArray]);
+        assert_eq!(ItemOutcome::replies(&applied.outcomes), [Reply::NullArray]);
         assert_eq!(rows, before);
     }
     let version = Version { index: 7, position: 1 };
     let applied = apply_batch(8, &transaction(version), &mut rows, Replies::Wanted).unwrap();
     let replies = [Reply::OK, Reply::Integer(1), Reply::OK, crate::command::parse::NOT_AN_INTEGER];
-    assert_eq!(applied.replies, [Reply::Array(replies.to_vec())]);
+    assert_eq!(ItemOutcome::replies(&applied.outcomes), [Reply::Array(replies.to_vec())]);
 }
 
 #[test]
@@ -305,7 +309,7 @@ proptest! {
             apply_batch(index, &batch(stamp_ms, &["clock"]), &mut eager, Replies::Wanted).unwrap();
             let first = apply_batch(index + 1, &batch(stamp_ms, &lines), &mut eager, Replies::Wanted).unwrap();
             let second = apply_batch(index + 1, &batch(stamp_ms, &lines), &mut lazy, Replies::Wanted).unwrap();
-            prop_assert_eq!(first.replies, second.replies);
+            prop_assert_eq!(ItemOutcome::replies(&first.outcomes), ItemOutcome::replies(&second.outcomes));
         }
     }
 }
@@ -319,7 +323,7 @@ fn run(rows: &mut Map, level: u8, transactions: &[&[Vec<Bytes>]], replies: Repli
         encode_transaction(&mut items, &[], calls.iter().map(|args| (0, &args[..])));
         let entry = seal(1, 0, 1, &[items]);
         let applied = apply_batch(index as u64 + 1, &entry, rows, replies).unwrap();
-        last = applied.replies.into_iter().next().unwrap();
+        last = ItemOutcome::replies(&applied.outcomes).into_iter().next().unwrap();
     }
     last
 }
@@ -422,7 +426,7 @@ fn a_script_writes_the_same_rows_however_often_it_is_attempted() {
         encode_command(&mut items, 0, &args("dbsize"));
         let mut rows = Map::default();
         let applied = apply_batch(1, &seal(1, 0, 2, &[items]), &mut rows, Replies::Wanted).unwrap();
-        assert_eq!(applied.replies, [Reply::Null, Reply::Integer(50)]);
+        assert_eq!(ItemOutcome::replies(&applied.outcomes), [Reply::Null, Reply::Integer(50)]);
         rows
     };
     assert!(rows_after(0) == rows_after(20 << 20));

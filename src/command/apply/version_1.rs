@@ -8,8 +8,8 @@
 use resp::Reply;
 
 use super::{
-    ApplyError, Applying, FAILED_AFTER_CHANGE, NOT_COUNTED, Replies, admit_from_log, spec_of,
-    unknown,
+    ApplyError, Applying, Ending, FAILED_AFTER_CHANGE, NOT_COUNTED, Replies, admit_from_log,
+    spec_of, unknown,
 };
 use crate::command::admission::Action;
 use crate::command::batch::{Call, LEVEL_BOUNDED, Watch};
@@ -75,7 +75,7 @@ enum CommandResult {
 }
 
 impl Applying<'_> {
-    pub(super) fn command_v1(&mut self, call: &Call) -> Result<Reply, ApplyError> {
+    pub(super) fn command_v1(&mut self, call: &Call) -> Result<Ending, ApplyError> {
         self.part = 0;
         if self.shared.undo_each_command {
             self.keyspace.begin_savepoint();
@@ -88,10 +88,12 @@ impl Applying<'_> {
         }
         Ok(match ran {
             CommandResult::Replied(reply) | CommandResult::AssertionFailed(reply) => {
-                self.if_wanted(reply)
+                Ending::Applied(self.if_wanted(reply))
             }
-            CommandResult::TooLarge(_) => Reply::error(TRY_LATER),
-            CommandResult::FailedAfterChange => Reply::error(FAILED_AFTER_CHANGE),
+            CommandResult::TooLarge(_) => Ending::RolledBack(Reply::error(TRY_LATER)),
+            CommandResult::FailedAfterChange => {
+                Ending::RolledBack(Reply::error(FAILED_AFTER_CHANGE))
+            }
         })
     }
 
@@ -102,9 +104,9 @@ impl Applying<'_> {
         &mut self,
         watches: &[Watch],
         calls: &[Call],
-    ) -> Result<Reply, ApplyError> {
+    ) -> Result<Ending, ApplyError> {
         if !self.watches_hold(watches)? {
-            return Ok(Reply::NullArray);
+            return Ok(Ending::Applied(Reply::NullArray));
         }
         let bounded = self.level >= LEVEL_BOUNDED;
         let undoable = bounded || self.shared.undo_each_command || calls.iter().any(asserts);
@@ -116,7 +118,6 @@ impl Applying<'_> {
             bytes: self.shared.read_quota.bytes.min(TRANSACTION_REPLY_BYTES_MAX),
         };
         let (before, results) = (read_quota, self.shared.results);
-        let later = self.pending_counts.len();
         let mut replies = Vec::with_capacity(calls.len());
         let mut refusal = None;
         for call in calls {
@@ -154,13 +155,13 @@ impl Applying<'_> {
         self.shared.read_quota.bytes -= before.bytes - read_quota.bytes;
         if let Some(refusal) = refusal {
             self.keyspace.rollback_savepoint();
-            self.pending_counts.truncate(later);
-            return Ok(refusal);
+            self.details.pending_counts.clear();
+            return Ok(Ending::RolledBack(refusal));
         }
         if undoable {
             self.keyspace.release_savepoint();
         }
-        Ok(Reply::Array(replies))
+        Ok(Ending::Applied(Reply::Array(replies)))
     }
 
     fn run_v1(&mut self, call: &Call, read_quota: &mut Quota) -> Result<CommandResult, ApplyError> {

@@ -119,21 +119,13 @@ fn empty_answer(question: &[Bytes]) -> Reply {
     }
 }
 
-/// Returns the reply of a log item that must be rolled back because it lacks answers, or `None` if
-/// it lacks none. The reply is a push, which no command or script can return.
-pub(in crate::command) fn request_for_answers() -> Option<Reply> {
+/// Returns the questions that the running log item has asked in vain, if there are any. It must then be
+/// rolled back.
+pub(in crate::command) fn unanswered() -> Option<Vec<Question>> {
     ATTEMPT.with_borrow(|attempt| {
         let unanswered = &attempt.as_ref()?.unanswered;
-        (!unanswered.is_empty()).then(|| Reply::Push(of_calls(unanswered)))
+        (!unanswered.is_empty()).then(|| unanswered.iter().cloned().collect())
     })
-}
-
-/// Returns the questions if `reply` says that a log item was rolled back for lack of answers.
-pub fn requested_by(reply: &Reply) -> Option<Vec<Question>> {
-    match reply {
-        Reply::Push(questions) => to_calls(questions),
-        _ => None,
-    }
 }
 
 /// Returns whether a list of arguments in some Lua code begins with the quoted name of INFO or

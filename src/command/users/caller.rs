@@ -36,8 +36,6 @@ impl DeniedIn {
 /// A command that was denied while its log entry was applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Denied {
-    /// The position of the reply that it belongs to, among the replies that it comes with.
-    pub item: usize,
     /// Where the command was denied.
     pub context: DeniedIn,
     /// What the user lacks.

@@ -6,16 +6,13 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use resp::Reply;
-
 use super::counts::AppliedCounts;
-use super::deferred;
+use super::deferred::{self, Settled};
 use super::users::UsersNeeded;
 use crate::command::apply::{
-    ApplyError, Effects, Mode, Observer, PendingCount, Progress, Replies, apply_batch_observed,
+    ApplyError, Effects, Mode, Observer, Progress, Replies, apply_batch_observed,
 };
-use crate::command::limits::Rollback;
-use crate::command::users::{Denied, UserTable};
+use crate::command::users::UserTable;
 use crate::keyspace::{
     Changed, ClusterRecord, EventClasses, Identity, Meta, Published, Rules, Skipped, index_once_ids,
 };
@@ -368,43 +365,17 @@ impl Applier {
         waiters: Vec<Waiter>,
     ) -> Vec<(Waiter, SubmissionReplies)> {
         let time_ms = effects.stamp_ms.saturating_add_signed(-effects.ahead_ms);
-        let Effects { mut replies, pending_counts, denials, rollbacks, tentative, .. } = effects;
-        let mut tentative = tentative.into_iter().peekable();
-        let mut denials = denials.into_iter().peekable();
-        let mut rollbacks = rollbacks.into_iter().peekable();
+        let mut outcomes = effects.outcomes;
         if plants(Bug::RepliesSwapped) {
-            replies.reverse();
+            outcomes.reverse();
         }
-        let (mut replies, mut pending_counts) =
-            (replies.into_iter(), pending_counts.into_iter().peekable());
-        let (mut first, mut complete) = (0, Vec::with_capacity(waiters.len()));
-        for mut waiter in waiters {
-            let count = waiter.count as usize;
-            let part: Vec<Reply> = replies.by_ref().take(count).collect();
-            let mut answers =
-                SubmissionReplies { replies: part, time_ms, ..SubmissionReplies::default() };
-            while let Some(later) = pending_counts.next_if(|later| later.item < first + count) {
-                answers.pending_counts.push(PendingCount { item: later.item - first, ..later });
-            }
-            while let Some(denied) = denials.next_if(|denied| denied.item < first + count) {
-                answers.denials.push(Denied { item: denied.item - first, ..denied });
-            }
-            while let Some(rollback) = rollbacks.next_if(|it| it.item < first + count) {
-                answers.rollbacks.push(Rollback { item: rollback.item - first, ..rollback });
-            }
-            while let Some(outcome) = tentative.next_if(|it| it.end <= first + count) {
-                answers.lookups = outcome.lookups;
-                if let Some(position) = outcome.returned_from {
-                    answers.replies.truncate(position - first);
-                }
-            }
-            if answers.replies.len() < count {
-                deferred::return_tentative(&mut waiter, answers.replies.len() as u32);
-            }
-            first += count;
-            match waiter.is_finished_by(answers.replies.len()) {
-                true => complete.push((waiter, answers)),
-                false => self.deferred.extend(deferred::next_piece(waiter, answers)),
+        let (mut outcomes, mut complete) =
+            (outcomes.into_iter(), Vec::with_capacity(waiters.len()));
+        for waiter in waiters {
+            let outcomes = outcomes.by_ref().take(waiter.count as usize).collect();
+            match deferred::settle(waiter, SubmissionReplies { outcomes, time_ms }) {
+                Settled::Complete(waiter, answers) => complete.push((waiter, answers)),
+                Settled::Deferred(rest) => self.deferred.extend(rest),
             }
         }
         complete

@@ -17,10 +17,9 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use resp::Reply;
 
-use crate::command::apply::PendingCount;
+use crate::command::apply::{Ending, ItemOutcome, NotRun};
 use crate::command::batch::Items;
-use crate::command::limits::{Rollback, held_replies_too_large};
-use crate::command::users::Denied;
+use crate::command::limits::held_replies_too_large;
 use crate::node::refusal::Refusal;
 use crate::node::submission::{Outcome, Remainder, Respond, Submission, SubmissionReplies, Waiter};
 use crate::planted::{Bug, plants};
@@ -30,41 +29,65 @@ use crate::planted::{Bug, plants};
 /// commands with large replies could otherwise use unlimited memory.
 const HELD_BYTES_MAX: usize = 512 << 20;
 
-/// Shortens a submission of which `applied` items have run, so that it ends before its next
-/// tentative item.
-pub(super) fn return_tentative(waiter: &mut Waiter, applied: u32) {
-    if waiter.remainder.is_none() {
-        let kept = Items::new(waiter.items.clone(), waiter.count).before_tentative(applied);
-        (waiter.count, waiter.items) = kept.expect("a session encoded these items");
+/// What follows from the outcomes of a submission's items in one entry.
+pub(super) enum Settled {
+    /// The client can have these outcomes.
+    Complete(Waiter, SubmissionReplies),
+    /// These items must be proposed again, unless the client already has its outcome. The driver sets
+    /// their `read_at_us`.
+    Deferred(Option<Submission>),
+}
+
+/// Decides whether some of a waiter's items are proposed again. `done` has the outcome of each.
+pub(super) fn settle(mut waiter: Waiter, mut done: SubmissionReplies) -> Settled {
+    let is_left = |it: &ItemOutcome| {
+        matches!(it.ending, Ending::NotRun(NotRun::EntryFull | NotRun::Returned))
+    };
+    let (all, left_from) = (waiter.count, done.outcomes.iter().position(is_left));
+    if let Some(ran) = left_from {
+        done.outcomes.truncate(ran);
+        if waiter.remainder.is_none() {
+            let kept = Items::new(waiter.items.clone(), all).before_tentative(ran as u32);
+            (waiter.count, waiter.items) = kept.expect("a session encoded these items");
+        }
     }
+    if done.outcomes.len() < waiter.remainder.as_ref().map_or(waiter.count, |it| it.count) as usize
+    {
+        return Settled::Deferred(next_piece(waiter, done, all as usize));
+    }
+    return_rest(&mut done, all as usize);
+    Settled::Complete(waiter, done)
+}
+
+/// Adds the outcomes of the items that go back to their session, so that there are `all` outcomes.
+fn return_rest(answers: &mut SubmissionReplies, all: usize) {
+    answers.outcomes.resize_with(all, || NotRun::Returned.into());
 }
 
 /// Returns the next commands to propose for a client's batch that is split across log entries.
-/// `done` holds the replies from the previous entry. Returns `None` if the client already has its
-/// outcome. The driver sets `read_at_us` in the result.
-pub(super) fn next_piece(waiter: Waiter, done: SubmissionReplies) -> Option<Submission> {
+/// `done` holds the outcomes from the previous entry, in which the batch had `all` items.
+fn next_piece(waiter: Waiter, done: SubmissionReplies, all: usize) -> Option<Submission> {
     let Waiter { count, items, tracking_clients, remainder, respond } = waiter;
     let (mut rest, mut respond) = match remainder {
         Some(rest) => (rest, respond?),
         None => {
             let answers = Arc::<Mutex<SubmissionReplies>>::default();
-            let respond = collecting(answers.clone(), count as usize, respond?);
+            let respond = collecting(answers.clone(), count as usize, all, respond?);
             (
                 Box::new(Remainder { items, count, tracking_clients, answers, held_bytes: 0 }),
                 respond,
             )
         }
     };
-    let applied = done.replies.len() as u32;
+    let applied = done.outcomes.len() as u32;
     rest.items = after(&rest.items, rest.count, applied);
     rest.count -= applied;
     rest.tracking_clients = rest.tracking_clients.slice(applied..u32::MAX);
-    rest.held_bytes += done.replies.iter().map(Reply::memory_bytes).sum::<usize>();
+    let replies = done.outcomes.iter().filter_map(|outcome| outcome.ending.reply());
+    rest.held_bytes += replies.map(Reply::memory_bytes).sum::<usize>();
     append(&mut rest.answers.lock(), done);
     if rest.held_bytes > HELD_BYTES_MAX {
-        let left_out = rest.count as usize;
-        let replies = vec![held_replies_too_large(); left_out];
-        respond(Ok(SubmissionReplies { replies, left_out, ..SubmissionReplies::default() }));
+        respond(Ok((0..rest.count).map(|_| NotRun::OverLimit(held_replies_too_large())).collect()));
         return None;
     }
     if plants(Bug::DeferredAndRefused) {
@@ -92,33 +115,29 @@ fn after(items: &Bytes, count: u32, skipped: u32) -> Bytes {
 }
 
 fn append(answers: &mut SubmissionReplies, more: SubmissionReplies) {
-    let before = answers.replies.len();
-    let moved = |later: PendingCount| PendingCount { item: later.item + before, ..later };
-    answers.pending_counts.extend(more.pending_counts.into_iter().map(moved));
-    let moved = |denied: Denied| Denied { item: denied.item + before, ..denied };
-    answers.denials.extend(more.denials.into_iter().map(moved));
-    let moved = |rollback: Rollback| Rollback { item: rollback.item + before, ..rollback };
-    answers.rollbacks.extend(more.rollbacks.into_iter().map(moved));
-    answers.left_out += more.left_out;
-    answers.replies.extend(more.replies);
-    answers.lookups = (answers.lookups.0 + more.lookups.0, answers.lookups.1 + more.lookups.1);
+    answers.outcomes.extend(more.outcomes);
     answers.time_ms = answers.time_ms.max(more.time_ms);
 }
 
 /// Returns the callback for the last part of a client's batch that is split across log entries. The
-/// callback adds that part's outcome to `answers`, and then passes all `count` replies to
-/// `respond`.
-fn collecting(answers: Arc<Mutex<SubmissionReplies>>, count: usize, respond: Respond) -> Respond {
+/// callback adds that part's outcome to `answers`, and then calls `respond`. Of `all` items, those after
+/// the first `count` go back to their session.
+fn collecting(
+    answers: Arc<Mutex<SubmissionReplies>>,
+    count: usize,
+    all: usize,
+    respond: Respond,
+) -> Respond {
     Box::new(move |last: Outcome| {
         let mut answers = std::mem::take(&mut *answers.lock());
         match last {
             Ok(last) => append(&mut answers, last),
-            Err(refusal) if answers.replies.is_empty() => return respond(Err(refusal)),
+            Err(refusal) if answers.outcomes.is_empty() => return respond(Err(refusal)),
             Err(refusal) => {
-                answers.refused = count - answers.replies.len();
-                answers.replies.resize(count, error_of(&refusal));
+                answers.outcomes.resize(count, Ending::Interrupted(error_of(&refusal)).into())
             }
         }
+        return_rest(&mut answers, all);
         respond(Ok(answers));
     })
 }
@@ -155,33 +174,38 @@ mod tests {
         )
     }
 
-    fn proposed(piece: Submission) -> Waiter {
-        let Submission { count, items, tracking_clients, remainder, respond, .. } = piece;
-        Waiter { count, items, tracking_clients, remainder, respond: Some(respond) }
+    /// Applies only the first command of a proposed batch, and returns the next piece. The reply holds
+    /// the command's encoded bytes, so that tests can tell the replies apart.
+    fn apply_first(waiter: Waiter) -> Option<Waiter> {
+        let length = waiter.items.len() - after(&waiter.items, waiter.count, 1).len();
+        let first = Ending::Applied(Reply::Bulk(waiter.items.slice(..length)));
+        let others = (1..waiter.count).map(|_| Ending::NotRun(NotRun::EntryFull));
+        match settle(waiter, [first].into_iter().chain(others).collect()) {
+            Settled::Complete(mut waiter, answers) => {
+                waiter.answer(Ok(answers));
+                None
+            }
+            Settled::Deferred(piece) => {
+                let Submission { count, items, tracking_clients, remainder, respond, .. } = piece?;
+                Some(Waiter { count, items, tracking_clients, remainder, respond: Some(respond) })
+            }
+        }
     }
 
-    /// Simulates applying the first command of a proposed batch. The simulated reply holds the
-    /// command's encoded bytes, so that tests can tell the replies apart.
-    fn first_reply(waiter: &Waiter) -> SubmissionReplies {
-        let length = waiter.items.len() - after(&waiter.items, waiter.count, 1).len();
-        SubmissionReplies {
-            replies: vec![Reply::Bulk(waiter.items.slice(..length))],
-            ..SubmissionReplies::default()
-        }
+    fn outcomes(outcome: &Receiver<Outcome>) -> Vec<ItemOutcome> {
+        outcome.try_recv().expect("there is an outcome").expect("an item is applied").outcomes
     }
 
     #[test]
     fn items_that_each_fill_an_entry_are_proposed_in_order_and_a_linear_number_of_times() {
-        let (mut waiter, outcome) = waiter(16_000);
-        let (all, mut proposed_items) = (waiter.items.clone(), 0);
-        while !waiter.is_finished_by(1) {
+        let (waiter, outcome) = waiter(16_000);
+        let (all, mut proposed_items, mut next) = (waiter.items.clone(), 0, Some(waiter));
+        while let Some(waiter) = next {
             proposed_items += waiter.count;
-            let done = first_reply(&waiter);
-            waiter = proposed(next_piece(waiter, done).expect("items are left"));
+            next = apply_first(waiter);
         }
-        waiter.answer(Ok(first_reply(&waiter)));
         assert!(proposed_items <= 3 * 16_000, "{proposed_items}");
-        let replies = outcome.recv().expect("there is an outcome").expect("it is applied").replies;
+        let replies = ItemOutcome::replies(&outcomes(&outcome));
         let bytes = |reply| if let Reply::Bulk(bytes) = reply { bytes } else { Bytes::new() };
         assert_eq!(replies.into_iter().flat_map(bytes).collect::<Vec<u8>>(), all);
     }
@@ -191,16 +215,10 @@ mod tests {
         let moved = Refusal::Moved { address: "host:1".to_owned() };
         for (refusal, code) in [(Refusal::Uncertain, "UNCERTAIN "), (moved, "TRYAGAIN ")] {
             let (waiter, outcome) = waiter(4);
-            let done = first_reply(&waiter);
-            proposed(next_piece(waiter, done).expect("items are left")).answer(Err(refusal));
-            let replies =
-                outcome.recv().expect("there is an outcome").expect("one is applied").replies;
-            let is_refused =
-                |reply: &Reply| matches!(reply, Reply::Error(it) if it.starts_with(code));
-            assert_eq!(
-                replies.iter().map(is_refused).collect::<Vec<_>>(),
-                [false, true, true, true]
-            );
+            apply_first(waiter).expect("items are left").answer(Err(refusal));
+            let is_refused = |outcome: &ItemOutcome| matches!(&outcome.ending, Ending::Interrupted(Reply::Error(it)) if it.starts_with(code));
+            let refused: Vec<_> = outcomes(&outcome).iter().map(is_refused).collect();
+            assert_eq!(refused, [false, true, true, true]);
         }
     }
 }

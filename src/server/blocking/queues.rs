@@ -26,7 +26,7 @@ use resp::Reply;
 use super::phases::{Access, Phases};
 use crate::command::acl::DEFAULT_USER;
 use crate::command::admission::{Admitted, OwnedCall};
-use crate::command::apply::NOT_IN_ROUND;
+use crate::command::apply::{Ending, NotRun};
 use crate::command::batch::{self, RoundMark};
 use crate::command::parse::WRONG_TYPE;
 use crate::command::spec::{Group, Sharing, Spec};
@@ -420,11 +420,7 @@ impl Blocked {
         outcome: Result<SubmissionReplies, ClientRefusal>,
         then: Callback,
     ) {
-        let mut replies = match &outcome {
-            Ok(answers) => answers.replies.clone().into_iter(),
-            Err(_) => Vec::new().into_iter(),
-        };
-        let (left_out, refused) = outcome.as_ref().map_or((0, 0), |it| (it.left_out, it.refused));
+        let mut endings = outcome.iter().flat_map(|answers| &answers.outcomes).map(|it| &it.ending);
         // The keys that may still hold a newly pushed element. They are offered to the next blocked
         // client.
         let mut left: Vec<ReadyKey> = Vec::new();
@@ -437,16 +433,21 @@ impl Blocked {
             // waiting as if the key were empty. A client that blocks on several keys gets the error
             // instead, because every retry would fail on the wrong-typed key before it reached the
             // later keys.
-            let was_left_out = (1..=left_out).contains(&replies.len());
-            let was_refused = (1..=refused).contains(&replies.len());
-            let reply = replies.next().filter(|reply| *reply != WRONG_TYPE || !has_one_key());
+            let ending = endings.next();
+            let was_left_out = matches!(ending, Some(Ending::NotRun(NotRun::OverLimit(_))));
+            let is_unknown = matches!(
+                ending,
+                Some(Ending::Interrupted(_) | Ending::NotRun(NotRun::RoundClosed))
+            );
+            let reply = ending.and_then(Ending::reply).cloned();
+            let reply = reply.filter(|reply| *reply != WRONG_TYPE || !has_one_key());
             if let Some((db, key)) = &meant {
                 let name = Reply::Bulk(key.clone());
                 let leaves_element = match &reply {
                     Some(Reply::Keyed(pairs)) => pairs.iter().all(|(other, _)| *other != name),
                     Some(Reply::Array(parts)) => parts.first() != Some(&name),
-                    Some(Reply::Error(_) | Reply::Push(_)) => true,
-                    _ => outcome.is_err(),
+                    Some(Reply::Error(_)) => true,
+                    _ => outcome.is_err() || is_unknown,
                 };
                 if leaves_element {
                     let kind = waiter.as_ref().map(|waiter| waiter.kind);
@@ -457,16 +458,13 @@ impl Blocked {
             let Some(waiter) = waiter else { continue };
             // The replies to other clients used up the batch's memory budget, so this command was
             // not run and must be proposed again.
-
             waiter.passed_over |= was_left_out;
             let reply = reply.filter(|_| !was_left_out);
             waiter.found = match (reply, &outcome) {
-                (Some(Reply::Null | Reply::NullArray) | None, Ok(_)) => Found::Nothing,
-                (Some(reply), _)
-                    if waiter.round.is_some() && (was_refused || reply == NOT_IN_ROUND) =>
-                {
+                _ if is_unknown && waiter.round.is_some() => {
                     Found::Refused(ClientRefusal::Uncertain)
                 }
+                (Some(Reply::Null | Reply::NullArray) | None, Ok(_)) => Found::Nothing,
                 (Some(reply), _) => Found::Answer(reply),
                 (None, Err(refusal)) => Found::Refused(refusal.clone()),
             };
@@ -529,17 +527,13 @@ mod tests {
             Some(key) => Reply::Array(vec![Reply::bulk(*key), Reply::bulk("element")]),
             None => Reply::NullArray,
         };
-        let replies = taken.iter().map(reply).collect();
-        respond(Ok(SubmissionReplies { replies, ..SubmissionReplies::default() }));
+        respond(Ok(taken.iter().map(reply).map(Ending::Applied).collect()));
     }
 
     /// Completes the oldest proposed batch, which has one command, with WRONGTYPE.
     fn refuse(proposed: &Proposed) {
         let (_, respond) = proposed.lock().remove(0);
-        respond(Ok(SubmissionReplies {
-            replies: vec![WRONG_TYPE],
-            ..SubmissionReplies::default()
-        }));
+        respond(Ok([Ending::Applied(WRONG_TYPE)].into_iter().collect()));
     }
 
     #[test]
@@ -582,11 +576,7 @@ mod tests {
         let waiter = enter(&blocked, "a");
         fill(&blocked, "a", 1);
         let (_, respond) = proposed.lock().remove(0);
-        respond(Ok(SubmissionReplies {
-            replies: vec![held_replies_too_large()],
-            left_out: 1,
-            ..SubmissionReplies::default()
-        }));
+        respond(Ok([NotRun::OverLimit(held_replies_too_large())].into_iter().collect()));
         assert_eq!(blocked.status(waiter), Found::Proposed);
         answer(&proposed, &[Some("a")]);
         assert!(matches!(blocked.status(waiter), Found::Answer(Reply::Array(_))));

@@ -15,6 +15,7 @@ use resp::Reply;
 use super::context::Context;
 use super::pipeline::Pending;
 use crate::command::admission::Resolved;
+use crate::command::apply::ItemOutcome;
 use crate::command::batch::{Item, Items};
 use crate::command::spec::Flag;
 use crate::command::table;
@@ -214,7 +215,7 @@ impl Accounting {
         shared: &Shared,
         client: &ClientState,
         pending: &[Pending],
-        outcome: Result<&[Reply], &str>,
+        outcome: Result<&[ItemOutcome], &str>,
         submission: &ClientSubmission,
     ) {
         let us = shared.clock.now_us().saturating_sub(std::mem::take(&mut self.submission_us));
@@ -225,7 +226,8 @@ impl Accounting {
             let (Pending::Command(index) | Pending::Transaction(_, index)) = *item else {
                 continue;
             };
-            let reply = outcome.and_then(|replies| match replies[position].in_protocol(protocol) {
+            let reply = outcome.map(|all| all[position].ending.reply().unwrap_or(&Reply::Null));
+            let reply = reply.and_then(|reply| match reply.in_protocol(protocol) {
                 Reply::Error(text) => Err(&**text),
                 reply => Ok(reply),
             });

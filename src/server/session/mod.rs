@@ -40,6 +40,7 @@ mod proxied;
 mod raising;
 mod recovered;
 mod reply_mode;
+mod resolution;
 mod respond;
 mod rewind;
 mod rights;

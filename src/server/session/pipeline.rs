@@ -13,7 +13,7 @@ use super::transaction::layout::Layout;
 use crate::command::admission::{Admitted, NodePolicy};
 use crate::command::batch::{self, OnceMark, Watch};
 use crate::command::parse::command_bytes;
-use crate::command::scripting::questions::requested_by;
+use crate::command::scripting::questions::Question;
 use crate::command::size_estimate::ENTRY_ESTIMATE_MAX;
 use crate::command::spec::Behaviour;
 use crate::keyspace::{Round, V3};
@@ -305,12 +305,11 @@ impl Pipeline {
         self.in_flight.insert(ClientSubmission { items, count, charge, tracking_clients }).clone()
     }
 
-    /// Returns whether `replies` say that the in-flight batch was rolled back for lack of answers.
-    /// It then stays in flight, and [`Pipeline::resubmit`] must follow.
-    pub fn lacks_answers(&mut self, replies: &[Reply]) -> bool {
-        let Some(inquiry) = &mut self.inquiry else { return false };
-        inquiry.unanswered = replies.first().and_then(requested_by);
-        inquiry.unanswered.is_some()
+    /// Keeps the batch in flight, because it lacks the answers to `questions`. [`Pipeline::resubmit`]
+    /// must follow.
+    pub fn ask_again(&mut self, questions: Vec<Question>) {
+        let inquiry = self.inquiry.as_mut().expect("only an item with answers can lack some");
+        inquiry.unanswered = Some(questions);
     }
 
     /// If the in-flight batch lacks answers, returns it with them, or the error that is its reply.

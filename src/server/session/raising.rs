@@ -165,7 +165,8 @@ fn error_after_raise(
         return Ok(Some(cx.refuse(&refusal, None)));
     }
     let unchanged = effects.filter(|it| it.changes == 0 && it.published.is_empty());
-    Ok(unchanged.and_then(|mut it| it.replies.pop()).filter(|it| matches!(it, Reply::Error(_))))
+    let reply = unchanged.and_then(|mut it| it.outcomes.pop()?.ending.into_reply());
+    Ok(reply.filter(|it| matches!(it, Reply::Error(_))))
 }
 
 fn begin_item(cx: Context, items: &mut BytesMut, level: u8) {

@@ -9,11 +9,12 @@ use super::commands::admin;
 use super::context::{Context, Handled, Response, Wait, log_failure, refusal_reply};
 use super::parked::counted::{CountProgress, IncompleteReply};
 use super::pipeline::Pending;
+use super::resolution::{Resolution, RoundState, resolve};
 use super::rewind::Checkpoint;
 use super::rights::Rights;
 use super::state::SessionState;
 use super::transaction::layout::Layout;
-use crate::command::apply::NOT_IN_ROUND;
+use crate::command::apply::{Details, Ending, ItemOutcome};
 use crate::command::batch::{Item, Items};
 use crate::command::table;
 use crate::node::SubmissionReplies;
@@ -155,23 +156,27 @@ impl Responder<'_> {
     /// Handles the `outcome` of the batch of writes that was in flight, and encodes the replies
     /// that were waiting for it.
     pub fn complete(&mut self, outcome: Result<SubmissionReplies, ClientRefusal>) {
-        if outcome.as_ref().is_ok_and(|it| self.state.pipeline.lacks_answers(&it.replies)) {
-            return;
-        }
+        // A read may succeed where writes are refused, so a refusal returns the tentative items too.
+        let (mut settled, round) = match outcome.as_ref().map(|it| resolve(&it.outcomes)) {
+            Ok(Resolution::ProposeAgain(questions)) => {
+                return self.state.pipeline.ask_again(questions);
+            }
+            Ok(Resolution::Reply { settled, round }) => (settled, Ok(round)),
+            Err(refusal) => (0, Err(refusal)),
+        };
         let (mut submission, mut pending) = self.state.pipeline.complete();
         self.state.deletion_slots.release();
         let mut settings = self.state.pipeline.take_settings();
-        if self.refuses_to_proxy(&outcome, &pending) {
+        if self.refuses_to_proxy(round, &pending) {
             return;
         }
         let outcome = match outcome {
             Err(ClientRefusal::Uncertain) if self.state.pipeline.rewind.has_checkpoints() => {
+                settled = submission.count as usize;
                 Ok(self.uncertain_replies(submission.count))
             }
             outcome => outcome,
         };
-        // A read may succeed where writes are refused, so a refusal returns the tentative items too.
-        let settled = outcome.as_ref().map_or(0, |answers| answers.replies.len());
         if let Some(checkpoint) = self.state.pipeline.rewind.end_submission(settled) {
             submission.items.truncate(checkpoint.offset);
             submission.count = checkpoint.item;
@@ -184,20 +189,20 @@ impl Responder<'_> {
         }
         let (shared, client, accounting) = (self.shared, self.client, &mut self.state.accounting);
         match outcome {
-            Ok(answers) => {
-                let (count, expected) = (answers.replies.len(), submission.count as usize);
-                assert_eq!(count, expected, "a submission needs one reply for each item");
-                accounting.count_outcome(
-                    shared,
-                    client,
-                    &pending,
-                    Ok(&answers.replies),
-                    &submission,
-                );
-                shared.stats.counters().looked_up(answers.lookups.0, answers.lookups.1);
-                let has_failed =
-                    |reply: &Reply| matches!(reply, Reply::Error(_) | Reply::NullArray);
-                if !settings.is_empty() && !answers.replies.last().is_some_and(has_failed) {
+            Ok(mut answers) => {
+                assert_eq!(settled, submission.count as usize, "only tentative items are returned");
+                answers.outcomes.truncate(settled);
+                let outcomes = &answers.outcomes;
+                accounting.count_outcome(shared, client, &pending, Ok(outcomes), &submission);
+                let add = |sum: (u64, u64), it: &ItemOutcome| {
+                    (sum.0 + it.lookups.0, sum.1 + it.lookups.1)
+                };
+                let (hits, misses) = outcomes.iter().fold((0, 0), add);
+                shared.stats.counters().looked_up(hits, misses);
+                let has_failed = |it: &ItemOutcome| {
+                    matches!(it.ending.reply(), Some(Reply::Error(_) | Reply::NullArray))
+                };
+                if !settings.is_empty() && !outcomes.last().is_some_and(has_failed) {
                     admin::change_settings(shared, settings);
                 }
                 self.send_replies(pending, answers);
@@ -215,22 +220,19 @@ impl Responder<'_> {
     /// has done so.
     fn refuses_to_proxy(
         &mut self,
-        outcome: &Result<SubmissionReplies, ClientRefusal>,
+        round: Result<RoundState, &ClientRefusal>,
         pending: &[Pending],
     ) -> bool {
         let Some(attachment) = &mut self.state.attachment else { return false };
-        match outcome {
+        match round {
             // A read decides itself whether it can do without the clock.
             _ if matches!(pending, [Pending::Clock]) => (),
-            Ok(answers) if answers.refused > 0 || answers.replies.contains(&NOT_IN_ROUND) => {
-                attachment.refuse(ClientRefusal::Uncertain);
-            }
+            Ok(RoundState::Unknown) => attachment.refuse(ClientRefusal::Uncertain),
             Err(refusal) if refusal.is_transient() || attachment.phase == Phase::Restoring => {
                 attachment.refuse(refusal.clone());
             }
-            Ok(answers) if answers.left_out == 0 => attachment.has_unsent_write = true,
-            // The replies of items that have not run are in no record.
-            Ok(_) | Err(_) => self.state.pipeline.round.end_early(),
+            Ok(RoundState::Recorded) => attachment.has_unsent_write = true,
+            Ok(RoundState::Unrecorded) | Err(_) => self.state.pipeline.round.end_early(),
         }
         attachment.phase == Phase::Ended
     }
@@ -242,7 +244,7 @@ impl Responder<'_> {
         for read in self.state.pipeline.rewind.checkpoints().filter(|it| !it.may_write) {
             replies[read.item as usize] = ClientRefusal::Uncertain.for_read().reply(None);
         }
-        SubmissionReplies { replies, ..SubmissionReplies::default() }
+        replies.into_iter().map(Ending::Interrupted).collect()
     }
 
     fn restore(&mut self, checkpoint: Checkpoint) {
@@ -252,14 +254,7 @@ impl Responder<'_> {
     }
 
     fn send_replies(&mut self, mut pending: Vec<Pending>, answers: SubmissionReplies) {
-        let SubmissionReplies { replies, pending_counts, time_ms, denials, rollbacks, .. } =
-            answers;
-        for denied in denials {
-            log_failure(self.shared, self.client, Denied::command(denied.context, &denied.denial));
-        }
-        let mut pending_counts = pending_counts.into_iter().peekable();
-        let mut rollbacks = rollbacks.into_iter().peekable();
-        let mut replies = replies.into_iter().enumerate();
+        let (mut outcomes, time_ms) = (answers.outcomes.into_iter(), answers.time_ms);
         let is_in_round = self.state.pipeline.round.is_active();
         for next in pending.drain(..) {
             if let Pending::Known(reply) = next {
@@ -269,7 +264,17 @@ impl Responder<'_> {
                 self.send(&reply);
                 continue;
             }
-            let (item, reply) = replies.next().expect("the caller has counted the replies");
+            let outcome = outcomes.next().expect("the caller has counted the outcomes");
+            let reply = outcome.ending.into_reply().expect("a settled item has a reply");
+            let Details { pending_counts: missing, denials, rollback } =
+                outcome.details.map(|it| *it).unwrap_or_default();
+            for denied in denials {
+                log_failure(
+                    self.shared,
+                    self.client,
+                    Denied::command(denied.context, &denied.denial),
+                );
+            }
             let layout = match next {
                 Pending::Transaction(layout, _) => Some(layout.applied_at(time_ms)),
                 Pending::Command(_) => None,
@@ -283,12 +288,9 @@ impl Responder<'_> {
             if is_in_round {
                 self.state.pipeline.round.note_applied(&reply);
             }
-            let rollback = rollbacks.next_if(|rollback| rollback.item == item);
             let renumbered = rollback.and_then(|it| layout.as_ref()?.rollback_reply(&it));
             let reply = renumbered.unwrap_or(reply);
             assert!(!self.state.parking.is_parked(), "a reply follows one that is incomplete");
-            let missing = std::iter::from_fn(|| pending_counts.next_if(|later| later.item == item));
-            let missing: Vec<_> = missing.collect();
             match missing.is_empty() {
                 true => self.send_applied(reply, layout),
                 false => {

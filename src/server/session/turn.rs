@@ -14,7 +14,7 @@ use super::proxied::{self, Next};
 use super::respond::Responder;
 use super::rewind::Recorded;
 use super::state::SessionState;
-use crate::node::SubmissionReplies;
+use crate::command::apply::NotRun;
 use crate::proxy::protocol::Note;
 use crate::server::ClientSubmission;
 use crate::server::clients::limits::OUTPUT_TURN_BYTES;
@@ -56,8 +56,7 @@ pub fn run(cx: Context, mut responder: Responder, requests: &mut VecDeque<Reques
     match responder.state.pipeline.resubmit(cx) {
         Some(Ok(submission)) => return Step::Submit(submission),
         Some(Err(error)) => {
-            responder
-                .complete(Ok(SubmissionReplies { replies: vec![error], ..Default::default() }));
+            responder.complete(Ok([NotRun::OverLimit(error)].into_iter().collect()))
         }
         None => (),
     }

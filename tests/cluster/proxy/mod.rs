@@ -3,6 +3,7 @@
 mod documents;
 mod failover;
 mod more_databases;
+mod scripts;
 mod sockets;
 
 use std::process::{Child, Command, Stdio};

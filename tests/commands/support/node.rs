@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use arakoon::command::apply::{Mode, apply_batch_as};
+use arakoon::command::apply::{Ending, ItemOutcome, Mode, NotRun, apply_batch_as};
 use arakoon::command::{Replies, batch};
 use arakoon::config::Allowed;
 use arakoon::keyspace::{
@@ -262,17 +262,23 @@ impl OneNode {
         mut submission: ClientSubmission,
     ) -> Result<SubmissionReplies, ClientRefusal> {
         let mut answers = self.apply_entry(submission.clone())?;
-        let items = batch::Items::new(submission.items, submission.count);
+        let is_deferred = |it: &ItemOutcome| it.ending == Ending::NotRun(NotRun::EntryFull);
+        let is_left =
+            |it: &ItemOutcome| is_deferred(it) || it.ending == Ending::NotRun(NotRun::Returned);
+        let Some(ran) = answers.outcomes.iter().position(is_left) else { return Ok(answers) };
+        answers.outcomes.truncate(ran);
+        let (all, items) =
+            (submission.count, batch::Items::new(submission.items, submission.count));
         (submission.count, submission.items) =
-            items.before_tentative(answers.replies.len() as u32).expect("a session encoded them");
-        while answers.replies.len() < submission.count as usize {
-            let done = answers.replies.len() as u32;
+            items.before_tentative(ran as u32).expect("a session encoded them");
+        while answers.outcomes.len() < submission.count as usize {
+            let done = answers.outcomes.len() as u32;
             let items = batch::Items::new(submission.items.clone(), submission.count).skip(done);
             let (items, count) = (items.expect("a session encoded them"), submission.count - done);
-            answers.replies.extend(
-                self.apply_entry(ClientSubmission { items, count, ..submission.clone() })?.replies,
-            );
+            let more = self.apply_entry(ClientSubmission { items, count, ..submission.clone() })?;
+            answers.outcomes.extend(more.outcomes.into_iter().take_while(|it| !is_deferred(it)));
         }
+        answers.outcomes.resize(all as usize, NotRun::Returned.into());
         Ok(answers)
     }
 
@@ -310,7 +316,7 @@ impl OneNode {
         node.rows.index = None;
         let mode = Mode::read(&node.rows, Replies::Wanted).expect("a map cannot fail");
         let mode = Mode { notes_reads: submission.tracking_clients.tracks_any_reads(), ..mode };
-        let mut effects =
+        let effects =
             apply_batch_as(index, &entry, &mut node.rows, mode).expect("a map cannot fail");
         node.rows.index = Some(index);
         if let Some(eviction) = eviction {
@@ -330,19 +336,6 @@ impl OneNode {
             index,
         }));
         node.changed.push((effects.changed, submission.tracking_clients));
-        let (time_ms, tentative) = (effects.stamp_ms, effects.tentative.first());
-        if let Some(position) = tentative.and_then(|it| it.returned_from) {
-            effects.replies.truncate(position);
-        }
-        Ok(SubmissionReplies {
-            refused: 0,
-            replies: effects.replies,
-            pending_counts: effects.pending_counts,
-            time_ms,
-            denials: effects.denials,
-            rollbacks: effects.rollbacks,
-            left_out: 0,
-            lookups: tentative.map_or((0, 0), |it| it.lookups),
-        })
+        Ok(SubmissionReplies { outcomes: effects.outcomes, time_ms: effects.stamp_ms })
     }
 }

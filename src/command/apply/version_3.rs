@@ -1,0 +1,27 @@
+//! How cluster version 3 records an item that lacks answers, in a proxy's round and for AK.ONCE.
+//!
+//! It stores the questions in place of a reply, as a push. No further attempt can run after that.
+
+use resp::Reply;
+
+use super::{Applying, Ending, NotRun};
+use crate::command::stored_reply::of_calls;
+
+impl Applying<'_> {
+    /// Returns the record of an item that lacks answers, if this cluster version stores one.
+    pub(super) fn record_of_unanswered(&self, ending: &Ending) -> Option<Reply> {
+        let Ending::NotRun(NotRun::LacksAnswers(questions)) = ending else { return None };
+        (!self.keyspace.rules().forgets_unanswered_items).then(|| Reply::Push(of_calls(questions)))
+    }
+}
+
+/// Replaces the ending of an item whose reply is such a record, which no client may see.
+pub(super) fn hide_record(ending: Ending) -> Ending {
+    match ending {
+        Ending::Applied(Reply::Push(_)) => Ending::RolledBack(Reply::error(
+            "ERR nothing was changed: this script needs cluster version 4 to call INFO or PUBSUB here; \
+             upgrade all nodes and send AK.UPGRADE",
+        )),
+        other => other,
+    }
+}
