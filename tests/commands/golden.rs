@@ -25,6 +25,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::error::Error;
 use std::fmt::Write;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use arakoon::config::Allowed;
@@ -36,6 +37,7 @@ use goldenscript::{Argument, Command, Context, Runner};
 use resp::{ReplyDecoder, Request};
 use test_support::text;
 
+use crate::modes;
 use crate::support::client::turn;
 use crate::support::node::OneNode;
 
@@ -54,6 +56,27 @@ struct Scripts {
     /// If set, no log entries are proposed just to advance the replicated clock, so that clock
     /// stands still.
     still: bool,
+    /// If set, each command also runs in every mode.
+    modes: Option<Modes>,
+}
+
+#[derive(Default)]
+struct Modes {
+    /// The database that each client has selected last.
+    databases: BTreeMap<String, Bytes>,
+    runs: usize,
+    differences: Vec<String>,
+}
+
+impl Modes {
+    fn compare(&mut self, node: &OneNode, client: &str, words: &[String]) {
+        let args: Vec<Bytes> = words.iter().cloned().map(bytes_of).collect();
+        let db = self.databases.entry(client.to_owned()).or_insert("0".into());
+        match words {
+            [name, _] if name.eq_ignore_ascii_case("select") => *db = args[1].clone(),
+            _ => self.runs += modes::compare(node, db, &args, &mut self.differences),
+        }
+    }
 }
 
 impl Scripts {
@@ -76,6 +99,7 @@ impl Scripts {
             waiting: BTreeMap::new(),
             paused: false,
             still: false,
+            modes: None,
         }
     }
 
@@ -244,6 +268,9 @@ impl Runner for Scripts {
             name => {
                 let mut words = vec![name.to_owned()];
                 words.extend(args);
+                if let Some(modes) = &mut self.modes {
+                    modes.compare(&self.node, client, &words);
+                }
                 return self.send(client, vec![words]);
             }
         }
@@ -251,18 +278,39 @@ impl Runner for Scripts {
     }
 }
 
+/// Returns the paths of the golden scripts.
+fn scripts() -> Vec<PathBuf> {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/commands/golden");
+    let files = std::fs::read_dir(directory).expect("list the scripts");
+    let mut paths: Vec<_> = files.map(|file| file.expect("list the scripts").path()).collect();
+    paths.retain(|path| path.extension().is_some_and(|extension| extension == "script"));
+    assert!(!paths.is_empty(), "no scripts were found");
+    paths.sort();
+    paths
+}
+
 #[test]
 fn replies_match_the_golden_scripts() -> std::io::Result<()> {
-    let directory = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/commands/golden");
-    let mut scripts = 0;
-    for file in std::fs::read_dir(directory)? {
-        let path = file?.path();
-        if path.extension().is_some_and(|extension| extension == "script") {
-            println!("{}", path.display());
-            goldenscript::run(&mut Scripts::new(), &path)?;
-            scripts += 1;
-        }
+    for path in scripts() {
+        println!("{}", path.display());
+        goldenscript::run(&mut Scripts::new(), &path)?;
     }
-    assert!(scripts > 0, "no scripts were found");
+    Ok(())
+}
+
+#[test]
+fn every_mode_gives_the_result_of_the_command_alone() -> std::io::Result<()> {
+    let (mut runs, mut differences) = (0, Vec::new());
+    for path in scripts() {
+        let mut scripts = Scripts { modes: Some(Modes::default()), ..Scripts::new() };
+        goldenscript::generate(&mut scripts, &std::fs::read_to_string(&path)?)?;
+        let modes = scripts.modes.expect("it was set");
+        let name = path.file_stem().expect("a name").display();
+        differences.extend(modes.differences.iter().map(|it| format!("{name}: {it}")));
+        runs += modes.runs;
+    }
+    println!("{runs} runs");
+    assert!(differences.is_empty(), "{}", differences.join("\n"));
+    assert!(runs > 10_000, "only {runs} runs");
     Ok(())
 }

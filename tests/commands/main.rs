@@ -14,6 +14,7 @@ mod logins;
 mod lua;
 mod maxmemory;
 mod metering;
+mod modes;
 mod once_and_feeds;
 mod page;
 mod pipelines;

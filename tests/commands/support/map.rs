@@ -18,6 +18,13 @@ pub struct MapRows {
     parts: Vec<usize>,
 }
 
+impl MapRows {
+    /// Returns the number of rows.
+    pub fn count(&self) -> usize {
+        self.rows.len()
+    }
+}
+
 impl Rows for MapRows {
     fn index(&self) -> Option<u64> {
         self.index

@@ -1,0 +1,232 @@
+//! Sends a command in every way that a client can, and compares the results.
+//!
+//! The golden scripts supply the commands and the data. Each mode runs on a copy of the node, and must give
+//! the reply and the keys that the command gives alone.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use arakoon::command::spec::Flag;
+use arakoon::command::{Kind, Spec, table};
+use arakoon::proxy::relay::{Action, Context, Relay, Route};
+use arakoon::server::{Session, Shared, Step};
+use bytes::{Bytes, BytesMut};
+use resp::{Reply, ReplyDecoder, Request, RequestDecoder, RequestLimits, encode_request};
+use test_support::text;
+
+use crate::support::client::{request, turn};
+use crate::support::node::{Node, OneNode};
+
+/// Copying a node with more rows for each mode would take too long.
+const ROWS_MAX: usize = 1500;
+/// Words in a command whose result depends on its place in the log, or on chance.
+const UNREPEATABLE: [&str; 9] = [
+    "ak.",
+    "spop",
+    "randmember",
+    "randfield",
+    "randomkey",
+    "math.random",
+    "'time'",
+    "'info'",
+    "tostring(",
+];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Mode {
+    Pipelined,
+    Transaction,
+    Script,
+    /// With AK.ONCE, and then once more.
+    Once,
+    /// In a pipeline through a proxy, whose connection is cut at this step.
+    Proxy(usize),
+}
+
+/// A copy of a node.
+struct Fork {
+    node: OneNode,
+    shared: Arc<Shared>,
+    sessions: u64,
+    db: Bytes,
+}
+
+fn with(line: &str, more: &[Bytes]) -> Request {
+    Request { arguments: [&request(line).arguments[..], more].concat() }
+}
+
+fn decode(mut out: BytesMut) -> Vec<Reply> {
+    let mut decoder = ReplyDecoder::new(1 << 26, 1 << 22);
+    std::iter::from_fn(|| decoder.decode(&mut out).expect("RESP")).collect()
+}
+
+impl Fork {
+    fn of(node: &OneNode, db: &Bytes) -> Fork {
+        let Node { ref rows, index, stamp_ms, events, .. } = *node.0.lock();
+        let node = Node { rows: rows.clone(), index, stamp_ms, events, ..Node::default() };
+        let shared = Shared::new(0).with_clocks(move || stamp_ms * 1000, move || stamp_ms);
+        let mut fork =
+            Fork { node: OneNode(node.into()), shared: shared.into(), sessions: 0, db: db.clone() };
+        fork.send(vec![request("SET modes 0")]);
+        fork
+    }
+
+    fn session(&mut self) -> Session {
+        self.sessions += 1;
+        Session::new(self.shared.clone(), self.sessions, String::new(), String::new())
+    }
+
+    /// Handles the requests until the session is idle. `goes_on` is asked before and after each
+    /// submission. Returns `None` if it has said no, or if the session waits.
+    fn handle(
+        &self,
+        session: &mut Session,
+        mut requests: VecDeque<Request>,
+        goes_on: &mut dyn FnMut() -> bool,
+    ) -> Option<BytesMut> {
+        let mut out = BytesMut::new();
+        loop {
+            match turn(session, &mut requests, &mut out, &self.node) {
+                Step::Submit(submission) => {
+                    let outcome = goes_on().then(|| self.node.propose(submission))?;
+                    goes_on().then(|| session.complete(outcome, &mut out))?;
+                }
+                Step::Idle if !requests.is_empty() => {}
+                Step::Idle | Step::Close => return Some(out),
+                Step::Park(_) | Step::Long => return None,
+            }
+        }
+    }
+
+    /// Sends a pipeline on a new connection, and returns its replies.
+    fn send(&mut self, requests: Vec<Request>) -> Option<Vec<Reply>> {
+        let (mut session, select) =
+            (self.session(), with("SELECT", std::slice::from_ref(&self.db)));
+        self.handle(&mut session, [select].into(), &mut || true)?;
+        self.handle(&mut session, requests.into(), &mut || true).map(decode)
+    }
+
+    /// Sends a pipeline through a relay. Returns its replies, and whether there was a step `cut_at`.
+    fn send_by_proxy(&mut self, requests: Vec<Request>, cut_at: usize) -> (Vec<Reply>, bool) {
+        let mut relay = Relay::new(Arc::new(Context::new([7; 32], Duration::from_secs(60))));
+        let mut input = BytesMut::new();
+        encode_request(&[&b"SELECT"[..], &self.db], &mut input);
+        requests.iter().for_each(|request| encode_request(&request.arguments, &mut input));
+        relay.receive_from_client(&input);
+        let (mut session, mut steps, mut out) = (None, 0, BytesMut::new());
+        for now_us in (0..100).map(|turn| turn * 100_000) {
+            let route =
+                Route { master: Some(1), since: self.node.0.lock().index, changed_at_us: 0 };
+            match relay.advance(now_us, route) {
+                Action::Connect => session = Some(self.session()),
+                Action::Disconnect => session = None,
+                Action::Wait(_) | Action::Close => {}
+            }
+            out.unsplit(relay.to_client().split());
+            let (mut sent, mut decoder) =
+                (relay.to_node().split(), RequestDecoder::new(RequestLimits::default()));
+            decoder.set_authenticated(true);
+            let arrived: VecDeque<_> =
+                std::iter::from_fn(|| decoder.decode(&mut sent).expect("RESP")).collect();
+            let Some(session) = session.as_mut().filter(|_| !arrived.is_empty()) else { continue };
+            let mut goes_on = || {
+                steps += 1;
+                steps != cut_at
+            };
+            match self.handle(session, arrived, &mut goes_on).filter(|_| goes_on()) {
+                Some(frames) => relay.receive_from_node(&frames),
+                None => relay.lose_node(now_us, "cut"),
+            }
+        }
+        (decode(out).into_iter().skip(1).collect(), steps >= cut_at)
+    }
+
+    /// Returns the command's reply in this mode, or `None` if the mode does not exist.
+    fn run(&mut self, mode: Mode, args: &[Bytes]) -> Option<Reply> {
+        let command = Request { arguments: args.to_vec() };
+        let pipeline = vec![request("INCR modes"), command.clone(), request("DECR modes")];
+        let missing = || Reply::bulk("no reply");
+        let nth = |replies: Option<Vec<Reply>>, n| replies.and_then(|it| it.into_iter().nth(n));
+        let reply = match mode {
+            Mode::Pipelined => nth(self.send(pipeline), 1),
+            Mode::Transaction => {
+                match nth(self.send(vec![request("MULTI"), command, request("EXEC")]), 2) {
+                    Some(Reply::Array(mut replies)) => replies.pop(),
+                    other => other,
+                }
+            }
+            Mode::Script => {
+                nth(self.send(vec![with("EVAL return(redis.pcall(unpack(ARGV))) 0", args)]), 0)
+            }
+            Mode::Once => nth(self.send(vec![with("AK.ONCE modes", args); 2]), 1),
+            Mode::Proxy(cut_at) => {
+                let (replies, was_cut) = self.send_by_proxy(pipeline, cut_at);
+                was_cut.then_some(())?;
+                nth(Some(replies).filter(|it| it.len() == 3), 1)
+            }
+        };
+        Some(reply.unwrap_or_else(missing))
+    }
+
+    /// Describes the keys that the command names.
+    fn keys(&mut self, spec: &Spec, args: &[Bytes]) -> Option<Vec<Reply>> {
+        let keys = spec.keys_of(args).take(8).map(std::slice::from_ref);
+        let reads = keys.flat_map(|key| [with("DUMP", key), with("PEXPIRETIME", key)]);
+        self.send(reads.chain([request("DBSIZE")]).collect())
+    }
+}
+
+/// Returns what must be equal in all modes. Scripts and transactions reword errors, and Lua has one null
+/// and rounds large integers.
+fn essence(reply: &Reply, mode: Mode) -> String {
+    match (reply, mode) {
+        (Reply::Error(_), Mode::Transaction | Mode::Script) => "an error".to_owned(),
+        (Reply::NullArray, Mode::Script) => essence(&Reply::Null, mode),
+        (Reply::Integer(number), Mode::Script) => (*number as f64).to_string(),
+        (Reply::Array(all), _) => {
+            format!("{:?}", Vec::from_iter(all.iter().map(|it| essence(it, mode))))
+        }
+        (reply, _) => text::of(reply),
+    }
+}
+
+/// Runs a command in all modes on copies of `node`. Returns the number of runs, and adds each
+/// difference to `differences`.
+pub fn compare(node: &OneNode, db: &Bytes, args: &[Bytes], differences: &mut Vec<String>) -> usize {
+    let line = String::from_utf8_lossy(&args.join(&b' ')).to_lowercase();
+    let is_data =
+        |spec: &&Spec| !matches!(spec.kind, Kind::Connection(_)) && spec.check_arity(args).is_ok();
+    let Some(spec) = table::find_call(args).filter(is_data) else { return 0 };
+    if UNREPEATABLE.iter().any(|word| line.contains(word)) || node.0.lock().rows.count() > ROWS_MAX
+    {
+        return 0;
+    }
+    let mut alone = Fork::of(node, db);
+    let Some(mut replies) = alone.send(vec![Request { arguments: args.to_vec() }]) else {
+        return 0;
+    };
+    let (expected, expected_keys) = (replies.pop().expect("a reply"), alone.keys(spec, args));
+    let modes = [
+        Some(Mode::Pipelined),
+        Some(Mode::Transaction).filter(|_| !spec.has(Flag::NoMulti)),
+        Some(Mode::Script).filter(|_| !spec.has(Flag::NoScript)),
+        Some(Mode::Once).filter(|_| spec.is_write() && spec.waits(args).is_none()),
+    ];
+    let mut runs = 0;
+    for mode in modes.into_iter().flatten().chain((1..).map(Mode::Proxy)) {
+        let mut fork = Fork::of(node, db);
+        let Some(reply) = fork.run(mode, args) else { break };
+        let [found, wanted] = [&reply, &expected].map(|reply| essence(reply, mode));
+        if found != wanted {
+            let [found, wanted] = [&reply, &expected].map(text::of);
+            differences.push(format!(
+                "{mode:?}: {line:.150}\n  gives {found:.200}\n  alone {wanted:.200}"
+            ));
+        } else if fork.keys(spec, args) != expected_keys {
+            differences.push(format!("{mode:?}: {line:.150}\n  leaves other keys"));
+        }
+        runs += 1;
+    }
+    runs
+}
