@@ -117,6 +117,8 @@ rules! {
         evicts_only_by_policy,
         /// Above `maxmemory`, expired keys and fields are deleted before any key is evicted.
         expires_before_evicting,
+        /// A clock entry evicts before it fills indexes, which can use up the work that both share.
+        evicts_before_filling,
         /// Removing a range of elements subtracts their real size instead of an estimate.
         measures_removed_elements,
         /// Without memory, HEXPIRE runs, and SORT and GEORADIUS are refused even if they only read.

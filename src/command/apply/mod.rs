@@ -464,8 +464,14 @@ impl<'a> Applying<'a> {
                 keyspace.expire_sessions(expired_keys_max)?;
                 keyspace.continue_remeasuring()?;
                 keyspace.continue_counting()?;
-                keyspace.continue_filling()?;
-                keyspace.evict_excess(usize::from(expired_keys_max))?;
+                if keyspace.rules().evicts_before_filling {
+                    keyspace.evict_excess(usize::from(expired_keys_max))?;
+                    keyspace.evict_remaining_victims()?;
+                    keyspace.continue_filling()?;
+                } else {
+                    keyspace.continue_filling()?;
+                    keyspace.evict_excess(usize::from(expired_keys_max))?;
+                }
             }
             Item::Snapshot => done.snapshot_requested = true,
             Item::Cluster(record) => {

@@ -10,7 +10,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{NOT_AN_INTEGER, SYNTAX, check_pair, integer, integer_argument, is};
 use crate::command::spec::access::{OVERWRITE, READ};
 use crate::command::spec::{
-    Category, Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind,
+    Behaviour, Category, Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind,
 };
 use crate::command::stream;
 use crate::json;
@@ -32,7 +32,11 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key",
         summary: "Serializes the value at a key in Redis' RDB encoding.",
         complexity: "O(N) for a value of N bytes",
-        more: More { tips: &[Tip::NondeterministicOutput], ..More::NONE },
+        more: More {
+            tips: &[Tip::NondeterministicOutput],
+            behaviours: &[Behaviour::ReadsValue],
+            ..More::NONE
+        },
     },
     Spec {
         name: "restore",

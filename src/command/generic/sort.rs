@@ -66,7 +66,7 @@ const SORT_RO: Spec = Spec {
     complexity: "O(N + M log M) for N elements, of which M are returned",
     more: More {
         categories: &[Category::Set, Category::SortedSet, Category::List, Category::Dangerous],
-        behaviours: &[Behaviour::NeedsV1],
+        behaviours: &[Behaviour::NeedsV1, Behaviour::ReadsValue],
         reach: Some(reach),
         ..More::NONE
     },
@@ -77,7 +77,10 @@ static SORT_READING: Spec = Spec {
     name: "sort",
     kind: read_kind!(sort),
     flags: &[Flag::DenyOom],
-    more: More { behaviours: &[Behaviour::NeedsV1, Behaviour::HadOppositeOomFlag], ..SORT_RO.more },
+    more: More {
+        behaviours: &[Behaviour::NeedsV1, Behaviour::ReadsValue, Behaviour::HadOppositeOomFlag],
+        ..SORT_RO.more
+    },
     ..SORT_RO
 };
 

@@ -94,6 +94,8 @@ pub enum Behaviour {
     NeedsCaller,
     /// The command exists to mark its keys as used, so it does that even with CLIENT NO-TOUCH.
     Touches,
+    /// The command reads a key's value, unlike most reads of the generic group.
+    ReadsValue,
     /// Below cluster version 4, a logged call gets OOM exactly if it lacks [`Flag::DenyOom`].
     HadOppositeOomFlag,
 }

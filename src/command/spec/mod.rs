@@ -292,6 +292,7 @@ impl Spec {
             Kind::Connection(_) => false,
             Kind::Read(_) => {
                 !matches!(self.group, Group::Generic | Group::Server)
+                    || self.does(Behaviour::ReadsValue)
                     || self.does(Behaviour::Touches)
             }
             Kind::Write { .. } => true,

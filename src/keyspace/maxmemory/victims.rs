@@ -68,6 +68,9 @@ pub struct KeySize {
     pub key: Bytes,
     /// Its new size, or `None` if the key is gone or the policy does not apply to it.
     pub bytes: Option<u64>,
+    /// Whether a client made the change. Background work, such as the expiry of a field, is no use
+    /// of the key.
+    pub is_use: bool,
 }
 
 /// Tells the master that a value has got another name or database. Each is a space and a key.
@@ -82,7 +85,8 @@ pub struct KeyMove {
 impl Keyspace<'_> {
     pub(super) fn note_size(&mut self, database: usize, key: &[u8], bytes: Option<u64>) {
         let (space, key) = (self.meta.databases[database].space, Bytes::copy_from_slice(key));
-        self.effects.sizes.push(KeySize { db: database as u8, space, key, bytes });
+        let is_use = self.effects.item.is_some();
+        self.effects.sizes.push(KeySize { db: database as u8, space, key, bytes, is_use });
     }
 
     /// Records that the key `from` of the database `from_db` becomes `to` in the selected database.

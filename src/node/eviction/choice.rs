@@ -77,11 +77,13 @@ impl Choice {
 
     /// Takes in the entry at `index`, which has left the keyspace with `meta`.
     pub fn applied(&mut self, index: u64, meta: Meta, effects: &Effects, usage: Option<&Usage>) {
-        for KeySize { space, key, bytes, .. } in &effects.sizes {
+        for KeySize { space, key, bytes, is_use, .. } in &effects.sizes {
             let id = id_of(*space, key);
             if let Some(bytes) = *bytes {
-                let (space, key, written_ms) = (*space, key.clone(), meta.clock_ms);
-                let candidate = Candidate { space, key, bytes, written_ms };
+                let written_ms =
+                    if *is_use { Some(meta.clock_ms) } else { self.pool.written_ms(id) };
+                let Some(written_ms) = written_ms else { continue };
+                let candidate = Candidate { space: *space, key: key.clone(), bytes, written_ms };
                 self.scan.note_key(id, &candidate);
                 self.pool.put(id, candidate, usage);
             } else {

@@ -47,6 +47,11 @@ impl Pool {
         self.members.contains_key(&id)
     }
 
+    /// Returns the time of a member's last change.
+    pub fn written_ms(&self, id: KeyId) -> Option<u64> {
+        self.members.get(&id).map(|(_, candidate)| candidate.written_ms)
+    }
+
     pub fn members(&self) -> impl Iterator<Item = (KeyId, &Candidate)> {
         self.members.iter().map(|(id, (_, candidate))| (*id, candidate))
     }

@@ -170,6 +170,37 @@ fn keys_that_a_script_reads_without_declaring_them_count_as_used() {
 }
 
 #[test]
+fn a_read_is_a_use_if_it_reaches_the_value() {
+    let uses = ["SORT KEY ALPHA", "SORT_RO KEY ALPHA", "DUMP KEY", "LLEN KEY", "TOUCH KEY"];
+    for read in uses.into_iter().chain(["EXISTS KEY", "TTL KEY", "TYPE KEY"]) {
+        let (client, lists) = (&mut Client::evicting(), names("list", 20));
+        expect(client, "CONFIG SET maxmemory 1gb maxmemory-policy allkeys-lru", "+OK");
+        for_each(client, "RPUSH KEY a", &lists);
+        for_each(client, &set(600), &names("idle", 200));
+        for_each(client, read, &lists);
+        limit_to_present_size(client);
+        for_each(client, &set(600), &names("new", 100));
+        settle(client);
+        assert_eq!(count(client, &lists), if uses.contains(&read) { 20 } else { 0 }, "{read}");
+    }
+}
+
+#[test]
+fn the_expiry_of_a_field_is_no_use_of_its_hash() {
+    let (client, hashes) = (&mut Client::evicting(), names("hash", 20));
+    expect(client, "CONFIG SET maxmemory 1gb maxmemory-policy allkeys-lru", "+OK");
+    for_each(client, "HSET KEY stays 1", &hashes);
+    for_each(client, "HSETEX KEY EX 1 FIELDS 1 goes 1", &hashes);
+    for_each(client, &set(600), &names("idle", 200));
+    client.node.0.lock().stamp_ms += 2000;
+    client.node.propose_clock();
+    limit_to_present_size(client);
+    for_each(client, &set(600), &names("new", 100));
+    settle(client);
+    assert_eq!(count(client, &hashes), 0);
+}
+
+#[test]
 fn expired_keys_and_fields_make_room_before_any_key_is_evicted() {
     for policy in BY_USE.into_iter().chain(["allkeys-random", "volatile-ttl", "noeviction"]) {
         let (mut client, hot, idle) = full_cache(policy);
