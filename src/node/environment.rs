@@ -88,6 +88,8 @@ pub enum SnapshotJob {
         /// The hashes that the nodes have reported, as text for the operator.
         report: String,
     },
+    /// Records that all nodes have agreed on a snapshot since this node fetched one.
+    ConfirmCopy,
 }
 
 /// An input to the consensus loop: a message, a request, or the result of a job.
@@ -139,6 +141,8 @@ pub enum Input {
         /// The size of the complete file.
         size_bytes: u64,
     },
+    /// The snapshot that is being fetched does not fit on the disk, and its chunks have been removed.
+    NoRoomForSnapshot,
     /// A snapshot installation has ended. The value is the snapshot that the store now holds, or
     /// `None` if the snapshot was damaged or no longer needed.
     SnapshotInstalled(Option<SnapshotInfo>),

@@ -123,6 +123,9 @@ pub enum NodeMessage {
     /// The sender's condition (`driver/conditions.rs`). Only nodes that support cluster version 4 get
     /// this message.
     Condition(Condition),
+    /// Like [`NodeMessage::SnapshotDigest`], from a node whose data is an unconfirmed copy
+    /// (`driver/divergence.rs`). Only nodes that support cluster version 4 get this message.
+    CopyDigest(SnapshotId),
 }
 
 /// Identifies a snapshot. Snapshots of the same index have the same hash on all nodes.

@@ -426,6 +426,7 @@ impl World {
                 let (name, size_bytes) = (chunk.name, chunk.size_bytes);
                 self.input(node, Input::SnapshotChunkStored { name, kept_bytes, size_bytes });
             }
+            SnapshotWork::Job(SnapshotJob::ConfirmCopy) => process.snapshots.confirm_copy()?,
             SnapshotWork::Job(SnapshotJob::MarkDiverged { name, report }) => {
                 process.snapshots.mark_diverged(name, &report)?;
             }

@@ -64,6 +64,12 @@ pub enum RecoverError {
          by passing --skip-failed-commands"
     )]
     Skipped,
+    /// The node was under repair when the majority was lost.
+    #[error(
+        "this node's data is known to differ from the majority's; recover another survivor, and pass --without \
+         for this one. If it holds the last copy, delete its file heads/diverged and try again"
+    )]
+    Diverged,
 }
 
 impl<E> From<E> for RecoverError
@@ -221,6 +227,9 @@ pub fn recover(
     cluster: &NewCluster,
     progress: &mut dyn FnMut(Progress),
 ) -> Result<Recovered, RecoverError> {
+    if opened.start.has_diverged {
+        return Err(RecoverError::Diverged);
+    }
     let staging = switch::begin(&**disk, directory)?;
     let at_chosen = replay(&mut opened, progress)?;
     if opened.applier.applied().skipped.is_some() && !cluster.skips_failed_commands {

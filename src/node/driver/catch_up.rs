@@ -11,9 +11,13 @@ use crate::node::snapshot::{Fetch, SnapshotInfo, SnapshotSize};
 use crate::node::status::CatchUp;
 use crate::paxos::NodeId;
 
+/// The pause before a snapshot that did not fit on the disk is fetched again.
+const NO_ROOM_PAUSE_US: u64 = 5_000_000;
+
 #[derive(Debug, Default)]
 pub(super) struct CatchUpState {
     fetch: Option<Fetch>,
+    paused_until_us: u64,
     /// A fetched snapshot that is already loaded into the store. The log still has to be reset to
     /// start after it.
     installed: Option<SnapshotInfo>,
@@ -30,6 +34,12 @@ impl CatchUpState {
         self.fetch.take_if(|fetch| !fetch.is_complete());
     }
 
+    /// Cancels the transfer for lack of disk space.
+    pub fn pause(&mut self, now_us: u64) {
+        self.cancel();
+        self.paused_until_us = now_us + NO_ROOM_PAUSE_US;
+    }
+
     pub fn progress(&self) -> Option<CatchUp> {
         self.fetch.as_ref().map(Fetch::progress)
     }
@@ -37,7 +47,7 @@ impl CatchUpState {
 
 impl Driver {
     pub(super) fn begin_catch_up(&mut self, from: NodeId, environment: &mut dyn Environment) {
-        if self.catch_up.installing() {
+        if self.catch_up.installing() || self.now_us() < self.catch_up.paused_until_us {
             return;
         }
         let (now_us, leads) = (self.now_us(), self.replica.leader() == Some(from));
@@ -108,7 +118,7 @@ impl Driver {
         }
         // The fetched snapshot now counts as one of this node's own.
         self.snapshots.written(installed.name, installed.size);
-        self.divergence.announce_now();
+        self.divergence.copied(installed.name);
         self.reclaim.store_replaced(installed.size);
         self.applied.index = installed.position.index;
         self.applied.stamp_ms = installed.stamp_ms;
@@ -141,8 +151,9 @@ impl Driver {
         size: SnapshotSize,
         environment: &mut dyn Environment,
     ) {
+        self.divergence.written(name, !self.snapshots.is_written_alone(name.index));
         self.snapshots.written(name, size);
-        self.divergence.announce_now();
+        self.reclaim.written(size);
         self.log_pins.written();
         self.compact_log(environment);
         self.end_reclaim_snapshot(name.index, environment);

@@ -116,6 +116,7 @@ impl Driver {
         let bytes = job.iter().map(|(entry, _)| entry.value.size_bytes()).sum();
         self.snapshots.logged(bytes as u64);
         self.log_pins.logged(bytes as u64);
+        self.reclaim.logged(bytes as u64);
         self.dispatched_bytes.push_back((last.index, bytes));
         environment.apply(ApplyJob { entries: job });
     }

@@ -6,10 +6,14 @@
 //! It asks the leader for a newer snapshot with the messages of `skips.rs`.
 //!
 //! Without such a majority no node knows which data is right, and they only report the mismatch.
+//!
+//! A node that has fetched a snapshot shares any fault of its source. Its hashes therefore count only
+//! once the copy is *confirmed*, which means that all data voters have agreed on a snapshot since.
 
 use std::fmt::Write;
 
 use super::Driver;
+use crate::keyspace::V4;
 use crate::node::environment::{Environment, SnapshotJob};
 use crate::node::message::{NodeMessage, SnapshotId};
 use crate::node::snapshot::SnapshotComparison;
@@ -25,18 +29,39 @@ pub(super) struct Divergence {
     pub has_diverged: bool,
     /// See [`crate::node::Status::divergences`].
     pub count: u64,
+    /// Whether the data is an unconfirmed copy.
+    is_copy: bool,
+    /// Snapshots before this index do not describe the present data.
+    copied_at: Index,
+    /// The last snapshot that all nodes were asked to write. A full disk may not keep its file until
+    /// the other hashes are known.
+    last_common: Option<SnapshotId>,
     announce_at_us: u64,
     ask_at_us: u64,
 }
 
 impl Divergence {
-    pub fn new(has_diverged: bool) -> Divergence {
-        Divergence { has_diverged, count: has_diverged.into(), ..Divergence::default() }
+    /// `copied_at` is set if the data is an unconfirmed copy, and is not below the copy's index.
+    pub fn new(has_diverged: bool, copied_at: Option<Index>) -> Divergence {
+        Divergence {
+            has_diverged,
+            count: has_diverged.into(),
+            is_copy: copied_at.is_some(),
+            copied_at: copied_at.unwrap_or_default(),
+            ..Divergence::default()
+        }
     }
 
-    /// Makes the next step announce this node's hashes.
-    pub fn announce_now(&mut self) {
+    /// Records that this node has written a snapshot, and makes the next step announce it.
+    pub fn written(&mut self, name: SnapshotId, is_common: bool) {
+        self.last_common = is_common.then_some(name).or(self.last_common);
         self.announce_at_us = 0;
+    }
+
+    /// Records that another node's snapshot has replaced the data.
+    pub fn copied(&mut self, name: SnapshotId) {
+        (self.is_copy, self.copied_at) = (true, name.index);
+        self.written(name, true);
     }
 }
 
@@ -45,6 +70,7 @@ impl Driver {
         if self.now_us >= self.divergence.announce_at_us {
             self.announce_snapshots(environment);
         }
+        self.confirm_copy(environment);
         if !self.divergence.has_diverged {
             self.judge_own_snapshots(environment);
         }
@@ -87,25 +113,52 @@ impl Driver {
         let (node, members) = (self.node(), &self.membership);
         let is_member = |id| members.get(id).is_some_and(|member| !member.is_removed());
         self.divergence.comparison.retain(is_member);
-        for name in self.snapshots.local() {
-            self.divergence.comparison.note(node, name);
+        let Divergence { is_copy, last_common, .. } = self.divergence;
+        let removed = last_common.filter(|common| self.snapshots.local().all(|it| it != *common));
+        for name in self.snapshots.local().chain(removed) {
+            self.divergence.comparison.note(node, name, is_copy);
             for other in self.others() {
-                environment.send(other, NodeMessage::SnapshotDigest(name));
+                let message = match is_copy && environment.peer_version(other) >= Some(V4) {
+                    true => NodeMessage::CopyDigest(name),
+                    false => NodeMessage::SnapshotDigest(name),
+                };
+                environment.send(other, message);
             }
         }
     }
 
-    /// Judges by the newest own snapshot for which the majority's hash is known. A snapshot that is being
-    /// fetched will replace the data anyway.
-    fn judge_own_snapshots(&mut self, environment: &mut dyn Environment) {
-        let comparison = &self.divergence.comparison;
+    fn data_voters(&self) -> NodeSet {
+        self.membership.ids().filter(|id| self.is_data_voter(*id)).collect()
+    }
+
+    /// Returns the snapshots of the present data, newest first. Returns none during a fetch, which will
+    /// replace the data anyway.
+    fn own_snapshots(&self) -> impl Iterator<Item = SnapshotId> {
         let is_fetching = self.catch_up.progress().is_some() || self.catch_up.installing();
-        if comparison.mismatch().is_none() || is_fetching || plants(Bug::DivergedNodeServes) {
+        let own = self.divergence.comparison.snapshots_of(self.node(), self.divergence.copied_at);
+        own.filter(move |_| !is_fetching)
+    }
+
+    fn confirm_copy(&mut self, environment: &mut dyn Environment) {
+        if !self.divergence.is_copy {
             return;
         }
-        let voters: NodeSet = self.membership.ids().filter(|id| self.is_data_voter(*id)).collect();
+        let (comparison, voters) = (&self.divergence.comparison, self.data_voters());
+        if self.own_snapshots().any(|name| comparison.is_unanimous(name, voters)) {
+            (self.divergence.is_copy, self.divergence.announce_at_us) = (false, 0);
+            environment.snapshot(SnapshotJob::ConfirmCopy);
+        }
+    }
+
+    /// Judges by the newest own snapshot for which the majority's hash is known.
+    fn judge_own_snapshots(&mut self, environment: &mut dyn Environment) {
+        let comparison = &self.divergence.comparison;
+        if comparison.mismatch().is_none() || plants(Bug::DivergedNodeServes) {
+            return;
+        }
+        let voters = self.data_voters();
         let judged = |own: SnapshotId| Some((own, comparison.majority(own.index, voters)?));
-        let verdict = self.snapshots.local().find_map(judged);
+        let verdict = self.own_snapshots().find_map(judged);
         let Some((name, _)) = verdict.filter(|(own, majority)| own != majority) else { return };
         let mut report = format!("The snapshots at log index {} have these hashes:\n", name.index);
         for (node, reported) in comparison.reports(name.index) {
@@ -118,6 +171,12 @@ impl Driver {
         );
         self.divergence.has_diverged = true;
         self.divergence.count += 1;
+        let name = self
+            .snapshots
+            .local()
+            .find(|it| *it == name)
+            .or(self.snapshots.newest())
+            .unwrap_or(name);
         environment.snapshot(SnapshotJob::MarkDiverged { name, report });
     }
 }

@@ -101,6 +101,8 @@ pub struct DriverSetup {
     pub snapshots: Vec<(SnapshotId, SnapshotSize)>,
     /// Whether the data is known to differ from the majority's.
     pub has_diverged: bool,
+    /// The index of the newest snapshot, if the data is a copy that not all nodes have confirmed.
+    pub copied_at: Option<Index>,
     /// The number of bytes that are appended to the log between two snapshots.
     pub snapshot_every_bytes: u64,
     /// The number of bytes appended to the log since the newest snapshot.
@@ -307,7 +309,10 @@ impl Driver {
             has_reported_seed_wait: false,
             seed_parts: start.user_seed.parts(),
             user_seed: start.user_seed,
-            reclaim: Reclaim::new(start.snapshots.iter().map(|(_, size)| *size)),
+            reclaim: Reclaim::new(
+                start.snapshots.iter().map(|(_, size)| *size),
+                start.log_bytes_since_snapshot,
+            ),
             snapshots: SnapshotSchedule::new(
                 start.snapshots,
                 start.snapshot_every_bytes,
@@ -317,7 +322,7 @@ impl Driver {
             log_pins: LogPins::default(),
             skips: SkipState::default(),
             conditions: Conditions::default(),
-            divergence: Divergence::new(start.has_diverged),
+            divergence: Divergence::new(start.has_diverged, start.copied_at),
             log_full: false,
             stopping_since_us: None,
             handed_over: false,
@@ -518,6 +523,7 @@ impl Driver {
             Input::SnapshotChunkStored { name, kept_bytes, size_bytes } => {
                 self.on_chunk_stored(name, kept_bytes, size_bytes, environment);
             }
+            Input::NoRoomForSnapshot => self.catch_up.pause(now_us),
             Input::SnapshotInstalled(installed) => {
                 // A snapshot includes the effects of any command that only this node skipped after
                 // a panic, so installing a snapshot clears the record of skipped commands.
@@ -526,8 +532,9 @@ impl Driver {
             }
             Input::Compacted(base) => self.replica.compact(base.min(self.replica.chosen())),
             Input::DiskSpace { space, store_bytes } => {
-                self.conditions.disk = space;
-                self.reclaim.space_changed(store_bytes);
+                if !std::mem::replace(&mut self.conditions.disk, space).is_short() {
+                    self.reclaim.begin(store_bytes, self.snapshots.newest_size());
+                }
                 self.make_way_for_space();
             }
             Input::StoreReloaded => self.on_store_reloaded(environment),
@@ -612,7 +619,8 @@ impl Driver {
                     self.report_wall_clock(from, environment);
                 }
             }
-            NodeMessage::SnapshotDigest(name) => self.divergence.comparison.note(from, name),
+            NodeMessage::SnapshotDigest(name) => self.divergence.comparison.note(from, name, false),
+            NodeMessage::CopyDigest(name) => self.divergence.comparison.note(from, name, true),
             NodeMessage::Condition(condition) => self.conditions.note(from, condition, self.now_us),
             NodeMessage::SnapshotRequest { partial, offset_bytes } => {
                 self.on_snapshot_request(from, partial, offset_bytes, environment);

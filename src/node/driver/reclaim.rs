@@ -9,6 +9,7 @@
 //! master therefore leaves it to the replicas, and hands over to the first one that has space.
 
 use super::Driver;
+use crate::node::condition::DiskSpace;
 use crate::node::environment::{Environment, HandOverRequest, SnapshotJob};
 use crate::node::snapshot::SnapshotSize;
 use crate::paxos::{Index, NodeSet};
@@ -17,6 +18,10 @@ use crate::paxos::{Index, NodeSet};
 const START_US: u64 = 1_000_000;
 /// The pause after a snapshot, unless writing it took longer. The log is compacted meanwhile.
 const PAUSE_US: u64 = 3_000_000;
+/// The pause after a snapshot that has failed, or that has not helped a node for which no write waits.
+/// It is at least [`LONG_PAUSE_FACTOR`] times as long as the snapshot took.
+const LONG_PAUSE_US: u64 = 20_000_000;
+const LONG_PAUSE_FACTOR: u64 = 10;
 /// A master waits this long for a replica to take over before it makes way for its own reload.
 const MASTER_WAIT_US: u64 = 15_000_000;
 /// A reload is worthwhile if the rows have shrunk by this part and by this many bytes.
@@ -46,18 +51,22 @@ pub(super) struct Reclaim {
     due_us: u64,
     /// Since when this master has waited for a replica to take over, so that it can reload.
     waits_since_us: Option<u64>,
-    /// The index of the last snapshot that was attempted with the present amount of space.
+    /// Until then, only a reason to hurry starts another snapshot.
+    unhurried_due_us: u64,
+    /// The index of the last snapshot that was attempted since the disk has been nearly full.
     attempted: Index,
-    /// The largest size that the rows have had in a snapshot since the last reload.
+    /// The largest size that the rows may have had since the last reload.
     peak_bytes: u64,
-    /// The size of the store when the space last changed.
+    /// How much the log has grown since the last snapshot, and so the rows may have.
+    logged_bytes: u64,
+    /// The size of the store when the disk became nearly full.
     store_bytes: u64,
 }
 
 impl Reclaim {
-    pub fn new(snapshots: impl Iterator<Item = SnapshotSize>) -> Reclaim {
+    pub fn new(snapshots: impl Iterator<Item = SnapshotSize>, logged_bytes: u64) -> Reclaim {
         let peak_bytes = snapshots.map(|size| size.state_bytes).max().unwrap_or(0);
-        Reclaim { peak_bytes, ..Reclaim::default() }
+        Reclaim { peak_bytes, logged_bytes, ..Reclaim::default() }
     }
 
     /// Returns whether the node applies no entries and serves no clients, because of a reload.
@@ -65,21 +74,36 @@ impl Reclaim {
         matches!(self.step, Step::Writing { halts: true, .. } | Step::Reloading)
     }
 
-    pub fn space_changed(&mut self, store_bytes: u64) {
-        (self.store_bytes, self.attempted) = (store_bytes, Index(0));
+    pub fn logged(&mut self, bytes: u64) {
+        self.logged_bytes = self.logged_bytes.saturating_add(bytes);
+    }
+
+    /// Records that this node has written a snapshot.
+    pub fn written(&mut self, size: SnapshotSize) {
+        (self.peak_bytes, self.logged_bytes) = (self.peak_bytes.max(size.state_bytes), 0);
+    }
+
+    /// Records that the disk has become nearly full. A snapshot of the present rows may not fit, so
+    /// their size is estimated from the `newest` one.
+    pub fn begin(&mut self, store_bytes: u64, newest: SnapshotSize) {
+        let rows_bytes = newest.state_bytes.saturating_add(self.logged_bytes.min(store_bytes));
+        self.peak_bytes = self.peak_bytes.max(rows_bytes);
+        (self.store_bytes, self.attempted, self.unhurried_due_us) = (store_bytes, Index(0), 0);
     }
 
     /// Records that the store has new files for rows of this size.
     pub fn store_replaced(&mut self, size: SnapshotSize) {
-        self.peak_bytes = size.state_bytes;
+        (self.peak_bytes, self.logged_bytes) = (size.state_bytes, 0);
         self.store_bytes = self.store_bytes.min(size.state_bytes);
     }
 
     /// Returns whether the store's files were made for much more than `state_bytes` of rows.
     fn has_shrunk_to(&self, state_bytes: u64) -> bool {
         let by_files = self.store_bytes.saturating_sub(STORE_BYTES_FIXED) / STORE_FACTOR_MAX;
-        let before = self.peak_bytes.min(self.store_bytes).max(by_files);
-        before.saturating_sub(state_bytes) >= SHRUNK_BYTES_MIN.max(before / SHRUNK_DIVISOR)
+        let before = self.peak_bytes.max(by_files);
+        let shrunk_bytes = before.saturating_sub(state_bytes);
+        shrunk_bytes.min(self.store_bytes) >= SHRUNK_BYTES_MIN
+            && shrunk_bytes >= before / SHRUNK_DIVISOR
     }
 }
 
@@ -96,16 +120,31 @@ impl Driver {
         if self.reclaim.step != Step::Idle || self.now_us < self.reclaim.due_us {
             return;
         }
-        let newest = self.snapshots.newest().map(|name| name.index);
-        let is_recent = newest >= Some(self.reclaim.attempted.min(self.dispatched))
-            && (self.reclaim.attempted > Index(0) || newest == Some(self.dispatched));
+        let (newest, attempted) =
+            (self.snapshots.newest().map(|name| name.index), self.reclaim.attempted);
+        let has_failed = attempted > newest.unwrap_or_default();
+        let is_recent = !has_failed && (attempted > Index(0) || newest == Some(self.dispatched));
         let has_shrunk = self.reclaim.has_shrunk_to(self.snapshots.newest_size().state_bytes);
+        let hurries = self.dispatched > attempted && self.do_writes_wait_for_space();
         if is_recent && has_shrunk && self.may_halt() {
             self.reclaim.waits_since_us = None;
             self.write_to_reclaim(true, environment);
-        } else if self.dispatched > self.reclaim.attempted && newest < Some(self.dispatched) {
+        } else if newest < Some(self.dispatched)
+            && (hurries || self.now_us >= self.reclaim.unhurried_due_us)
+        {
             self.write_to_reclaim(false, environment);
         }
+    }
+
+    /// Returns whether the master may be refusing writes for lack of space. New entries are then mostly
+    /// deletions.
+    fn do_writes_wait_for_space(&self) -> bool {
+        let full = self.conditions.nodes(|condition| condition.disk.is_short());
+        self.conditions.disk == DiskSpace::Exhausted
+            || self
+                .replica
+                .leader()
+                .is_none_or(|leader| leader == self.node() || full.contains(leader))
     }
 
     /// Returns whether this node may stop serving now. A master that has waited in vain for the
@@ -144,13 +183,15 @@ impl Driver {
     /// Handles the end of any snapshot at `ended`, whether it was written or has failed.
     pub(super) fn end_reclaim_snapshot(&mut self, ended: Index, environment: &mut dyn Environment) {
         let state_bytes = self.snapshots.newest_size().state_bytes;
-        self.reclaim.peak_bytes = self.reclaim.peak_bytes.max(state_bytes);
         let Step::Writing { index, began_us, halts } = self.reclaim.step else { return };
         if ended < index {
             return;
         }
         self.reclaim.step = Step::Idle;
-        self.reclaim.due_us = self.now_us + PAUSE_US.max(self.now_us - began_us);
+        let took_us = self.now_us - began_us;
+        self.reclaim.due_us = self.now_us + PAUSE_US.max(took_us);
+        self.reclaim.unhurried_due_us =
+            self.now_us + LONG_PAUSE_US.max(LONG_PAUSE_FACTOR * took_us);
         let current = self.snapshots.newest().filter(|name| name.index == self.dispatched);
         let reloads = halts && self.reclaim.has_shrunk_to(state_bytes);
         if let Some(name) = current.filter(|_| reloads) {

@@ -59,6 +59,10 @@ pub(super) struct DiskUsage {
     pub reserve_bytes: u64,
     /// The size of the changes in unflushed memtables.
     pub unflushed_bytes: u64,
+    /// The space that the next flush needs for its journal, besides that for the engine.
+    pub journal_bytes: u64,
+    /// Whether a snapshot is being written, whose space is soon free again.
+    pub is_writing_snapshot: bool,
     /// The space for a second snapshot, while the node has only one.
     pub snapshot_bytes: u64,
     /// The log could not preallocate its next segment file.
@@ -82,8 +86,16 @@ impl DiskUsage {
         let lacks = |bytes: u64, lacked: bool| {
             self.lacks(bytes.saturating_add(if lacked { bytes / MARGIN_DIVISOR } else { 0 }))
         };
-        let last_bytes = (self.reserve_bytes / 2).min(EXHAUSTED_BYTES_MAX);
-        let needed_bytes = self.reserve_bytes.saturating_add(self.snapshot_bytes);
+        let kept_free_bytes = self.reserve_bytes / KEPT_FREE_DIVISOR;
+        let last_bytes = match self.is_writing_snapshot && before != DiskSpace::Exhausted {
+            true => kept_free_bytes / 2,
+            false => self.reserve_bytes / 2,
+        };
+        let last_bytes = last_bytes.min(EXHAUSTED_BYTES_MAX);
+        let needed_bytes = self
+            .reserve_bytes
+            .saturating_add(self.snapshot_bytes)
+            .max(kept_free_bytes + self.journal_bytes);
         if self.lacks_segment || lacks(last_bytes, before == DiskSpace::Exhausted) {
             DiskSpace::Exhausted
         } else if lacks(needed_bytes, before.is_short()) {
@@ -122,6 +134,17 @@ impl DiskWatch {
         self.0.lock().0.free_bytes
     }
 
+    /// Returns the part of the reserve that snapshots and flushes must leave.
+    pub fn kept_free_bytes(&self) -> u64 {
+        (self.0.lock().0.reserve_bytes / KEPT_FREE_DIVISOR).min(EXHAUSTED_BYTES_MAX)
+    }
+
+    /// Returns whether all memtables could be flushed at the latest measurement.
+    pub fn has_room_to_flush(&self) -> bool {
+        let (usage, _) = *self.0.lock();
+        !usage.lacks(usage.journal_bytes.saturating_mul(2))
+    }
+
     /// Returns whether a snapshot that began with `free_before_bytes` must be cancelled to free its
     /// space. It may always take half of that, because only a snapshot frees the space of deleted data.
     pub fn is_too_full_for_snapshot(&self, free_before_bytes: u64) -> bool {
@@ -131,10 +154,10 @@ impl DiskWatch {
     }
 }
 
-/// Returns how many bytes flushes may write, given that a fraction of the disk reserve,
-/// `reserve_bytes`, must stay free.
+/// Returns how many bytes of changes a flush may take, given that a fraction of the disk reserve,
+/// `reserve_bytes`, must stay free. A flush writes them twice: to its journal and to the engine.
 fn flush_budget_bytes(free_bytes: u64, reserve_bytes: u64) -> u64 {
-    free_bytes.saturating_sub(reserve_bytes / KEPT_FREE_DIVISOR)
+    free_bytes.saturating_sub(reserve_bytes / KEPT_FREE_DIVISOR) / 2
 }
 
 #[cfg(test)]
@@ -171,6 +194,19 @@ mod tests {
     }
 
     #[test]
+    fn a_disk_without_room_for_the_journal_of_a_flush_is_nearly_full() {
+        let space =
+            |free_bytes| DiskUsage { journal_bytes: 100, ..usage(free_bytes) }.space(Enough);
+        assert_eq!([space(219), space(220)], [NearlyFull, Enough]);
+    }
+
+    #[test]
+    fn the_file_of_an_unfinished_snapshot_does_not_exhaust_the_disk() {
+        let usage = DiskUsage { is_writing_snapshot: true, ..usage(120) };
+        assert_eq!([usage.space(NearlyFull), usage.space(Exhausted)], [NearlyFull, Exhausted]);
+    }
+
+    #[test]
     fn only_a_small_snapshot_may_use_the_space_for_memtables() {
         let watch = DiskWatch::default();
         watch.update(usage(120));
@@ -181,6 +217,6 @@ mod tests {
 
     #[test]
     fn flushing_leaves_a_part_of_the_reserve() {
-        assert_eq!([19, 20, 27].map(|free_bytes| flush_budget_bytes(free_bytes, 80)), [0, 0, 7]);
+        assert_eq!([19, 20, 34].map(|free_bytes| flush_budget_bytes(free_bytes, 80)), [0, 0, 7]);
     }
 }

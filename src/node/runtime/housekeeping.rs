@@ -50,10 +50,18 @@ pub(super) fn run(
             Err(error) => return (context.fatal)(&error),
         };
         let reserve_bytes = data_directory.reserve_bytes;
-        let unflushed_bytes = context.store.unflushed().changes_bytes as u64;
-        let snapshot_bytes = context.snapshots.bytes_for_second();
-        let usage =
-            DiskUsage { free_bytes, reserve_bytes, unflushed_bytes, snapshot_bytes, lacks_segment };
+        let memtables = context.store.unflushed();
+        let unflushed_bytes = memtables.changes_bytes as u64;
+        let usage = DiskUsage {
+            free_bytes,
+            reserve_bytes,
+            unflushed_bytes,
+            // A flush takes no more than about this share of the memtables' limit.
+            journal_bytes: unflushed_bytes.min(memtables.memory_bytes_max as u64 / 4),
+            is_writing_snapshot: context.snapshots.is_writing(),
+            snapshot_bytes: context.snapshots.bytes_for_second(),
+            lacks_segment,
+        };
         is_scarce = usage.is_scarce();
         if is_scarce && let Err(error) = preparer.remove_spares() {
             return (context.fatal)(&format!("the transaction log failed: {error}"));

@@ -271,6 +271,8 @@ impl Node {
         }
         // The log thread has finished all its jobs, so every applied entry is durable in the log.
         let durable = self.context.log_writer.last().0;
+        // Index 0 starts no flush. One that filled the disk would keep the node from starting again.
+        let durable = if self.context.disk_watch.has_room_to_flush() { durable } else { 0 };
         if let Err(error) = self.context.store.close(durable) {
             tracing::warn!(%error, "the store was not closed cleanly; it will be checked at the next start");
         }

@@ -3,7 +3,8 @@
 use super::outbox::Outbox;
 use super::shared::{ReadJob, ThreadContext};
 use crate::node::environment::Input;
-use crate::node::message::NodeMessage;
+use crate::node::message::{NodeMessage, SnapshotChunk};
+use crate::node::snapshot::SnapshotFileError;
 use crate::transaction_log::{LogError, Reader};
 
 /// The approximate number of bytes that one read of the log returns.
@@ -49,10 +50,9 @@ fn read(
             }
         }
         ReadJob::Release(node) => context.snapshots.release(node),
-        ReadJob::Keep(chunk) => {
-            let kept_bytes = context.snapshots.keep(&chunk).map_err(|error| error.to_string())?;
-            let (name, size_bytes) = (chunk.name, chunk.size_bytes);
-            context.inbox.push(Input::SnapshotChunkStored { name, kept_bytes, size_bytes });
+        ReadJob::Keep(chunk) => keep(&chunk, context).map_err(|error| error.to_string())?,
+        ReadJob::ConfirmCopy => {
+            context.snapshots.confirm_copy().map_err(|error| error.to_string())?
         }
         ReadJob::MarkDiverged { name, report } => {
             context.snapshots.mark_diverged(name, &report).map_err(|error| error.to_string())?;
@@ -60,6 +60,32 @@ fn read(
         ReadJob::SnapshotWritten(name, size) => {
             context.inbox.push(Input::SnapshotWritten { name, size });
         }
+    }
+    Ok(())
+}
+
+/// Stores a chunk of a fetched snapshot. A snapshot that does not fit must not stop the node, which
+/// can still vote.
+fn keep(chunk: &SnapshotChunk, context: &ThreadContext) -> Result<(), SnapshotFileError> {
+    let (name, size_bytes) = (chunk.name, chunk.size_bytes);
+    let needed_bytes = size_bytes.saturating_add(context.disk_watch.kept_free_bytes());
+    let room = match chunk.offset_bytes {
+        0 => context.snapshots.make_room_to_fetch(needed_bytes),
+        _ => Ok(()),
+    };
+    match room.and_then(|()| context.snapshots.keep(chunk)) {
+        Ok(kept_bytes) => {
+            context.inbox.push(Input::SnapshotChunkStored { name, kept_bytes, size_bytes })
+        }
+        Err(error) if error.is_full_disk() => {
+            tracing::warn!(
+                needed_bytes,
+                "the disk has no room for the master's snapshot; this node cannot catch up until that much is free"
+            );
+            context.snapshots.discard(name)?;
+            context.inbox.push(Input::NoRoomForSnapshot);
+        }
+        Err(error) => return Err(error),
     }
     Ok(())
 }

@@ -37,6 +37,7 @@ pub(super) enum ReadJob {
     Release(NodeId),
     Keep(SnapshotChunk),
     MarkDiverged { name: SnapshotId, report: String },
+    ConfirmCopy,
     SnapshotWritten(SnapshotId, SnapshotSize),
 }
 

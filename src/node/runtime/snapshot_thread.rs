@@ -32,7 +32,10 @@ pub(super) fn run(context: &ThreadContext) {
         // If several point-in-time states are waiting to be written as snapshots, write only the
         // newest. Holding on to the older ones would keep memtables from being flushed.
         let Some(frozen) = waiting.drain(..).next_back() else { continue };
-        if let Err(error) = make_room(context) {
+        // The next snapshot then has room unless the data has grown.
+        if context.disk_watch.is_nearly_full()
+            && let Err(error) = context.snapshots.remove_older()
+        {
             return (context.fatal)(&format!("cannot remove a snapshot: {error}"));
         }
         let (mut next_sleep_bytes, free_bytes) = (PIECE_BYTES, context.disk_watch.free_bytes());
@@ -81,24 +84,10 @@ pub(super) fn run(context: &ThreadContext) {
             Err(SnapshotFileError::Stopped) => {}
             // Nothing depends on this snapshot yet. The leader requests another one later.
             Err(error) if error.is_full_disk() => {
-                tracing::warn!(%error, "not enough disk space for a snapshot; the log cannot be compacted until space is freed");
+                tracing::warn!(%error, "not enough disk space for a snapshot; free disk space or delete more data, so that the log can be compacted");
                 context.inbox.push(Input::SnapshotFailed(index));
             }
             Err(error) => return (context.fatal)(&format!("cannot write a snapshot: {error}")),
         }
-    }
-}
-
-/// Removes the older snapshot if the disk is nearly full and the newer one is intact. The next snapshot
-/// then has room unless the data has grown.
-fn make_room(context: &ThreadContext) -> Result<(), SnapshotFileError> {
-    match &context.snapshots.list()[..] {
-        [_, newest]
-            if context.disk_watch.is_nearly_full()
-                && context.snapshots.verify(newest.name).is_ok() =>
-        {
-            context.snapshots.keep_only(newest.name)
-        }
-        _ => Ok(()),
     }
 }

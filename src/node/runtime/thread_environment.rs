@@ -85,6 +85,7 @@ impl Environment for ThreadEnvironment {
             SnapshotJob::MarkDiverged { name, report } => {
                 self.context.read_jobs.push(ReadJob::MarkDiverged { name, report });
             }
+            SnapshotJob::ConfirmCopy => self.context.read_jobs.push(ReadJob::ConfirmCopy),
         }
     }
 

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use crate::node::message::SnapshotId;
 use crate::paxos::{Index, NodeId, NodeSet};
 
-/// The number of hashes that are remembered for each node.
-const HASHES_MAX: usize = 8;
+/// The number of hashes that are remembered for each node. A node with a full disk writes many
+/// snapshots that no other node has.
+const HASHES_MAX: usize = 64;
 
 type Hashes = BTreeMap<Index, [u8; 32]>;
 
@@ -15,6 +16,8 @@ type Hashes = BTreeMap<Index, [u8; 32]>;
 pub(in crate::node) struct SnapshotComparison {
     hashes: BTreeMap<NodeId, Hashes>,
     mismatch: Option<(Index, NodeId)>,
+    /// The nodes whose data is an unconfirmed copy. They would only repeat the vote of its source.
+    copies: NodeSet,
 }
 
 /// Returns the highest index that both have, if their hashes differ there.
@@ -24,8 +27,10 @@ fn difference(one: &Hashes, other: &Hashes) -> Option<Index> {
 }
 
 impl SnapshotComparison {
-    /// Records that `node` has this snapshot.
-    pub fn note(&mut self, node: NodeId, name: SnapshotId) {
+    /// Records that `node` has this snapshot, and whether its data is an unconfirmed copy.
+    pub fn note(&mut self, node: NodeId, name: SnapshotId, is_copy: bool) {
+        let others = self.copies.iter().filter(|other| *other != node);
+        self.copies = others.chain(is_copy.then_some(node)).collect();
         let own = self.hashes.entry(node).or_default();
         if own.insert(name.index, name.hash) == Some(name.hash) {
             return;
@@ -75,11 +80,24 @@ impl SnapshotComparison {
         self.hashes.iter().filter_map(report)
     }
 
-    /// Returns the snapshot that more than half of `voters` have at `index`.
+    /// Returns the snapshots that `node` has reported from the index `first` on, newest first.
+    pub fn snapshots_of(&self, node: NodeId, first: Index) -> impl Iterator<Item = SnapshotId> {
+        let hashes = self.hashes.get(&node).into_iter().flat_map(move |it| it.range(first..).rev());
+        hashes.map(|(index, hash)| SnapshotId { index: *index, hash: *hash })
+    }
+
+    /// Returns the snapshot that more than half of `voters` have at `index`, not counting copies.
     pub fn majority(&self, index: Index, voters: NodeSet) -> Option<SnapshotId> {
-        let votes =
-            || self.reports(index).filter(|(node, _)| voters.contains(*node)).map(|it| it.1);
+        let counts = |node| voters.contains(node) && !self.copies.contains(node);
+        let votes = || self.reports(index).filter(|(node, _)| counts(*node)).map(|it| it.1);
         votes().find(|name| 2 * votes().filter(|other| other == name).count() > voters.len())
+    }
+
+    /// Returns whether all of `voters` have reported this snapshot.
+    pub fn is_unanimous(&self, name: SnapshotId, voters: NodeSet) -> bool {
+        let agrees =
+            |(node, other): &(NodeId, SnapshotId)| voters.contains(*node) && *other == name;
+        !voters.is_empty() && self.reports(name.index).filter(agrees).count() == voters.len()
     }
 }
 
@@ -94,16 +112,16 @@ mod tests {
     #[test]
     fn a_mismatch_lasts_until_the_nodes_agree_at_a_later_index() {
         let mut comparison = SnapshotComparison::default();
-        comparison.note(NodeId(0), name(10, 2));
+        comparison.note(NodeId(0), name(10, 2), false);
         assert_eq!(comparison.mismatch(), None);
-        comparison.note(NodeId(1), name(10, 1));
-        comparison.note(NodeId(2), name(10, 1));
+        comparison.note(NodeId(1), name(10, 1), false);
+        comparison.note(NodeId(2), name(10, 1), false);
         assert_eq!(comparison.mismatch(), Some((Index(10), NodeId(0))));
-        comparison.note(NodeId(1), name(20, 3));
-        comparison.note(NodeId(2), name(20, 3));
+        comparison.note(NodeId(1), name(20, 3), false);
+        comparison.note(NodeId(2), name(20, 3), false);
         assert!(comparison.mismatch().is_some(), "the node that differed has not reported yet");
-        comparison.note(NodeId(0), name(20, 3));
-        comparison.note(NodeId(1), name(10, 1));
+        comparison.note(NodeId(0), name(20, 3), false);
+        comparison.note(NodeId(1), name(10, 1), false);
         assert_eq!(comparison.mismatch(), None);
     }
 
@@ -111,10 +129,23 @@ mod tests {
     fn only_voters_count_and_half_of_them_is_no_majority() {
         let mut comparison = SnapshotComparison::default();
         for (node, hash) in [(0, 1), (1, 1), (2, 2), (4, 1)] {
-            comparison.note(NodeId(node), name(10, hash));
+            comparison.note(NodeId(node), name(10, hash), false);
         }
         let majority =
             |voters: u8| comparison.majority(Index(10), (0..voters).map(NodeId).collect());
         assert_eq!([3, 4, 5].map(majority), [Some(name(10, 1)), None, Some(name(10, 1))]);
+    }
+
+    #[test]
+    fn a_copy_does_not_outvote_the_node_that_differs_from_its_source() {
+        let (mut comparison, voters) =
+            (SnapshotComparison::default(), (0..3).map(NodeId).collect());
+        for (node, hash, is_copy) in [(0, 1, false), (1, 2, false), (2, 2, true)] {
+            comparison.note(NodeId(node), name(10, hash), is_copy);
+        }
+        assert_eq!(comparison.majority(Index(10), voters), None);
+        assert!(comparison.mismatch().is_some() && !comparison.is_unanimous(name(10, 2), voters));
+        comparison.note(NodeId(2), name(10, 2), false);
+        assert_eq!(comparison.majority(Index(10), voters), Some(name(10, 2)));
     }
 }

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
-use super::divergence::DIVERGED;
+use super::divergence::{COPIED, DIVERGED};
 use super::error::{SnapshotFileError, io_at, snapshot_at};
 use super::file_io::{FileSink, FileSource};
 use crate::disk::{Disk, DiskFile, Open};
@@ -132,7 +132,7 @@ impl SnapshotDirectory {
         };
         let mut snapshots = Vec::new();
         for name in this.disk.list(directory).map_err(at)? {
-            if name == DIVERGED {
+            if name == DIVERGED || name == COPIED {
                 continue;
             }
             if !name.ends_with(".head") {
@@ -224,6 +224,25 @@ impl SnapshotDirectory {
         snapshots.drain(..older).try_for_each(|it| self.remove_if_there(&self.path(it.name.index)))
     }
 
+    /// Removes the older snapshot if the newer one is intact.
+    pub(in crate::node) fn remove_older(&self) -> Result<(), SnapshotFileError> {
+        match &self.list()[..] {
+            [_, newest] if self.verify(newest.name).is_ok() => self.keep_only(newest.name),
+            _ => Ok(()),
+        }
+    }
+
+    /// Ensures that `bytes` are free before a snapshot is fetched, or fails with
+    /// [`SnapshotFileError::DiskFull`].
+    pub(in crate::node) fn make_room_to_fetch(&self, bytes: u64) -> Result<(), SnapshotFileError> {
+        let fits = || self.disk.bytes_free(&self.directory).map(|free| free >= bytes);
+        self.remove_parts()?;
+        if !fits().map_err(io_at(&self.directory))? {
+            self.remove_older()?;
+        }
+        fits().map_err(io_at(&self.directory))?.then_some(()).ok_or(SnapshotFileError::DiskFull)
+    }
+
     /// Writes a snapshot, verifies it by reading it back, and only then gives it its final name.
     /// `pace` is called after each row with the bytes done so far. It may sleep to throttle the
     /// work, or return an error to cancel it.
@@ -307,8 +326,7 @@ impl SnapshotDirectory {
         snapshots.sort_by_key(|snapshot| snapshot.name.index);
         while snapshots.len() > 2 {
             let oldest = snapshots.remove(0);
-            let path = self.path(oldest.name.index);
-            self.disk.remove(&path).map_err(io_at(&path))?;
+            self.remove_if_there(&self.path(oldest.name.index))?;
         }
         Ok(info)
     }
@@ -345,6 +363,7 @@ impl SnapshotDirectory {
             Ok(info) if info.name == name => {
                 let file = self.disk.open(&path, Open::Write).map_err(io_at(&path))?;
                 file.sync().map_err(io_at(&path))?;
+                self.create_marker(COPIED)?;
                 self.commit_file(&path).map(Some)
             }
             Ok(_) | Err(SnapshotFileError::Snapshot { .. } | SnapshotFileError::Foreign { .. }) => {

@@ -3,6 +3,8 @@
 //! The empty file `diverged` among the snapshots exists until another node's snapshot has replaced the
 //! data. The directory `diverged` beside them keeps the evidence of the latest case: this node's
 //! snapshot, the one that replaced it, and the reported hashes. The snapshots there are hard links.
+//!
+//! The empty file `copied` among the snapshots exists while the data is an unconfirmed copy.
 
 use std::io;
 use std::path::PathBuf;
@@ -14,20 +16,40 @@ use crate::node::message::SnapshotId;
 
 /// The name of both the marker and the directory of evidence.
 pub(super) const DIVERGED: &str = "diverged";
+pub(super) const COPIED: &str = "copied";
 
 impl SnapshotDirectory {
+    /// Returns whether the data is a copy of another node's that not all nodes have agreed with.
+    pub fn is_unconfirmed_copy(&self) -> Result<bool, SnapshotFileError> {
+        self.has_marker(COPIED)
+    }
+
+    /// Records that all nodes have agreed with the copied data. A crash may undo that, which is safe.
+    pub fn confirm_copy(&self) -> Result<(), SnapshotFileError> {
+        self.remove_if_there(&self.directory.join(COPIED))
+    }
+
     /// Returns whether the data is known to differ from the majority's.
     pub fn has_diverged(&self) -> Result<bool, SnapshotFileError> {
+        self.has_marker(DIVERGED)
+    }
+
+    fn has_marker(&self, marker: &str) -> Result<bool, SnapshotFileError> {
         let names = self.disk.list(&self.directory).map_err(io_at(&self.directory))?;
-        Ok(names.iter().any(|name| name == DIVERGED))
+        Ok(names.iter().any(|name| name == marker))
+    }
+
+    pub(super) fn create_marker(&self, marker: &str) -> Result<(), SnapshotFileError> {
+        let path = self.directory.join(marker);
+        if !self.has_marker(marker)? {
+            self.disk.open(&path, Open::CreateNew).map_err(io_at(&path))?;
+        }
+        self.disk.sync_directory(&self.directory).map_err(io_at(&path))
     }
 
     /// Records that the snapshot `name` differs from the majority's, and keeps it with `report`.
     pub fn mark_diverged(&self, name: SnapshotId, report: &str) -> Result<(), SnapshotFileError> {
-        let marker = self.directory.join(DIVERGED);
-        self.remove_if_there(&marker)?;
-        self.disk.open(&marker, Open::CreateNew).map_err(io_at(&marker))?;
-        self.disk.sync_directory(&self.directory).map_err(io_at(&marker))?;
+        self.create_marker(DIVERGED)?;
         let evidence = self.evidence_directory();
         let keep = || {
             self.disk.create_directory(&evidence)?;

@@ -144,6 +144,11 @@ impl SnapshotSchedule {
         Some(self.local[older].0.index.next())
     }
 
+    /// Returns whether the snapshot at `index` is one that only this node writes.
+    pub fn is_written_alone(&self, index: Index) -> bool {
+        self.written_alone == Some(index)
+    }
+
     pub fn written(&mut self, name: SnapshotId, size: SnapshotSize) {
         if self.written_alone.take_if(|index| *index == name.index).is_none() {
             self.since_bytes = 0;

@@ -142,7 +142,7 @@ impl SnapshotDirectory {
         self.served.lock().retain(|_, served| served.snapshot.name != name);
         self.snapshots.lock().retain(|snapshot| snapshot.name != name);
         if let Err(error) = self.remove_if_there(&self.path(name.index)) {
-            tracing::warn!(%error, "cannot remove a damaged snapshot; check the disk and delete the file");
+            tracing::warn!(%error, "cannot remove a damaged snapshot; check the disk and move the file away");
         }
     }
 }

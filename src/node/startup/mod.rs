@@ -141,7 +141,11 @@ pub fn open(
     }
     check_engine_change(&place, &snapshots, found.base.index, directory)?;
     let store_options = settings.store.clone();
-    let (store, opened) = Store::open(store_options, place)?;
+    let (store, mut opened) = Store::open(store_options, place)?;
+    if opened.rebuild_reason.is_none() && is_of_other_cluster(&store, &found.state) {
+        let reason = "the store has other members than the log".to_owned();
+        opened.rebuild_reason = Some(RebuildReason::Marked(reason));
+    }
     let is_witness_by_config =
         settings.membership.own().is_witness() && found.state.member_list.is_none();
     if is_witness_by_config && (opened.applied > 0 || newest.is_some()) {
@@ -195,6 +199,9 @@ pub fn open(
         applied,
         snapshots: snapshots.list().iter().map(|snapshot| (snapshot.name, snapshot.size)).collect(),
         has_diverged: snapshots.has_diverged()?,
+        copied_at: snapshots
+            .is_unconfirmed_copy()?
+            .then(|| newest.as_ref().map_or(Index(0), |it| it.name.index)),
         snapshot_every_bytes: settings.snapshot_every_bytes,
         versions: settings.versions,
         user_seed: Arc::default(),
@@ -369,6 +376,13 @@ fn check_engine_change(
         return Ok(());
     }
     Err(StartError::NoSnapshotForEngine { directory: directory.to_path_buf(), before })
+}
+
+/// Returns whether the store and the log share no incarnation, as after a copy of another cluster's files.
+fn is_of_other_cluster(store: &Store, state: &DurableState) -> bool {
+    let in_store = members(&store.read()).unwrap_or_default();
+    let mut pairs = in_store.iter().zip(&state.members).peekable();
+    pairs.peek().is_some() && pairs.all(|(stored, logged)| *stored != logged.0)
 }
 
 /// Returns whether the store needs no rebuild and the log can be replayed from the store's applied

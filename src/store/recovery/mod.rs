@@ -23,7 +23,7 @@ use super::options::StoreOptions;
 use super::row_cache::RowCache;
 use super::rows::StoreError;
 use super::shared::{Shared, Store};
-use super::small_file::SmallFile;
+use super::small_file::{SmallFile, is_full_disk};
 
 /// The files of a store, and the identity of the machine's current boot.
 pub struct StoreLocation {
@@ -79,6 +79,17 @@ pub struct Opened {
     pub rebuild_reason: Option<RebuildReason>,
 }
 
+/// Removes the journal of a flush that has filled the disk, so that the store can be marked and rebuilt.
+fn drop_journal_if_disk_is_full(
+    control_file: &dyn SmallFile,
+    journal: &dyn SmallFile,
+) -> Result<(), StoreError> {
+    match control_file.read()?.map(|bytes| control_file.replace(&bytes)) {
+        Some(Err(error)) if is_full_disk(&error) => Ok(journal.remove()?),
+        written => Ok(written.unwrap_or(Ok(()))?),
+    }
+}
+
 impl Store {
     /// Opens or creates the store. An engine that fails validation is wiped, and
     /// [`Opened::rebuild_reason`] gives the reason. An error means a problem that a rebuild would
@@ -90,6 +101,7 @@ impl Store {
         assert!(options.flush_batch_rows > 0, "the batch size must be positive");
         let StoreLocation { engine: choice, journal, control_file, boot_id, boot_clock_ms } = place;
         let now_ms = boot_clock_ms();
+        drop_journal_if_disk_is_full(&*control_file, &*journal)?;
         let (found, mut reason_to_rebuild, missing) = match ControlState::read(&*control_file)? {
             ControlRead::Missing => (ControlState::default(), None, true),
             ControlRead::Damaged => {

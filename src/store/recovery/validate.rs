@@ -8,7 +8,7 @@ use crate::store::flush::state::Flusher;
 use crate::store::flush::{self, journal};
 use crate::store::local_rows::{FLUSHING, MARKER, index_of};
 use crate::store::rows::StoreError;
-use crate::store::small_file::SmallFile;
+use crate::store::small_file::{SmallFile, is_full_disk};
 
 type Validated = Result<(Box<dyn Engine>, Flusher, u64), RebuildReason>;
 
@@ -91,7 +91,13 @@ fn finish_flushing(
                 );
                 return Ok(Err(RebuildReason::FlushInterrupted(what)));
             }
-            flush::apply_journal(engine, &journal)?;
+            match flush::apply_journal(engine, &journal) {
+                // A rebuild frees the space of the journal, and of the engine's obsolete rows.
+                Err(StoreError::Io(error)) if is_full_disk(&error) => {
+                    return Ok(Err(RebuildReason::FlushInterrupted("the disk is full".into())));
+                }
+                applied => applied?,
+            }
             marker = journal.end;
         }
         _ if flushing.is_some() => {

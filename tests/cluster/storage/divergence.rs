@@ -46,6 +46,8 @@ fn assert_is_repaired(cluster: &mut Cluster) {
     names.sort();
     let starts: Vec<_> = names.iter().map(|name| &name.to_str().expect("text")[..3]).collect();
     assert_eq!(starts, ["has", "maj", "own"]);
+    let marker = cluster.dir(DAMAGED).join("heads/copied");
+    eventually("all nodes agree with the copy", || (!marker.exists()).then_some(()));
     // No snapshot with the wrong data is left to rebuild from.
     cluster.kill(DAMAGED);
     std::fs::remove_dir_all(cluster.dir(DAMAGED).join("store")).expect("remove the store");
@@ -74,4 +76,56 @@ fn two_nodes_that_differ_wait_for_the_third() {
     assert!(!cluster.dir(0).join("diverged").exists() && cluster.master() == DAMAGED);
     cluster.start_node(2);
     assert_is_repaired(&mut cluster);
+}
+
+#[test]
+fn a_copy_of_the_wrong_data_does_not_outvote_the_right_data() {
+    let mut cluster = with_damaged_master();
+    cluster.stop(2);
+    assert_eq!(cluster.redis_cli(DAMAGED, &["SAVE"]), "OK");
+    // These are the files that a fetch of the master's snapshot leaves.
+    let (from, to) = (cluster.dir(DAMAGED).join("heads"), cluster.dir(2).join("heads"));
+    for entry in std::fs::read_dir(&from).expect("list") {
+        let name = entry.expect("list").file_name();
+        std::fs::copy(from.join(&name), to.join(&name)).expect("copy");
+    }
+    std::fs::write(to.join("copied"), "").expect("create the marker");
+    cluster.start_node(2);
+    for _ in 0..2 {
+        wait_for(&cluster, 2, "/metrics", 200, "snapshot_mismatch 1");
+        assert_eq!(cluster.redis_cli(DAMAGED, &["SET", "later", "1"]), "OK");
+        assert_eq!(cluster.redis_cli(DAMAGED, &["SAVE"]), "OK");
+        let index = |node| cluster.report(node)?.number("head_index");
+        eventually("all have the snapshot", || {
+            (0..3).all(|it| index(it) == index(DAMAGED)).then_some(())
+        });
+    }
+    assert!(!cluster.dir(0).join("diverged").exists() && to.join("copied").exists());
+    arakoon(&cluster, "status --config cluster.toml").fails_with(&["SNAPSHOT MISMATCH"]);
+}
+
+#[test]
+fn recover_refuses_a_node_under_repair() {
+    let mut cluster = with_damaged_master();
+    cluster.stop_all();
+    std::fs::write(cluster.dir(DAMAGED).join("heads/diverged"), "").expect("create the marker");
+    arakoon(&cluster, "recover --config cluster.toml --node n2 --without n1 --without n3 --yes")
+        .fails_with(&["differ from the majority's", "heads/diverged"]);
+}
+
+#[test]
+fn the_store_of_another_cluster_is_rebuilt() {
+    let [mut own, mut other] = ["own", "other"].map(|name| {
+        let mut cluster = http::stopped("", &[""]);
+        cluster.start_all();
+        cluster.wait_until_healthy();
+        assert_eq!(cluster.redis_cli(0, &["SET", "name", name]), "OK");
+        cluster
+    });
+    own.stop_all();
+    other.stop_all();
+    std::fs::remove_dir_all(own.dir(0).join("store")).expect("remove the store");
+    std::fs::rename(other.dir(0).join("store"), own.dir(0).join("store")).expect("move the store");
+    own.start_all();
+    assert_eq!(own.redis_cli(own.master(), &["GET", "name"]), "own");
 }

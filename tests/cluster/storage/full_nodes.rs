@@ -154,3 +154,58 @@ fn deleting_data_frees_the_disk_of_a_single_node() {
 fn deleting_data_frees_the_disks_of_all_nodes() {
     deleting_half_of_the_keys_brings_writes_back(3);
 }
+
+fn random_value(random: &mut fastrand::Rng, bytes: usize) -> String {
+    std::iter::repeat_with(|| random.alphanumeric()).take(bytes).collect()
+}
+
+#[test]
+fn a_node_that_has_filled_its_own_disk_restarts_and_frees_the_space_of_a_deletion() {
+    let Some(mut nodes) = Nodes::start(1) else { return };
+    let (value, mut keys) = (random_value(&mut fastrand::Rng::with_seed(1), 1 << 20), Vec::new());
+    let mut refusals = 0;
+    eventually("the disk stays full", || {
+        for _ in 0..16 {
+            let key = format!("key{}", keys.len());
+            if nodes.cluster.call(0, &["SET", &key, &value]).ok()? != Reply::OK {
+                refusals += 1;
+                return (refusals > 100).then_some(());
+            }
+            keys.push(key);
+            refusals = 0;
+        }
+        None
+    });
+    nodes.cluster.stop_all();
+    nodes.cluster.start_all();
+    let delete: Vec<&str> =
+        ["DEL"].into_iter().chain(keys.iter().step_by(2).map(String::as_str)).collect();
+    eventually("the keys are deleted", || {
+        matches!(nodes.cluster.call(0, &delete).ok()?, Reply::Integer(_)).then_some(())
+    });
+    nodes.await_writes();
+}
+
+#[test]
+fn a_replica_waits_for_room_to_fetch_a_snapshot() {
+    let Some(mut nodes) = Nodes::start(3) else { return };
+    let (master, value) =
+        (nodes.cluster.master(), random_value(&mut fastrand::Rng::with_seed(1), 1 << 20));
+    let lagging = (master + 1) % 3;
+    nodes.fill(lagging, EXHAUSTED_MIB);
+    nodes.cluster.stop(lagging);
+    // A nearly full master compacts its log up to its newest snapshot.
+    for key in 0..12 {
+        assert_eq!(
+            nodes.cluster.call(master, &["SET", &key.to_string(), &value]).ok(),
+            Some(Reply::OK)
+        );
+    }
+    (0..3).filter(|node| *node != lagging).for_each(|node| nodes.fill(node, NEARLY_FULL_MIB));
+    nodes.cluster.start_node(lagging);
+    eventually("the node waits", || {
+        nodes.cluster.log(lagging).contains("no room for the master's snapshot").then_some(())
+    });
+    nodes.free(lagging);
+    nodes.cluster.wait_until_caught_up(lagging);
+}

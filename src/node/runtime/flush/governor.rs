@@ -160,12 +160,14 @@ impl Governor {
         now - self.applied_at >= PAUSE
     }
 
-    /// Returns the higher of two ratios: unflushed memtable data to its limit, and log bytes with
-    /// unflushed changes to their limit. The limit for the log is capped by the free disk space.
+    /// Returns the highest of three ratios: unflushed memtable data to its limit in memory and to the
+    /// disk space for a flush, and log bytes with unflushed changes to their limit. The limit for the
+    /// log is capped by the free disk space.
     fn filled(&self, backlog: &Backlog) -> f64 {
         let budget_bytes = (backlog.budget_bytes as f64).max(LOG_BYTES_MIN);
         let log = backlog.log_bytes as f64 / self.log_bytes_max.min(budget_bytes);
-        log.max(memory_filled(&backlog.memtables))
+        let disk = backlog.memtables.changes_bytes as f64 / backlog.budget_bytes.max(1) as f64;
+        log.max(disk).max(memory_filled(&backlog.memtables))
     }
 }
 

@@ -61,7 +61,8 @@ fn a_running_backup_outlasts_refusals_and_a_ban_on_removals() {
 #[test]
 fn stores_with_other_rules_work_or_name_the_remedy() {
     let Some((cluster, minio)) = node_and_store() else { return };
-    let rules: [(fn(&str) -> bool, Fate, bool); 5] = [
+    type Selects = fn(&str) -> bool;
+    let rules: [(Selects, Fate, bool); 5] = [
         (|head| head.contains("\nif-match: \""), Fate::Answered(412, "PreconditionFailed"), true),
         (|head| !head.contains("\ncontent-md5:"), Fate::Answered(400, "InvalidRequest"), true),
         (|head| head.contains("\nif-"), Fate::Answered(501, "NotImplemented"), false),
