@@ -34,7 +34,7 @@ pub enum LogError {
          its promises and cannot continue. Check the disk; then, while a majority of the \
          cluster runs without this node, move the directory {} away and start the node again: it \
          rejoins as a new incarnation and copies the data from the other nodes. Without such a majority, \
-         keep the directory, and run `arakoon recover`",
+         keep the directory, and run `arakoon recover`; its page in the manual has a config for a standalone node",
         file.display(), file.parent().unwrap_or(Path::new(".")).display()
     )]
     Damaged {

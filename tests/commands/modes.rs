@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use arakoon::command::spec::Flag;
+use arakoon::command::spec::{Behaviour, Flag};
 use arakoon::command::{Kind, Spec, table};
 use arakoon::proxy::relay::{Action, Context, Relay, Route};
 use arakoon::server::{Session, Shared, Step};
@@ -20,6 +20,10 @@ use crate::support::node::{Node, OneNode};
 
 /// Copying a node with more rows for each mode would take too long.
 const ROWS_MAX: usize = 1500;
+/// A write that changes nothing.
+const NEUTRAL: &str = "DEL modes";
+/// How the refusals of AK.ONCE begin, which treats every script as a write.
+const REFUSALS_OF_ONCE: [&str; 2] = ["-ERR AK.ONCE cannot run", "-IMPORTING"];
 /// Words in a command whose result depends on its place in the log, or on chance.
 const UNREPEATABLE: [&str; 9] = [
     "ak.",
@@ -68,7 +72,7 @@ impl Fork {
         let shared = Shared::new(0).with_clocks(move || stamp_ms * 1000, move || stamp_ms);
         let mut fork =
             Fork { node: OneNode(node.into()), shared: shared.into(), sessions: 0, db: db.clone() };
-        fork.send(vec![request("SET modes 0")]);
+        fork.send(vec![request(NEUTRAL)]);
         fork
     }
 
@@ -145,7 +149,7 @@ impl Fork {
     /// Returns the command's reply in this mode, or `None` if the mode does not exist.
     fn run(&mut self, mode: Mode, args: &[Bytes]) -> Option<Reply> {
         let command = Request { arguments: args.to_vec() };
-        let pipeline = vec![request("INCR modes"), command.clone(), request("DECR modes")];
+        let pipeline = vec![request(NEUTRAL), command.clone(), request(NEUTRAL)];
         let missing = || Reply::bulk("no reply");
         let nth = |replies: Option<Vec<Reply>>, n| replies.and_then(|it| it.into_iter().nth(n));
         let reply = match mode {
@@ -183,7 +187,9 @@ fn essence(reply: &Reply, mode: Mode) -> String {
     match (reply, mode) {
         (Reply::Error(_), Mode::Transaction | Mode::Script) => "an error".to_owned(),
         (Reply::NullArray, Mode::Script) => essence(&Reply::Null, mode),
-        (Reply::Integer(number), Mode::Script) => (*number as f64).to_string(),
+        (Reply::Integer(number), Mode::Script) if number.unsigned_abs() >= 1 << 53 => {
+            "large".to_owned()
+        }
         (Reply::Array(all), _) => {
             format!("{:?}", Vec::from_iter(all.iter().map(|it| essence(it, mode))))
         }
@@ -210,7 +216,9 @@ pub fn compare(node: &OneNode, db: &Bytes, args: &[Bytes], differences: &mut Vec
     let modes = [
         Some(Mode::Pipelined),
         Some(Mode::Transaction).filter(|_| !spec.has(Flag::NoMulti)),
-        Some(Mode::Script).filter(|_| !spec.has(Flag::NoScript)),
+        // In a script, a scan returns all elements at once.
+        Some(Mode::Script)
+            .filter(|_| !spec.has(Flag::NoScript) && !spec.does(Behaviour::HasCursor)),
         Some(Mode::Once).filter(|_| spec.is_write() && spec.waits(args).is_none()),
     ];
     let mut runs = 0;
@@ -218,6 +226,9 @@ pub fn compare(node: &OneNode, db: &Bytes, args: &[Bytes], differences: &mut Vec
         let mut fork = Fork::of(node, db);
         let Some(reply) = fork.run(mode, args) else { break };
         let [found, wanted] = [&reply, &expected].map(|reply| essence(reply, mode));
+        if mode == Mode::Once && REFUSALS_OF_ONCE.iter().any(|it| found.starts_with(it)) {
+            continue;
+        }
         if found != wanted {
             let [found, wanted] = [&reply, &expected].map(text::of);
             differences.push(format!(

@@ -94,8 +94,9 @@ pub fn run(request: &Request) -> anyhow::Result<bool> {
     }
     let survivors = Survivors::find(&options, &old, &reports, (&own, &usable), &request.without);
     let next = next_steps(request, &members, &survivors.running());
-    let is_recovered =
-        own.member_count == 0 && stored.as_ref().is_some_and(|it| it.members == members);
+    let is_recovered = own.member_count == 0
+        && survivors.better_survivor().is_none()
+        && stored.as_ref().is_some_and(|it| it.members == members);
     if is_recovered && !request.reset_users {
         print(&format!("{name} is already the first node of a new cluster of {names}.\n{next}"))?;
         return Ok(true);

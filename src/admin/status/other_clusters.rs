@@ -44,7 +44,10 @@ pub fn advice(status: &ClusterStatus) -> Option<String> {
                  its other nodes, and run this command again.\n",
                 names(cluster)
             ),
-            false => format!("\n{}\n{}", describe(cluster), steps(cluster, &nodes)),
+            false => {
+                let (steps, warning) = (steps(cluster, &nodes), warning(cluster, &clusters));
+                format!("\n{}\n{steps}{warning}", describe(cluster))
+            }
         };
     }
     Some(text + "\n")
@@ -101,6 +104,19 @@ fn describe(cluster: &[&NodeInfo]) -> String {
     };
     let keys = Unit::Items("keys").amount(node.keys);
     format!("The cluster of {}{origin} has {keys}, and {state}. To keep it:", names(cluster))
+}
+
+/// Warns if keeping `cluster` would make versions go backwards.
+fn warning(cluster: &[&NodeInfo], clusters: &[Vec<&NodeInfo>]) -> &'static str {
+    let has_served = clusters.iter().filter(|other| !waits(other));
+    match has_served.map(|other| newest(other).last_index).max() > Some(newest(cluster).last_index)
+    {
+        true => {
+            "Another cluster has issued higher versions. If programs use them as fencing tokens, keep those programs\n\
+             away until this cluster has served, has been stopped, and has been through `arakoon recover`.\n"
+        }
+        false => "",
+    }
 }
 
 /// Returns the steps after which only `cluster` remains of `nodes`.

@@ -91,7 +91,8 @@ fn summary(cluster: &ClusterStatus) -> String {
         None if cluster.reachable().any(|(_, it)| other_clusters::is_waiting(it)) => {
             "\nNo master: a restored or recovered cluster serves once all of its nodes have the data. Start the \
              others\nwith empty directories and the same config, without --join. If one has run beside the old \
-             cluster,\nstop it first, and move its directory away.\n"
+             cluster,\nstop it first, and move its directory away. If the new cluster has served before, start the \
+             others\nwith the directories that they have, which hold its later writes.\n"
                 .to_owned()
         }
         None => "\nNo master: clients get CLUSTERDOWN until a majority of the nodes elects one.\n"

@@ -4,7 +4,7 @@
 //! even whole clusters that earlier recoveries or restores have made. Only the time of day is sure to
 //! have advanced since. So the index is that time in microseconds, and the round that time in
 //! milliseconds: a cluster makes fewer than a million entries or changes, and a thousand elections, per
-//! second. The index stays below 2^53, so Lua and JavaScript represent it exactly.
+//! second. The index stays below 2^53, so the numbers of Lua and JavaScript hold it exactly.
 //!
 //! No margin is added while the clock is plausible, because a later restore of an older backup would
 //! not know of it.

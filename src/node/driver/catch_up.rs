@@ -118,6 +118,9 @@ impl Driver {
         }
         // The fetched snapshot now counts as one of this node's own.
         self.snapshots.written(installed.name, installed.size);
+        if installed.is_origin() {
+            self.snapshots.logged(u64::MAX);
+        }
         self.divergence.copied(installed.name);
         self.reclaim.store_replaced(installed.size);
         self.applied.index = installed.position.index;

@@ -71,6 +71,15 @@ pub struct SnapshotInfo {
     pub size: SnapshotSize,
 }
 
+impl SnapshotInfo {
+    /// Returns whether this is the first state of a restored or recovered cluster. Another snapshot is
+    /// then due at once: a node that has only this one, and loses its log, cannot tell that its cluster has
+    /// begun.
+    pub(in crate::node) fn is_origin(&self) -> bool {
+        self.members.is_empty()
+    }
+}
+
 /// Returns the last log entry that a snapshot includes.
 pub(crate) fn position_of(meta: &SnapshotMeta) -> Position {
     let SnapshotBallot { round, node, incarnation } = meta.ballot;

@@ -206,6 +206,7 @@ pub fn open(
         versions: settings.versions,
         user_seed: Arc::default(),
         log_bytes_since_snapshot: match &newest {
+            Some(snapshot) if snapshot.is_origin() => u64::MAX,
             Some(snapshot) if snapshot.position.index >= found.base.index => {
                 log.bytes_since(snapshot.position.index.next())
             }

@@ -115,17 +115,19 @@ fn recover_refuses_a_node_under_repair() {
 
 #[test]
 fn the_store_of_another_cluster_is_rebuilt() {
-    let [mut own, mut other] = ["own", "other"].map(|name| {
+    let stopped_with = |name: &str| {
         let mut cluster = http::stopped("", &[""]);
         cluster.start_all();
-        cluster.wait_until_healthy();
-        assert_eq!(cluster.redis_cli(0, &["SET", "name", name]), "OK");
+        assert_eq!(cluster.redis_cli(cluster.master(), &["SET", "name", name]), "OK");
+        cluster.stop_all();
         cluster
-    });
-    own.stop_all();
-    other.stop_all();
+    };
+    let kept = tempfile::tempdir().expect("create a directory");
+    let store = kept.path().join("store");
+    std::fs::rename(stopped_with("other").dir(0).join("store"), &store).expect("move the store");
+    let mut own = stopped_with("own");
     std::fs::remove_dir_all(own.dir(0).join("store")).expect("remove the store");
-    std::fs::rename(other.dir(0).join("store"), own.dir(0).join("store")).expect("move the store");
+    std::fs::rename(store, own.dir(0).join("store")).expect("move the store");
     own.start_all();
     assert_eq!(own.redis_cli(own.master(), &["GET", "name"]), "own");
 }

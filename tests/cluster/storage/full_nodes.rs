@@ -11,7 +11,7 @@ use crate::http::{self, passes, wait_for};
 use crate::load::Load;
 use crate::tools::arakoon;
 
-const SETTINGS: &str = "disk_reserve = \"32MiB\"\nlog_segment = \"1MiB\"";
+const SETTINGS: &str = "disk_reserve = \"32MiB\"\nlog_segment = \"1MiB\"\nlog_keep = \"1MiB\"";
 /// The free space of a disk that is nearly full, and of one that is exhausted.
 const NEARLY_FULL_MIB: u64 = 29;
 const EXHAUSTED_MIB: u64 = 12;
@@ -194,14 +194,22 @@ fn a_replica_waits_for_room_to_fetch_a_snapshot() {
     let lagging = (master + 1) % 3;
     nodes.fill(lagging, EXHAUSTED_MIB);
     nodes.cluster.stop(lagging);
-    // A nearly full master compacts its log up to its newest snapshot.
     for key in 0..12 {
         assert_eq!(
             nodes.cluster.call(master, &["SET", &key.to_string(), &value]).ok(),
             Some(Reply::OK)
         );
     }
-    (0..3).filter(|node| *node != lagging).for_each(|node| nodes.fill(node, NEARLY_FULL_MIB));
+    // The log is compacted after a flush, which a graceful stop does, and two snapshots.
+    let others = [master, (master + 2) % 3];
+    others.iter().for_each(|node| assert!(nodes.cluster.stop(*node).success()));
+    others.iter().for_each(|node| nodes.cluster.start_node(*node));
+    eventually("the log is compacted", || {
+        nodes.set()?;
+        nodes.cluster.call(nodes.cluster.master_now()?, &["SAVE"]).ok()?;
+        let base = |node: &usize| nodes.cluster.report(*node)?.number("log_base_index");
+        others.iter().all(|node| base(node) > Some(5)).then_some(())
+    });
     nodes.cluster.start_node(lagging);
     eventually("the node waits", || {
         nodes.cluster.log(lagging).contains("no room for the master's snapshot").then_some(())

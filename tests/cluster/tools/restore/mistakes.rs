@@ -265,6 +265,40 @@ fn the_last_old_directory_is_recovered_beside_an_empty_cluster() {
 }
 
 #[test]
+fn a_node_that_loses_its_log_does_not_begin_the_restored_cluster_again() {
+    let mut operator = Operator::with_empty_machines();
+    operator.restore(0, "");
+    operator.cluster.start_all();
+    operator.assert_ends_with("saved");
+    let heads = operator.cluster.dir(1).join("heads");
+    let is_snapshot = |it: &std::fs::DirEntry| it.path().extension().is_some_and(|it| it == "head");
+    eventually("n2 has a snapshot after the first one", || {
+        (std::fs::read_dir(&heads).ok()?.flatten().filter(is_snapshot).count() == 2).then_some(())
+    });
+    operator.cluster.kill_all();
+    std::fs::remove_dir_all(operator.cluster.dir(1).join("log")).expect("remove the log");
+    operator.start(1);
+    eventually("status does not advise empty directories", || {
+        let status = operator.run(STATUS);
+        (status.has(&["until a majority"]) && status.has(&[" learner "])).then_some(())
+    });
+}
+
+#[test]
+fn going_back_to_the_old_cluster_warns_of_lower_versions() {
+    let mut operator = Operator::new();
+    operator.stop(0);
+    move_away(&operator.cluster, 0);
+    let text = std::fs::read_to_string(operator.cluster.file()).expect("read the config");
+    let others = &text[text.match_indices("[[node]]").nth(1).expect("a second node").0..];
+    let alone = operator.write_config("alone.toml", others, "");
+    operator.run("restore --from backup --config alone.toml --node n1").succeeds_with(&[]);
+    operator.cluster.set_arguments(0, &["--node", "n1", "--config", &alone]);
+    operator.start(0);
+    operator.status_with(&["2 clusters", "issued higher versions"]);
+}
+
+#[test]
 fn a_stale_config_is_named_and_can_be_replaced() {
     let mut operator = Operator::with_empty_machines();
     let stale = operator.write_config("stale.toml", "name = \"n3\"", "name = \"gone\"");
