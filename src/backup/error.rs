@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::storage::{NO_BUCKET, StorageFailure};
+use super::storage::{MANIFEST, Medium, NO_BUCKET, Storage, StorageFailure};
 use crate::keyspace::NewerVersion;
 use crate::node::disaster_recovery::RecoverError;
 use crate::paxos::Index;
@@ -24,11 +24,7 @@ pub enum BackupError {
     #[error("{0}")]
     Storage(String),
     /// A file of the backup is missing, truncated or altered.
-    #[error(
-        "{} is damaged: {reason}; replace it from another copy of the backup. If the cluster still \
-         runs, you can remove the file instead, and `arakoon backup --to` then repairs the backup",
-        path.display()
-    )]
+    #[error("{} is damaged: {reason}; {}", path.display(), advice_on_damage(path))]
     Damaged {
         /// The file.
         path: PathBuf,
@@ -75,7 +71,27 @@ pub enum BackupError {
     Recover(#[from] RecoverError),
 }
 
+fn advice_on_damage(path: &Path) -> &'static str {
+    if path.ends_with(MANIFEST) || path.extension().is_some_and(|it| it == "list") {
+        "do not put an older manifest in its place, which would hide the later files. `arakoon \
+         restore` works without a manifest, and `arakoon backup --to` writes a new one"
+    } else {
+        "replace it from another copy of the backup, or restore an earlier moment with `arakoon \
+         restore --until`. If the cluster still runs, you can move the file out of the backup, and \
+         `arakoon backup --to` then repairs the backup. Keep the file, which may hold the only copy \
+         of earlier data"
+    }
+}
+
 impl BackupError {
+    /// Returns whether one file of `storage` is damaged or unreadable, while the others may be usable.
+    pub(super) fn is_loss(&self, storage: &dyn Storage) -> bool {
+        match self {
+            BackupError::Io { .. } => *storage.medium() == Medium::Files,
+            other => matches!(other, BackupError::Damaged { .. }),
+        }
+    }
+
     /// Returns the text without the advice about a damaged file.
     pub(super) fn cause(&self) -> String {
         match self {

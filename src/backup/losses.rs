@@ -2,15 +2,19 @@
 //!
 //! A lost file stays in its chain with a mark, and so do the files that depend on it. Only retention
 //! removes them. A file that is put back, or fetched again, therefore restores all its moments.
+//! A lost file with 0 bytes stands for one whose size and checksum were lost with the manifest.
 
 use std::collections::{BTreeSet, HashMap};
+use std::io;
 use std::ops::ControlFlow;
 
 use super::error::{BackupError, at};
-use super::manifest::{Chain, Manifest, Segment, SnapshotFile};
-use super::reader::{Backup, length_of};
+use super::manifest::{Chain, IntactPart, Manifest, Segment, SnapshotFile};
+use super::reader::{Backup, length_of, read_file};
 use super::replay::Marks;
 use super::storage::Storage;
+use crate::node::backup::records::Records;
+use crate::paxos::Index;
 use crate::planted::{Bug, plants};
 
 /// A listing is trusted once this many files that it lacks have proved to be missing.
@@ -48,10 +52,53 @@ impl Listing {
         let length = match self.sizes.get(name) {
             Some(Some(length)) => Some(*length),
             None if self.confirmed_misses >= CONFIRMED_MISSES_MAX => None,
-            _ => length_of(storage, name)?,
+            _ => readable_length(storage, name)?,
         };
         self.confirmed_misses += u32::from(length.is_none());
         Ok(length >= Some(bytes))
+    }
+}
+
+/// Returns the size of a file, or `None` if it is missing or fails to open twice.
+pub(super) fn readable_length(
+    storage: &dyn Storage,
+    name: &str,
+) -> Result<Option<u64>, BackupError> {
+    match length_of(storage, name) {
+        Err(error) if error.is_loss(storage) => Ok(length_of(storage, name).unwrap_or(None)),
+        length => length,
+    }
+}
+
+/// Reads a file of entries up to its first damaged record. Returns `None` if that is the first.
+pub(super) fn read_intact_part(
+    storage: &dyn Storage,
+    name: &str,
+    first: Index,
+) -> Result<Option<IntactPart>, BackupError> {
+    let mut part = None::<IntactPart>;
+    let mut read = || {
+        let Some(bytes) = length_of(storage, name)? else { return Ok(()) };
+        let mut records = Records::new(read_file(storage, name)?, bytes, first);
+        loop {
+            let entry = match records.next_entry() {
+                Ok(Some(entry)) => entry,
+                Err(error) if error.kind() != io::ErrorKind::InvalidData => {
+                    return Err(at(&storage.location().join(name))(error));
+                }
+                Ok(None) | Err(_) => return Ok(()),
+            };
+            part = Some(IntactPart {
+                last_index: entry.index.0,
+                bytes: records.offset,
+                checksum: records.checksum,
+                stamp_ms: Marks::of(&entry)?.stamp_ms.max(part.map_or(0, |it| it.stamp_ms)),
+            });
+        }
+    };
+    match read() {
+        Err(error) if !error.is_loss(storage) => Err(error),
+        _ => Ok(part),
     }
 }
 
@@ -101,11 +148,18 @@ impl Audit<'_> {
             segment.lost = !self.passes(segment.name(), read.map(drop))?;
             segment.stamp_ms = (!segment.lost).then_some(stamp_ms);
         }
+        let (name, first) = (segment.name(), Index(segment.first_index));
+        segment.intact = None;
+        if segment.lost && segment.bytes > 0 && self.listing.contains(&name) {
+            // If all records are intact but the checksum differs, the file is another log's.
+            segment.intact = read_intact_part(&*self.reader.storage, &name, first)?
+                .filter(|it| it.last_index < segment.last_index && it.bytes < segment.bytes);
+        }
         Ok(())
     }
 
     fn exists(&mut self, name: &str, bytes: u64, is_lost: bool) -> Result<bool, BackupError> {
-        if self.damaged.contains(name) || is_lost && !self.listing.contains(name) {
+        if self.damaged.contains(name) || is_lost && (bytes == 0 || !self.listing.contains(name)) {
             return Ok(false);
         }
         self.listing.has(&*self.reader.storage, name, bytes)
@@ -114,7 +168,10 @@ impl Audit<'_> {
     /// Returns whether a file was read without damage.
     fn passes(&mut self, name: String, read: Result<(), BackupError>) -> Result<bool, BackupError> {
         match read {
-            Err(BackupError::Damaged { .. } | BackupError::Expired(_)) => {
+            Err(error)
+                if error.is_loss(&*self.reader.storage)
+                    || matches!(error, BackupError::Expired(_)) =>
+            {
                 self.damaged.insert(name);
                 Ok(false)
             }
@@ -132,6 +189,12 @@ impl Manifest {
             (snapshots.map(|it| (it.name(), it.bytes)))
                 .chain(segments.map(|it| (it.name(), it.bytes)))
         })
+    }
+
+    /// Returns whether one range of restorable moments includes the states from `first` to `last`.
+    /// The manifest must be the result of [`Manifest::usable`].
+    pub fn covers(&self, first: u64, last: u64) -> bool {
+        self.chains.iter().any(|it| it.snapshots[0].index <= first && last <= it.last_index)
     }
 
     /// Returns whether the last moment needs a lost file.
@@ -164,8 +227,11 @@ impl Chain {
         for snapshot in self.snapshots.iter().filter(|it| !it.lost) {
             if parts.last().is_none_or(|part| part.last_index < snapshot.index) {
                 let after = self.segments.partition_point(|it| it.last_index <= snapshot.index);
-                let segments: Vec<Segment> =
+                let mut segments: Vec<Segment> =
                     self.segments[after..].iter().take_while(|it| !it.lost).cloned().collect();
+                let reached = segments.last().map_or(snapshot.index, |it| it.last_index);
+                let rest = self.segments.get(after + segments.len()).and_then(Segment::intact_part);
+                segments.extend(rest.filter(|it| it.last_index > reached));
                 let last_index = segments.last().map_or(snapshot.index, |it| it.last_index);
                 parts.push(Chain { segments, last_index, ..Chain::default() });
             }

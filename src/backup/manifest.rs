@@ -32,6 +32,7 @@ pub(super) type Tag = Option<String>;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Manifest {
+    /// It is empty if the manifest was rebuilt without any snapshot, until a node has confirmed it.
     pub cluster_id: String,
     /// `None` while the cluster is of version 0.
     pub cluster_identity: Option<String>,
@@ -53,6 +54,7 @@ pub(super) struct Chain {
     /// rebuilt, a segment may begin before the end of the previous one.
     pub segments: Vec<Segment>,
     pub last_index: u64,
+    /// It is empty if the last entry is lost and its ballot is unknown.
     pub last_ballot: String,
     /// The replicated clock at `last_index`.
     pub stamp_ms: u64,
@@ -99,6 +101,18 @@ pub(super) struct Segment {
     /// The latest time of its entries on the replicated clock. It is set if the next segment is lost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stamp_ms: Option<u64>,
+    /// The entries before the damage, if the segment is lost but its file begins with intact ones.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub intact: Option<IntactPart>,
+}
+
+/// The beginning of a lost segment. Its fields have the meaning of those of a [`Segment`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct IntactPart {
+    pub last_index: u64,
+    pub bytes: u64,
+    pub checksum: u32,
+    pub stamp_ms: u64,
 }
 
 /// A range of moments to which a backup can be restored.
@@ -122,6 +136,10 @@ pub(super) fn describe(ranges: &[Coverage]) -> String {
 
 pub(super) fn snapshot_name(index: u64, tag: &Tag) -> String {
     file_name(index, tag, FileKind::Snapshot)
+}
+
+pub(super) fn segment_name(first_index: u64, tag: &Tag) -> String {
+    file_name(first_index, tag, FileKind::Segment)
 }
 
 pub(super) fn list_name(index: u64, tag: String) -> String {
@@ -178,8 +196,15 @@ impl Segment {
         Segment { first_index: first.0, ..Segment::default() }
     }
 
+    /// Returns a segment of the entries that can still be read from this lost one.
+    pub fn intact_part(&self) -> Option<Segment> {
+        let IntactPart { last_index, bytes, checksum, stamp_ms } = self.intact?;
+        let (stamp_ms, lost, intact) = (Some(stamp_ms), false, None);
+        Some(Segment { last_index, bytes, checksum, stamp_ms, lost, intact, ..self.clone() })
+    }
+
     pub fn name(&self) -> String {
-        file_name(self.first_index, &self.tag, FileKind::Segment)
+        segment_name(self.first_index, &self.tag)
     }
 }
 
@@ -230,6 +255,23 @@ impl Chain {
         }
         self.last_index = index;
         self.last_ballot = ballot_text(position.ballot);
+    }
+
+    /// Extends the chain to `last_index` by a lost segment whose content is unknown.
+    pub fn add_hole(&mut self, last_index: u64) {
+        if last_index > self.last_index {
+            let first_index = self.last_index + 1;
+            if let Some(before) = self.segments.last_mut().filter(|it| !it.lost) {
+                before.stamp_ms = Some(self.stamp_ms);
+            }
+            self.segments.push(Segment {
+                first_index,
+                last_index,
+                lost: true,
+                ..Segment::default()
+            });
+            (self.last_index, self.last_ballot, self.complete_ms) = (last_index, String::new(), 0);
+        }
     }
 
     /// Returns whether the segments hold every entry from the first snapshot to the end.

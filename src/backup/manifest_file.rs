@@ -272,7 +272,14 @@ fn decode(
     let (manifest, lists) = if version == VERSION {
         let Body { cluster_id, cluster_identity, writer, lists, items } =
             serde_json::from_str(body).map_err(|why| damaged(path, why))?;
-        let lists = lists.into_iter().map(|file| List::read(storage, file));
+        let lists = lists.into_iter().map(|file| {
+            List::read(storage, file).map_err(|error| match &error {
+                BackupError::Io { path, error: cause } if error.is_loss(storage) => {
+                    damaged(path, cause)
+                }
+                _ => error,
+            })
+        });
         let lists: Vec<List> = lists.collect::<Result<_, _>>()?;
         let listed = lists.iter().flat_map(|list| list.items.iter().cloned());
         let chains = chains_of(listed.chain(items)).ok_or_else(unfit)?;

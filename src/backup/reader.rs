@@ -11,7 +11,7 @@ use super::error::{BackupError, at, damaged};
 use super::losses::Listing;
 use super::manifest::{Chain, Coverage, Manifest, Segment, SnapshotFile, describe, is_data_file};
 use super::manifest_file::{Found, Stored};
-use super::salvage::{self, Salvaged};
+use super::salvage;
 use super::storage::{INCOMPLETE, Medium, Storage, StoredFile};
 use crate::keyspace::Meta;
 use crate::node::backup::protocol::hash_text;
@@ -69,13 +69,12 @@ impl Backup {
             return Err(error);
         }
         let progress = salvage::show_progress(&names);
-        let Salvaged { manifest, last_index } =
-            salvage::salvage(&*storage, &names, Some(&progress))?;
-        if manifest.chains.is_empty() {
+        let manifest = salvage::salvage(&*storage, &names, Some(&progress))?;
+        if manifest.usable().chains.is_empty() {
             return Err(no_backup(&*storage, &format!("{cause}, and no snapshot is intact")));
         }
         let backup = Backup::with_manifest(storage, &manifest);
-        Ok(Backup { last_index: Index(last_index), rebuilt_because: Some(cause), ..backup })
+        Ok(Backup { rebuilt_because: Some(cause), ..backup })
     }
 
     pub(super) fn with_manifest(storage: Arc<dyn Storage>, manifest: &Manifest) -> Backup {

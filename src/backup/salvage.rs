@@ -2,6 +2,8 @@
 //!
 //! The files may include some that were never committed. That does no harm, because every entry that
 //! a backup fetches is chosen. Files can overlap, and each counts up to its first damaged record.
+//! Entries that no snapshot leads to become part of the last chain, behind a lost file, unless a later
+//! snapshot begins a new chain. They then stay unlisted.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -19,23 +21,29 @@ use crate::paxos::Index;
 use crate::snapshot::{SnapshotError, SnapshotReader};
 use crate::terminal::progress::{Progress, Unit};
 
-/// What the files of a backup amount to.
-pub(super) struct Salvaged {
-    /// It has no chain if no snapshot is intact.
-    pub manifest: Manifest,
-    /// The highest index that the files' names or contents show. No chain may reach it.
-    pub last_index: u64,
-}
-
 /// A file's index, tag and name.
 type File<'a> = (u64, Tag, &'a str);
 
-/// Reads the files with these names. `progress` counts them.
+/// Returns the manifest of the files with these names. `progress` counts them.
 pub(super) fn salvage(
     storage: &dyn Storage,
     names: &BTreeSet<&str>,
     progress: Option<&Progress>,
-) -> Result<Salvaged, BackupError> {
+) -> Result<Manifest, BackupError> {
+    let mut manifest = Manifest::default();
+    extend(storage, &mut manifest, names, true, progress)?;
+    Ok(manifest)
+}
+
+/// Adds what the files with these names hold beyond the end of `manifest`. With `marks_holes`, the
+/// manifest then reaches every index that the names show, through lost files if necessary.
+pub(super) fn extend(
+    storage: &dyn Storage,
+    manifest: &mut Manifest,
+    names: &BTreeSet<&str>,
+    marks_holes: bool,
+    progress: Option<&Progress>,
+) -> Result<(), BackupError> {
     // The index in a name has a fixed width, so the files are in the order of the log.
     let of_kind = |wanted: FileKind| {
         names.iter().filter_map(move |name| {
@@ -44,25 +52,46 @@ pub(super) fn salvage(
         })
     };
     let mut segments = of_kind(FileKind::Segment).peekable();
-    let mut manifest = Manifest::default();
     let done = || progress.into_iter().for_each(|it| it.add(1));
-    for snapshot in of_kind(FileKind::Snapshot) {
-        let last = manifest.chains.last().and_then(|chain| chain.snapshots.last());
-        if last.is_none_or(|last| last.index != snapshot.0) {
-            add_snapshot(storage, &mut manifest, snapshot)?;
-        }
-        done();
-        let continues = |manifest: &Manifest, first: u64| {
-            manifest.chains.last().is_some_and(|chain| first <= chain.last_index + 1)
-        };
-        while let Some(segment) = segments.next_if(|it| continues(&manifest, it.0)) {
-            add_segment(storage, &mut manifest, segment)?;
+    let unless_lost = |added: Result<(), BackupError>| match added {
+        Err(error) if error.is_loss(storage) => Ok(()),
+        added => added,
+    };
+    let continues = |manifest: &Manifest, first: u64| {
+        manifest.chains.last().is_some_and(|chain| first <= chain.last_index + 1)
+    };
+    let mut snapshots = of_kind(FileKind::Snapshot);
+    loop {
+        while let Some(segment) = segments.next_if(|it| continues(manifest, it.0)) {
+            unless_lost(add_segment(storage, manifest, segment))?;
             done();
         }
+        let Some(snapshot) = snapshots.next() else { break };
+        let last = manifest.chains.last().and_then(|chain| chain.snapshots.last());
+        if last.is_none_or(|last| last.index < snapshot.0) {
+            unless_lost(add_snapshot(storage, manifest, snapshot))?;
+        }
+        done();
     }
-    let named = of_kind(FileKind::Snapshot).chain(segments).map(|(index, ..)| index);
-    let last_index = named.chain(manifest.chains.last().map(|it| it.last_index)).max().unwrap_or(0);
-    Ok(Salvaged { manifest, last_index })
+    if !marks_holes {
+        return Ok(());
+    }
+    let named = of_kind(FileKind::Snapshot).chain(of_kind(FileKind::Segment));
+    let Some(last_named) = named.map(|(index, ..)| index).max() else { return Ok(()) };
+    if manifest.chains.is_empty() {
+        let index = segments.peek().map_or(last_named, |it| it.0.saturating_sub(1));
+        let (hash, tag) = (String::new(), None);
+        let snapshots = vec![SnapshotFile { index, time_ms: 0, bytes: 0, hash, tag, lost: true }];
+        manifest.chains.push(Chain { snapshots, last_index: index, ..Chain::default() });
+    }
+    for segment in segments {
+        let chain = manifest.chains.last_mut().expect("was just added");
+        chain.add_hole(segment.0.saturating_sub(1));
+        unless_lost(add_segment(storage, manifest, segment))?;
+        done();
+    }
+    manifest.chains.last_mut().expect("was just added").add_hole(last_named);
+    Ok(())
 }
 
 /// Starts a progress bar for [`salvage`].
@@ -70,8 +99,7 @@ pub(super) fn show_progress(names: &BTreeSet<&str>) -> Progress {
     Progress::start("reading the files", Unit::Items("files"), Some(names.len() as u64))
 }
 
-/// Returns the size of a file that was just listed. Leaving it out because of a passing failure
-/// would make a writer remove it.
+/// Returns the size of a file that was just listed. A passing failure must not leave it out.
 fn listed_length(storage: &dyn Storage, name: &str) -> Result<u64, BackupError> {
     length_of(storage, name)?.ok_or_else(|| BackupError::Changed(storage.location().join(name)))
 }
@@ -136,7 +164,7 @@ fn add_segment(
     let chain = manifest.chains.last_mut().expect("a chain is being continued");
     let bytes = listed_length(storage, name)?;
     let mut records = Records::new(read_file(storage, name)?, bytes, Index(first));
-    let reached = chain.last_index;
+    let (reached, mut failure) = (chain.last_index, Ok(()));
     loop {
         match records.next_entry() {
             Ok(Some(entry)) if entry.index.0 > chain.last_index => {
@@ -148,14 +176,15 @@ fn add_segment(
             }
             Ok(Some(_)) => {}
             Err(error) if error.kind() != io::ErrorKind::InvalidData => {
-                return Err(at(&storage.location().join(name))(error));
+                failure = Err(at(&storage.location().join(name))(error));
+                break;
             }
             Ok(None) | Err(_) => break,
         }
     }
     if chain.last_index > reached {
-        // This file may have absorbed the one before it.
-        chain.segments.pop_if(|before| before.first_index == first);
+        // This file may have absorbed the ones before it.
+        while chain.segments.pop_if(|before| before.first_index >= first).is_some() {}
         chain.segments.push(Segment {
             last_index: chain.last_index,
             bytes: records.offset,
@@ -164,5 +193,5 @@ fn add_segment(
             ..Segment::beginning_at(Index(first))
         });
     }
-    Ok(())
+    failure
 }

@@ -7,7 +7,7 @@
 
 use super::error::{BackupError, at};
 use super::files::Files;
-use super::manifest::Segment;
+use super::manifest::{Segment, segment_name};
 use super::storage::{Medium, NewFile};
 use crate::paxos::Index;
 
@@ -35,7 +35,10 @@ impl Tail {
         segments: &mut Vec<Segment>,
         first: Index,
     ) -> Result<Tail, BackupError> {
-        let segment = Segment::beginning_at(first);
+        let mut segment = Segment::beginning_at(first);
+        if files.strays.contains_key(&segment.name()) {
+            segment.tag = files.unused_tag(|tag| segment_name(first.0, tag));
+        }
         let sink = match files.storage.medium() {
             Medium::Files => Sink::File(files.create(&segment.name(), 0)?),
             Medium::Objects { .. } => Sink::Buffer { records: Vec::new(), pieces: 1 },

@@ -6,6 +6,8 @@
 
 mod recovery;
 mod refetch;
+mod removal;
+mod strays;
 
 use std::collections::BTreeSet;
 
@@ -189,7 +191,7 @@ impl Archiver {
         if let Some(obstacle) = &status.obstacle {
             return Err(BackupError::Node(obstacle.clone()));
         }
-        self.check_cluster(&status)?;
+        self.check_cluster(call, &status)?;
         let (mut fetched_bytes, snapshot, snapshot_failure) =
             match self.step_snapshot(call, &status) {
                 Ok((fetched_bytes, snapshot)) => (fetched_bytes, snapshot, None),
@@ -223,12 +225,16 @@ impl Archiver {
     }
 
     /// Makes everything that was fetched a durable part of the backup, and begins to remove the files
-    /// that are too old. It commits nothing before the first snapshot is complete.
+    /// that are too old. It commits nothing before the first snapshot is complete, or before a node
+    /// has confirmed the cluster.
     ///
     /// `now_ms` is the time of day on this machine. A file must be too old both by that clock and by
     /// the cluster's, so that one wrong clock cannot remove it.
     pub fn commit(&mut self, now_ms: u64) -> Result<(), BackupError> {
-        self.expire(now_ms);
+        if !self.knows_cluster {
+            return Ok(());
+        }
+        self.expire(now_ms)?;
         if let Some((tail, chain)) =
             self.fetching.tail.as_mut().zip(self.manifest.chains.last_mut())
         {
@@ -245,28 +251,15 @@ impl Archiver {
             self.is_stored = true;
         }
         self.has_news = false;
+        self.release_strays(now_ms, REMOVED_PER_COMMIT_MAX)?;
         self.remove_unlisted(REMOVED_PER_COMMIT_MAX)
     }
 
-    /// Drops the files that are too old from the manifest in memory. While the last moment cannot be
-    /// restored, the older ones are all that the backup has.
-    fn expire(&mut self, now_ms: u64) {
-        if let Some(keep_ms) = self.options.keep_ms
-            && self.knows_cluster
-            && !self.manifest.is_damaged()
-            && let Some(last) = self.manifest.chains.iter().rev().find_map(Chain::coverage)
-        {
-            self.manifest.retain(keep_ms, now_ms.min(last.to.time_ms));
-        }
-    }
-
-    /// Removes all files that [`Archiver::commit`] has left for later. Call it only after a commit.
-    pub fn finish_removal(&mut self) -> Result<(), BackupError> {
-        self.remove_unlisted(usize::MAX)
-    }
-
     /// Fails unless the node belongs to the cluster that this backup is of.
-    fn check_cluster(&mut self, status: &SourceStatus) -> Result<(), BackupError> {
+    fn check_cluster(&mut self, call: Call, status: &SourceStatus) -> Result<(), BackupError> {
+        if self.manifest.cluster_id.is_empty() {
+            self.check_remains(call, status)?;
+        }
         let Manifest { cluster_id, cluster_identity, chains, .. } = &mut self.manifest;
         if chains.is_empty() {
             (*cluster_id, *cluster_identity) = (status.cluster_id.clone(), None);
@@ -278,7 +271,7 @@ impl Archiver {
             && status.master.is_none()
             && chains.last().is_some_and(|chain| chain.last_index > status.chosen.0);
         let differs = identities.is_some_and(|(own, other)| own != other);
-        if *cluster_id != status.cluster_id || differs || is_shorter {
+        if !cluster_id.is_empty() && *cluster_id != status.cluster_id || differs || is_shorter {
             return Err(self.foreign());
         }
         if cluster_identity.is_some() && status.identity.is_none() {
@@ -289,16 +282,47 @@ impl Archiver {
         if chains.is_empty() {
             cluster_identity.clone_from(&status.identity);
         }
+        cluster_id.clone_from(&status.cluster_id);
         self.knows_cluster = true;
         Ok(())
     }
 
+    /// Compares the last entry with the node's, if the files do not name their cluster. If the node
+    /// has compacted that entry, a gap separates those files from the new ones.
+    fn check_remains(&self, call: Call, status: &SourceStatus) -> Result<(), BackupError> {
+        let unnamed =
+            self.manifest.chains.last().filter(|_| self.manifest.cluster_identity.is_none());
+        let Some(chain) = unnamed else { return Ok(()) };
+        if status.master.is_none() && status.chosen.0 < chain.last_index {
+            return Err(self.foreign());
+        }
+        if status.available.0 < chain.last_index {
+            return Err(BackupError::Node("its log ends before the backup's".into()));
+        }
+        if chain.last_ballot.is_empty() {
+            return Ok(());
+        }
+        let bytes = match ask(call, &Request::Log(Index(chain.last_index.saturating_sub(1))))? {
+            Reply::Null => return Ok(()),
+            reply => protocol::decode_log(&reply).ok_or_else(malformed)?.1,
+        };
+        let mut records = Records::new(&bytes[..], bytes.len() as u64, Index(chain.last_index));
+        let entry = records.next_entry().ok().flatten().ok_or_else(malformed)?;
+        match protocol::ballot_text(entry.ballot) == chain.last_ballot {
+            true => Ok(()),
+            false => Err(self.foreign()),
+        }
+    }
+
     fn foreign(&self) -> BackupError {
+        let id = match self.manifest.cluster_id.as_str() {
+            "" => String::new(),
+            id => format!(", with the id {id:?}"),
+        };
         BackupError::Refused(format!(
-            "{} holds a backup of another cluster, with the id {:?}; choose an empty {}. A \
+            "{} holds a backup of another cluster{id}; choose an empty {}. A \
              cluster that was restored or recovered counts as a new one",
             self.files.storage.location().display(),
-            self.manifest.cluster_id,
             self.files.storage.medium().place()
         ))
     }
@@ -370,7 +394,12 @@ impl Archiver {
             next = (older.index == Index(0)).then_some(offer.index);
             offer = older;
         }
-        let tag = self.files.new_tag();
+        // A lost snapshot may be unreadable only for now, so it stays until the new one is verified.
+        let plain = snapshot_name(offer.index.0, &None);
+        let tag = match self.manifest.files().any(|(name, _)| name == plain) {
+            true => self.files.unused_tag(|tag| snapshot_name(offer.index.0, tag)),
+            false => self.files.new_tag(),
+        };
         let name = snapshot_name(offer.index.0, &tag);
         let mut file = self.files.create(&name, offer.file_bytes)?;
         let mut offset_bytes = 0;
@@ -469,6 +498,11 @@ impl Archiver {
         let chain = self.manifest.chains.last_mut().expect("a transfer belongs to a chain");
         if chain.snapshots.is_empty() {
             chain.set_initial_offset(ahead_ms);
+        } else if chain.files().any(|(_, bytes)| bytes == 0)
+            && chain.corrections.iter().all(|it| it.index <= offer.index.0)
+        {
+            // A file whose content is unknown may have corrected the clock.
+            chain.ahead_ms = Some(ahead_ms);
         }
         let mut snapshot = SnapshotFile {
             index: offer.index.0,
@@ -480,7 +514,9 @@ impl Archiver {
         };
         match chain.snapshots.binary_search_by_key(&snapshot.index, |it| it.index) {
             Ok(lost) => {
-                snapshot.time_ms = chain.snapshots[lost].time_ms;
+                if snapshot.index == 0 || chain.snapshots[lost].bytes > 0 {
+                    snapshot.time_ms = chain.snapshots[lost].time_ms;
+                }
                 chain.snapshots[lost] = snapshot;
             }
             Err(position) => chain.snapshots.insert(position, snapshot),
@@ -505,7 +541,7 @@ impl Archiver {
                 Reply::Null => return Err(BackupError::Compacted(after.next())),
                 reply => protocol::decode_log(&reply).ok_or_else(malformed)?,
             };
-            if ballot != chain.last_ballot {
+            if !chain.last_ballot.is_empty() && ballot != chain.last_ballot {
                 return Err(self.foreign());
             }
             self.manifest.cluster_identity.clone_from(&status.identity);
@@ -544,14 +580,6 @@ impl Archiver {
             Some((mut tail, chain)) => tail.save(&mut self.files, &mut chain.segments, true),
             None => Ok(()),
         }
-    }
-
-    /// Removes up to `count_max` files that are no longer needed. The manifest in memory must list
-    /// every file that the committed one does.
-    fn remove_unlisted(&mut self, count_max: usize) -> Result<(), BackupError> {
-        let listed = self.manifest.files().chain(self.committed.lists()).map(|(name, _)| name);
-        let needed = listed.chain(self.fetching.transfer.iter().map(Transfer::name)).collect();
-        self.files.remove_all_but(&needed, count_max)
     }
 }
 

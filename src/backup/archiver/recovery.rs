@@ -4,15 +4,16 @@
 //! committed, and opens the backup again. The later steps then fetch what is lost.
 
 use std::collections::BTreeSet;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use super::{Archiver, ArchiverOptions, Fetching};
+use super::{Archiver, ArchiverOptions, Fetching, strays};
 use crate::backup::error::{BackupError, at};
 use crate::backup::files::Files;
-use crate::backup::losses::{Audit, Listing};
+use crate::backup::losses::{Audit, Listing, readable_length};
 use crate::backup::manifest::{Manifest, is_data_file};
 use crate::backup::manifest_file::{Found, Stored};
-use crate::backup::reader::{Backup, length_of};
+use crate::backup::reader::Backup;
 use crate::backup::salvage::salvage;
 use crate::backup::storage::{INCOMPLETE, LOCK, MANIFEST, Medium, Storage};
 
@@ -49,6 +50,11 @@ fn read_contents(storage: &dyn Storage) -> Result<(Listing, Found), BackupError>
             storage.medium().place()
         ))),
     }
+}
+
+/// Returns the names of the files whose content `manifest` describes.
+fn listed_names(manifest: &Manifest) -> BTreeSet<String> {
+    manifest.files().filter(|(_, bytes)| *bytes > 0).map(|(name, _)| name).collect()
 }
 
 impl Archiver {
@@ -112,8 +118,16 @@ impl Archiver {
         let is_first_run = stored.file.is_none() && listing.contains(INCOMPLETE);
         // The manifest in memory may lack the files of another writer.
         let salvages = !is_intact && !is_first_run && !names.iter().all(|it| self.files.knows(it));
+        // These files are left over from this archiver's own work, or from a backup that never was one.
+        let committed = listed_names(&self.committed.manifest);
+        let is_scrap = |name: &str| {
+            let is_own = self.files.knows(name) && !self.files.strays.contains_key(name);
+            is_own && !committed.contains(name) || is_first_run && !self.was_open
+        };
+        let mut valuable: BTreeSet<&str> =
+            names.iter().map(String::as_str).filter(|name| !is_scrap(name)).collect();
         if salvages {
-            stored.manifest = salvage(&*storage, &listing.names(), None)?.manifest;
+            stored.manifest = salvage(&*storage, &listing.names(), None)?;
         } else if !is_intact {
             stored.manifest = self.committed.manifest.clone();
         }
@@ -123,37 +137,44 @@ impl Archiver {
         let lost = Audit { reader, listing: &mut listing, damaged: &mut self.damaged_files }
             .run(&mut stored.manifest)?;
         storage.prepare(has_backup).map_err(at(storage.location()))?;
-        let mut manifest = stored.manifest.clone();
-        let mut is_stored = is_intact && manifest == before;
-        if writer.is_some() {
-            // After this write, no earlier writer can commit. All of `names` come from this writer
-            // or from those, so the ones that the manifest does not list can be removed.
-            manifest.writer = writer;
-            stored.replace(manifest.clone(), &mut self.files, u64::MAX, self.options.items_max)?;
-            is_stored = true;
-        }
-        self.knows_cluster &= manifest.cluster_identity == self.manifest.cluster_identity;
-        self.files.adopt(names.into_iter().chain(manifest.files().map(|(name, _)| name)));
-        (self.manifest, self.committed, self.was_open) = (manifest, stored, true);
-        (self.is_stored, self.has_news) = (is_stored, !is_stored);
-        // The remains of another cluster's backup must stay as they are.
+        let listed = listed_names(&stored.manifest);
+        let mut merged = stored.manifest.clone();
         if !salvages {
-            self.remove_unlisted(usize::MAX)?;
+            let is_new =
+                |name: &&str| !listed.contains(*name) && !self.files.strays.contains_key(*name);
+            let new = valuable.iter().copied().filter(is_new).collect();
+            strays::merge(&*storage, &mut merged, &new, &names)?;
         }
+        self.knows_cluster &= merged.cluster_identity == self.manifest.cluster_identity
+            && merged.cluster_id == self.manifest.cluster_id;
+        let mut is_stored = is_intact && stored.manifest == before;
+        if writer.is_some() {
+            merged.writer.clone_from(&writer);
+            // After this write, no earlier writer can commit, so all of `names` come from this writer
+            // or from those. A rebuilt manifest waits for the first commit, which knows the cluster.
+            if is_intact || self.knows_cluster || !has_backup {
+                let manifest = Manifest { writer, ..stored.manifest.clone() };
+                stored.replace(manifest, &mut self.files, u64::MAX, self.options.items_max)?;
+                is_stored = true;
+            }
+        }
+        is_stored &= merged == stored.manifest;
+        valuable.extend(names.iter().map(String::as_str).filter(|name| listed.contains(*name)));
+        let mut needed = listed_names(&merged);
+        needed.extend(stored.lists().map(|(name, _)| name));
+        let strays = valuable.into_iter().filter(|name| !needed.contains(*name));
+        self.files.strays = strays.map(|name| (name.to_owned(), None)).collect();
+        self.files.adopt(names.into_iter().chain(needed));
+        stored.manifest = merged.clone();
+        (self.manifest, self.committed, self.was_open) = (merged, stored, true);
+        (self.is_stored, self.has_news) = (is_stored, !is_stored);
+        self.remove_unlisted(usize::MAX)?;
         Ok(Findings { rebuilt_because: rebuilt_because.filter(|_| has_backup || salvages), lost })
     }
 
     /// Makes the next [`Archiver::reopen`] treat these files as lost.
     pub fn distrust(&mut self, names: impl Iterator<Item = String>) {
         self.damaged_files.extend(names);
-    }
-
-    /// Removes the files that are too old before the manifest drops them, because a full disk has no
-    /// room for that manifest. After a crash in between, they count as lost until the next commit.
-    pub fn make_room(&mut self, now_ms: u64) -> Result<(), BackupError> {
-        self.expire(now_ms);
-        self.remove_unlisted(usize::MAX)?;
-        self.commit(now_ms)
     }
 
     /// Fails with [`BackupError::Changed`] if the manifest, the snapshot that the last moment needs,
@@ -167,7 +188,7 @@ impl Archiver {
         let turn = self.checks % newest.len().div_ceil(SAMPLED_FILES).max(1);
         for (number, (name, bytes)) in newest.iter().enumerate() {
             let is_sampled = number == 0 || number / SAMPLED_FILES == turn;
-            if is_sampled && length_of(&*self.files.storage, name)? < Some(*bytes) {
+            if is_sampled && readable_length(&*self.files.storage, name)? < Some(*bytes) {
                 return Err(BackupError::Changed(self.files.path(name)));
             }
         }
@@ -184,13 +205,38 @@ impl Archiver {
                 return Err(BackupError::Changed(self.files.path(&name)));
             }
         }
-        for (name, bytes) in self.manifest.lost_files().filter(|_| self.transfer().is_none()) {
-            let is_known = !listing.contains(&name) || self.damaged_files.contains(&name);
-            if !is_known && listing.has(storage, &name, bytes)? {
+        let lost: Vec<_> =
+            self.manifest.lost_files().filter(|_| self.transfer().is_none()).collect();
+        for (name, bytes) in lost {
+            let is_back = listing.contains(&name)
+                && match bytes {
+                    0 => !self.files.knows(&name),
+                    _ => {
+                        listing.has(storage, &name, bytes)?
+                            && (!self.damaged_files.contains(&name) || self.was_replaced(&name))
+                    }
+                };
+            if is_back {
+                self.damaged_files.remove(&name);
                 return Err(BackupError::Changed(self.files.path(&name)));
             }
         }
         Ok(())
+    }
+
+    /// Returns whether a file that was damaged is intact now. A snapshot can be large, so it is read
+    /// only if its moment depends on it.
+    fn was_replaced(&self, name: &str) -> bool {
+        let reader = Backup::with_manifest(self.files.storage.clone(), &self.manifest);
+        self.manifest.chains.iter().any(|chain| {
+            let snapshot = chain.snapshots.iter().find(|it| it.lost && it.name() == name);
+            let segment = chain.segments.iter().find(|it| it.lost && it.name() == name);
+            snapshot.is_some_and(|it| {
+                !reader.manifest.covers(it.index, it.index) && reader.verified_snapshot(it).is_ok()
+            }) || segment.is_some_and(|it| {
+                reader.read_segment(it, &mut |_| Ok(ControlFlow::Continue(()))).is_ok()
+            })
+        })
     }
 
     fn check_manifest(&self) -> Result<(), BackupError> {
@@ -218,6 +264,8 @@ impl Archiver {
             let skipped: BTreeSet<_> = manifest.lost_files().chain(files.clone()).collect();
             let others = manifest.files().chain(self.committed.lists());
             files.extend(others.filter(|file| !skipped.contains(file)));
+            let segments = manifest.chains.iter().flat_map(|chain| &chain.segments);
+            files.extend(segments.filter_map(|it| Some((it.name(), it.intact?.bytes))));
         }
         files
     }

@@ -3,7 +3,8 @@
 
 use super::{Archiver, Call, ask, malformed};
 use crate::backup::error::BackupError;
-use crate::backup::manifest::Segment;
+use crate::backup::manifest::{Segment, segment_name};
+use crate::backup::replay::Marks;
 use crate::node::backup::protocol::{self, Request, SourceStatus};
 use crate::node::backup::records::Records;
 use crate::paxos::Index;
@@ -66,8 +67,14 @@ impl Archiver {
             return Ok(fetched_bytes);
         }
         refetch.failures = 0;
-        if (records.len() as u64, crc32c::crc32c(&records)) == (segment.bytes, segment.checksum) {
-            (segment.tag, segment.lost) = (self.files.new_tag(), false);
+        let (first, content) =
+            (segment.first_index, (records.len() as u64, crc32c::crc32c(&records)));
+        let fills_hole =
+            segment.bytes == 0 && last.0 == segment.last_index && is_plain(&records, Index(first));
+        if fills_hole || segment.bytes > 0 && content == (segment.bytes, segment.checksum) {
+            (segment.bytes, segment.checksum) = content;
+            segment.tag = self.files.unused_tag(|tag| segment_name(first, tag));
+            (segment.lost, segment.intact) = (false, None);
             self.damaged_files.remove(&segment.name());
             self.files.put(&segment.name(), &records)?;
             self.has_news = true;
@@ -76,6 +83,13 @@ impl Archiver {
         }
         Ok(fetched_bytes)
     }
+}
+
+/// Returns whether none of these entries needs a note in the manifest, which has never seen them.
+fn is_plain(bytes: &[u8], first: Index) -> bool {
+    let mut records = Records::new(bytes, bytes.len() as u64, first);
+    std::iter::from_fn(|| records.next_entry().ok().flatten())
+        .all(|entry| Marks::of(&entry).is_ok_and(|it| it.ahead_ms.is_none() && !it.confirms_skips))
 }
 
 /// Appends the records of `segment` after `last`, unless the node has compacted them.

@@ -30,7 +30,10 @@ impl Directory {
     }
 
     fn remove_if_present(&self, name: &str) -> io::Result<()> {
-        if self.exists(name) { self.remove(name) } else { Ok(()) }
+        match self.disk.open(&self.path.join(name), Open::Read) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            _ => self.remove(name),
+        }
     }
 }
 
@@ -60,6 +63,22 @@ impl Storage for Directory {
 
     fn remove(&self, name: &str) -> io::Result<()> {
         self.disk.remove(&self.path.join(name))
+    }
+
+    fn sync(&self, name: &str) -> io::Result<()> {
+        let path = self.path.join(name);
+        // After a failed sync, the kernel may hold pages that it will never write. Writing the same
+        // bytes again makes it do so. A file that cannot be written is synced as it is.
+        let file =
+            self.disk.open(&path, Open::Write).or_else(|_| self.disk.open(&path, Open::Read))?;
+        let (mut buffer, mut offset) = (vec![0; 1 << 20], 0);
+        loop {
+            let count = file.read_at(&mut buffer, offset)?;
+            if count == 0 || file.write_at(&buffer[..count], offset).is_err() {
+                return file.sync();
+            }
+            offset += count as u64;
+        }
     }
 
     fn read_manifest(&self) -> io::Result<Option<(Vec<u8>, Revision)>> {

@@ -65,6 +65,10 @@ pub trait Storage: Send + Sync {
     fn create(&self, name: &str, bytes: u64) -> io::Result<Box<dyn NewFile>>;
     /// Removes a file. An error of the kind [`io::ErrorKind::PermissionDenied`] concerns only that file.
     fn remove(&self, name: &str) -> io::Result<()>;
+    /// Makes a file durable that an interrupted writer may not have saved.
+    fn sync(&self, _name: &str) -> io::Result<()> {
+        Ok(())
+    }
     /// Reads the manifest. Returns `None` if there is none.
     fn read_manifest(&self) -> io::Result<Option<(Vec<u8>, Revision)>>;
     /// Repairs what an interrupted writer has left. A writer calls it before its first change.

@@ -98,6 +98,7 @@ pub fn run(
     };
     let mut run = Run {
         archiver: Archiver::closed(storage.clone(), archiver_options),
+        target_id: requests::target_id(&*storage),
         medium,
         lock,
         options,
@@ -167,6 +168,8 @@ struct Target {
 
 struct Run {
     archiver: Archiver,
+    /// See [`requests::target_id`].
+    target_id: u64,
     medium: Medium,
     lock: WriteLock,
     options: Options,
@@ -206,7 +209,7 @@ impl Run {
     ) -> anyhow::Result<(Backup, Option<Doubt>)> {
         loop {
             let doubt = self.catch_up()?;
-            self.attempt(Archiver::finish_removal)?;
+            self.attempt(|archiver| archiver.finish_removal(wall_ms()))?;
             self.warn_of_refusal();
             self.progress = None;
             let (backup, mut errors) = super::find_damage(storage)?;

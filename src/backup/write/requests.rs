@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use resp::Reply;
 
+use crate::backup::storage::{Medium, Storage};
 use crate::client::{Client, ClientError, Nodes};
 use crate::node::backup::{NO_SNAPSHOT, Request, SourceStatus};
 
@@ -37,19 +38,32 @@ pub fn call(nodes: &mut Nodes, command: &[String]) -> Result<Reply, ClientError>
     }
 }
 
+/// Returns a number that tells this backup from the others of its cluster, also after a restart.
+pub fn target_id(storage: &dyn Storage) -> u64 {
+    let mut place = storage.location().to_path_buf();
+    let mut host = Vec::new();
+    if *storage.medium() == Medium::Files {
+        place = std::path::absolute(&place).unwrap_or(place);
+        host = std::fs::read("/proc/sys/kernel/hostname").unwrap_or_default();
+    }
+    let place: std::path::PathBuf = place.components().collect();
+    crc32c::crc32c_append(crc32c::crc32c(&host), place.as_os_str().as_encoded_bytes()).into()
+}
+
 /// Tells the node in use that the backup covers `time_ms`, and whether it has lost later moments. Only
 /// the node's metrics depend on that, so a failure is ignored.
-pub fn report(nodes: &mut Nodes, time_ms: u64, is_damaged: bool) {
-    let _ = nodes.exchange(SAVED_TIMEOUT, |client| send_report(client, time_ms, is_damaged));
+pub fn report(nodes: &mut Nodes, target: u64, time_ms: u64, is_damaged: bool) {
+    let _ =
+        nodes.exchange(SAVED_TIMEOUT, |client| send_report(client, target, time_ms, is_damaged));
 }
 
 /// Like [`report`], for all other nodes at the same time.
-pub fn report_to_others(nodes: &Nodes, time_ms: u64, is_damaged: bool) {
+pub fn report_to_others(nodes: &Nodes, target: u64, time_ms: u64, is_damaged: bool) {
     let connector = nodes.connector();
     let tell = move |address: &str| {
         let mut client = connector.open(address, SAVED_TIMEOUT)?;
         connector.log_in(&mut client)?;
-        send_report(&mut client, time_ms, is_damaged)
+        send_report(&mut client, target, time_ms, is_damaged)
     };
     std::thread::scope(|scope| {
         for address in nodes.other_addresses() {
@@ -58,11 +72,15 @@ pub fn report_to_others(nodes: &Nodes, time_ms: u64, is_damaged: bool) {
     });
 }
 
-fn send_report(client: &mut Client, time_ms: u64, is_damaged: bool) -> Result<Reply, ClientError> {
-    // A release before 0.4.0 refuses DAMAGED, but it can still lower its time.
-    if is_damaged && client.call(&Request::Damaged(time_ms).command())? == Reply::OK {
-        return Ok(Reply::OK);
-    }
+fn send_report(
+    client: &mut Client,
+    target: u64,
+    time_ms: u64,
+    is_damaged: bool,
+) -> Result<Reply, ClientError> {
+    // A release before 0.4.0 refuses this request, but it can still take the time.
+    let state = if is_damaged { Request::Damaged(target) } else { Request::Intact(target) };
+    client.call(&state.command())?;
     client.call(&Request::Saved(time_ms).command())
 }
 

@@ -9,7 +9,7 @@ use crate::backup::storage::Medium;
 use crate::backup::{Archiver, BackupError, Findings};
 use crate::node::clock::wall_ms;
 
-/// How often an object store gets a commit that only extends the covered time. It is more than five
+/// The least time between commits to an object store that only extend the covered time. It is over five
 /// seconds because each PUT is billed, and short enough to stand in for the renewal of the lock.
 const IDLE_COMMIT_EVERY: Duration = Duration::from_secs(6);
 /// How often the files are checked; see [`Archiver::check_some`].
@@ -80,8 +80,8 @@ impl Run {
     /// Commits and checks the files, if either is due.
     pub(super) fn keep_up(&mut self) -> anyhow::Result<()> {
         let is_idle = self.medium != Medium::Files && !self.archiver.has_news();
-        let every = if is_idle { IDLE_COMMIT_EVERY } else { self.options.commit_every };
-        if self.upkeep.committed_at.elapsed() >= every {
+        let least = if is_idle { IDLE_COMMIT_EVERY } else { Duration::ZERO };
+        if self.upkeep.committed_at.elapsed() >= self.options.commit_every.max(least) {
             self.commit()?;
         }
         if self.upkeep.checked_at.elapsed() >= CHECK_EVERY {
@@ -150,9 +150,11 @@ impl Run {
         self.tell_nodes(saved_ms.unwrap_or(0), is_damaged);
     }
 
-    /// Reports a loss that the nodes do not know of yet.
+    /// Reports a loss that the nodes do not know of yet, or that they could otherwise forget.
     pub(super) fn report_damage(&mut self) {
-        if self.upkeep.was_damaged && !matches!(self.upkeep.told_all, Some((_, true))) {
+        let is_known =
+            matches!(self.upkeep.told_all, Some((at, true)) if at.elapsed() < TELL_ALL_EVERY);
+        if self.upkeep.was_damaged && !is_known {
             self.report();
         }
     }
@@ -162,9 +164,9 @@ impl Run {
         let is_known = |(at, was_damaged): (Instant, bool)| {
             was_damaged == is_damaged && at.elapsed() < TELL_ALL_EVERY
         };
-        requests::report(&mut self.nodes, saved_ms, is_damaged);
+        requests::report(&mut self.nodes, self.target_id, saved_ms, is_damaged);
         if !self.upkeep.told_all.is_some_and(is_known) {
-            requests::report_to_others(&self.nodes, saved_ms, is_damaged);
+            requests::report_to_others(&self.nodes, self.target_id, saved_ms, is_damaged);
             self.upkeep.told_all = Some((Instant::now(), is_damaged));
         }
     }

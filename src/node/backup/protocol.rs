@@ -41,9 +41,10 @@ pub enum Request {
     Log(Index),
     /// Reports that a backup covers this time of day, in ms since the epoch, for the node's metrics.
     Saved(u64),
-    /// Like [`Request::Saved`], but the backup has lost files that its later moments need. The time
-    /// is 0 if no moment can be restored.
+    /// Reports that the backup with this number has lost files that its later moments need.
     Damaged(u64),
+    /// Withdraws [`Request::Damaged`] for the backup with this number.
+    Intact(u64),
 }
 
 impl Request {
@@ -56,7 +57,8 @@ impl Request {
             [name, index] if is(name, "SNAPSHOT") => Some(Request::Snapshot(Index(number(index)?))),
             [name, index] if is(name, "LOG") => Some(Request::Log(Index(number(index)?))),
             [name, time] if is(name, "SAVED") => Some(Request::Saved(number(time)?)),
-            [name, time] if is(name, "DAMAGED") => Some(Request::Damaged(number(time)?)),
+            [name, target] if is(name, "DAMAGED") => Some(Request::Damaged(number(target)?)),
+            [name, target] if is(name, "INTACT") => Some(Request::Intact(number(target)?)),
             [name, index, hash, offset] if is(name, "READ") => Some(Request::Read {
                 index: Index(number(index)?),
                 hash: text(hash)?,
@@ -73,7 +75,8 @@ impl Request {
             Request::Snapshot(index) => vec!["SNAPSHOT".to_owned(), index.to_string()],
             Request::Log(index) => vec!["LOG".to_owned(), index.to_string()],
             Request::Saved(time_ms) => vec!["SAVED".to_owned(), time_ms.to_string()],
-            Request::Damaged(time_ms) => vec!["DAMAGED".to_owned(), time_ms.to_string()],
+            Request::Damaged(target) => vec!["DAMAGED".to_owned(), target.to_string()],
+            Request::Intact(target) => vec!["INTACT".to_owned(), target.to_string()],
             Request::Read { index, hash, offset_bytes } => {
                 vec!["READ".to_owned(), index.to_string(), hash.clone(), offset_bytes.to_string()]
             }

@@ -33,6 +33,12 @@ const OPEN_FILES_MAX: usize = 2;
 /// A node whose consensus loop has not run for this long does not know whether it is up to date.
 const DRIVER_SILENT_US_MAX: u64 = 2_000_000;
 
+/// A backup that has not repeated its report of damage for this long has stopped. The report of an
+/// intact backup then supersedes it.
+const DAMAGE_SILENT_US_MAX: u64 = 900_000_000;
+/// The most damaged backups that are remembered.
+const DAMAGED_BACKUPS_MAX: usize = 64;
+
 /// Serves one node's snapshots and chosen entries.
 pub struct Source {
     handle: Handle,
@@ -40,7 +46,10 @@ pub struct Source {
     snapshots: SnapshotDirectory,
     /// The snapshots that backups are reading, the least recently read first.
     open: Mutex<Vec<OpenSnapshot>>,
-    report: Mutex<BackupReport>,
+    /// See [`BackupReport::saved_ms`].
+    saved_ms: Mutex<u64>,
+    /// The damaged backups with the times of their last reports, the oldest report first.
+    damaged: Mutex<Vec<(u64, u64)>>,
     confirmations: Arc<Confirmations>,
 }
 
@@ -49,7 +58,7 @@ pub struct Source {
 pub struct BackupReport {
     /// The latest time of day that can be restored, in ms since the epoch, or 0 if there is none.
     pub saved_ms: u64,
-    /// Whether the backup has lost files that its later moments need.
+    /// Whether any backup has lost files that its later moments need.
     pub is_damaged: bool,
 }
 
@@ -63,8 +72,8 @@ struct OpenSnapshot {
 impl Source {
     /// Creates the source of a running node.
     pub fn new(handle: Handle, log: Reader, snapshots: SnapshotDirectory) -> Source {
-        let (open, report, confirmations) = Default::default();
-        Source { handle, log, snapshots, open, report, confirmations }
+        let (open, saved_ms, damaged, confirmations) = Default::default();
+        Source { handle, log, snapshots, open, saved_ms, damaged, confirmations }
     }
 
     /// Continues with the barriers of an earlier source of the same process.
@@ -74,7 +83,8 @@ impl Source {
 
     /// Returns what a backup has last reported.
     pub fn report(&self) -> BackupReport {
-        *self.report.lock()
+        let saved_ms = *self.saved_ms.lock();
+        BackupReport { saved_ms, is_damaged: !self.damaged.lock().is_empty() }
     }
 
     /// Replies to a request. [`Request::Read`] and [`Request::Log`] read from the disk.
@@ -84,11 +94,17 @@ impl Source {
         };
         let served = match (request, self.obstacle(&status, self.is_master(&status, u64::MAX))) {
             (Request::Status, _) => Ok(self.status(&status).encode()),
-            (Request::Saved(time_ms) | Request::Damaged(time_ms), _) => {
+            (Request::Saved(time_ms), _) => {
                 // A time in the future would silence the alert about old backups.
-                let saved_ms = wall_ms().min(*time_ms);
-                let is_damaged = matches!(request, Request::Damaged(_));
-                *self.report.lock() = BackupReport { saved_ms, is_damaged };
+                *self.saved_ms.lock() = wall_ms().min(*time_ms);
+                Ok(Reply::OK)
+            }
+            (Request::Damaged(target) | Request::Intact(target), _) => {
+                let (mut damaged, now_us) = (self.damaged.lock(), self.handle.boot_us());
+                damaged.retain(|(it, at_us)| it != target && now_us < at_us + DAMAGE_SILENT_US_MAX);
+                if matches!(request, Request::Damaged(_)) && damaged.len() < DAMAGED_BACKUPS_MAX {
+                    damaged.push((*target, now_us));
+                }
                 Ok(Reply::OK)
             }
             (_, Some(obstacle)) => Ok(Reply::error(format!("TRYAGAIN {obstacle}"))),

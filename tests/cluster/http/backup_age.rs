@@ -79,6 +79,11 @@ fn no_node_claims_a_backup_that_has_lost_its_files() {
     wait_for(&cluster, 0, "/metrics", 200, "arakoon_backup_damaged 1");
     wait_for(&cluster, 0, "/status.json", 200, "\"is_backup_damaged\":true");
     assert!(!has_age(&cluster));
+    // The reports of another backup do not hide the damage.
+    for report in [["AK.BACKUP", "INTACT", "1"], ["AK.BACKUP", "SAVED", "0"]] {
+        assert_eq!(cluster.call(0, &report).expect("a reply"), resp::Reply::OK);
+    }
+    assert!(wait_for(&cluster, 0, "/metrics", 200, "").contains("arakoon_backup_damaged 1"));
     cluster.start_node(1);
     wait_for(&cluster, 0, "/metrics", 200, "arakoon_backup_damaged 0");
     assert!(has_age(&cluster));

@@ -120,7 +120,10 @@ fn classify_reply(status: u16, body: &str) -> Failure {
         _ if code == "BadDigest" => return Failure::Refused(advised("check the network")),
         _ if names("checksum") || names("md5") => "set AWS_CHECKSUM_ALGORITHM=sha256, or unset it",
         _ if names("encryption") => "check AWS_SERVER_SIDE_ENCRYPTION and AWS_SSE_KMS_KEY_ID",
-        _ if names("quota") => "raise the bucket's quota, or lower --keep",
+        _ if names("quota") => {
+            "raise the bucket's quota. A shorter --keep frees space only once the bucket accepts \
+             writes again"
+        }
         _ => "check AWS_REGION and AWS_ENDPOINT_URL",
     }))
 }

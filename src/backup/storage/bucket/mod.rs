@@ -25,10 +25,12 @@ use std::fmt;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use object_store::path::Path as Key;
 use object_store::{ObjectStore, ObjectStoreExt};
+use parking_lot::Mutex;
 
 pub use self::client::Patience;
 use self::client::{Client, briefly};
@@ -36,6 +38,11 @@ use self::failure::Failure;
 pub use self::lock::Lock;
 use self::transfer::{Download, Upload};
 use super::{MANIFEST, Medium, NewFile, Revision, Storage, StoredFile};
+
+/// A removal that has failed for this long is left to a later commit.
+const REMOVAL_PATIENCE: Duration = Duration::from_secs(1);
+/// After a removal has failed, none is tried for this multiple of the time that it took.
+const REMOVAL_PAUSE_FACTOR: u32 = 10;
 
 /// The parts of `s3://bucket/prefix`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,13 +80,19 @@ impl fmt::Display for BucketUrl {
 pub struct Bucket {
     client: Arc<Client>,
     medium: Medium,
+    /// Until when no removal is tried, and why the last one failed.
+    removal_pause: Mutex<Option<(Instant, String)>>,
 }
 
 impl Bucket {
     /// Takes the endpoint and the credentials from the `AWS_*` variables. It sends no request.
     pub fn connect(url: &BucketUrl, patience: Patience) -> anyhow::Result<Bucket> {
         let medium = Medium::Objects { writer: random_word()? };
-        Ok(Bucket { client: Arc::new(Client::new(url, patience)?), medium })
+        Ok(Bucket {
+            client: Arc::new(Client::new(url, patience)?),
+            medium,
+            removal_pause: Mutex::default(),
+        })
     }
 
     /// Fails if another backup is writing here, or if the store could not detect one.
@@ -123,15 +136,28 @@ impl Storage for Bucket {
 
     fn remove(&self, name: &str) -> io::Result<()> {
         let key = self.client.key(name);
-        // A bucket may forbid removals for good, which must not keep the log from being saved.
-        let attempt = || match briefly(Failure::is_refusal, || {
-            self.client.once(async |s3| s3.delete(&key).await)
-        }) {
-            Err(Failure::Refused(reason) | Failure::Permanent(reason)) => Ok(Err(reason)),
-            removed => removed.map(Ok),
+        let postponed = |reason: &str| io::Error::new(io::ErrorKind::PermissionDenied, reason);
+        let mut pause = self.removal_pause.lock();
+        if let Some((_, reason)) = pause.as_ref().filter(|(until, _)| Instant::now() < *until) {
+            return Err(postponed(reason));
+        }
+        // Removals may fail or hang for good, which must not keep the log from being saved.
+        let began = Instant::now();
+        let attempt = || match self.client.once(async |s3| s3.delete(&key).await) {
+            Err(Failure::Temporary(reason)) if began.elapsed() > REMOVAL_PATIENCE => {
+                Err(Failure::Permanent(reason))
+            }
+            removed => removed,
         };
-        let removed = self.client.retry(attempt)?;
-        removed.map_err(|reason| io::Error::new(io::ErrorKind::PermissionDenied, reason))
+        let can_pass = |it: &Failure| !matches!(it, Failure::Missing | Failure::Permanent(_));
+        let reason = match briefly(can_pass, attempt) {
+            Ok(()) | Err(Failure::Missing) => return Ok(()),
+            Err(Failure::Conflict) => "concurrent requests conflict".to_owned(),
+            Err(Failure::Temporary(it) | Failure::Refused(it) | Failure::Permanent(it)) => it,
+        };
+        let error = postponed(&reason);
+        *pause = Some((Instant::now() + began.elapsed() * REMOVAL_PAUSE_FACTOR, reason));
+        Err(error)
     }
 
     fn read_manifest(&self) -> io::Result<Option<(Vec<u8>, Revision)>> {

@@ -251,3 +251,78 @@ fn a_shorter_retention_frees_a_full_disk() {
     scene.archiver.make_room(scene.node.stamp_ms).and_then(|()| scene.second()).expect("has room");
     assert!(matches!(scene.ranges()[..], [(30.., 42)]));
 }
+
+#[test]
+fn an_older_manifest_hides_no_file() {
+    for keep_ms in [None, Some(3000)] {
+        let mut scene = Scene::new(4000, keep_ms);
+        (0..2).for_each(|_| scene.second().expect("commits"));
+        let (name, old) = scene.files("manifest").remove(0);
+        (0..8).for_each(|_| scene.second().expect("commits"));
+        let (first, _) = scene.ranges()[0];
+        scene.disk.put(&Path::new(DIRECTORY).join(name), old);
+        let before = scene.files("");
+        scene.archiver = Scene::open(&scene.disk, u64::MAX, None);
+        scene.archiver.commit(scene.node.stamp_ms).expect("does nothing");
+        assert!(scene.files("") == before, "files have changed before a node replied");
+        scene.node.compacted_index = 10;
+        scene.back_up().expect("commits");
+        assert_eq!(scene.ranges(), [(first, 10)]);
+    }
+}
+
+#[test]
+fn a_rebuilt_manifest_keeps_the_entries_after_a_hole() {
+    for (compacted_index, ranges) in [(0, &[(0, 10)][..]), (10, &[(0, 4), (10, 10)])] {
+        let mut scene = Scene::new(u64::MAX, None);
+        (0..10).for_each(|_| scene.second().expect("commits"));
+        let (name, content) = scene.files(".entries").remove(4);
+        scene.remove(&name);
+        scene.remove("manifest");
+        let before = scene.files("");
+        scene.archiver = Scene::open(&scene.disk, u64::MAX, None);
+        scene.archiver.commit(scene.node.stamp_ms).expect("does nothing");
+        assert!(scene.archiver.is_damaged() && scene.files("") == before);
+        scene.node.compacted_index = compacted_index;
+        scene.back_up().expect("commits");
+        assert_eq!(scene.ranges(), ranges);
+        if compacted_index > 0 {
+            scene.disk.put(&Path::new(DIRECTORY).join(name), content);
+            assert_eq!(scene.ranges_after_reopen(), [(0, 10)]);
+        }
+    }
+}
+
+#[test]
+fn retention_keeps_the_snapshot_before_an_altered_one() {
+    let mut scene = Scene::new(4000, None);
+    (0..6).for_each(|_| scene.second().expect("commits"));
+    let (name, mut content) = scene.files(".snapshot").pop().expect("a snapshot");
+    let middle = content.len() / 2;
+    content[middle] ^= 1;
+    scene.disk.put(&Path::new(DIRECTORY).join(name), content);
+    scene.archiver = Scene::open(&scene.disk, u64::MAX, Some(1));
+    assert!(matches!(scene.back_up(), Err(BackupError::Changed(_))));
+    scene.archiver.reopen().and_then(|_| scene.back_up()).expect("commits");
+    assert_eq!(scene.ranges(), [(0, 6)]);
+}
+
+#[test]
+fn the_entries_before_the_damage_stay_usable_and_a_good_copy_is_noticed() {
+    for truncates in [true, false] {
+        let mut scene = Scene::new(u64::MAX, None);
+        (0..4).for_each(|_| scene.node.write());
+        scene.second().expect("commits");
+        scene.node.compacted_index = 5;
+        let (name, content) = scene.files(".entries").remove(0);
+        let (path, mut damaged) = (Path::new(DIRECTORY).join(&name), content.clone());
+        let last = damaged.pop().expect("a byte");
+        damaged.extend((!truncates).then_some(!last));
+        scene.disk.put(&path, damaged);
+        scene.archiver.distrust(std::iter::once(name));
+        scene.archiver.reopen().and_then(|_| scene.back_up()).expect("commits");
+        assert_eq!(scene.ranges(), [(0, 4), (5, 5)]);
+        scene.disk.put(&path, content);
+        assert_eq!(scene.ranges_after_reopen(), [(0, 5)]);
+    }
+}

@@ -9,6 +9,7 @@ mod limits;
 mod losses;
 mod procedure;
 mod released;
+mod remains;
 mod scripted;
 mod unavailable;
 

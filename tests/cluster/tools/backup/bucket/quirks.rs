@@ -166,3 +166,22 @@ fn incomplete_credentials_do_not_lead_to_the_role_of_the_machine() {
     list(&[]).fails_with(&[]);
     assert!(requests.try_recv().expect("the role is requested").contains("/latest/api/token"));
 }
+
+#[test]
+fn removals_that_keep_failing_do_not_stop_the_log() {
+    let Some((cluster, minio)) = node_and_store() else { return };
+    let address = gateway::start(&minio.address, |head| match head.starts_with("delete") {
+        true => Fate::Answered(500, "InternalError"),
+        false => Fate::Passes,
+    });
+    ask(&cluster, &["SET", "first", "1"]);
+    let line = format!("{FOLLOW} --commit-every 1ms");
+    let follower = Tools(&cluster, &address).spawn(&line, "backup.log");
+    follower.wait_for("following the log");
+    // This larger piece absorbs the one before it.
+    ask(&cluster, &["SET", "large", &"x".repeat(10_000)]);
+    follower.wait_for("WARNING: cannot remove");
+    ask(&cluster, &["SET", "after", "1"]);
+    Tools(&cluster, &minio.address).wait_for_write("after");
+    follower.stop();
+}
