@@ -204,6 +204,10 @@ pub fn compare(node: &OneNode, db: &Bytes, args: &[Bytes], differences: &mut Vec
     let is_data =
         |spec: &&Spec| !matches!(spec.kind, Kind::Connection(_)) && spec.check_arity(args).is_ok();
     let Some(spec) = table::find_call(args).filter(is_data) else { return 0 };
+    // Each call of a scan gets another cursor.
+    if spec.does(Behaviour::HasCursor) {
+        return 0;
+    }
     if UNREPEATABLE.iter().any(|word| line.contains(word)) || node.0.lock().rows.count() > ROWS_MAX
     {
         return 0;
@@ -216,9 +220,7 @@ pub fn compare(node: &OneNode, db: &Bytes, args: &[Bytes], differences: &mut Vec
     let modes = [
         Some(Mode::Pipelined),
         Some(Mode::Transaction).filter(|_| !spec.has(Flag::NoMulti)),
-        // In a script, a scan returns all elements at once.
-        Some(Mode::Script)
-            .filter(|_| !spec.has(Flag::NoScript) && !spec.does(Behaviour::HasCursor)),
+        Some(Mode::Script).filter(|_| !spec.has(Flag::NoScript)),
         Some(Mode::Once).filter(|_| spec.is_write() && spec.waits(args).is_none()),
     ];
     let mut runs = 0;
