@@ -280,7 +280,7 @@ fn a_node_that_loses_its_log_does_not_begin_the_restored_cluster_again() {
     operator.start(1);
     eventually("status does not advise empty directories", || {
         let status = operator.run(STATUS);
-        (status.has(&["until a majority"]) && status.has(&[" learner "])).then_some(())
+        (status.has(&["until a majority"]) && status.has(&[" leaderless "])).then_some(())
     });
 }
 
