@@ -189,8 +189,9 @@ impl Rebuild {
     fn write_buffered(&mut self) -> Result<(), StoreError> {
         let engine = &*self.store.shared.engine;
         let mut batch = std::mem::take(&mut self.batch);
-        self.batch_bytes = 0;
-        let many = batch.len() >= self.store.shared.options.ingest_rows_min;
+        // Ordinary writes would also stay in the engine's journal, and so take twice the space.
+        let is_large = std::mem::take(&mut self.batch_bytes) >= BATCH_BYTES;
+        let many = is_large || batch.len() >= self.store.shared.options.ingest_rows_min;
         if let Some(ingesting) = engine.ingest().filter(|_| many) {
             let row_bytes_max = ingesting.row_bytes_max();
             let long = batch.extract_if(.., |(row, _)| row.len() > row_bytes_max).collect();
