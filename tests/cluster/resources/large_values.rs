@@ -113,6 +113,9 @@ fn an_earlier_release_rebuilds_a_store_with_value_files_or_a_later_generation() 
         let config = std::fs::read_to_string(cluster.file()).expect("read the config");
         std::fs::write(cluster.file(), config.replace("sled", engine)).expect("write the config");
         write(&cluster, 0..100);
+        if cluster.report(0).expect("a report").number("cluster_version_max").is_none() {
+            return report_skipped("a single node cannot go back to the first release");
+        }
         cluster.switch_program(0, &program());
         write(&cluster, 100..300);
         cluster.switch_program(0, &released);
