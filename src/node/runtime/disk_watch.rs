@@ -63,7 +63,7 @@ pub(super) struct DiskUsage {
     pub journal_bytes: u64,
     /// Whether a snapshot is being written, whose space is soon free again.
     pub is_writing_snapshot: bool,
-    /// The space for a second snapshot, while the node has only one.
+    /// The space for the next snapshot, while the node has no older one that it could replace.
     pub snapshot_bytes: u64,
     /// The log could not preallocate its next segment file.
     pub lacks_segment: bool,

@@ -17,6 +17,26 @@ const IDLE_AFTER: Duration = Duration::from_millis(300);
 /// A row cache that is too small is logged at most once in this time.
 const CACHE_WARNING_INTERVAL: Duration = Duration::from_secs(3600);
 
+/// Estimates the size of a node's first snapshot by that of its store.
+#[derive(Default)]
+struct FirstSnapshot {
+    /// The flushed index at which the store's files were measured.
+    flushed: u64,
+    files_bytes: u64,
+}
+
+impl FirstSnapshot {
+    /// Returns how much more space the snapshot needs than it may take from the reserve.
+    fn bytes_beyond(&mut self, reserve_bytes: u64, context: &ThreadContext) -> u64 {
+        let flushed = context.store.flushed();
+        if std::mem::replace(&mut self.flushed, flushed) != flushed {
+            self.files_bytes = context.store.disk_bytes();
+        }
+        let bytes = self.files_bytes + context.store.unflushed().changes_bytes as u64;
+        bytes.saturating_sub(reserve_bytes / 2)
+    }
+}
+
 pub(super) fn run(
     preparer: &SegmentPreparer,
     data_directory: &DataDirectory,
@@ -24,6 +44,7 @@ pub(super) fn run(
 ) {
     let (mut appended, mut since, mut is_scarce) = (0, Instant::now(), true);
     let mut was_log_full = false;
+    let mut first_snapshot = FirstSnapshot::default();
     let mut cache_warned_at: Option<Instant> = None;
     while !context.stopping.load(Ordering::SeqCst) {
         context.store.watch_cache(Instant::now());
@@ -59,7 +80,10 @@ pub(super) fn run(
             // A flush takes no more than about this share of the memtables' limit.
             journal_bytes: unflushed_bytes.min(memtables.memory_bytes_max as u64 / 4),
             is_writing_snapshot: context.snapshots.is_writing(),
-            snapshot_bytes: context.snapshots.bytes_for_second(),
+            snapshot_bytes: match context.snapshots.bytes_on_disk() {
+                0 => first_snapshot.bytes_beyond(reserve_bytes, context),
+                _ => context.snapshots.bytes_for_second(),
+            },
             lacks_segment,
         };
         is_scarce = usage.is_scarce();

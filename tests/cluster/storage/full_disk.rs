@@ -137,6 +137,8 @@ fn nodes_that_share_a_disk_keep_running_when_it_is_full() {
     let dir = TempDir::new_in(disk.directory.path()).expect("create a directory");
     let cluster = Cluster::start_in(dir, 3, "disk_reserve = \"128MiB\"\nlog_segment = \"4MiB\"");
     let master = cluster.master();
+    // Without a snapshot, a node would also reserve space for its first one.
+    assert_eq!(cluster.redis_cli(master, &["SAVE"]), "OK");
     let value = "v".repeat(VALUE_BYTES);
     let keys = |writer: usize, batch: usize| {
         (0..KEYS_AT_ONCE).map(move |key| format!("fill:{writer}:{batch}:{key}"))
