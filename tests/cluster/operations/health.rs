@@ -53,8 +53,10 @@ fn status_fails_when_a_nodes_history_contradicts_the_clusters() {
     cluster.start_node(0);
     cluster.start_node(1);
     (0..5).for_each(|_| set(&cluster, "forgotten"));
-    cluster.kill(0);
+    cluster.wait_until_caught_up(0);
     cluster.kill(1);
+    // Only a graceful stop is sure to record that those writes are chosen.
+    cluster.stop(0);
     // Restore node n2's data directory from an old copy, which the manual forbids.
     std::fs::remove_dir_all(cluster.dir(1)).expect("remove the path");
     std::fs::rename(&copy, cluster.dir(1)).expect("rename the path");

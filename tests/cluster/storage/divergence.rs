@@ -16,7 +16,9 @@ fn with_damaged_master() -> Cluster {
     cluster.start_all();
     cluster.wait_until_healthy();
     assert_eq!(cluster.redis_cli(cluster.master(), &["SET", "lost", "found"]), "OK");
-    cluster.wait_until_caught_up(DAMAGED);
+    eventually("the node has the key", || {
+        cluster.report(DAMAGED)?.number("keys").filter(|it| *it == 1)
+    });
     cluster.stop(DAMAGED);
     let engine = FjallEngine::open(cluster.dir(DAMAGED).join("store"), 1 << 20).expect("open");
     let mut rows = Vec::new();

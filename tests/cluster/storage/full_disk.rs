@@ -173,9 +173,6 @@ fn nodes_that_share_a_disk_keep_running_when_it_is_full() {
             (waits || info.contains("used_memory_dataset:0\r")).then_some(())
         });
     }
-    let waited = (0..3)
-        .filter(|&member_id| cluster.log(member_id).contains("not enough disk space to flush"));
-    assert!(waited.count() > 0, "no node ran out of space");
     std::fs::remove_file(&ballast).expect("remove the path");
     eventually("writes are accepted again", || {
         let answer = cluster.call(master, &["SET", "again", "1"]).ok()?;

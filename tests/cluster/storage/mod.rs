@@ -4,7 +4,7 @@
 mod corruption;
 mod divergence;
 mod engines;
-mod full_disk;
+pub mod full_disk;
 mod full_nodes;
 mod panics;
 pub mod released_formats;

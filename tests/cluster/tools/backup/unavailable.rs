@@ -2,14 +2,16 @@
 
 use std::net::TcpListener;
 use std::path::Path;
+use std::process::Command;
 
 use arakoon::node::backup::SourceStatus;
 use arakoon::node::clock::wall_ms;
 use resp::Reply;
-use test_support::{Cluster, eventually, report_skipped};
+use test_support::{Cluster, eventually, run};
 
 use super::files::files;
 use super::{BACK_UP, Follower, arakoon, ask, restore};
+use crate::storage::full_disk::SmallDisk;
 
 /// A replica that loses contact on a busy machine would make the backup choose another node.
 const LONG_LEASE: &str = "lease = \"2s\"";
@@ -19,23 +21,18 @@ fn from(cluster: &Cluster, member: usize) -> String {
     format!("backup --connect {} --to backup", cluster.address(member))
 }
 
-/// Restarts a node with the largest `disk_reserve`, so that its disk is too full for a snapshot.
-/// Returns false, and reports the test as skipped, if the disk is too large for that.
-fn restart_with_full_disk(cluster: &mut Cluster, member: usize) -> bool {
-    let disk = rustix::fs::statvfs(cluster.file()).expect("query the file system");
-    // A snapshot may use three quarters of the reserve.
-    if disk.f_bavail * disk.f_frsize > 250 << 30 {
-        report_skipped("the disk has more than 250 GiB free");
-        return false;
-    }
-    cluster.set_settings(&format!("{LONG_LEASE}\ndisk_reserve = \"1024GiB\""));
+/// Restarts a node with its snapshots on a disk that has no space left. Returns `None`, and reports the
+/// test as skipped, if no disk can be mounted.
+fn restart_with_full_disk(cluster: &mut Cluster, member: usize) -> Option<SmallDisk> {
+    let disk = SmallDisk::mount(1)?;
     cluster.stop(member);
+    let (heads, moved) = (cluster.dir(member).join("heads"), disk.path().join("heads"));
+    assert!(run(Command::new("mv").arg(&heads).arg(&moved)).status.success());
+    std::os::unix::fs::symlink(moved, heads).expect("create the link");
+    std::fs::write(disk.path().join("ballast"), vec![1; 2 << 20]).expect_err("the disk fills up");
     cluster.start_node(member);
     cluster.wait_until_healthy();
-    eventually("the node finds its disk full", || {
-        cluster.log(member).contains("nearly full").then_some(())
-    });
-    true
+    Some(disk)
 }
 
 /// Makes all nodes write a snapshot, and flips a bit in that of the first node.
@@ -63,12 +60,10 @@ fn another_node_stands_in_for_one_with_a_full_disk() {
     arakoon(&cluster, BACK_UP).succeeds_with(&[]);
     ask(&cluster, &["SET", "key", "2"]);
     let full = cluster.replica();
-    if !restart_with_full_disk(&mut cluster, full) {
-        return;
-    }
+    let Some(_disk) = restart_with_full_disk(&mut cluster, full) else { return };
     let line = format!("{} --snapshot-every 1ms", from(&cluster, full));
     let follower = Follower::start(&cluster, &format!("{line} --follow"));
-    follower.wait_for("it cannot be written: the disk is nearly full");
+    follower.wait_for("No space left");
     follower.wait_for("took a snapshot");
     follower.stop();
 }
@@ -79,12 +74,10 @@ fn the_log_is_saved_even_if_no_node_can_write_a_snapshot() {
     ask(&cluster, &["SET", "first", "1"]);
     arakoon(&cluster, BACK_UP).succeeds_with(&[]);
     ask(&cluster, &["SET", "second", "2"]);
-    if !restart_with_full_disk(&mut cluster, 0) {
-        return;
-    }
+    let Some(_disk) = restart_with_full_disk(&mut cluster, 0) else { return };
     arakoon(&cluster, &format!("{BACK_UP} --snapshot-every 1ms")).succeeds_with(&[
         "WARNING: no node can provide a snapshot",
-        "the disk is nearly full",
+        "No space left",
         "complete and verified",
     ]);
     arakoon(&cluster, "restore --from backup --dir restored").succeeds_with(&["Restored 2 keys"]);
@@ -104,8 +97,8 @@ fn an_export_fails_with_the_cause_if_no_snapshot_can_be_written() {
     let mut cluster = Cluster::single_node();
     let export = format!("export --connect {} --file dump.rdb", cluster.address(0));
     ask(&cluster, &["SET", "key", "value"]);
-    if restart_with_full_disk(&mut cluster, 0) {
-        arakoon(&cluster, &export).fails_with(&["the disk is nearly full", "FAILOVER"]);
+    if let Some(_disk) = restart_with_full_disk(&mut cluster, 0) {
+        arakoon(&cluster, &export).fails_with(&["No space left", "FAILOVER"]);
     }
 }
 
