@@ -260,12 +260,15 @@ mod tests {
 
     #[test]
     fn low_disk_space_starts_a_flush_earlier() {
-        let decision = |log_bytes, budget_bytes| {
-            decision(Backlog { log_bytes, budget_bytes, ..backlog(6) }, 0, false)
+        let decision = |log_bytes, changes_bytes, budget_bytes| {
+            let memtables = MemtableUsage { changes_bytes, ..memtables(0.01) };
+            decision(Backlog { log_bytes, budget_bytes, memtables, ..backlog(6) }, 0, false)
         };
-        assert_eq!(decision(100 << 20, 300 << 20), Decision::Wait);
-        assert_eq!(decision(100 << 20, 200 << 20), Decision::Freeze);
-        assert_eq!(decision(30 << 20, 0), Decision::Wait, "the log is below the minimum");
+        assert_eq!(decision(100 << 20, 0, 300 << 20), Decision::Wait);
+        assert_eq!(decision(100 << 20, 0, 200 << 20), Decision::Freeze);
+        assert_eq!(decision(30 << 20, 0, 0), Decision::Wait, "the log is below the minimum");
+        assert_eq!(decision(0, 10 << 20, 40 << 20), Decision::Wait);
+        assert_eq!(decision(0, 20 << 20, 40 << 20), Decision::Freeze);
     }
 
     #[test]
