@@ -151,6 +151,7 @@ fn nodes_that_share_a_disk_keep_running_when_it_is_full() {
             let keys: Vec<String> = keys(writer, batch).collect();
             let pairs = keys.iter().flat_map(|key| [key.as_str(), value.as_str()]);
             let command: Vec<&str> = std::iter::once("MSET").chain(pairs).collect();
+            client.set_timeout(REPLY_TIMEOUT);
             match client.call(&command).expect("a reply") {
                 Reply::Simple(_) => {}
                 Reply::Error(text) if text.starts_with("MISCONF ") => return batch,
@@ -186,6 +187,7 @@ fn nodes_that_share_a_disk_keep_running_when_it_is_full() {
             let command: Vec<&str> =
                 std::iter::once("MGET").chain(keys.iter().map(String::as_str)).collect();
             let expected = Reply::Array(vec![Reply::bulk(value.clone()); KEYS_AT_ONCE]);
+            client.set_timeout(REPLY_TIMEOUT);
             assert!(client.call(&command).expect("a reply") == expected, "{writer} {batch}");
         }
     }
