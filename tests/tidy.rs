@@ -7,7 +7,10 @@ use std::path::{Path, PathBuf};
 
 const LINES_MAX: usize = 900;
 
-/// The modules of this crate that each module may import.
+/// The folders below `src` that are crates of their own. Their modules follow the same rules.
+const INNER_CRATES: [&str; 2] = ["state", "replication"];
+
+/// The modules that each module may import.
 const IMPORTS: &[(&str, &[&str])] = &[
     ("paxos", &[]),
     ("snapshot", &[]),
@@ -144,10 +147,10 @@ const APPLY_ENTRIES: [&str; 3] = ["command", "keyspace", "lua"];
 /// The files of those modules that may compare cluster versions: the rules themselves, the checks
 /// for a version that this program lacks, and the check that makes a client wait for an upgrade.
 const COMPARE_VERSIONS: [&str; 4] = [
-    "src/keyspace/rules.rs",
-    "src/keyspace/cluster.rs",
-    "src/command/batch.rs",
-    "src/command/admission/client.rs",
+    "src/state/keyspace/rules.rs",
+    "src/state/keyspace/cluster.rs",
+    "src/state/command/batch.rs",
+    "src/state/command/admission/client.rs",
 ];
 
 /// Returns whether `code` compares something with a cluster version, or passes one to a function.
@@ -178,7 +181,7 @@ fn only_the_rules_compare_cluster_versions() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut sources = Vec::new();
     for module in APPLY_ENTRIES {
-        files(&root.join("src").join(module), &mut sources);
+        files(&root.join("src/state").join(module), &mut sources);
     }
     sources.retain(|path| {
         let is_test = path.ends_with("tests.rs") || path.with_file_name("").ends_with("tests");
@@ -340,7 +343,8 @@ fn sources_are_tidy() {
         if stem == "tests" || stem.ends_with("_tests") {
             continue;
         }
-        let mut parts = relative.components().map(|part| part.as_os_str().to_string_lossy());
+        let parts = relative.components().map(|part| part.as_os_str().to_string_lossy());
+        let mut parts = parts.filter(|part| !INNER_CRATES.contains(&part.as_ref()));
         let module = match parts.next().as_deref() {
             Some("src") => parts.next().map(|name| name.trim_end_matches(".rs").to_owned()),
             _ => None,

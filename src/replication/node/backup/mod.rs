@@ -1,5 +1,5 @@
 //! A node's side of a backup: it serves snapshots and chosen entries through `AK.BACKUP`.
-//! [`crate::backup`] fetches them, and `docs/internals/formats.md` specifies the replies.
+//! `arakoon::backup` fetches them, and `docs/internals/formats.md` specifies the replies.
 //!
 //! | Module | Job |
 //! |---|---|
@@ -9,8 +9,8 @@
 //! | `confirmation` | Proves up to which time a replica has all writes. |
 
 mod confirmation;
-pub(crate) mod protocol;
-pub(crate) mod records;
+pub mod protocol;
+pub mod records;
 mod source;
 
 pub use confirmation::Confirmations;

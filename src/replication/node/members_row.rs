@@ -40,6 +40,7 @@ pub fn forget_members(rows: &mut dyn RowsMut) {
     rows.delete(&LIST_ROW);
 }
 
+/// Applies `change` to the stored incarnations of the members.
 pub fn change_members(
     rows: &mut dyn RowsMut,
     change: impl FnOnce(&mut Vec<u64>),

@@ -8,11 +8,11 @@ use crate::command::parse::is;
 use crate::paxos::{Ballot, Index};
 
 /// The most bytes in one string of a reply.
-pub(crate) const CHUNK_BYTES: usize = 1 << 20;
+pub const CHUNK_BYTES: usize = 1 << 20;
 
 /// The times that two healthy nodes report differ by less than this. A report that is further behind
 /// an earlier one shows that the cluster's clock was set back.
-pub(crate) const CLOCK_TOLERANCE_MS: u64 = 2_000;
+pub const CLOCK_TOLERANCE_MS: u64 = 2_000;
 
 /// The start of the error reply of a node that cannot write or read a snapshot. The cause follows.
 /// Such a node still serves its log.
@@ -110,7 +110,8 @@ pub struct SourceStatus {
 }
 
 impl SourceStatus {
-    pub(crate) fn encode(self) -> Reply {
+    /// Returns the reply to `AK.BACKUP STATUS`.
+    pub fn encode(self) -> Reply {
         let optional = |text: Option<String>| text.map_or(Reply::Null, Reply::bulk);
         Reply::Array(vec![
             Reply::bulk(self.cluster_id),
@@ -161,12 +162,14 @@ impl SourceStatus {
 /// The description of a snapshot that a node offers. Index 0 stands for the empty state before the
 /// first entry, which has no file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Offer {
+pub struct Offer {
+    /// The index of the last entry that the snapshot contains.
     pub index: Index,
     /// The ballot of the entry at `index`; see [`ballot_text`].
     pub ballot: String,
     /// The replicated clock at `index`.
     pub stamp_ms: u64,
+    /// The size of its file.
     pub file_bytes: u64,
     /// The hash of the snapshot's rows; see [`hash_text`].
     pub hash: String,
@@ -215,14 +218,14 @@ impl Offer {
 
 /// Encodes the reply to [`Request::Log`]. The records are split, because one entry can be longer
 /// than the longest string that a client accepts.
-pub(crate) fn encode_log(previous: Ballot, records: Vec<u8>) -> Reply {
+pub fn encode_log(previous: Ballot, records: Vec<u8>) -> Reply {
     let records = Bytes::from(records);
     let pieces = records.chunks(CHUNK_BYTES).map(|piece| Reply::Bulk(records.slice_ref(piece)));
     Reply::Array(std::iter::once(Reply::bulk(ballot_text(previous))).chain(pieces).collect())
 }
 
 /// Decodes the reply to [`Request::Log`] into the ballot and the records.
-pub(crate) fn decode_log(reply: &Reply) -> Option<(String, Vec<u8>)> {
+pub fn decode_log(reply: &Reply) -> Option<(String, Vec<u8>)> {
     let Reply::Array(fields) = reply else { return None };
     let (ballot, pieces) = fields.split_first()?;
     let mut records = Vec::new();
@@ -234,11 +237,12 @@ pub(crate) fn decode_log(reply: &Reply) -> Option<(String, Vec<u8>)> {
 }
 
 /// Formats a ballot. Two logs that have the same ballot at an index are identical up to that index.
-pub(crate) fn ballot_text(Ballot { round, node, incarnation }: Ballot) -> String {
+pub fn ballot_text(Ballot { round, node, incarnation }: Ballot) -> String {
     format!("{round}.{}.{}", node.0, incarnation.0)
 }
 
-pub(crate) fn hash_text(hash: &[u8; 32]) -> String {
+/// Formats the hash of a snapshot in hexadecimal.
+pub fn hash_text(hash: &[u8; 32]) -> String {
     blake3::Hash::from_bytes(*hash).to_hex().to_string()
 }
 
@@ -257,6 +261,6 @@ fn text(reply: &Reply) -> Option<String> {
 }
 
 /// Converts a time on the replicated clock to a time of day.
-pub(crate) fn real_ms(stamp_ms: u64, ahead_ms: i64) -> u64 {
+pub fn real_ms(stamp_ms: u64, ahead_ms: i64) -> u64 {
     stamp_ms.saturating_add_signed(ahead_ms.saturating_neg())
 }

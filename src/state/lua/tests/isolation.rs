@@ -57,7 +57,7 @@ fn an_overflow_that_the_last_frame_catches_leaves_no_deeper_stack() {
 
 /// The test scripts. Each starts with a comment that names the source of nondeterminism it checks.
 const SCRIPTS: &str = include_str!("sameness.lua");
-const RESULTS: &str = "src/lua/tests/sameness.txt";
+const RESULTS: &str = "lua/tests/sameness.txt";
 
 fn scripts() -> Vec<&'static str> {
     SCRIPTS.split("\n\n").skip(1).collect()

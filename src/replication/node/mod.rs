@@ -30,7 +30,7 @@ mod eviction;
 mod handle;
 mod inbox;
 mod member_request;
-pub(crate) mod members_row;
+pub mod members_row;
 mod message;
 pub mod panics;
 mod read_index;

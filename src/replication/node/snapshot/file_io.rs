@@ -9,7 +9,8 @@ use crate::snapshot::ReadAt;
 /// The size of the write buffer.
 const BUFFER_BYTES: usize = 256 << 10;
 
-pub(crate) struct FileSource(pub Arc<dyn DiskFile>);
+/// Lets a snapshot reader read from a file.
+pub struct FileSource(pub Arc<dyn DiskFile>);
 
 impl ReadAt for FileSource {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {

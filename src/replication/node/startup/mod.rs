@@ -9,7 +9,7 @@
 
 mod early_stop;
 mod error;
-pub(crate) mod switch;
+pub mod switch;
 
 use std::path::Path;
 use std::sync::Arc;

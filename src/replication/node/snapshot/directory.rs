@@ -81,7 +81,7 @@ impl SnapshotInfo {
 }
 
 /// Returns the last log entry that a snapshot includes.
-pub(crate) fn position_of(meta: &SnapshotMeta) -> Position {
+pub fn position_of(meta: &SnapshotMeta) -> Position {
     let SnapshotBallot { round, node, incarnation } = meta.ballot;
     let ballot = Ballot { round, node: NodeId(node), incarnation: Incarnation(incarnation) };
     Position { index: Index(meta.index), ballot }

@@ -253,8 +253,10 @@ pub fn recover(
 }
 
 /// The data from which a new cluster is made.
-pub(crate) struct OldState<'a> {
+pub struct OldState<'a> {
+    /// Whether it comes from a recovery or from a backup.
     pub kind: OriginKind,
+    /// The rows.
     pub store: &'a Store,
     /// The description of the state in `store`.
     pub applied: Applied,
@@ -268,7 +270,7 @@ pub(crate) struct OldState<'a> {
 
 /// Durably writes the snapshot and the empty log of the first node of `cluster` into `staging`. The
 /// snapshot holds the state `old` under the identity of `cluster`, whose config has `cluster_id`.
-pub(crate) fn stage(
+pub fn stage(
     disk: &Arc<dyn Disk>,
     staging: &Path,
     old: &OldState,
@@ -328,7 +330,7 @@ fn replay(
 
 /// Applies an entry outside a running node, and moves full memtables out of memory. `last` is the
 /// last entry that will be applied.
-pub(crate) fn apply_offline(
+pub fn apply_offline(
     applier: &mut Applier,
     store: &Store,
     entry: Entry,

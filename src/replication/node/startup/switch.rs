@@ -20,7 +20,7 @@ pub const STAGING: &str = "recovering";
 /// a number to this name.
 pub const KEPT: &str = "before-recovery";
 /// The subdirectories that a disaster recovery replaces: the log and the snapshots (`heads`).
-pub(crate) const PARTS: [&str; 2] = ["log", "heads"];
+pub const PARTS: [&str; 2] = ["log", "heads"];
 /// The successive names of the marker file. Its name records how far the replacement of the node's
 /// log and snapshots has progressed. Its content is the name of the subdirectory that receives the
 /// old files.
@@ -43,7 +43,7 @@ pub(super) fn refuse_unfinished_restore(
 }
 
 /// Returns the staging directory, after removing any files of an interrupted recovery.
-pub(crate) fn begin(disk: &dyn Disk, directory: &Path) -> Result<PathBuf, StartError> {
+pub fn begin(disk: &dyn Disk, directory: &Path) -> Result<PathBuf, StartError> {
     let staging = directory.join(STAGING);
     for path in [staging.clone()].into_iter().chain(PARTS.map(|part| staging.join(part))) {
         disk.create_directory(&path).map_err(at(&path))?;
@@ -66,7 +66,7 @@ pub(crate) fn begin(disk: &dyn Disk, directory: &Path) -> Result<PathBuf, StartE
 
 /// Replaces the node's log and snapshots with the staged files, which must be durable. Returns the
 /// directory that keeps the old files.
-pub(crate) fn commit(
+pub fn commit(
     disk: &dyn Disk,
     directory: &Path,
     cluster_file: &[u8],

@@ -16,7 +16,7 @@ const ADMIT: u8 = 2;
 const MEMBERS: u8 = 3;
 
 /// Appends the record of `entry` to `out`.
-pub(crate) fn encode(out: &mut Vec<u8>, entry: &Entry) {
+pub fn encode(out: &mut Vec<u8>, entry: &Entry) {
     let (kind, payload): (u8, Bytes) = match &entry.value {
         Value::Establish { members } => {
             (ESTABLISH, members.iter().flat_map(|member| member.0.to_le_bytes()).collect())
@@ -41,7 +41,7 @@ pub(crate) fn encode(out: &mut Vec<u8>, entry: &Entry) {
 }
 
 /// Decodes the records of consecutive entries.
-pub(crate) struct Records<R> {
+pub struct Records<R> {
     input: R,
     bytes: u64,
     next: Index,

@@ -40,7 +40,7 @@ const OLD_NAMES: &[(&str, &str)] = &[
 const INTRODUCTION: &str = "\
 # Commands
 
-This page is generated from the command table (`src/command/table.rs`) by
+This page is generated from the command table (`src/state/command/table.rs`) by
 `UPDATE_PAGES=1 cargo test --test commands`. Do not edit it by hand.
 
 In the syntax, words in upper case are literal, `[ ]` marks an optional part, `< >` a required choice, `|` separates

@@ -16,11 +16,11 @@ mod state;
 mod tests;
 
 pub(super) use comparison::SnapshotComparison;
-pub(crate) use directory::position_of;
+pub use directory::position_of;
 pub use directory::{FrozenState, SnapshotDirectory, SnapshotInfo, SnapshotSize};
 pub use error::SnapshotFileError;
 pub(super) use fetch::Fetch;
-pub(crate) use file_io::FileSource;
+pub use file_io::FileSource;
 pub(super) use schedule::SnapshotSchedule;
 pub use serve::DamagedSnapshot;
 pub use state::SnapshotState;

@@ -13,7 +13,7 @@
 //! of each row and value in that order, and nothing else. No input makes the reader panic, or
 //! allocate more than the file's size justifies.
 //!
-//! Temporary files, syncing, renaming, scheduling and transfer are left to `src/node/snapshot/`.
+//! Temporary files, syncing, renaming, scheduling and transfer are left to `src/replication/node/snapshot/`.
 
 mod format;
 mod lookup;

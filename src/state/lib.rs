@@ -1,0 +1,11 @@
+//! The replicated state of Arakoon, and the commands that read and change it. Nothing here knows of
+//! other nodes or of connections. The crate `arakoon` exports these modules as its own.
+
+pub mod command;
+pub mod json;
+pub mod keyspace;
+pub mod lua;
+pub mod planted;
+pub mod rdb;
+pub mod search;
+pub mod store;
