@@ -9,6 +9,8 @@
 /// is enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bug {
+    /// A round records the questions of a script as its reply, so the attempt with answers cannot run.
+    QuestionsRecordedAsReply,
     /// A proxy sends its unanswered writes again without closing their round.
     ResentWriteRunsAgain,
     /// A read between the writes of a closed round is answered from the state after those writes.

@@ -298,13 +298,18 @@ fn replies_match_the_golden_scripts() -> std::io::Result<()> {
     Ok(())
 }
 
+/// Runs the commands of a script in all modes.
+fn compare_modes(path: &Path) -> std::io::Result<Modes> {
+    let mut scripts = Scripts { modes: Some(Modes::default()), ..Scripts::new() };
+    goldenscript::generate(&mut scripts, &std::fs::read_to_string(path)?)?;
+    Ok(scripts.modes.expect("it was set"))
+}
+
 #[test]
 fn every_mode_gives_the_result_of_the_command_alone() -> std::io::Result<()> {
     let (mut runs, mut differences) = (0, Vec::new());
     for path in scripts() {
-        let mut scripts = Scripts { modes: Some(Modes::default()), ..Scripts::new() };
-        goldenscript::generate(&mut scripts, &std::fs::read_to_string(&path)?)?;
-        let modes = scripts.modes.expect("it was set");
+        let modes = compare_modes(&path)?;
         let name = path.file_stem().expect("a name").display();
         differences.extend(modes.differences.iter().map(|it| format!("{name}: {it}")));
         runs += modes.runs;
@@ -312,5 +317,17 @@ fn every_mode_gives_the_result_of_the_command_alone() -> std::io::Result<()> {
     println!("{runs} runs");
     assert!(differences.is_empty(), "{}", differences.join("\n"));
     assert!(runs > 10_000, "only {runs} runs");
+    Ok(())
+}
+
+#[cfg(feature = "planted-bugs")]
+#[test]
+fn the_modes_find_a_round_that_records_questions() -> std::io::Result<()> {
+    use arakoon::planted::{Bug, plant};
+    let path = scripts().into_iter().find(|path| path.ends_with("script_questions.script"));
+    plant(Some(Bug::QuestionsRecordedAsReply));
+    let differences = compare_modes(&path.expect("the script exists"))?.differences;
+    plant(None);
+    assert!(differences.iter().any(|it| it.starts_with("Proxy")), "{differences:?}");
     Ok(())
 }

@@ -78,7 +78,7 @@ pub const EXPIRED_PER_CLOCK_MAX: u16 = 1000;
 /// [`LEVEL_BOUNDED`].
 pub const LEVEL_MAX: u8 = 3;
 /// A version of the command semantics, called a level. This level adds these rules:
-/// - The size of results is limited (`apply/version_1.rs`).
+/// - The size of results is limited (`apply/legacy/version_1.rs`).
 /// - Large key ranges are deleted over several log entries.
 /// - Each command of a transaction gives the keys that it writes a new version.
 /// - Any error from an assertion command (a precondition check) rolls back its transaction.

@@ -4,7 +4,7 @@
 //! the command's [`super::spec::Cost`], and stops adding commands to a log entry when the estimates
 //! add up to [`ENTRY_ESTIMATE_MAX`]. An estimate may be wrong: from cluster version 2 on, the
 //! budgets in `apply` enforce the real limits. Older versions enforce limits on the estimates
-//! themselves (`apply/version_1.rs`).
+//! themselves (`apply/legacy/version_1.rs`).
 
 use bytes::Bytes;
 

@@ -7,7 +7,7 @@
 use resp::{Protocol, Reply};
 
 use super::item::Verdict;
-use super::{ApplyError, Applying, Replies, spec_of};
+use super::{ApplyError, Applying, spec_of};
 use crate::command::arakoon::import::{Groups, importable, writes_refused};
 use crate::command::batch::Call;
 use crate::command::parse::{is, shown};
@@ -16,30 +16,29 @@ use crate::command::table::find_call;
 use crate::command::users::DeniedIn;
 
 impl Applying<'_> {
-    /// Runs a client's command, alone or in a transaction, while an import is open.
-    pub(super) fn run_during_import(
+    /// Runs a client's command, unless it writes while an import is open.
+    pub(super) fn unless_importing(
         &mut self,
         call: &Call,
-        context: DeniedIn,
+        run: impl FnOnce(&mut Self) -> Result<Verdict, ApplyError>,
     ) -> Result<Verdict, ApplyError> {
-        match spec_of(call) {
+        match self.keyspace.is_importing().then(|| spec_of(call)).flatten() {
             Some(spec) if spec.does(Behaviour::AppliesGroups) => {
-                // The replies decide whether the call is rolled back, so every node needs them.
-                let wanted = std::mem::replace(&mut self.wanted, Replies::Wanted);
-                let verdict = self.apply_groups(call);
-                self.wanted = wanted;
-                Ok(verdict?.map(|reply| self.if_wanted(reply)))
+                Ok(match self.with_replies(|this| this.apply_groups(call))? {
+                    Verdict::Keep(reply) => Verdict::Keep(self.if_wanted(reply)),
+                    verdict => verdict,
+                })
             }
             Some(spec) if changes_data(spec) => {
-                Ok(Err(writes_refused(&self.keyspace.view().import()?)))
+                Ok(Verdict::RollBack(writes_refused(&self.keyspace.view().import()?)))
             }
-            _ => self.run(call, context),
+            _ => run(self),
         }
     }
 
     fn apply_groups(&mut self, call: &Call) -> Result<Verdict, ApplyError> {
-        let advanced = self.run(call, DeniedIn::TopLevel)?;
-        if advanced != Ok(Reply::OK) {
+        let advanced = self.command(call, DeniedIn::TopLevel)?;
+        if advanced != Verdict::Keep(Reply::OK) {
             return Ok(advanced);
         }
         let groups = Groups::parse(&call.args, self.keyspace.databases())
@@ -51,7 +50,7 @@ impl Applying<'_> {
         let layout = self.keyspace.database_layout();
         for (db, args) in groups.commands() {
             let call = Call { db, args: args.to_vec() };
-            let (Ok(reply) | Err(reply)) = self.run_imported(&call)?;
+            let (Verdict::Keep(reply) | Verdict::RollBack(reply)) = self.run_imported(&call)?;
             let cause = match reply.in_protocol(Protocol::Resp2) {
                 Reply::Error(text) => text.clone(),
                 _ if has_other_data && self.keyspace.database_layout() != layout => {
@@ -62,7 +61,7 @@ impl Applying<'_> {
                 }
                 _ => continue,
             };
-            return Ok(Err(failed(&call, &cause)));
+            return Ok(Verdict::RollBack(failed(&call, &cause)));
         }
         Ok(advanced)
     }
@@ -70,14 +69,14 @@ impl Applying<'_> {
     fn run_imported(&mut self, call: &Call) -> Result<Verdict, ApplyError> {
         let spec = match importable(&call.args, self.keyspace.rules()) {
             Ok(spec) => spec,
-            Err(error) => return Ok(Err(Reply::error(error))),
+            Err(error) => return Ok(Verdict::RollBack(Reply::error(error))),
         };
         // Redis replicates a few commands that only read here, such as PFCOUNT.
         if matches!(spec.kind, Kind::Read(_)) {
-            return Ok(Ok(Reply::OK));
+            return Ok(Verdict::Keep(Reply::OK));
         }
         self.keyspace.next_item();
-        self.run(call, DeniedIn::Transaction)
+        self.command(call, DeniedIn::Transaction)
     }
 }
 

@@ -1,117 +1,134 @@
-//! Applies a client's command or transaction atomically, from cluster version 2 on.
+//! The path of one item through the apply thread.
 //!
-//! Each command or transaction has its own quota of work and memory. It is rolled back if it hits
-//! a limit, if an assertion in it fails, if its user lacks the right to one of its commands, if
-//! a command returns an error after changing data, or if a script lacks an answer of the master
-//! ([`questions`]).
-//! Reads inside a transaction can hit a limit, so every node runs them, even if no client waits for
-//! their replies.
-
-use std::cell::Cell;
+//! Each wrapper ends the item itself, or runs what it wraps. From the outside in:
+//!
+//! | Wrapper | File | It ends the item if |
+//! |---|---|---|
+//! | `evicting` | `memory.rs` | never; it evicts keys afterwards |
+//! | `in_round` | `rounds.rs` | its proxy's round is closed |
+//! | `unless_passed_over` | here | its pipeline was returned, or it has panicked before |
+//! | `as_user` | `rights.rs` | its user has been deleted |
+//! | `once` | `once.rs` | its id of AK.ONCE has a stored reply |
+//! | `tentatively` | `tentative.rs` | it is a read of a pipeline, and was not short |
+//! | `atomically` | here | one of its commands asks for a rollback |
+//!
+//! Each command of the item then passes these:
+//!
+//! | Wrapper | File | It rolls the item back if |
+//! |---|---|---|
+//! | `unless_importing` | `import.rs` | it writes while an import is open |
+//! | `with_rights` | `rights.rs` | its user may not run it, or its database is gone |
+//! | `with_memory` | `memory.rs` | it needs memory, and none is left |
+//! | `execute` | `handler.rs` | it hits a limit, or fails after a change |
 
 use resp::Reply;
 
-use super::{
-    ApplyError, Applying, Ending, FAILED_AFTER_CHANGE, NOT_COUNTED, NotRun, admit_from_log,
-    spec_of, unknown,
-};
-use crate::command::acl::{Metered, Reading};
-use crate::command::admission::out_of_memory::{EXEC_OUT_OF_MEMORY, OUT_OF_MEMORY, needs_memory};
-use crate::command::admission::{Action, Admitted, Rejection};
-use crate::command::arakoon::feeds::update_streams_for;
-use crate::command::batch::{Call, Item, Watch};
-use crate::command::context::{ReadContext, WriteContext};
-use crate::command::limits::{Rollback, over_budget, rolled_back};
-use crate::command::outcome::{Failure, Outcome, settle};
-use crate::command::parse::DB_OUT_OF_RANGE;
-use crate::command::scripting::{self, LuaCall, questions};
-use crate::command::spec::{Behaviour, Spec};
-use crate::command::users::{Caller, DeniedIn};
-use crate::keyspace::{Limit, Quota};
-use crate::planted::{Bug, panic_if_planted, plants};
-use crate::store::StoreError;
+use super::decoding::NextItem;
+use super::legacy::version_3;
+use super::{ApplyError, Applying, Ending, ItemOutcome, NotRun};
+use crate::command::batch::{Call, Item, LEVEL_BOUNDED};
+use crate::command::outcome::FAILED_AFTER_CHANGE;
+use crate::command::scripting::questions::{self, Answers};
+use crate::command::users::DeniedIn;
+use crate::planted::{Bug, plants};
 
-/// The fixed amount of work charged for loading function libraries, in steps (a step is one row or
-/// 8 KiB of data). Library code runs while the command is parsed, where its work cannot be
-/// measured.
-const LIBRARY_LOAD_STEPS: u64 = 40_000;
-
-/// `Ok` holds the reply of a command or transaction whose changes are kept. `Err` holds the error
-/// reply if the changes must be rolled back.
-pub(super) type Verdict = Result<Reply, Reply>;
+/// What one command, or all commands of a transaction, ask of their item.
+#[derive(PartialEq)]
+pub(super) enum Verdict {
+    /// Keep the changes, and send this reply. It may be an error that changed nothing.
+    Keep(Reply),
+    /// Undo the item's changes, and send this error.
+    RollBack(Reply),
+}
 
 impl Applying<'_> {
-    /// Runs an item that the decoder has found to be a command or a transaction.
-    pub(super) fn client_item(&mut self, item: &Item) -> Result<Ending, ApplyError> {
-        match item {
-            Item::Command(call) => self.command(call),
-            Item::Transaction { watches, calls } => self.transaction(watches, calls),
-            _ => unreachable!("the decoder accepts marks only on commands and transactions"),
-        }
-    }
-
-    pub(super) fn command(&mut self, call: &Call) -> Result<Ending, ApplyError> {
-        self.part = 0;
-        self.atomically(|applying| applying.run_for_client(call, DeniedIn::TopLevel))
-    }
-
-    /// Runs a transaction. As in Redis, an ordinary error such as WRONGTYPE does not stop the other
-    /// commands.
-    pub(super) fn transaction(
-        &mut self,
-        watches: &[Watch],
-        calls: &[Call],
-    ) -> Result<Ending, ApplyError> {
-        self.atomically(|applying| {
-            let rules = applying.keyspace.rules();
-            if applying.keyspace.maxmemory().is_out_of_memory
-                && calls.iter().filter_map(spec_of).any(|spec| needs_memory(spec, rules))
-            {
-                return Ok(Err(EXEC_OUT_OF_MEMORY));
-            }
-            let scans = |call| spec_of(call).is_some_and(|spec| spec.does(Behaviour::Scans));
-            applying.keyspace.begin_transaction(calls.iter().any(scans));
-            match applying.watches_hold(watches) {
-                Ok(true) => {}
-                Ok(false) => return Ok(Ok(Reply::NullArray)),
-                Err(error) => return applying.enforce_limits(Err(error.into())),
-            }
-            let mut replies = Vec::with_capacity(calls.len());
-            for (position, call) in calls.iter().enumerate() {
-                let spec = spec_of(call).ok_or_else(|| unknown(call))?;
-                applying.part = position;
-                if position > 0 {
-                    // Each command stamps the keys that it writes with a new version number.
-                    // Otherwise, after SWAPDB, two keys with the same name in different databases
-                    // could have the same version.
-                    applying.keyspace.next_item();
-                }
-                match applying.run_for_client(call, DeniedIn::Transaction)? {
-                    Ok(error @ Reply::Error(_)) if spec.is_assertion() => return Ok(Err(error)),
-                    Ok(reply) => replies.push(reply),
-                    Err(error) => {
-                        let reply = rolled_back(position, spec.name, &error);
-                        applying.details.rollback =
-                            Some(Rollback { position, name: spec.name, error });
-                        return Ok(Err(reply));
-                    }
-                }
-            }
-            Ok(Ok(Reply::Array(replies)))
+    /// Applies the item at `self.position`.
+    pub(super) fn apply_item(&mut self, next: &NextItem) -> Result<ItemOutcome, ApplyError> {
+        let ending = self.evicting(|this| {
+            this.in_round(next, |this| {
+                let _offer = next.answers.as_ref().map(Answers::offer);
+                this.begin(next)?;
+                this.unless_passed_over(|this| this.as_user(next.user, |this| this.route(next)))
+            })
+        })?;
+        self.details.denials = self.rights.take_denials();
+        let has_details = !self.details.is_empty();
+        Ok(ItemOutcome {
+            ending: version_3::hide_record(ending),
+            lookups: self.tentative.take_lookups(),
+            details: has_details.then(|| Box::new(std::mem::take(&mut self.details))),
         })
     }
 
+    /// Adopts what the log records about the item.
+    fn begin(&mut self, next: &NextItem) -> Result<(), ApplyError> {
+        self.update_feeds_for(&next.item)?;
+        self.level = next.level;
+        self.scripts.seed.set(next.script_seed);
+        self.keyspace.bound(self.keyspace.rules().has_budgets || next.level >= LEVEL_BOUNDED);
+        let is_from_client = matches!(next.item, Item::Command(_) | Item::Transaction { .. });
+        self.keyspace.effects().item = is_from_client.then_some(self.position as u32);
+        Ok(())
+    }
+
+    fn unless_passed_over(
+        &mut self,
+        run: impl FnOnce(&mut Self) -> Result<Ending, ApplyError>,
+    ) -> Result<Ending, ApplyError> {
+        if self.is_returned() {
+            return Ok(Ending::NotRun(NotRun::Returned));
+        }
+        if self.observer.progress.skipped.contains(&self.position) {
+            self.keyspace.skip_item(self.position)?;
+            self.done.changes_skips = true;
+            return Ok(Ending::RolledBack(Reply::error(FAILED_AFTER_CHANGE)));
+        }
+        run(self)
+    }
+
+    /// Runs the item by its kind. A panic in here is blamed on the item.
+    fn route(&mut self, next: &NextItem) -> Result<Ending, ApplyError> {
+        let (item, has_budgets) = (&next.item, self.keyspace.rules().has_budgets);
+        self.observer.progress.running.set(Some(self.position));
+        let ending = match item {
+            #[cfg(feature = "planted-bugs")]
+            _ if self.postpones_read(next) => Ending::Applied(Reply::Null),
+            Item::Command(call) if !has_budgets => self.command_v1(call)?,
+            Item::Transaction { watches, calls } if !has_budgets => {
+                self.transaction_v1(watches, calls)?
+            }
+            Item::Command(_) | Item::Transaction { .. } => {
+                self.once(next, |this| this.tentatively(next, |this| this.client_item(item)))?
+            }
+            Item::CloseRound(round) => Ending::Applied(self.close_round(round)?),
+            _ => self.run_internal(item).map(|()| Ending::Applied(Reply::OK))?,
+        };
+        self.observer.progress.running.set(None);
+        Ok(ending)
+    }
+
+    /// Runs a command or a transaction.
+    pub(super) fn client_item(&mut self, item: &Item) -> Result<Ending, ApplyError> {
+        self.part = 0;
+        self.atomically(|this| match item {
+            Item::Command(call) => this.client_command(call, DeniedIn::TopLevel),
+            Item::Transaction { watches, calls } => this.transaction(watches, calls),
+            _ => unreachable!("a node has proposed this item"),
+        })
+    }
+
+    /// Gives the item a savepoint and its own quota of work and memory.
     fn atomically(
         &mut self,
         run: impl FnOnce(&mut Self) -> Result<Verdict, ApplyError>,
     ) -> Result<Ending, ApplyError> {
-        self.keyspace.begin_item(self.tentative_quota);
+        self.keyspace.begin_item(self.tentative.quota());
         // A transaction continues after a missing answer, so that one attempt finds the questions
         // of all its scripts. Its verdict then means nothing, even if that is an error.
         let ending = match (run(self)?, questions::unanswered()) {
             (_, Some(questions)) => Ending::NotRun(NotRun::LacksAnswers(questions)),
-            (Ok(reply), None) => Ending::Applied(reply),
-            (Err(error), None) => Ending::RolledBack(error),
+            (Verdict::Keep(reply), None) => Ending::Applied(reply),
+            (Verdict::RollBack(error), None) => Ending::RolledBack(error),
         };
         let keep = matches!(ending, Ending::Applied(_)) || plants(Bug::LimitKeepsWrites);
         self.held_bytes += self.keyspace.end_item(keep);
@@ -121,180 +138,19 @@ impl Applying<'_> {
         Ok(ending)
     }
 
-    fn run_for_client(&mut self, call: &Call, context: DeniedIn) -> Result<Verdict, ApplyError> {
-        match self.keyspace.is_importing() {
-            true => self.run_during_import(call, context),
-            false => self.run(call, context),
-        }
-    }
-
-    /// Runs one command. `context` is what ACL LOG shows if the command is denied.
-    pub(super) fn run(&mut self, call: &Call, context: DeniedIn) -> Result<Verdict, ApplyError> {
-        let steps = Cell::new(0);
-        let user = self.rights.restricted_user().map(|user| Metered { user, steps: &steps });
-        let reading = Reading::of(self.keyspace.rules());
-        let admitted = admit_from_log(call, user.map(|user| (user, reading)))?;
-        if steps.get() > 0 {
-            self.keyspace.meter().spend(steps.get());
-            if let Err(error) = self.keyspace.meter().check() {
-                return self.enforce_limits(Err(error.into()));
-            }
-        }
-        let admitted = match admitted {
-            Ok(admitted) => admitted,
-            Err(Rejection { reply, denial: Some(denial), .. }) => {
-                self.rights.note(context, *denial);
-                return Ok(Err(reply));
-            }
-            Err(rejection) => return Ok(Ok(rejection.reply)),
-        };
-        let spec = admitted.spec();
-        // The number of databases may have been lowered since the client selected this one.
-        if usize::from(call.db) >= self.keyspace.databases() {
-            return Ok(Err(DB_OUT_OF_RANGE));
-        }
-        if self.keyspace.maxmemory().is_out_of_memory && needs_memory(spec, self.keyspace.rules()) {
-            return Ok(Err(OUT_OF_MEMORY));
-        }
-        if let Err(error) = update_streams_for(&mut self.keyspace, spec, &call.args) {
-            return self.enforce_limits(Err(error.into()));
-        }
-        self.keyspace.select(call.db);
-        let (changes, is_script) = (self.keyspace.changes(), spec.runs_lua());
-        let outcome = self.run_handler(call, admitted, context)?;
-        panic_if_planted(&call.args);
-        self.note_awaited_deletion();
-        // As in Redis, a script keeps what it wrote before it raised an error.
-        let must_not_fail = self.keyspace.changes() != changes && !is_script;
-        // The rollback leaves the id of AK.ONCE free for a retry after the script is loaded, or after
-        // memory is freed.
-        if self.is_once && is_script && has_error_reply(&outcome) {
-            if self.keyspace.maxmemory().is_out_of_memory
-                && self.keyspace.changes() == changes
-                && has_oom_reply(&outcome)
-            {
-                return Ok(Err(settle(outcome)?));
-            }
-            let is_missing = scripting::is_missing(&self.keyspace.view(), spec, &call.args);
-            match is_missing {
-                Ok(true) => return Ok(Err(settle(outcome)?)),
-                Ok(false) => {}
-                Err(error) => return self.enforce_limits(Err(error.into_store_error().into())),
-            }
-        }
-        let is_failed_assertion = matches!(outcome, Err(Failure::AssertionFailed(_)));
-        let verdict = self.enforce_limits(outcome)?;
-        self.has_failed_assertion = is_failed_assertion && verdict.is_ok();
-        Ok(match verdict {
-            Ok(Reply::Error(text)) if must_not_fail => {
-                tracing::error!(command = spec.name, error = %text, "a command returned an error after changing data, so its changes were rolled back; please report this bug");
-                Err(Reply::error(FAILED_AFTER_CHANGE))
-            }
-            Ok(reply) if spec.is_assertion() => Ok(reply),
-            verdict => verdict.map(|reply| self.if_wanted(reply)),
-        })
-    }
-
-    /// Builds the context of an admitted command, and runs its handler there.
-    fn run_handler(
+    /// Runs one command of a client. `place` is what ACL LOG shows if it is denied.
+    pub(super) fn client_command(
         &mut self,
         call: &Call,
-        admitted: Admitted,
         place: DeniedIn,
-    ) -> Result<Outcome, ApplyError> {
-        let spec = admitted.spec();
-        let (script, caller) = (LuaCall::of(spec, &call.args), self.caller(spec));
-        let (is_script, keyspace) = (script.is_some(), &mut self.keyspace);
-        if is_script {
-            (self.observer.on_script)(script);
-        }
-        if spec.does(Behaviour::LoadsFunctions) {
-            keyspace.meter().spend(LIBRARY_LOAD_STEPS);
-        }
-        keyspace.begin_command(is_script);
-        let outcome = match admitted.action() {
-            Action::Write { apply, .. } => {
-                WriteContext::new(keyspace, caller.as_ref(), &self.scripts).run(apply, &call.args)
-            }
-            Action::Read(read) => {
-                keyspace.effects().note_read(spec.keys_of(&call.args));
-                let view = keyspace.view();
-                let context = ReadContext::new(&view, caller.as_ref(), &self.scripts);
-                let outcome = read(&context, &call.args);
-                self.lookups = view.hits_and_misses();
-                // A tentative read must not be answered with whatever fitted into its quota.
-                let is_cut_short =
-                    view.meter().exceeded().is_some() && self.tentative_quota.is_some();
-                match outcome {
-                    Err(Failure::Store(error)) => Err(error.into()),
-                    _ if is_cut_short => Err(StoreError::OverBudget.into()),
-                    outcome => outcome,
-                }
-            }
-            Action::Connection(_) => {
-                keyspace.publish(admitted.message().ok_or_else(|| unknown(call))?);
-                Ok(NOT_COUNTED)
-            }
-        };
-        if is_script {
-            (self.observer.on_script)(None);
-        }
-        for denial in caller.iter().flat_map(Caller::take_denials) {
-            self.rights.note(if is_script { DeniedIn::Script } else { place }, denial);
-        }
-        Ok(outcome)
+    ) -> Result<Verdict, ApplyError> {
+        self.unless_importing(call, |this| this.command(call, place))
     }
 
-    /// Returns the caller for the context of a command, if it needs one.
-    fn caller(&self, spec: &Spec) -> Option<Caller> {
-        if spec.runs_lua() {
-            let user = self.rights.user_of_scripts();
-            let listing = self.once_calls.as_ref().map(|calls| Caller::listing(user, calls));
-            return listing.or_else(|| Caller::of(user));
-        }
-        if !spec.does(Behaviour::NeedsCaller) {
-            return None;
-        }
-        // Such a read shows only what the user's rules allow.
-        if let Some(calls) = self.once_calls.as_ref().filter(|_| !spec.is_write()) {
-            calls.borrow_mut().mark_incomplete();
-        }
-        Some(Caller::new(self.rights.user_of_scripts()))
-    }
-
-    /// Charges a command's reply to the meter. Returns `Ok(Err(_))`, which causes a rollback, if the
-    /// command hit any limit.
-    fn enforce_limits(&self, outcome: Outcome) -> Result<Verdict, ApplyError> {
-        let meter = self.keyspace.meter();
-        let exceeded = || meter.exceeded().map(|limit| over_budget(limit, meter.quota()));
-        let reply = match outcome {
-            Ok(reply) => reply,
-            Err(Failure::Store(StoreError::OverBudget)) => {
-                let of_view = || over_budget(Limit::Bytes, Quota::ITEM);
-                return Ok(Err(exceeded().unwrap_or_else(of_view)));
-            }
-            Err(failure) if failure.rolls_back() => {
-                return Ok(Err(failure.into_reply(self.keyspace.rules())?));
-            }
-            Err(failure) => failure.into_reply(self.keyspace.rules())?,
-        };
-        meter.hold(reply.memory_bytes() as u64);
-        Ok(exceeded().map_or(Ok(reply), Err))
-    }
-}
-
-fn has_error_reply(outcome: &Outcome) -> bool {
-    match outcome {
-        Ok(reply) => matches!(reply, Reply::Error(_)),
-        Err(failure) => !matches!(failure, Failure::Store(_)),
-    }
-}
-
-fn has_oom_reply(outcome: &Outcome) -> bool {
-    match outcome {
-        Ok(Reply::Error(text)) | Err(Failure::Refused(Reply::Error(text))) => {
-            text.starts_with("OOM ")
-        }
-        _ => false,
+    /// Runs one command of a client or of an import.
+    pub(super) fn command(&mut self, call: &Call, place: DeniedIn) -> Result<Verdict, ApplyError> {
+        self.with_rights(call, place, |this, admitted| {
+            this.with_memory(admitted.spec(), |this| this.execute(call, admitted, place))
+        })
     }
 }

@@ -1,9 +1,7 @@
 //! Applies a log entry to the keyspace.
 //!
 //! The result depends only on the entry and the stored rows, so it is the same on every node. A
-//! command's error is an ordinary reply. `item.rs` runs one command or transaction, and
-//! `version_1.rs` does so for older cluster versions. `tentative.rs` runs the reads of pipelines,
-//! `once.rs` the requests of AK.ONCE, and `rounds.rs` those of proxies.
+//! command's error is an ordinary reply. `item.rs` shows the whole path of one item.
 //!
 //! All changes and replies of an entry stay in memory until the entry is fully applied. Once the
 //! entry's budget or its keys to evict are used up, its remaining commands are deferred: they do
@@ -11,47 +9,47 @@
 //! of another.
 
 mod decoding;
+mod handler;
 mod import;
 mod item;
 mod item_outcome;
+mod legacy;
+mod memory;
 mod once;
+#[cfg(feature = "planted-bugs")]
+mod planted;
 mod rights;
 mod rounds;
 mod tentative;
-mod version_1;
-mod version_3;
+mod transaction;
 
-use std::cell::{Cell, RefCell};
-use std::rc::Rc;
+use std::cell::Cell;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use resp::Reply;
 
-use self::decoding::{Next, NextItem};
+use self::decoding::Next;
 pub use self::item_outcome::{Details, Ending, ItemOutcome, NotRun, PendingCount};
+use self::legacy::version_1::SharedLimits;
+use self::once::Attempt;
 use self::rights::Rights;
 pub use self::rights::reset_users;
 pub use self::rounds::RecordedItem;
 use self::tentative::Tentative;
-use self::version_1::SharedLimits;
 use super::acl::{Metered, Reading};
 use super::admission::{Admitted, Origin, Reason, Rejection, Resolved, admit};
 use super::arakoon::feeds::may_reach_stream;
-use super::arakoon::once::needs::CallList;
-use super::batch::{Batch, BatchError, Call, Item, LEVEL_BOUNDED, Watch};
+use super::batch::{Batch, BatchError, Call, Item};
 use super::limits::{ENTRY_BYTES_MAX, ENTRY_STEPS_MAX};
-use super::outcome::{FAILED_AFTER_CHANGE, NOT_COUNTED};
 use super::scripting::LuaCall;
-use super::scripting::questions::Answers;
 use super::spec::Spec;
 use super::users::{Seed, UserTable};
 use crate::command::scripting::state::ScriptState;
 use crate::keyspace::{
     Changed, ClusterRecord, EntryEffects, EventClasses, KeyMove, KeySize, Keyspace, Maxmemory,
-    Published, Quota, ReadError, ReadyKey, Victims,
+    Published, ReadyKey, Victims,
 };
-use crate::planted::{Bug, plants};
 use crate::store::{Rows, RowsMut, StoreError};
 
 /// The maximum number of rows that background range deletions examine for each `Item::Clock`, the
@@ -298,12 +296,8 @@ struct Applying<'a> {
     level: u8,
     /// The position of the running command in its transaction.
     part: usize,
-    /// Whether the running command or transaction was sent with AK.ONCE.
-    is_once: bool,
-    /// Whether the last command was an assertion whose condition does not hold.
-    has_failed_assertion: bool,
-    /// The calls of its scripts, from cluster version 3 on.
-    once_calls: Option<Rc<RefCell<CallList>>>,
+    /// It is set while a command or transaction of AK.ONCE runs.
+    once: Option<Attempt>,
     /// What the running item has to report besides its reply.
     details: Details,
     /// The total size of the changes and replies that this log entry has produced so far, in bytes.
@@ -311,12 +305,9 @@ struct Applying<'a> {
     /// counts against the entry's memory limit.
     held_bytes: u64,
     tentative: Tentative,
-    /// The quota of the running item, if it is tentative.
-    tentative_quota: Option<Quota>,
-    /// The reads that [`Bug::TentativeReadRunsLast`] postpones, with their positions.
-    late_reads: Vec<(usize, Call)>,
-    /// The keyspace hits and misses of the last read command.
-    lookups: (u64, u64),
+    /// The reads that a planted fault has postponed, with their positions.
+    #[cfg(feature = "planted-bugs")]
+    late_reads: Vec<(usize, Item)>,
     /// The limits that all commands of the entry share. Used only below cluster version 2.
     shared: SharedLimits,
 }
@@ -339,15 +330,12 @@ impl<'a> Applying<'a> {
             position: 0,
             level: 1,
             part: 0,
-            is_once: false,
-            has_failed_assertion: false,
-            once_calls: None,
+            once: None,
             details: Details::default(),
             held_bytes: 0,
             tentative: Tentative::default(),
-            tentative_quota: None,
+            #[cfg(feature = "planted-bugs")]
             late_reads: Vec::new(),
-            lookups: (0, 0),
             shared: SharedLimits::new(mode.undo_each_command),
         }
     }
@@ -363,7 +351,7 @@ impl<'a> Applying<'a> {
         let mut outcomes = Vec::with_capacity(count.min(4096));
         let (mut next, bytes_at_start) = (Next::default(), self.keyspace.used_bytes());
         'items: while next.read(batch, payload, &mut self.keyspace)? {
-            for mut item in next.items.drain(..) {
+            for item in next.items.drain(..) {
                 if !outcomes.is_empty() {
                     if self.keyspace.rules().has_budgets && self.is_entry_full()
                         || self.keyspace.has_outgrown_victims(bytes_at_start)
@@ -374,83 +362,18 @@ impl<'a> Applying<'a> {
                     self.keyspace.next_item();
                 }
                 self.position = outcomes.len();
-                let used_bytes = self.keyspace.used_bytes();
-                let ending = match item.round.take() {
-                    Some(mark) if !self.is_returned(self.position) => {
-                        self.item_of_round(&mark, item)?
-                    }
-                    _ => self.run_item(item)?,
-                };
-                outcomes.push(self.outcome(ending));
-                self.keyspace.evict_after_item(used_bytes)?;
+                outcomes.push(self.apply_item(&item)?);
             }
         }
-        for (position, call) in std::mem::take(&mut self.late_reads) {
-            outcomes[position] = self.command(&call)?.into();
-        }
+        #[cfg(feature = "planted-bugs")]
+        self.run_late_reads(&mut outcomes)?;
         Ok(outcomes)
     }
 
-    /// Completes the outcome of the item that has just ended.
-    fn outcome(&mut self, ending: Ending) -> ItemOutcome {
-        self.details.denials = self.rights.take_denials();
-        let has_details = !self.details.is_empty();
-        let details = has_details.then(|| Box::new(std::mem::take(&mut self.details)));
-        ItemOutcome {
-            ending: version_3::hide_record(ending),
-            lookups: self.tentative.take_lookups(),
-            details,
-        }
-    }
-
-    fn run_item(&mut self, next: NextItem) -> Result<Ending, ApplyError> {
-        let NextItem { following, level, script_seed, user, once, answers, item, .. } = next;
-        let (position, progress) = (self.position, self.observer.progress);
-        let has_budgets = self.keyspace.rules().has_budgets;
-        self.update_feeds_for(&item)?;
-        let _offer = answers.as_ref().map(Answers::offer);
-        self.level = level;
-        self.scripts.seed.set(script_seed);
-        self.keyspace.bound(has_budgets || level >= LEVEL_BOUNDED);
-        let is_from_client = matches!(item, Item::Command(_) | Item::Transaction { .. });
-        self.keyspace.effects().item = is_from_client.then_some(position as u32);
-        progress.running.set(Some(position));
-        let begun = self.rights.begin_item(user);
-        let ending = match item {
-            _ if self.is_returned(position) => Ending::NotRun(NotRun::Returned),
-            _ if progress.skipped.contains(&position) => {
-                self.keyspace.skip_item(position)?;
-                self.done.changes_skips = true;
-                Ending::RolledBack(Reply::error(FAILED_AFTER_CHANGE))
-            }
-            _ if let Err(deleted) = begun => Ending::RolledBack(deleted),
-            Item::Command(call)
-                if plants(Bug::TentativeReadRunsLast)
-                    && following.is_some()
-                    && spec_of(&call).is_some_and(|spec| !spec.is_write()) =>
-            {
-                self.late_reads.push((position, call));
-                Ending::Applied(Reply::Null)
-            }
-            item if has_budgets && let Some(mark) = once => self.once(&mark, &item)?,
-            item if has_budgets && let Some(following) = following => {
-                self.tentative_item(&item, position, following)?
-            }
-            item if has_budgets && is_from_client => self.client_item(&item)?,
-            Item::Command(call) => self.command_v1(&call)?,
-            Item::Transaction { watches, calls } => self.transaction_v1(&watches, &calls)?,
-            Item::CloseRound(round) => Ending::Applied(self.close_round(&round)?),
-            item => self.run_internal(item).map(|()| Ending::Applied(Reply::OK))?,
-        };
-        progress.running.set(None);
-        self.rights.end_item(&mut self.keyspace)?;
-        Ok(ending)
-    }
-
     /// Runs an item that a node has proposed itself.
-    fn run_internal(&mut self, item: Item) -> Result<(), ApplyError> {
+    fn run_internal(&mut self, item: &Item) -> Result<(), ApplyError> {
         let Applying { keyspace, done, .. } = self;
-        match item {
+        match *item {
             Item::ConfirmSkips { digest } => {
                 keyspace.confirm_skips(digest)?;
                 (done.changes_skips, done.snapshot_requested) = (true, true);
@@ -474,11 +397,11 @@ impl<'a> Applying<'a> {
                 }
             }
             Item::Snapshot => done.snapshot_requested = true,
-            Item::Cluster(record) => {
-                keyspace.adopt_cluster(&record)?;
+            Item::Cluster(ref record) => {
+                keyspace.adopt_cluster(record)?;
                 done.sets_cluster_record = true;
             }
-            Item::SeedUsers(users) => Seed::apply(keyspace, self.rights.table(), &users)?,
+            Item::SeedUsers(ref users) => Seed::apply(keyspace, self.rights.table(), users)?,
             Item::RealTime { ahead_ms } => keyspace.correct_clock(ahead_ms),
             Item::Command(_) | Item::Transaction { .. } | Item::CloseRound(_) => {
                 unreachable!("a client sent this item")
@@ -543,19 +466,13 @@ impl<'a> Applying<'a> {
         if may_see { self.keyspace.append_feed_events() } else { Ok(()) }
     }
 
-    /// Returns whether every watched key still has the version that WATCH saw.
-    fn watches_hold(&mut self, watches: &[Watch]) -> Result<bool, StoreError> {
-        for watch in watches {
-            if usize::from(watch.db) >= self.keyspace.databases() {
-                return Ok(false);
-            }
-            self.keyspace.select(watch.db);
-            let found = self.keyspace.view().version(&watch.key);
-            if found.map_err(ReadError::into_store_error)? != watch.version {
-                return Ok(false);
-            }
-        }
-        Ok(true)
+    /// Builds the replies within `run` even if no client waits for them. Every node needs those that
+    /// it stores, or that decide a rollback.
+    fn with_replies<T>(&mut self, run: impl FnOnce(&mut Self) -> T) -> T {
+        let wanted = std::mem::replace(&mut self.wanted, Replies::Wanted);
+        let result = run(self);
+        self.wanted = wanted;
+        result
     }
 
     /// Returns `reply` if a client is waiting for it. Otherwise drops it to save memory, and

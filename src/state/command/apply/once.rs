@@ -8,18 +8,23 @@
 //! From cluster version 3 on, a repeat gets the stored reply only if its user may still do what the
 //! first attempt did.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
 use resp::Reply;
 
-use super::{ApplyError, Applying, Ending, Replies};
+use super::decoding::NextItem;
+use super::{ApplyError, Applying, Ending};
 use crate::command::acl::{Metered, Reading};
-use crate::command::admission::Resolved;
-use crate::command::arakoon::once::needs::Needs;
+use crate::command::admission::{Admitted, Resolved};
+use crate::command::arakoon::once::needs::{CallList, Needs};
 use crate::command::arakoon::once::record;
 use crate::command::batch::{Item, OnceMark};
+use crate::command::outcome::{Failure, Outcome};
+use crate::command::scripting;
 use crate::command::users::DeniedIn;
+use crate::keyspace::ReadError;
+use crate::store::StoreError;
 
 /// How many expired ids each request may delete. It exceeds 1 so that deletion keeps up with any
 /// rate of new ids. All nodes must use the same value.
@@ -28,8 +33,22 @@ const DELETED_PER_REQUEST: u16 = 2;
 const RULES_CHANGED: &str = "APPLIED the write with this id has run, but its reply is withheld, \
      because the user's rules have changed since; do not send it again";
 
+/// What the first attempt under an id observes while it runs.
+pub(super) struct Attempt {
+    /// Whether its last command was an assertion whose condition does not hold.
+    pub has_failed_assertion: bool,
+    /// The calls of its scripts, from cluster version 3 on.
+    pub calls: Option<Rc<RefCell<CallList>>>,
+}
+
 impl Applying<'_> {
-    pub(super) fn once(&mut self, mark: &OnceMark, item: &Item) -> Result<Ending, ApplyError> {
+    /// Runs an item, unless its id of AK.ONCE has a stored reply.
+    pub(super) fn once(
+        &mut self,
+        next: &NextItem,
+        run: impl FnOnce(&mut Self) -> Result<Ending, ApplyError>,
+    ) -> Result<Ending, ApplyError> {
+        let NextItem { once: Some(mark), item, .. } = next else { return run(self) };
         self.keyspace.delete_expired_once_ids(DELETED_PER_REQUEST)?;
         let ending = match self.keyspace.once_record(&mark.id)? {
             Some(stored) => {
@@ -38,7 +57,7 @@ impl Applying<'_> {
                 self.check_repeat(item, &needs)
                     .map_or_else(Ending::RolledBack, |()| Ending::Applied(reply))
             }
-            None => self.run_and_store(mark, item)?,
+            None => self.run_and_store(mark, item, run)?,
         };
         Ok(self.drop_unwanted(ending))
     }
@@ -72,18 +91,21 @@ impl Applying<'_> {
         })
     }
 
-    fn run_and_store(&mut self, mark: &OnceMark, item: &Item) -> Result<Ending, ApplyError> {
-        // Every node stores the reply, so every node needs it.
-        let wanted = std::mem::replace(&mut self.wanted, Replies::Wanted);
-        (self.is_once, self.has_failed_assertion) = (true, false);
-        self.once_calls = self.keyspace.rules().checks_rights_of_repeats.then(Rc::default);
-        let ending = self.client_item(item)?;
-        (self.wanted, self.is_once) = (wanted, false);
-        let calls = self.once_calls.take().map(|calls| calls.take()).unwrap_or_default();
+    fn run_and_store(
+        &mut self,
+        mark: &OnceMark,
+        item: &Item,
+        run: impl FnOnce(&mut Self) -> Result<Ending, ApplyError>,
+    ) -> Result<Ending, ApplyError> {
+        let calls = self.keyspace.rules().checks_rights_of_repeats.then(Rc::default);
+        self.once = Some(Attempt { has_failed_assertion: false, calls });
+        let ending = self.with_replies(run)?;
+        let Attempt { has_failed_assertion, calls } = self.once.take().expect("it was set above");
+        let calls = calls.map(|calls| calls.take()).unwrap_or_default();
         let uses_id = match (&ending, item) {
             (Ending::Applied(Reply::NullArray), Item::Transaction { .. }) => false,
             (Ending::Applied(_), _) => true,
-            _ => self.has_failed_assertion,
+            _ => has_failed_assertion,
         };
         let old_record = self.record_of_unanswered(&ending);
         if let Some(reply) = old_record.as_ref().or(ending.reply()).filter(|_| uses_id) {
@@ -94,5 +116,39 @@ impl Applying<'_> {
             self.keyspace.put_once_record(mark.id, record);
         }
         Ok(ending)
+    }
+
+    /// Returns whether a script of AK.ONCE has failed because it is missing, or for lack of memory.
+    /// A rollback then leaves the id free for a retry.
+    pub(super) fn leaves_id_free(
+        &self,
+        call: Admitted,
+        outcome: &Outcome,
+        has_changed: bool,
+    ) -> Result<bool, StoreError> {
+        if self.once.is_none() || !call.spec().runs_lua() || !has_error_reply(outcome) {
+            return Ok(false);
+        }
+        if self.keyspace.maxmemory().is_out_of_memory && !has_changed && has_oom_reply(outcome) {
+            return Ok(true);
+        }
+        scripting::is_missing(&self.keyspace.view(), call.spec(), call.args())
+            .map_err(ReadError::into_store_error)
+    }
+}
+
+fn has_error_reply(outcome: &Outcome) -> bool {
+    match outcome {
+        Ok(reply) => matches!(reply, Reply::Error(_)),
+        Err(failure) => !matches!(failure, Failure::Store(_)),
+    }
+}
+
+fn has_oom_reply(outcome: &Outcome) -> bool {
+    match outcome {
+        Ok(Reply::Error(text)) | Err(Failure::Refused(Reply::Error(text))) => {
+            text.starts_with("OOM ")
+        }
+        _ => false,
     }
 }

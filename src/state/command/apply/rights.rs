@@ -4,12 +4,17 @@
 //! are updated only between items, from the rows as they then are. A change that was rolled back
 //! therefore never reaches them.
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 use resp::Reply;
 
-use crate::command::acl::{DEFAULT_USER, Denial, User};
-use crate::command::parse::shown;
+use super::item::Verdict;
+use super::{ApplyError, Applying, Ending, admit_from_log};
+use crate::command::acl::{DEFAULT_USER, Denial, Metered, Reading, User};
+use crate::command::admission::{Admitted, Rejection};
+use crate::command::batch::Call;
+use crate::command::parse::{DB_OUT_OF_RANGE, shown};
 use crate::command::users::{Denied, DeniedIn, UserTable};
 use crate::keyspace::{ClusterRecord, EntryEffects, Feed, Keyspace};
 use crate::planted::{Bug, plants};
@@ -17,6 +22,53 @@ use crate::store::{RowsMut, StoreError};
 
 /// The most denials that one entry reports for ACL LOG.
 const DENIALS_MAX: usize = 1024;
+
+impl Applying<'_> {
+    /// Runs an item with the rights of the user `name`, unless that user has been deleted.
+    pub(super) fn as_user(
+        &mut self,
+        name: Option<&[u8]>,
+        run: impl FnOnce(&mut Self) -> Result<Ending, ApplyError>,
+    ) -> Result<Ending, ApplyError> {
+        if let Err(deleted) = self.rights.begin_item(name) {
+            return Ok(Ending::RolledBack(deleted));
+        }
+        let ending = run(self)?;
+        self.rights.end_item(&mut self.keyspace)?;
+        Ok(ending)
+    }
+
+    /// Runs a command if its arity, its user's rights and its database allow that.
+    pub(super) fn with_rights(
+        &mut self,
+        call: &Call,
+        place: DeniedIn,
+        run: impl FnOnce(&mut Self, Admitted) -> Result<Verdict, ApplyError>,
+    ) -> Result<Verdict, ApplyError> {
+        let steps = Cell::new(0);
+        let user = self.rights.restricted_user().map(|user| Metered { user, steps: &steps });
+        let reading = Reading::of(self.keyspace.rules());
+        let admitted = admit_from_log(call, user.map(|user| (user, reading)))?;
+        if steps.get() > 0 {
+            self.keyspace.meter().spend(steps.get());
+            if let Err(error) = self.keyspace.meter().check() {
+                return self.enforce_limits(Err(error.into()));
+            }
+        }
+        match admitted {
+            Err(Rejection { reply, denial: Some(denial), .. }) => {
+                self.rights.note(place, *denial);
+                Ok(Verdict::RollBack(reply))
+            }
+            Err(rejection) => Ok(Verdict::Keep(rejection.reply)),
+            // The number of databases may have been lowered since the client selected this one.
+            Ok(_) if usize::from(call.db) >= self.keyspace.databases() => {
+                Ok(Verdict::RollBack(DB_OUT_OF_RANGE))
+            }
+            Ok(admitted) => run(self, admitted),
+        }
+    }
+}
 
 /// Deletes all users outside the log, with all that a logged deletion entails. `index` is the version
 /// of the keys that this changes.
@@ -55,7 +107,7 @@ impl Rights {
     }
 
     /// Selects the user of the next item. Returns the item's reply if that user has been deleted.
-    pub(super) fn begin_item(&mut self, name: Option<&[u8]>) -> Result<(), Reply> {
+    fn begin_item(&mut self, name: Option<&[u8]>) -> Result<(), Reply> {
         let name = name.unwrap_or(DEFAULT_USER);
         if self.user.name() != name {
             let deleted = || Reply::error(format!("NOPERM User {} has been deleted", shown(name)));
@@ -94,7 +146,7 @@ impl Rights {
 
     /// Parses the users that the finished item has written, and ends the feeds for which they no
     /// longer have the rights.
-    pub(super) fn end_item(&mut self, keyspace: &mut Keyspace) -> Result<(), StoreError> {
+    fn end_item(&mut self, keyspace: &mut Keyspace) -> Result<(), StoreError> {
         if let Some(mut names) = keyspace.effects().written_users.take() {
             names.sort_unstable();
             names.dedup();

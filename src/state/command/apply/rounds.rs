@@ -12,12 +12,9 @@ use bytes::{Buf, BufMut, Bytes};
 use resp::Reply;
 
 use super::decoding::NextItem;
-use super::{ApplyError, Applying, Ending, NotRun, Replies, spec_of};
-use crate::command::batch::{Call, Item, RoundMark};
+use super::{ApplyError, Applying, Ending, NotRun};
 use crate::command::stored_reply::{put_reply, take_reply};
 use crate::keyspace::Round;
-use crate::planted::{Bug, plants};
-use crate::store::StoreError;
 
 /// A reply is kept if the records of its round stay within this size, which holds one value of the largest
 /// size. All nodes must use the same value.
@@ -28,7 +25,7 @@ const NOT_KEPT: u8 = b'!';
 
 /// What a session has recorded about one item.
 pub struct RecordedItem {
-    /// See [`RoundMark::context`].
+    /// See [`crate::command::batch::RoundMark::context`].
     pub context: Bytes,
     /// The time of day of the item's entry, in ms since the epoch; 0 if the context is empty.
     pub time_ms: u64,
@@ -37,7 +34,7 @@ pub struct RecordedItem {
 }
 
 impl RecordedItem {
-    /// Decodes the reply to [`Item::CloseRound`]. Returns `None` if the round's items are not known.
+    /// Decodes the reply to `Item::CloseRound`. Returns `None` if the round's items are not known.
     pub fn all_in(reply: &Reply) -> Option<Vec<RecordedItem>> {
         let Reply::Bulk(records) = reply else { return None };
         let (mut rest, mut all) = (records.clone(), Vec::new());
@@ -56,7 +53,12 @@ impl RecordedItem {
         Some(all)
     }
 
-    fn encode(context: &Bytes, time_ms: u64, reply: Option<&Reply>, records: &mut Vec<u8>) {
+    pub(super) fn encode(
+        context: &Bytes,
+        time_ms: u64,
+        reply: Option<&Reply>,
+        records: &mut Vec<u8>,
+    ) {
         put_reply(records, &Reply::Bulk(context.clone()));
         if !context.is_empty() {
             records.put_u64(time_ms);
@@ -71,20 +73,19 @@ impl RecordedItem {
 }
 
 impl Applying<'_> {
-    /// Runs an item of a round, unless that round is closed.
-    pub(super) fn item_of_round(
+    /// Runs an item, unless it belongs to a round that is closed. The round records its reply.
+    pub(super) fn in_round(
         &mut self,
-        mark: &RoundMark,
-        next: NextItem,
+        next: &NextItem,
+        run: impl FnOnce(&mut Self) -> Result<Ending, ApplyError>,
     ) -> Result<Ending, ApplyError> {
+        let Some(mark) = next.round.as_ref().filter(|_| !self.is_returned()) else {
+            return run(self);
+        };
         if !self.keyspace.enter_round(&mark.round, mark.position)? {
             return Ok(Ending::NotRun(NotRun::RoundClosed));
         }
-        let postponed = read_to_postpone(&next.item);
-        // Every node stores the reply, so every node needs it.
-        let wanted = std::mem::replace(&mut self.wanted, Replies::Wanted);
-        let ending = self.run_item(next)?;
-        self.wanted = wanted;
+        let ending = self.with_replies(run)?;
         let keeps_waiting = |reply: &Reply| {
             mark.waits && matches!(reply, Reply::Null | Reply::NullArray | Reply::Error(_))
         };
@@ -92,8 +93,11 @@ impl Applying<'_> {
         if let Some(reply) = old_record.as_ref().or(ending.reply()).filter(|it| !keeps_waiting(it))
         {
             let is_complete = self.details.pending_counts.is_empty();
-            let kept = Some(postponed.as_ref().unwrap_or(reply));
-            let kept = kept.filter(|it| is_complete && it.memory_bytes() <= REPLY_MEMORY_MAX);
+            #[cfg(feature = "planted-bugs")]
+            let reply =
+                &super::planted::read_as_record(&next.item).unwrap_or_else(|| reply.clone());
+            let kept =
+                Some(reply).filter(|it| is_complete && it.memory_bytes() <= REPLY_MEMORY_MAX);
             let clock = self.keyspace.clock();
             let mut added = 0;
             self.keyspace.record_in_round(|records| {
@@ -108,37 +112,10 @@ impl Applying<'_> {
 
     /// Closes a round. [`RecordedItem::all_in`] decodes the reply.
     pub(super) fn close_round(&mut self, round: &Round) -> Result<Reply, ApplyError> {
-        let Some(mut records) = self.keyspace.close_round(round)? else { return Ok(Reply::Null) };
+        let Some(records) = self.keyspace.close_round(round)? else { return Ok(Reply::Null) };
         self.held_bytes += records.len() as u64;
-        if plants(Bug::ResentReadRunsLate) {
-            records = self.run_postponed_reads(records)?;
-        }
+        #[cfg(feature = "planted-bugs")]
+        let records = self.run_recorded_reads(records)?;
         Ok(self.if_wanted(Reply::Bulk(records)))
     }
-
-    /// Replaces each read that [`read_to_postpone`] has recorded with its reply as of now.
-    fn run_postponed_reads(&mut self, records: Bytes) -> Result<Bytes, ApplyError> {
-        let damaged = || StoreError::Damaged("invalid records of a round".into());
-        let mut replaced = Vec::new();
-        for mut item in RecordedItem::all_in(&Reply::Bulk(records)).ok_or_else(damaged)? {
-            if let Some(Reply::Push(call)) = &item.reply
-                && let [Reply::Integer(db), Reply::Bulk(name), Reply::Bulk(key)] = &call[..]
-            {
-                let call = Call { db: *db as u8, args: vec![name.clone(), key.clone()] };
-                item.reply = self.client_item(&Item::Command(call))?.into_reply();
-            }
-            RecordedItem::encode(&item.context, item.time_ms, item.reply.as_ref(), &mut replaced);
-        }
-        Ok(replaced.into())
-    }
-}
-
-/// Returns what [`Bug::ResentReadRunsLate`] records instead of the reply to a read of one key.
-fn read_to_postpone(item: &Item) -> Option<Reply> {
-    let Item::Command(call) = item else { return None };
-    let [name, key] = &call.args[..] else { return None };
-    (plants(Bug::ResentReadRunsLate) && !spec_of(call)?.is_write()).then(|| {
-        let [name, key] = [name, key].map(|it| Reply::Bulk(it.clone()));
-        Reply::Push(vec![Reply::Integer(call.db.into()), name, key])
-    })
 }

@@ -7,6 +7,7 @@
 //! never runs on the apply thread, and no later write of its client can overtake it. The items of
 //! other clients are not affected. The constants are part of cluster version 2.
 
+use super::decoding::NextItem;
 use super::{ApplyError, Applying, Ending, NotRun};
 use crate::command::batch::Item;
 use crate::keyspace::Quota;
@@ -30,38 +31,59 @@ pub(super) struct Tentative {
     /// What is left of that pipeline's quota.
     left: Quota,
     entry_steps_left: u64,
-    /// The keyspace hits and misses of the running item, if it is a read that was kept.
+    /// The quota of the running item, if it is tentative.
+    quota: Option<Quota>,
+    /// The keyspace hits and misses of the running item, if it is a tentative read.
     lookups: (u64, u64),
 }
 
 impl Default for Tentative {
     fn default() -> Tentative {
         let (left, entry_steps_left) = (PIPELINE_QUOTA, ENTRY_STEPS);
-        Tentative { end: 0, is_returned: false, left, entry_steps_left, lookups: (0, 0) }
+        Tentative {
+            end: 0,
+            is_returned: false,
+            left,
+            entry_steps_left,
+            quota: None,
+            lookups: (0, 0),
+        }
     }
 }
 
 impl Tentative {
+    pub fn quota(&self) -> Option<Quota> {
+        self.quota
+    }
+
+    pub fn note_lookups(&mut self, lookups: (u64, u64)) {
+        if self.quota.is_some() {
+            self.lookups = lookups;
+        }
+    }
+
     pub fn take_lookups(&mut self) -> (u64, u64) {
         std::mem::take(&mut self.lookups)
     }
 }
 
 impl Applying<'_> {
-    /// Returns whether the item at `position` follows a returned item of its pipeline.
-    pub(super) fn is_returned(&self, position: usize) -> bool {
+    /// Returns whether the running item follows a returned item of its pipeline.
+    pub(super) fn is_returned(&self) -> bool {
         let Tentative { end, is_returned, .. } = self.tentative;
-        is_returned && position < end && !plants(Bug::ReturnedWritesApplied)
+        is_returned && self.position < end && !plants(Bug::ReturnedWritesApplied)
     }
 
-    /// Runs the tentative item at `position`, which `following` more items of its pipeline follow.
-    pub(super) fn tentative_item(
+    /// Runs an item. A tentative one gets a small quota, and is returned unless it is applied.
+    pub(super) fn tentatively(
         &mut self,
-        item: &Item,
-        position: usize,
-        following: u16,
+        next: &NextItem,
+        run: impl FnOnce(&mut Self) -> Result<Ending, ApplyError>,
     ) -> Result<Ending, ApplyError> {
-        let (end, state) = (position + 1 + usize::from(following), &mut self.tentative);
+        let Some(following) = next.following.filter(|_| next.once.is_none()) else {
+            return run(self);
+        };
+        let (end, state) = (self.position + 1 + usize::from(following), &mut self.tentative);
         if state.end != end {
             (state.end, state.is_returned, state.left) = (end, false, PIPELINE_QUOTA);
         }
@@ -71,14 +93,18 @@ impl Applying<'_> {
         };
         let (checkpoint, steps, bytes) =
             (self.keyspace.meter().checkpoint(), self.keyspace.meter().steps(), self.held_bytes);
-        let ending = match self.run_within(item, quota)? {
+        self.tentative.quota = Some(quota);
+        let ending = run(self)?;
+        self.tentative.quota = None;
+        // The session counts the lookups of a transaction, and those of an item that it handles again.
+        if !matches!((&next.item, &ending), (Item::Command(_), Ending::Applied(_))) {
+            self.tentative.lookups = (0, 0);
+        }
+        let ending = match ending {
             applied @ Ending::Applied(_) => {
                 let left = &mut self.tentative.left;
                 left.steps = left.steps.saturating_sub(self.keyspace.meter().steps() - steps);
                 left.bytes = left.bytes.saturating_sub(self.held_bytes - bytes);
-                if matches!(item, Item::Command(_)) {
-                    self.tentative.lookups = self.lookups;
-                }
                 applied
             }
             _ => {
@@ -95,13 +121,5 @@ impl Applying<'_> {
         let spent = self.keyspace.meter().steps().saturating_sub(steps);
         self.tentative.entry_steps_left = self.tentative.entry_steps_left.saturating_sub(spent);
         Ok(ending)
-    }
-
-    fn run_within(&mut self, item: &Item, quota: Quota) -> Result<Ending, ApplyError> {
-        self.lookups = (0, 0);
-        self.tentative_quota = Some(quota);
-        let ending = self.client_item(item);
-        self.tentative_quota = None;
-        ending
     }
 }

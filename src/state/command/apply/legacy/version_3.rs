@@ -4,19 +4,21 @@
 
 use resp::Reply;
 
-use super::{Applying, Ending, NotRun};
+use crate::command::apply::{Applying, Ending, NotRun};
 use crate::command::stored_reply::of_calls;
+use crate::planted::{Bug, plants};
 
 impl Applying<'_> {
     /// Returns the record of an item that lacks answers, if this cluster version stores one.
-    pub(super) fn record_of_unanswered(&self, ending: &Ending) -> Option<Reply> {
+    pub(in super::super) fn record_of_unanswered(&self, ending: &Ending) -> Option<Reply> {
         let Ending::NotRun(NotRun::LacksAnswers(questions)) = ending else { return None };
-        (!self.keyspace.rules().forgets_unanswered_items).then(|| Reply::Push(of_calls(questions)))
+        (!self.keyspace.rules().forgets_unanswered_items || plants(Bug::QuestionsRecordedAsReply))
+            .then(|| Reply::Push(of_calls(questions)))
     }
 }
 
 /// Replaces the ending of an item whose reply is such a record, which no client may see.
-pub(super) fn hide_record(ending: Ending) -> Ending {
+pub fn hide_record(ending: Ending) -> Ending {
     match ending {
         Ending::Applied(Reply::Push(_)) => Ending::RolledBack(Reply::error(
             "ERR nothing was changed: this script needs cluster version 4 to call INFO or PUBSUB here; \

@@ -7,14 +7,13 @@
 
 use resp::Reply;
 
-use super::{
-    ApplyError, Applying, Ending, FAILED_AFTER_CHANGE, NOT_COUNTED, Replies, admit_from_log,
-    spec_of, unknown,
-};
 use crate::command::admission::Action;
+use crate::command::apply::{
+    ApplyError, Applying, Ending, Replies, admit_from_log, spec_of, unknown,
+};
 use crate::command::batch::{Call, LEVEL_BOUNDED, Watch};
 use crate::command::context::{ReadContext, WriteContext};
-use crate::command::outcome::{Failure, Outcome};
+use crate::command::outcome::{FAILED_AFTER_CHANGE, Failure, NOT_COUNTED, Outcome};
 use crate::command::scripting::LuaCall;
 use crate::command::size_estimate::{ENTRY_ESTIMATE_MAX, of_values};
 use crate::command::spec::Spec;
@@ -44,8 +43,8 @@ const TRY_LATER: &str = "TRYAGAIN the results of the commands that were committe
 const TOO_LARGE: &str = "ERR the results of the transaction exceed 512 MiB; nothing was changed";
 
 /// The resource limits that all commands and transactions of one log entry share.
-pub(super) struct SharedLimits {
-    /// Whether every command can be undone; see [`super::Mode::undo_each_command`].
+pub struct SharedLimits {
+    /// Whether every command can be undone; see [`crate::command::apply::Mode::undo_each_command`].
     undo_each_command: bool,
     /// The rows and reply bytes that remain for the reads in the current log entry's transactions.
     /// Only a node that has to reply to clients tracks this quota.
@@ -56,7 +55,7 @@ pub(super) struct SharedLimits {
 }
 
 impl SharedLimits {
-    pub(super) fn new(undo_each_command: bool) -> SharedLimits {
+    pub fn new(undo_each_command: bool) -> SharedLimits {
         let read_quota = Quota { steps: ENTRY_STEPS_MAX, bytes: ENTRY_REPLY_BYTES_MAX };
         SharedLimits { undo_each_command, read_quota, results: 0 }
     }
@@ -75,7 +74,7 @@ enum CommandResult {
 }
 
 impl Applying<'_> {
-    pub(super) fn command_v1(&mut self, call: &Call) -> Result<Ending, ApplyError> {
+    pub(in super::super) fn command_v1(&mut self, call: &Call) -> Result<Ending, ApplyError> {
         self.part = 0;
         if self.shared.undo_each_command {
             self.keyspace.begin_savepoint();
@@ -100,7 +99,7 @@ impl Applying<'_> {
     /// Runs a transaction. Nothing is changed if a watched key has changed, an assertion fails, the
     /// results are too large, or a command fails after a change. Any other error does not stop the
     /// remaining commands.
-    pub(super) fn transaction_v1(
+    pub(in super::super) fn transaction_v1(
         &mut self,
         watches: &[Watch],
         calls: &[Call],

@@ -1,0 +1,73 @@
+//! Runs the commands of a transaction.
+//!
+//! As in Redis, an ordinary error such as WRONGTYPE does not stop the other commands. A read can hit a
+//! limit, so every node runs the reads, even if no client waits for their replies.
+
+use resp::Reply;
+
+use super::item::Verdict;
+use super::{ApplyError, Applying, spec_of, unknown};
+use crate::command::admission::out_of_memory::EXEC_OUT_OF_MEMORY;
+use crate::command::batch::{Call, Watch};
+use crate::command::limits::{Rollback, rolled_back};
+use crate::command::spec::Behaviour;
+use crate::command::users::DeniedIn;
+use crate::keyspace::ReadError;
+use crate::store::StoreError;
+
+impl Applying<'_> {
+    pub(super) fn transaction(
+        &mut self,
+        watches: &[Watch],
+        calls: &[Call],
+    ) -> Result<Verdict, ApplyError> {
+        if self.lacks_memory_for(calls) {
+            return Ok(Verdict::RollBack(EXEC_OUT_OF_MEMORY));
+        }
+        let scans = |call| spec_of(call).is_some_and(|spec| spec.does(Behaviour::Scans));
+        self.keyspace.begin_transaction(calls.iter().any(scans));
+        match self.watches_hold(watches) {
+            Ok(true) => {}
+            Ok(false) => return Ok(Verdict::Keep(Reply::NullArray)),
+            Err(error) => return self.enforce_limits(Err(error.into())),
+        }
+        let mut replies = Vec::with_capacity(calls.len());
+        for (position, call) in calls.iter().enumerate() {
+            let spec = spec_of(call).ok_or_else(|| unknown(call))?;
+            self.part = position;
+            if position > 0 {
+                // Each command stamps the keys that it writes with a new version number. Otherwise,
+                // after SWAPDB, two keys with the same name in different databases could have the
+                // same version.
+                self.keyspace.next_item();
+            }
+            match self.client_command(call, DeniedIn::Transaction)? {
+                Verdict::Keep(error @ Reply::Error(_)) if spec.is_assertion() => {
+                    return Ok(Verdict::RollBack(error));
+                }
+                Verdict::Keep(reply) => replies.push(reply),
+                Verdict::RollBack(error) => {
+                    let reply = rolled_back(position, spec.name, &error);
+                    self.details.rollback = Some(Rollback { position, name: spec.name, error });
+                    return Ok(Verdict::RollBack(reply));
+                }
+            }
+        }
+        Ok(Verdict::Keep(Reply::Array(replies)))
+    }
+
+    /// Returns whether every watched key still has the version that WATCH saw.
+    pub(super) fn watches_hold(&mut self, watches: &[Watch]) -> Result<bool, StoreError> {
+        for watch in watches {
+            if usize::from(watch.db) >= self.keyspace.databases() {
+                return Ok(false);
+            }
+            self.keyspace.select(watch.db);
+            let found = self.keyspace.view().version(&watch.key);
+            if found.map_err(ReadError::into_store_error)? != watch.version {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+}
