@@ -1,0 +1,98 @@
+//! The first stage of a request, which finds its command and checks that the client may send it.
+
+use std::borrow::Cow;
+
+use bytes::Bytes;
+
+use super::{Stage, Stop, answer, refusal};
+use crate::command::acl::User;
+use crate::command::admission::{self, Admitted, ClientMode, Origin, Reason, Rejection};
+use crate::command::spec::Behaviour;
+use crate::server::clients::state::ClientFlag;
+use crate::server::secrets::redact;
+use crate::server::session::commands::sentinel_port;
+use crate::server::session::context::{Context, Response};
+use crate::server::session::raising::{self, Raised};
+use crate::server::session::state::SessionState;
+use crate::server::session::transaction;
+
+/// A request that the client may send.
+pub struct AdmittedRequest<'a> {
+    /// The command, or the write that AK.ONCE wraps.
+    pub call: Admitted<'a>,
+    /// It admits further commands of this client in the same way.
+    pub origin: Origin<'a>,
+    /// The id of AK.ONCE.
+    pub once_id: Option<&'a [u8]>,
+}
+
+/// Admits a request of `user`. `raised` stands for the node once its cluster version is raised.
+pub fn admit<'a>(
+    cx: &'a Context,
+    raised: &'a Raised,
+    user: Option<&'a User>,
+    state: &mut SessionState,
+    args: &'a [Bytes],
+) -> Stage<AdmittedRequest<'a>> {
+    if args.is_empty() {
+        // An empty request has no reply, as in Redis.
+        return answer(Response::None);
+    }
+    if let Some(error) = sentinel_port::refusal(*cx, args) {
+        return answer(error);
+    }
+    let mode = ClientMode {
+        is_resp2_subscriber: cx.client.is_resp2_subscriber(),
+        is_monitor: cx.client.has(ClientFlag::Monitor),
+        in_transaction: state.transaction.is_open(),
+    };
+    if !mode.in_transaction {
+        state.queued_version = 0;
+    }
+    let mut admitted = admit_from(Origin::Client(mode, cx, user), mode, args);
+    if let Err(Rejection { reason: Reason::NeedsVersion(version), .. }) = admitted {
+        match admit_from(Origin::Client(mode, raised, user), mode, args) {
+            Ok(request) if !defers_raise(*cx, state, request.call, version) => {}
+            result => admitted = result,
+        }
+    }
+    let request = admitted.map_err(|it| Stop(refusal::handle_rejection(*cx, state, it)))?;
+    cx.client.set_last_command(request.call.table_index());
+    Ok(request)
+}
+
+fn admit_from<'a>(
+    origin: Origin<'a>,
+    mode: ClientMode,
+    args: &'a [Bytes],
+) -> Result<AdmittedRequest<'a>, Rejection<'a>> {
+    let call = admission::admit(args, origin).map_err(|it| without_secrets(it, args))?;
+    if mode.in_transaction || !call.spec().does(Behaviour::RunsOnce) {
+        return Ok(AdmittedRequest { call, origin, once_id: None });
+    }
+    let call =
+        admission::admit_wrapped(call, origin).map_err(|it| without_secrets(it, &args[2..]))?;
+    Ok(AdmittedRequest { call, origin, once_id: Some(&args[1]) })
+}
+
+/// Returns whether `call` is queued although it needs the cluster version `version`. If so, EXEC will
+/// raise it.
+pub fn defers_raise(cx: Context, state: &mut SessionState, call: Admitted, version: u16) -> bool {
+    let is_queued = state.transaction.is_open() && !transaction::runs_at_once(call.spec());
+    let defers = is_queued && raising::is_up_to_request(cx, version);
+    if defers {
+        state.queued_version = state.queued_version.max(version);
+    }
+    defers
+}
+
+/// Removes passwords from the error for an unknown command, which quotes the arguments.
+fn without_secrets<'a>(rejection: Rejection<'a>, args: &[Bytes]) -> Rejection<'a> {
+    if rejection.call.is_none()
+        && let Cow::Owned(redacted) = redact(args)
+        && let Err(Rejection { reply, .. }) = admission::admit(&redacted, Origin::Log)
+    {
+        return Rejection { reply, ..rejection };
+    }
+    rejection
+}

@@ -1,0 +1,93 @@
+//! Chooses the handler of a command that concerns the connection or the node.
+
+use resp::Reply;
+
+use crate::command::admission::Admitted;
+use crate::command::connection::{Connection, Server};
+use crate::command::parse::is;
+use crate::command::users::DeniedIn;
+use crate::server::clients::state::ClientFlag;
+use crate::server::session::commands::{self, debug, member, subscribe};
+use crate::server::session::context::{Context, Handled, Lookahead, Response};
+use crate::server::session::export::Exporting;
+use crate::server::session::parked::{save, wait};
+use crate::server::session::reply_mode::ReplyMode;
+use crate::server::session::state::SessionState;
+use crate::server::session::transaction::TransactionState;
+
+pub fn run(
+    cx: Context,
+    state: &mut SessionState,
+    call: Admitted,
+    command: Connection,
+    lookahead: Lookahead,
+) -> Handled {
+    use Connection::{Discard, Echo, Multi, Ping, Select, Unwatch};
+    // These commands neither read data nor change how replies are encoded, so they need not wait
+    // for the session's earlier writes.
+    if !matches!(command, Ping | Echo | Select | Multi | Discard | Unwatch) {
+        state.pipeline.require_empty()?;
+    }
+    let args = call.args();
+    // Reading the log or a snapshot can wait for the disk.
+    if command == Connection::Backup && !is(&args[1], "STATUS") {
+        cx.require_long_step()?;
+    }
+    Ok(match command {
+        Multi => state.transaction.begin().into(),
+        Discard => state.transaction.discard().into(),
+        Unwatch => {
+            state.transaction.unwatch();
+            Reply::OK.into()
+        }
+        Connection::Reset => reset(cx, state).into(),
+        Connection::Quit => Response::Close(Some(Reply::OK)),
+        Connection::Client if args.len() == 3 && is(&args[1], "REPLY") => {
+            state.reply_mode.set(&args[2]).map_or(Response::None, Response::Reply)
+        }
+        Connection::Wait => wait::run(cx, &mut state.parking, args, false)?.into(),
+        Connection::WaitAof => wait::run(cx, &mut state.parking, args, true)?.into(),
+        Connection::Member => member::run(cx, &mut state.parking, args)?.into(),
+        Connection::Server(Server::Save) => save::run(cx, &mut state.parking)?.into(),
+        Connection::Export(command) => {
+            let gets_pushes = cx.client.is_listener() || state.tracking.is_on();
+            state.exporting.run(cx, command, args, gets_pushes)?
+        }
+        Connection::Server(Server::Debug) => {
+            debug::run(cx, &mut state.parking, &mut state.accounting, args)?.into()
+        }
+        Connection::Server(Server::Monitor) => {
+            cx.client.set(ClientFlag::Monitor, true);
+            let monitors = cx.shared.stats.monitors();
+            state.monitor.get_or_insert_with(|| monitors.enter(cx.client.connection().cloned()));
+            Reply::OK.into()
+        }
+        Connection::Publish | Connection::SPublish => {
+            state.publisher.publish(cx, call, lookahead)?
+        }
+        _ if call.spec().changes_subscriptions() => {
+            Response::MessagesThenReplies(subscribe::change(&cx.shared.pubsub, cx.client, call))
+        }
+        _ => match (command, commands::reply(cx, &mut state.tracking, DeniedIn::TopLevel, call)) {
+            // A successful SHUTDOWN has no reply, as in Redis.
+            (Connection::Server(Server::Shutdown), reply) if reply == Reply::OK => {
+                Response::Close(None)
+            }
+            (Connection::Client, reply) if cx.client.is_killed() => Response::Close(Some(reply)),
+            (_, reply) => reply.into(),
+        },
+    })
+}
+
+/// Implements RESET.
+pub fn reset(cx: Context, state: &mut SessionState) -> Reply {
+    state.transaction = TransactionState::default();
+    state.reply_mode = ReplyMode::default();
+    state.monitor = None;
+    state.exporting = Exporting::default();
+    cx.client.reset();
+    cx.rights.invalidate();
+    subscribe::unsubscribe_all(&cx.shared.pubsub, cx.client);
+    state.tracking.end(&cx.shared.tracking, cx.client);
+    Reply::Simple("RESET".into())
+}

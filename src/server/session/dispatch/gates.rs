@@ -1,0 +1,131 @@
+//! The stages that decide whether an admitted request may begin now.
+
+use std::time::Duration;
+
+use resp::Reply;
+
+use super::refusal::{deny, reject};
+use super::{Stage, Stop, answer};
+use crate::command::admission::Admitted;
+use crate::command::admission::out_of_memory::OUT_OF_MEMORY;
+use crate::command::connection::Connection;
+use crate::command::spec::{Kind, Spec};
+use crate::server::ClientRefusal;
+use crate::server::blocking::waiters::Awaited;
+use crate::server::session::context::{Context, Wait};
+use crate::server::session::data::DataContext;
+use crate::server::session::parked::blocked;
+use crate::server::session::raising::{self, NotRaised};
+use crate::server::session::state::SessionState;
+use crate::server::session::transaction::TransactionState;
+use crate::server::session::{commands, maxmemory};
+
+/// Refuses a request with LOADING while this node cannot know the client's rights.
+pub fn users_are_known(cx: Context, state: &mut SessionState, call: Admitted) -> Stage {
+    if cx.rights.must_wait(&call, || cx.may_read_on_replica()) {
+        return Err(Stop(deny(cx, state, *call, cx.refuse(&ClientRefusal::Loading, None))));
+    }
+    Ok(())
+}
+
+/// Makes a command wait while CLIENT PAUSE applies to it. A command that has already started is not
+/// paused.
+pub fn wait_while_paused(cx: Context, state: &SessionState, spec: &Spec) -> Result<(), Wait> {
+    if state.parking.is_parked() || state.reader.is_retrying() {
+        return Ok(());
+    }
+    let is_write = |spec: &Spec| spec.is_write() || spec.publishes();
+    let is_exec = matches!(spec.kind, Kind::Connection(Connection::Exec));
+    let writes = is_write(spec) || is_exec && state.transaction.has_queued(is_write);
+    let Some(left_ms) = cx.shared.pause.left_ms(writes, || cx.backend.stamp_ms()) else {
+        return Ok(());
+    };
+    state.pipeline.require_empty()?;
+    Err(Wait::Park(Some(Awaited::Unpaused), Some(Duration::from_millis(left_ms))))
+}
+
+/// Makes EXEC wait for the cluster version that its commands need.
+pub fn raise_version_for_exec(cx: Context, state: &mut SessionState, call: Admitted) -> Stage {
+    let Some(version) = raising::needed_by_exec(cx, state, call) else { return Ok(()) };
+    let not_raised = raising::raise(cx, state, *call, version)?;
+    state.accounting.begin_command(cx, *call);
+    match not_raised {
+        NotRaised::Refused(error) => answer(reject(state, *call, error)),
+        NotRaised::Failed(error) => {
+            state.transaction.discard();
+            answer(error)
+        }
+    }
+}
+
+/// Continues a command that is blocked. It has passed the later stages before.
+pub fn resume_blocked(cx: Context, state: &mut SessionState, call: Admitted) -> Stage {
+    if !state.parking.is_blocked() {
+        return Ok(());
+    }
+    state.accounting.begin_command(cx, *call);
+    let SessionState { pipeline, reader, tracking, parking, .. } = state;
+    Err(Stop(blocked::run(&mut DataContext { cx, pipeline, reader, tracking }, parking, call)))
+}
+
+/// Refuses a write while a script holds up the log.
+pub fn log_is_not_busy(cx: Context, state: &mut SessionState, call: Admitted) -> Stage {
+    let Some(busy) = busy_error(cx, &state.transaction, call.spec()) else { return Ok(()) };
+    state.accounting.begin_command(cx, *call);
+    answer(reject(state, *call, busy))
+}
+
+/// Returns a BUSY error if the command is certain to write and a long-running script is holding up
+/// the log. Scripts are not refused here, because they may turn out to be read-only.
+pub fn busy_error(cx: Context, transaction: &TransactionState, spec: &Spec) -> Option<Reply> {
+    let writes = |spec: &Spec| spec.is_write() && !spec.runs_lua();
+    let needs_log = match spec.kind {
+        Kind::Connection(Connection::Exec) => {
+            transaction.calls(0).any(|(_, call)| writes(call.spec()))
+        }
+        _ => writes(spec),
+    };
+    let busy = needs_log.then(|| cx.check_busy(&cx.shared.scripts.running.in_log))?.err()?;
+    // A replica also executes the long-running script, but must answer writes with a redirect
+    // instead of BUSY.
+    cx.backend.may_write().is_ok().then(|| busy.reply(None))
+}
+
+/// Refuses a command that needs memory if none is left, and otherwise records the use of its keys.
+pub fn memory_suffices(
+    cx: Context,
+    state: &mut SessionState,
+    call: Admitted,
+    is_once: bool,
+) -> Stage {
+    let Some(eviction) = cx.shared.eviction.get().filter(|it| it.is_on()) else { return Ok(()) };
+    // A repeat of AK.ONCE must get its stored reply.
+    let may_be_repeat = is_once || state.transaction.runs_once();
+    if !may_be_repeat && maxmemory::is_refused(cx, eviction, call) {
+        // The client's earlier writes may free memory.
+        state.pipeline.require_empty()?;
+        state.accounting.begin_command(cx, *call);
+        return answer(reject(state, *call, OUT_OF_MEMORY));
+    }
+    maxmemory::note_use(cx, eviction, call);
+    Ok(())
+}
+
+/// Makes SELECT wait for earlier writes that may add its database, and a range deletion for a free slot.
+pub fn wait_for_resources(
+    cx: Context,
+    state: &mut SessionState,
+    call: Admitted,
+) -> Result<(), Wait> {
+    if missing_database(cx, call).is_some() {
+        state.pipeline.require_empty()?;
+    }
+    state.deletion_slots.reserve(cx, &state.pipeline, &state.transaction, call.spec())
+}
+
+/// Returns the error of a SELECT whose database could be added, but does not exist.
+pub fn missing_database(cx: Context, call: Admitted) -> Option<Reply> {
+    let is_select = matches!(call.spec().kind, Kind::Connection(Connection::Select));
+    let db = is_select.then(|| &call.args()[1]).filter(|db| commands::is_further_db(db))?;
+    commands::existing_db(cx, db).err()
+}

@@ -1,0 +1,121 @@
+//! The path of one request through its session.
+//!
+//! [`dispatch`] lists the stages in order. Each one lets the request pass, answers it, or makes it wait,
+//! after which it begins again. [`run`] then chooses the handler. A write such as SET ends in
+//! `data/write.rs`, which adds it to the next submission; `command/apply/item.rs` has the rest of its path.
+//!
+//! The order decides which error a client gets if several apply: unknown command, wrong arity, users not
+//! known yet, not logged in, no permission, not allowed for a subscriber, forbidden, BUSY, cluster version
+//! too low. During CLIENT PAUSE, the last three are returned only after the pause ends. A client that has
+//! not logged in therefore gets no redirect, and learns no address.
+
+mod admission;
+mod connection;
+mod gates;
+mod preparation;
+mod refusal;
+
+use std::collections::VecDeque;
+
+use resp::Request;
+
+use self::admission::AdmittedRequest;
+pub use self::connection::reset;
+use super::context::{Context, Handled, Lookahead, Response, Wait};
+use super::data::{DataContext, read, scripts, tentative, write};
+use super::parked::blocked;
+use super::raising::Raised;
+use super::state::SessionState;
+use super::transaction;
+use crate::command::admission::{Action, Admitted};
+use crate::command::connection::Connection;
+use crate::planted::{Bug, plants};
+
+/// The result of a stage. `Ok` lets the request pass.
+type Stage<T = ()> = Result<T, Stop>;
+
+/// How a stage has ended the handling of a request.
+struct Stop(Handled);
+
+impl From<Wait> for Stop {
+    fn from(wait: Wait) -> Stop {
+        Stop(Err(wait))
+    }
+}
+
+/// Ends the handling of a request with this response.
+fn answer<T>(response: impl Into<Response>) -> Stage<T> {
+    Err(Stop(Ok(response.into())))
+}
+
+/// Handles the first of `requests`. Its handler may look at those behind it.
+pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Request>) -> Handled {
+    let (user, raised) = (cx.rights.user(), Raised(cx));
+    let mut stages = || -> Stage<Handled> {
+        let AdmittedRequest { call, origin, once_id } =
+            admission::admit(&cx, &raised, user.as_deref(), state, &requests[0].arguments)?;
+        gates::users_are_known(cx, state, call)?;
+        gates::wait_while_paused(cx, state, call.spec())?;
+        gates::raise_version_for_exec(cx, state, call)?;
+        gates::resume_blocked(cx, state, call)?;
+        gates::log_is_not_busy(cx, state, call)?;
+        gates::memory_suffices(cx, state, call, once_id.is_some())?;
+        gates::wait_for_resources(cx, state, call)?;
+        state.accounting.begin_command(cx, *call);
+        preparation::change_users(cx, state, call)?;
+        let logged_form = preparation::logged_form(cx, call)?;
+        let call = preparation::substitute(state, call, logged_form.as_deref(), origin)?;
+        preparation::queue_in_transaction(cx, state, call)?;
+        preparation::use_replica_cache(cx, state, call, once_id.is_some())?;
+        preparation::join_submission(cx, state, call, requests.len() == 1)?;
+        Ok(run(cx, state, call, once_id, Lookahead::new(requests, origin)))
+    };
+    stages().unwrap_or_else(|Stop(handled)| handled)
+}
+
+/// Calls the handler of a request that has passed all stages.
+fn run(
+    cx: Context,
+    state: &mut SessionState,
+    call: Admitted,
+    once_id: Option<&[u8]>,
+    lookahead: Lookahead,
+) -> Handled {
+    let SessionState { pipeline, reader, tracking, transaction, parking, accounting, .. } = state;
+    let data = &mut DataContext { cx, pipeline, reader, tracking };
+    let spec = call.spec();
+    let batch_tentatively = |data: &mut DataContext| {
+        transaction.has_no_watches().then(|| tentative::batch(data, call, lookahead))?
+    };
+    match call.action() {
+        Action::Write { check, .. } if let Some(id) = once_id => {
+            write::run_once(data, call, check, id)
+        }
+        Action::Write { .. } | Action::Read(_) if spec.waits(call.args()).is_some() => {
+            blocked::run(data, parking, call)
+        }
+        Action::Write { check, .. } if spec.runs_lua() && scripts::should_try_on_view(cx, call) => {
+            batch_tentatively(data).map_or_else(|| write::try_script(data, call, check), Ok)
+        }
+        Action::Write { check, .. } => write::run(data, call, check),
+        Action::Read(function) => {
+            if !plants(Bug::ReadOvertakesWrite)
+                && let Some(batched) = batch_tentatively(data)
+            {
+                return Ok(batched);
+            }
+            // A command that is timed individually must not also execute the reads queued behind
+            // it, or its duration would include theirs.
+            let lookahead = Some(lookahead).filter(|_| !accounting.is_timed_alone());
+            read::run(data, call, function, lookahead)
+        }
+        Action::Connection(Connection::Exec) => {
+            transaction::exec::run(data, transaction, call, lookahead)
+        }
+        Action::Connection(_) if spec.publishes() && data.pipeline.round.is_active() => {
+            Ok(transaction::exec::publish_through_log(data, call))
+        }
+        Action::Connection(Connection::Watch) => transaction.watch(data, &call.args()[1..]),
+        Action::Connection(command) => connection::run(cx, state, call, command, lookahead),
+    }
+}

@@ -1,0 +1,174 @@
+//! The stages that decide in which form, and beside which other requests, a request enters the log.
+
+use bytes::Bytes;
+
+use super::admission::defers_raise;
+use super::gates::{missing_database, wait_while_paused};
+use super::refusal::{handle_rejection, reject};
+use super::{Stage, Stop, answer};
+use crate::command::admission::{
+    Action, Admitted, Origin, Reason, Rejection, admit, admit_logged_form,
+};
+use crate::command::connection::Connection;
+use crate::command::spec::{Behaviour, Kind, Spec};
+use crate::command::users::Change;
+use crate::planted::{Bug, plants};
+use crate::server::blocking::phases::Access;
+use crate::server::session::commands::cluster;
+use crate::server::session::commands::user_changes::{self, Prepared};
+use crate::server::session::context::{Context, Response, Wait};
+use crate::server::session::data::questions::Inquiry;
+use crate::server::session::data::{DataContext, scripts, write};
+use crate::server::session::maxmemory;
+use crate::server::session::raising::Raised;
+use crate::server::session::state::SessionState;
+use crate::server::session::transaction::{self, TransactionState};
+use crate::server::users::NotLogged;
+
+/// Batches or queues the logged form of a request that changes users. A request that would change
+/// nothing passes.
+pub fn change_users(cx: Context, state: &mut SessionState, call: Admitted) -> Stage {
+    let Some(change) = Change::of(&call) else { return Ok(()) };
+    if user_changes::is_slow(change, call) {
+        cx.require_long_step()?;
+    }
+    let in_transaction = state.transaction.is_open();
+    let prepared = user_changes::prepare(cx, change, call, state.transaction.changes_users());
+    let Prepared { args, settings } = match prepared {
+        Ok(Some(prepared)) => prepared,
+        Ok(None) => return Ok(()),
+        Err(NotLogged::Invalid(error)) if in_transaction => {
+            return answer(state.transaction.queue_invalid(call, error));
+        }
+        Err(NotLogged::Invalid(error)) => return answer(error),
+        Err(NotLogged::Refused(refusal)) => {
+            return answer(reject(state, *call, cx.refuse(&refusal, None)));
+        }
+    };
+    let logged = match admit_logged_form(&args, &cx) {
+        Ok(logged) => logged,
+        Err(Rejection { reason: Reason::NeedsVersion(version), .. })
+            if let Ok(logged) = admit_logged_form(&args, &Raised(cx))
+                && defers_raise(cx, state, logged, version) =>
+        {
+            logged
+        }
+        Err(rejection) => return Err(Stop(handle_rejection(cx, state, rejection))),
+    };
+    wait_while_paused(cx, state, logged.spec())?;
+    if in_transaction {
+        return answer(state.transaction.queue_change(cx, logged, settings));
+    }
+    let Action::Write { check, .. } = logged.action() else {
+        unreachable!("the logged form of {} is a write", call.spec().name)
+    };
+    let SessionState { pipeline, reader, tracking, .. } = state;
+    pipeline.join_phase(None)?;
+    match write::run(&mut DataContext { cx, pipeline, reader, tracking }, logged, check)? {
+        Response::Batched { .. } => {
+            pipeline.change_on_success(settings);
+            answer(Response::Batched { is_last: true })
+        }
+        refused => answer(refused),
+    }
+}
+
+/// Returns the command that runs in place of `call`, such as the EVAL for an EVALSHA.
+pub fn logged_form(cx: Context, call: Admitted) -> Result<Option<Vec<Bytes>>, Wait> {
+    if !cx.is_long_step && scripts::is_slow_to_compile(cx, call) {
+        return Err(Wait::LongStep);
+    }
+    Ok(scripts::evalsha_as_eval(cx, call).or_else(|| maxmemory::logged_reset(cx, call)))
+}
+
+/// Admits the result of [`logged_form`], and returns the call that runs.
+pub fn substitute<'a>(
+    state: &mut SessionState,
+    call: Admitted<'a>,
+    logged_form: Option<&'a [Bytes]>,
+    origin: Origin,
+) -> Stage<Admitted<'a>> {
+    match logged_form.map(|args| admit(args, origin)) {
+        // The log would deny EVAL too, so this user can run only scripts that were loaded.
+        None | Some(Err(Rejection { reason: Reason::Denied, .. })) => Ok(call),
+        Some(Ok(logged)) => Ok(logged.counted_as(call)),
+        Some(Err(rejection)) => answer(reject(state, *call, rejection.reply)),
+    }
+}
+
+/// Adds a command to the open transaction, if there is one.
+pub fn queue_in_transaction(cx: Context, state: &mut SessionState, call: Admitted) -> Stage {
+    if !state.transaction.is_open() || transaction::runs_at_once(call.spec()) {
+        return Ok(());
+    }
+    answer(match missing_database(cx, call) {
+        Some(error) => state.transaction.queue_invalid(call, error),
+        None => state.transaction.queue(cx, call),
+    })
+}
+
+/// Answers the commands that a replica serves from its own cache of scripts.
+pub fn use_replica_cache(
+    cx: Context,
+    state: &mut SessionState,
+    call: Admitted,
+    is_once: bool,
+) -> Stage {
+    if is_once || !scripts::is_for_replica_cache(cx, call.spec()) {
+        return Ok(());
+    }
+    state.pipeline.require_empty()?;
+    answer(scripts::use_replica_cache(cx, call))
+}
+
+/// Makes a request wait unless it may join the submission that is being collected. `is_last` says that
+/// no request is queued behind it.
+pub fn join_submission(
+    cx: Context,
+    state: &mut SessionState,
+    call: Admitted,
+    is_last: bool,
+) -> Result<(), Wait> {
+    if cluster::scans_all_keys(call) {
+        cx.require_long_step()?;
+    }
+    if flushes_scripts(&state.transaction, call.spec()) {
+        // An earlier EVALSHA that is handled again must still find its script in the cache.
+        state.pipeline.require_no_tentative()?;
+    }
+    state.pipeline.join_phase(access_to_awaited_keys(cx, &state.transaction, call))?;
+    state.pipeline.next_inquiry = match call.spec().kind {
+        Kind::Connection(Connection::Exec) => {
+            let calls = state.transaction.calls(0).map(|(_, call)| call);
+            Inquiry::prepare(cx, &state.pipeline, calls, is_last)?
+        }
+        _ => Inquiry::prepare(cx, &state.pipeline, std::iter::once(call), is_last)?,
+    };
+    Ok(())
+}
+
+fn flushes_scripts(transaction: &TransactionState, spec: &Spec) -> bool {
+    let flushes = |spec: &Spec| spec.does(Behaviour::FlushesScripts);
+    flushes(spec) || transaction.has_queued(flushes)
+}
+
+/// Returns how a command may change keys that other clients are blocked on: by adding elements,
+/// removing them, or both. Returns `None` if it does neither.
+fn access_to_awaited_keys(
+    cx: Context,
+    transaction: &TransactionState,
+    call: Admitted,
+) -> Option<Access> {
+    let blocked = &cx.shared.blocked;
+    match call.spec().kind {
+        _ if blocked.count() == 0 || plants(Bug::WaiterOvertaken) => None,
+        Kind::Write { .. } => {
+            blocked.access([(cx.client.db(), call.spec(), call.args())].into_iter())
+        }
+        Kind::Connection(Connection::Exec) => {
+            let calls = transaction.calls(cx.client.db());
+            blocked.access(calls.map(|(db, call)| (db, call.spec(), call.args())))
+        }
+        _ => None,
+    }
+}
