@@ -4,7 +4,6 @@
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Output, Stdio};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use resp::Reply;
@@ -13,8 +12,8 @@ use tempfile::TempDir;
 
 use crate::{
     Access, Client, ClusterConfig, HTTP_PORT_OFFSET, NodeConfig, NodeProcess, PEER_PORT_OFFSET,
-    POLL_INTERVAL, PORT_OFFSETS, REPLY_TIMEOUT, Report, WAIT_TIMEOUT, eventually, free_ports,
-    program, redis_cli, run,
+    POLL_INTERVAL, REPLY_TIMEOUT, Report, WAIT_TIMEOUT, eventually, free_ports, program, redis_cli,
+    run, share_machine,
 };
 
 /// How many lines from the end of each node's log a failed test prints.
@@ -22,14 +21,6 @@ const LOG_LINES_SHOWN: usize = 60;
 
 /// The table that makes clients and peers use TLS. It goes at the end of a cluster's settings.
 pub const TLS_REQUIRED: &str = "[tls]\nclients = \"require\"\npeers = \"require\"\n";
-
-static MACHINE: Mutex<()> = Mutex::new(());
-
-/// Waits until no other test of this process runs a cluster, so that tests do not disturb each
-/// other's timing. [`Cluster`] takes this lock itself.
-pub fn lock_machine() -> MutexGuard<'static, ()> {
-    MACHINE.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// A cluster with one process for each node.
 pub struct Cluster {
@@ -42,7 +33,6 @@ pub struct Cluster {
     /// Variables that are added to the environment of each node when it starts.
     environment: Vec<(String, String)>,
     _dir: TempDir,
-    lock: Option<MutexGuard<'static, ()>>,
 }
 
 struct Node {
@@ -121,7 +111,7 @@ impl Cluster {
         engine: impl Fn(usize) -> &'static str,
         id: &str,
     ) -> Cluster {
-        let lock = lock_machine();
+        share_machine();
         let first = free_ports(count);
         let address = |port: u16| format!("127.0.0.1:{port}");
         let node_config = |(member, port): (usize, u16)| NodeConfig {
@@ -143,23 +133,13 @@ impl Cluster {
         };
         let nodes = config.nodes.iter().map(node).collect();
         let (access, environment) = (Access::default(), Vec::new());
-        Cluster { nodes, file, config, access, environment, _dir: dir, lock: Some(lock) }
-    }
-
-    /// Lets other tests run their clusters. It is for a test that mostly waits, and has no deadline of its own.
-    pub fn share_machine(&mut self) {
-        drop(self.lock.take());
+        Cluster { nodes, file, config, access, environment, _dir: dir }
     }
 
     /// Adds a stopped node that the config file does not list, and returns its number.
     pub fn reserve_node(&mut self) -> usize {
         let member = self.nodes.len();
-        let is_reserved = |port: u16| {
-            let known = (0..member).map(|it| self.port(it).parse::<u16>().expect("a port"));
-            known.map(|it| it.abs_diff(port)).any(|distance| PORT_OFFSETS.contains(&distance))
-        };
-        let port = std::iter::repeat_with(|| free_ports(1)).find(|port| !is_reserved(*port));
-        let port = port.expect("the search ends only with a port");
+        let port = free_ports(1);
         let name = NodeConfig::name_of(member);
         self.nodes.push(Node {
             process: NodeProcess::new(&name, &self.file),

@@ -12,19 +12,20 @@ mod client;
 mod cluster;
 mod config;
 pub mod differential;
+mod machine;
 mod process;
 mod redis;
 pub mod text;
 mod variables;
 
 use std::io::Write;
-use std::net::TcpListener;
 use std::time::{Duration, Instant};
 
 pub use access::Access;
 pub use client::{Client, Report};
-pub use cluster::{Cluster, TLS_REQUIRED, lock_machine};
+pub use cluster::{Cluster, TLS_REQUIRED};
 pub use config::{ClusterConfig, NodeConfig};
+pub use machine::{free_ports, run_alone, share_machine};
 pub use process::{NodeProcess, peak_memory_mib, program, redis_cli, released_program, run};
 pub use redis::Redis;
 pub use variables::{check_variables, env_number, selected_seeds};
@@ -59,23 +60,6 @@ pub fn eventually<T>(condition: &str, mut probe: impl FnMut() -> Option<T>) -> T
         assert!(Instant::now() < deadline, "timed out after {timeout:?}: {condition}");
         std::thread::sleep(POLL_INTERVAL);
     }
-}
-
-/// Returns the first of `count` consecutive free ports whose peer and HTTP ports are free too.
-///
-/// The ports are below the ephemeral range, so no outgoing connection takes the port of a node
-/// while that node is down.
-pub fn free_ports(count: u16) -> u16 {
-    let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
-    for _ in 0..1000 {
-        let first = fastrand::u16(10_000..31_000);
-        if (first..first + count)
-            .all(|port| PORT_OFFSETS.iter().all(|offset| is_free(port + offset)))
-        {
-            return first;
-        }
-    }
-    panic!("cannot find {count} consecutive free ports");
 }
 
 /// Reports that the current test cannot run here. The caller then returns early.

@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use resp::Reply;
-use test_support::{Client, Cluster, eventually};
+use test_support::{Client, Cluster, eventually, run_alone};
 
 use crate::wire::Wire;
 
@@ -66,6 +66,7 @@ fn shutdown_stops_the_master_and_a_replica_takes_over() {
 
 #[test]
 fn debug_sleep_blocks_only_its_own_connection() {
+    run_alone();
     let cluster = Cluster::start_with("enable_debug_command = \"local\"\n");
     let master = cluster.master();
     assert_eq!(cluster.redis_cli(master, &["CONFIG", "RESETSTAT"]).trim(), "OK");
@@ -94,6 +95,7 @@ fn debug_sleep_blocks_only_its_own_connection() {
 /// Stopping a node must not wait for slow reads. The test queues six reads that take seconds each.
 #[test]
 fn a_stop_does_not_wait_for_long_reads() {
+    run_alone();
     let mut cluster = Cluster::single_node();
     cluster.master();
     for (key, letter) in [("long", "x"), ("longer", "y")] {
@@ -159,6 +161,7 @@ fn a_monitor_receives_commands_and_is_disconnected_when_it_stops_reading() {
 
 #[test]
 fn client_kill_cancels_a_long_read() {
+    run_alone();
     let cluster = Cluster::start();
     let master = cluster.master();
     // Matching one of these keys against the pattern takes many milliseconds.

@@ -7,7 +7,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use resp::Reply;
-use test_support::{Client, Cluster, eventually};
+use test_support::{Client, Cluster, eventually, run_alone};
 
 const KEYS: usize = 30_000;
 /// A value of 100 bytes.
@@ -112,6 +112,7 @@ fn end(working: Vec<JoinHandle<Latencies>>, done: &AtomicBool) -> Vec<Latencies>
 /// same time without a deletion, as a baseline for the machine's own latency.
 #[test]
 fn other_clients_are_served_while_a_large_range_is_deleted() {
+    run_alone();
     let asked_for = std::env::var("ARAKOON_RANGE_KEYS").ok();
     let keys = asked_for.as_ref().map_or(KEYS, |keys| keys.parse().expect("a number"));
     let cluster = Cluster::start();

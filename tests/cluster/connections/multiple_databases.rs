@@ -3,7 +3,7 @@
 
 use std::process::{Child, Command, Stdio};
 
-use test_support::{Cluster, eventually, free_ports, lock_machine, program, redis_cli};
+use test_support::{Cluster, eventually, free_ports, program, redis_cli, share_machine};
 
 #[test]
 fn without_a_redis_cluster_every_client_sees_all_databases() {
@@ -26,7 +26,7 @@ fn without_a_redis_cluster_every_client_sees_all_databases() {
 
 #[test]
 fn a_flag_of_serve_and_dev_switches_the_redis_cluster_off() {
-    let _lock = lock_machine();
+    share_machine();
     for command in ["serve", "dev"] {
         let (dir, port) =
             (tempfile::tempdir().expect("create a directory"), free_ports(3).to_string());

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use resp::Reply;
-use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually};
+use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually, run_alone};
 
 /// A subscriber to all channels. It records the events that name `mymaster` or no master at all.
 struct Listener {
@@ -113,6 +113,7 @@ fn a_handover_publishes_a_switch_but_no_odown() {
 
 #[test]
 fn the_last_master_is_reported_while_there_is_no_master() {
+    run_alone();
     let mut cluster = Cluster::start();
     let master = cluster.master();
     let last = cluster.replica();

@@ -7,7 +7,9 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 
 use rustix::process::{Pid, Signal, geteuid, kill_process};
 use tempfile::TempDir;
-use test_support::{eventually, free_ports, lock_machine, program, redis_cli, report_skipped, run};
+use test_support::{
+    eventually, free_ports, program, redis_cli, report_skipped, run, share_machine,
+};
 
 struct Dev {
     process: Child,
@@ -103,7 +105,7 @@ fn runs(pid: u32) -> bool {
 
 #[test]
 fn dev_leaves_no_process_after_sigkill_and_keeps_its_data() {
-    let _lock = lock_machine();
+    share_machine();
     let dir = TempDir::new().expect("create a directory");
     let port = free_ports(3);
     let any = port.to_string();
@@ -142,7 +144,7 @@ fn the_tutorial_shows_a_failover_and_a_node_that_catches_up() {
     if !geteuid().is_root() {
         return report_skipped("only root can create a network namespace");
     }
-    let _lock = lock_machine();
+    share_machine();
     let dir = TempDir::new().expect("create a directory");
     let mut dev = Dev::start_isolated(dir.path());
     let page = include_str!("../../../docs/getting-started.md");
@@ -179,7 +181,7 @@ fn only_a_cluster_named_dev_is_changed_at_the_default_address() {
     if !geteuid().is_root() {
         return report_skipped("only root can create a network namespace");
     }
-    let _lock = lock_machine();
+    share_machine();
     let dir = TempDir::new().expect("create a directory");
     let node = |n| {
         format!(
@@ -204,7 +206,7 @@ fn only_a_cluster_named_dev_is_changed_at_the_default_address() {
 /// goes to a pager. `arakoon dev` must still be able to stop its nodes.
 #[test]
 fn dev_stops_its_nodes_while_its_output_is_blocked() {
-    let _lock = lock_machine();
+    share_machine();
     let dir = TempDir::new().expect("create a directory");
     let port = free_ports(3);
     let mut dev = Dev::start(port, dir.path());
@@ -224,7 +226,7 @@ fn dev_stops_its_nodes_while_its_output_is_blocked() {
 
 #[test]
 fn dev_requires_tls_and_keeps_its_authority() {
-    let _lock = lock_machine();
+    share_machine();
     let dir = TempDir::new().expect("create a directory");
     let (port, ca) = (free_ports(3), dir.path().join("tls/ca.crt"));
     let options = ["--tls", "--cacert", ca.to_str().expect("UTF-8"), "-c"];
@@ -247,7 +249,7 @@ fn dev_requires_tls_and_keeps_its_authority() {
 
 #[test]
 fn a_low_limit_on_open_files_causes_no_warning() {
-    let _machine = lock_machine();
+    share_machine();
     let (dir, port) = (TempDir::new().expect("create a directory"), free_ports(4));
     let mut command = Command::new("sh");
     command.args(["-c", "ulimit -n 1024 && exec \"$@\"", "sh"]).arg(program());

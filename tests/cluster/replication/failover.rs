@@ -3,12 +3,13 @@
 use std::time::{Duration, Instant};
 
 use resp::Reply;
-use test_support::{Client, Cluster, REPLY_TIMEOUT, env_number, eventually};
+use test_support::{Client, Cluster, REPLY_TIMEOUT, env_number, eventually, run_alone};
 
 use crate::load::Load;
 
 #[test]
 fn acknowledged_writes_survive_kills_of_the_master() {
+    run_alone();
     let mut cluster = Cluster::start();
     let load = Load::start(&cluster);
     let mut killed_at = Vec::new();
@@ -36,6 +37,7 @@ fn acknowledged_writes_survive_kills_of_the_master() {
 /// covers both modes.
 #[test]
 fn acknowledged_writes_of_very_many_clients_survive_kills_of_the_master() {
+    run_alone();
     let mut cluster = Cluster::start();
     let many = Load::start_many(&cluster, 300);
     let few = Load::start(&cluster);
@@ -58,6 +60,7 @@ fn acknowledged_writes_of_very_many_clients_survive_kills_of_the_master() {
 
 #[test]
 fn a_graceful_stop_of_the_master_pauses_writes_only_briefly() {
+    run_alone();
     let mut cluster = Cluster::start();
     let load = Load::start(&cluster);
     load.wait_for(200);
@@ -78,6 +81,7 @@ fn a_graceful_stop_of_the_master_pauses_writes_only_briefly() {
 
 #[test]
 fn a_stalled_master_serves_no_stale_read() {
+    run_alone();
     let cluster = Cluster::start();
     let load = Load::start_with_timeout(&cluster, Duration::from_millis(300));
     load.wait_for(200);

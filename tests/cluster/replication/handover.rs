@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use resp::Reply;
-use test_support::{Client, Cluster, env_number, eventually};
+use test_support::{Client, Cluster, env_number, eventually, run_alone};
 
 use crate::load::Load;
 
@@ -16,6 +16,7 @@ const GAP_MAX: Duration = Duration::from_millis(250);
 
 #[test]
 fn the_master_hands_over_to_the_requested_replica() {
+    run_alone();
     let cluster = Cluster::start();
     let load = Load::start(&cluster);
     let (mut asked, mut missed) = (Vec::new(), 0);
@@ -57,6 +58,7 @@ fn the_master_hands_over_to_the_requested_replica() {
 
 #[test]
 fn a_handover_to_a_stalled_replica_is_aborted() {
+    run_alone();
     let cluster = Cluster::start();
     let load = Load::start(&cluster);
     load.wait_for(100);
@@ -89,6 +91,7 @@ fn a_handover_to_a_stalled_replica_is_aborted() {
 
 #[test]
 fn a_replica_without_a_majority_does_not_become_master_by_force() {
+    run_alone();
     let mut cluster = Cluster::start();
     let last = cluster.replica();
     for member_id in (0..3).filter(|member_id| *member_id != last) {
@@ -120,6 +123,7 @@ fn read_until(stream: &mut TcpStream, wanted: &str) -> String {
 
 #[test]
 fn subscribers_are_notified_of_a_new_master_and_stay_connected() {
+    run_alone();
     let cluster = Cluster::start();
     let master = cluster.master();
     let target = cluster.replica();
@@ -156,6 +160,7 @@ fn subscribers_are_notified_of_a_new_master_and_stay_connected() {
 
 #[test]
 fn every_discovery_command_on_every_node_names_the_master() {
+    run_alone();
     let cluster = Cluster::start();
     let master = cluster.master();
     let port = cluster.port(master).to_owned();
@@ -193,6 +198,7 @@ fn every_discovery_command_on_every_node_names_the_master() {
 
 #[test]
 fn a_replica_reads_its_own_state_only_in_readonly_mode() {
+    run_alone();
     let cluster = Cluster::start();
     let (master, replica) = (cluster.master(), cluster.replica());
     assert_eq!(cluster.redis_cli(master, &["set", "a", "1"]), "OK");
@@ -226,6 +232,7 @@ fn is_moved(client: &mut Client) -> Option<bool> {
 /// A Sentinel library does not follow MOVED, and looks for the master only when it has no connection.
 #[test]
 fn a_former_master_closes_a_late_connection_that_ignores_moved() {
+    run_alone();
     let mut cluster = Cluster::start();
     for restarts in [false, true] {
         // The attempt is repeated if a busy machine delays it, or if the same node is elected again.
@@ -257,6 +264,7 @@ fn a_former_master_closes_a_late_connection_that_ignores_moved() {
 
 #[test]
 fn a_node_that_was_never_the_master_keeps_a_connection_that_ignores_moved() {
+    run_alone();
     let cluster = Cluster::start_with("lease = \"2s\"");
     let address = cluster.address(cluster.replica());
     let mut client = Client::connect(address, Duration::from_secs(30)).expect("connect");

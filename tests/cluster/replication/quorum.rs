@@ -4,7 +4,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use resp::Reply;
-use test_support::{Client, Cluster, REPLY_TIMEOUT, eventually, program, run};
+use test_support::{Client, Cluster, REPLY_TIMEOUT, eventually, program, run, run_alone};
 
 /// The time within which an error must arrive: two leases but at least 1 s, plus a margin for a
 /// busy machine.
@@ -12,6 +12,7 @@ const BOUND: Duration = Duration::from_millis(1500);
 
 #[test]
 fn a_node_without_a_quorum_refuses_commands_until_a_second_node_returns() {
+    run_alone();
     let mut cluster = Cluster::start();
     let master = cluster.master();
     assert_eq!(cluster.redis_cli(master, &["set", "before", "1"]), "OK");
@@ -87,6 +88,7 @@ fn answers_without_quorum(cluster: &Cluster, master: usize) -> Vec<String> {
 
 #[test]
 fn proposed_writes_fail_with_uncertain_within_the_bound() {
+    run_alone();
     let cluster = Cluster::start();
     let mut attempts = 0;
     let master = loop {
@@ -125,6 +127,7 @@ fn proposed_writes_fail_with_uncertain_within_the_bound() {
 
 #[test]
 fn status_shows_no_version_before_the_bootstrap() {
+    run_alone();
     let mut cluster = Cluster::stopped(3, "");
     cluster.start_node(0);
     let text = eventually("status explains the wait", || {
@@ -135,6 +138,7 @@ fn status_shows_no_version_before_the_bootstrap() {
 
 #[test]
 fn status_reports_roles_and_progress() {
+    run_alone();
     let mut cluster = Cluster::start();
     let master = cluster.master();
     assert_eq!(cluster.redis_cli(master, &["set", "a", "1"]), "OK");

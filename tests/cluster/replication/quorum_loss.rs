@@ -5,7 +5,7 @@ use std::io::Write;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use test_support::{Cluster, eventually};
+use test_support::{Cluster, eventually, run_alone};
 
 /// The time within which an error reply must arrive: two lease periods or 1 s, whichever is longer,
 /// plus a margin for a busy machine.
@@ -23,6 +23,7 @@ const TRANSACTION: &str = "MULTI\nSET a 3\nGET a\nEXEC\n";
 
 #[test]
 fn errors_are_fast_when_the_other_nodes_are_killed() {
+    run_alone();
     for master_is_left in [true, false] {
         query_last_node(master_is_left, |cluster, member_id| cluster.kill(member_id));
     }
@@ -30,6 +31,7 @@ fn errors_are_fast_when_the_other_nodes_are_killed() {
 
 #[test]
 fn errors_are_fast_when_the_other_nodes_are_stalled() {
+    run_alone();
     for master_is_left in [true, false] {
         query_last_node(master_is_left, |cluster, member_id| cluster.stall(member_id));
     }

@@ -4,7 +4,7 @@ use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use resp::Reply;
-use test_support::{Cluster, eventually};
+use test_support::{Cluster, eventually, run_alone};
 
 use crate::load::Load;
 
@@ -57,6 +57,7 @@ fn partial_store_files_left_by_a_kill_are_harmless() {
 
 #[test]
 fn a_graceful_stop_of_all_nodes_loses_nothing_and_restarts_quickly() {
+    run_alone();
     let mut cluster = Cluster::start();
     let load = Load::start(&cluster);
     load.wait_for(1000);

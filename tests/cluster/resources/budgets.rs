@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
 
 use resp::Reply;
-use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually, peak_memory_mib};
+use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually, peak_memory_mib, run_alone};
 
 use crate::storage::released_formats::open;
 
@@ -21,6 +21,7 @@ fn call(client: &mut Client, line: &str) -> Reply {
 /// a later entry at least once.
 #[test]
 fn concurrent_transactions_get_the_results_that_each_gets_alone() {
+    run_alone();
     let cluster = Cluster::start_with("lease = \"2s\"");
     let mut first = connect(&cluster);
     call(&mut first, "SETRANGE large 1000000 x");
@@ -46,6 +47,7 @@ fn concurrent_transactions_get_the_results_that_each_gets_alone() {
 
 #[test]
 fn a_pipeline_of_writes_with_large_replies_holds_bounded_memory() {
+    run_alone();
     let cluster = Cluster::single_node();
     let mut client = connect(&cluster);
     client.call(&[&b"RPUSH"[..], b"ring", &vec![b'x'; 8 << 20]]).expect("a reply");
@@ -61,6 +63,7 @@ fn a_pipeline_of_writes_with_large_replies_holds_bounded_memory() {
 /// its copy, a reply of 15 MB would take about 300 MB.
 #[test]
 fn the_elements_of_a_reply_do_not_keep_their_rows_in_memory() {
+    run_alone();
     const ELEMENTS: usize = 200_000;
     let mut cluster = Cluster::single_node();
     let mut client = connect(&cluster);
@@ -95,6 +98,7 @@ fn the_elements_of_a_reply_do_not_keep_their_rows_in_memory() {
 
 #[test]
 fn large_writes_of_many_clients_wait_instead_of_failing() {
+    run_alone();
     let cluster = Cluster::start_with("lease = \"2s\"");
     let value = vec![b'v'; 8 << 20];
     std::thread::scope(|scope| {
@@ -113,6 +117,7 @@ fn large_writes_of_many_clients_wait_instead_of_failing() {
 /// that computes a NaN score.
 #[test]
 fn a_node_that_version_1_left_in_a_crash_loop_serves_all_its_data() {
+    run_alone();
     let mut cluster = open("crash-loop-1-sled", "sled");
     for _ in 0..2 {
         let mut client = connect(&cluster);
@@ -137,6 +142,7 @@ fn a_node_that_version_1_left_in_a_crash_loop_serves_all_its_data() {
 /// The unread replies exceed the 1 GiB above which large reads wait.
 #[test]
 fn only_large_replies_wait_for_clients_that_do_not_read_and_only_on_the_master() {
+    run_alone();
     let cluster = Cluster::start_with("lease = \"2s\"");
     let (master, mut client) = (cluster.master(), connect(&cluster));
     call(&mut client, "SETRANGE large 15000000 x");

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use rustix::param::clock_ticks_per_second;
-use test_support::Cluster;
+use test_support::{Cluster, run_alone};
 
 /// Returns the processor time that a process or thread has used, given its directory in `/proc`.
 pub fn processor_time(directory: impl AsRef<Path>) -> Duration {
@@ -20,6 +20,7 @@ pub fn processor_time(directory: impl AsRef<Path>) -> Duration {
 
 #[test]
 fn an_idle_node_hardly_uses_the_processor() {
+    run_alone();
     let cluster = Cluster::start();
     // Give the nodes time to finish their startup work: the first snapshot, flush and log segment.
     std::thread::sleep(Duration::from_secs(1));

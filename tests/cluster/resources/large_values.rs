@@ -5,7 +5,9 @@ use std::path::Path;
 
 use resp::Reply;
 use tempfile::TempDir;
-use test_support::{Cluster, WAIT_TIMEOUT, eventually, program, released_program, report_skipped};
+use test_support::{
+    Cluster, WAIT_TIMEOUT, eventually, program, released_program, report_skipped, run_alone,
+};
 
 const VALUE_BYTES: usize = 100 << 10;
 
@@ -61,6 +63,7 @@ fn disk_mib(path: &Path) -> u64 {
 
 #[test]
 fn reading_large_values_does_not_keep_them_in_memory() {
+    run_alone();
     let mut cluster = Cluster::stopped(1, "");
     cluster.set_node_settings("memory = \"256MiB\"\ncache = \"8MiB\"");
     cluster.start_all();
@@ -79,6 +82,7 @@ fn reading_large_values_does_not_keep_them_in_memory() {
 
 #[test]
 fn flushall_frees_the_store_across_restarts() {
+    run_alone();
     let mut cluster = Cluster::start();
     let store_mib = |cluster: &Cluster, member| disk_mib(&cluster.dir(member).join("store"));
     write(&cluster, 0..600);
@@ -104,6 +108,7 @@ fn flushall_frees_the_store_across_restarts() {
 
 #[test]
 fn an_earlier_release_rebuilds_a_store_with_value_files_or_a_later_generation() {
+    run_alone();
     let Some(released) = released_program() else {
         return report_skipped("set ARAKOON_RELEASED to the program of an earlier release");
     };

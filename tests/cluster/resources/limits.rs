@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use resp::Reply;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use test_support::{Client, Cluster, REPLY_TIMEOUT, eventually, report_reduced};
+use test_support::{Client, Cluster, REPLY_TIMEOUT, eventually, report_reduced, run_alone};
 
 use crate::load::Load;
 
@@ -22,6 +22,7 @@ fn memory_mib(pid: u32) -> u64 {
 
 #[test]
 fn too_large_a_value_is_refused_with_its_size_and_the_limit() {
+    run_alone();
     // Use a long lease, because the three nodes share one disk and each must sync 16 MiB within two
     // lease periods.
     let cluster = Cluster::start_with("lease = \"2s\"");
@@ -56,6 +57,7 @@ fn too_large_a_value_is_refused_with_its_size_and_the_limit() {
 /// Each key in this test is larger than one shard of any of the node's caches.
 #[test]
 fn keys_of_megabytes_are_written_flushed_and_read_again() {
+    run_alone();
     let cluster = Cluster::start_with("lease = \"2s\"");
     let master = cluster.master();
     let mut client =
@@ -86,6 +88,7 @@ fn keys_of_megabytes_are_written_flushed_and_read_again() {
 
 #[test]
 fn a_header_alone_takes_no_memory() {
+    run_alone();
     let cluster = Cluster::single_node();
     let before = memory_mib(cluster.pid(0));
     let mut announced: Vec<TcpStream> = (0..20)
@@ -145,6 +148,7 @@ fn connections() -> usize {
 
 #[test]
 fn ten_thousand_idle_connections_cost_little_memory_and_time() {
+    run_alone();
     let count = connections();
     let cluster = Cluster::start();
     let master = cluster.master();
@@ -185,6 +189,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_millis(900);
 
 #[test]
 fn a_burst_of_connections_waits_in_the_queue_until_the_node_accepts_them() {
+    run_alone();
     let queue_max = std::fs::read_to_string("/proc/sys/net/core/somaxconn")
         .expect("the Linux kernel provides this");
     let queue_max: usize = queue_max.trim().parse().expect("a number");
@@ -210,6 +215,7 @@ fn a_burst_of_connections_waits_in_the_queue_until_the_node_accepts_them() {
 /// passed a quiescent state. Growing it to 1,000 clients can take a second in total.
 #[test]
 fn the_file_descriptor_table_is_sized_for_maxclients_at_startup() {
+    run_alone();
     let cluster = Cluster::single_node();
     let allowed = cluster.redis_cli(0, &["config", "get", "maxclients"]);
     let allowed: u64 = allowed.lines().last().and_then(|it| it.parse().ok()).expect("a number");
@@ -225,6 +231,7 @@ fn the_file_descriptor_table_is_sized_for_maxclients_at_startup() {
 
 #[test]
 fn setting_the_allocators_purge_delay_keeps_the_pid_name_and_arguments() {
+    run_alone();
     let cluster = Cluster::single_node();
     let file = |name: &str| {
         std::fs::read(format!("/proc/{}/{name}", cluster.pid(0)))

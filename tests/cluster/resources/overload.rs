@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use resp::Reply;
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
-use test_support::{Cluster, eventually};
+use test_support::{Cluster, eventually, run_alone};
 
 use crate::wire::Wire;
 
@@ -27,6 +27,7 @@ fn numbered(command: &[&str], numbers: std::ops::Range<usize>) -> Vec<String> {
 
 #[test]
 fn heavy_reads_on_one_processor_starve_neither_the_lease_nor_other_clients() {
+    run_alone();
     let cluster = on_one_processor();
     let mut wire = Wire::to_master(&cluster);
     for command in [&["RPUSH", "list"][..], &["MSET"]] {
@@ -69,6 +70,7 @@ fn heavy_reads_on_one_processor_starve_neither_the_lease_nor_other_clients() {
 #[test]
 #[cfg(feature = "planted-bugs")]
 fn a_disk_read_that_takes_four_leases_does_not_cost_the_lease() {
+    run_alone();
     let mut cluster = Cluster::start();
     assert_eq!(Wire::to_master(&cluster).ask("SET cold-key value"), Reply::OK);
     // After a graceful restart the key is on disk only.
@@ -88,6 +90,7 @@ fn a_disk_read_that_takes_four_leases_does_not_cost_the_lease() {
 #[test]
 #[cfg(feature = "planted-bugs")]
 fn reads_from_a_slow_disk_run_in_parallel_and_delay_no_other_client() {
+    run_alone();
     let mut cluster = Cluster::single_node();
     let keys: Vec<String> = (0..17).map(|number| format!("{number}-cold")).collect();
     let mset = |keys: &[String]| {
@@ -126,6 +129,7 @@ fn reads_from_a_slow_disk_run_in_parallel_and_delay_no_other_client() {
 
 #[test]
 fn many_long_reads_are_queued_instead_of_refused() {
+    run_alone();
     let cluster = Cluster::single_node();
     let mut wire = Wire::to_master(&cluster);
     for (key, first) in [("a", 0), ("b", 9_999)] {
@@ -141,6 +145,7 @@ fn many_long_reads_are_queued_instead_of_refused() {
 
 #[test]
 fn large_messages_and_writes_of_many_clients_are_queued() {
+    run_alone();
     let cluster = Cluster::start_with("lease = \"2s\"");
     let mut wire = Wire::to_master(&cluster);
     let value = vec![b'v'; 8_000_000];
@@ -165,6 +170,7 @@ fn large_messages_and_writes_of_many_clients_are_queued() {
 
 #[test]
 fn output_limits_come_from_the_file_and_from_config_set() {
+    run_alone();
     let directory = tempfile::tempdir().expect("create a directory");
     let cluster =
         Cluster::start_in(directory, 1, "client_output_buffer_limit = \"pubsub 1mb 0 0\"");

@@ -5,8 +5,8 @@ use std::process::Command;
 use resp::Reply;
 use tempfile::TempDir;
 use test_support::{
-    Client, Cluster, NodeProcess, REPLY_TIMEOUT, TLS_REQUIRED, eventually, free_ports,
-    lock_machine, program, redis_cli,
+    Client, Cluster, NodeProcess, REPLY_TIMEOUT, TLS_REQUIRED, eventually, free_ports, program,
+    redis_cli, share_machine,
 };
 
 use super::{Outcome, PASSWORD, arakoon, write};
@@ -117,7 +117,8 @@ fn an_administrator_with_only_a_certificate_can_load_the_users() {
 
 #[test]
 fn a_standalone_node_warns_of_a_lock_out_and_the_manual_ends_it() {
-    let (_lock, dir) = (lock_machine(), TempDir::new().expect("create a directory"));
+    share_machine();
+    let dir = TempDir::new().expect("create a directory");
     let (port, data) = (free_ports(1), dir.path().join("arakoon-data"));
     let mut node = NodeProcess::new("n1", &dir.path().join("single.toml"));
     node.arguments = vec!["--port".into(), port.to_string().into(), "--dir".into(), data.into()];

@@ -8,7 +8,7 @@ use std::process::Command;
 
 use arakoon::config::{Config, EngineKind};
 use tempfile::TempDir;
-use test_support::{Cluster, NodeProcess, eventually, free_ports, lock_machine, program};
+use test_support::{Cluster, NodeProcess, eventually, free_ports, program, share_machine};
 
 use super::Outcome;
 
@@ -64,7 +64,8 @@ impl Workspace {
 
 #[test]
 fn the_files_of_init_pass_the_check_and_start_a_secure_cluster() {
-    let (_lock, space) = (lock_machine(), Workspace::new());
+    share_machine();
+    let space = Workspace::new();
     let port = space.init_local(3, "--data-dir data --tls --password-file password.txt");
     let mode = fs::metadata(space.path("password.txt")).expect("it exists").permissions().mode();
     assert_eq!((mode & 0o777, space.read("password.txt").trim().len()), (0o600, 64));
@@ -165,7 +166,8 @@ fn init_refuses_wrong_arguments_and_replaces_no_file() {
 
 #[test]
 fn check_reports_all_problems_at_once() {
-    let (_lock, space) = (lock_machine(), Workspace::new());
+    share_machine();
+    let space = Workspace::new();
     let port = space.init_local(3, "--data-dir data --tls --password-file password.txt");
     let _taken = TcpListener::bind(("127.0.0.1", port)).expect("the port is free");
     for name in ["password.txt", "tls/peer-n1.key"] {
@@ -188,7 +190,8 @@ fn check_reports_all_problems_at_once() {
 
 #[test]
 fn check_tests_the_addresses_that_override_the_config() {
-    let (_lock, space) = (lock_machine(), Workspace::new());
+    share_machine();
+    let space = Workspace::new();
     space.init_local(1, "--data-dir data");
     let taken = TcpListener::bind("127.0.0.1:0").expect("a port is free");
     let address = taken.local_addr().expect("the socket is bound");

@@ -5,7 +5,7 @@ use std::process::Command;
 use rustix::process::geteuid;
 use tempfile::TempDir;
 use test_support::{
-    ClusterConfig, NodeConfig, NodeProcess, eventually, lock_machine, program, report_skipped,
+    ClusterConfig, NodeConfig, NodeProcess, eventually, program, report_skipped, share_machine,
 };
 
 use super::{Outcome, PASSWORD};
@@ -18,7 +18,7 @@ fn a_node_beyond_loopback_warns_until_it_has_a_password() {
     if !geteuid().is_root() {
         return report_skipped("only root can add a network address");
     }
-    let _lock = lock_machine();
+    share_machine();
     let dir = TempDir::new().expect("create a directory");
     let file = dir.path().join("cluster.toml");
     let nodes = vec![NodeConfig::new(0, "10.0.0.1:4000".into(), "10.0.0.1:4500".into())];

@@ -62,11 +62,9 @@ impl Tools<'_> {
     }
 }
 
-/// Starts one node and a store, for a test that mostly waits for pauses and timeouts.
+/// Starts one node and a store.
 fn node_and_store() -> Option<(Cluster, Minio)> {
-    let (mut cluster, minio) = (Cluster::single_node(), Minio::started()?);
-    cluster.share_machine();
-    Some((cluster, minio))
+    Some((Cluster::single_node(), Minio::started()?))
 }
 
 #[test]

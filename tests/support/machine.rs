@@ -1,0 +1,56 @@
+//! Shares the machine between the tests of one process.
+//!
+//! Tests with clusters run beside each other, and one that depends on timing runs alone. Each test has a
+//! thread of its own, and keeps its claim until that thread ends.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::net::TcpListener;
+use std::sync::{Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+
+use crate::PORT_OFFSETS;
+
+static MACHINE: RwLock<()> = RwLock::new(());
+
+thread_local! {
+    static SHARED: RefCell<Option<RwLockReadGuard<'static, ()>>> = const { RefCell::new(None) };
+    static ALONE: RefCell<Option<RwLockWriteGuard<'static, ()>>> = const { RefCell::new(None) };
+}
+
+/// Waits until no other test runs a cluster, and keeps the others waiting. It is for a test that measures
+/// time or processor use, or that loads the machine enough to cause elections in other clusters.
+pub fn run_alone() {
+    SHARED.take();
+    ALONE.with_borrow_mut(|claim| {
+        claim.get_or_insert_with(|| MACHINE.write().unwrap_or_else(PoisonError::into_inner));
+    });
+}
+
+/// Waits while another test runs alone. [`crate::Cluster`] calls this itself.
+pub fn share_machine() {
+    if ALONE.with_borrow(Option::is_none) {
+        SHARED.with_borrow_mut(|claim| {
+            claim.get_or_insert_with(|| MACHINE.read().unwrap_or_else(PoisonError::into_inner));
+        });
+    }
+}
+
+/// Returns the first of `count` consecutive free ports whose peer and HTTP ports are free too.
+///
+/// No port is returned twice, and all are below the ephemeral range. So neither another test nor an
+/// outgoing connection takes the port of a node while that node is down.
+pub fn free_ports(count: u16) -> u16 {
+    static TAKEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
+    let mut taken = TAKEN.lock().unwrap_or_else(PoisonError::into_inner);
+    for _ in 0..1000 {
+        let first = fastrand::u16(10_000..31_000);
+        let ports = (first..first + count).flat_map(|port| PORT_OFFSETS.map(|it| port + it));
+        let is_free =
+            |port| !taken.contains(&port) && TcpListener::bind(("127.0.0.1", port)).is_ok();
+        if ports.clone().all(is_free) {
+            taken.extend(ports);
+            return first;
+        }
+    }
+    panic!("cannot find {count} consecutive free ports");
+}
