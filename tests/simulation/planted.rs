@@ -420,6 +420,8 @@ fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::EndedIncarnationReturns
         | Bug::UnchosenAdmitSilencesMember
         | Bug::LeasesUseSlewedClock => plan,
+        // The modes of `tests/commands` find this one.
+        Bug::QuestionsRecordedAsReply => plan,
     };
     plan.planted = Some(bug);
     plan
