@@ -1,8 +1,9 @@
-//! The client workload and the consistency checks for its histories.
+//! The client workload, the consistency checks for its histories, and the audit of the final data.
 //!
 //! Both the simulator and the chaos runner use this module, and it depends on neither. Times are
 //! microseconds on a single clock that all clients share.
 
+pub mod audit;
 pub mod cache;
 pub mod consumers;
 pub mod exactly_once;
@@ -14,23 +15,10 @@ pub mod queues;
 pub mod registers;
 pub mod scans;
 mod scripts;
+mod verdict;
 pub mod workload;
 
 pub use history::History;
 pub use operation::{Kind, Response};
+pub use verdict::{Checked, Violation, violation};
 pub use workload::{Role, Workload, WorkloadState};
-
-/// A failed check.
-#[derive(Clone, Debug)]
-pub struct Violation {
-    /// The name of the check.
-    pub check: &'static str,
-    pub what: String,
-}
-
-/// The result of a check.
-pub type Checked<T> = std::result::Result<T, Violation>;
-
-pub fn violation<T>(check: &'static str, what: String) -> Checked<T> {
-    Err(Violation { check, what })
-}

@@ -14,6 +14,8 @@ use crate::{dumps, scripts};
 /// A command's name and arguments.
 pub type Call = Vec<Bytes>;
 
+/// The keys whose feed the audit replays.
+pub const AUDITED_PREFIX: &str = "zset:";
 /// The fuzzer does not send a command that would block for longer than this.
 const BLOCK_MS_MAX: u64 = 20;
 /// Repeated arguments stop once a call is this large. The server refuses requests above 64 MiB.
@@ -48,7 +50,10 @@ pub fn call(values: &mut Values, spec: &'static Spec) -> Call {
         if !is_session_command(spec) && call.len() > 2 && values.one_in(20) {
             damage(values, &mut call);
         }
-        if !blocks_for_long(spec, &call) {
+        // No feed reports the changes of another feed's stream.
+        let hides_changes = spec.name == "ak.feed|create"
+            && call.get(2).is_some_and(|stream| stream.starts_with(AUDITED_PREFIX.as_bytes()));
+        if !blocks_for_long(spec, &call) && !hides_changes {
             return call;
         }
     }

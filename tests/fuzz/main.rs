@@ -1,7 +1,7 @@
 //! The command fuzzer: random calls from the command table against three real nodes.
 //!
 //! One seed is one new cluster and three rounds. Each round sends requests from several
-//! connections, restarts nodes, and compares the hashes of their snapshots. A seed fixes what each
+//! connections, restarts nodes, and audits their snapshots. A seed fixes what each
 //! connection sends, but not how the connections interleave. `docs/internals/testing.md` lists the
 //! environment variables.
 //!
@@ -10,6 +10,14 @@
 mod acl_rules;
 mod calls;
 mod campaign;
+/// The part of `tests/checker` that needs no history.
+#[path = "../checker"]
+mod checker {
+    pub mod audit;
+    mod verdict;
+
+    pub use verdict::{Checked, Violation, violation};
+}
 mod client_port;
 mod dumps;
 mod import_files;
@@ -131,12 +139,16 @@ impl Run {
         }
         self.nodes.command(&["config", "set", "script-max-memory", "268435456"]);
         // The rounds may flush the outcomes.
-        self.nodes.compare_states();
+        self.nodes.audit();
     }
 
-    /// Sets `maxmemory` for every fourth seed, unless a released program takes part.
+    /// Every fourth seed sets `maxmemory`, unless a released program takes part.
+    fn evicts(&self) -> bool {
+        self.inputs == Inputs::Extreme && self.seed % 4 == 3
+    }
+
     fn limit_memory(&mut self, limit: &str) {
-        if self.inputs == Inputs::Extreme && self.seed % 4 == 3 {
+        if self.evicts() {
             let policies = ["allkeys-lru", "allkeys-lfu", "allkeys-random"];
             let policy = policies[self.seed as usize / 4 % policies.len()];
             self.nodes.command(&["config", "set", "maxmemory", limit, "maxmemory-policy", policy]);
@@ -160,6 +172,11 @@ impl Run {
             "replace",
             &scripts::library(scripts::LOADED_FUNCTION),
         ]);
+        // Older releases have no feeds, and the stream would not fit into the limit on memory.
+        if self.inputs == Inputs::Extreme && !self.evicts() {
+            let (stream, prefix) = (checker::audit::AUDITED_FEEDS, calls::AUDITED_PREFIX);
+            self.nodes.command(&["ak.feed", "create", stream, "prefix", prefix, "maxlen", "999"]);
+        }
         self.limit_memory("20kb");
         let master = self.nodes.cluster.master();
         let (ended, results) = mpsc::channel();
@@ -187,12 +204,12 @@ impl Run {
         }
         let member_id = self.rng.usize(..self.nodes.cluster.addresses().len());
         // A restart could rebuild a node's diverged state and hide the bug, so the last round also
-        // compares the states before restarting.
+        // audits the states before restarting.
         if round + 1 == ROUNDS {
-            self.nodes.compare_states();
+            self.nodes.audit();
         }
         self.nodes.restart(round, member_id);
-        self.nodes.compare_states();
+        self.nodes.audit();
     }
 }
 

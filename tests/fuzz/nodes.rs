@@ -1,17 +1,14 @@
-//! The three nodes under test: their health, their restarts and the comparison of their states.
+//! The three nodes under test: their health, their restarts and the audit of their states.
 
-use std::collections::BTreeMap;
-use std::fs::File;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use arakoon::snapshot::SnapshotReader;
-use bytes::Bytes;
 use resp::Reply;
 use tempfile::TempDir;
 use test_support::{Cluster, env_number, peak_memory_mib, program};
 
-use crate::sender::{REPLY_TIMEOUT, abbreviated_bytes};
+use crate::checker::{Violation, audit};
+use crate::sender::REPLY_TIMEOUT;
 
 pub const NODES: usize = 3;
 /// The polling interval. It is short enough to stop a node that allocates without bound before the
@@ -133,13 +130,13 @@ impl Nodes {
         self.cluster.start_all();
     }
 
-    /// Makes all nodes write a snapshot at the same index, and compares the hashes.
-    pub fn compare_states(&mut self) {
+    /// Makes all nodes write a snapshot at the same index, and audits it.
+    pub fn audit(&mut self) {
         self.command(&["ak.nop"]);
         let wanted = self.wait_for("a master", REPLY_TIMEOUT, |cluster| {
             cluster.report(cluster.master_now()?)?.number("applied_index")
         });
-        let hashes = self.wait_for("a snapshot on every node", REPLY_TIMEOUT, |cluster| {
+        self.wait_for("a snapshot on every node", REPLY_TIMEOUT, |cluster| {
             let reports: Vec<_> = (0..NODES).map(|it| cluster.report(it)).collect::<Option<_>>()?;
             let master = reports.iter().position(|report| report.is_master())?;
             let index = reports[master].number("head_index")?;
@@ -149,44 +146,13 @@ impl Nodes {
                 let _ = cluster.call(master, &["bgsave"]);
                 return None;
             }
-            let hashes = reports.iter().map(|report| report.text("head_hash").to_owned());
-            let all_have_it = reports.iter().all(|it| it.number("head_index") == Some(index));
-            all_have_it.then(|| hashes.collect::<Vec<_>>())
+            reports.iter().all(|it| it.number("head_index") == Some(index)).then_some(())
         });
-        if let Some(other) = hashes.iter().position(|hash| *hash != hashes[0]) {
-            panic!("the states differ: {hashes:?}\n{}", self.differences(0, other));
+        let directories: Vec<_> = (0..NODES).map(|it| self.cluster.dir(it).to_owned()).collect();
+        match audit::check_snapshots(&directories) {
+            Ok(index) => assert!(index >= wanted, "the audit saw only the snapshot at {index}"),
+            Err(Violation { check, what }) => panic!("the audit violates: {check}\n{what}"),
         }
         self.check_logs();
-    }
-
-    /// Lists the first rows in which the newest snapshots of two nodes differ.
-    fn differences(&self, one: usize, other: usize) -> String {
-        let [ours, theirs] = [one, other].map(|member_id| self.snapshot_rows(member_id));
-        let only_theirs = theirs.keys().filter(|row| !ours.contains_key(*row));
-        let rows = ours.keys().filter(|row| ours.get(*row) != theirs.get(*row)).chain(only_theirs);
-        let show =
-            |value: Option<&Bytes>| value.map_or("nothing".into(), |it| abbreviated_bytes(it));
-        let line = |row: &Bytes| {
-            let (name, ours, theirs) = (abbreviated_bytes(row), ours.get(row), theirs.get(row));
-            format!(
-                "row {name}\n  n{}: {}\n  n{}: {}\n",
-                one + 1,
-                show(ours),
-                other + 1,
-                show(theirs)
-            )
-        };
-        rows.take(20).map(line).collect()
-    }
-
-    fn snapshot_rows(&self, member_id: usize) -> BTreeMap<Bytes, Bytes> {
-        let files = std::fs::read_dir(self.cluster.dir(member_id).join("heads"))
-            .expect("list the snapshots");
-        let open = |file: std::io::Result<std::fs::DirEntry>| {
-            SnapshotReader::open(File::open(file.ok()?.path()).ok()?).ok()
-        };
-        let newest = files.filter_map(open).max_by_key(|snapshot| snapshot.footer().meta.index);
-        let newest = newest.expect("a snapshot opens");
-        newest.rows().collect::<Result<_, _>>().expect("the snapshot is readable")
     }
 }

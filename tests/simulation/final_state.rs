@@ -1,25 +1,55 @@
-//! Reads a node's final state, against which the history is checked.
+//! Audits the nodes' final states, and checks the history against them.
 
 use arakoon::keyspace::{Elements, ReadError, ReadStream, StreamId, View};
 use bytes::Bytes;
 
-use crate::checker::Violation;
+use crate::checker::audit::{self, State};
 use crate::checker::consumers::{FinalStream, GROUP, Id, STREAM};
 use crate::checker::operation::{QueueShape, elements, list_key, queue_key, queue_shape};
 use crate::checker::workload::QUEUES;
+use crate::checker::{Checked, Violation};
 use crate::world::World;
 
 impl World {
-    /// Passes the final lists, queues and stream of a node to the history checker.
-    pub fn read_final_lists(&mut self, node: usize) -> Result<(), Violation> {
-        let Some(process) = self.machines[node].process.as_mut() else { return Ok(()) };
+    /// Returns the name and the rows of each member that has data.
+    pub fn states(&self) -> Checked<Vec<(String, State)>> {
+        let mut states = Vec::new();
+        for machine in self.members().filter(|machine| !machine.runs_witness()) {
+            let Some(process) = &machine.process else { continue };
+            let (name, mut state) = (format!("n{}", machine.node + 1), State::default());
+            let exported = process.store.freeze().export_rows(&[], &mut |row, value| {
+                state.0.insert(Bytes::copy_from_slice(row), Bytes::copy_from_slice(value));
+                true
+            });
+            if let Err(error) = exported {
+                let what = format!("{name} cannot be read: {error}");
+                return Err(Violation { check: "equal stores", what });
+            }
+            states.push((name, state));
+        }
+        Ok(states)
+    }
+
+    /// Audits the nodes' rows, and checks that the history is consistent with them.
+    pub fn check_final_state(&mut self) {
+        let checked = self.states().and_then(|states| {
+            audit::check_states(&states)?;
+            self.read_final_lists(&states[0].1)?;
+            self.history.check()
+        });
+        if let Err(violation) = checked {
+            self.violation.get_or_insert(violation);
+        }
+    }
+
+    /// Passes the final lists, queues and stream to the history checker.
+    fn read_final_lists(&mut self, rows: &State) -> Checked<()> {
         let keys: Vec<u32> = self.history.list_keys();
-        let rows = process.store.read();
         let damaged = |error: arakoon::store::StoreError| Violation {
             check: "final state",
             what: error.to_string(),
         };
-        let view = View::open(&rows, 0, 0, 0).map_err(damaged)?;
+        let view = View::open(rows, 0, 0, 0).map_err(damaged)?;
         for key in keys {
             let stored = view.find(&list_key(key));
             let stored = stored.map_err(|error| damaged(error.into_store_error()))?;

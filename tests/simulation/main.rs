@@ -1,6 +1,7 @@
 //! The deterministic simulator. It runs a whole cluster of the real node code in one thread, driven
 //! by one seed; see `docs/internals/testing.md`.
 
+mod audit_tests;
 mod backup;
 mod blocked_clients;
 #[path = "../checker/mod.rs"]

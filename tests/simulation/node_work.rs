@@ -1,10 +1,8 @@
 //! Simulates a node's background threads (log, apply, snapshot, flush and peer connections), and
 //! checks the invariants of the entries that they apply.
 
-use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use arakoon::keyspace::verify;
 use arakoon::node::environment::{ApplyJob, ReadPurpose, SnapshotJob};
 use arakoon::node::snapshot::SnapshotFileError;
 use arakoon::node::{Input, NodeMessage, SnapshotId};
@@ -509,41 +507,5 @@ impl World {
             }
         }
         whole
-    }
-
-    /// Checks that all nodes have the same rows and that the history is consistent with them.
-    pub fn check_final_state(&mut self) {
-        let mut states = VecDeque::new();
-        let with_data = self.members().filter(|machine| !machine.runs_witness());
-        for machine in with_data.collect::<Vec<_>>() {
-            let Some(process) = &machine.process else { continue };
-            let mut rows = Vec::new();
-            let exported = process.store.freeze().export_rows(&[], &mut |row, value| {
-                rows.push((row.to_vec(), value.to_vec()));
-                true
-            });
-            if let Err(error) = exported {
-                let what = format!("n{} cannot be read: {error}", machine.node + 1);
-                return self.violate("equal stores", what);
-            }
-            states.push_back((machine.node, rows));
-        }
-        let Some((first, rows)) = states.pop_front() else { return };
-        for (node, other) in states {
-            if other != rows {
-                let different = rows.iter().zip(&other).find(|(a, b)| a != b);
-                let what = format!("n{} and n{} differ: {different:?}", first + 1, node + 1);
-                return self.violate("equal stores", what);
-            }
-        }
-        let Some(process) = &self.machines[first].process else { return };
-        let verified = verify(&process.store.read());
-        if let Err(error) = verified {
-            return self.violate("consistent rows", error.to_string());
-        }
-        let read = self.read_final_lists(first);
-        if let Err(violation) = read.and_then(|()| self.history.check()) {
-            self.violation.get_or_insert(violation);
-        }
     }
 }
