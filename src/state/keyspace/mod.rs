@@ -83,6 +83,7 @@ mod once;
 mod origin;
 mod random;
 mod row_keys;
+mod row_queue;
 mod rules;
 mod savepoint;
 mod scripting;

@@ -21,11 +21,13 @@ use bytes::{Buf, BufMut, Bytes};
 use serde::{Deserialize, Serialize};
 
 use super::row_keys::{TAG_KEY, prefix};
+use super::row_queue::RowQueue;
 use super::{Keyspace, Meta};
 use crate::planted::{Bug, plants};
 use crate::store::{Rows, RowsMut, StoreError};
 
-const QUEUE_ROW: [u8; 5] = [0, 0, 0, 0, b'T'];
+type Ids = RowQueue<b'T'>;
+
 /// An unused session is kept for `once-ttl-seconds`, but at most this long.
 const TTL_SECONDS_MAX: u64 = 600;
 /// Beyond this number of sessions, the oldest expire early. All nodes must use the same value.
@@ -48,8 +50,7 @@ pub struct Round {
 /// The bounds of the queue of sessions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SessionQueue {
-    first: u64,
-    next: u64,
+    ids: Ids,
     /// When the first session was queued, on the replicated clock.
     first_ms: u64,
     /// The highest log index at which a session was written that has since expired.
@@ -58,18 +59,19 @@ pub struct SessionQueue {
 
 impl SessionQueue {
     pub(super) fn read(rows: &(impl Rows + ?Sized)) -> Result<SessionQueue, StoreError> {
-        let row = rows.get(&QUEUE_ROW)?.ok_or_else(damaged)?;
-        let (&[first, next, first_ms, expired_index], []) = row.as_chunks::<8>() else {
-            return Err(damaged());
-        };
-        let [first, next, first_ms, expired_index] =
-            [first, next, first_ms, expired_index].map(u64::from_be_bytes);
-        Ok(SessionQueue { first, next, first_ms, expired_index })
+        let [first, next, first_ms, expired_index] = Ids::read_header(rows)?.ok_or_else(damaged)?;
+        Ok(SessionQueue { ids: Ids { first, next }, first_ms, expired_index })
     }
 
-    /// Returns the number of sessions.
-    pub fn count(&self) -> u64 {
-        self.next.saturating_sub(self.first)
+    fn write(&self, rows: &mut dyn RowsMut) {
+        Ids::write_header(rows, [self.ids.first, self.ids.next, self.first_ms, self.expired_index]);
+    }
+
+    /// Returns the id of the first session, and when it was queued.
+    fn read_first(&self, rows: &dyn Rows) -> Result<([u8; 16], u64), StoreError> {
+        let row = self.ids.get(rows, self.ids.first)?;
+        let (session, mut rest) = row.split_first_chunk().ok_or_else(damaged)?;
+        Ok((*session, rest.try_get_u64().map_err(|_| damaged())?))
     }
 
     /// Returns whether a session without a row can have had one since the log index `since`.
@@ -87,7 +89,7 @@ impl Meta {
     /// Returns when a clock entry should delete sessions.
     pub(super) fn sessions_due_ms(&self) -> Option<u64> {
         let delay_ms = self.session_ttl_ms() + CLOCK_ENTRY_DELAY_MS;
-        (self.sessions.count() > 0).then(|| self.sessions.first_ms.saturating_add(delay_ms))
+        (!self.sessions.ids.is_empty()).then(|| self.sessions.first_ms.saturating_add(delay_ms))
     }
 }
 
@@ -219,7 +221,7 @@ impl Keyspace<'_> {
         let (ttl_ms, now_ms) = (self.meta.session_ttl_ms(), self.meta.clock_ms);
         let is_old = |ms: u64| ms.saturating_add(ttl_ms) <= now_ms;
         for _ in 0..count {
-            if self.meta.sessions.count() == 0 || !is_old(self.meta.sessions.first_ms) {
+            if self.meta.sessions.ids.is_empty() || !is_old(self.meta.sessions.first_ms) {
                 break;
             }
             let (session, row) = self.dequeue_session()?;
@@ -244,7 +246,7 @@ impl Keyspace<'_> {
     }
 
     fn add_session(&mut self, session: &[u8; 16]) -> Result<(), StoreError> {
-        if self.meta.sessions.count() >= SESSIONS_MAX {
+        if self.meta.sessions.ids.count() >= SESSIONS_MAX {
             let (oldest, row) = self.dequeue_session()?;
             self.delete_session(&oldest, &row);
         }
@@ -255,48 +257,29 @@ impl Keyspace<'_> {
     fn delete_session(&mut self, session: &[u8; 16], row: &SessionRow) {
         self.rows.unmetered.delete(&SessionRow::key(session));
         self.meta.sessions.expired_index = self.meta.sessions.expired_index.max(row.index);
-        self.write_session_queue();
+        self.meta.sessions.write(self.rows.unmetered);
     }
 
     fn enqueue_session(&mut self, session: &[u8; 16]) {
         let (queue, now_ms) = (&mut self.meta.sessions, self.meta.clock_ms);
-        if queue.count() == 0 {
+        if queue.ids.is_empty() {
             queue.first_ms = now_ms;
         }
         let value = [&session[..], &now_ms.to_be_bytes()].concat();
-        self.rows.unmetered.put(&queued_key(queue.next), value.into());
-        queue.next += 1;
-        self.write_session_queue();
+        queue.ids.push(self.rows.unmetered, value.into());
+        self.meta.sessions.write(self.rows.unmetered);
     }
 
     /// Removes the first session from the queue. The caller must delete it or queue it again.
     fn dequeue_session(&mut self) -> Result<([u8; 16], SessionRow), StoreError> {
         let (queue, rows) = (&mut self.meta.sessions, &mut *self.rows.unmetered);
-        let (session, _) = read_queued(rows, queue.first)?;
-        rows.delete(&queued_key(queue.first));
-        queue.first += 1;
-        if queue.count() > 0 {
-            queue.first_ms = read_queued(rows, queue.first)?.1;
+        let (session, _) = queue.read_first(rows)?;
+        queue.ids.pop(rows);
+        if !queue.ids.is_empty() {
+            queue.first_ms = queue.read_first(rows)?.1;
         }
         Ok((session, SessionRow::read(rows, &session)?.ok_or_else(damaged)?))
     }
-
-    fn write_session_queue(&mut self) {
-        let SessionQueue { first, next, first_ms, expired_index } = self.meta.sessions;
-        let value = [first, next, first_ms, expired_index].map(u64::to_be_bytes).concat();
-        self.rows.unmetered.put(&QUEUE_ROW, value.into());
-    }
-}
-
-fn queued_key(number: u64) -> Vec<u8> {
-    [&QUEUE_ROW[..], &number.to_be_bytes()].concat()
-}
-
-/// Returns the id of a queued session, and when it was queued.
-fn read_queued(rows: &dyn RowsMut, number: u64) -> Result<([u8; 16], u64), StoreError> {
-    let row = rows.get(&queued_key(number))?.ok_or_else(damaged)?;
-    let (session, mut rest) = row.split_first_chunk().ok_or_else(damaged)?;
-    Ok((*session, rest.try_get_u64().map_err(|_| damaged())?))
 }
 
 fn damaged() -> StoreError {

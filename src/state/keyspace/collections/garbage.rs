@@ -9,7 +9,7 @@
 
 use bytes::Bytes;
 
-use super::garbage_queue::{GarbageQueue, Task, damaged};
+use super::garbage_queue::{Task, damaged};
 use crate::keyspace::row_keys::key_row;
 use crate::keyspace::tree::{Content, Location, NODE_BYTES_MAX, NodeList};
 use crate::keyspace::{Keyspace, Stored};
@@ -48,7 +48,8 @@ impl Keyspace<'_> {
         if nodes.0.len() <= AT_ONCE_MAX && nodes.0.iter().all(|(level, _)| *level == 0) {
             nodes.0.iter().for_each(|(_, node)| self.rows.delete(&location.row(*node)));
         } else if !plants(Bug::DeletedCollectionLeaks) {
-            self.meta.garbage.push(&mut self.rows, &Task::Delete(location, nodes.clone()));
+            let task = Task::Delete(location, nodes.clone());
+            self.meta.garbage.tasks.push(&mut self.rows, task.encode());
         }
     }
 
@@ -56,7 +57,7 @@ impl Keyspace<'_> {
     /// sorted set `key`. Returns the task's number.
     pub(super) fn queue_purge(&mut self, space: u32, key: &[u8]) -> u64 {
         let task = Task::Purge { space, key: Bytes::copy_from_slice(key) };
-        self.meta.garbage.push(&mut self.rows, &task)
+        self.meta.garbage.tasks.push(&mut self.rows, task.encode())
     }
 
     /// Runs one bounded round of garbage collection if one is due, starting with the oldest task.
@@ -67,12 +68,12 @@ impl Keyspace<'_> {
         }
         self.meta.garbage.stepped_ms = clock_ms;
         let mut left = DELETED_PER_CLOCK_MAX;
-        while left > 0 && self.meta.garbage.first < self.meta.garbage.next {
-            let number = self.meta.garbage.first;
-            let (location, mut nodes) = match GarbageQueue::entry(&self.rows, number)? {
+        while left > 0 && !self.meta.garbage.tasks.is_empty() {
+            let number = self.meta.garbage.tasks.first;
+            let (location, mut nodes) = match self.meta.garbage.task(&self.rows, number)? {
                 Task::Delete(location, nodes) => (location, nodes),
                 Task::Purge { space, key } => {
-                    self.meta.garbage.pop(&mut self.rows);
+                    self.meta.garbage.tasks.pop(&mut self.rows);
                     let cost = match self.database_of(space) {
                         Some(database) => self.purge_step(number, database, &key, left)?,
                         None => 0,
@@ -95,9 +96,10 @@ impl Keyspace<'_> {
                 left -= 1;
             }
             if nodes.0.is_empty() || !space_exists {
-                self.meta.garbage.pop(&mut self.rows);
+                self.meta.garbage.tasks.pop(&mut self.rows);
             } else {
-                Task::Delete(location, nodes).write(&mut self.rows, number);
+                let rest = Task::Delete(location, nodes);
+                self.meta.garbage.tasks.replace_first(&mut self.rows, rest.encode());
             }
         }
         Ok(())

@@ -14,19 +14,19 @@ use std::collections::BTreeSet;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 use crate::keyspace::keys::deletion_record::STEP_EVERY_MS;
+use crate::keyspace::row_queue::RowQueue;
 use crate::keyspace::tree::{Id, Location, NodeList};
 use crate::store::{Rows, RowsMut, StoreError};
 
-const ROW: [u8; 5] = [0, 0, 0, 0, b'G'];
-const QUEUE_BYTES: usize = 24;
+type Tasks = RowQueue<b'G'>;
+
 const LOCATION_BYTES: usize = 4 + 8 + 4;
 
 /// The state of the garbage collection queue: the range of its task numbers, and when it was last
 /// processed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct GarbageQueue {
-    pub(super) first: u64,
-    pub(super) next: u64,
+    pub(super) tasks: Tasks,
     /// The time on the replicated clock at the latest round of garbage collection.
     pub(super) stepped_ms: u64,
 }
@@ -41,8 +41,7 @@ pub(super) enum Task {
 }
 
 impl Task {
-    /// Stores the task in the garbage queue's row for task `number`.
-    pub(super) fn write(&self, rows: &mut dyn RowsMut, number: u64) {
+    pub(super) fn encode(&self) -> Bytes {
         let mut value = BytesMut::new();
         match self {
             Task::Delete(location, nodes) => {
@@ -57,50 +56,32 @@ impl Task {
                 value.put_slice(key);
             }
         }
-        rows.put(&row_of(number), value.freeze());
+        value.freeze()
     }
 }
 
 impl GarbageQueue {
-    /// Appends a task, and returns its number.
-    pub(super) fn push(&mut self, rows: &mut dyn RowsMut, task: &Task) -> u64 {
-        task.write(rows, self.next);
-        self.next += 1;
-        self.next - 1
-    }
-
-    /// Deletes the first task.
-    pub(super) fn pop(&mut self, rows: &mut dyn RowsMut) {
-        rows.delete(&row_of(self.first));
-        self.first += 1;
-    }
-
     /// Writes the queue's bounds if they differ from `before`, their value at the start of the log
     /// entry. An empty queue is reset and its row is deleted.
     pub(in crate::keyspace) fn write(&mut self, rows: &mut dyn RowsMut, before: GarbageQueue) {
         if *self == before {
             return;
         }
-        if self.first == self.next {
+        if self.tasks.is_empty() {
             *self = GarbageQueue::default();
             if before != GarbageQueue::default() {
-                rows.delete(&ROW);
+                Tasks::delete_header(rows);
             }
             return;
         }
-        let numbers = [self.first, self.next, self.stepped_ms];
-        rows.put(&ROW, numbers.map(u64::to_be_bytes).concat().into());
+        Tasks::write_header(rows, [self.tasks.first, self.tasks.next, self.stepped_ms]);
     }
 
     pub(in crate::keyspace) fn read(
         rows: &(impl Rows + ?Sized),
     ) -> Result<GarbageQueue, StoreError> {
-        let Some(row) = rows.get(&ROW)? else { return Ok(GarbageQueue::default()) };
-        if row.len() != QUEUE_BYTES {
-            return Err(damaged());
-        }
-        let mut row = &row[..];
-        Ok(GarbageQueue { first: row.get_u64(), next: row.get_u64(), stepped_ms: row.get_u64() })
+        let [first, next, stepped_ms] = Tasks::read_header(rows)?.unwrap_or_default();
+        Ok(GarbageQueue { tasks: Tasks { first, next }, stepped_ms })
     }
 
     /// Returns the row keys of all tree nodes that await deletion.
@@ -109,8 +90,8 @@ impl GarbageQueue {
         rows: &dyn Rows,
     ) -> Result<BTreeSet<Bytes>, StoreError> {
         let mut all = BTreeSet::new();
-        for number in self.first..self.next {
-            let Task::Delete(location, mut nodes) = GarbageQueue::entry(rows, number)? else {
+        for number in self.tasks.numbers() {
+            let Task::Delete(location, mut nodes) = self.task(rows, number)? else {
                 continue;
             };
             while let Some((level, node)) = nodes.0.pop() {
@@ -135,16 +116,16 @@ impl GarbageQueue {
         space: u32,
         key: &[u8],
     ) -> Result<bool, StoreError> {
-        if !(self.first..self.next).contains(&number) {
+        if !self.tasks.numbers().contains(&number) {
             return Ok(false);
         }
-        let task = GarbageQueue::entry(rows, number)?;
+        let task = self.task(rows, number)?;
         Ok(matches!(task, Task::Purge { space: found, key: name } if found == space && name == key))
     }
 
     /// Reads the task with this number.
-    pub(super) fn entry(rows: &dyn Rows, number: u64) -> Result<Task, StoreError> {
-        let mut value = rows.get(&row_of(number))?.ok_or_else(damaged)?;
+    pub(super) fn task(&self, rows: &dyn Rows, number: u64) -> Result<Task, StoreError> {
+        let mut value = self.tasks.get(rows, number)?;
         if value.len() < LOCATION_BYTES {
             return Err(damaged());
         }
@@ -160,17 +141,10 @@ impl GarbageQueue {
 
     /// Returns when the next round of garbage collection is due, or `None` if the queue is empty.
     pub(in crate::keyspace) fn due_ms(&self) -> Option<u64> {
-        (self.first < self.next).then(|| self.stepped_ms.saturating_add(STEP_EVERY_MS))
+        (!self.tasks.is_empty()).then(|| self.stepped_ms.saturating_add(STEP_EVERY_MS))
     }
 }
 
 pub(super) fn damaged() -> StoreError {
     StoreError::Damaged("invalid row in the garbage queue".into())
-}
-
-fn row_of(number: u64) -> [u8; 13] {
-    let mut row = [0; 13];
-    row[..5].copy_from_slice(&ROW);
-    row[5..].copy_from_slice(&number.to_be_bytes());
-    row
 }

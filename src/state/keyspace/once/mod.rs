@@ -9,8 +9,6 @@ mod queue;
 #[cfg(test)]
 mod tests;
 
-use std::ops::Range;
-
 use bytes::Bytes;
 
 pub use self::queue::OnceQueue;
@@ -31,24 +29,20 @@ pub fn index_once_ids(rows: &dyn RowsMut) -> Result<(), StoreError> {
     OnceChanges::begin(rows, Meta::read(rows)?.once).map(drop)
 }
 
-fn row_numbers(queue: &OnceQueue) -> Range<u64> {
-    queue.first..queue.next
-}
-
 /// Brings the index up to date. It must be called before every log entry, so that the index notices
 /// each time that the queue is empty and its numbers start over. The index learns only committed
 /// rows, which never change, so a discarded log entry leaves it valid.
 fn update_index(index: &mut IdIndex, rows: &dyn Rows, queue: &OnceQueue) -> Result<(), StoreError> {
-    let mut new_rows = index.advance(&row_numbers(queue));
+    let mut new_rows = index.advance(&queue.ids.numbers());
     if plants(Bug::OnceIndexNotRebuilt) {
         new_rows.start = new_rows.start.max(new_rows.end.saturating_sub(8));
     }
     for number in new_rows {
-        let rows_left = queue.next - number;
+        let rows_left = queue.ids.next - number;
         if rows_left.is_multiple_of(ROWS_PER_LOG_LINE) {
             tracing::info!(rows_left, "indexing the ids of AK.ONCE");
         }
-        QueueRow::read(rows, number)?.for_each(|id, _| index.insert(id, number))?;
+        queue.row(rows, number)?.for_each(|id, _| index.insert(id, number))?;
         index.complete_below(number + 1);
     }
     Ok(())
@@ -96,9 +90,9 @@ impl Keyspace<'_> {
         if let Some(position) = self.once.new_ids.get(id) {
             return self.once.new_rows[*position].find(id);
         }
-        let rows = self.once.index.lock().rows_of(id, &row_numbers(&self.meta.once));
+        let rows = self.once.index.lock().rows_of(id, &self.meta.once.ids.numbers());
         for number in rows {
-            if let Some(record) = QueueRow::read(&*self.rows.unmetered, number)?.find(id)? {
+            if let Some(record) = self.meta.once.row(&*self.rows.unmetered, number)?.find(id)? {
                 return Ok(Some(record));
             }
         }
@@ -132,16 +126,15 @@ impl Keyspace<'_> {
         self.once.deletions_left += i64::from(more);
         let (queue, clock_ms) = (&mut self.meta.once, self.meta.clock_ms);
         while self.once.deletions_left > 0 && queue.expiry_ms().is_some_and(|ms| ms <= clock_ms) {
-            QueueRow::read(&self.rows, queue.first)?.for_each(|id, record| {
+            queue.row(&self.rows, queue.ids.first)?.for_each(|id, record| {
                 self.once.deletions_left -= 1;
                 if record.is_empty() {
                     self.rows.delete(&long_record_key(id));
                 }
             })?;
-            self.rows.delete(&QueueRow::key(queue.first));
-            queue.first += 1;
-            if !queue.is_empty() {
-                queue.first_ms = QueueRow::read(&self.rows, queue.first)?.stored_ms()?;
+            queue.ids.pop(&mut self.rows);
+            if !queue.ids.is_empty() {
+                queue.first_ms = queue.row(&self.rows, queue.ids.first)?.stored_ms()?;
             }
         }
         Ok(())
@@ -151,14 +144,13 @@ impl Keyspace<'_> {
     pub(super) fn write_once_queue(&mut self) {
         let queue = &mut self.meta.once;
         for row in self.once.new_rows.drain(..) {
-            if queue.is_empty() {
+            if queue.ids.is_empty() {
                 queue.first_ms = self.meta.clock_ms;
             }
             // A copy, because the memtable does not count a vector's spare capacity.
-            self.rows.put(&QueueRow::key(queue.next), Bytes::copy_from_slice(&row.0));
-            queue.next += 1;
+            queue.ids.push(&mut self.rows, Bytes::copy_from_slice(&row.0));
         }
-        if queue.is_empty() {
+        if queue.ids.is_empty() {
             *queue = OnceQueue { ttl_seconds: queue.ttl_seconds, ..OnceQueue::default() };
         }
         if *queue != self.once.before {

@@ -15,11 +15,13 @@ use bytes::Bytes;
 
 use super::OnceId;
 use crate::keyspace::row_keys::{TAG_KEY, prefix};
+use crate::keyspace::row_queue::RowQueue;
 use crate::keyspace::tree::{put_string, string_at};
 use crate::planted::{Bug, plants};
 use crate::store::{Rows, RowsMut, StoreError};
 
-const BOUNDS_ROW: [u8; 5] = [0, 0, 0, 0, b'O'];
+type Ids = RowQueue<b'O'>;
+
 /// A row of the queue takes no more ids once it has this size. All nodes must use the same value.
 const FULL_ROW_BYTES: usize = 4096;
 /// The longest record that is stored in the queue. All nodes must use the same value.
@@ -34,48 +36,40 @@ const CLOCK_ENTRY_DELAY_MS: u64 = 100;
 pub struct OnceQueue {
     /// How long an id is kept. A change also applies to the ids that are already stored.
     pub ttl_seconds: u64,
-    /// The number of the oldest row.
-    pub(super) first: u64,
-    /// The number that the next row gets. It returns to 0 only when a log entry leaves the queue
-    /// empty.
-    pub(super) next: u64,
+    /// The rows of ids. Their numbers return to 0 only when a log entry leaves the queue empty.
+    pub(super) ids: Ids,
     /// When the ids of the first row were stored, on the replicated clock.
     pub(super) first_ms: u64,
 }
 
 impl Default for OnceQueue {
     fn default() -> OnceQueue {
-        OnceQueue { ttl_seconds: 600, first: 0, next: 0, first_ms: 0 }
+        OnceQueue { ttl_seconds: 600, ids: Ids::default(), first_ms: 0 }
     }
 }
 
 impl OnceQueue {
     pub(in crate::keyspace) fn read(rows: &(impl Rows + ?Sized)) -> Result<OnceQueue, StoreError> {
-        let row = rows.get(&BOUNDS_ROW)?.ok_or_else(damaged)?;
-        let (&[ttl_seconds, first, next, first_ms], []) = row.as_chunks::<8>() else {
-            return Err(damaged());
-        };
-        let [ttl_seconds, first, next, first_ms] =
-            [ttl_seconds, first, next, first_ms].map(u64::from_be_bytes);
-        Ok(OnceQueue { ttl_seconds, first, next, first_ms })
+        let [ttl_seconds, first, next, first_ms] = Ids::read_header(rows)?.ok_or_else(damaged)?;
+        Ok(OnceQueue { ttl_seconds, ids: Ids { first, next }, first_ms })
     }
 
-    pub(super) fn write(&self, rows: &mut impl RowsMut) {
-        let numbers = [self.ttl_seconds, self.first, self.next, self.first_ms];
+    pub(super) fn write(&self, rows: &mut dyn RowsMut) {
+        let numbers = [self.ttl_seconds, self.ids.first, self.ids.next, self.first_ms];
         match *self == OnceQueue::default() {
-            true => rows.delete(&BOUNDS_ROW),
-            false => rows.put(&BOUNDS_ROW, numbers.map(u64::to_be_bytes).concat().into()),
+            true => Ids::delete_header(rows),
+            false => Ids::write_header(rows, numbers),
         }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.first >= self.next
+    pub(super) fn row(&self, rows: &dyn Rows, number: u64) -> Result<QueueRow, StoreError> {
+        self.ids.get(rows, number).map(QueueRow)
     }
 
     /// Returns when the first ids expire, or `None` if there are none.
     pub(super) fn expiry_ms(&self) -> Option<u64> {
         let ttl_ms = if plants(Bug::OnceIdExpiresEarly) { 200 } else { self.ttl_seconds * 1000 };
-        (!self.is_empty()).then(|| self.first_ms.saturating_add(ttl_ms))
+        (!self.ids.is_empty()).then(|| self.first_ms.saturating_add(ttl_ms))
     }
 
     /// Returns when a clock entry should delete ids.
@@ -88,14 +82,6 @@ impl OnceQueue {
 pub(super) struct QueueRow<B = Bytes>(pub B);
 
 impl QueueRow {
-    pub fn key(number: u64) -> Vec<u8> {
-        [&BOUNDS_ROW[..], &number.to_be_bytes()].concat()
-    }
-
-    pub fn read(rows: &(impl Rows + ?Sized), number: u64) -> Result<QueueRow, StoreError> {
-        rows.get(&QueueRow::key(number))?.map(QueueRow).ok_or_else(damaged)
-    }
-
     /// Returns when the row was stored, on the replicated clock.
     pub fn stored_ms(&self) -> Result<u64, StoreError> {
         self.0.first_chunk().map(|clock| u64::from_be_bytes(*clock)).ok_or_else(damaged)

@@ -110,13 +110,13 @@ fn row_numbers_may_pass_32_bits() {
     for number in 0..4 {
         apply(&store, 1, true, |keyspace| {
             if number == 0 {
-                (keyspace.meta.once.first, keyspace.meta.once.next) = (start, start);
+                (keyspace.meta.once.ids.first, keyspace.meta.once.ids.next) = (start, start);
             }
             keyspace.put_once_record(similar_id(number), vec![1]);
         });
     }
     apply(&store, 1, true, |keyspace| {
-        assert_eq!(keyspace.meta.once.next, start + 4);
+        assert_eq!(keyspace.meta.once.ids.next, start + 4);
         assert!((0..4).all(|number| keyspace.once_record(&similar_id(number)).unwrap().is_some()));
     });
 }
