@@ -9,12 +9,15 @@
 //! - `tree`: the B+ trees that hold the elements of collections and streams.
 //! - `limits`: the meter, which bounds the work and memory of every command.
 //! - `effects`: messages, keyspace events and key accesses that an entry reports.
-//! - `feeds`: streams that get an entry for every change of some keys.
-//! - `indexes`: the indexes of hashes and JSON documents, and the evaluation of queries.
-//! - `maxmemory`: the size of the data, and eviction.
-//! - `once`: the ids that AK.ONCE has used.
-//! - `sessions`: the replies that proxies may still need.
 //! - `scripting`: stored scripts, function libraries and script limits.
+//!
+//! Other subjects have types of their own, which a method of the [`Keyspace`] lends for one call:
+//!
+//! - [`FeedWriter`]: streams that get an entry for every change of some keys.
+//! - [`Indexer`]: the indexes of hashes and JSON documents. A [`View`] evaluates queries.
+//! - [`Sizes`] and [`Eviction`]: the size of the data, and its limit `maxmemory`.
+//! - [`OnceIds`]: the ids that AK.ONCE has used.
+//! - [`Sessions`]: the replies that proxies may still need.
 //!
 //! An *item* is one command or transaction of a log entry. A *clock entry* is a log entry that the
 //! master proposes to advance the replicated clock and to do background work, such as deleting
@@ -106,9 +109,11 @@ pub use effects::key_events::Published;
 pub use effects::key_events::{EventClass, EventClasses, KeyEvent};
 pub use effects::messages::ChannelMessage;
 pub use effects::recording::{EntryEffects, ReadyKey};
-pub use feeds::{Feed, FeedPosition};
+pub use feeds::{Feed, FeedPosition, FeedWriter};
 pub use import::{ImportPosition, ImportRecord, ImportState};
-pub use indexes::{Index, IndexError, IndexState, IndexStatistics, Match, limit_vector_cache};
+pub use indexes::{
+    Index, IndexError, IndexState, IndexStatistics, Indexer, Match, limit_vector_cache,
+};
 pub use keys::databases::{DATABASES_MAX, DATABASES_MIN, Databases};
 pub use keys::deletion_record::{BOUND_BYTES_MAX, RANGE_DELETIONS_MAX, RangeDeletion};
 pub use keys::header::{FieldDeadlines, HEADER_BYTES, Header, Stored, Type, Version};
@@ -121,17 +126,17 @@ pub use limits::metered_rows::ScriptRows;
 pub use limits::metering::{Candidate, Metering};
 pub use limits::slices::part_of;
 pub use maxmemory::{
-    DataLimits, EvictionOrder, EvictionPolicy, KeyMove, KeySize, Maxmemory, Sample, Victims,
-    sample_keys,
+    DataLimits, Eviction, EvictionOrder, EvictionPolicy, KeyMove, KeySize, Maxmemory, Sample,
+    Sizes, Victims, sample_keys,
 };
-pub use once::{OnceId, OnceQueue, index_once_ids};
+pub use once::{OnceId, OnceIds, OnceQueue, index_once_ids};
 pub use origin::{ClusterOrigin, OriginKind};
 pub use random::Random;
 pub use rules::Rules;
 pub use scripting::libraries::Function;
 pub use scripting::script_limits::ScriptLimits;
 pub use scripting::scripts::script_count;
-pub use sessions::{Round, SessionQueue, is_round_new};
+pub use sessions::{Round, SessionQueue, Sessions, is_round_new};
 pub use skipped::Skipped;
 pub use streams::{
     COUNTER_MAX, Consumer, Counters, Entry, Pending, ReadStream, Readers, StreamGroup, StreamId,

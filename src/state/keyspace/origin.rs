@@ -96,7 +96,7 @@ impl Keyspace<'_> {
     ) -> Result<(), StoreError> {
         let row = postcard::to_extend(origin, vec![FORMAT]).expect("a vector has no size limit");
         self.rows.put(&ROW, row.into());
-        self.continue_feeds(origin)?;
+        self.feed_writer().continue_feeds(origin)?;
         let unconfirmed = unconfirmed.filter(|_| !plants(Bug::RecoveryKeepsUnconfirmedVersions));
         for database in 0..self.databases() {
             self.select(database as u8);
@@ -108,7 +108,7 @@ impl Keyspace<'_> {
                 self.raise_last_ids(origin)?;
             }
         }
-        self.append_feed_events()
+        self.feed_writer().append_events()
     }
 
     /// Gives the current version to the keys that were written at or after the index `first`.

@@ -22,7 +22,7 @@ use serde::{Deserialize, Serialize};
 
 use super::row_keys::{TAG_KEY, prefix};
 use super::row_queue::RowQueue;
-use super::{Keyspace, Meta};
+use super::{Keyspace, Meta, Meter};
 use crate::planted::{Bug, plants};
 use crate::store::{Rows, RowsMut, StoreError};
 
@@ -165,114 +165,142 @@ pub(super) struct OpenRound {
     is_changed: bool,
 }
 
+/// The sessions of proxies while a log entry is applied.
+pub struct Sessions<'k> {
+    /// Only the lookup of a round is charged, at a fixed cost.
+    rows: &'k mut dyn RowsMut,
+    meter: &'k Meter<'static>,
+    queue: &'k mut SessionQueue,
+    open: &'k mut Option<OpenRound>,
+    index: u64,
+    clock_ms: u64,
+    ttl_ms: u64,
+    has_savepoint: bool,
+}
+
 impl Keyspace<'_> {
+    /// Returns the sessions of proxies.
+    #[inline]
+    pub fn sessions(&mut self) -> Sessions<'_> {
+        Sessions {
+            index: self.version.index,
+            clock_ms: self.meta.clock_ms,
+            ttl_ms: self.meta.session_ttl_ms(),
+            has_savepoint: self.has_savepoint(),
+            rows: self.rows.unmetered,
+            meter: &self.rows.meter,
+            queue: &mut self.meta.sessions,
+            open: &mut self.round,
+        }
+    }
+}
+
+impl Sessions<'_> {
     /// Returns whether the item at `position` among the logged items of `round` may run.
     pub fn enter_round(&mut self, round: &Round, position: u32) -> Result<bool, StoreError> {
-        if let Some(open) = self.round.as_ref().filter(|open| open.round == *round) {
+        if let Some(open) = self.open.as_ref().filter(|open| open.round == *round) {
             return Ok(open.items == position);
         }
         self.leave_round()?;
-        self.meter().spend(1);
-        let (has_row, items, records) =
-            match find(&*self.rows.unmetered, &self.meta.sessions, round)? {
-                Found::New { has_row } => (has_row, 0, Vec::new()),
-                Found::Begun(row) if !row.is_closed => (true, row.items, row.records.to_vec()),
-                Found::Begun(_) | Found::Unknown => return Ok(false),
-            };
-        self.round = Some(OpenRound { round: *round, has_row, items, records, is_changed: false });
+        self.meter.spend(1);
+        let (has_row, items, records) = match find(self.rows, self.queue, round)? {
+            Found::New { has_row } => (has_row, 0, Vec::new()),
+            Found::Begun(row) if !row.is_closed => (true, row.items, row.records.to_vec()),
+            Found::Begun(_) | Found::Unknown => return Ok(false),
+        };
+        *self.open = Some(OpenRound { round: *round, has_row, items, records, is_changed: false });
         Ok(items == position)
     }
 
-    /// Lets `append` add the record of the item that [`Keyspace::enter_round`] has admitted to the records
-    /// of its round.
+    /// Lets `append` add the record of the item that [`Sessions::enter_round`] has admitted to the
+    /// records of its round.
     pub fn record_in_round(&mut self, append: impl FnOnce(&mut Vec<u8>)) {
-        let open = self.round.as_mut().expect("the item has entered its round");
+        let open = self.open.as_mut().expect("the item has entered its round");
         append(&mut open.records);
         (open.items, open.is_changed) = (open.items + 1, true);
     }
 
     /// Writes the row of the open round, if there is one. No savepoint may be open.
     pub fn leave_round(&mut self) -> Result<(), StoreError> {
-        let Some(open) = self.round.take().filter(|open| open.is_changed) else { return Ok(()) };
-        self.put_session(&open.round, open.items, false, &open.records);
-        if open.has_row { Ok(()) } else { self.add_session(&open.round.session) }
+        let Some(open) = self.open.take().filter(|open| open.is_changed) else { return Ok(()) };
+        self.put(&open.round, open.items, false, &open.records);
+        if open.has_row { Ok(()) } else { self.add(&open.round.session) }
     }
 
     /// Prevents further items of `round` from running, and returns the records of those that have run.
     /// Returns `None` if those are no longer known.
     pub fn close_round(&mut self, round: &Round) -> Result<Option<Bytes>, StoreError> {
         self.leave_round()?;
-        self.meter().spend(1);
-        let (has_row, row) = match find(&*self.rows.unmetered, &self.meta.sessions, round)? {
+        self.meter.spend(1);
+        let (has_row, row) = match find(self.rows, self.queue, round)? {
             Found::New { has_row } => (has_row, SessionRow::default()),
             Found::Begun(row) => (true, row),
             Found::Unknown => return Ok(None),
         };
-        self.put_session(round, row.items, true, &row.records);
+        self.put(round, row.items, true, &row.records);
         if !has_row {
-            self.add_session(&round.session)?;
+            self.add(&round.session)?;
         }
         Ok(Some(row.records))
     }
 
     /// Examines up to `count` of the oldest sessions, and deletes those that have expired.
-    pub fn expire_sessions(&mut self, count: u16) -> Result<(), StoreError> {
+    pub fn expire(&mut self, count: u16) -> Result<(), StoreError> {
         self.leave_round()?;
-        let (ttl_ms, now_ms) = (self.meta.session_ttl_ms(), self.meta.clock_ms);
+        let (ttl_ms, now_ms) = (self.ttl_ms, self.clock_ms);
         let is_old = |ms: u64| ms.saturating_add(ttl_ms) <= now_ms;
         for _ in 0..count {
-            if self.meta.sessions.ids.is_empty() || !is_old(self.meta.sessions.first_ms) {
+            if self.queue.ids.is_empty() || !is_old(self.queue.first_ms) {
                 break;
             }
-            let (session, row) = self.dequeue_session()?;
+            let (session, row) = self.dequeue()?;
             match is_old(row.used_ms) {
-                true => self.delete_session(&session, &row),
-                false => self.enqueue_session(&session),
+                true => self.delete(&session, &row),
+                false => self.enqueue(&session),
             }
         }
         Ok(())
     }
 
-    fn put_session(&mut self, round: &Round, items: u32, is_closed: bool, records: &[u8]) {
-        assert!(!self.has_savepoint(), "a rollback must not undo the record of a reply");
+    fn put(&mut self, round: &Round, items: u32, is_closed: bool, records: &[u8]) {
+        assert!(!self.has_savepoint, "a rollback must not undo the record of a reply");
         let mut value = Vec::with_capacity(HEADER_BYTES + records.len());
         value.put_u64(round.number);
-        value.put_u64(self.version.index);
-        value.put_u64(self.meta.clock_ms);
+        value.put_u64(self.index);
+        value.put_u64(self.clock_ms);
         value.put_u32(items);
         value.put_u8(is_closed.into());
         value.put_slice(records);
-        self.rows.unmetered.put(&SessionRow::key(&round.session), value.into());
+        self.rows.put(&SessionRow::key(&round.session), value.into());
     }
 
-    fn add_session(&mut self, session: &[u8; 16]) -> Result<(), StoreError> {
-        if self.meta.sessions.ids.count() >= SESSIONS_MAX {
-            let (oldest, row) = self.dequeue_session()?;
-            self.delete_session(&oldest, &row);
+    fn add(&mut self, session: &[u8; 16]) -> Result<(), StoreError> {
+        if self.queue.ids.count() >= SESSIONS_MAX {
+            let (oldest, row) = self.dequeue()?;
+            self.delete(&oldest, &row);
         }
-        self.enqueue_session(session);
+        self.enqueue(session);
         Ok(())
     }
 
-    fn delete_session(&mut self, session: &[u8; 16], row: &SessionRow) {
-        self.rows.unmetered.delete(&SessionRow::key(session));
-        self.meta.sessions.expired_index = self.meta.sessions.expired_index.max(row.index);
-        self.meta.sessions.write(self.rows.unmetered);
+    fn delete(&mut self, session: &[u8; 16], row: &SessionRow) {
+        self.rows.delete(&SessionRow::key(session));
+        self.queue.expired_index = self.queue.expired_index.max(row.index);
+        self.queue.write(self.rows);
     }
 
-    fn enqueue_session(&mut self, session: &[u8; 16]) {
-        let (queue, now_ms) = (&mut self.meta.sessions, self.meta.clock_ms);
-        if queue.ids.is_empty() {
-            queue.first_ms = now_ms;
+    fn enqueue(&mut self, session: &[u8; 16]) {
+        if self.queue.ids.is_empty() {
+            self.queue.first_ms = self.clock_ms;
         }
-        let value = [&session[..], &now_ms.to_be_bytes()].concat();
-        queue.ids.push(self.rows.unmetered, value.into());
-        self.meta.sessions.write(self.rows.unmetered);
+        let value = [&session[..], &self.clock_ms.to_be_bytes()].concat();
+        self.queue.ids.push(self.rows, value.into());
+        self.queue.write(self.rows);
     }
 
     /// Removes the first session from the queue. The caller must delete it or queue it again.
-    fn dequeue_session(&mut self) -> Result<([u8; 16], SessionRow), StoreError> {
-        let (queue, rows) = (&mut self.meta.sessions, &mut *self.rows.unmetered);
+    fn dequeue(&mut self) -> Result<([u8; 16], SessionRow), StoreError> {
+        let (queue, rows) = (&mut *self.queue, &mut *self.rows);
         let (session, _) = queue.read_first(rows)?;
         queue.ids.pop(rows);
         if !queue.ids.is_empty() {

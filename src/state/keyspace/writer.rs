@@ -120,7 +120,7 @@ impl<'a> Keyspace<'a> {
         assert!(self.savepoints.is_empty(), "the entry ended with an open savepoint");
         assert!(!self.has_feed_events(), "the entry ended before its feeds had all changes");
         assert!(self.round.is_none(), "the entry ended before it left its round");
-        self.write_once_queue();
+        self.once_ids().write_queue();
         if self.effects.has_opened_import {
             self.allow_past_deadlines();
         }
@@ -152,7 +152,7 @@ impl<'a> Keyspace<'a> {
         record.adopt(&mut self.rows)?;
         let raised = Rules::of(ClusterRecord::read_version(&*self.rows.unmetered)?);
         if raised.measures_removed_elements && !self.rules.measures_removed_elements {
-            self.begin_remeasuring();
+            self.sizes().begin_remeasuring();
         }
         Ok(())
     }
@@ -420,9 +420,10 @@ impl<'a> Keyspace<'a> {
         old: Option<&Header>,
     ) -> Result<(), StoreError> {
         let header = Header { version: self.version, ..stored.header };
-        let content = self.remeasured(self.selected_space(), header.kind, stored.content())?;
+        let (space, selected) = (self.selected_space(), self.selected());
+        let content = self.sizes().remeasured(space, header.kind, stored.content())?;
         let content = self.requeue_purge(name, header.kind, content)?;
-        self.note_moved(self.selected(), key, name);
+        self.eviction().note_moved(selected, key, name);
         self.put(name, header, &content, old)?;
         self.changes += 1;
         // If the value is a collection, its tree nodes now belong to the new key, so only the old
@@ -442,8 +443,8 @@ impl<'a> Keyspace<'a> {
         let header = Header { version: self.version, ..source.header };
         match source.header.kind.is_collection() {
             true => {
-                let content = self.copy_nodes(from, source)?;
-                let content = self.remeasured(self.selected_space(), header.kind, content)?;
+                let (space, content) = (self.selected_space(), self.copy_nodes(from, source)?);
+                let content = self.sizes().remeasured(space, header.kind, content)?;
                 let content = self.requeue_purge(key, header.kind, content)?;
                 self.put(key, header, &content, old)
             }
@@ -476,7 +477,7 @@ impl<'a> Keyspace<'a> {
         self.changes += 1;
         self.effects.changed.all = true;
         self.effects.swapped = true;
-        self.replace_databases(
+        self.feed_writer().replace_databases(
             |db| one != other && (db == one || db == other),
             |keyspace| {
                 let (one, other) = (usize::from(one), usize::from(other));
@@ -504,13 +505,14 @@ impl<'a> Keyspace<'a> {
     pub fn flush_database(&mut self) -> Result<(), StoreError> {
         self.changes += 1;
         let selected = self.selected();
-        self.replace_databases(|db| db == selected, |keyspace| keyspace.empty(selected.into()))
+        self.feed_writer()
+            .replace_databases(|db| db == selected, |keyspace| keyspace.empty(selected.into()))
     }
 
     /// Flushes all databases in constant time.
     pub fn flush_all(&mut self) -> Result<(), StoreError> {
         self.changes += 1;
-        self.replace_databases(
+        self.feed_writer().replace_databases(
             |_| true,
             |keyspace| (0..keyspace.databases()).for_each(|db| keyspace.empty(db)),
         )
@@ -599,10 +601,11 @@ impl<'a> Keyspace<'a> {
         if matches!(header.kind, Type::List | Type::SortedSet) && header.size > before {
             self.effects.note_ready(self.database, key, header.kind, header.size);
         }
-        self.record_set(key, &header, content);
-        self.count_size(self.database, key, old, Some((&header, content)));
+        let database = self.database;
+        self.feed_writer().record_set(key, &header, content);
+        self.sizes().count_size(database, key, old, Some((&header, content)));
         let value = header.encode(content, &mut self.buffer);
-        self.update_indexes(self.database, key, old, Some(&value))?;
+        self.indexer().update_key(database, key, old, Some(&value))?;
         with_key_row(space, key, |row| self.rows.put(row, value));
         Ok(())
     }
@@ -641,9 +644,9 @@ impl<'a> Keyspace<'a> {
         header: &Header,
     ) -> Result<(), StoreError> {
         self.effects.note_changed(key);
-        self.update_indexes(database, key, Some(header), None)?;
-        self.record_deletion(database, key, header);
-        self.count_size(database, key, Some(header), None);
+        self.indexer().update_key(database, key, Some(header), None)?;
+        self.feed_writer().record_deletion(database, key, header);
+        self.sizes().count_size(database, key, Some(header), None);
         if header.kind == Type::Stream {
             self.effects.note_ready(database, key, Type::Stream, u64::MAX);
         }
@@ -675,12 +678,12 @@ impl<'a> Keyspace<'a> {
         // Client-side caches are invalidated even if the database is empty, as in Redis, because
         // clients may have cached that a key is missing.
         self.effects.changed.all = true;
-        self.drop_indexes_of(self.meta.databases[database].space);
+        let old = self.meta.databases[database].space;
+        self.indexer().drop_indexes_of(old);
         if self.meta.databases[database].keys == 0 {
             return;
         }
         self.effects.swapped = true;
-        let old = self.meta.databases[database].space;
         *self.database_mut(database) = Database::empty(self.meta.take_space());
         self.retire_unless_counted(old);
     }

@@ -14,7 +14,7 @@ impl Applying<'_> {
     ) -> Result<Ending, ApplyError> {
         let used_bytes = self.keyspace.used_bytes();
         let ending = run(self)?;
-        self.keyspace.evict_after_item(used_bytes)?;
+        self.keyspace.eviction().evict_after_item(used_bytes)?;
         Ok(ending)
     }
 

@@ -235,6 +235,7 @@ pub fn apply_batch_observed(
     let mut keyspace = Keyspace::begin(rows, &mut recorded, index, batch.stamp_ms, batch.seed)?;
     if let Some(victims) = &batch.victims {
         keyspace
+            .eviction()
             .set_victims(Victims::decode(victims).ok_or(BatchError::Damaged("invalid victims"))?);
     }
     let mut applying = Applying::new(keyspace, mode, users, observer);
@@ -354,7 +355,7 @@ impl<'a> Applying<'a> {
             for item in next.items.drain(..) {
                 if !outcomes.is_empty() {
                     if self.keyspace.rules().has_budgets && self.is_entry_full()
-                        || self.keyspace.has_outgrown_victims(bytes_at_start)
+                        || self.keyspace.eviction().has_outgrown_victims(bytes_at_start)
                     {
                         outcomes.resize(count, NotRun::EntryFull.into());
                         break 'items;
@@ -383,17 +384,17 @@ impl<'a> Applying<'a> {
                 done.range_deletion_ended |=
                     keyspace.continue_range_deletions(REMOVED_PER_CLOCK_MAX)?;
                 keyspace.collect_garbage()?;
-                keyspace.delete_expired_once_ids(expired_keys_max)?;
-                keyspace.expire_sessions(expired_keys_max)?;
-                keyspace.continue_remeasuring()?;
-                keyspace.continue_counting()?;
+                keyspace.once_ids().delete_expired(expired_keys_max)?;
+                keyspace.sessions().expire(expired_keys_max)?;
+                keyspace.sizes().continue_remeasuring()?;
+                keyspace.sizes().continue_counting()?;
                 if keyspace.rules().evicts_before_filling {
-                    keyspace.evict_excess(usize::from(expired_keys_max))?;
-                    keyspace.evict_remaining_victims()?;
-                    keyspace.continue_filling()?;
+                    keyspace.eviction().evict_excess(usize::from(expired_keys_max))?;
+                    keyspace.eviction().evict_remaining_victims()?;
+                    keyspace.indexer().continue_filling()?;
                 } else {
-                    keyspace.continue_filling()?;
-                    keyspace.evict_excess(usize::from(expired_keys_max))?;
+                    keyspace.indexer().continue_filling()?;
+                    keyspace.eviction().evict_excess(usize::from(expired_keys_max))?;
                 }
             }
             Item::Snapshot => done.snapshot_requested = true,
@@ -412,11 +413,11 @@ impl<'a> Applying<'a> {
 
     /// Ends the entry, and collects the effects that the keyspace does not record.
     fn finish(mut self, outcomes: Vec<ItemOutcome>) -> Result<Effects, ApplyError> {
-        self.keyspace.leave_round()?;
-        self.keyspace.evict_remaining_victims()?;
-        self.keyspace.append_feed_events()?;
+        self.keyspace.sessions().leave_round()?;
+        self.keyspace.eviction().evict_remaining_victims()?;
+        self.keyspace.feed_writer().append_events()?;
         // An eviction here would cause more events, so a clock entry makes room for the streams.
-        self.keyspace.evict_after_item(u64::MAX)?;
+        self.keyspace.eviction().evict_after_item(u64::MAX)?;
         let changes = self.keyspace.changes();
         let meta = self.keyspace.finish();
         let users = self.rights.finish();
@@ -463,7 +464,7 @@ impl<'a> Applying<'a> {
             }
             _ => true,
         };
-        if may_see { self.keyspace.append_feed_events() } else { Ok(()) }
+        if may_see { self.keyspace.feed_writer().append_events() } else { Ok(()) }
     }
 
     /// Builds the replies within `run` even if no client waits for them. Every node needs those that

@@ -49,8 +49,8 @@ impl Applying<'_> {
         run: impl FnOnce(&mut Self) -> Result<Ending, ApplyError>,
     ) -> Result<Ending, ApplyError> {
         let NextItem { once: Some(mark), item, .. } = next else { return run(self) };
-        self.keyspace.delete_expired_once_ids(DELETED_PER_REQUEST)?;
-        let ending = match self.keyspace.once_record(&mark.id)? {
+        self.keyspace.once_ids().delete_expired(DELETED_PER_REQUEST)?;
+        let ending = match self.keyspace.once_ids().record(&mark.id)? {
             Some(stored) => {
                 let (reply, needs) = record::reply_to_repeat(mark, &stored)?;
                 self.held_bytes += reply.memory_bytes() as u64;
@@ -113,7 +113,7 @@ impl Applying<'_> {
             let needs = calls.into_needs(self.rights.user_of_scripts());
             let record = record::encode(mark, is_complete.then_some(reply), &needs);
             self.held_bytes += record.len() as u64;
-            self.keyspace.put_once_record(mark.id, record);
+            self.keyspace.once_ids().put_record(mark.id, record);
         }
         Ok(ending)
     }

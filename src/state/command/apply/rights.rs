@@ -157,7 +157,9 @@ impl Rights {
                 let owner = self.table.get(&feed.owner);
                 owner.is_some_and(|owner| owner.may_copy_prefix(&feed.prefix, &feed.stream))
             };
-            keyspace.drop_feeds(|it| names.binary_search(&it.owner).is_ok() && !is_allowed(it))?;
+            keyspace
+                .feed_writer()
+                .drop_feeds(|it| names.binary_search(&it.owner).is_ok() && !is_allowed(it))?;
         }
         Ok(())
     }

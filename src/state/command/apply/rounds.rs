@@ -82,7 +82,7 @@ impl Applying<'_> {
         let Some(mark) = next.round.as_ref().filter(|_| !self.is_returned()) else {
             return run(self);
         };
-        if !self.keyspace.enter_round(&mark.round, mark.position)? {
+        if !self.keyspace.sessions().enter_round(&mark.round, mark.position)? {
             return Ok(Ending::NotRun(NotRun::RoundClosed));
         }
         let ending = self.with_replies(run)?;
@@ -100,7 +100,7 @@ impl Applying<'_> {
                 Some(reply).filter(|it| is_complete && it.memory_bytes() <= REPLY_MEMORY_MAX);
             let clock = self.keyspace.clock();
             let mut added = 0;
-            self.keyspace.record_in_round(|records| {
+            self.keyspace.sessions().record_in_round(|records| {
                 let before = records.len();
                 RecordedItem::encode(&mark.context, clock.real_ms(clock.now_ms), kept, records);
                 added = records.len() - before;
@@ -112,7 +112,9 @@ impl Applying<'_> {
 
     /// Closes a round. [`RecordedItem::all_in`] decodes the reply.
     pub(super) fn close_round(&mut self, round: &Round) -> Result<Reply, ApplyError> {
-        let Some(records) = self.keyspace.close_round(round)? else { return Ok(Reply::Null) };
+        let Some(records) = self.keyspace.sessions().close_round(round)? else {
+            return Ok(Reply::Null);
+        };
         self.held_bytes += records.len() as u64;
         #[cfg(feature = "planted-bugs")]
         let records = self.run_recorded_reads(records)?;

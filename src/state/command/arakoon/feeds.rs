@@ -166,7 +166,7 @@ fn create(keyspace: &mut WriteContext, call: Create) -> Outcome {
     if keyspace.find_header(&feed.stream)?.is_some_and(|header| header.kind != Type::Stream) {
         return Ok(WRONG_TYPE);
     }
-    keyspace.put_feed(feed)?;
+    keyspace.feed_writer().put_feed(feed)?;
     Ok(Reply::OK)
 }
 
@@ -176,7 +176,8 @@ fn stream_of_call(args: &[Bytes]) -> Result<&Bytes, Reply> {
 
 fn drop_feed(keyspace: &mut Keyspace, stream: &Bytes) -> Outcome {
     let db = keyspace.selected();
-    let dropped = keyspace.drop_feeds(|feed| feed.db == db && feed.stream == stream)?;
+    let dropped =
+        keyspace.feed_writer().drop_feeds(|feed| feed.db == db && feed.stream == stream)?;
     Ok(Reply::Integer(dropped as i64))
 }
 
@@ -218,7 +219,7 @@ pub fn update_streams_for(
     args: &[Bytes],
 ) -> Result<(), StoreError> {
     match keyspace.has_feed_events() && may_reach_stream(keyspace, spec, args) {
-        true => keyspace.append_feed_events(),
+        true => keyspace.feed_writer().append_events(),
         false => Ok(()),
     }
 }

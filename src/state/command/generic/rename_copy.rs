@@ -219,7 +219,7 @@ fn move_key(keyspace: &mut Keyspace, (key, to_db): (&Bytes, u8)) -> Outcome {
     }
     check_copy(keyspace, key, &stored)?;
     keyspace.put_copy(key, from_db, &stored, None)?;
-    keyspace.note_moved(from_db, key, key);
+    keyspace.eviction().note_moved(from_db, key, key);
     keyspace.select(from_db);
     keyspace.delete_without_event(key, &stored.header)?;
     keyspace.notify(EventClass::Generic, "move_from", key);

@@ -47,7 +47,7 @@ pub(super) fn parse_create(args: &[Bytes]) -> Result<(&[Bytes], Schema), Failure
 pub(super) fn create(context: &mut WriteContext, (args, schema): (&[Bytes], Schema)) -> Outcome {
     let caller = context.caller();
     inspect(context, |view| rights::require((view, caller), args, &schema.prefixes, READ))?;
-    reply(context.create_index(&args[1], schema)?)
+    reply(context.indexer().create_index(&args[1], schema)?)
 }
 
 /// Returns the call and its definitions of fields, whose defaults depend on the index.
@@ -69,7 +69,7 @@ pub(super) fn alter(context: &mut WriteContext, (args, fields): (&[Bytes], Argum
     let caller = context.caller();
     let index = inspect(context, |it| rights::open_existing((it, caller), args, &args[1], READ))?;
     let fields = definition::fields(fields, index.schema.source)?;
-    reply(context.alter_index(&args[1], fields)?)
+    reply(context.indexer().alter_index(&args[1], fields)?)
 }
 
 /// Returns the call, and whether it deletes the documents. Old clients send an empty option.
@@ -113,11 +113,11 @@ fn set_alias(context: &mut WriteContext, args: &[Bytes], may_replace: bool) -> O
         // A user must not take an alias from an index of others.
         rights::open((view, caller.filter(|_| may_replace)), args, &args[1], READ)
     })?;
-    reply(context.set_alias(&args[1], &args[2], may_replace)?)
+    reply(context.indexer().set_alias(&args[1], &args[2], may_replace)?)
 }
 
 pub(super) fn delete_alias(context: &mut WriteContext, args: &[Bytes]) -> Outcome {
     let caller = context.caller();
     inspect(context, |view| rights::open((view, caller), args, &args[1], READ))?;
-    reply(context.delete_alias(&args[1])?)
+    reply(context.indexer().delete_alias(&args[1])?)
 }

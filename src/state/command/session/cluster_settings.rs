@@ -115,7 +115,7 @@ pub(super) fn failed(name: &str, reason: &str) -> Reply {
 fn apply(keyspace: &mut Keyspace, change: Change) -> Outcome {
     match change {
         Change::Events(classes) => keyspace.store_event_classes(classes),
-        Change::OnceTtl(seconds) => keyspace.set_once_ttl(seconds),
+        Change::OnceTtl(seconds) => keyspace.once_ids().set_ttl(seconds),
         Change::ScriptLimit(field, number) => {
             let mut limits = keyspace.script_limits()?;
             *field(&mut limits) = number;

@@ -99,6 +99,7 @@ fn apply(keyspace: &mut Keyspace, changes: Changes) -> Outcome {
     }
     let current = keyspace.maxmemory();
     let limit_bytes = changes.limit_bytes.unwrap_or(current.limit_bytes);
-    keyspace.set_maxmemory(limit_bytes, changes.policy.unwrap_or(current.policy))?;
+    let policy = changes.policy.unwrap_or(current.policy);
+    keyspace.sizes().set_maxmemory(limit_bytes, policy)?;
     Ok(Reply::OK)
 }

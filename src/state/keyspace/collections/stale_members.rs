@@ -179,7 +179,7 @@ impl Keyspace<'_> {
             stale.queue_number = keyspace.queue_purge(space, key);
         }
         let (header, content) = (&stored.header, content.encode());
-        keyspace.count_size(database, key, Some(header), Some((header, &content)));
+        keyspace.sizes().count_size(database, key, Some(header), Some((header, &content)));
         let value = header.encode(&content, &mut keyspace.buffer);
         keyspace.rows.put(&row, value);
         Ok(row_cost + work / WORK_PER_NODE)

@@ -154,24 +154,43 @@ impl View<'_> {
     }
 }
 
-impl Keyspace<'_> {
+/// Write access to the feeds while a log entry is applied. It borrows the whole keyspace, because the
+/// streams of feeds are ordinary keys.
+pub struct FeedWriter<'k, 'a> {
+    keyspace: &'k mut Keyspace<'a>,
+}
+
+impl<'a> Keyspace<'a> {
     /// Returns the feeds of all databases, in the order of their creation.
     pub fn feeds(&self) -> &[Feed] {
         self.feeds.all.as_deref().unwrap_or_default()
     }
 
+    /// Returns whether any change waits for [`FeedWriter::append_events`].
+    pub fn has_feed_events(&self) -> bool {
+        !self.feeds.events.is_empty()
+    }
+
+    /// Returns write access to the feeds.
+    #[inline]
+    pub fn feed_writer(&mut self) -> FeedWriter<'_, 'a> {
+        FeedWriter { keyspace: self }
+    }
+}
+
+impl FeedWriter<'_, '_> {
     /// Adds a feed, or replaces the one with the same database and stream. The stream's key must be
     /// missing, in which case the stream is created, or hold a stream.
     pub fn put_feed(&mut self, feed: Feed) -> Result<(), StoreError> {
-        self.append_feed_events()?;
-        let mut all = self.feeds().to_vec();
+        self.append_events()?;
+        let mut all = self.keyspace.feeds().to_vec();
         match all.iter_mut().find(|old| (old.db, &old.stream) == (feed.db, &feed.stream)) {
             Some(old) => *old = feed.clone(),
             None => {
                 // The old cluster may have had this feed after the moment of the data.
-                if let Some(origin) = self.origin()? {
+                if let Some(origin) = self.keyspace.origin()? {
                     let position = FeedPosition::default().after(&origin);
-                    feed.write_position(&mut self.rows, position);
+                    feed.write_position(&mut self.keyspace.rows, position);
                 }
                 all.push(feed.clone());
             }
@@ -183,13 +202,14 @@ impl Keyspace<'_> {
     /// Moves every feed beyond the numbers and ids that the cluster before `origin` may have used. The
     /// gap in the numbers tells consumers to read the keys again.
     pub(super) fn continue_feeds(&mut self, origin: &ClusterOrigin) -> Result<(), StoreError> {
-        for feed in self.feeds().to_vec() {
-            self.select(feed.db);
-            let mut position = feed.read_position(&self.rows)?;
-            let stored = self.find(&feed.stream)?.filter(|it| it.header.kind == Type::Stream);
-            let stream = self.collection(&feed.stream, Type::Stream, stored.as_ref())?;
+        for feed in self.keyspace.feeds().to_vec() {
+            self.keyspace.select(feed.db);
+            let mut position = feed.read_position(&self.keyspace.rows)?;
+            let stored =
+                self.keyspace.find(&feed.stream)?.filter(|it| it.header.kind == Type::Stream);
+            let stream = self.keyspace.collection(&feed.stream, Type::Stream, stored.as_ref())?;
             position.last = position.last.max(stream.state()?.last);
-            feed.write_position(&mut self.rows, position.after(origin));
+            feed.write_position(&mut self.keyspace.rows, position.after(origin));
         }
         Ok(())
     }
@@ -197,7 +217,7 @@ impl Keyspace<'_> {
     /// Removes the feeds for which `ends` is true, and returns their number. Each gets a last entry.
     pub fn drop_feeds(&mut self, ends: impl Fn(&Feed) -> bool) -> Result<usize, StoreError> {
         let (mut kept, mut dropped) = (Vec::new(), Vec::new());
-        for (number, feed) in self.feeds().iter().enumerate() {
+        for (number, feed) in self.keyspace.feeds().iter().enumerate() {
             match ends(feed) {
                 true => dropped.push((number, feed.position_row())),
                 false => kept.push(feed.clone()),
@@ -205,22 +225,22 @@ impl Keyspace<'_> {
         }
         if !dropped.is_empty() {
             dropped.iter().for_each(|(number, _)| self.record_end(*number));
-            self.append_feed_events()?;
-            dropped.iter().for_each(|(_, row)| self.rows.delete(row));
+            self.append_events()?;
+            dropped.iter().for_each(|(_, row)| self.keyspace.rows.delete(row));
             self.store_feeds(kept);
         }
         Ok(dropped.len())
     }
 
     fn store_feeds(&mut self, all: Vec<Feed>) {
-        assert!(self.feeds.events.is_empty(), "events refer to feeds by their position");
-        self.meta.has_feeds = !all.is_empty();
+        assert!(self.keyspace.feeds.events.is_empty(), "events refer to feeds by their position");
+        self.keyspace.meta.has_feeds = !all.is_empty();
         if all.is_empty() {
-            self.rows.delete(&ROW);
+            self.keyspace.rows.delete(&ROW);
         } else {
             let row = postcard::to_extend(&all, vec![FORMAT]).expect("a vector has no size limit");
-            self.rows.put(&ROW, row.into());
+            self.keyspace.rows.put(&ROW, row.into());
         }
-        self.feeds.all = self.meta.has_feeds.then(|| all.into());
+        self.keyspace.feeds.all = self.keyspace.meta.has_feeds.then(|| all.into());
     }
 }

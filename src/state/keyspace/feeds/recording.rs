@@ -6,7 +6,7 @@
 
 use bytes::Bytes;
 
-use super::Feed;
+use super::{Feed, FeedWriter};
 use crate::keyspace::keys::deletion_record::hiding_deletion;
 use crate::keyspace::limits::meter::steps_of;
 use crate::keyspace::tree::put_string;
@@ -99,39 +99,44 @@ pub(in crate::keyspace) fn is_stream_of_feed(all: &[Feed], database: usize, key:
     all.iter().any(|feed| usize::from(feed.db) == database && feed.stream == key)
 }
 
-impl Keyspace<'_> {
+impl FeedWriter<'_, '_> {
     /// Records that a key of the selected database was created or changed.
+    #[inline]
     pub(in crate::keyspace) fn record_set(&mut self, key: &[u8], header: &Header, content: &[u8]) {
-        self.record_for_key(self.database, key, |number, feed| {
+        self.record_for_key(self.keyspace.database, key, |number, feed| {
             FeedEvent::of_set(number, feed, key, header, content)
         });
     }
 
     /// Records that the row of a key is about to be deleted.
     pub(in crate::keyspace) fn record_deletion(&mut self, db: usize, key: &[u8], header: &Header) {
-        if self.feeds.all.is_none() {
+        if self.keyspace.feeds.all.is_none() {
             return;
         }
-        let has_expired = header.gone_at(self.expired_until_ms());
+        let has_expired = header.gone_at(self.keyspace.expired_until_ms());
+        let space = self.keyspace.meta.databases[db].space;
         // A large range deletion has already reported the keys that it hides.
-        if hiding_deletion(&self.deletions, self.meta.databases[db].space, key, header).is_some()
+        if hiding_deletion(&self.keyspace.deletions, space, key, header).is_some()
             || has_expired && plants(Bug::FeedMissesExpiry)
         {
             return;
         }
-        let event = if self.evicting.is_active { "evicted" } else { "del" };
-        let (event, version) = (if has_expired { "expired" } else { event }, self.version);
+        let event = if self.keyspace.evicting.is_active { "evicted" } else { "del" };
+        let (event, version) = (if has_expired { "expired" } else { event }, self.keyspace.version);
         self.record_for_key(db, key, |number, _| FeedEvent::new(number, key, event, version));
     }
 
     /// Records that all keys of a range of the selected database have been hidden. Each feed learns
     /// only the part of the range that lies within its prefix.
     pub(in crate::keyspace) fn record_range_deletion(&mut self, range: &KeyRange) {
-        let (Some(all), db) = (self.feeds.all.clone(), self.selected()) else { return };
+        let (Some(all), db) = (self.keyspace.feeds.all.clone(), self.keyspace.selected()) else {
+            return;
+        };
         for (number, feed) in all.iter().enumerate().filter(|(_, feed)| feed.db == db) {
             let covered = KeyRange::of_prefix(&feed.prefix);
             let first = (&covered.first).max(&range.first);
-            let event = |room| FeedEvent::with_room(number, first, "delrange", self.version, room);
+            let event =
+                |room| FeedEvent::with_room(number, first, "delrange", self.keyspace.version, room);
             match covered.end.iter().chain(&range.end).min() {
                 Some(end) if end <= first => {}
                 Some(end) => self.record(event(end.len()).with("end", end)),
@@ -145,37 +150,39 @@ impl Keyspace<'_> {
     pub(in crate::keyspace) fn replace_databases(
         &mut self,
         is_replaced: impl Fn(u8) -> bool,
-        change: impl FnOnce(&mut Self),
+        change: impl FnOnce(&mut Keyspace),
     ) -> Result<(), StoreError> {
-        let (all, selected) = (self.feeds.all.clone(), self.selected());
+        let (all, selected) = (self.keyspace.feeds.all.clone(), self.keyspace.selected());
         let all = all.as_deref().unwrap_or_default();
         let affected = || all.iter().enumerate().filter(|(_, feed)| is_replaced(feed.db));
         for (number, feed) in affected() {
-            self.select(feed.db);
+            self.keyspace.select(feed.db);
             let groups = self.groups_of(&feed.stream)?;
-            let event = FeedEvent::new(number, &feed.prefix, "flush", self.version);
+            let event = FeedEvent::new(number, &feed.prefix, "flush", self.keyspace.version);
             self.record(FeedEvent { groups, ..event });
         }
-        change(self);
+        change(self.keyspace);
         for (number, feed) in affected() {
-            self.select(feed.db);
+            self.keyspace.select(feed.db);
             self.record_all_keys(all, number).map_err(ReadError::into_store_error)?;
         }
-        self.select(selected);
+        self.keyspace.select(selected);
         Ok(())
     }
 
     /// Records the last event of the feed at position `number`.
     pub(super) fn record_end(&mut self, number: usize) {
-        let event = FeedEvent::new(number, &self.feeds()[number].prefix, "drop", self.version);
+        let prefix = &self.keyspace.feeds()[number].prefix;
+        let event = FeedEvent::new(number, prefix, "drop", self.keyspace.version);
         self.record(FeedEvent { is_last: true, ..event });
     }
 
     fn groups_of(&mut self, stream: &[u8]) -> Result<Vec<Bytes>, StoreError> {
-        let Some(stored) = self.find(stream)?.filter(|it| it.header.kind == Type::Stream) else {
+        let Some(stored) = self.keyspace.find(stream)?.filter(|it| it.header.kind == Type::Stream)
+        else {
             return Ok(Vec::new());
         };
-        let stream = self.collection(stream, Type::Stream, Some(&stored))?;
+        let stream = self.keyspace.collection(stream, Type::Stream, Some(&stored))?;
         // The event that gets the names is charged for them.
         let groups = stream.briefly(|| stream.groups())?;
         Ok(groups.into_iter().map(|(name, _)| name).collect())
@@ -184,10 +191,10 @@ impl Keyspace<'_> {
     /// Records `set` for every key of the selected database that the feed `all[number]` covers.
     fn record_all_keys(&mut self, all: &[Feed], number: usize) -> Result<(), ReadError> {
         let (feed, mut events) = (&all[number], Vec::new());
-        let view = self.view();
+        let view = self.keyspace.view();
         if view.keys() > 0 {
             view.search(&KeyRange::of_prefix(&feed.prefix), false, &mut |key, header, value| {
-                if !is_stream_of_feed(all, self.database, key) {
+                if !is_stream_of_feed(all, self.keyspace.database, key) {
                     let event = FeedEvent::of_set(number, feed, key, header, value);
                     self.charge_event(&event);
                     events.push(event);
@@ -195,23 +202,23 @@ impl Keyspace<'_> {
                 true
             })?;
         }
-        events.into_iter().for_each(|event| self.feeds.push(event));
+        events.into_iter().for_each(|event| self.keyspace.feeds.push(event));
         Ok(())
     }
 
     fn record_for_key(&mut self, db: usize, key: &[u8], event: impl Fn(usize, &Feed) -> FeedEvent) {
-        let Some(all) = self.feeds.all.clone() else { return };
+        let Some(all) = self.keyspace.feeds.all.clone() else { return };
         let covers = |feed: &Feed| usize::from(feed.db) == db && key.starts_with(&feed.prefix);
         let mut covering = all.iter().enumerate().filter(|(_, feed)| covers(feed)).peekable();
         if covering.peek().is_none() || is_stream_of_feed(&all, db, key) {
             return;
         }
         // Background expiry cannot be refused, but must not take more memory than a command may.
-        let is_too_large = !self.meter().is_enforced()
+        let is_too_large = !self.keyspace.meter().is_enforced()
             && key.len() as u64 * covering.clone().count() as u64 > Quota::ITEM.bytes;
         for (number, feed) in covering {
             // A command that has exceeded its budget is rolled back, so it needs no more events.
-            if self.meter().exceeded().is_none() {
+            if self.keyspace.meter().exceeded().is_none() {
                 self.record(if is_too_large {
                     FeedEvent::lost(number)
                 } else {
@@ -223,16 +230,16 @@ impl Keyspace<'_> {
 
     fn record(&mut self, event: FeedEvent) {
         self.charge_event(&event);
-        self.feeds.push(event);
+        self.keyspace.feeds.push(event);
     }
 
     fn charge_event(&self, event: &FeedEvent) {
-        self.meter().spend(EVENT_STEPS + steps_of(&event.fields));
-        self.meter().hold(event.memory_bytes());
-        if self.rules().charges_feeds {
+        self.keyspace.meter().spend(EVENT_STEPS + steps_of(&event.fields));
+        self.keyspace.meter().hold(event.memory_bytes());
+        if self.keyspace.rules().charges_feeds {
             for name in &event.groups {
-                self.meter().spend(steps_of(name));
-                self.meter().hold((GROUP_BYTES + name.len()) as u64);
+                self.keyspace.meter().spend(steps_of(name));
+                self.keyspace.meter().hold((GROUP_BYTES + name.len()) as u64);
             }
         }
     }

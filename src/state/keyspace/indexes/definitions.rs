@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::directory::{Listed, encode};
 use super::layout::{Counts, IndexSpace};
-use super::vector_cache;
+use super::{Indexer, vector_cache};
 use crate::keyspace::{Keyspace, Metering, ReadError};
 use crate::search::{Field, Filter, Schema, SchemaError};
 use crate::store::{RowsMut, StoreError};
@@ -76,7 +76,7 @@ fn check_directory(all: &[Listed]) -> Result<(), IndexError> {
     Ok(())
 }
 
-impl Keyspace<'_> {
+impl Indexer<'_, '_> {
     /// Returns the position in the directory of the index with this name or alias.
     fn position_of_index(&self, name: &[u8]) -> Option<usize> {
         let space = self.selected_space();
@@ -118,7 +118,7 @@ impl Keyspace<'_> {
     /// Stores the directory `all`, in which the index at `position` has the next unused space.
     fn build_index(&mut self, position: usize, all: Vec<Listed>, schema: &Schema) -> Changed {
         let definition = encode(schema);
-        self.meter().spend(definition.len() as u64 / 64);
+        self.rows.meter.spend(definition.len() as u64 / 64);
         let checked = match definition.len() > DEFINITION_BYTES_MAX {
             true => Err(IndexError::Limit("the definition of an index may have at most 256 KiB")),
             false => schema.validate().map_err(IndexError::Schema),
@@ -132,44 +132,16 @@ impl Keyspace<'_> {
         self.rows.put(&space.counts_row(), Counts::default().encode());
         self.rows.put(&space.cursor_row(), encode(&cursor));
         self.store_directory(all);
-        self.changes += 1;
+        *self.changes += 1;
         self.fill_some(position).map(Ok)
     }
 
-    /// Drops an index with its aliases, and optionally deletes its documents.
-    pub fn drop_index(&mut self, name: &[u8], deletes_documents: bool) -> Changed {
-        let Some(position) = self.position_of_index(name) else {
-            return Ok(Err(IndexError::Unknown));
-        };
-        let mut keys = Vec::new();
-        if deletes_documents {
-            let index = self.indexes.directory.all()[position].open(&*self.rows.unmetered)?;
-            let view = self.view();
-            view.matches(&index, &Filter::All, &mut |found| {
-                self.charge_element(found.key.len())?;
-                keys.push(found.key.clone());
-                Ok(true)
-            })
-            .map_err(|error| self.exceeded_by(error))?;
-        }
+    /// Drops the index at this position in the directory.
+    fn drop_at(&mut self, position: usize) {
         let mut all = self.listed_indexes();
         self.retire_index(all.remove(position).space);
         self.store_directory(all);
-        self.changes += 1;
-        for key in keys {
-            if let Some(header) = self.find_header(&key)? {
-                self.delete(&key, &header)?;
-            }
-        }
-        Ok(Ok(()))
-    }
-
-    /// Makes a limit that a read has reached fail the running command.
-    fn exceeded_by(&self, error: ReadError) -> StoreError {
-        if let ReadError::Exceeded(limit) = error {
-            self.meter().refuse(limit);
-        }
-        error.into_store_error()
+        *self.changes += 1;
     }
 
     /// Drops the indexes of a database that is being flushed.
@@ -203,7 +175,7 @@ impl Keyspace<'_> {
         all[position].aliases.push(Bytes::copy_from_slice(alias));
         Ok(check_directory(&all).map(|()| {
             self.store_directory(all);
-            self.changes += 1;
+            *self.changes += 1;
         }))
     }
 
@@ -215,7 +187,42 @@ impl Keyspace<'_> {
         };
         all[holder].aliases.retain(|other| other != alias);
         self.store_directory(all);
-        self.changes += 1;
+        *self.changes += 1;
         Ok(Ok(()))
+    }
+}
+
+impl Keyspace<'_> {
+    /// Drops an index with its aliases, and optionally deletes its documents.
+    pub fn drop_index(&mut self, name: &[u8], deletes_documents: bool) -> Changed {
+        let Some(position) = self.indexer().position_of_index(name) else {
+            return Ok(Err(IndexError::Unknown));
+        };
+        let mut keys = Vec::new();
+        if deletes_documents {
+            let index = self.indexes.directory.all()[position].open(&*self.rows.unmetered)?;
+            let view = self.view();
+            view.matches(&index, &Filter::All, &mut |found| {
+                self.charge_element(found.key.len())?;
+                keys.push(found.key.clone());
+                Ok(true)
+            })
+            .map_err(|error| self.exceeded_by(error))?;
+        }
+        self.indexer().drop_at(position);
+        for key in keys {
+            if let Some(header) = self.find_header(&key)? {
+                self.delete(&key, &header)?;
+            }
+        }
+        Ok(Ok(()))
+    }
+
+    /// Makes a limit that a read has reached fail the running command.
+    fn exceeded_by(&self, error: ReadError) -> StoreError {
+        if let ReadError::Exceeded(limit) = error {
+            self.meter().refuse(limit);
+        }
+        error.into_store_error()
     }
 }

@@ -14,11 +14,11 @@ use std::rc::Rc;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::damaged;
 use super::layout::IndexSpace;
+use super::{Indexer, damaged};
 use crate::json::Path;
 use crate::keyspace::limits::meter::steps_of;
-use crate::keyspace::{Keyspace, ReadError, Type, View};
+use crate::keyspace::{ReadError, Type, View};
 use crate::search::{Schema, Source};
 use crate::store::{Rows, RowsMut, StoreError};
 
@@ -175,12 +175,12 @@ impl Indexes {
     }
 }
 
-impl Keyspace<'_> {
-    /// Returns a copy of the list, for [`Keyspace::store_directory`].
+impl Indexer<'_, '_> {
+    /// Returns a copy of the list, for [`Indexer::store_directory`].
     pub(super) fn listed_indexes(&self) -> Vec<Listed> {
         let all = self.indexes.directory.all();
         let names = all.iter().map(|it| 1 + it.aliases.len() + it.prefixes.len());
-        self.meter().spend(names.sum::<usize>() as u64 / 8);
+        self.rows.meter.spend(names.sum::<usize>() as u64 / 8);
         all.iter().map(|listed| Listed { opened: OnceCell::new(), ..listed.clone() }).collect()
     }
 

@@ -5,11 +5,12 @@
 
 use bytes::Bytes;
 
+use super::Indexer;
 use super::directory::encode;
 use super::layout::{Cursor, KEY_BYTES_MAX};
 use crate::keyspace::limits::meter::steps_of;
 use crate::keyspace::row_keys::PREFIX_BYTES;
-use crate::keyspace::{KeyRange, Keyspace, Stored, after_prefix, next_key};
+use crate::keyspace::{KeyRange, Stored, after_prefix, next_key};
 use crate::store::{Rows, RowsMut, StoreError};
 
 /// The most keys that one step examines. All nodes must use the same value, as for the next ones.
@@ -19,7 +20,7 @@ const LOADED_BYTES_MAX: usize = 2 << 20;
 /// One step examines no further keys once it has done this much work.
 const STEPS_MAX: u64 = 10_000;
 
-impl Keyspace<'_> {
+impl Indexer<'_, '_> {
     /// Does one step of filling the oldest incomplete index, if there is one.
     pub fn continue_filling(&mut self) -> Result<(), StoreError> {
         let oldest = self.indexes.directory.all().iter().position(|listed| listed.is_filling);
@@ -34,7 +35,7 @@ impl Keyspace<'_> {
             if let Some((from, to)) = KeyRange::of_prefix(prefix).rows(self.selected_space()) {
                 self.charge_scan_of_keys(&from, &to);
                 self.rows.scan(&from, Some(&to), true, &mut |row, value| {
-                    self.meter().spend(steps_of(row) + steps_of(value));
+                    self.rows.meter.spend(steps_of(row) + steps_of(value));
                     let key = &row[PREFIX_BYTES..];
                     end =
                         key.get(..KEY_BYTES_MAX).map_or_else(|| Some(next_key(key)), after_prefix);
@@ -47,15 +48,15 @@ impl Keyspace<'_> {
     }
 
     fn charge_scan_of_keys(&self, from: &[u8], to: &[u8]) {
-        self.rows.skipped_by_scans().inspect(|rows| rows.charge_scan(from, to, self.meter()));
-        self.meter().spend(steps_of(from));
+        self.rows.skipped_by_scans().inspect(|rows| rows.charge_scan(from, to, &self.rows.meter));
+        self.rows.meter.spend(steps_of(from));
     }
 
     /// Does one step of filling the index at this position in the directory.
     pub(super) fn fill_some(&mut self, position: usize) -> Result<(), StoreError> {
         let listed = &self.indexes.directory.all()[position];
         let (space, index) = (listed.database_space, listed.open(&*self.rows.unmetered)?);
-        let mut cursor = Cursor::read(&self.rows, index.space)?;
+        let mut cursor = Cursor::read(&*self.rows, index.space)?;
         let (mut keys, mut bytes, mut is_last) = (Vec::new(), 0, true);
         for range in cursor.remaining(&index) {
             let Some((from, to)) = range.rows(space).filter(|_| is_last) else { continue };
@@ -69,9 +70,9 @@ impl Keyspace<'_> {
                 is_last
             })?;
         }
-        let (steps_before, mut last) = (self.meter().steps(), None);
+        let (steps_before, mut last) = (self.rows.meter.steps(), None);
         for (key, row) in &keys {
-            if self.meter().steps() - steps_before >= STEPS_MAX {
+            if self.rows.meter.steps() - steps_before >= STEPS_MAX {
                 is_last = false;
                 break;
             }

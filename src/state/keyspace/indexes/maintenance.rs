@@ -8,9 +8,9 @@ use bytes::Bytes;
 use super::directory::{encode, has_prefix_of, kind_of};
 use super::layout::{Bucket, Counts, bucket_of};
 use super::record::{Footprint, ROW_OVERHEAD_BYTES, Record, rows_bytes_of};
-use super::{Index, damaged};
+use super::{Index, Indexer, damaged};
 use crate::keyspace::limits::meter::steps_of;
-use crate::keyspace::{Header, Keyspace, Stored, Type};
+use crate::keyspace::{Header, Stored, Type};
 use crate::planted::{Bug, plants};
 use crate::search::Values;
 use crate::store::{Rows, RowsMut, StoreError};
@@ -23,11 +23,11 @@ const AT_ONCE_BYTES_MAX: usize = 16 << 20;
 /// The most bytes of a key that the row of the latest failure keeps.
 const FAILED_KEY_BYTES_MAX: usize = 256;
 
-impl Keyspace<'_> {
+impl Indexer<'_, '_> {
     /// Updates the indexes of a database for a key whose row had the header `old` and becomes `new`.
     /// The tree nodes of a new hash must have been written.
     #[inline]
-    pub(in crate::keyspace) fn update_indexes(
+    pub(in crate::keyspace) fn update_key(
         &mut self,
         database: usize,
         key: &[u8],
@@ -53,7 +53,7 @@ impl Keyspace<'_> {
         }
         let (directory, space) =
             (self.indexes.directory.clone(), self.meta.databases[database].space);
-        self.meter().spend((directory.all().len() / INDEXES_PER_STEP) as u64);
+        self.rows.meter.spend((directory.all().len() / INDEXES_PER_STEP) as u64);
         for listed in directory.all().iter().filter(|listed| listed.database_space == space) {
             let kind = Some(kind_of(listed.source));
             if old_kind != kind && new_kind != kind || !has_prefix_of(&listed.prefixes, key) {
@@ -75,7 +75,7 @@ impl Keyspace<'_> {
     ) -> Result<bool, StoreError> {
         let (all, mut bytes) = (self.indexes.directory.all(), 0);
         for listed in all.iter().filter(|listed| listed.database_space == space) {
-            self.meter().spend((keys.len() / INDEXES_PER_STEP) as u64);
+            self.rows.meter.spend((keys.len() / INDEXES_PER_STEP) as u64);
             for (key, header) in keys {
                 if header.kind != kind_of(listed.source) || !has_prefix_of(&listed.prefixes, key) {
                     continue;
@@ -100,11 +100,11 @@ impl Keyspace<'_> {
         may_be_indexed: bool,
         new: Option<&Stored>,
     ) -> Result<(), StoreError> {
-        self.meter().check()?;
-        let (steps_before, row) = (self.meter().steps(), index.space.record_row(key));
+        self.rows.meter.check()?;
+        let (steps_before, row) = (self.rows.meter.steps(), index.space.record_row(key));
         let old_row = if may_be_indexed { self.rows.get(&row)? } else { None };
-        let new = new.map(|new| Record::of(index, (&self.rows, space), key, new)).transpose()?;
-        self.meter().spend(steps_of(key) + new.as_ref().map_or(0, |(_, steps)| *steps));
+        let new = new.map(|new| Record::of(index, (&*self.rows, space), key, new)).transpose()?;
+        self.rows.meter.spend(steps_of(key) + new.as_ref().map_or(0, |(_, steps)| *steps));
         let new = new.map(|(record, _)| record);
         let old_bytes = old_row.as_deref().map_or(0, rows_bytes_of);
         if new.as_ref().map(|new| new.encode(old_bytes)) == old_row {
@@ -112,16 +112,16 @@ impl Keyspace<'_> {
         } else {
             let old = old_row.map(Record::decode).transpose()?;
             let [old, new] = Footprint::of_change(index, key, (old, old_bytes), new);
-            self.meter().spend(old.steps + new.steps);
+            self.rows.meter.spend(old.steps + new.steps);
             self.replace_rows(index, key, &old, &new)?;
             match &new.record {
                 Some(record) => self.rows.put(&row, record.encode(new.rows_bytes)),
                 None => self.rows.delete(&row),
             }
         }
-        if !self.meter().is_enforced() {
+        if !self.rows.meter.is_enforced() {
             let row_bytes = (ROW_OVERHEAD_BYTES + key.len()) as u64;
-            self.indexes.background_bytes += (self.meter().steps() - steps_before) * row_bytes;
+            self.indexes.background_bytes += (self.rows.meter.steps() - steps_before) * row_bytes;
         }
         Ok(())
     }
@@ -153,7 +153,7 @@ impl Keyspace<'_> {
             self.rows.put(&space.failure_row(), encode(&(key, reason)));
         }
         if old.counts != new.counts {
-            let counts = Counts::read(&self.rows, space)?.replace(old.counts, new.counts);
+            let counts = Counts::read(&*self.rows, space)?.replace(old.counts, new.counts);
             self.rows.put(&space.counts_row(), counts.encode());
         }
         self.update_vectors(index, key, old.record.as_ref(), new.record.as_ref())
@@ -184,7 +184,7 @@ impl Keyspace<'_> {
             let bucket = self.rows.get(&bucket_row)?.map(|row| Bucket::decode(&row)).transpose()?;
             let mut bucket = bucket.unwrap_or_default();
             bucket.change(key, &old, &new);
-            self.meter().spend(new.len() as u64 >> 10);
+            self.rows.meter.spend(new.len() as u64 >> 10);
             match bucket.vector_bytes {
                 0 => self.rows.delete(&bucket_row),
                 _ => self.rows.put(&bucket_row, bucket.encode()),

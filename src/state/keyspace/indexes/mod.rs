@@ -31,7 +31,40 @@ pub use self::layout::IndexStatistics;
 pub use self::matches::Match;
 pub use self::vector_cache::limit_vector_cache;
 pub(super) use self::verify::verify_indexes;
+use super::limits::metered_rows::MeteredRows;
+use super::{Keyspace, Meta};
 use crate::store::StoreError;
+
+/// Write access to the indexes while a log entry is applied. It changes no key.
+pub struct Indexer<'k, 'a> {
+    rows: &'k mut MeteredRows<'a>,
+    meta: &'k mut Meta,
+    indexes: &'k mut Indexes,
+    /// See [`Keyspace::changes`].
+    changes: &'k mut u64,
+    /// The number of the selected database.
+    selected: usize,
+}
+
+impl<'a> Keyspace<'a> {
+    /// Returns write access to the indexes. Their names refer to the selected database.
+    #[inline]
+    pub fn indexer(&mut self) -> Indexer<'_, 'a> {
+        Indexer {
+            selected: self.database,
+            rows: &mut self.rows,
+            meta: &mut self.meta,
+            indexes: &mut self.indexes,
+            changes: &mut self.changes,
+        }
+    }
+}
+
+impl Indexer<'_, '_> {
+    fn selected_space(&self) -> u32 {
+        self.meta.databases[self.selected].space
+    }
+}
 
 fn damaged() -> StoreError {
     StoreError::Damaged("invalid row of an index".into())

@@ -74,7 +74,7 @@ impl Keyspace<'_> {
         let space = self.meta.databases[self.database].space;
         let limits = ScanLimits::new(at_once_max, at_once_max, self.bounded);
         let found = self.scan_portion(space, &range, limits, &|_, _| true)?;
-        if found.next.is_none() && self.have_few_index_rows(space, &found.rows)? {
+        if found.next.is_none() && self.indexer().have_few_index_rows(space, &found.rows)? {
             let mut removed = 0;
             for (key, header) in found.rows {
                 let hidden = hiding_deletion(&self.deletions, space, &key, &header).is_some();
@@ -97,7 +97,7 @@ impl Keyspace<'_> {
         // version, so they stay visible.
         self.version.position += 1;
         self.changes += 1;
-        self.record_range_deletion(&range);
+        self.feed_writer().record_range_deletion(&range);
         let (version, clock_ms) = (self.version, self.meta.clock_ms);
         let (stepped_ms, removed, finished_ms, bounded) = (clock_ms, 0, 0, self.bounded);
         let range = if bounded { self.shrink_to_last_row(space, range)? } else { range };

@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 
 use bytes::{Buf, Bytes};
 
+use super::Eviction;
 use super::eviction::{NAME_BYTES_MAX, Victim};
-use crate::keyspace::Keyspace;
 use crate::keyspace::feeds::is_stream_of_feed;
 use crate::keyspace::row_keys::{
     PREFIX_BYTES, TAG_DEADLINE, TAG_FIELD_DEADLINE, deadline_row, prefix,
@@ -31,19 +31,19 @@ impl Window {
     }
 }
 
-impl Keyspace<'_> {
+impl Eviction<'_, '_> {
     /// Returns the key that expires next, or `None` if no key has a TTL.
     pub(super) fn next_to_expire(&mut self) -> Result<Option<Victim>, StoreError> {
         if let Some(victim) = self.take_from_window()? {
             return Ok(Some(victim));
         }
-        self.evicting.expiring = Window(self.find_next_to_expire()?.into());
+        self.keyspace.evicting.expiring = Window(self.find_next_to_expire()?.into());
         self.take_from_window()
     }
 
     /// Returns the first key of the window, unless an item has changed it meanwhile.
     fn take_from_window(&mut self) -> Result<Option<Victim>, StoreError> {
-        let Some((deadline_ms, db, key)) = self.evicting.expiring.0.pop_front() else {
+        let Some((deadline_ms, db, key)) = self.keyspace.evicting.expiring.0.pop_front() else {
             return Ok(None);
         };
         let header = self.header_in(db, &key)?;
@@ -55,19 +55,19 @@ impl Keyspace<'_> {
     /// Returns the keys with the earliest expiry times in all databases.
     pub(super) fn find_next_to_expire(&mut self) -> Result<Vec<Expiring>, StoreError> {
         let mut found = Vec::new();
-        for db in 0..self.databases() {
-            let database = self.meta.databases[db];
+        for db in 0..self.keyspace.databases() {
+            let database = self.keyspace.meta.databases[db];
             if database.keys_with_deadline == 0 {
                 continue;
             }
             let (space, from_ms) = (database.space, database.earliest_ms);
             let (first, end) = (deadline_row(space, from_ms, b""), prefix(space, TAG_DEADLINE + 1));
             let (before, mut earliest_ms, mut name_bytes) = (found.len(), u64::MAX, 0);
-            self.rows.scan(&first, Some(&end), false, &mut |row, _| {
+            self.keyspace.rows.scan(&first, Some(&end), false, &mut |row, _| {
                 let mut key = &row[PREFIX_BYTES..];
                 let deadline_ms = key.try_get_u64().unwrap_or(0);
                 earliest_ms = earliest_ms.min(deadline_ms);
-                if !is_stream_of_feed(self.feeds(), db, key) {
+                if !is_stream_of_feed(self.keyspace.feeds(), db, key) {
                     name_bytes += key.len();
                     found.push((deadline_ms, db, Bytes::copy_from_slice(key)));
                 }
@@ -75,9 +75,10 @@ impl Keyspace<'_> {
             })?;
             // The next scan then starts behind the tombstones of the keys that were evicted so far.
             if database.expiring_hashes > 0 {
-                earliest_ms = earliest_ms.min(self.first_ms(space, TAG_FIELD_DEADLINE, from_ms)?);
+                earliest_ms =
+                    earliest_ms.min(self.keyspace.first_ms(space, TAG_FIELD_DEADLINE, from_ms)?);
             }
-            self.database_mut(db).earliest_ms = earliest_ms;
+            self.keyspace.database_mut(db).earliest_ms = earliest_ms;
             found.sort();
             found.truncate(WINDOW_KEYS);
         }

@@ -258,31 +258,39 @@ impl View<'_> {
     }
 }
 
-impl Keyspace<'_> {
+/// Counts the size of the data while a log entry is applied. It borrows the whole keyspace, because
+/// savepoints must undo its changes to the databases.
+pub struct Sizes<'k, 'a> {
+    keyspace: &'k mut Keyspace<'a>,
+}
+
+/// Evicts keys while a log entry is applied. It borrows the whole keyspace, because an eviction has
+/// all the effects of a deletion.
+pub struct Eviction<'k, 'a> {
+    pub(super) keyspace: &'k mut Keyspace<'a>,
+}
+
+impl<'a> Keyspace<'a> {
     /// Returns the limit and its state.
     pub fn maxmemory(&self) -> &Maxmemory {
         &self.meta.maxmemory
     }
 
-    /// Sets both settings. If there was no limit, it starts to count the existing keys.
-    pub fn set_maxmemory(
-        &mut self,
-        limit_bytes: u64,
-        policy: EvictionPolicy,
-    ) -> Result<(), StoreError> {
-        let before = std::mem::take(&mut self.meta.maxmemory);
-        let is_measuring = before.is_measuring;
-        self.meta.maxmemory =
-            Maxmemory { limit_bytes, policy, is_measuring, ..Maxmemory::default() };
-        if before.is_on() && limit_bytes > 0 {
-            self.meta.maxmemory.uncounted_from = before.uncounted_from;
-        } else {
-            (0..self.databases()).for_each(|db| self.database_mut(db).bytes = 0);
-            self.meta.maxmemory.uncounted_from = (limit_bytes > 0).then_some(walk::FIRST_ROW);
-            self.rows.delete(&version_3::HAND_ROW);
-            self.continue_counting()?;
-        }
-        self.meta.maxmemory.write(&mut self.rows, &self.meta.databases);
-        Ok(())
+    /// Returns the size that counts towards `maxmemory`, or 0 while there is no limit.
+    #[inline]
+    pub fn used_bytes(&self) -> u64 {
+        self.meta.used_bytes()
+    }
+
+    /// Returns write access to the limit, and to the sizes that count towards it.
+    #[inline]
+    pub fn sizes(&mut self) -> Sizes<'_, 'a> {
+        Sizes { keyspace: self }
+    }
+
+    /// Returns the eviction of keys.
+    #[inline]
+    pub fn eviction(&mut self) -> Eviction<'_, 'a> {
+        Eviction { keyspace: self }
     }
 }

@@ -5,6 +5,7 @@
 
 use bytes::Bytes;
 
+use super::Sizes;
 use super::walk::{FIRST_ROW, walk_rows};
 use crate::keyspace::collections::measuring::measure_stored;
 use crate::keyspace::row_keys::{TAG_KEY, key_row};
@@ -27,23 +28,24 @@ fn may_be_estimated(kind: Type) -> bool {
     matches!(kind, Type::List | Type::SortedSet | Type::Stream)
 }
 
-impl Keyspace<'_> {
+impl Sizes<'_, '_> {
     /// Starts the pass, unless there are no keys.
     pub(in crate::keyspace) fn begin_remeasuring(&mut self) {
-        if self.meta.databases.iter().any(|database| database.keys > 0) {
-            self.meta.maxmemory.is_measuring = true;
-            self.meta.maxmemory.write(&mut self.rows, &self.meta.databases);
+        if self.keyspace.meta.databases.iter().any(|database| database.keys > 0) {
+            self.keyspace.meta.maxmemory.is_measuring = true;
+            self.write_setting();
         }
     }
 
     /// Runs one step of the pass, if it is not complete.
     pub fn continue_remeasuring(&mut self) -> Result<(), StoreError> {
-        if !self.meta.maxmemory.is_measuring {
+        if !self.keyspace.meta.maxmemory.is_measuring {
             return Ok(());
         }
-        let from = self.rows.get(&NEXT_ROW)?.unwrap_or(FIRST_ROW);
+        let from = self.keyspace.rows.get(&NEXT_ROW)?.unwrap_or(FIRST_ROW);
         let (mut found, mut keys, mut bytes) = (Vec::new(), 0, 0);
-        let mut next = walk_rows(&self.rows, &self.meta, TAG_KEY, &from, &mut |db, key, row| {
+        let Keyspace { rows, meta, .. } = &*self.keyspace;
+        let mut next = walk_rows(rows, meta, TAG_KEY, &from, &mut |db, key, row| {
             if keys == KEYS_MAX || bytes >= BYTES_MAX || found.len() == COLLECTIONS_MAX {
                 return Ok(false);
             }
@@ -53,27 +55,27 @@ impl Keyspace<'_> {
             }
             Ok(true)
         })?;
-        let first_step = self.meter().steps();
+        let first_step = self.keyspace.meter().steps();
         for (db, key, stored) in found {
-            let (space, header) = (self.meta.databases[db].space, &stored.header);
+            let (space, header) = (self.keyspace.meta.databases[db].space, &stored.header);
             let row = key_row(space, &key);
-            if self.meter().steps() - first_step >= STEPS_MAX {
+            if self.keyspace.meter().steps() - first_step >= STEPS_MAX {
                 next = Some(Bytes::copy_from_slice(&row));
                 break;
             }
             let content = self.remeasured(space, header.kind, stored.content())?;
             if content != stored.content() {
                 self.count_size(db, &key, Some(header), Some((header, &content)));
-                let value = header.encode(&content, &mut self.buffer);
-                self.rows.put(&row, value);
+                let value = header.encode(&content, &mut self.keyspace.buffer);
+                self.keyspace.rows.put(&row, value);
             }
         }
         match next {
-            Some(next) => self.rows.put(&NEXT_ROW, next),
+            Some(next) => self.keyspace.rows.put(&NEXT_ROW, next),
             None => {
-                self.rows.delete(&NEXT_ROW);
-                self.meta.maxmemory.is_measuring = false;
-                self.meta.maxmemory.write(&mut self.rows, &self.meta.databases);
+                self.keyspace.rows.delete(&NEXT_ROW);
+                self.keyspace.meta.maxmemory.is_measuring = false;
+                self.write_setting();
             }
         }
         Ok(())
@@ -87,11 +89,11 @@ impl Keyspace<'_> {
         kind: Type,
         content: Bytes,
     ) -> Result<Bytes, StoreError> {
-        if !self.meta.maxmemory.is_measuring || !may_be_estimated(kind) {
+        if !self.keyspace.meta.maxmemory.is_measuring || !may_be_estimated(kind) {
             return Ok(content);
         }
         let decoded = Content::decode(&content)?;
-        let bytes = measure_stored(&self.rows, space, kind, &decoded)?;
+        let bytes = measure_stored(&self.keyspace.rows, space, kind, &decoded)?;
         let is_right = bytes == decoded.bytes;
         Ok(if is_right { content } else { Content { bytes, ..decoded }.encode().into() })
     }

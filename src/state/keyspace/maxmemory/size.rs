@@ -4,12 +4,13 @@
 //! existing keys in the order of their rows. A change to a key adjusts its database's size only if
 //! that pass has already counted the key's row. The size is thus a lower bound until the pass ends.
 
-use super::walk::walk_rows;
+use super::walk::{FIRST_ROW, walk_rows};
+use super::{EvictionPolicy, Maxmemory, Sizes, version_3};
 use crate::keyspace::row_keys::{TAG_KEY, with_key_row};
 use crate::keyspace::tree::Content;
 use crate::keyspace::{HEADER_BYTES, Header, Keyspace};
 use crate::planted::{Bug, plants};
-use crate::store::StoreError;
+use crate::store::{RowsMut, StoreError};
 
 /// The most rows, and bytes of them, that one step of counting reads. All nodes must use the same
 /// values.
@@ -29,11 +30,32 @@ pub(super) fn measure(key: &[u8], row: &[u8]) -> Result<(Header, u64), StoreErro
     Ok((header, size_of_key(key, &header, content)))
 }
 
-impl Keyspace<'_> {
-    /// Returns the size that counts towards `maxmemory`, or 0 while there is no limit.
-    #[inline]
-    pub fn used_bytes(&self) -> u64 {
-        self.meta.used_bytes()
+impl Sizes<'_, '_> {
+    /// Sets `maxmemory` and its policy. If there was no limit, it starts to count the existing keys.
+    pub fn set_maxmemory(
+        &mut self,
+        limit_bytes: u64,
+        policy: EvictionPolicy,
+    ) -> Result<(), StoreError> {
+        let before = std::mem::take(&mut self.keyspace.meta.maxmemory);
+        let is_measuring = before.is_measuring;
+        self.keyspace.meta.maxmemory =
+            Maxmemory { limit_bytes, policy, is_measuring, ..Maxmemory::default() };
+        if before.is_on() && limit_bytes > 0 {
+            self.keyspace.meta.maxmemory.uncounted_from = before.uncounted_from;
+        } else {
+            (0..self.keyspace.databases()).for_each(|db| self.keyspace.database_mut(db).bytes = 0);
+            self.keyspace.meta.maxmemory.uncounted_from = (limit_bytes > 0).then_some(FIRST_ROW);
+            self.keyspace.rows.delete(&version_3::HAND_ROW);
+            self.continue_counting()?;
+        }
+        self.write_setting();
+        Ok(())
+    }
+
+    pub(super) fn write_setting(&mut self) {
+        let Keyspace { rows, meta, .. } = &mut *self.keyspace;
+        meta.maxmemory.write(rows, &meta.databases);
     }
 
     /// Adjusts the size of a database. Call it before the row of `key` is written or deleted. `old`
@@ -46,10 +68,10 @@ impl Keyspace<'_> {
         old: Option<&Header>,
         new: Option<(&Header, &[u8])>,
     ) {
-        if self.meta.maxmemory.is_on()
+        if self.keyspace.meta.maxmemory.is_on()
             && let Err(error) = self.count_change(database, key, old, new)
         {
-            self.evicting.failure.get_or_insert(error);
+            self.keyspace.evicting.failure.get_or_insert(error);
         }
     }
 
@@ -61,15 +83,10 @@ impl Keyspace<'_> {
         new: Option<(&Header, &[u8])>,
     ) -> Result<(), StoreError> {
         let new_bytes = new.map(|(header, content)| size_of_key(key, header, content));
-        if self.meta.maxmemory.needs_victims() {
-            let may_evict = new.is_some_and(|(header, _)| self.may_evict(database, key, header));
-            self.note_size(database, key, new_bytes.filter(|_| may_evict));
-        }
-        if let Some((header, _)) = new {
-            self.evicting.expiring.note_deadline(header.deadline_ms);
-        }
-        let space = self.meta.databases[database].space;
-        if let Some(from) = &self.meta.maxmemory.uncounted_from
+        let header = new.map(|(header, _)| header);
+        self.keyspace.eviction().note_change(database, key, header.zip(new_bytes));
+        let space = self.keyspace.meta.databases[database].space;
+        if let Some(from) = &self.keyspace.meta.maxmemory.uncounted_from
             && with_key_row(space, key, |row| row >= &from[..])
         {
             return Ok(());
@@ -80,31 +97,32 @@ impl Keyspace<'_> {
             Some(_) if plants(Bug::OldCollectionStaysCounted) => 0,
             // The command has paid for reading this row, so a limit changes no command's charges.
             Some(_) => {
-                let row = with_key_row(space, key, |row| self.rows.unmetered.get(row))?;
+                let row = with_key_row(space, key, |row| self.keyspace.rows.unmetered.get(row))?;
                 measure(key, &row.unwrap_or_default())?.1
             }
         };
-        let bytes = &mut self.database_mut(database).bytes;
+        let bytes = &mut self.keyspace.database_mut(database).bytes;
         *bytes = (*bytes + new_bytes.unwrap_or(0)).saturating_sub(old_bytes);
         Ok(())
     }
 
     /// Counts some of the keys that existed when the limit was set, if any are left.
     pub fn continue_counting(&mut self) -> Result<(), StoreError> {
-        let Some(from) = self.meta.maxmemory.uncounted_from.clone() else { return Ok(()) };
-        let (mut sizes, mut rows, mut bytes) = (vec![0; self.databases()], 0, 0);
-        let next = walk_rows(&self.rows, &self.meta, TAG_KEY, &from, &mut |db, key, row| {
-            if rows == COUNTED_ROWS_MAX || bytes >= COUNTED_BYTES_MAX {
+        let Some(from) = self.keyspace.meta.maxmemory.uncounted_from.clone() else { return Ok(()) };
+        let (mut sizes, mut keys, mut bytes) = (vec![0; self.keyspace.databases()], 0, 0);
+        let Keyspace { rows, meta, .. } = &*self.keyspace;
+        let next = walk_rows(rows, meta, TAG_KEY, &from, &mut |db, key, row| {
+            if keys == COUNTED_ROWS_MAX || bytes >= COUNTED_BYTES_MAX {
                 return Ok(false);
             }
-            (rows, bytes) = (rows + 1, bytes + key.len() + row.len());
+            (keys, bytes) = (keys + 1, bytes + key.len() + row.len());
             sizes[db] += measure(key, row)?.1;
             Ok(true)
         })?;
         for (db, size) in sizes.into_iter().enumerate() {
-            self.database_mut(db).bytes += size;
+            self.keyspace.database_mut(db).bytes += size;
         }
-        self.meta.maxmemory.uncounted_from = next;
+        self.keyspace.meta.maxmemory.uncounted_from = next;
         Ok(())
     }
 }

@@ -6,8 +6,8 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::EvictionPolicy;
-use crate::keyspace::{Keyspace, Meta};
+use super::{Eviction, EvictionPolicy};
+use crate::keyspace::{Header, Meta};
 
 /// The keys that the master has chosen for eviction during one log entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -82,20 +82,32 @@ pub struct KeyMove {
     pub to: (u32, Bytes),
 }
 
-impl Keyspace<'_> {
+impl Eviction<'_, '_> {
+    /// Records that a key gets this header and size, or is deleted.
+    pub(super) fn note_change(&mut self, database: usize, key: &[u8], new: Option<(&Header, u64)>) {
+        if self.keyspace.meta.maxmemory.needs_victims() {
+            let evictable = new.filter(|(header, _)| self.may_evict(database, key, header));
+            self.note_size(database, key, evictable.map(|(_, bytes)| bytes));
+        }
+        if let Some((header, _)) = new {
+            self.keyspace.evicting.expiring.note_deadline(header.deadline_ms);
+        }
+    }
+
     pub(super) fn note_size(&mut self, database: usize, key: &[u8], bytes: Option<u64>) {
-        let (space, key) = (self.meta.databases[database].space, Bytes::copy_from_slice(key));
-        let is_use = self.effects.item.is_some();
-        self.effects.sizes.push(KeySize { db: database as u8, space, key, bytes, is_use });
+        let (space, key) =
+            (self.keyspace.meta.databases[database].space, Bytes::copy_from_slice(key));
+        let is_use = self.keyspace.effects.item.is_some();
+        self.keyspace.effects.sizes.push(KeySize { db: database as u8, space, key, bytes, is_use });
     }
 
     /// Records that the key `from` of the database `from_db` becomes `to` in the selected database.
     pub fn note_moved(&mut self, from_db: u8, from: &[u8], to: &[u8]) {
-        if self.meta.maxmemory.policy.ranks_by_use() {
-            let from_space = self.meta.databases[from_db.into()].space;
+        if self.keyspace.meta.maxmemory.policy.ranks_by_use() {
+            let from_space = self.keyspace.meta.databases[from_db.into()].space;
             let from = (from_space, Bytes::copy_from_slice(from));
-            let to = (self.selected_space(), Bytes::copy_from_slice(to));
-            self.effects.moves.push(KeyMove { from, to });
+            let to = (self.keyspace.selected_space(), Bytes::copy_from_slice(to));
+            self.keyspace.effects.moves.push(KeyMove { from, to });
         }
     }
 }

@@ -13,6 +13,7 @@ use bytes::Bytes;
 
 pub use self::queue::OnceQueue;
 use self::queue::{INLINE_RECORD_BYTES_MAX, QueueRow, damaged, long_record_key};
+use super::limits::metered_rows::MeteredRows;
 use super::{Keyspace, Meta};
 use crate::planted::{Bug, plants};
 use crate::store::{IdIndex, Rows, RowsMut, SharedIdIndex, StoreError};
@@ -73,10 +74,33 @@ impl OnceChanges {
     }
 }
 
-impl Keyspace<'_> {
+/// The ids of AK.ONCE while a log entry is applied.
+pub struct OnceIds<'k, 'a> {
+    rows: &'k mut MeteredRows<'a>,
+    queue: &'k mut OnceQueue,
+    changes: &'k mut OnceChanges,
+    clock_ms: u64,
+    has_savepoint: bool,
+}
+
+impl<'a> Keyspace<'a> {
+    /// Returns the ids of AK.ONCE.
+    #[inline]
+    pub fn once_ids(&mut self) -> OnceIds<'_, 'a> {
+        OnceIds {
+            clock_ms: self.meta.clock_ms,
+            has_savepoint: self.has_savepoint(),
+            rows: &mut self.rows,
+            queue: &mut self.meta.once,
+            changes: &mut self.once,
+        }
+    }
+}
+
+impl OnceIds<'_, '_> {
     /// Returns the record of an id, if the id has been used.
-    pub fn once_record(&self, id: &OnceId) -> Result<Option<Bytes>, StoreError> {
-        match self.find_in_once_queue(id)? {
+    pub fn record(&self, id: &OnceId) -> Result<Option<Bytes>, StoreError> {
+        match self.find_in_queue(id)? {
             Some(record) if record.is_empty() => {
                 self.rows.get(&long_record_key(id))?.ok_or_else(damaged).map(Some)
             }
@@ -84,15 +108,15 @@ impl Keyspace<'_> {
         }
     }
 
-    fn find_in_once_queue(&self, id: &OnceId) -> Result<Option<Bytes>, StoreError> {
+    fn find_in_queue(&self, id: &OnceId) -> Result<Option<Bytes>, StoreError> {
         // The charge is fixed, so that the index has no influence on the replicated state.
-        self.meter().spend(1);
-        if let Some(position) = self.once.new_ids.get(id) {
-            return self.once.new_rows[*position].find(id);
+        self.rows.meter.spend(1);
+        if let Some(position) = self.changes.new_ids.get(id) {
+            return self.changes.new_rows[*position].find(id);
         }
-        let rows = self.once.index.lock().rows_of(id, &self.meta.once.ids.numbers());
+        let rows = self.changes.index.lock().rows_of(id, &self.queue.ids.numbers());
         for number in rows {
-            if let Some(record) = self.meta.once.row(&*self.rows.unmetered, number)?.find(id)? {
+            if let Some(record) = self.queue.row(&*self.rows.unmetered, number)?.find(id)? {
                 return Ok(Some(record));
             }
         }
@@ -100,11 +124,11 @@ impl Keyspace<'_> {
     }
 
     /// Stores the record of an unused id. The record must not be empty, and no savepoint may be open.
-    pub fn put_once_record(&mut self, id: OnceId, record: Vec<u8>) {
-        assert!(!self.has_savepoint(), "a rollback would leave the id in the queue");
-        let OnceChanges { new_rows, new_ids, .. } = &mut self.once;
+    pub fn put_record(&mut self, id: OnceId, record: Vec<u8>) {
+        assert!(!self.has_savepoint, "a rollback would leave the id in the queue");
+        let OnceChanges { new_rows, new_ids, .. } = &mut *self.changes;
         if new_rows.last().is_none_or(QueueRow::is_full) {
-            new_rows.push(QueueRow::new(self.meta.clock_ms));
+            new_rows.push(QueueRow::new(self.clock_ms));
         }
         let position = new_rows.len() - 1;
         new_ids.insert(id, position);
@@ -117,44 +141,45 @@ impl Keyspace<'_> {
     }
 
     /// Sets how long ids are kept.
-    pub fn set_once_ttl(&mut self, seconds: u64) {
-        self.meta.once.ttl_seconds = seconds;
+    pub fn set_ttl(&mut self, seconds: u64) {
+        self.queue.ttl_seconds = seconds;
     }
 
     /// Allows the current log entry to delete about `more` further expired ids, and deletes them.
-    pub fn delete_expired_once_ids(&mut self, more: u16) -> Result<(), StoreError> {
-        self.once.deletions_left += i64::from(more);
-        let (queue, clock_ms) = (&mut self.meta.once, self.meta.clock_ms);
-        while self.once.deletions_left > 0 && queue.expiry_ms().is_some_and(|ms| ms <= clock_ms) {
-            queue.row(&self.rows, queue.ids.first)?.for_each(|id, record| {
-                self.once.deletions_left -= 1;
+    pub fn delete_expired(&mut self, more: u16) -> Result<(), StoreError> {
+        self.changes.deletions_left += i64::from(more);
+        let (queue, clock_ms) = (&mut *self.queue, self.clock_ms);
+        while self.changes.deletions_left > 0 && queue.expiry_ms().is_some_and(|ms| ms <= clock_ms)
+        {
+            queue.row(self.rows, queue.ids.first)?.for_each(|id, record| {
+                self.changes.deletions_left -= 1;
                 if record.is_empty() {
                     self.rows.delete(&long_record_key(id));
                 }
             })?;
-            queue.ids.pop(&mut self.rows);
+            queue.ids.pop(self.rows);
             if !queue.ids.is_empty() {
-                queue.first_ms = queue.row(&self.rows, queue.ids.first)?.stored_ms()?;
+                queue.first_ms = queue.row(self.rows, queue.ids.first)?.stored_ms()?;
             }
         }
         Ok(())
     }
 
     /// Appends the entry's new ids to the queue, and writes its bounds if they have changed.
-    pub(super) fn write_once_queue(&mut self) {
-        let queue = &mut self.meta.once;
-        for row in self.once.new_rows.drain(..) {
+    pub(super) fn write_queue(&mut self) {
+        let queue = &mut *self.queue;
+        for row in self.changes.new_rows.drain(..) {
             if queue.ids.is_empty() {
-                queue.first_ms = self.meta.clock_ms;
+                queue.first_ms = self.clock_ms;
             }
             // A copy, because the memtable does not count a vector's spare capacity.
-            queue.ids.push(&mut self.rows, Bytes::copy_from_slice(&row.0));
+            queue.ids.push(self.rows, Bytes::copy_from_slice(&row.0));
         }
         if queue.ids.is_empty() {
             *queue = OnceQueue { ttl_seconds: queue.ttl_seconds, ..OnceQueue::default() };
         }
-        if *queue != self.once.before {
-            queue.write(&mut self.rows);
+        if *queue != self.changes.before {
+            queue.write(self.rows);
         }
     }
 }

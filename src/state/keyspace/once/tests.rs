@@ -61,18 +61,18 @@ fn an_id_is_found_until_it_expires_whatever_happens_to_the_store() {
             }
             let (keeps, mut changed) = (rng.u8(..8) > 0, model.clone());
             apply(&store, now_ms, keeps, |keyspace| {
-                keyspace.delete_expired_once_ids(u16::MAX).unwrap();
+                keyspace.once_ids().delete_expired(u16::MAX).unwrap();
                 changed.retain(|_, (stored_ms, _)| *stored_ms + TTL_MS > now_ms);
                 for _ in 0..[0, 1, 10, 200][rng.usize(..4)] {
                     let id = similar_id(rng.u16(..600));
-                    let found = keyspace.once_record(&id).unwrap();
+                    let found = keyspace.once_ids().record(&id).unwrap();
                     let expected = changed.get(&id).map(|(_, record)| &record[..]);
                     assert_eq!(found.as_deref(), expected, "seed {seed}");
                     if found.is_none() {
                         let length = [1, 24, 24, 256, 257][rng.usize(..5)];
                         let record = vec![rng.u8(..); length];
                         changed.insert(id, (now_ms, record.clone()));
-                        keyspace.put_once_record(id, record);
+                        keyspace.once_ids().put_record(id, record);
                     }
                 }
             });
@@ -80,7 +80,7 @@ fn an_id_is_found_until_it_expires_whatever_happens_to_the_store() {
                 model = changed;
             }
         }
-        apply(&store, now_ms + TTL_MS, true, |it| it.delete_expired_once_ids(u16::MAX).unwrap());
+        apply(&store, now_ms + TTL_MS, true, |it| it.once_ids().delete_expired(u16::MAX).unwrap());
         assert_eq!(all_rows(&store).len(), 1, "only the metadata row is left");
     }
 }
@@ -91,8 +91,9 @@ fn the_index_frees_the_memory_of_expired_ids() {
     let capacity = || store.entry().id_index().lock().capacity();
     let mut store_ids = |now_ms, count| {
         apply(&store, now_ms, true, |keyspace| {
-            keyspace.delete_expired_once_ids(u16::MAX).unwrap();
-            (0..count).for_each(|_| keyspace.put_once_record(rng.u128(..).to_be_bytes(), vec![1]));
+            keyspace.once_ids().delete_expired(u16::MAX).unwrap();
+            (0..count)
+                .for_each(|_| keyspace.once_ids().put_record(rng.u128(..).to_be_bytes(), vec![1]));
         });
     };
     (0..9000).for_each(|_| store_ids(1, 2));
@@ -112,11 +113,13 @@ fn row_numbers_may_pass_32_bits() {
             if number == 0 {
                 (keyspace.meta.once.ids.first, keyspace.meta.once.ids.next) = (start, start);
             }
-            keyspace.put_once_record(similar_id(number), vec![1]);
+            keyspace.once_ids().put_record(similar_id(number), vec![1]);
         });
     }
     apply(&store, 1, true, |keyspace| {
         assert_eq!(keyspace.meta.once.ids.next, start + 4);
-        assert!((0..4).all(|number| keyspace.once_record(&similar_id(number)).unwrap().is_some()));
+        assert!(
+            (0..4).all(|number| keyspace.once_ids().record(&similar_id(number)).unwrap().is_some())
+        );
     });
 }

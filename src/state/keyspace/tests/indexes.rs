@@ -83,7 +83,7 @@ fn schema(source: Source, prefixes: &[&str]) -> Schema {
 }
 
 fn create(keyspace: &mut Keyspace, name: &str, prefix: &str) -> Result<(), IndexError> {
-    keyspace.create_index(name.as_bytes(), schema(Source::Hash, &[prefix])).unwrap()
+    keyspace.indexer().create_index(name.as_bytes(), schema(Source::Hash, &[prefix])).unwrap()
 }
 
 /// Sets fields of a hash, which replaces a key of another type.
@@ -170,11 +170,14 @@ fn random_change(keyspace: &mut Keyspace, rng: &mut Rng) {
         (178, _) => drop(keyspace.drop_index(name.as_bytes(), rng.u8(..4) == 0).unwrap()),
         (179, _) => {
             let field = Field::new(format!("f{soon_ms}").into(), FieldKind::Numeric);
-            drop(keyspace.alter_index(name.as_bytes(), vec![field]).unwrap());
+            drop(keyspace.indexer().alter_index(name.as_bytes(), vec![field]).unwrap());
         }
         (180..190, _) => {
             drop(
-                keyspace.create_index(name.as_bytes(), schema(source, &["c", "a", "ab"])).unwrap(),
+                keyspace
+                    .indexer()
+                    .create_index(name.as_bytes(), schema(source, &["c", "a", "ab"]))
+                    .unwrap(),
             );
         }
         _ => {}
@@ -285,7 +288,7 @@ fn queries_equal_a_scan_after_every_kind_of_change() {
         if seed % 2 == 1 {
             // Setting a limit deletes this row, and `Map` insists that it exists.
             log.rows.0.insert(b"\0\0\0\0W\x01".to_vec(), Bytes::new());
-            log.apply(|keyspace| keyspace.set_maxmemory(40_000, policy).unwrap());
+            log.apply(|keyspace| keyspace.sizes().set_maxmemory(40_000, policy).unwrap());
         }
         for _ in 0..200 {
             log.apply(|keyspace| {
@@ -295,7 +298,7 @@ fn queries_equal_a_scan_after_every_kind_of_change() {
                 if rng.u8(..4) == 0 {
                     keyspace.delete_expired(4).unwrap();
                     keyspace.continue_range_deletions(2).unwrap();
-                    keyspace.evict_excess(2).unwrap();
+                    keyspace.eviction().evict_excess(2).unwrap();
                 }
             });
             verify(&log.rows).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
@@ -334,7 +337,7 @@ fn an_index_is_filled_in_steps_and_is_never_partial() {
             for key in [b"k00000", b"k02499"] {
                 set_fields(keyspace, key, &[("tag", &format!("all step{steps}"))], 0);
             }
-            keyspace.continue_filling().unwrap();
+            keyspace.indexer().continue_filling().unwrap();
         });
         assert_eq!(log.search(&tag(&format!("step{steps}"))).0, ["k00000", "k02499"]);
         steps += 1;
@@ -469,13 +472,19 @@ fn names_and_limits_are_checked() {
         assert_eq!(create(keyspace, "i0", "q"), Err(IndexError::Exists));
         assert_eq!(create(keyspace, "other", "pq"), Ok(()));
 
-        assert_eq!(keyspace.set_alias(b"a", b"i0", false).unwrap(), Ok(()));
-        assert_eq!(keyspace.set_alias(b"a", b"i1", false).unwrap(), Err(IndexError::AliasExists));
-        assert_eq!(keyspace.set_alias(b"i0", b"i1", true).unwrap(), Err(IndexError::AliasExists));
-        assert_eq!(keyspace.set_alias(b"a", b"i1", true).unwrap(), Ok(()));
+        assert_eq!(keyspace.indexer().set_alias(b"a", b"i0", false).unwrap(), Ok(()));
+        assert_eq!(
+            keyspace.indexer().set_alias(b"a", b"i1", false).unwrap(),
+            Err(IndexError::AliasExists)
+        );
+        assert_eq!(
+            keyspace.indexer().set_alias(b"i0", b"i1", true).unwrap(),
+            Err(IndexError::AliasExists)
+        );
+        assert_eq!(keyspace.indexer().set_alias(b"a", b"i1", true).unwrap(), Ok(()));
         assert_eq!(keyspace.view().index(b"a").unwrap().unwrap().name, "i1");
-        assert_eq!(keyspace.delete_alias(b"i1").unwrap(), Err(IndexError::UnknownAlias));
-        assert_eq!(keyspace.delete_alias(b"a").unwrap(), Ok(()));
+        assert_eq!(keyspace.indexer().delete_alias(b"i1").unwrap(), Err(IndexError::UnknownAlias));
+        assert_eq!(keyspace.indexer().delete_alias(b"a").unwrap(), Ok(()));
         assert_eq!(keyspace.drop_index(b"a", false).unwrap(), Err(IndexError::Unknown));
 
         keyspace.swap_databases(0, 9).unwrap();
