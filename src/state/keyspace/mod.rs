@@ -21,7 +21,7 @@
 //!
 //! An *item* is one command or transaction of a log entry. A *clock entry* is a log entry that the
 //! master proposes to advance the replicated clock and to do background work, such as deleting
-//! expired keys.
+//! expired keys (`jobs.rs`).
 //!
 //! A row key is `[space: u32 big-endian][tag][rest]`. The *space* is a numeric prefix that keeps
 //! the rows of one database together, and space 0 holds the global rows:
@@ -79,6 +79,7 @@ mod effects;
 mod feeds;
 mod import;
 mod indexes;
+mod jobs;
 mod keys;
 mod limits;
 mod maxmemory;
@@ -114,6 +115,7 @@ pub use import::{ImportPosition, ImportRecord, ImportState};
 pub use indexes::{
     Index, IndexError, IndexState, IndexStatistics, Indexer, Match, limit_vector_cache,
 };
+pub use jobs::JobReport;
 pub use keys::databases::{DATABASES_MAX, DATABASES_MIN, Databases};
 pub use keys::deletion_record::{BOUND_BYTES_MAX, RANGE_DELETIONS_MAX, RangeDeletion};
 pub use keys::header::{FieldDeadlines, HEADER_BYTES, Header, Stored, Type, Version};

@@ -28,64 +28,40 @@ pub(super) struct Savepoint {
     indexes: Directory,
 }
 
-/// The fields of [`Meta`] that can change within an entry, except for the databases.
-struct SavedMeta {
-    next_space: u32,
-    ahead_ms: i64,
-    garbage: GarbageQueue,
-    is_importing: bool,
-    has_feeds: bool,
-    indexes: IndexState,
-    once: OnceQueue,
-    sessions: SessionQueue,
-    maxmemory: Maxmemory,
+/// Defines [`SavedMeta`]. Its pattern names every field of [`Meta`], so a new one cannot be forgotten.
+macro_rules! saved_meta {
+    (saved: { $($name:ident: $kind:ty,)* } others: { $($other:ident,)* }) => {
+        /// The fields of [`Meta`] that can change within a savepoint, except for the databases.
+        struct SavedMeta {
+            $($name: $kind,)*
+        }
+
+        impl SavedMeta {
+            fn of(meta: &Meta) -> SavedMeta {
+                let Meta { $($name,)* $($other: _,)* } = meta;
+                SavedMeta { $($name: Clone::clone($name),)* }
+            }
+
+            fn restore(self, meta: &mut Meta) {
+                $(meta.$name = self.$name;)*
+            }
+        }
+    };
 }
 
-impl SavedMeta {
-    fn of(meta: &Meta) -> SavedMeta {
-        // The pattern names every field, so that a new one cannot be forgotten.
-        let Meta {
-            clock_ms: _,
-            databases: _,
-            deletions: _,
-            deletions_due_ms: _,
-            next_space,
-            ahead_ms,
-            garbage,
-            is_importing,
-            has_feeds,
-            indexes,
-            once,
-            sessions,
-            ref maxmemory,
-        } = *meta;
-        let maxmemory = maxmemory.clone();
-        SavedMeta {
-            next_space,
-            ahead_ms,
-            garbage,
-            is_importing,
-            has_feeds,
-            indexes,
-            once,
-            sessions,
-            maxmemory,
-        }
+saved_meta! {
+    saved: {
+        next_space: u32,
+        ahead_ms: i64,
+        garbage: GarbageQueue,
+        is_importing: bool,
+        has_feeds: bool,
+        indexes: IndexState,
+        once: OnceQueue,
+        sessions: SessionQueue,
+        maxmemory: Maxmemory,
     }
-
-    fn restore(self, meta: &mut Meta) {
-        SavedMeta {
-            next_space: meta.next_space,
-            ahead_ms: meta.ahead_ms,
-            garbage: meta.garbage,
-            is_importing: meta.is_importing,
-            has_feeds: meta.has_feeds,
-            indexes: meta.indexes,
-            once: meta.once,
-            sessions: meta.sessions,
-            maxmemory: meta.maxmemory,
-        } = self;
-    }
+    others: { clock_ms, databases, deletions, deletions_due_ms, }
 }
 
 /// The databases that have changed since a savepoint was opened, as they were then.

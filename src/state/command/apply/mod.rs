@@ -52,11 +52,6 @@ use crate::keyspace::{
 };
 use crate::store::{Rows, RowsMut, StoreError};
 
-/// The maximum number of rows that background range deletions examine for each `Item::Clock`, the
-/// log operation that advances the replicated clock. This is about a millisecond of work. All nodes
-/// must use the same value.
-pub const REMOVED_PER_CLOCK_MAX: usize = 250;
-
 /// The replies and side effects of an applied entry.
 #[derive(Debug, Default, PartialEq)]
 pub struct Effects {
@@ -380,22 +375,9 @@ impl<'a> Applying<'a> {
                 (done.changes_skips, done.snapshot_requested) = (true, true);
             }
             Item::Clock { expired_keys_max } => {
-                done.expired_keys += keyspace.delete_expired(usize::from(expired_keys_max))?;
-                done.range_deletion_ended |=
-                    keyspace.continue_range_deletions(REMOVED_PER_CLOCK_MAX)?;
-                keyspace.collect_garbage()?;
-                keyspace.once_ids().delete_expired(expired_keys_max)?;
-                keyspace.sessions().expire(expired_keys_max)?;
-                keyspace.sizes().continue_remeasuring()?;
-                keyspace.sizes().continue_counting()?;
-                if keyspace.rules().evicts_before_filling {
-                    keyspace.eviction().evict_excess(usize::from(expired_keys_max))?;
-                    keyspace.eviction().evict_remaining_victims()?;
-                    keyspace.indexer().continue_filling()?;
-                } else {
-                    keyspace.indexer().continue_filling()?;
-                    keyspace.eviction().evict_excess(usize::from(expired_keys_max))?;
-                }
+                let report = keyspace.run_jobs(expired_keys_max)?;
+                done.expired_keys += report.expired_keys;
+                done.range_deletion_ended |= report.range_deletion_ended;
             }
             Item::Snapshot => done.snapshot_requested = true,
             Item::Cluster(ref record) => {

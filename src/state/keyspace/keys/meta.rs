@@ -341,20 +341,6 @@ impl Meta {
         self.next_space += 1;
         space
     }
-
-    /// Returns a lower bound on the time at which background work is due: expiring keys or ids,
-    /// continuing a range deletion, collecting garbage, filling an index or enforcing `maxmemory`.
-    /// Returns `None` if there is no such work.
-    pub fn earliest_deadline_ms(&self) -> Option<u64> {
-        let deletions = (self.deletions > 0).then_some(self.deletions_due_ms);
-        let deadlines = self.databases.iter().map(|database| database.earliest_ms);
-        let deadlines = deadlines.filter(|_| !self.is_importing);
-        let others = [deletions, self.garbage.due_ms(), self.once.due_ms(), self.sessions_due_ms()];
-        let has_work = self.has_maxmemory_work() || self.indexes == IndexState::Filling;
-        let at_once = has_work.then_some(self.clock_ms);
-        let earliest = deadlines.chain(others.into_iter().flatten()).chain(at_once).min();
-        earliest.filter(|earliest| *earliest != u64::MAX)
-    }
 }
 
 /// The part of [`Meta`] that a read of one database needs.

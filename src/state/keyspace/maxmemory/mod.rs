@@ -235,11 +235,6 @@ impl Meta {
     pub fn awaits_evictions(&self) -> bool {
         self.exceeds_maxmemory() && !self.maxmemory.is_out_of_memory
     }
-
-    /// Returns whether clock entries must measure, count or evict keys.
-    pub(super) fn has_maxmemory_work(&self) -> bool {
-        self.maxmemory.is_measuring || self.maxmemory.is_counting() || self.awaits_evictions()
-    }
 }
 
 impl View<'_> {
