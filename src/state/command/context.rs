@@ -9,10 +9,10 @@ use std::ops::{Deref, DerefMut};
 use bytes::Bytes;
 use resp::Reply;
 
+use super::legacy::v1_texts;
 use super::outcome::{Apply, Failure, Outcome, Read};
 use super::scripting::state::ScriptState;
 use super::users::Caller;
-use super::v1_texts;
 use crate::keyspace::{Keyspace, Metering, View};
 use crate::store::StoreError;
 

@@ -34,6 +34,7 @@ pub mod geo;
 pub mod glob;
 pub mod hash;
 pub mod json;
+mod legacy;
 pub mod limits;
 pub mod list;
 pub mod logged_writes;
@@ -52,7 +53,6 @@ pub mod stream;
 pub mod string;
 pub mod table;
 pub mod users;
-mod v1_texts;
 
 pub use apply::{ApplyError, Effects, Replies, apply_batch};
 pub use spec::{Kind, Spec};

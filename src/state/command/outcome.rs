@@ -4,8 +4,8 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::context::{ReadContext, WriteContext};
+use super::legacy::v1_texts;
 use super::limits::read_exceeded;
-use super::v1_texts;
 use crate::keyspace::{Limit, ReadError, Rules};
 use crate::store::StoreError;
 

@@ -2,7 +2,7 @@
 
 use resp::Reply;
 
-use crate::keyspace::Metering;
+use crate::keyspace::{Metering, OldCharges};
 
 /// A list of replies that fails once it exceeds the command's limit on memory.
 ///
@@ -38,7 +38,7 @@ impl ReplyBuilder {
     }
 
     /// Charges the estimate that a released cluster version charges instead of the size of the next
-    /// reply; see [`Metering::charge_old_estimate`].
+    /// reply; see [`OldCharges::charge_old_estimate`].
     pub fn charge_old_estimate<M: Metering>(
         &mut self,
         source: &M,

@@ -10,6 +10,7 @@
 //! - `limits`: the meter, which bounds the work and memory of every command.
 //! - `effects`: messages, keyspace events and key accesses that an entry reports.
 //! - `scripting`: stored scripts, function libraries and script limits.
+//! - `legacy`: what only the entries of older cluster versions do.
 //!
 //! Other subjects have types of their own, which a method of the [`Keyspace`] lends for one call:
 //!
@@ -81,6 +82,7 @@ mod import;
 mod indexes;
 mod jobs;
 mod keys;
+mod legacy;
 mod limits;
 mod maxmemory;
 mod once;
@@ -123,6 +125,8 @@ pub use keys::mean_ttl::mean_ttl_ms;
 pub use keys::meta::{Database, Meta, ReplicatedClock};
 pub use keys::range::{KeyRange, after_prefix, next_key};
 pub use keys::range_deletion::Removed;
+pub use legacy::charges::OldCharges;
+pub use legacy::streams::OldLag;
 pub use limits::meter::{Limit, Meter, Quota, ROW_BYTES_MAX, ReadError};
 pub use limits::metered_rows::ScriptRows;
 pub use limits::metering::{Candidate, Metering};

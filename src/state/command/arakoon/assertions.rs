@@ -9,6 +9,7 @@ use resp::Reply;
 
 use super::ranges::bounds;
 use crate::command::acl::counterparts;
+use crate::command::legacy::v1_texts;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, check_pair, integer_argument, is, shown};
 use crate::command::reply_builder::ReplyBuilder;
@@ -17,7 +18,6 @@ use crate::command::spec::{
     Behaviour, Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind,
 };
 use crate::command::string::values::string_of;
-use crate::command::v1_texts;
 use crate::keyspace::{EventClass, KeyRange, Keyspace, Rules, Stored, Type, Version, View};
 
 /// The specs of the commands in this module.

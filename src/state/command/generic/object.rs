@@ -6,11 +6,11 @@
 use bytes::Bytes;
 use resp::Reply;
 
+use crate::command::legacy::v1_texts;
 use crate::command::outcome::{Outcome, help_reply};
 use crate::command::parse::{SYNTAX, integer, integer_argument, is};
 use crate::command::spec::access::INSPECT;
 use crate::command::spec::{Cost, Group, KeySpec, More, Spec, Tip, read_kind};
-use crate::command::v1_texts;
 use crate::keyspace::{EvictionOrder, HEADER_BYTES, ReadError, Stored, Type, View};
 
 /// The specs of the commands in this module.

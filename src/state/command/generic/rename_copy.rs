@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use resp::Reply;
 
+use crate::command::legacy::v1_commands::check_copied_size;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, check_pair, integer, is, parse_db_below};
 use crate::command::spec::access::{CHANGE, INSERT, OVERWRITE, READ, TAKE};
@@ -143,20 +144,11 @@ fn move_value(
     Ok(true)
 }
 
-/// The size in bytes of the largest collection that can be copied at cluster version 1. Later
-/// versions charge the bytes actually copied to the command's budget instead.
-const COPIED_BYTES_MAX: u64 = 256 << 20;
-
 /// Returns an error if the value is too large to copy to this key.
 fn check_copy(keyspace: &Keyspace, key: &[u8], stored: &Stored) -> Result<(), Failure> {
     let bytes = stored.bytes()?;
-    if stored.header.kind.is_collection()
-        && bytes > COPIED_BYTES_MAX
-        && !keyspace.rules().has_budgets
-    {
-        let text =
-            format!("ERR a collection of {bytes} bytes is too large to copy, the limit is 256 MiB");
-        return Err(Reply::error(text).into());
+    if stored.header.kind.is_collection() && !keyspace.rules().has_budgets {
+        check_copied_size(bytes)?;
     }
     check_pair(key, stored.content().len())
 }

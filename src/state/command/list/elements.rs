@@ -8,12 +8,13 @@ use crate::command::collection::{
     all_absent, check_elements, collection, elements, rank_of, ranks,
 };
 use crate::command::context::ReadContext;
+use crate::command::legacy::v1_commands::remove_singly;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer, integer_argument, is};
 use crate::command::reply_builder::ReplyBuilder;
 use crate::command::spec::access::{ADD, DROP, INSPECT, READ, UPDATE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
-use crate::keyspace::{Collection, EventClass, Keyspace, Metering, Type, View};
+use crate::keyspace::{Collection, EventClass, Keyspace, Metering, OldCharges, Type, View};
 
 /// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
@@ -245,31 +246,6 @@ fn remove_in_one_pass(list: &mut Collection, element: &[u8], count: i64) -> Resu
         return Ok(1);
     }
     Ok(list.remove_equal(ranks, element)?)
-}
-
-/// Implements LREM as cluster version 1 does. It removes the occurrences one at a time, and fails
-/// if their total size exceeds that version's limit for one command.
-fn remove_singly(list: &mut Collection, wanted_element: &[u8], count: i64) -> Result<u64, Failure> {
-    let wanted = if count == 0 { u64::MAX } else { count.unsigned_abs() };
-    let (mut found, mut examined) = (Vec::new(), 0);
-    list.search(0, count < 0, &mut |element| {
-        if element.name == wanted_element {
-            found.push(examined);
-            list.keep(element)?;
-        }
-        examined += 1;
-        Ok((found.len() as u64) < wanted)
-    })?;
-    let (all, removed) = (list.count(), found.len() as u64);
-    // Remove the highest index first, so that the other indexes stay valid.
-    match count < 0 {
-        true => found.iter_mut().for_each(|from_end| *from_end = all - 1 - *from_end),
-        false => found.reverse(),
-    }
-    for rank in found {
-        list.remove_at(rank)?;
-    }
-    Ok(removed)
 }
 
 fn removes_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {

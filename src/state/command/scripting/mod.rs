@@ -22,11 +22,11 @@ use self::eval::{
     writes_nothing,
 };
 use super::connection::Connection;
+use super::legacy::v1_texts;
 use super::outcome::{Outcome, help_reply};
 use super::parse::{SYNTAX, is};
 use super::spec::access::{CHANGE, READ};
 use super::spec::{Behaviour, Cost, Flag, Group, KeySpec, Kind, More, Spec, read_kind, write_kind};
-use super::v1_texts;
 use crate::keyspace::{Keyspace, ReadError, View};
 use crate::lua;
 

@@ -5,12 +5,12 @@ use resp::Reply;
 
 use super::references::References;
 use super::{id_argument, stream};
+use crate::command::legacy::v1_texts;
 use crate::command::limits::limit_error;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, all_arguments, integer, is};
 use crate::command::spec::access::{DROP, EDIT};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, write_kind};
-use crate::command::v1_texts;
 use crate::keyspace::{Collection, Keyspace, ReadStream, Readers, StreamId, StreamState};
 
 /// The specs of the commands in this module.

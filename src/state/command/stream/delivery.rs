@@ -2,9 +2,9 @@
 
 use resp::Reply;
 
+use crate::command::legacy::v1_texts;
 use crate::command::limits::over_budget;
 use crate::command::outcome::Failure;
-use crate::command::v1_texts;
 use crate::keyspace::{Keyspace, Limit, Meter, Quota};
 
 /// A command returns no further stream entries once those in its reply add up to this many bytes.

@@ -6,8 +6,8 @@ use crate::command::collection::check_elements;
 use crate::command::limits::too_large_to_restore;
 use crate::command::outcome::Failure;
 use crate::keyspace::{
-    COUNTER_MAX, Collection, Consumer, Elements, Keyspace, Metering, Pending, ReadError,
-    ReadStream, StreamGroup, StreamId, StreamState, Type, View,
+    COUNTER_MAX, Collection, Consumer, Elements, Keyspace, Metering, OldCharges, Pending,
+    ReadError, ReadStream, StreamGroup, StreamId, StreamState, Type, View,
 };
 use crate::rdb;
 

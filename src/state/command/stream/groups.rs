@@ -8,14 +8,15 @@ use super::{
     wrong_options,
 };
 use crate::command::collection::{check_elements, collection, elements};
+use crate::command::legacy::v1_commands::delete_pending_singly;
+use crate::command::legacy::v1_texts;
 use crate::command::outcome::{Failure, Outcome, help_reply};
 use crate::command::parse::{SYNTAX, all_arguments, integer_argument, is};
 use crate::command::reply_builder::ReplyBuilder;
 use crate::command::spec::access::{DROP, INSERT, READ, UPDATE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
-use crate::command::v1_texts;
 use crate::keyspace::{
-    Collection, Consumer, Elements, Keyspace, Metering, Pending, ReadStream, StreamGroup, StreamId,
+    Collection, Consumer, Elements, Keyspace, Pending, ReadStream, StreamGroup, StreamId,
     StreamState, Type, View,
 };
 
@@ -313,25 +314,6 @@ fn delete_consumer(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     stream.delete_consumer(group, name)?;
     stream.finish_as("xgroup-delconsumer")?;
     Ok(Reply::Integer(deleted as i64))
-}
-
-/// Deletes a consumer's pending entries one at a time, as cluster version 1 does, and returns their
-/// number. Fails if their total size exceeds that version's limit for one command.
-fn delete_pending_singly(
-    stream: &mut Collection,
-    group: StreamGroup,
-    name: &[u8],
-) -> Result<u64, Failure> {
-    let mut all = Vec::new();
-    stream.all_pending(group, Some(name), StreamId::MIN, &mut |pending| {
-        stream.charge_in_version_1(name.len())?;
-        all.push(pending);
-        Ok(true)
-    })?;
-    for pending in &all {
-        stream.delete_pending(group, pending)?;
-    }
-    Ok(all.len() as u64)
 }
 
 fn acknowledge(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {

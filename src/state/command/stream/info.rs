@@ -6,12 +6,12 @@ use resp::Reply;
 use super::groups::no_such_group;
 use super::{entry_reply, id_reply, now_ms_of, wrong_options};
 use crate::command::collection::elements;
+use crate::command::legacy::v1_texts;
 use crate::command::outcome::{Failure, Outcome, help_reply};
 use crate::command::parse::{integer_argument, is};
 use crate::command::reply_builder::ReplyBuilder;
 use crate::command::spec::access::READ;
 use crate::command::spec::{Cost, Group, KeySpec, More, Spec, Tip, read_kind};
-use crate::command::v1_texts;
 use crate::keyspace::{
     Elements, Pending, ReadStream, StreamGroup, StreamId, StreamState, Type, View,
 };

@@ -9,7 +9,7 @@ pub mod entries;
 pub mod groups;
 pub mod info;
 pub mod reading;
-mod references;
+pub(super) mod references;
 pub mod trimming;
 
 use bytes::Bytes;

@@ -16,8 +16,8 @@ use crate::command::spec::{
     Begin, Cost, Find, Flag, Group, KeySpec, More, Sharing, Spec, Waits, read_kind, write_kind,
 };
 use crate::keyspace::{
-    Collection, Consumer, Elements, Keyspace, Metering, Pending, ReadStream, StreamGroup, StreamId,
-    StreamState, Type, View, entry_reply_bytes,
+    Collection, Consumer, Elements, Keyspace, Metering, OldLag, Pending, ReadStream, StreamGroup,
+    StreamId, StreamState, Type, View, entry_reply_bytes,
 };
 use crate::planted::{Bug, plants};
 
@@ -437,7 +437,7 @@ impl Reader<'_, '_, '_, '_> {
         for (id, _) in &entries {
             self.group.read = match &counters {
                 Some(counters) => counters.read_with(self.group, *id),
-                None => self.stream.read_with(&state, self.group, *id)?,
+                None => self.stream.read_with_in_v1(&state, self.group, *id)?,
             };
             self.group.last = *id;
             let is_forgotten = plants(Bug::DeliveredEntryNotPending)

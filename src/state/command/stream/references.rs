@@ -5,7 +5,7 @@ use crate::command::parse::is;
 
 /// How to delete an entry that a consumer group has not acknowledged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum References {
+pub(in crate::command) enum References {
     /// KEEPREF: delete the entry and leave it in the pending lists.
     #[default]
     Keep,

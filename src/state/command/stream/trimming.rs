@@ -5,6 +5,7 @@ use resp::Reply;
 
 use super::references::References;
 use super::{id_argument, stream};
+use crate::command::legacy::v1_commands::in_nodes_v1;
 use crate::command::outcome::Outcome;
 use crate::command::parse::{SYNTAX, integer_argument, is};
 use crate::command::spec::access::DROP;
@@ -30,7 +31,7 @@ pub static COMMANDS: &[Spec] = &[Spec {
 
 /// The default number of entries in one node of Redis' radix tree. Trimming with `~` deletes only
 /// whole nodes.
-const ENTRIES_PER_NODE: u64 = 100;
+pub(in crate::command) const ENTRIES_PER_NODE: u64 = 100;
 /// The maximum number of Redis radix tree nodes, of `ENTRIES_PER_NODE` entries each, that
 /// approximate trimming (`~`) deletes in one call without LIMIT.
 const NODES_MAX: u64 = 100;
@@ -74,7 +75,7 @@ impl Trimming {
             Some(limit) if stream.rules().trims_by_node_size => {
                 self.in_nodes(stream, count, limit, added)?
             }
-            Some(limit) => self.in_nodes_v1(count, limit, added, entries),
+            Some(limit) => in_nodes_v1(self.references, count, limit, added, entries),
         };
         match self.references {
             References::Keep => {}
@@ -105,29 +106,6 @@ impl Trimming {
             // tree node, provided that the whole node is within the limit.
             _ if limit >= stream.entries().min(count + ENTRIES_PER_NODE) => Ok(count),
             _ => Ok(count.min(stream.whole_nodes(limit, added)?)),
-        }
-    }
-
-    /// Returns how many entries approximate trimming (`~`) deletes in cluster version 1. Redis
-    /// deletes only whole radix tree nodes. Unlike `in_nodes`, this function assumes that each node
-    /// holds a fixed number of entries, regardless of their size.
-    fn in_nodes_v1(self, count: u64, limit: u64, added: u64, entries: u64) -> u64 {
-        if count == entries && count <= limit {
-            return count;
-        }
-        // The first radix tree node may be partly trimmed already. Its remaining entries count as a
-        // whole node.
-        let begin = added.saturating_sub(entries);
-        let whole_nodes = |count: u64| {
-            let end = (begin + count) / ENTRIES_PER_NODE * ENTRIES_PER_NODE;
-            end.saturating_sub(begin)
-        };
-        match self.references {
-            References::Keep => whole_nodes(count.min(limit)),
-            // With DELREF or ACKED, Redis examines each entry, so it can delete part of a radix
-            // tree node, provided that the whole node is within the limit.
-            _ if limit >= entries => count,
-            _ => count.min(whole_nodes(limit)),
         }
     }
 }

@@ -93,17 +93,6 @@ pub trait Metering {
         if self.rules().charges_all_loads { self.charge_element(bytes) } else { Ok(()) }
     }
 
-    /// Charges an element as a released cluster version does. From [`Rules::charges_all_loads`] on,
-    /// cursors and replies charge instead, so a new command never calls this.
-    fn charge_old_estimate(&self, bytes: usize) -> Result<(), Self::Error> {
-        if self.rules().charges_all_loads { Ok(()) } else { self.charge_element(bytes) }
-    }
-
-    /// Like [`Metering::charge_old_estimate`], for a limit that only cluster version 1 has.
-    fn charge_in_version_1(&self, bytes: usize) -> Result<(), Self::Error> {
-        if self.rules().has_budgets { Ok(()) } else { self.charge_element(bytes) }
-    }
-
     /// Charges a candidate, and returns its element.
     fn keep<T>(&self, candidate: Candidate<T>) -> Result<T, Self::Error> {
         self.charge_element(candidate.bytes).map(|()| candidate.element)

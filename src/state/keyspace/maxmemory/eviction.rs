@@ -13,10 +13,10 @@
 use bytes::Bytes;
 
 use super::expiring::Window;
-use super::version_3::Search;
 use super::{Eviction, EvictionOrder, Victims};
 use crate::keyspace::feeds::is_stream_of_feed;
 use crate::keyspace::keys::deletion_record::hiding_deletion;
+use crate::keyspace::legacy::eviction::Search;
 use crate::keyspace::row_keys::key_row;
 use crate::keyspace::{EventClass, Header};
 use crate::planted::{Bug, plants};
@@ -30,14 +30,14 @@ pub(super) const NAME_BYTES_MAX: usize = 4 << 20;
 const EXPIRED_AT_ONCE: usize = 32;
 
 /// A key to evict, with its database and its header.
-pub(super) type Victim = (usize, Bytes, Header);
+pub(in crate::keyspace) type Victim = (usize, Bytes, Header);
 
 /// The state of eviction while a log entry is applied.
 #[derive(Default)]
 pub(in crate::keyspace) struct Evicting {
     victims: Victims,
     pub(super) expiring: Window,
-    pub(super) search: Search,
+    pub search: Search,
     /// Whether the key that is being deleted is evicted.
     pub is_active: bool,
     /// An error of the store during a change that cannot return one.
@@ -165,12 +165,17 @@ impl Eviction<'_, '_> {
     }
 
     /// Returns whether the policy applies to a key.
-    pub(super) fn may_evict(&self, database: usize, key: &[u8], header: &Header) -> bool {
+    pub(in crate::keyspace) fn may_evict(
+        &self,
+        database: usize,
+        key: &[u8],
+        header: &Header,
+    ) -> bool {
         (header.deadline_ms != 0 || !self.keyspace.meta.maxmemory.policy.is_volatile())
             && !is_stream_of_feed(self.keyspace.feeds(), database, key)
     }
 
-    pub(super) fn header_in(
+    pub(in crate::keyspace) fn header_in(
         &self,
         database: usize,
         key: &[u8],

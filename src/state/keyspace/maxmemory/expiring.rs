@@ -13,7 +13,7 @@ use crate::keyspace::row_keys::{
 use crate::store::{Rows, StoreError};
 
 /// The number of keys that a node examines together. All nodes must use the same value.
-pub(super) const WINDOW_KEYS: usize = 32;
+pub(in crate::keyspace) const WINDOW_KEYS: usize = 32;
 
 /// A key's expiry time, its database and its name.
 type Expiring = (u64, usize, Bytes);
@@ -53,7 +53,7 @@ impl Eviction<'_, '_> {
     }
 
     /// Returns the keys with the earliest expiry times in all databases.
-    pub(super) fn find_next_to_expire(&mut self) -> Result<Vec<Expiring>, StoreError> {
+    pub(in crate::keyspace) fn find_next_to_expire(&mut self) -> Result<Vec<Expiring>, StoreError> {
         let mut found = Vec::new();
         for db in 0..self.keyspace.databases() {
             let database = self.keyspace.meta.databases[db];

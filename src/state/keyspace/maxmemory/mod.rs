@@ -2,7 +2,7 @@
 //!
 //! `size.rs` counts that size, `eviction.rs` deletes keys when it exceeds the limit, and `walk.rs`
 //! visits the keys of all databases for both. None of this runs while there is no limit.
-//! `version_3.rs` and `remeasuring.rs` deal with the entries and sizes of older cluster versions.
+//! `remeasuring.rs` corrects the sizes that older cluster versions have stored.
 //!
 //! ```text
 //! row:    space 0, tag `W`; absent while both settings have their defaults
@@ -14,13 +14,13 @@ mod eviction;
 mod expiring;
 mod remeasuring;
 mod size;
-mod version_3;
 mod victims;
 mod walk;
 
 use bytes::{Buf, BufMut, Bytes};
 
-pub(super) use self::eviction::Evicting;
+pub(super) use self::eviction::{Evicting, Victim};
+pub(super) use self::expiring::WINDOW_KEYS;
 pub use self::victims::{KeyMove, KeySize, Victims};
 pub use self::walk::{Sample, sample_keys};
 use super::{DATABASES_MIN, Databases, HEADER_BYTES, Keyspace, Meta, View};

@@ -5,7 +5,8 @@
 //! that pass has already counted the key's row. The size is thus a lower bound until the pass ends.
 
 use super::walk::{FIRST_ROW, walk_rows};
-use super::{EvictionPolicy, Maxmemory, Sizes, version_3};
+use super::{EvictionPolicy, Maxmemory, Sizes};
+use crate::keyspace::legacy::eviction::HAND_ROW;
 use crate::keyspace::row_keys::{TAG_KEY, with_key_row};
 use crate::keyspace::tree::Content;
 use crate::keyspace::{HEADER_BYTES, Header, Keyspace};
@@ -46,7 +47,7 @@ impl Sizes<'_, '_> {
         } else {
             (0..self.keyspace.databases()).for_each(|db| self.keyspace.database_mut(db).bytes = 0);
             self.keyspace.meta.maxmemory.uncounted_from = (limit_bytes > 0).then_some(FIRST_ROW);
-            self.keyspace.rows.delete(&version_3::HAND_ROW);
+            self.keyspace.rows.delete(&HAND_ROW);
             self.continue_counting()?;
         }
         self.write_setting();

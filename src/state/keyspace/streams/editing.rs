@@ -8,7 +8,7 @@ use super::records::{CONSUMER, GROUP, PENDING, PENDING_OF, after_all};
 use super::{Consumer, GROUPS, Pending, ReadStream, STATE, StreamGroup, StreamId, StreamState};
 use crate::keyspace::Collection;
 use crate::keyspace::collections::layouts::SORTED_PAIRS;
-use crate::keyspace::tree::{Action, Element, Root, Seek, entry_bytes, put_string};
+use crate::keyspace::tree::{Action, Element, Root, Seek, put_string};
 use crate::planted::{Bug, plants};
 use crate::store::StoreError;
 
@@ -55,16 +55,10 @@ impl Collection<'_, '_> {
     }
 
     /// Removes a range of records of the same kind from the tree that holds the consumer groups.
-    /// Below cluster version 4, each record counts as large as the first.
     pub(super) fn cut_records(&mut self, ranks: Range<u64>) -> Result<(), StoreError> {
         let rules = self.rules();
         if rules.subtracts_cut_records && !rules.measures_removed_elements && !ranks.is_empty() {
-            let mut each = 0;
-            self.walk(GROUPS, ranks.start, false, &mut |found| {
-                each = entry_bytes(&found.name, &found.value, SORTED_PAIRS) as u64;
-                Ok(false)
-            })?;
-            self.bytes = self.bytes.saturating_sub(each.saturating_mul(ranks.end - ranks.start));
+            self.subtract_estimate_of_records(&ranks)?;
         }
         self.remove_range(GROUPS, SORTED_PAIRS, ranks)
     }

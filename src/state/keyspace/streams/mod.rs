@@ -27,7 +27,7 @@ pub use records::{COUNTER_MAX, Consumer, Pending, StreamGroup, StreamId, StreamS
 pub use references::Readers;
 
 const STATE: usize = 1;
-const GROUPS: usize = 2;
+pub(super) const GROUPS: usize = 2;
 
 #[cfg(test)]
 mod tests;

@@ -8,6 +8,7 @@ use super::records::{CONSUMER, GROUP, PENDING, after_all, damaged, strings_of};
 use super::{Consumer, Counters, GROUPS, Pending, STATE, StreamGroup, StreamId, StreamState};
 use crate::keyspace::collections::layouts::SORTED_PAIRS;
 use crate::keyspace::collections::reading::ELEMENTS_PER_STEP;
+use crate::keyspace::legacy::streams::OldLag;
 use crate::keyspace::limits::metering::ELEMENT_BYTES;
 use crate::keyspace::tree::Found;
 use crate::keyspace::{Candidate, Collection, Elements, Metering, ReadError, Rules};
@@ -298,62 +299,10 @@ pub trait ReadStream: Metering {
     /// Returns how many entries have not been delivered to the group yet, or `None` if deletions
     /// make that unknown.
     fn lag(&self, state: &StreamState, group: StreamGroup) -> Result<Option<u64>, Self::Error> {
-        if self.rules().computes_lag_like_redis {
-            return Ok(self.counters(*state)?.lag(group));
+        match self.rules().computes_lag_like_redis {
+            true => Ok(self.counters(*state)?.lag(group)),
+            false => self.lag_in_v1(state, group),
         }
-        if state.added == 0 {
-            return Ok(Some(0));
-        }
-        let read = match group.read {
-            Some(read) if !self.has_gap(state, group.last)? => Some(read),
-            _ => self.read_up_to(state, group.last)?,
-        };
-        Ok(read.map(|read| state.added.saturating_sub(read)))
-    }
-
-    /// Returns the group's `entries-read` after the next entry, `id`, is delivered to it. This
-    /// follows the rules of cluster version 1. Later versions use [`Counters::read_with`].
-    fn read_with(
-        &self,
-        state: &StreamState,
-        group: StreamGroup,
-        id: StreamId,
-    ) -> Result<Option<u64>, Self::Error> {
-        match group.read {
-            Some(read) if !self.has_gap(state, id)? => Ok(Some(read + 1)),
-            _ => self.read_up_to(state, id),
-        }
-    }
-
-    /// Returns whether an entry with an id of `after` or higher was deleted while earlier entries
-    /// still exist.
-    fn has_gap(&self, state: &StreamState, after: StreamId) -> Result<bool, Self::Error> {
-        if state.deleted == StreamId::MIN || after > state.deleted {
-            return Ok(false);
-        }
-        Ok(self.edge(false)?.is_some_and(|(first, _)| state.deleted >= first))
-    }
-
-    /// Returns how many entries were ever added to the stream up to `id`, or `None` if that cannot
-    /// be determined.
-    fn read_up_to(&self, state: &StreamState, id: StreamId) -> Result<Option<u64>, Self::Error> {
-        if state.added == 0 {
-            return Ok(Some(0));
-        }
-        let first = self.edge(false)?.map(|(first, _)| first);
-        Ok(match first {
-            None if id <= state.last => Some(state.added),
-            _ if id == state.last => Some(state.added),
-            _ if id > state.last => None,
-            Some(first) if state.deleted == StreamId::MIN || state.deleted < first => {
-                match id.cmp(&first) {
-                    std::cmp::Ordering::Less => Some(state.added - self.entries()),
-                    std::cmp::Ordering::Equal => Some(state.added - self.entries() + 1),
-                    std::cmp::Ordering::Greater => None,
-                }
-            }
-            _ => None,
-        })
     }
 }
 

@@ -17,14 +17,14 @@ use self::change::{
 pub use self::library::loads_in_redis;
 use crate::command::connection::Connection;
 use crate::command::glob;
+use crate::command::legacy::v1_texts;
 use crate::command::outcome::{Outcome, help_reply};
 use crate::command::parse::{is, shown};
 use crate::command::spec::access::{CHANGE, READ};
 use crate::command::spec::{
     Behaviour, Cost, Flag, Group, KeySpec, Kind, More, Spec, read_kind, write_kind,
 };
-use crate::command::v1_texts;
-use crate::keyspace::{Function, Metering, View};
+use crate::keyspace::{Function, OldCharges, View};
 use crate::lua::FLAGS;
 use crate::rdb;
 

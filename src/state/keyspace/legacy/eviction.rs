@@ -6,18 +6,16 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
-use super::eviction::Victim;
-use super::expiring::WINDOW_KEYS;
-use super::walk::sample_keys;
-use super::{Eviction, EvictionOrder};
+use crate::keyspace::maxmemory::{Victim, WINDOW_KEYS};
+use crate::keyspace::{Eviction, EvictionOrder, sample_keys};
 use crate::store::{Rows, RowsMut, StoreError};
 
 /// The row that holds the row key at which [`Eviction::find_oldest`] continues.
-pub(super) const HAND_ROW: [u8; 6] = [0, 0, 0, 0, b'W', 1];
+pub(in crate::keyspace) const HAND_ROW: [u8; 6] = [0, 0, 0, 0, b'W', 1];
 
 /// The state of the search during one log entry.
 #[derive(Default)]
-pub(super) struct Search {
+pub(in crate::keyspace) struct Search {
     found: VecDeque<(usize, Bytes)>,
     /// How many of the entry's changes [`Eviction::find_created`] has examined.
     examined_changes: usize,
@@ -25,7 +23,9 @@ pub(super) struct Search {
 
 impl Eviction<'_, '_> {
     /// Returns a key that the policy applies to, or `None` if there is none.
-    pub(super) fn find_unnamed_victim(&mut self) -> Result<Option<Victim>, StoreError> {
+    pub(in crate::keyspace) fn find_unnamed_victim(
+        &mut self,
+    ) -> Result<Option<Victim>, StoreError> {
         if self.keyspace.meta.maxmemory.policy.order() == Some(EvictionOrder::Lfu)
             && let Some(created) = self.find_created()?
         {
@@ -38,16 +38,14 @@ impl Eviction<'_, '_> {
                     return Ok(Some((database, key, header)));
                 }
             }
-            self.keyspace.evicting.search.found =
-                match self.keyspace.meta.maxmemory.policy.is_volatile() {
-                    true => {
-                        self.find_next_to_expire()?.into_iter().map(|it| (it.1, it.2)).collect()
-                    }
-                    false => self.find_oldest()?,
-                };
-            if self.keyspace.evicting.search.found.is_empty() {
+            let found: VecDeque<_> = match self.keyspace.meta.maxmemory.policy.is_volatile() {
+                true => self.find_next_to_expire()?.into_iter().map(|it| (it.1, it.2)).collect(),
+                false => self.find_oldest()?,
+            };
+            if found.is_empty() {
                 return Ok(None);
             }
+            self.keyspace.evicting.search.found = found;
         }
     }
 
