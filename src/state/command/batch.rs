@@ -76,6 +76,9 @@ pub const EXPIRED_PER_CLOCK_MAX: u16 = 1000;
 /// The highest version of command semantics ("level") that this release can apply. The log records
 /// a level with each command. Level 2 adds SET with IFEQ, IFNE, IFDEQ or IFDNE. Level 3 is
 /// [`LEVEL_BOUNDED`].
+///
+/// Levels are frozen: nothing may raise this one, and no further command gets a level. A new meaning
+/// needs a cluster version, with a flag in `keyspace/rules.rs` or with `More::min_version`.
 pub const LEVEL_MAX: u8 = 3;
 /// A version of the command semantics, called a level. This level adds these rules:
 /// - The size of results is limited (`apply/legacy/version_1.rs`).

@@ -7,127 +7,136 @@ use super::cluster::{CLUSTER_VERSION, V1, V2, V3, V4};
 
 /// Defines [`Rules`] with one flag for each name, which is set from the given cluster version on.
 macro_rules! rules {
-    ($($since:ident { $($(#[$comment:meta])* $name:ident,)* })*) => {
+    ($($(#[$comment:meta])* $name:ident: $since:ident,)*) => {
         /// The rules by which one cluster version applies log entries.
         #[derive(Debug)]
         pub struct Rules {
             version: u16,
-            $($($(#[$comment])* pub $name: bool,)*)*
+            $($(#[$comment])* pub $name: bool,)*
         }
 
         impl Rules {
             const fn new(version: u16) -> Rules {
-                Rules { version, $($($name: version >= $since,)*)* }
+                Rules { version, $($name: version >= $since,)* }
             }
         }
     };
 }
 
 rules! {
-    V1 {
-        /// A key keeps the version that created it when it is overwritten.
-        records_creation,
-        /// A read inside an entry gets that entry's version as the upper bound on key versions.
-        bounds_key_versions,
-        /// RESTORE accepts collections and any RDB version, and requires a checksum.
-        restores_collections,
-    }
-    V2 {
-        /// Each item has a budget that replaces the limits of single commands, and can be rolled back.
-        has_budgets,
-        /// Long names, patterns, lookups in small collections and edits of elements cost steps.
-        charges_element_work,
-        /// Rows and decoded fields that a command holds count towards its memory limit.
-        charges_held_memory,
-        /// Help texts and some errors have their current wording instead of that in `v1_texts.rs`.
-        has_current_texts,
-        /// A limit error stops a script, so that the script cannot catch it.
-        stops_scripts_at_limits,
-        /// The instructions of a script count towards the budget of its item.
-        charges_script_instructions,
-        /// Scripts and functions may have the flag `atomic`.
-        has_atomic_scripts,
-        /// A script may call XREAD and XREADGROUP with BLOCK, and they return at once.
-        allows_block_in_scripts,
-        /// SYNC and the other commands that export are known to scripts, which may not call them.
-        knows_exports,
-        /// AK.UPGRADE is known to scripts, which may not call it.
-        knows_upgrade,
-        /// RESTORE reads newer streams, limits the size of a value, and says why it refuses one.
-        restores_with_limits,
-        /// An item that starts too many range deletions gets a limit error instead of TRYAGAIN.
-        limits_range_deletions_per_item,
-        /// A range deletion that finishes passes its time of progress on to the next one.
-        keeps_range_deletion_progress,
-        /// The inner nodes of a tree hold only as much of a name as separates their children.
-        truncates_separators,
-        /// Many elements are added to a collection or removed from it together, not one by one.
-        edits_in_bulk,
-        /// A difference loads its small excluded inputs instead of searching them for each member.
-        loads_small_excluded_inputs,
-        /// LREM removes all its elements in one pass over the list.
-        removes_list_elements_in_one_pass,
-        /// Removing a range of a sorted set does not load the members as a pop does.
-        removes_ranges_without_popping,
-        /// Updating a score does not read the old score a second time.
-        reuses_old_score,
-        /// ZUNION and ZINTER add scores from the smallest input on, and treat NaN as Redis does.
-        aggregates_scores_like_redis,
-        /// The distance between opposite points of the earth is a number instead of NaN.
-        measures_antipodes,
-        /// XREAD accepts the id `+`.
-        reads_last_stream_entry,
-        /// Approximate trimming removes whole nodes of the size that Redis would have.
-        trims_by_node_size,
-        /// An exact XTRIM passes over any number of entries that consumer groups still need.
-        trims_exhaustively,
-        /// A group's lag and its count of entries read follow Redis 8.
-        computes_lag_like_redis,
-        /// A stream's counts of entries and deliveries stop at the largest integer of a reply.
-        saturates_stream_counters,
-        /// XREADGROUP loads a consumer's pending entries in batches instead of all at once.
-        reads_history_in_batches,
-        /// Removing a range of a group's records reduces the recorded size of the stream.
-        subtracts_cut_records,
-    }
-    V3 {
-        /// The users record whether `default` left the cluster open, and a later seed may close it.
-        records_open_default,
-        /// A logged ACL LOAD may end with CERTIFICATES.
-        loads_certificate_logins,
-        /// An ACL category allows one of our own commands only with its counterparts in Redis.
-        checks_counterparts,
-        /// A script may not publish to a channel of Sentinel.
-        reserves_sentinel_channels,
-        /// AK.ONCE records the calls of its scripts, and checks the rights of a repeat against them.
-        checks_rights_of_repeats,
-        /// Appending to a feed, and creating its consumer groups again, counts against a budget.
-        charges_feeds,
-        /// Every cursor charges the elements that it loads, and a reply's list its real size.
-        charges_all_loads,
-        /// Expiry and reads hold only a few MiB of the names of expired keys and fields at a time.
-        bounds_expired_names,
-        /// A command may name a database above 15, and gets an error if that does not exist.
-        has_more_databases,
-        /// RESTORE accepts JSON documents, and ACL rules may name the JSON and search commands.
-        has_documents,
-    }
-    V4 {
-        /// Nodes evict only keys that the policy has chosen, and an entry ends if it has too few.
-        evicts_only_by_policy,
-        /// Above `maxmemory`, expired keys and fields are deleted before any key is evicted.
-        expires_before_evicting,
-        /// A clock entry evicts before it fills indexes, which can use up the work that both share.
-        evicts_before_filling,
-        /// Removing a range of elements subtracts their real size instead of an estimate.
-        measures_removed_elements,
-        /// Without memory, HEXPIRE runs, and SORT and GEORADIUS are refused even if they only read.
-        refuses_like_redis_8,
-        /// In a recovered or restored cluster, generated stream ids and new feeds continue from its origin.
-        continues_from_origin,
-        /// An item that lacks answers is recorded neither in its proxy's round nor for AK.ONCE.
-        forgets_unanswered_items,
-    }
+    // Keys and databases.
+    /// A key keeps the version that created it when it is overwritten.
+    records_creation: V1,
+    /// A read inside an entry gets that entry's version as the upper bound on key versions.
+    bounds_key_versions: V1,
+    /// A range deletion that finishes passes its time of progress on to the next one.
+    keeps_range_deletion_progress: V2,
+    /// An item that starts too many range deletions gets a limit error instead of TRYAGAIN.
+    limits_range_deletions_per_item: V2,
+    /// Expiry and reads hold only a few MiB of the names of expired keys and fields at a time.
+    bounds_expired_names: V3,
+    /// A command may name a database above 15, and gets an error if that does not exist.
+    has_more_databases: V3,
+    /// In a recovered or restored cluster, generated stream ids and new feeds continue from its origin.
+    continues_from_origin: V4,
+
+    // Budgets and charges.
+    /// Each item has a budget that replaces the limits of single commands, and can be rolled back.
+    has_budgets: V2,
+    /// Long names, patterns, lookups in small collections and edits of elements cost steps.
+    charges_element_work: V2,
+    /// Rows and decoded fields that a command holds count towards its memory limit.
+    charges_held_memory: V2,
+    /// Appending to a feed, and creating its consumer groups again, counts against a budget.
+    charges_feeds: V3,
+    /// Every cursor charges the elements that it loads, and a reply's list its real size.
+    charges_all_loads: V3,
+
+    // Texts, RESTORE and documents.
+    /// Help texts and some errors have their current wording instead of that in `v1_texts.rs`.
+    has_current_texts: V2,
+    /// RESTORE accepts collections and any RDB version, and requires a checksum.
+    restores_collections: V1,
+    /// RESTORE reads newer streams, limits the size of a value, and says why it refuses one.
+    restores_with_limits: V2,
+    /// RESTORE accepts JSON documents, and ACL rules may name the JSON and search commands.
+    has_documents: V3,
+
+    // Scripts.
+    /// A limit error stops a script, so that the script cannot catch it.
+    stops_scripts_at_limits: V2,
+    /// The instructions of a script count towards the budget of its item.
+    charges_script_instructions: V2,
+    /// Scripts and functions may have the flag `atomic`.
+    has_atomic_scripts: V2,
+    /// A script may call XREAD and XREADGROUP with BLOCK, and they return at once.
+    allows_block_in_scripts: V2,
+    /// SYNC and the other commands that export are known to scripts, which may not call them.
+    knows_exports: V2,
+    /// AK.UPGRADE is known to scripts, which may not call it.
+    knows_upgrade: V2,
+    /// A script may not publish to a channel of Sentinel.
+    reserves_sentinel_channels: V3,
+
+    // Collections.
+    /// The inner nodes of a tree hold only as much of a name as separates their children.
+    truncates_separators: V2,
+    /// Many elements are added to a collection or removed from it together, not one by one.
+    edits_in_bulk: V2,
+    /// A difference loads its small excluded inputs instead of searching them for each member.
+    loads_small_excluded_inputs: V2,
+    /// LREM removes all its elements in one pass over the list.
+    removes_list_elements_in_one_pass: V2,
+    /// Removing a range of a sorted set does not load the members as a pop does.
+    removes_ranges_without_popping: V2,
+    /// Updating a score does not read the old score a second time.
+    reuses_old_score: V2,
+    /// ZUNION and ZINTER add scores from the smallest input on, and treat NaN as Redis does.
+    aggregates_scores_like_redis: V2,
+    /// The distance between opposite points of the earth is a number instead of NaN.
+    measures_antipodes: V2,
+    /// Removing a range of elements subtracts their real size instead of an estimate.
+    measures_removed_elements: V4,
+
+    // Streams.
+    /// XREAD accepts the id `+`.
+    reads_last_stream_entry: V2,
+    /// Approximate trimming removes whole nodes of the size that Redis would have.
+    trims_by_node_size: V2,
+    /// An exact XTRIM passes over any number of entries that consumer groups still need.
+    trims_exhaustively: V2,
+    /// A group's lag and its count of entries read follow Redis 8.
+    computes_lag_like_redis: V2,
+    /// A stream's counts of entries and deliveries stop at the largest integer of a reply.
+    saturates_stream_counters: V2,
+    /// XREADGROUP loads a consumer's pending entries in batches instead of all at once.
+    reads_history_in_batches: V2,
+    /// Removing a range of a group's records reduces the recorded size of the stream.
+    subtracts_cut_records: V2,
+
+    // Users and rights.
+    /// The users record whether `default` left the cluster open, and a later seed may close it.
+    records_open_default: V3,
+    /// A logged ACL LOAD may end with CERTIFICATES.
+    loads_certificate_logins: V3,
+    /// An ACL category allows one of our own commands only with its counterparts in Redis.
+    checks_counterparts: V3,
+
+    // AK.ONCE and the rounds of proxies.
+    /// AK.ONCE records the calls of its scripts, and checks the rights of a repeat against them.
+    checks_rights_of_repeats: V3,
+    /// An item that lacks answers is recorded neither in its proxy's round nor for AK.ONCE.
+    forgets_unanswered_items: V4,
+
+    // `maxmemory`.
+    /// Nodes evict only keys that the policy has chosen, and an entry ends if it has too few.
+    evicts_only_by_policy: V4,
+    /// Above `maxmemory`, expired keys and fields are deleted before any key is evicted.
+    expires_before_evicting: V4,
+    /// A clock entry evicts before it fills indexes, which can use up the work that both share.
+    evicts_before_filling: V4,
+    /// Without memory, HEXPIRE runs, and SORT and GEORADIUS are refused even if they only read.
+    refuses_like_redis_8: V4,
 }
 
 static ALL: [Rules; CLUSTER_VERSION as usize + 1] =

@@ -119,7 +119,8 @@ pub struct More {
     pub deprecated: Option<Deprecated>,
     /// Returns the version of the command's semantics that a node must support to apply it with
     /// these arguments. This version is called the level; see [`batch`]. It is above 1 if an
-    /// earlier release would interpret the arguments differently.
+    /// earlier release would interpret the arguments differently. Levels are frozen, so a new command
+    /// or option uses `min_version` instead.
     pub level: fn(&[Bytes]) -> u8,
     /// Returns the lowest cluster version that supports the command and all options in the
     /// arguments. Given only the command name, it returns the version that introduced the command.
