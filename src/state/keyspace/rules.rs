@@ -39,6 +39,8 @@ rules! {
     has_more_databases: V3,
     /// In a recovered or restored cluster, generated stream ids and new feeds continue from its origin.
     continues_from_origin: V4,
+    /// The metadata row has tagged fields instead of a format for each combination of them.
+    tags_metadata: V4,
 
     // Budgets and charges.
     /// Each item has a budget that replaces the limits of single commands, and can be rolled back.

@@ -127,17 +127,13 @@ impl<'a> Keyspace<'a> {
         self.meta.garbage.write(&mut self.rows, self.garbage_before);
         self.meta.deletions = self.deletions.len() as u32;
         self.meta.deletions_due_ms = self.deletions_due_ms().unwrap_or(0);
-        let listed =
-            self.meta.lists_deletions() || self.deletions.iter().any(|deletion| deletion.bounded);
-        let versions: Vec<Version> =
-            self.deletions.iter().map(|deletion| deletion.version).collect();
         if self.has_changed_further_databases {
             self.meta.databases.write_further(&mut self.rows);
         }
         if self.meta.maxmemory.is_on() {
             self.meta.maxmemory.write(&mut self.rows, &self.meta.databases);
         }
-        self.rows.put(&Meta::row(), self.meta.encode(listed.then_some(&versions)));
+        self.rows.put(&Meta::row(), self.meta.encode(&self.deletions, self.rules));
         self.meta
     }
 

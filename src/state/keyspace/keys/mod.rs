@@ -6,5 +6,6 @@ pub(super) mod expiry;
 pub(super) mod header;
 pub(super) mod mean_ttl;
 pub(super) mod meta;
+pub(super) mod meta_row;
 pub(super) mod range;
 pub(super) mod range_deletion;

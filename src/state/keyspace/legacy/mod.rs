@@ -5,4 +5,5 @@
 
 pub(super) mod charges;
 pub(super) mod eviction;
+pub(super) mod meta_formats;
 pub(super) mod streams;

@@ -2,6 +2,7 @@
 
 mod field_expiry;
 mod indexes;
+mod meta_row;
 mod range_deletion;
 mod stale_members;
 

@@ -70,7 +70,8 @@ fn a_small_range_is_deleted_at_once_and_a_large_one_in_steps() {
     assert_eq!(meta.deletions, 0);
     assert_eq!(RangeDeletion::finished(&rows, version).unwrap(), None);
     let plain = Meta { clock_ms: 1, ..meta };
-    assert_eq!(plain.encode(None)[0], 1, "without deletions the row has the base format");
+    let row = plain.encode(&[], crate::keyspace::Rules::of(0));
+    assert_eq!(row[0], 1, "without deletions the row has the base format");
 }
 
 fn remove_all(rows: &mut Map, index: u64, clock_ms: u64) -> Version {
