@@ -6,7 +6,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::command::batch::{
-    EXPIRED_PER_CLOCK_MAX, encode_clock, encode_command, encode_level, encode_snapshot,
+    EXPIRED_PER_CLOCK_MAX, Watch, encode_clock, encode_command, encode_level, encode_snapshot,
     encode_transaction, seal,
 };
 use crate::command::spec::access::OVERWRITE;
@@ -58,7 +58,7 @@ fn a_command_that_fails_after_a_change_is_rolled_back_alone() {
         undo_each_command: true,
     };
     let applied = apply_batch_as(2, &entry, &mut rows, mode).unwrap();
-    let refused = || Reply::error(super::FAILED_AFTER_CHANGE);
+    let refused = || Reply::error(crate::command::outcome::FAILED_AFTER_CHANGE);
     let replies = [Reply::OK, refused(), Reply::Integer(2), refused(), refused()];
     assert_eq!(ItemOutcome::replies(&applied.outcomes), replies);
     let entry = batch(3, &["mget a b c new", "dbsize"]);
