@@ -391,3 +391,14 @@ fn a_replica_sends_the_invalidations_up_to_the_read_index_before_the_reply() {
     }
     assert_eq!(out, ">2\r\n$10\r\ninvalidate\r\n_\r\n_\r\n");
 }
+
+#[test]
+fn save_waits_for_an_acknowledged_write_that_the_status_does_not_show_yet() {
+    let mut client = Client::new();
+    assert_eq!(client.run("SET key value"), Reply::OK);
+    client.node.0.lock().is_lagging = true;
+    let mut session = Session::new(Arc::new(Shared::new(0)), 2, String::new(), String::new());
+    let (mut requests, mut out) = (VecDeque::from([request("SAVE")]), BytesMut::new());
+    let step = session.handle(&mut requests, &mut out, &*client.node);
+    assert!(matches!(step, Step::Park(_)), "SAVE has replied {out:?}");
+}

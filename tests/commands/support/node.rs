@@ -27,6 +27,8 @@ use super::map::MapRows;
 pub struct Node {
     /// The rows of the store, with all writes so far applied.
     pub rows: MapRows,
+    /// Whether the status shows no entry as applied, and no snapshot is written.
+    pub is_lagging: bool,
     /// The index of the last applied entry.
     pub index: u64,
     /// The current time.
@@ -168,7 +170,7 @@ impl Backend for OneNode {
             handover: if node.hand_over.is_some() { "waiting-for-sync" } else { "no-failover" },
             peers: vec![peer],
             ballot: "1.n1".to_owned(),
-            applied_index: node.index,
+            applied_index: if node.is_lagging { 0 } else { node.index },
             snapshot_index: node.snapshot_index,
             snapshot_stamp_ms: node.snapshot_stamp_ms,
             changes_since_snapshot: node.changes,
@@ -186,8 +188,10 @@ impl Backend for OneNode {
     fn write_snapshot(&self) -> Result<(), ClientRefusal> {
         self.may_write()?;
         let mut node = self.0.lock();
-        (node.snapshot_index, node.snapshot_stamp_ms) = (node.index, node.stamp_ms);
-        node.changes = 0;
+        if !node.is_lagging {
+            (node.snapshot_index, node.snapshot_stamp_ms) = (node.index, node.stamp_ms);
+            node.changes = 0;
+        }
         Ok(())
     }
 

@@ -8,7 +8,6 @@ use bytes::Bytes;
 use resp::Reply;
 
 use crate::export::{Options, Summary};
-use crate::server::NodeInfo;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::exports::{Part, RunningExport};
 use crate::server::session::context::{Context, Wait};
@@ -58,7 +57,7 @@ impl Transfer {
         let (info, now_us) = (cx.backend.info(), cx.now_us());
         cx.backend.write_own_snapshot(index);
         let failures_before = info.snapshot_failures;
-        let stage = Stage::Saving(Saving::new(&NodeInfo { applied_index: index, ..info }, now_us));
+        let stage = Stage::Saving(Saving::new(index, &info, now_us));
         let announces_length = false;
         Ok(Transfer { options, announces_length, index, failures_before, stage, sent_us: now_us })
     }

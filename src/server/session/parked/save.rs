@@ -37,7 +37,11 @@ pub fn run(cx: Context, parking: &mut Parking) -> Result<Reply, Wait> {
     let (info, now_us) = (cx.backend.info(), cx.now_us());
     let mut saving = match parking.parked.take() {
         Some(Parked::Save(saving)) => saving,
-        _ => Saving::new(&info, now_us),
+        // The status can lag behind writes that are already acknowledged, so the store names the index.
+        _ => match cx.backend.with_rows(&mut |_| {}) {
+            Ok(applied) => Saving::new(applied, &info, now_us),
+            Err(refusal) => return Ok(cx.refuse_read(refusal, None)),
+        },
     };
     let step = saving.check(&info, now_us);
     let retry_in_us = (saving.quiet_since_us + SAVE_ASKS_EVERY_US).saturating_sub(now_us);
@@ -80,9 +84,9 @@ pub enum SaveStep {
 }
 
 impl Saving {
-    pub fn new(info: &NodeInfo, now_us: u64) -> Saving {
+    pub fn new(wanted: u64, info: &NodeInfo, now_us: u64) -> Saving {
         Saving {
-            wanted: info.applied_index,
+            wanted,
             newest: info.snapshot_index,
             since_us: now_us,
             quiet_since_us: now_us,
@@ -128,12 +132,12 @@ mod tests {
     const S: u64 = 1_000_000;
 
     fn node(snapshot_index: u64, snapshot_in_progress: bool) -> NodeInfo {
-        NodeInfo { applied_index: 10, snapshot_index, snapshot_in_progress, ..NodeInfo::default() }
+        NodeInfo { snapshot_index, snapshot_in_progress, ..NodeInfo::default() }
     }
 
     #[test]
     fn save_asks_again_and_gives_up_when_no_snapshot_comes() {
-        let mut saving = Saving::new(&node(4, false), 0);
+        let mut saving = Saving::new(10, &node(4, false), 0);
         let mut asked = Vec::new();
         let gave_up_s = (0..1000).find(|second| match saving.check(&node(4, false), second * S) {
             SaveStep::Ask => {
@@ -148,7 +152,7 @@ mod tests {
 
     #[test]
     fn save_waits_while_a_snapshot_is_being_written() {
-        let mut saving = Saving::new(&node(4, false), 0);
+        let mut saving = Saving::new(10, &node(4, false), 0);
         for second in 0..1000 {
             assert_eq!(saving.check(&node(4, true), second * S), SaveStep::Wait);
         }
@@ -158,7 +162,7 @@ mod tests {
 
     #[test]
     fn save_asks_again_when_an_earlier_snapshot_finishes() {
-        let mut saving = Saving::new(&node(4, true), 0);
+        let mut saving = Saving::new(10, &node(4, true), 0);
         assert_eq!(saving.check(&node(4, true), 100 * S), SaveStep::Wait);
         assert_eq!(saving.check(&node(7, false), 101 * S), SaveStep::Ask);
         assert_eq!(saving.check(&node(7, false), 102 * S), SaveStep::Wait);
@@ -167,7 +171,7 @@ mod tests {
 
     #[test]
     fn save_gives_up_when_snapshots_fail_one_after_the_other() {
-        let mut saving = Saving::new(&node(4, false), 0);
+        let mut saving = Saving::new(10, &node(4, false), 0);
         for round in 0..3 {
             let step = saving
                 .check(&NodeInfo { snapshot_failures: round + 1, ..node(4, false) }, round * S);
