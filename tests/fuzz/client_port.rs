@@ -74,6 +74,7 @@ impl Target {
         let settings = format!(
             "lease = \"3s\"\n[auth]\npassword = \"{PASSWORD}\"\n[tls]\nclients = \"{mode}\"\npeers = \"require\""
         );
+        test_support::run_alone();
         let mut cluster = Cluster::stopped(NODES as u16, &settings);
         cluster.tls_init(&[]);
         let access = cluster.tls_access();

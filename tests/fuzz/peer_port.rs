@@ -128,6 +128,7 @@ fn fuzz_with_tls(seed: &mut Seed) {
     // Another cluster has the same node names, but its own authorities.
     let foreign = tempfile::tempdir().expect("create a directory");
     let directory = foreign.path().to_str().expect("the path is text");
+    test_support::run_alone();
     Cluster::stopped(NODES as u16, &settings).tls_init(&["--dir", directory]);
 
     let mut nodes = Nodes::for_strangers(Cluster::start_tls(NODES as u16, &settings));
@@ -185,6 +186,7 @@ fn fuzz_with_tls(seed: &mut Seed) {
 /// Without TLS, anyone can pose as a member, here as one that is stopped. Malformed input must not
 /// harm the other two nodes.
 fn fuzz_without_tls(seed: &mut Seed) {
+    test_support::run_alone();
     let mut nodes = Nodes::for_strangers(Cluster::start_with(LEASE));
     let identity = Identity::of(&nodes.cluster, nodes.cluster.replica());
     nodes.kill_for_good(identity.member);

@@ -5,7 +5,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use resp::Reply;
-use test_support::{Client, Cluster, REPLY_TIMEOUT, eventually};
+use test_support::{Client, Cluster, REPLY_TIMEOUT, eventually, run_alone};
 
 const WORKERS: usize = 8;
 const JOBS: usize = 300;
@@ -64,6 +64,7 @@ fn push(cluster: &Cluster, job: &str) -> bool {
 
 #[test]
 fn each_job_goes_to_one_worker_across_failovers() {
+    run_alone();
     let mut cluster = Cluster::start();
     let (addresses, taken) = (cluster.addresses(), Taken::default());
     let mut acknowledged = BTreeSet::new();

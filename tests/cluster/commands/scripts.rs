@@ -3,7 +3,7 @@
 use std::thread::{self, JoinHandle};
 
 use resp::Reply;
-use test_support::{Client, Cluster, REPLY_TIMEOUT, WAIT_TIMEOUT, eventually};
+use test_support::{Client, Cluster, REPLY_TIMEOUT, WAIT_TIMEOUT, eventually, run_alone};
 
 const LIBRARY: &str = "#!lua name=library
     redis.register_function('spin', function() while true do pcall(redis.call, 'ping') end end)
@@ -64,6 +64,7 @@ fn running_ms(client: &mut Client) -> Option<i64> {
 
 #[test]
 fn a_long_writing_script_blocks_neither_reads_nor_heartbeats() {
+    run_alone();
     let (mut cluster, master, mut client) = start();
     let mut queuing = connect(&cluster, master);
     ask(&mut queuing, &["MULTI"]);
@@ -91,6 +92,7 @@ fn a_long_writing_script_blocks_neither_reads_nor_heartbeats() {
 
 #[test]
 fn a_long_script_that_has_not_written_blocks_no_write_and_can_be_killed() {
+    run_alone();
     let (cluster, master, mut client) = start();
     let was_killed = |script: JoinHandle<Option<Reply>>| {
         let reply = script.join().expect("the thread does not panic").expect("a reply");
@@ -138,6 +140,7 @@ fn scripts_and_functions_survive_the_loss_of_the_master_and_its_disk() {
 
 #[test]
 fn compiling_a_large_script_does_not_block_heartbeats() {
+    run_alone();
     let (cluster, master, mut client) = start();
     let scope = format!("local b{} return function() ", ",b".repeat(190));
     let text = format!("{}{}{}", scope.repeat(90), "a() ".repeat(100_000), " end".repeat(90));

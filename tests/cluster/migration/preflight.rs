@@ -4,7 +4,7 @@ use std::process::{Command, Stdio};
 
 use resp::Reply;
 use rustix::process::{Pid, Signal, kill_process};
-use test_support::{Cluster, eventually, program};
+use test_support::{Cluster, eventually, program, run_alone};
 
 use super::{Importer, Redis, ask, import_file, write_log};
 
@@ -158,6 +158,7 @@ fn a_merge_is_not_resumed_as_a_replacement() {
 
 #[test]
 fn an_import_that_has_skipped_something_resumes_only_with_that_option() {
+    run_alone();
     let cluster = Cluster::single_node();
     let source = Redis::start("");
     // Loading this library takes more instructions than a node allows.

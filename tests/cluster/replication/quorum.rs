@@ -127,7 +127,6 @@ fn proposed_writes_fail_with_uncertain_within_the_bound() {
 
 #[test]
 fn status_shows_no_version_before_the_bootstrap() {
-    run_alone();
     let mut cluster = Cluster::stopped(3, "");
     cluster.start_node(0);
     let text = eventually("status explains the wait", || {
@@ -138,7 +137,6 @@ fn status_shows_no_version_before_the_bootstrap() {
 
 #[test]
 fn status_reports_roles_and_progress() {
-    run_alone();
     let mut cluster = Cluster::start();
     let master = cluster.master();
     assert_eq!(cluster.redis_cli(master, &["set", "a", "1"]), "OK");

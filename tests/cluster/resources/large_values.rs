@@ -108,7 +108,6 @@ fn flushall_frees_the_store_across_restarts() {
 
 #[test]
 fn an_earlier_release_rebuilds_a_store_with_value_files_or_a_later_generation() {
-    run_alone();
     let Some(released) = released_program() else {
         return report_skipped("set ARAKOON_RELEASED to the program of an earlier release");
     };

@@ -22,7 +22,6 @@ fn memory_mib(pid: u32) -> u64 {
 
 #[test]
 fn too_large_a_value_is_refused_with_its_size_and_the_limit() {
-    run_alone();
     // Use a long lease, because the three nodes share one disk and each must sync 16 MiB within two
     // lease periods.
     let cluster = Cluster::start_with("lease = \"2s\"");
@@ -88,7 +87,6 @@ fn keys_of_megabytes_are_written_flushed_and_read_again() {
 
 #[test]
 fn a_header_alone_takes_no_memory() {
-    run_alone();
     let cluster = Cluster::single_node();
     let before = memory_mib(cluster.pid(0));
     let mut announced: Vec<TcpStream> = (0..20)
@@ -215,7 +213,6 @@ fn a_burst_of_connections_waits_in_the_queue_until_the_node_accepts_them() {
 /// passed a quiescent state. Growing it to 1,000 clients can take a second in total.
 #[test]
 fn the_file_descriptor_table_is_sized_for_maxclients_at_startup() {
-    run_alone();
     let cluster = Cluster::single_node();
     let allowed = cluster.redis_cli(0, &["config", "get", "maxclients"]);
     let allowed: u64 = allowed.lines().last().and_then(|it| it.parse().ok()).expect("a number");
@@ -231,7 +228,6 @@ fn the_file_descriptor_table_is_sized_for_maxclients_at_startup() {
 
 #[test]
 fn setting_the_allocators_purge_delay_keeps_the_pid_name_and_arguments() {
-    run_alone();
     let cluster = Cluster::single_node();
     let file = |name: &str| {
         std::fs::read(format!("/proc/{}/{name}", cluster.pid(0)))

@@ -170,7 +170,6 @@ fn large_messages_and_writes_of_many_clients_are_queued() {
 
 #[test]
 fn output_limits_come_from_the_file_and_from_config_set() {
-    run_alone();
     let directory = tempfile::tempdir().expect("create a directory");
     let cluster =
         Cluster::start_in(directory, 1, "client_output_buffer_limit = \"pubsub 1mb 0 0\"");

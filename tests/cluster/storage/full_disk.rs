@@ -6,7 +6,7 @@ use std::process::Command;
 use resp::Reply;
 use rustix::process::geteuid;
 use tempfile::TempDir;
-use test_support::{Client, Cluster, REPLY_TIMEOUT, eventually, report_skipped, run};
+use test_support::{Client, Cluster, REPLY_TIMEOUT, eventually, report_skipped, run, run_alone};
 
 use crate::load::Load;
 
@@ -64,6 +64,7 @@ impl Drop for SmallDisk {
 
 #[test]
 fn a_full_disk_refuses_writes_and_still_serves_reads() {
+    run_alone();
     let Some(disk) = SmallDisk::mount(512) else {
         return;
     };

@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, TcpStream};
 use std::time::{Duration, Instant};
 
 use rustls::ClientConnection;
-use test_support::{Client, Cluster, TLS_REQUIRED, WAIT_TIMEOUT};
+use test_support::{Client, Cluster, TLS_REQUIRED, WAIT_TIMEOUT, run_alone};
 
 use crate::resources::idle_cpu::processor_time;
 use crate::resources::limits::raise_open_files;
@@ -25,6 +25,7 @@ fn thread_time(pid: u32, name: &str) -> Duration {
 /// change.
 #[test]
 fn a_thousand_handshakes_complete_and_the_master_keeps_its_lease() {
+    run_alone();
     const CLIENTS: usize = 1000;
     raise_open_files(2 * CLIENTS as u64);
     let cluster = Cluster::start_tls(3, &format!("lease = \"2s\"\n{TLS_REQUIRED}"));

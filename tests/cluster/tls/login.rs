@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use resp::Reply;
 use rustix::fs::{CWD, Mode, mkfifoat};
-use test_support::{Access, Client, Cluster, WAIT_TIMEOUT, eventually};
+use test_support::{Access, Client, Cluster, WAIT_TIMEOUT, eventually, run_alone};
 
 use super::until_closed;
 
@@ -54,6 +54,7 @@ fn requests_are_small_until_the_login_in_their_pipeline() {
 
 #[test]
 fn a_client_that_reads_no_replies_gets_little_memory_before_login() {
+    run_alone();
     let cluster = start();
     // Even an operator's generous limit does not apply before login.
     let limit = ["config", "set", "client-output-buffer-limit", "normal 2gb 0 0"];
