@@ -16,12 +16,20 @@ pub struct UsersNeeded {
     pub incarnation: Incarnation,
     /// The last change of users that this node applied before it restarted.
     pub index: Index,
+    /// The index at which this node has started, if its directory has had users and no later change
+    /// of them.
+    pub own_state: Option<Index>,
 }
 
 impl UsersNeeded {
     /// Returns whether `rows`, the state at the index `applied`, include what is needed.
     pub(super) fn are_in(&self, rows: &dyn Rows, applied: Index) -> Result<bool, StoreError> {
-        let admitted = members(rows)?.get(usize::from(self.node.0)).copied();
-        Ok(applied >= self.index && admitted == Some(self.incarnation.0))
+        let members = members(rows)?;
+        let is_admitted = members.get(usize::from(self.node.0)) == Some(&self.incarnation.0);
+        // The first state of a restored or recovered cluster admits no node. The node that it was
+        // written for has missed nothing, and must answer `arakoon status` while it waits for the
+        // others. A node that only fetches that state may have missed later changes.
+        let begins_cluster = members.is_empty() && self.own_state == Some(applied);
+        Ok(begins_cluster || (applied >= self.index && is_admitted))
     }
 }

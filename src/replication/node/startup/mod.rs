@@ -80,7 +80,9 @@ impl OpenedNode {
         // A node without a vote has a new log, and `last_change` may be from another cluster. It
         // is not needed then, because the node's admission follows it.
         let index = if self.start.recovered.state.voting { last_change } else { Index(0) };
-        UsersNeeded { node, incarnation, index }
+        let applied = self.start.applied.index;
+        let own_state = (Index(0) < last_change && last_change <= applied).then_some(applied);
+        UsersNeeded { node, incarnation, index, own_state }
     }
 }
 
