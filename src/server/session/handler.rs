@@ -205,6 +205,16 @@ impl ConnectionHandler for SessionHandler {
     }
 
     fn on_decode_error(&mut self, error: DecodeError, out: &mut BytesMut) {
-        error.reply().encode(self.session.protocol(), out);
+        let reply = match error {
+            // The client may need no login, or have sent a valid one. It must retry, as after any
+            // other request to a node that does not know the users.
+            DecodeError::UnauthenticatedCount | DecodeError::UnauthenticatedLength
+                if !self.session.knows_users() =>
+            {
+                ClientRefusal::Loading.reply(None)
+            }
+            error => error.reply(),
+        };
+        reply.encode(self.session.protocol(), out);
     }
 }

@@ -116,6 +116,11 @@ impl Session {
         self.rights.user().is_some()
     }
 
+    /// Returns whether the node could check a login when this session last looked.
+    pub fn knows_users(&self) -> bool {
+        self.rights.are_known()
+    }
+
     /// Returns the protocol in which replies are encoded.
     pub fn protocol(&self) -> Protocol {
         self.client.protocol()

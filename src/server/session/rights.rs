@@ -33,6 +33,11 @@ impl Rights {
         Ref::map(self.copy.borrow(), |copy| &copy.user)
     }
 
+    /// Returns whether the copy is from a time at which this node knew the cluster's users.
+    pub fn are_known(&self) -> bool {
+        self.copy.borrow().users.knowledge == Knowledge::Known
+    }
+
     /// Returns whether a call must be answered with LOADING, because this node does not know the
     /// cluster's users yet.
     pub fn must_wait(&self, call: &Resolved, reads_on_replica: impl FnOnce() -> bool) -> bool {

@@ -143,6 +143,8 @@ fn an_empty_node_describes_itself_until_a_peer_says_that_there_are_users() {
     cluster.start_node(1);
     let is_refused = || ask(&cluster, 0, &nobody, "INFO").starts_with("-LOADING");
     eventually("the node learns that there are users", || is_refused().then_some(()));
+    // This request exceeds the limits before a login, which the node cannot check yet.
+    expect(&cluster, 0, &nobody, "DEL a b c d e f g h i j k", "-LOADING");
     cluster.start_node(2);
     cluster.wait_until_healthy();
     expect(&cluster, 0, &nobody, "INFO", "-NOAUTH");
