@@ -5,12 +5,16 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::Parser;
+use clap::{Parser, ValueEnum};
 
 use crate::faults::Kind;
+use crate::operator::Action;
 
 /// The duration of a run without arguments, as part of `cargo test`.
 const SMOKE_SECONDS: u64 = 20;
+
+/// A run of this many seconds goes on until the operator has used every action and check.
+const LONG_SECONDS: u64 = 60;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -18,10 +22,12 @@ Examples:
   cargo test --test chaos -- --seconds 600 --html chaos.html ten minutes, with an HTML report
   cargo test --test chaos -- --seed 7                        repeat the faults of seed 7
   cargo test --test chaos -- --only kill-master,bridge       two kinds of fault
+  cargo test --test chaos -- --operator status,replace       two actions of the operator
   ARAKOON_PROGRAM=target/release/arakoon cargo test --test chaos -- --seconds 600
 
-A seed gives the same faults in the same order, but not the same run, because the timing of
-processes, the kernel and clients varies.
+A seed selects the faults and the operator's actions, but does not repeat a run, because the timing
+of processes, the kernel and clients varies. If ARAKOON_RELEASED names the program of 0.3.0 or later,
+the nodes begin with it, and the operator upgrades them.
 
 The runner needs root and the Debian packages iproute2, nftables, faketime and util-linux. It works
 in its own network and mount namespaces, which disappear when its last process exits. If root is
@@ -31,7 +37,7 @@ Exit codes: 0: no violation, or SKIPPED; 1: a violation or runner error; 2: inva
 130: interrupted.";
 
 /// Runs real nodes under faults (kills, pauses, partitions, full disks, clock jumps and lost disks)
-/// while clients read and write, and checks every reply.
+/// while clients read and write and an operator uses the tools, and checks every reply.
 #[derive(Parser, Clone, Debug)]
 #[command(name = "chaos", after_help = EXAMPLES, disable_version_flag = true)]
 pub struct Arguments {
@@ -63,6 +69,12 @@ pub struct Arguments {
     /// Inject only these kinds of fault, separated by commas. `none` disables all faults.
     #[arg(long, value_name = "KINDS", value_parser = kinds)]
     pub only: Option<Kinds>,
+    /// Let the operator take only these actions, separated by commas.
+    #[arg(long, value_name = "ACTIONS", value_delimiter = ',', conflicts_with = "no_operator")]
+    pub operator: Vec<Action>,
+    /// Run without the operator, which leaves all the time to random faults.
+    #[arg(long)]
+    pub no_operator: bool,
     /// Keep the logs, data and history even if the run passes.
     #[arg(long)]
     pub keep: bool,
@@ -145,9 +157,29 @@ impl Arguments {
         }
     }
 
-    /// Returns the number of nodes that serve clients. They come before the witness.
-    pub fn data_nodes(&self) -> usize {
-        self.nodes - usize::from(self.zones)
+    /// Returns the actions that the operator may take.
+    pub fn actions(&self) -> Vec<Action> {
+        match &self.operator[..] {
+            _ if self.no_operator => Vec::new(),
+            [] => Action::value_variants().to_vec(),
+            selected => selected.to_vec(),
+        }
+    }
+
+    /// Returns whether the run fails if one of the operator's actions or checks has never run.
+    pub fn must_cover_all(&self) -> bool {
+        let is_restricted = self.only.is_some() || !self.operator.is_empty() || self.no_operator;
+        self.seconds >= LONG_SECONDS && !is_restricted
+    }
+
+    /// Returns the number of machines. The last one is spare at first.
+    pub fn machines(&self) -> usize {
+        self.nodes + 1
+    }
+
+    /// Returns all machines but that of the witness, which is the last of the first members.
+    pub fn servers(&self) -> Vec<usize> {
+        (0..self.machines()).filter(|it| !self.zones || *it != self.nodes - 1).collect()
     }
 
     /// Returns the storage engine of a node.
@@ -178,13 +210,20 @@ impl Arguments {
             let names = if names.is_empty() { "none".to_string() } else { names.join(",") };
             text += &format!(" --only {names}");
         }
+        if !self.operator.is_empty() {
+            let names: Vec<String> = self.operator.iter().map(Action::to_string).collect();
+            text += &format!(" --operator {}", names.join(","));
+        }
+        if self.no_operator {
+            text += " --no-operator";
+        }
         text
     }
 }
 
 /// Returns whether a word is an option of this runner, rather than of the standard test harness.
 fn is_runner_option(word: &str) -> bool {
-    const OPTIONS: [&str; 9] = [
+    const OPTIONS: [&str; 11] = [
         "--zones",
         "--engine",
         "--seconds",
@@ -193,6 +232,8 @@ fn is_runner_option(word: &str) -> bool {
         "--clients",
         "--html",
         "--only",
+        "--operator",
+        "--no-operator",
         "--keep",
     ];
     let name = word.split('=').next().unwrap_or_default();

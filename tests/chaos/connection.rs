@@ -32,10 +32,19 @@ impl Connection {
     /// Sends requests as one pipeline and waits for all replies. The connection must not be used
     /// after an error or cancellation.
     pub async fn pipeline(&mut self, requests: &[Vec<Bytes>]) -> io::Result<Vec<Reply>> {
+        self.exchange(requests, requests.len()).await
+    }
+
+    /// Like [`Connection::pipeline`], for requests of which only `count` get a reply that is no push.
+    pub async fn exchange(
+        &mut self,
+        requests: &[Vec<Bytes>],
+        count: usize,
+    ) -> io::Result<Vec<Reply>> {
         let mut bytes = BytesMut::new();
         requests.iter().for_each(|request| encode_request(request, &mut bytes));
         self.stream.write_all(&bytes).await?;
-        let mut replies = Vec::with_capacity(requests.len());
+        let mut replies = Vec::with_capacity(count);
         loop {
             let reply = self.decoder.decode(&mut self.received);
             match reply.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))? {
@@ -46,7 +55,7 @@ impl Connection {
                 }
                 None => {}
             }
-            if replies.len() == requests.len() {
+            if replies.len() == count {
                 return Ok(replies);
             }
         }

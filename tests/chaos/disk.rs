@@ -35,12 +35,14 @@ impl SmallDisk {
         self.mount_point.join("ballast")
     }
 
-    /// Fills the disk until only `left_bytes` are free.
+    /// Fills the disk until only `left_bytes` are free. A further call also takes the space that the
+    /// node has freed since.
     pub fn fill(&self, left_bytes: u64) -> anyhow::Result<()> {
         let usage = statvfs(&self.mount_point)?;
         let ballast_bytes = (usage.f_bavail * usage.f_frsize).saturating_sub(left_bytes);
-        let file = File::create(self.ballast())?;
-        match fallocate(&file, FallocateFlags::empty(), 0, ballast_bytes.max(1)) {
+        let file = File::options().create(true).append(true).open(self.ballast())?;
+        let end = file.metadata()?.len();
+        match fallocate(&file, FallocateFlags::empty(), end, ballast_bytes.max(1)) {
             // ENOSPC means that the node used the space first, so the disk is full anyway.
             Ok(()) | Err(rustix::io::Errno::NOSPC) => Ok(()),
             Err(error) => Err(error).context("cannot fill the disk"),

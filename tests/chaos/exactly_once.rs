@@ -28,7 +28,7 @@ pub async fn run(number: usize, shared: Arc<Shared>) {
     let checked = work(&mut client, number, &shared).await;
     let mut record = shared.record();
     for (what, count) in client.counts {
-        *record.retries.entry(what).or_default() += count;
+        *record.counts.entry(what).or_default() += count;
     }
     if let Err(violation) = checked {
         record.violation.get_or_insert(violation);
@@ -47,10 +47,11 @@ async fn work(client: &mut RetryingClient, number: usize, shared: &Shared) -> Ch
         }
         sleep(Duration::from_millis(rng.u64(..=THINK_MS_MAX))).await;
         let Some(open) = &mut connection else {
-            let node = if rng.bool() { shared.master() } else { rng.usize(..shared.nodes) };
+            let node = if rng.bool() { shared.master() } else { shared.random_server(&mut rng) };
             connection = Connection::open(&client_address(node)).await.ok();
             continue;
         };
+        let _gate = shared.gate.read().await;
         let within = if stopped.is_some() { longest } else { patience };
         match timeout(within, open.pipeline(client.requests())).await {
             Ok(Ok(replies)) if client.handle(&replies)? => patience = shortest,

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use fastrand::Rng;
 
-use crate::cluster::{DISK_RESERVE_BYTES, LEASE_MS, ZONES};
+use crate::cluster::{DISK_RESERVE_BYTES, LEASE_MS};
 use crate::network::{Endpoint, Link, both_ways};
 
 /// A kind of fault.
@@ -176,7 +176,12 @@ pub struct Script {
 
 /// The cluster state on which the choice of a fault's target depends.
 pub struct Situation {
-    pub nodes: usize,
+    /// The number of machines, including the spare one.
+    pub machines: usize,
+    /// The machines that are members. Only they are targets.
+    pub members: Vec<usize>,
+    /// The members in each zone that has data.
+    pub zones: Vec<Vec<usize>>,
     pub master: usize,
     /// The nodes that active faults have reserved, so that other faults do not target them.
     pub reserved: Vec<usize>,
@@ -185,9 +190,22 @@ pub struct Situation {
     pub wiped: Vec<usize>,
 }
 
+impl Situation {
+    fn other_machines(&self, victim: usize) -> impl Iterator<Item = usize> {
+        (0..self.machines).filter(move |member_id| *member_id != victim)
+    }
+
+    fn other_member(&self, than: usize, rng: &mut Rng) -> usize {
+        let others: Vec<usize> = self.members.iter().copied().filter(|it| *it != than).collect();
+        others[rng.usize(..others.len())]
+    }
+}
+
 /// How long to wait after freeing a full disk. By then, a node that exits because of the full disk
 /// has exited, and its earlier status reports have expired.
 const DISK_SETTLES: Duration = Duration::from_secs(3);
+/// The free space that a lasting fault leaves. It is below the reserve, but lets the node run on.
+pub const NEARLY_FULL_BYTES: u64 = DISK_RESERVE_BYTES * 3 / 4;
 /// On average, one fault in this many is allowed to impair a majority of the nodes.
 const BEYOND_A_MINORITY_IN: u8 = 10;
 
@@ -197,6 +215,24 @@ fn seconds(rng: &mut Rng, from: f64, to: f64) -> Duration {
 
 fn name(member_id: usize) -> String {
     format!("n{}", member_id + 1)
+}
+
+/// Returns a fault that spares the witness and a majority, and that only the caller ends. No other
+/// fault may be active.
+pub fn lasting(kind: Kind, now: &Situation, rng: &mut Rng) -> Script {
+    let has_data = |victim: &usize| now.zones.is_empty() || now.zones.concat().contains(victim);
+    let mut scripts = std::iter::repeat_with(|| script(kind, now, rng)).flatten();
+    let mut script = scripts.find(|it| it.disturbed.iter().all(has_data)).expect("it never ends");
+    for step in &mut script.steps {
+        match step {
+            Step::Wait(time) => *time = Duration::MAX,
+            Step::Fill(_, left_bytes) => *left_bytes = NEARLY_FULL_BYTES,
+            _ => {}
+        }
+    }
+    let names: Vec<String> = script.disturbed.iter().map(|victim| name(*victim)).collect();
+    script.text = format!("{}, until the operator is done", names.join(" and "));
+    script
 }
 
 /// Returns the steps that inject and then undo a fault of type `kind`, or `None` if such a fault
@@ -209,21 +245,19 @@ pub fn script(kind: Kind, now: &Situation, rng: &mut Rng) -> Option<Script> {
         }
         Kind::CutClients | Kind::LargePackets | Kind::HungDiskMaster => vec![now.master],
         Kind::LoseZone | Kind::HungZone if !now.disturbed.is_empty() => return None,
-        Kind::LoseZone | Kind::HungZone => ZONES[rng.usize(..ZONES.len())].1.to_vec(),
-        Kind::KillAll | Kind::RollingRestart => (0..now.nodes).collect(),
-        Kind::OneWay | Kind::WallClock | Kind::Wipe => vec![rng.usize(..now.nodes)],
-        _ => {
-            let others: Vec<usize> =
-                (0..now.nodes).filter(|member_id| *member_id != now.master).collect();
-            vec![others[rng.usize(..others.len())]]
+        Kind::LoseZone | Kind::HungZone => now.zones[rng.usize(..now.zones.len())].clone(),
+        Kind::KillAll | Kind::RollingRestart => now.members.clone(),
+        Kind::OneWay | Kind::WallClock | Kind::Wipe => {
+            vec![now.members[rng.usize(..now.members.len())]]
         }
+        _ => vec![now.other_member(now.master, rng)],
     };
     let mut script = script_for(kind, &victims, now, rng);
     script.reserved = if kind.reserves_nodes() { victims } else { Vec::new() };
     if script.reserved.iter().any(|member_id| now.reserved.contains(member_id)) {
         return None;
     }
-    let minority = (now.nodes - 1) / 2;
+    let minority = (now.members.len() - 1) / 2;
     let together = |more: &[usize], old: &[usize]| {
         let mut all = [more, old].concat();
         all.sort_unstable();
@@ -269,8 +303,8 @@ fn script_for(kind: Kind, victims: &[usize], now: &Situation, rng: &mut Rng) -> 
         }
         Kind::Isolate | Kind::IsolateMaster => {
             let with_clients = rng.bool();
-            let mut links: Vec<Link> = (0..now.nodes)
-                .filter(|member_id| *member_id != victim)
+            let mut links: Vec<Link> = now
+                .other_machines(victim)
                 .flat_map(|member_id| both_ways(Endpoint::Node(victim), Endpoint::Node(member_id)))
                 .collect();
             if with_clients {
@@ -280,8 +314,7 @@ fn script_for(kind: Kind, victims: &[usize], now: &Situation, rng: &mut Rng) -> 
             cut(format!("{target} is isolated from {others}"), links, seconds(rng, 1.0, 6.0))
         }
         Kind::OneWay => {
-            let others =
-                (0..now.nodes).filter(|member_id| *member_id != victim).map(Endpoint::Node);
+            let others = now.other_machines(victim).map(Endpoint::Node);
             let me = Endpoint::Node(victim);
             let (text, links): (String, Vec<Link>) = match rng.u8(..3) {
                 0 => (
@@ -293,7 +326,7 @@ fn script_for(kind: Kind, victims: &[usize], now: &Situation, rng: &mut Rng) -> 
                     others.map(|end| (me, end)).collect(),
                 ),
                 _ => {
-                    let other = (victim + rng.usize(1..now.nodes)) % now.nodes;
+                    let other = now.other_member(victim, rng);
                     let link = (me, Endpoint::Node(other));
                     (format!("traffic from {target} to {} is dropped", name(other)), vec![link])
                 }
@@ -303,14 +336,14 @@ fn script_for(kind: Kind, victims: &[usize], now: &Situation, rng: &mut Rng) -> 
         Kind::Bridge => {
             // The master may be the other end of the cut link, or a node that still reaches both
             // ends.
-            let other = (victim + rng.usize(1..now.nodes)) % now.nodes;
+            let other = now.other_member(victim, rng);
             shown_on.push(other);
             let links = both_ways(Endpoint::Node(victim), Endpoint::Node(other)).to_vec();
             let text = format!("{target} and {} cannot reach each other", name(other));
             partial(text, vec![Step::Cut(links.clone())], vec![Step::Restore(links)], rng)
         }
         Kind::LargePackets => {
-            let others = (0..now.nodes).filter(|member_id| *member_id != victim);
+            let others = now.other_machines(victim);
             let links: Vec<Link> =
                 others.map(|other| (Endpoint::Node(victim), Endpoint::Node(other))).collect();
             let steps = |drops| vec![Step::DropLarge(links.clone(), drops)];
@@ -388,7 +421,7 @@ fn script_for(kind: Kind, victims: &[usize], now: &Situation, rng: &mut Rng) -> 
             (format!("{target} loses its data directory"), steps)
         }
         Kind::LoseZone => {
-            let others = || (0..now.nodes).filter(|member_id| !victims.contains(member_id));
+            let others = || (0..now.machines).filter(|member_id| !victims.contains(member_id));
             let links: Vec<Link> = victims
                 .iter()
                 .flat_map(|victim| others().map(move |other| (*victim, other)))

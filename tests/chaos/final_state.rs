@@ -1,29 +1,30 @@
-//! Checks that the final state is consistent with the history and equal on all nodes.
+//! Checks that the final state is consistent with the history, and audits the nodes' data.
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 use resp::Reply;
-use test_support::Client;
+use test_support::{Client, Report};
 
+use crate::checker::audit::check_snapshots;
 use crate::checker::consumers::{FinalStream, GROUP, STREAM, entries_of, id_of};
 use crate::checker::operation::{QueueShape, queue_key, queue_shape};
 use crate::checker::workload::QUEUES;
 use crate::checker::{Checked, Violation, operation};
+use crate::cluster::Cluster;
 use crate::load::Record;
+use crate::master::{call, last_index, on_master};
 use crate::network::client_address;
 
 /// The timeout for one read, which can be slow on a busy machine.
 const REPLY_WITHIN: Duration = Duration::from_secs(20);
 /// How long a read is retried while the master may be changing.
 const READ_WITHIN: Duration = Duration::from_secs(30);
-/// How long a node may take to catch up with the master.
-const EQUAL_WITHIN: Duration = Duration::from_secs(30);
+const SNAPSHOT_WITHIN: Duration = Duration::from_secs(10);
 const RETRY_EVERY: Duration = Duration::from_millis(50);
 
-/// Reads the final state from the master, compares every node's lists with it, and checks the whole
-/// history. The clients must have stopped.
-pub fn check(record: &mut Record, nodes: usize) -> anyhow::Result<Checked<()>> {
+/// Reads the final state from the master, and checks the whole history. The clients must have stopped.
+pub fn check(record: &mut Record, nodes: &[usize]) -> anyhow::Result<Checked<()>> {
     let keys = record.history.list_keys();
     let mut request = vec!["MGET".into()];
     request.extend(keys.iter().map(|key| operation::list_key(*key)));
@@ -61,12 +62,34 @@ pub fn check(record: &mut Record, nodes: usize) -> anyhow::Result<Checked<()>> {
     let stream = read_master(&read, nodes).context("cannot read the final stream")?;
     record.history.consumers.end =
         Some(end_of(&stream).with_context(|| format!("the stream is {stream:?}"))?);
-    for member_id in 0..nodes {
-        if let Err(violation) = compare(member_id, &request, &lists) {
-            return Ok(Err(violation));
-        }
-    }
     Ok(record.history.check())
+}
+
+/// Makes the members write a snapshot of their present data, and audits it.
+pub fn audit(cluster: &Cluster) -> Checked<()> {
+    let addresses = cluster.addresses();
+    let saved = on_master(&addresses, |master| {
+        let index = last_index(master)?;
+        call(master, &["SAVE"])?;
+        // A node that is catching up can skip a snapshot, so SAVE is repeated after a while.
+        let deadline = Instant::now() + SNAPSHOT_WITHIN;
+        loop {
+            let newest = |it: &String| Report::fetch(it, REPLY_WITHIN).ok()?.number("head_index");
+            let indexes: Vec<Option<u64>> = addresses.iter().map(newest).collect();
+            if indexes.iter().all(|it| *it >= Some(index) && *it == indexes[0]) {
+                return Ok(());
+            }
+            ensure!(
+                Instant::now() < deadline,
+                "after SAVE at {index}, the snapshots are {indexes:?}"
+            );
+            std::thread::sleep(RETRY_EVERY);
+        }
+    });
+    saved.map_err(|error| Violation { check: "liveness", what: format!("{error:#}") })?;
+    let directories: Vec<_> =
+        cluster.servers().iter().map(|it| cluster.nodes[*it].data()).collect();
+    check_snapshots(&directories).map(drop)
 }
 
 /// A script that atomically reads the stream's entries, the last delivered id, the pending entries
@@ -125,11 +148,11 @@ fn lists(reply: Reply) -> anyhow::Result<Vec<Reply>> {
     }
 }
 
-fn read_master(request: &[bytes::Bytes], nodes: usize) -> Option<Vec<Reply>> {
+fn read_master(request: &[bytes::Bytes], nodes: &[usize]) -> Option<Vec<Reply>> {
     let deadline = Instant::now() + READ_WITHIN;
     loop {
-        for member_id in 0..nodes {
-            let client = Client::connect(&client_address(member_id), REPLY_WITHIN);
+        for member_id in nodes {
+            let client = Client::connect(&client_address(*member_id), REPLY_WITHIN);
             let result = client.and_then(|mut client| client.call(request));
             if let Some(lists) = result.ok().and_then(|reply| lists(reply).ok()) {
                 return Some(lists);
@@ -137,39 +160,6 @@ fn read_master(request: &[bytes::Bytes], nodes: usize) -> Option<Vec<Reply>> {
         }
         if Instant::now() > deadline {
             return None;
-        }
-        std::thread::sleep(RETRY_EVERY);
-    }
-}
-
-fn read_stale(member_id: usize, request: &[bytes::Bytes]) -> anyhow::Result<Vec<Reply>> {
-    let mut client = Client::connect(&client_address(member_id), REPLY_WITHIN)?;
-    client.call(&["READONLY"])?;
-    lists(client.call(request)?).context("the READONLY read failed")
-}
-
-/// Waits until a node has the same lists as the master, and reports a violation on timeout.
-fn compare(member_id: usize, request: &[bytes::Bytes], lists: &[Reply]) -> Checked<()> {
-    let deadline = Instant::now() + EQUAL_WITHIN;
-    loop {
-        let result = read_stale(member_id, request);
-        if result.as_ref().is_ok_and(|own| own == lists) {
-            return Ok(());
-        }
-        if Instant::now() > deadline {
-            let differing = match result {
-                Err(error) => format!("{error:#}"),
-                Ok(own) => {
-                    let differs = |index: &usize| own.get(*index) != lists.get(*index);
-                    let names: Vec<String> = (0..lists.len())
-                        .filter(differs)
-                        .map(|index| String::from_utf8_lossy(&request[index + 1]).into())
-                        .collect();
-                    format!("mismatched keys: {}", names.join(" "))
-                }
-            };
-            let what = format!("n{} differs from the master: {differing}", member_id + 1);
-            return Err(Violation { check: "equal stores", what });
         }
         std::thread::sleep(RETRY_EVERY);
     }

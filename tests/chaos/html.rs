@@ -49,7 +49,7 @@ pub fn page(
         "command": arguments.command(),
         "verdict": verdict,
         "summary": report.summary,
-        "nodes": arguments.nodes,
+        "nodes": arguments.machines(),
         "mainClients": arguments.clients,
         "end": now_us,
         "faults": faults,

@@ -1,6 +1,6 @@
 //! Schedules and injects faults, watches the nodes, and periodically heals the cluster.
 //!
-//! Every [`HEAL_EVERY`], and at the end of the run, all faults end and the cluster must recover.
+//! At least every [`HEAL_EVERY`], and at the end of the run, all faults end and the cluster must recover.
 //! It must acknowledge writes within [`SERVICE_BACK_WITHIN`], and all nodes must be voting and up
 //! to date within [`ALL_CURRENT_WITHIN`]. These limits are generous because the machine may be
 //! busy. The actual times are printed.
@@ -14,7 +14,7 @@ use fastrand::Rng;
 
 use crate::checker::Violation;
 use crate::cluster::Cluster;
-use crate::faults::{self, Kind, Situation, Step};
+use crate::faults::{self, Kind, Script, Situation, Step};
 use crate::load::Shared;
 use crate::node::ProcessState;
 use crate::timeline::Timeline;
@@ -53,7 +53,13 @@ impl From<anyhow::Error> for Stop {
     }
 }
 
-type RunResult = Result<(), Stop>;
+impl From<Violation> for Stop {
+    fn from(violation: Violation) -> Stop {
+        Stop::Violation(violation)
+    }
+}
+
+pub type RunResult = Result<(), Stop>;
 
 /// A fault that is in progress.
 struct Active {
@@ -65,15 +71,35 @@ struct Active {
     since: Instant,
     /// The number that the current step waits for: an applied index, or a count of writes.
     target: Option<u64>,
-    /// Whether another fault has been active at the same time. Together they may leave no quorum.
+    /// Whether another fault or the operator has interfered. Together they may stop the writes.
     is_overlapped: bool,
 }
 
-/// Runs the fault phase of a chaos run.
+/// When the next random fault begins, and when all faults end.
+struct Schedule {
+    /// `None` means that the next fault is scheduled once all active faults have ended.
+    inject_at: Option<Instant>,
+    /// Whether the next fault is meant to overlap an active one.
+    overlaps: bool,
+    heal_at: Instant,
+}
+
+impl Schedule {
+    fn after(delay: Duration) -> Schedule {
+        let now = Instant::now();
+        Schedule { inject_at: Some(now + delay), overlaps: false, heal_at: now + HEAL_EVERY }
+    }
+}
+
+/// Injects the faults of a chaos run. They advance only in [`FaultInjector::tick`].
 pub struct FaultInjector {
     pub cluster: Cluster,
     pub timeline: Timeline,
-    shared: Arc<Shared>,
+    pub shared: Arc<Shared>,
+    /// It is `None` while no random faults begin.
+    schedule: Option<Schedule>,
+    /// Whether the operator is doing something that may stop the writes.
+    is_overlapped: bool,
     rng: Rng,
     kinds: Vec<Kind>,
     /// Two shuffled lists of the fault kinds still to inject: one for when no fault is active, and
@@ -104,6 +130,8 @@ impl FaultInjector {
             shared,
             rng,
             kinds,
+            schedule: None,
+            is_overlapped: false,
             decks: Default::default(),
             active: Vec::new(),
             wiped: Vec::new(),
@@ -115,41 +143,88 @@ impl FaultInjector {
         }
     }
 
-    /// Starts the nodes and the backup, injects faults for `duration`, and heals the cluster. Returns early on a
-    /// violation.
-    pub fn run(&mut self, duration: Duration) -> RunResult {
-        for member_id in 0..self.cluster.nodes.len() {
+    /// Starts the nodes and the backup.
+    pub fn start_cluster(&mut self) -> RunResult {
+        for member_id in self.cluster.members.clone() {
             self.start(member_id)?;
         }
         self.heal("started")?;
-        self.cluster.backup.start()?;
-        let end = Instant::now() + duration;
-        let mut overlaps = false;
-        // `None` means that the next fault is scheduled once all active faults have ended.
-        let mut inject_at = Some(Instant::now() + CALM);
-        let mut heal_at = Instant::now() + HEAL_EVERY;
-        while Instant::now() < end {
-            self.supervise()?;
-            self.advance_faults(false)?;
-            if Instant::now() >= heal_at {
-                self.heal("healed")?;
-                overlaps = false;
-                inject_at = Some(Instant::now() + CALM);
-                heal_at = Instant::now() + HEAL_EVERY;
-            }
-            let quiet = self.active.is_empty();
-            if quiet && (overlaps || inject_at.is_none()) {
-                overlaps = false;
-                inject_at = Some(Instant::now() + seconds(&mut self.rng, ALONE));
-            }
-            if inject_at.is_some_and(|at| Instant::now() >= at) {
-                self.inject();
-                overlaps = self.rng.u8(..10) < OVERLAPPING_IN_TEN;
-                inject_at = overlaps.then(|| Instant::now() + seconds(&mut self.rng, OVERLAPPING));
-            }
-            std::thread::sleep(POLL_EVERY);
+        Ok(self.cluster.backup.start()?)
+    }
+
+    /// Lets random faults begin.
+    pub fn begin_random_faults(&mut self) {
+        let delay = if self.timeline.faults.is_empty() { CALM } else { Duration::ZERO };
+        self.schedule.get_or_insert_with(|| Schedule::after(delay));
+    }
+
+    /// Lets no further random fault begin. The active ones run their course.
+    pub fn end_random_faults(&mut self) {
+        self.schedule = None;
+    }
+
+    /// Sets whether the operator is doing something that may stop the writes. The faults of that time
+    /// then need not leave a working quorum.
+    pub fn set_overlapped(&mut self, is_overlapped: bool) {
+        self.is_overlapped = is_overlapped;
+        self.active.iter_mut().for_each(|active| active.is_overlapped |= is_overlapped);
+    }
+
+    /// Watches the cluster, advances the faults, and sleeps briefly.
+    pub fn tick(&mut self) -> RunResult {
+        self.supervise()?;
+        self.advance_faults(false)?;
+        if let Some(schedule) = self.schedule.take() {
+            self.schedule = Some(self.follow(schedule)?);
         }
-        self.heal("finished")
+        std::thread::sleep(POLL_EVERY);
+        Ok(())
+    }
+
+    /// Does what is due, and returns the remaining schedule.
+    fn follow(&mut self, mut schedule: Schedule) -> Result<Schedule, Stop> {
+        if Instant::now() >= schedule.heal_at {
+            self.heal("healed")?;
+            return Ok(Schedule::after(CALM));
+        }
+        if self.active.is_empty() && (schedule.overlaps || schedule.inject_at.is_none()) {
+            schedule.overlaps = false;
+            schedule.inject_at = Some(Instant::now() + seconds(&mut self.rng, ALONE));
+        }
+        if schedule.inject_at.is_some_and(|at| Instant::now() >= at) {
+            self.inject();
+            schedule.overlaps = self.rng.u8(..10) < OVERLAPPING_IN_TEN;
+            schedule.inject_at =
+                schedule.overlaps.then(|| Instant::now() + seconds(&mut self.rng, OVERLAPPING));
+        }
+        Ok(schedule)
+    }
+
+    /// Injects a fault that lasts until [`FaultInjector::heal`], and returns its victims. The cluster
+    /// must be healed, and the caller checks that writes continue.
+    pub fn inject_lasting(&mut self, kind: Kind) -> Result<Vec<usize>, Stop> {
+        let script = faults::lasting(kind, &self.situation(), &mut self.rng);
+        let victims = script.disturbed.clone();
+        self.begin(script, true);
+        self.advance_faults(false)?;
+        Ok(victims)
+    }
+
+    fn situation(&self) -> Situation {
+        let all = |part: fn(&Active) -> &Vec<usize>| {
+            self.active.iter().flat_map(|active| part(active).clone()).collect()
+        };
+        let (servers, master) = (self.cluster.servers(), self.shared.master());
+        Situation {
+            machines: self.cluster.nodes.len(),
+            members: self.cluster.members.clone(),
+            zones: self.cluster.zones(),
+            // A slow client can report a write late, after its master has been removed.
+            master: if servers.contains(&master) { master } else { servers[0] },
+            reserved: all(|active| &active.reserved),
+            disturbed: all(|active| &active.disturbed),
+            wiped: self.wiped.clone(),
+        }
     }
 
     /// Starts the next fault from a shuffled list of kinds, so that every kind is used before any
@@ -161,16 +236,7 @@ impl FaultInjector {
             deck = self.kinds.clone();
             self.rng.shuffle(&mut deck);
         }
-        let all = |part: fn(&Active) -> &Vec<usize>, active: &[Active]| {
-            active.iter().flat_map(|active| part(active).clone()).collect()
-        };
-        let now = Situation {
-            nodes: self.cluster.nodes.len(),
-            master: self.shared.master(),
-            reserved: all(|active| &active.reserved, &self.active),
-            disturbed: all(|active| &active.disturbed, &self.active),
-            wiped: self.wiped.clone(),
-        };
+        let now = self.situation();
         // A kind of fault that cannot be injected now stays in the list for later.
         let script = (0..deck.len()).rev().find_map(|index| {
             let script = faults::script(deck[index], &now, &mut self.rng)?;
@@ -178,11 +244,16 @@ impl FaultInjector {
             Some(script)
         });
         self.decks[overlaps] = deck;
-        let Some(script) = script else { return };
+        if let Some(script) = script {
+            self.begin(script, self.is_overlapped);
+        }
+    }
+
+    fn begin(&mut self, script: Script, is_overlapped: bool) {
         let fault = self.timeline.begin(script.kind, &script.text, script.shown_on);
         self.active.iter_mut().for_each(|active| active.is_overlapped = true);
         self.active.push(Active {
-            is_overlapped: !self.active.is_empty(),
+            is_overlapped: is_overlapped || !self.active.is_empty(),
             fault,
             reserved: script.reserved,
             disturbed: script.disturbed,
@@ -271,6 +342,9 @@ impl FaultInjector {
     }
 
     fn await_current(&mut self, member_id: usize, fault: &mut Active) -> Result<bool, Stop> {
+        if !self.cluster.members.contains(&member_id) {
+            return Ok(true);
+        }
         let node = &self.cluster.nodes[member_id];
         if node.may_stop_for_disk && node.state == ProcessState::Down {
             self.start(member_id)?;
@@ -290,7 +364,8 @@ impl FaultInjector {
         Ok(current)
     }
 
-    fn start(&mut self, member_id: usize) -> RunResult {
+    /// Starts a node, unless it is running.
+    pub fn start(&mut self, member_id: usize) -> RunResult {
         if self.cluster.nodes[member_id].state == ProcessState::Down {
             let drift_ppm = self.cluster.start(member_id, &mut self.rng)?;
             self.timeline
@@ -300,7 +375,8 @@ impl FaultInjector {
     }
 
     /// Ends all faults, and checks that the cluster recovers within the time limits.
-    fn heal(&mut self, why: &str) -> RunResult {
+    pub fn heal(&mut self, why: &str) -> RunResult {
+        self.schedule = None;
         let began = Instant::now();
         let deadline = began + ALL_CURRENT_WITHIN;
         // All faults are advanced together, because a node can only catch up once the other faults
@@ -332,12 +408,11 @@ impl FaultInjector {
         }
         let writes = healed.elapsed();
         let mut target = None;
-        let nodes = self.cluster.nodes.len();
         let is_current = |cluster: &Cluster, target: Option<u64>| {
-            let is = |member_id| {
+            let is = |member_id: usize| {
                 target.is_some_and(|index| cluster.monitor.is_current(member_id, index))
             };
-            (0..nodes).all(is)
+            cluster.members.iter().copied().all(is)
         };
         while !is_current(&self.cluster, target) {
             self.supervise()?;
@@ -362,7 +437,7 @@ impl FaultInjector {
 
     /// Checks for signals and violations, and prints master changes and progress. It must be called
     /// frequently.
-    pub fn supervise(&mut self) -> RunResult {
+    fn supervise(&mut self) -> RunResult {
         if self.interrupted.load(Ordering::Relaxed) {
             return Err(Stop::Interrupted);
         }

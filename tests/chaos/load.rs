@@ -13,6 +13,7 @@ use bytes::Bytes;
 use fastrand::Rng;
 use resp::Reply;
 use tokio::runtime::Runtime;
+use tokio::sync::RwLock;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
@@ -23,6 +24,7 @@ use crate::checker::{
     History, Kind, Response, Role, Violation, Workload, WorkloadState, operation,
 };
 use crate::connection::Connection;
+use crate::documents;
 use crate::exactly_once;
 use crate::network::client_address;
 use crate::proxy;
@@ -54,15 +56,20 @@ pub struct Record {
     pub violation: Option<Violation>,
     pub refused: u64,
     pub unknown: u64,
-    /// What the clients of `exactly_once.rs` have checked.
-    pub retries: BTreeMap<&'static str, u64>,
+    /// How often the checks outside the history had something to check.
+    pub counts: BTreeMap<&'static str, u64>,
 }
 
 /// The state that the clients share with the runner.
 pub struct Shared {
     pub clock: Clock,
     record: Mutex<Record>,
-    pub nodes: usize,
+    /// The machines that serve clients, or would as members.
+    pub servers: Vec<usize>,
+    /// Each client holds this for reading during an operation, so the write lock pauses them all.
+    pub gate: RwLock<()>,
+    /// The highest acknowledged value of [`documents::COUNTER`].
+    pub counted: AtomicU64,
     pub seed: u64,
     stop: AtomicBool,
     /// The node that acknowledged the last write.
@@ -84,6 +91,10 @@ impl Shared {
 
     pub fn master(&self) -> usize {
         self.master.load(Ordering::Relaxed)
+    }
+
+    pub fn random_server(&self, rng: &mut Rng) -> usize {
+        self.servers[rng.usize(..self.servers.len())]
     }
 
     /// Returns the number of writes acknowledged so far.
@@ -113,15 +124,17 @@ pub struct Load {
 
 impl Load {
     /// Starts the regular clients. It also starts clients that do stale reads and clients that use
-    /// client-side caching, each a quarter as many, and the clients that retry with AK.ONCE.
+    /// client-side caching, each a quarter as many, the clients that retry with AK.ONCE, and those
+    /// of `documents.rs`.
     pub fn start(runtime: &Runtime, clock: Clock, arguments: &Arguments) -> Load {
-        let (nodes, seed) = (arguments.data_nodes(), arguments.seed());
         let main = usize::from(arguments.clients);
         let shared = Arc::new(Shared {
             clock,
             record: Mutex::default(),
-            nodes,
-            seed,
+            servers: arguments.servers(),
+            gate: RwLock::default(),
+            counted: AtomicU64::new(0),
+            seed: arguments.seed(),
             stop: AtomicBool::new(false),
             master: AtomicUsize::new(0),
             writes: AtomicU64::new(0),
@@ -144,6 +157,10 @@ impl Load {
                 (0..exactly_once::CLIENTS)
                     .map(|it| runtime.spawn(exactly_once::run(it, shared.clone()))),
             )
+            .chain([
+                runtime.spawn(documents::write(shared.clone())),
+                runtime.spawn(documents::subscribe(shared.clone())),
+            ])
             .collect();
         Load { shared, clients }
     }
@@ -185,7 +202,7 @@ impl Client {
                 TIMEOUTS[number % TIMEOUTS.len()]
             },
             workload_state: WorkloadState::new(role),
-            node: number % shared.nodes,
+            node: shared.servers[number % shared.servers.len()],
             connection: None,
             connection_id: 0,
             shared,
@@ -193,11 +210,14 @@ impl Client {
     }
 
     async fn run(mut self) {
-        while !self.shared.is_stopped() {
+        let shared = self.shared.clone();
+        while !shared.is_stopped() {
+            let gate = shared.gate.read().await;
             let pause_ms_max = match self.connection.take() {
                 Some(connection) => self.run_operation(connection).await,
                 None => self.connect().await,
             };
+            drop(gate);
             sleep(Duration::from_millis(self.rng.u64(..=pause_ms_max))).await;
         }
     }
@@ -228,7 +248,7 @@ impl Client {
     }
 
     fn pick_random_node(&mut self) {
-        self.node = self.rng.usize(..self.shared.nodes);
+        self.node = self.shared.random_server(&mut self.rng);
     }
 
     /// Runs one operation. Returns the maximum time to pause before the next one, in milliseconds.
@@ -265,7 +285,7 @@ impl Client {
         let mut record = self.shared.record();
         match &response {
             Response::Reply(_) if self.is_proxied => {
-                *record.retries.entry("reply through the proxy").or_default() += 1;
+                *record.counts.entry("reply through the proxy").or_default() += 1;
             }
             Response::Reply(_) if writes(&kind) => {
                 record.acknowledged.push((completed_us, self.node as u8));
@@ -293,10 +313,9 @@ impl Client {
             _ if self.is_proxied => return THINK_MS_MAX,
             Response::Reply(_) => return THINK_MS_MAX,
             Response::Refused { master: Some(address) } => {
-                let named =
-                    (0..self.shared.nodes).find(|member_id| client_address(*member_id) == *address);
+                let named = self.shared.servers.iter().find(|it| client_address(**it) == *address);
                 match named {
-                    Some(member_id) => self.node = member_id,
+                    Some(member_id) => self.node = *member_id,
                     None => {
                         let what = format!("MOVED to {address}, which is not a node's address");
                         let violation = Violation { check: "redirect", what };

@@ -1,5 +1,5 @@
 //! The chaos runner. It injects faults into real `arakoon serve` processes and checks every reply
-//! that real clients receive. See `docs/internals/testing.md` and `--help` for usage.
+//! that real clients and an operator's tools receive. See `docs/internals/testing.md` and `--help` for usage.
 
 mod arguments;
 mod backup;
@@ -8,17 +8,21 @@ mod checker;
 mod clocks;
 mod cluster;
 mod connection;
+mod content;
 mod disk;
+mod documents;
 mod exactly_once;
 mod faults;
 mod final_state;
 mod html;
 mod injector;
 mod load;
+mod master;
 mod monitor;
 mod namespaces;
 mod network;
 mod node;
+mod operator;
 mod proxy;
 mod report;
 mod run_directory;
@@ -34,9 +38,11 @@ use tokio::runtime::Runtime;
 use tokio::signal::unix::{SignalKind, signal};
 
 use arguments::{Arguments, Task};
+use checker::Violation;
 use cluster::Cluster;
-use injector::{FaultInjector, Stop};
+use injector::{FaultInjector, RunResult, Stop};
 use load::Load;
+use operator::Operator;
 use report::Report;
 use run_directory::RunDirectory;
 use timeline::{Clock, Timeline};
@@ -78,41 +84,26 @@ fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     // The nodes must be started from this thread, because they exit when the thread that started
     // them does.
     let cluster = Cluster::create(arguments, directory.path(), &mut rng)?;
-    let _proxy = proxy::Proxy::start(arguments.data_nodes())?;
+    let proxy = proxy::Proxy::start(arguments.servers())?;
     let clock = Clock::start();
     let mut load = Load::start(&runtime, clock, arguments);
     let shared = load.shared.clone();
-    let kinds = arguments.kinds();
+    let (kinds, operator_rng) = (arguments.kinds(), rng.fork());
     let mut injector =
         FaultInjector::new(cluster, Timeline::new(clock), shared.clone(), kinds, rng, interrupted);
 
-    let mut end = injector.run(arguments.duration());
+    let mut operator = Operator::new(&mut injector, arguments, operator_rng);
+    let end = operator.work();
     load.stop(&runtime);
-    let mut record = shared.record();
-    injector.timeline.log(format!("retrying clients: {:?}", record.retries));
-    if let (Ok(()), Some(violation)) = (&end, record.violation.clone()) {
-        end = Err(Stop::Violation(violation));
-    }
-    if end.is_ok() {
-        end = match final_state::check(&mut record, arguments.data_nodes()) {
-            Ok(Ok(())) => Ok(()),
-            Ok(Err(violation)) => Err(Stop::Violation(violation)),
-            Err(error) => Err(Stop::Failed(error)),
-        };
-        if end.is_ok() {
-            match injector.cluster.backup.undo_flushall(arguments.data_nodes()) {
-                Ok(summary) => injector.timeline.log(summary),
-                Err(error) => {
-                    let what = format!("{error:#}");
-                    end = Err(Stop::Violation(checker::Violation { check: "backup", what }));
-                }
-            }
-        }
-        let logs = injector.cluster.read_logs();
-        if let (Ok(()), Err(what)) = (&end, logs) {
-            end = Err(Stop::Violation(checker::Violation { check: "process", what }));
-        }
-    }
+    drop(proxy);
+    let end = end.and_then(|()| check_clients(operator.injector, arguments));
+    let end = end.and_then(|()| operator.finish());
+    let tally = operator.tally;
+    let logs = injector.cluster.read_logs();
+    let end = end.and(logs.map_err(|what| Violation { check: "process", what }.into()));
+
+    let record = shared.record();
+    tally.print();
     let report = Report::new(&injector.timeline, &record);
     report.print();
     let (verdict, exit) = match &end {
@@ -142,6 +133,21 @@ fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         println!("files saved in: {}\nto repeat: {}", kept.display(), arguments.command());
     }
     Ok(exit)
+}
+
+/// Checks the clients' history and the final state. The clients must have stopped.
+fn check_clients(injector: &mut FaultInjector, arguments: &Arguments) -> RunResult {
+    let mut record = injector.shared.record();
+    injector.timeline.log(format!("further checks of clients: {:?}", record.counts));
+    if let Some(violation) = record.violation.clone() {
+        return Err(violation.into());
+    }
+    let unused = documents::CHECKS.into_iter().find(|it| !record.counts.contains_key(it));
+    if let Some(check) = unused.filter(|_| arguments.must_cover_all()) {
+        return Err(Violation { check: "coverage", what: format!("never counted: {check}") }.into());
+    }
+    final_state::check(&mut record, &injector.cluster.servers())??;
+    Ok(final_state::audit(&injector.cluster)?)
 }
 
 /// Returns a flag that is set when SIGINT, SIGTERM or SIGHUP arrives.

@@ -52,6 +52,11 @@ pub fn peer_address(member_id: usize) -> String {
     format!("{}:{PEER_PORT}", ip(Endpoint::Node(member_id)))
 }
 
+/// Returns an address in the run's own namespace at which nothing listens.
+pub fn closed_address() -> String {
+    format!("{}:{CLIENT_PORT}", ip(Endpoint::Clients))
+}
+
 /// Returns the path of a node's network namespace.
 pub fn namespace_file(member_id: usize) -> String {
     format!("/run/netns/{}", namespace(member_id))
@@ -96,6 +101,11 @@ impl Network {
             )?;
         }
         Ok(Network { cut: BTreeMap::new(), narrow: Vec::new() })
+    }
+
+    /// Returns whether a fault keeps clients from reaching a node.
+    pub fn hides_from_clients(&self, member_id: usize) -> bool {
+        self.cut.contains_key(&(Endpoint::Clients, Endpoint::Node(member_id)))
     }
 
     /// Cuts these one-way links on behalf of one injected fault.

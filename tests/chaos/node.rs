@@ -15,7 +15,7 @@ use crate::disk::SmallDisk;
 use crate::network;
 
 /// The exit code of a node whose disk failed, as `arakoon serve` documents it.
-const EXIT_STORAGE_FAILED: i32 = 3;
+pub const EXIT_STORAGE_FAILED: i32 = 3;
 /// Strings that must never appear in a node's log output, whatever fault is injected.
 const FORBIDDEN_LOG_TEXTS: [&str; 2] = ["panicked at", "SNAPSHOT MISMATCH"];
 
@@ -35,13 +35,23 @@ pub enum ProcessState {
 /// A node's process with its disk and clocks.
 pub struct Node {
     /// Declared first, so that on drop the process is killed before its disk is unmounted.
-    process: NodeProcess,
+    pub process: NodeProcess,
     pub name: String,
     pub disk: SmallDisk,
     pub clocks: Clocks,
     pub state: ProcessState,
     /// Whether the node may exit with a storage error, because its disk is or recently was full.
     pub may_stop_for_disk: bool,
+    /// Whether the operator expects the process to exit, and judges its exit code.
+    pub may_exit: bool,
+    /// The exit code of the last process that has exited by itself.
+    pub exit_code: Option<i32>,
+    pub zone: Option<&'static str>,
+    pub is_witness: bool,
+    pub engine: &'static str,
+    /// The cluster's config as the process has read it. It is empty after a start with `--join`.
+    pub config_read: String,
+    config: PathBuf,
     member_id: usize,
     log_read_bytes: u64,
 }
@@ -61,6 +71,13 @@ impl Node {
             log_read_bytes: 0,
             state: ProcessState::Down,
             may_stop_for_disk: false,
+            may_exit: false,
+            exit_code: None,
+            zone: None,
+            is_witness: false,
+            engine: NodeConfig::engine_of(member_id),
+            config_read: String::new(),
+            config: config.to_owned(),
             process: NodeProcess::new(&name, config),
             member_id,
             name,
@@ -73,6 +90,18 @@ impl Node {
         self.disk.path().join("data")
     }
 
+    /// Makes the next start use the cluster's config file.
+    pub fn use_config(&mut self) {
+        let (name, config) = (self.name.clone().into(), self.config.clone().into());
+        self.process.arguments = vec!["--node".into(), name, "--config".into(), config];
+    }
+
+    /// Returns all that the node's processes have logged.
+    pub fn log(&self) -> String {
+        let bytes = std::fs::read(self.process.log_path()).unwrap_or_default();
+        String::from_utf8_lossy(&bytes).into_owned()
+    }
+
     /// Starts the process and returns the drift of its boot clock, in parts per million.
     pub fn start(&mut self, rng: &mut fastrand::Rng) -> anyhow::Result<i64> {
         let drift_ppm = self.clocks.new_rate(rng)?;
@@ -83,6 +112,10 @@ impl Node {
         command.env("ARAKOON_PLANTED_HUNG_DISK", self.hang_file());
         self.process.start(&mut command).context("cannot start nsenter")?;
         self.state = ProcessState::Running;
+        self.config_read = match self.process.arguments.iter().any(|word| word == "--join") {
+            true => String::new(),
+            false => std::fs::read_to_string(&self.config)?,
+        };
         Ok(drift_ppm)
     }
 
@@ -142,7 +175,9 @@ impl Node {
         };
         self.process.kill();
         let state = std::mem::replace(&mut self.state, ProcessState::Down);
+        self.exit_code = exit.code();
         let explained = match state {
+            _ if self.may_exit => exit.code().is_some(),
             ProcessState::Stopping => exit.success() || self.stopped_for_disk(exit),
             ProcessState::StoppingEarly => {
                 exit.success() || exit.signal() == Some(Signal::TERM.as_raw())

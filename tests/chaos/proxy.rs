@@ -17,8 +17,8 @@ pub struct Proxy(Child);
 
 impl Proxy {
     /// Starts a proxy that outwaits every fault.
-    pub fn start(nodes: usize) -> anyhow::Result<Proxy> {
-        let nodes: Vec<String> = (0..nodes).map(client_address).collect();
+    pub fn start(servers: Vec<usize>) -> anyhow::Result<Proxy> {
+        let nodes: Vec<String> = servers.into_iter().map(client_address).collect();
         let mut command = Command::new(test_support::program());
         command.args([
             "proxy",
