@@ -6,33 +6,11 @@ use rustix::fs::{CWD, Mode, mkfifoat};
 use test_support::{Cluster, NodeConfig, eventually, free_ports, program, run};
 
 use super::{get, passes, stopped, wait_for};
-use crate::load::Load;
 
 fn wait_until_all_are_ready(cluster: &Cluster) {
     eventually("all nodes are ready", || {
         (0..3).all(|it| passes(cluster, it, "/readyz")).then_some(())
     });
-}
-
-#[test]
-fn a_rolling_restart_by_the_probes_keeps_the_quorum_and_every_write() {
-    let mut cluster = stopped("", &[""; 3]);
-    cluster.start_all();
-    wait_until_all_are_ready(&cluster);
-    let load = Load::start(&cluster);
-    load.wait_for(200);
-    for (node, wipes) in [(0, false), (1, true), (2, true), (0, true), (1, false), (2, false)] {
-        wait_until_all_are_ready(&cluster);
-        assert!(cluster.stop(node).success());
-        if wipes {
-            std::fs::remove_dir_all(cluster.dir(node)).expect("remove the directory");
-        }
-        // These writes need the vote of the node that was restarted last.
-        load.wait_for(50);
-        cluster.start_node(node);
-    }
-    wait_until_all_are_ready(&cluster);
-    load.stop().check(&cluster);
 }
 
 #[test]

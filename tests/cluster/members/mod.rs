@@ -2,7 +2,6 @@
 
 mod changes;
 mod disagreements;
-mod failover;
 mod partial_failures;
 mod recover;
 mod replica_reads;

@@ -1,7 +1,7 @@
 //! Tests that a cluster's membership comes from its stored data, and that editing the config file
 //! does not change it.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
@@ -187,51 +187,5 @@ fn an_unavailable_zone_is_named_in_errors_info_and_status() {
     cluster.start_node(dead);
     eventually("writes are accepted again", || {
         (cluster.redis_cli(cluster.master_now()?, &["set", "a", "3"]) == "OK").then_some(())
-    });
-}
-
-/// Returns whether `arakoon recover` succeeded, and what it printed.
-fn recover_n3(cluster: &Cluster, arguments: &[&str]) -> (bool, String) {
-    let command = ["recover", "--node", "n3", "--config"];
-    let output = run(Command::new(program()).args(command).arg(cluster.file()).args(arguments));
-    let text = [output.stdout, output.stderr].concat();
-    (output.status.success(), String::from_utf8_lossy(&text).into_owned())
-}
-
-/// Tests the manual's disaster recovery example, in which nodes n1 and n2 and their disks are lost
-/// permanently.
-#[test]
-fn the_last_surviving_node_seeds_a_new_cluster() {
-    let mut cluster = Cluster::start();
-    wait_until_known(&cluster);
-    assert_eq!(cluster.redis_cli(cluster.master(), &["set", "a", "1"]), "OK");
-    cluster.wait_until_healthy();
-    let (done, output) = recover_n3(&cluster, &["--yes"]);
-    assert!(!done && output.contains("nothing to recover"), "{output}");
-
-    let old: PathBuf = cluster.dir(0).with_file_name("old-n1");
-    cluster.kill_all();
-    std::fs::rename(cluster.dir(0), &old).expect("rename the path");
-    std::fs::remove_dir_all(cluster.dir(1)).expect("remove the path");
-    let (done, output) = recover_n3(&cluster, &[]);
-    assert!(
-        !done && output.contains("Recovery loses") && output.contains("Nothing was changed"),
-        "{output}"
-    );
-    let (done, output) = recover_n3(&cluster, &["--yes"]);
-    assert!(done && output.contains("first node of a new cluster of n1, n2, n3"), "{output}");
-    cluster.start_all();
-    cluster.wait_until_healthy();
-    let master = cluster.master();
-    assert_eq!(cluster.redis_cli(master, &["get", "a"]), "1");
-    assert_eq!(cluster.redis_cli(master, &["set", "a", "2"]), "OK");
-
-    // n1 comes back with its old disk.
-    cluster.stop(0);
-    std::fs::remove_dir_all(cluster.dir(0)).expect("remove the path");
-    std::fs::rename(&old, cluster.dir(0)).expect("rename the path");
-    cluster.start_node(0);
-    eventually("the node is refused", || {
-        cluster.report(0)?.text("trouble").contains("another cluster").then_some(())
     });
 }

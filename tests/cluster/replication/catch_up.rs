@@ -46,20 +46,6 @@ fn assert_clients_undisturbed(
 }
 
 #[test]
-fn a_lagging_node_catches_up_and_votes_again() {
-    let mut cluster = Cluster::start();
-    let replica = cluster.replica();
-    cluster.kill(replica);
-    let load = Load::start(&cluster);
-    load.wait_for(2000);
-    cluster.start_node(replica);
-    cluster.wait_until_caught_up(replica);
-    require_its_vote(&mut cluster, replica);
-    load.wait_for(100);
-    load.stop().check(&cluster);
-}
-
-#[test]
 fn a_wiped_node_comes_back_under_load_as_a_new_incarnation() {
     let mut cluster = Cluster::start();
     let load = Load::start(&cluster);

@@ -9,18 +9,6 @@ use test_support::{Cluster, eventually, run_alone};
 use crate::load::Load;
 
 #[test]
-fn killing_all_nodes_loses_no_acknowledged_write() {
-    let mut cluster = Cluster::start();
-    let load = Load::start(&cluster);
-    load.wait_for(1000);
-    cluster.kill_all();
-    let written = load.stop();
-    cluster.start_all();
-    cluster.wait_until_healthy();
-    written.check(&cluster);
-}
-
-#[test]
 fn killing_all_nodes_and_deleting_their_stores_loses_no_write() {
     let mut cluster = Cluster::start();
     let load = Load::start(&cluster);

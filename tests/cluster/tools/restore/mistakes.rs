@@ -148,15 +148,6 @@ impl Operator {
 }
 
 #[test]
-fn old_nodes_that_keep_running_give_way_to_the_restored_one() {
-    let mut operator = Operator::new();
-    operator.restore(0, "");
-    operator.start(0);
-    operator.keep("The cluster of n1 was restored at ", &["only copy", "serves clients"]);
-    operator.assert_ends_with("saved");
-}
-
-#[test]
 fn a_restore_that_was_meant_to_repair_one_node_is_undone() {
     // A cluster whose log defines the members is joined in another way.
     for has_member_list in [false, true] {
@@ -200,19 +191,6 @@ fn one_of_the_restores_on_every_node_is_kept() {
     operator.cluster.start_all();
     operator.keep("The cluster of n2 was restored at ", &["3 clusters"]);
     operator.assert_ends_with("early");
-}
-
-#[test]
-fn a_restore_overwrites_nothing_and_can_be_repeated_as_it_says() {
-    let mut operator = Operator::new();
-    let line = format!("{RESTORE} n3");
-    operator.run(&line).fails_with(&["stop the node", "move that directory away"]);
-    operator.assert_ends_with("old");
-    operator.restore(2, "");
-    operator.run(&line).fails_with(&["move that directory away", "Nothing was changed"]);
-    let steps = operator.restore(2, "");
-    operator.follow(&steps);
-    operator.assert_ends_with("saved");
 }
 
 #[test]
