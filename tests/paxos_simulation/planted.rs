@@ -17,7 +17,10 @@ use crate::sequences::{
 const SEEDS_MAX: u64 = 40_000;
 
 /// Each bug, with the checks that are expected to detect it.
-const BUGS: [(Bug, &[&str]); 28] = [
+const BUGS: [(Bug, &[&str]); 31] = [
+    (Bug::AcceptsLowerBallot, SPLIT_BRAIN),
+    (Bug::PromisesDuringLease, SPLIT_BRAIN),
+    (Bug::NominatesWhileServing, SPLIT_BRAIN),
     (Bug::BallotReused, &["chosen once", "one master", "stale reads"]),
     (Bug::PromiseBeforeDisk, &["chosen once", "one master", "stale reads"]),
     (Bug::LeaseFromReply, &["one master", "stale reads"]),
@@ -91,6 +94,12 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             plan.slew_ppm = 100_000;
             plan.inject_often(&[Fault::CutNode]);
         }
+        Bug::AcceptsLowerBallot => {
+            (plan.late, plan.late_us_max) = (0.3, 50_000);
+            plan.inject_often(&[Fault::CutLink, Fault::Stall, Fault::Campaign, Fault::HandOver]);
+        }
+        Bug::PromisesDuringLease => plan.inject_often(&[Fault::CutLink, Fault::Campaign]),
+        Bug::NominatesWhileServing => plan.inject_often(&[Fault::HandOver, Fault::CutLink]),
         Bug::StuckLeaderStays => {}
         _ => return plan_with_members(seed, bug),
     }
@@ -143,6 +152,8 @@ fn first_seed(bug: Bug) -> u64 {
         Bug::NoWaitAfterRestart => 3_539,
         Bug::HalfSyncedOutranks => 1_415,
         Bug::WitnessReliesOnTooFewVoters => 1_235,
+        Bug::NominatesWhileServing => 663,
+        Bug::AcceptsLowerBallot => 339,
         Bug::LeasesUseSlewedClock => 304,
         _ => 0,
     }
