@@ -327,6 +327,10 @@ pub enum Bug {
     LearnerIsReadyBeforeAdmit,
     /// `/livez` fails while the node knows no master.
     LiveNeedsQuorum,
+    /// The messages of a transaction or script are sent although it is rolled back.
+    RollbackKeepsMessages,
+    /// AK.ONCE stores the OOM error of a script as its reply, so every retry gets that error.
+    OnceStoresOutOfMemory,
 }
 
 #[cfg(feature = "planted-bugs")]

@@ -14,7 +14,7 @@ use resp::Reply;
 use super::{Checked, violation};
 
 /// The first words of the errors after which a request is sent again.
-const RETRIED: [&str; 9] = [
+const RETRIED: [&str; 10] = [
     "MOVED",
     "READONLY",
     "CLUSTERDOWN",
@@ -24,11 +24,16 @@ const RETRIED: [&str; 9] = [
     "NOREPLICAS",
     "UNCERTAIN",
     "EXECABORT",
+    "OOM",
 ];
 /// The keys that can expire. The feed reports an expiry a moment after reads see it.
 const EXPIRING: &str = "fed:ttl:";
 
-const INCREMENT: &str = "#!lua flags=atomic\nreturn redis.call('incr', KEYS[1])";
+/// Without a shebang line, a script starts even when memory is full, and gets OOM from its write.
+const INCREMENTS: [&str; 2] = [
+    "#!lua flags=atomic\nreturn redis.call('incr', KEYS[1])",
+    "return redis.call('incr', KEYS[1])",
+];
 const FAIL: &str = "#!lua flags=atomic
 redis.call('incr', KEYS[1])
 redis.call('select', 1)
@@ -185,7 +190,11 @@ impl RetryingClient {
         let (once, key) = (format!("AK.ONCE {number}-{next}"), format!("count:{number}"));
         match self.rng.u8(..3) {
             0 => vec![request(&format!("{once} INCR {key}"))],
-            1 => vec![eval(&format!("{once} EVAL"), INCREMENT, &format!("1 {key}"))],
+            1 => vec![eval(
+                &format!("{once} EVAL"),
+                INCREMENTS[next as usize % 2],
+                &format!("1 {key}"),
+            )],
             _ => {
                 let lines = format!("MULTI,{once},INCR {key},SELECT 1,INCR fed:0,EXEC");
                 lines.split(',').map(request).collect()
@@ -260,7 +269,7 @@ impl RetryingClient {
                 self.replayed.insert(key, fields.remove("value"));
                 "set replayed"
             }
-            "del" | "expired" => {
+            "del" | "expired" | "evicted" => {
                 self.replayed.remove(&key);
                 if event == "del" { "del replayed" } else { "expiry replayed" }
             }

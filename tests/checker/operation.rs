@@ -182,8 +182,17 @@ pub enum Response {
 }
 
 /// The error codes which guarantee that nothing was applied.
-const REFUSALS: [&str; 8] =
-    ["MOVED", "CLUSTERDOWN", "TRYAGAIN", "LOADING", "MISCONF", "NOREPLICAS", "UNBLOCKED", "BUSY"];
+const REFUSALS: [&str; 9] = [
+    "MOVED",
+    "CLUSTERDOWN",
+    "TRYAGAIN",
+    "LOADING",
+    "MISCONF",
+    "NOREPLICAS",
+    "UNBLOCKED",
+    "BUSY",
+    "OOM",
+];
 /// The errors that a proxy must hide.
 pub const HIDDEN_BY_PROXY: [&str; 8] = [
     "MOVED",
@@ -543,7 +552,7 @@ pub fn classify_replies(kind: &Kind, replies: Vec<Reply>) -> Response {
     // XREADGROUP after it may find no group.
     if let (Kind::StreamOp(StreamOp::ReadGroup { .. }), [made, read]) = (kind, &replies[..])
         && consumers::is_without_group(read)
-        && !matches!(classify_replies(kind, vec![made.clone()]), Response::Reply(_))
+        && !matches!(classify(made.clone()), Response::Reply(_))
     {
         return Response::Refused { master: None };
     }
@@ -564,7 +573,12 @@ pub fn classify_replies(kind: &Kind, replies: Vec<Reply>) -> Response {
         // server's limits.
         replies.truncate(2);
     }
-    let Reply::Error(error) = &last else { return Response::Reply(last) };
+    classify(last)
+}
+
+/// Returns what the reply to a single command or to EXEC says about its effect.
+pub fn classify(reply: Reply) -> Response {
+    let Reply::Error(error) = &reply else { return Response::Reply(reply) };
     let mut words = error.split(' ');
     match words.next() {
         Some("UNCERTAIN") => Response::Unknown,
@@ -575,6 +589,6 @@ pub fn classify_replies(kind: &Kind, replies: Vec<Reply>) -> Response {
             Response::Refused { master: None }
         }
         _ if scripts::was_not_loaded(error) => Response::Refused { master: None },
-        _ => Response::Reply(last),
+        _ => Response::Reply(reply),
     }
 }

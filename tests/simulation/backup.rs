@@ -1,4 +1,4 @@
-//! A scenario of its own, in which a backup follows the cluster under the usual workload and
+//! A backup follows the cluster under the usual workload and
 //! faults. The backup turns to random nodes, and its own process and disk fail too. With an odd
 //! seed it writes to an object store, where a process that was taken for dead goes on writing. In
 //! half of the runs, the backup also loses files, which it must notice and replace.
@@ -28,6 +28,7 @@ use arakoon::transaction_log::Options;
 use bytes::Bytes;
 use resp::Reply;
 
+use crate::features::{Feature, FeatureTest, Next};
 use crate::machine::{Machine, directory, node_settings};
 use crate::object_store::ObjectStore;
 use crate::panics::Panics;
@@ -48,7 +49,9 @@ const ESTIMATE_BEHIND_MS_MAX: u64 = 50;
 type State = Vec<(Vec<u8>, Vec<u8>)>;
 
 /// The backup's machine, and the states that the backup is compared with.
-pub struct Scenario {
+pub struct BackupTest {
+    /// The node that the backup follows.
+    node: usize,
     disk: SimulatedDisk,
     /// It takes the place of the disk in half of the runs.
     objects: Option<ObjectStore>,
@@ -87,55 +90,38 @@ impl Timeline {
 
 /// Returns the parameters of the run `seed` of this scenario.
 pub fn plan(seed: u64) -> Plan {
-    let plan = Plan::new(seed);
-    Plan { backup: true, disaster: false, faults_us: plan.faults_us.min(8_000_000), ..plan }
+    let mut plan = Plan::new(seed);
+    plan.features.remove(&Feature::Disaster);
+    plan.features.insert(Feature::Backup);
+    Plan { faults_us: plan.faults_us.min(8_000_000), ..plan }
+}
+
+/// Runs the backup while the faults last.
+impl FeatureTest for BackupTest {
+    fn set_up(&mut self, world: &mut World) -> Next {
+        self.disturb(world)
+    }
+
+    fn poll(&mut self, world: &mut World) -> Next {
+        let node = self.node;
+        if world.rng.u32(..STEPS_PER_SAMPLE) == 0 {
+            self.samples.extend(world.sample(node));
+        }
+        let commits = world.rng.u8(..4) == 0;
+        if world.step_backup(self, node, commits).is_none() || world.rng.u8(..30) == 0 {
+            self.node = world.rng.usize(..world.plan.member_count);
+        }
+        if world.now_us < world.plan.faults_us { self.disturb(world) } else { Next::Done }
+    }
+
+    fn check(&mut self, world: &mut World) {
+        world.check_backup(self);
+    }
 }
 
 impl World {
-    /// Runs the backup while the faults last.
-    pub fn run_with_backup(&mut self) -> Scenario {
-        let disk = SimulatedDisk::new(self.rng.u64(..));
-        disk.create_directory(Path::new(DIRECTORY)).expect("the disk is new");
-        let objects = (self.plan.seed % 2 == 1).then(|| ObjectStore::new(self.plan.seed));
-        let (archiver, displaced, committed, samples, confirmations, timeline) = Default::default();
-        let mut backup = Scenario {
-            disk,
-            objects,
-            archiver,
-            displaced,
-            committed,
-            has_losses: false,
-            samples,
-            confirmations,
-            timeline,
-        };
-        let mut node = 0;
-        while self.violation.is_none() && self.now_us < self.plan.faults_us {
-            let mut pause_us = self.rng.u64(..STEP_US_MAX);
-            match self.rng.u32(..200) {
-                0 => {
-                    backup.crash(self.rng.bool());
-                    pause_us = self.rng.u64(..3_000_000);
-                }
-                1..4 if backup.objects.is_some() => backup.displaced = backup.archiver.take(),
-                1 => backup.disk.fail_from_change(backup.disk.changes() + self.rng.u64(..12)),
-                4..8 if self.plan.seed % 4 < 2 => backup.lose_files(&mut self.rng),
-                _ => {}
-            }
-            self.run_until(self.plan.faults_us.min(self.now_us + pause_us));
-            if self.rng.u32(..STEPS_PER_SAMPLE) == 0 {
-                backup.samples.extend(self.sample(node));
-            }
-            let commits = self.rng.u8(..4) == 0;
-            if self.step_backup(&mut backup, node, commits).is_none() || self.rng.u8(..30) == 0 {
-                node = self.rng.usize(..self.plan.member_count);
-            }
-        }
-        backup
-    }
-
     /// Completes the backup from the healed cluster, and checks its replays and a restore.
-    pub fn check_backup(&mut self, mut backup: Scenario) {
+    fn check_backup(&mut self, backup: &mut BackupTest) {
         backup.crash(false);
         backup.objects.iter().for_each(ObjectStore::end_faults);
         let Some((last, state)) = self.sample(0) else {
@@ -147,7 +133,7 @@ impl World {
                 return self.violate("liveness", format!("the backup does not reach entry {last}"));
             }
             let node = self.rng.usize(..self.plan.member_count);
-            self.step_backup(&mut backup, node, true);
+            self.step_backup(backup, node, true);
             self.run_until(self.now_us + STEP_US_MAX);
         }
         let committed = backup.archiver.as_mut().map(|it| it.commit(HOST_CLOCK_MS));
@@ -162,10 +148,10 @@ impl World {
         for (index, state) in &backup.samples {
             match replay(&opened, Some(Until::Index(*index))) {
                 Ok(replayed) if rows(&replayed.store).as_ref() == Some(state) => {
-                    self.count("state replayed")
+                    self.tally("state replayed")
                 }
                 Ok(_) => self.violate("backup", format!("the replay differs at entry {index}")),
-                Err(BackupError::Refused(_)) => self.count("state not covered"),
+                Err(BackupError::Refused(_)) => self.tally("state not covered"),
                 // The replay does not panic, so it differs from the skip to the next snapshot.
                 Err(BackupError::Skipped(_)) if self.plan.panics != Panics::Nowhere => {}
                 Err(error) => self.violate("backup", error.to_string()),
@@ -185,7 +171,7 @@ impl World {
     }
 
     /// Runs one step of the backup against `node`. Returns `None` if the step failed.
-    fn step_backup(&mut self, backup: &mut Scenario, node: usize, commits: bool) -> Option<Step> {
+    fn step_backup(&mut self, backup: &mut BackupTest, node: usize, commits: bool) -> Option<Step> {
         self.note_moment(&mut backup.timeline);
         // A paused node replies too, as when its I/O threads resume before its driver.
         let machine = &self.machines[node];
@@ -201,7 +187,7 @@ impl World {
         process.sessions.take_inputs().into_iter().for_each(|input| self.input(node, input));
         let is_checked = had_losses && !backup.has_losses;
         if was_displaced || is_checked {
-            self.count(if is_checked { "losses checked" } else { "writer displaced" });
+            self.tally(if is_checked { "losses checked" } else { "writer displaced" });
         }
         if (was_displaced || is_checked) && !backup.has_losses {
             let damage =
@@ -218,22 +204,22 @@ impl World {
         match stepped {
             Ok(step) => {
                 self.check_claims(backup, &step);
-                step.snapshot.iter().for_each(|_| self.count("snapshot taken"));
+                step.snapshot.iter().for_each(|_| self.tally("snapshot taken"));
                 return step.snapshot_failure.is_none().then_some(step);
             }
-            Err(BackupError::Node(_)) => self.count("node refused"),
+            Err(BackupError::Node(_)) => self.tally("node refused"),
             Err(BackupError::Compacted(_)) => {
-                self.count("gap");
+                self.tally("gap");
                 backup.archiver.iter_mut().for_each(Archiver::accept_gap);
             }
             Err(BackupError::Changed(_)) if backup.has_losses => {
-                self.count("loss noticed");
+                self.tally("loss noticed");
                 if backup.archiver.as_mut().is_some_and(|it| it.reopen().is_err()) {
                     backup.crash(false);
                 }
             }
             Err(BackupError::Io { .. }) => {
-                self.count("disk failed");
+                self.tally("disk failed");
                 backup.crash(self.rng.bool());
             }
             Err(error) => self.violate("backup", error.to_string()),
@@ -258,7 +244,7 @@ impl World {
     }
 
     /// Checks the times that the backup and its node claim to cover, and what a master claims to be the latest entry.
-    fn check_claims(&mut self, backup: &Scenario, step: &Step) {
+    fn check_claims(&mut self, backup: &BackupTest, step: &Step) {
         if step.status.master.is_none() && step.status.chosen.0 < self.applied.len() as u64 {
             let what = format!("a master names {} as the latest entry", step.status.chosen);
             self.violate("backup is current", what);
@@ -273,7 +259,7 @@ impl World {
             }
         }
         if step.status.master.is_some() && step.status.complete_ms != 0 {
-            self.count("replica confirmed");
+            self.tally("replica confirmed");
         }
     }
 
@@ -328,16 +314,48 @@ impl World {
             if !is_ahead || rows(&node.store).map(data) != before.clone().map(data) {
                 return self.violate("restore", "the node has another state or index".to_owned());
             }
-            self.count("restored");
+            self.tally("restored");
         }
-    }
-
-    fn count(&mut self, what: &'static str) {
-        *self.users.counts.entry(what).or_default() += 1;
     }
 }
 
-impl Scenario {
+impl BackupTest {
+    pub fn new(world: &mut World) -> BackupTest {
+        let disk = SimulatedDisk::new(world.rng.u64(..));
+        disk.create_directory(Path::new(DIRECTORY)).expect("the disk is new");
+        let objects = (world.plan.seed % 2 == 1).then(|| ObjectStore::new(world.plan.seed));
+        let (archiver, displaced, committed, samples, confirmations, timeline) = Default::default();
+        BackupTest {
+            node: 0,
+            disk,
+            objects,
+            archiver,
+            displaced,
+            committed,
+            has_losses: false,
+            samples,
+            confirmations,
+            timeline,
+        }
+    }
+
+    /// Sometimes injects a fault into the backup, and returns the time of its next step.
+    fn disturb(&mut self, world: &mut World) -> Next {
+        let rng = &mut world.rng;
+        let mut pause_us = rng.u64(..STEP_US_MAX);
+        match rng.u32(..200) {
+            0 => {
+                self.crash(rng.bool());
+                pause_us = rng.u64(..3_000_000);
+            }
+            1..4 if self.objects.is_some() => self.displaced = self.archiver.take(),
+            1 => self.disk.fail_from_change(self.disk.changes() + rng.u64(..12)),
+            4..8 if world.plan.seed % 4 < 2 => self.lose_files(rng),
+            _ => {}
+        }
+        Next::At(world.plan.faults_us.min(world.now_us + pause_us))
+    }
+
     fn crash(&mut self, power: bool) {
         (self.archiver, self.displaced) = (None, None);
         self.disk.crash(power);
@@ -438,9 +456,11 @@ fn rows(store: &Store) -> Option<State> {
     exported.ok().map(|()| rows)
 }
 
-/// Drops the rows that name the cluster, its origin and its members.
+/// Drops the rows that name the cluster, its origin and its members, and the positions of feeds,
+/// which a restore moves ahead.
 fn data(mut state: State) -> State {
     state.retain(|(row, _)| !matches!(row[..], [0, 0, 0, 0, b'C' | b'L'] | [0, 0, 0, 0, b'C', 1]));
+    state.retain(|(row, _)| !matches!(row[..], [0, 0, 0, 0, b'E', _, ..]));
     state
 }
 

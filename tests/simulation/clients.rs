@@ -13,6 +13,7 @@ use crate::checker::cache::Cache;
 use crate::checker::history::Op;
 use crate::checker::operation::{classify_replies, requests};
 use crate::checker::{Kind, Response, Role, WorkloadState};
+use crate::features::{Feature, FeatureTest, Next};
 use crate::machine::node_of_address;
 use crate::outcomes::Ticket;
 use crate::world::{Event, World};
@@ -107,6 +108,35 @@ fn encode(requests: &[Vec<Bytes>], out: &mut BytesMut) {
     }
 }
 
+/// Requires that the healed cluster serves the clients. Events drive them, and the history judges them.
+#[derive(Default)]
+pub struct ClientsTest {
+    served_by_us: Option<u64>,
+}
+
+impl FeatureTest for ClientsTest {
+    fn set_up(&mut self, _world: &mut World) -> Next {
+        Next::AtHealing
+    }
+
+    fn poll(&mut self, world: &mut World) -> Next {
+        if world.acknowledged_since_heal >= 5 {
+            return Next::Done;
+        }
+        let served_by_us =
+            world.now_us.max(world.clients_time_out_by_us) + world.plan.recovery_us();
+        if world.now_us >= *self.served_by_us.get_or_insert(served_by_us) {
+            let nodes = world.describe_nodes();
+            world.violate("liveness", format!("the cluster is unavailable after healing\n{nodes}"));
+        }
+        world.poll_after(50_000)
+    }
+
+    fn check(&mut self, world: &mut World) {
+        world.check_blocked_clients();
+    }
+}
+
 impl World {
     /// Starts a client's next round by sending a pipeline of operations.
     pub fn start_round(&mut self, client: usize) {
@@ -124,8 +154,13 @@ impl World {
             let World { plan, now_us, clients, history, rng, .. } = self;
             let workload_state = &mut clients[client].workload_state;
             let kind = plan.workload.choose(*now_us, workload_state, history, rng);
-            // Through a proxy, a scan starts again after a failover and repeats keys.
-            let is_skipped = plan.has_proxy && matches!(kind, Kind::Scan { .. });
+            let is_skipped = match kind {
+                // Through a proxy, a scan starts again after a failover and repeats keys.
+                Kind::Scan { .. } => plan.has(Feature::Proxy),
+                // A key with a TTL may be evicted at any time.
+                Kind::SetExpiring { .. } => plan.has(Feature::Eviction),
+                _ => false,
+            };
             let kind = if is_skipped { Kind::Count { key: 0 } } else { kind };
             // The operation after a WATCH or SCAN depends on its reply, so the pipeline ends here.
             let ends = matches!(kind, Kind::Watch { .. } | Kind::Scan { .. });
@@ -145,7 +180,7 @@ impl World {
         self.send_to_server(connection, out.freeze());
         self.clients[client].round += 1;
         let round = self.clients[client].round;
-        if !self.plan.has_proxy {
+        if !self.plan.has(Feature::Proxy) {
             self.after(TIMEOUT_US, Event::ClientTimeout { client, round });
         }
     }
@@ -161,7 +196,7 @@ impl World {
     }
 
     fn open_connection(&mut self, client: usize, out: &mut BytesMut) -> usize {
-        let connection = match self.plan.has_proxy {
+        let connection = match self.plan.has(Feature::Proxy) {
             true => self.connect_to_proxy(Some(client)),
             false => self.connect(Some(client), self.clients[client].node),
         };
@@ -186,7 +221,7 @@ impl World {
 
     /// Handles a reply or push message that has reached a client.
     pub fn on_reply(&mut self, client: usize, reply: Reply) {
-        if self.plan.has_proxy {
+        if self.plan.has(Feature::Proxy) {
             self.check_reply_of_proxy(client, &reply);
         }
         if let Reply::Push(push) = &reply {
@@ -268,7 +303,9 @@ impl World {
     /// pending.
     fn end_round(&mut self, client: usize) {
         let mut pause_us = self.plan.think_us;
-        if let Some(node) = self.clients[client].next_node.take().filter(|_| !self.plan.has_proxy) {
+        if let Some(node) =
+            self.clients[client].next_node.take().filter(|_| !self.plan.has(Feature::Proxy))
+        {
             pause_us = if node == self.clients[client].node { 20_000 } else { 2_000 };
             if let Some(connection) = self.clients[client].connection.take() {
                 self.close_by_client(connection);

@@ -28,6 +28,7 @@ use resp::{ReplyDecoder, Request, RequestDecoder, RequestLimits};
 
 use crate::blocked_clients::is_for_idle_client;
 use crate::checker::Role;
+use crate::features::Feature;
 use crate::machine::client_address;
 use crate::outcomes::Ticket;
 use crate::plan::Plan;
@@ -80,6 +81,16 @@ impl ServerEnd {
     pub fn is_blocked(&self) -> bool {
         self.session.is_blocked()
     }
+
+    pub fn describe(&self) -> String {
+        let ServerEnd { parked_until_us, waiting, serving, closing, requests, .. } = self;
+        format!(
+            "blocked {}, parked until {parked_until_us:?}, waiting {waiting}, serving {serving}, \
+             closing {closing}, {} requests",
+            self.is_blocked(),
+            requests.len()
+        )
+    }
 }
 
 /// The sessions of one process and the state that they share.
@@ -100,6 +111,8 @@ pub struct Sessions {
     admitted: Arc<Mutex<Vec<(usize, arakoon::server::ClientSubmission, Permit)>>>,
     /// The open connections, by connection number.
     pub ends: std::collections::BTreeMap<usize, Box<ServerEnd>>,
+    /// The connections whose sessions may be parked. Every step looks at those.
+    parked: std::collections::BTreeSet<usize>,
 }
 
 impl Sessions {
@@ -139,7 +152,7 @@ impl Sessions {
         shared.blocked.propose_with(Arc::new(move |submission, respond| {
             proposals.lock().push((submission, respond));
         }));
-        let (ends, admitted) = Default::default();
+        let (ends, parked, admitted) = Default::default();
         let registry = Arc::new(ClientRegistry::new(usize::MAX));
         Sessions {
             shared,
@@ -152,6 +165,7 @@ impl Sessions {
             waiter_submissions,
             admitted,
             ends,
+            parked,
         }
     }
 
@@ -372,6 +386,9 @@ impl World {
 
     /// Closes the client side. The node notices after a delay, unless its process ends first.
     pub fn close_by_client(&mut self, connection: usize) {
+        if self.proxy.serves(connection) {
+            return self.close_relay(connection);
+        }
         if std::mem::replace(&mut self.connections[connection].open, false) {
             let node = self.connections[connection].node;
             let at_us = self.arrival_at_server(connection) + self.rng.u64(..2_000_000);
@@ -583,28 +600,45 @@ impl World {
         let Some(process) = self.process(node) else { return };
         let Some(end) = process.sessions.ends.get_mut(&connection) else { return };
         end.parked_until_us = Some(until_us.unwrap_or(u64::MAX));
+        process.sessions.parked.insert(connection);
         if let Some(until_us) = until_us {
             self.at(until_us, Event::ParkEnds { node, generation });
         }
         self.wake_parked(node);
     }
 
+    /// Ends the connections that a proxy has replaced. The proxy may still use one, if an older
+    /// connection has reached the node after it.
+    fn end_replaced_connections(&mut self, node: usize) {
+        let Some(process) = self.process(node) else { return };
+        let replaced = process.sessions.ends.extract_if(.., |_, end| end.session.is_replaced());
+        for connection in replaced.map(|(connection, _)| connection).collect::<Vec<_>>() {
+            if self.connections[connection].open {
+                self.refuse_connection(connection);
+            }
+        }
+    }
+
     /// Schedules each suspended session that was woken or has timed out. Other sessions stay
     /// suspended, so that a missing wake-up makes the simulation fail.
     pub fn wake_parked(&mut self, node: usize) {
         let (now_us, generation) = (self.now_us, self.machines[node].generation);
+        if self.plan.has(Feature::Proxy) {
+            self.end_replaced_connections(node);
+        }
         let Some(process) = self.process(node) else { return };
-        // A real connection ends as soon as a proxy has replaced it.
-        process.sessions.ends.retain(|_, end| !end.session.is_replaced());
+        let Sessions { ends, parked, .. } = &mut process.sessions;
         let mut woken = Vec::new();
-        for (connection, end) in &mut process.sessions.ends {
+        parked.retain(|connection| {
+            let Some(end) = ends.get_mut(connection) else { return false };
             let client = end.registration.client();
             let is_over = |until_us: &mut u64| *until_us <= now_us || client.take_call();
             if end.parked_until_us.take_if(is_over).is_some() {
                 end.serving = true;
                 woken.push(*connection);
             }
-        }
+            end.parked_until_us.is_some()
+        });
         for connection in woken {
             let delay_us = self.delay_us(self.plan.turn_us_max);
             self.after(delay_us, Event::Serve { node, generation, connection, earlier: None });

@@ -10,6 +10,7 @@ use arakoon::node::Input;
 use arakoon::store::{Engine, EngineRows};
 use bytes::Bytes;
 
+use crate::features::Feature;
 use crate::plan::Plan;
 use crate::runner::run_seeds;
 use crate::world::{CHANNELS, World};
@@ -19,8 +20,8 @@ const STEP_US: u64 = 20_000;
 const FAULTS_US: u64 = 3_000_000;
 
 pub fn plan(seed: u64) -> Plan {
-    let mut plan = crate::partial_failures::plan(seed);
-    (plan.has_partial_failures, plan.diverges) = (false, true);
+    let mut plan =
+        crate::partial_failures::plan(seed).with_features(&[Feature::Clients, Feature::Divergence]);
     // Two nodes with data and a witness have no majority of data voters against one of them.
     plan.has_witness &= plan.member_count > 3;
     plan
@@ -101,7 +102,7 @@ impl World {
             }
             self.run_until(self.now_us + STEP_US);
         }
-        is_marked.into_iter().filter(|it| *it).for_each(|_| self.users.count("nodes repaired"));
+        is_marked.into_iter().filter(|it| *it).for_each(|_| self.tally("nodes repaired"));
     }
 
     fn disturb(&mut self) {

@@ -1,4 +1,4 @@
-//! A scenario of its own, in which clients use AK.ONCE, a feed and atomic scripts under faults. The
+//! Clients that use AK.ONCE, a feed and atomic scripts under faults. The
 //! clients and their checks are in `checker/exactly_once.rs`.
 
 use bytes::BytesMut;
@@ -6,9 +6,10 @@ use resp::encode_request;
 
 use crate::checker::exactly_once::RetryingClient;
 use crate::checker::{Checked, Violation};
+use crate::features::{Feature, FeatureTest, Next};
 use crate::link::Link;
 use crate::panics::Panics;
-use crate::plan::{Fault, Plan};
+use crate::plan::Plan;
 use crate::runner::run_seeds;
 use crate::world::World;
 
@@ -30,76 +31,68 @@ struct Actor {
 
 /// Returns the parameters of the run `seed` of this scenario.
 pub fn plan(seed: u64) -> Plan {
-    let mut plan = Plan { retries: true, upgrades: false, ..Plan::new(seed) };
-    (plan.clients, plan.stale_clients, plan.caching_clients) = (0, 0, 0);
-    (plan.disaster, plan.panics, plan.faults_us) = (false, Panics::Nowhere, 10_000_000);
+    let mut plan = Plan::new(seed).with_features(&[Feature::Retries]);
+    (plan.panics, plan.faults_us) = (Panics::Nowhere, 10_000_000);
     plan.lease_us = plan.lease_us.min(500_000);
-    plan.rates.retain(|(fault, _)| *fault != Fault::DisconnectClient);
     plan
 }
 
-impl World {
-    /// Runs the clients while the faults last, and then until each has found its counter and its
-    /// replay exact.
-    pub fn run_retries(&mut self) {
+/// Runs the clients while the faults last, and then until each has found its counter and its replay
+/// exact.
+#[derive(Default)]
+pub struct RetriesTest(Vec<Actor>);
+
+impl FeatureTest for RetriesTest {
+    fn set_up(&mut self, world: &mut World) -> Next {
         let actor = |number| Actor {
-            client: RetryingClient::new(number, self.plan.seed),
+            client: RetryingClient::new(number, world.plan.seed),
             link: None,
             in_flight: 0,
             timeout_us: TIMEOUT_US * 3u64.pow(number as u32),
             until_us: 0,
         };
-        let mut actors: Vec<Actor> = (0..CLIENTS).map(actor).collect();
-        while self.violation.is_none() && self.now_us < self.plan.faults_us {
-            self.poll_retrying(&mut actors);
-        }
-        if self.violation.is_some() {
-            return;
-        }
-        self.heal();
-        for actor in &mut actors {
-            actor.client.finish();
-            actor.timeout_us = self.plan.recovery_us();
-        }
-        let deadline_us = self.now_us + 4 * self.plan.recovery_us();
-        while self.violation.is_none() && !actors.iter().all(|actor| actor.client.is_done()) {
-            if self.now_us >= deadline_us {
-                self.unless_violated(actors.iter().try_for_each(|actor| actor.client.check_done()));
-            }
-            self.poll_retrying(&mut actors);
-        }
-        for mut actor in actors {
-            self.disconnect_retrying(&mut actor);
-            for (what, count) in actor.client.counts {
-                *self.users.counts.entry(what).or_default() += count;
-            }
-        }
-        self.await_convergence();
-        if self.violation.is_none() {
-            self.check_final_state();
-        }
+        self.0 = (0..CLIENTS).map(actor).collect();
+        world.poll_after(POLL_US)
     }
 
+    fn poll(&mut self, world: &mut World) -> Next {
+        for actor in self.0.iter_mut().filter(|actor| !actor.client.is_done()) {
+            if world.healed {
+                actor.client.finish();
+                actor.timeout_us = world.plan.recovery_us();
+            }
+            if actor.in_flight > 0 {
+                world.receive_for_retrying(actor);
+            } else if world.now_us >= actor.until_us {
+                world.send_for_retrying(actor);
+            }
+            if world.now_us >= world.plan.faults_us + 4 * world.plan.recovery_us() {
+                world.unless_violated(actor.client.check_done());
+            }
+        }
+        if !self.0.iter().all(|actor| actor.client.is_done()) {
+            return world.poll_after(POLL_US);
+        }
+        for mut actor in self.0.drain(..) {
+            world.disconnect_retrying(&mut actor);
+            for (what, count) in actor.client.counts {
+                *world.counts.entry(what).or_default() += count;
+            }
+        }
+        Next::Done
+    }
+}
+
+impl World {
     fn unless_violated<T>(&mut self, checked: Checked<T>) -> Option<T> {
         checked.map_err(|Violation { check, what }| self.violate(check, what)).ok()
-    }
-
-    fn poll_retrying(&mut self, actors: &mut [Actor]) {
-        self.run_until(self.now_us + POLL_US);
-        for actor in actors.iter_mut().filter(|actor| !actor.client.is_done()) {
-            if actor.in_flight > 0 {
-                self.receive_for_retrying(actor);
-            } else if self.now_us >= actor.until_us {
-                self.send_for_retrying(actor);
-            }
-        }
     }
 
     fn send_for_retrying(&mut self, actor: &mut Actor) {
         let link = actor.link.get_or_insert_with(|| {
             let any = self.rng.usize(..self.plan.member_count);
             let node = self.master().filter(|_| self.rng.u8(..8) > 0).unwrap_or(any);
-            Link::new(self.connect(None, node))
+            self.link_to(node)
         });
         let (requests, mut bytes) = (actor.client.requests(), BytesMut::new());
         requests.iter().for_each(|request| encode_request(request, &mut bytes));

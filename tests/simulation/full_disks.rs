@@ -5,6 +5,7 @@
 
 use arakoon::server::status::probes;
 
+use crate::features::Feature;
 use crate::plan::Plan;
 use crate::runner::run_seeds;
 use crate::world::World;
@@ -12,9 +13,7 @@ use crate::world::World;
 const HANDS_OVER_WITHIN_US: u64 = 3_000_000;
 
 pub fn plan(seed: u64) -> Plan {
-    let mut plan = crate::partial_failures::plan(seed);
-    (plan.has_partial_failures, plan.fills_disks) = (false, true);
-    plan
+    crate::partial_failures::plan(seed).with_features(&[Feature::Clients, Feature::FullDisks])
 }
 
 impl World {

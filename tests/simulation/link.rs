@@ -1,7 +1,26 @@
-//! The client's end of a connection, for the scenarios that have clients of their own.
+//! The client's end of a connection, for the features that have clients of their own.
 
 use bytes::BytesMut;
-use resp::{Reply, ReplyDecoder};
+use resp::{Reply, ReplyDecoder, encode_request};
+
+use crate::features::Feature;
+use crate::world::World;
+
+/// A command and its arguments.
+pub type Request = Vec<String>;
+
+/// Splits a command at its spaces. A tab stands for a space inside an argument.
+pub fn words(line: &str) -> Request {
+    line.split(' ').map(|word| word.replace('\t', " ")).collect()
+}
+
+/// The state of the pipeline in flight.
+pub enum Received {
+    Waiting,
+    /// The connection has ended or timed out, so the requests may or may not take effect.
+    Lost,
+    Replies(Vec<Reply>),
+}
 
 /// Decodes the replies that arrive on a connection.
 pub struct Link {
@@ -11,12 +30,37 @@ pub struct Link {
     buffer: BytesMut,
     decoder: ReplyDecoder,
     pub replies: Vec<Reply>,
+    /// The number of requests that were last sent with [`Link::send`], and when they time out.
+    in_flight: (usize, u64),
 }
 
 impl Link {
     pub fn new(connection: usize) -> Link {
         let decoder = ReplyDecoder::new(1 << 20, 1 << 20);
-        Link { connection, taken: 0, buffer: BytesMut::new(), decoder, replies: Vec::new() }
+        let (buffer, replies) = Default::default();
+        Link { connection, taken: 0, buffer, decoder, replies, in_flight: (0, 0) }
+    }
+
+    /// Sends a pipeline. The one before it must have had its replies.
+    pub fn send(&mut self, world: &mut World, requests: &[Request], timeout_us: u64) {
+        let mut bytes = BytesMut::new();
+        requests.iter().for_each(|request| encode_request(request, &mut bytes));
+        self.in_flight = (requests.len(), world.now_us + timeout_us);
+        world.send_to_server(self.connection, bytes.freeze());
+    }
+
+    /// Takes the replies to the pipeline once they have all arrived.
+    pub fn receive(&mut self, world: &World) -> Received {
+        let (connection, (requests, until_us)) =
+            (&world.connections[self.connection], self.in_flight);
+        self.decode(connection.received());
+        if self.replies.len() >= requests {
+            Received::Replies(std::mem::take(&mut self.replies))
+        } else if connection.open && world.now_us < until_us {
+            Received::Waiting
+        } else {
+            Received::Lost
+        }
     }
 
     /// Adds the new replies to `replies`. `received` is all that the connection has ever received.
@@ -26,5 +70,19 @@ impl Link {
         while let Some(reply) = self.decoder.decode(&mut self.buffer).expect("replies are valid") {
             self.replies.push(reply);
         }
+    }
+}
+
+impl World {
+    /// Connects to a node, or in half of the cases to the proxy if the run has one.
+    pub fn link_to(&mut self, node: usize) -> Link {
+        Link::new(match self.plan.has(Feature::Proxy) && self.rng.bool() {
+            true => self.connect_to_proxy(None),
+            false => self.connect(None, node),
+        })
+    }
+
+    pub fn link_to_master(&mut self) -> Option<Link> {
+        self.master().map(|master| self.link_to(master))
     }
 }

@@ -118,7 +118,8 @@ pub struct Machine {
     spill_directory: Option<PathBuf>,
     pub last_pause_end_us: u64,
     /// The chosen and applied log indexes, and when the node last made progress, by its own clock.
-    /// Progress means that either index advanced, or that all entries in the log were chosen.
+    /// Progress means that either index advanced, that all entries in the log were chosen, or that
+    /// an entry was proposed ahead of writes that are still queued.
     pub progress: ((arakoon::paxos::Index, arakoon::paxos::Index), u64),
     pub incarnation_floor: Incarnation,
     /// The Paxos state that would survive a power cut.
@@ -407,8 +408,8 @@ fn settings_with_list(plan: &Plan, node: usize, list: Option<&MemberList>) -> No
             memtables_bytes_max: plan.memtables_bytes_max,
             spill_directory: None,
             cache_bytes: if plan.seed.is_multiple_of(2) { 64 << 10 } else { 0 },
-            flush_batch_rows: 7,
-            ingest_rows_min: 5,
+            flush_batch_rows: plan.flush_batch_rows,
+            ingest_rows_min: plan.ingest_rows_min,
             ..StoreOptions::default()
         },
         log: Options { segment_bytes: plan.segment_bytes, first_segment_bytes: 16 << 10 },

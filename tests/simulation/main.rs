@@ -13,12 +13,15 @@ mod divergence;
 mod eviction;
 mod exactly_once;
 mod faults;
+mod features;
 mod final_state;
 mod full_disks;
 mod import;
 mod link;
 mod machine;
 mod members;
+mod mixed;
+mod models;
 mod node_work;
 mod object_store;
 mod outcomes;
@@ -27,11 +30,15 @@ mod partial_failures;
 mod plan;
 #[cfg(feature = "planted-bugs")]
 mod planted;
+#[cfg(feature = "planted-bugs")]
+mod planted_search;
 mod proxy;
+mod publish;
 mod replica_reads;
 mod rolling_restart;
 mod runner;
 mod search;
+mod sizes;
 mod trace;
 mod upgrade;
 mod users;
@@ -70,7 +77,8 @@ fn one_plan(seed: u64) -> Plan {
 /// parameters used to search for that deliberately injected bug.
 #[cfg(feature = "planted-bugs")]
 fn one_plan(seed: u64) -> Plan {
-    std::env::var("ARAKOON_BUG").map_or_else(|_| Plan::new(seed), |bug| planted::of(seed, &bug))
+    std::env::var("ARAKOON_BUG")
+        .map_or_else(|_| Plan::new(seed), |bug| planted::plan(seed, planted::named(&bug)))
 }
 
 /// Runs the seed that `ARAKOON_SEED=N` selects. If `ARAKOON_TRACE` is set, every event is printed.

@@ -221,7 +221,7 @@ impl World {
             ApplyWork::Install(name) => self.install(node, name),
             ApplyWork::Reload(name) => match process.applier.reload(&process.snapshots, name) {
                 Ok(()) => {
-                    self.users.count("stores reloaded");
+                    self.tally("stores reloaded");
                     self.input(node, Input::StoreReloaded);
                 }
                 Err(error) => self.fail(node, error.to_string()),

@@ -15,6 +15,7 @@ use arakoon::server::status::probes;
 use bytes::{Bytes, BytesMut};
 use fastrand::Rng;
 
+use crate::features::Feature;
 use crate::plan::Plan;
 use crate::runner::run_seeds;
 use crate::world::{CHANNELS, World};
@@ -67,8 +68,8 @@ impl Failure {
 
 pub fn plan(seed: u64) -> Plan {
     let shape = SHAPES[seed as usize % SHAPES.len()];
-    let mut plan = crate::rolling_restart::plan(seed);
-    (plan.is_supervised, plan.has_partial_failures) = (false, true);
+    let mut plan = crate::rolling_restart::plan(seed)
+        .with_features(&[Feature::Clients, Feature::PartialFailures]);
     (plan.member_count, plan.has_witness) = (shape.len(), shape.contains('w'));
     plan.zones = shape.chars().filter(|zone| *zone != '-').map(String::from).collect();
     let prefers = !plan.zones.is_empty() && Rng::with_seed(seed ^ 0x9a27_0000).bool();
@@ -154,7 +155,7 @@ impl World {
 
     /// A hang needs its end in advance, because the waiting work is scheduled for that time.
     fn inject_failure(&mut self, failure: Failure, end_us: u64) {
-        self.users.count(failure.name());
+        self.tally(failure.name());
         self.note(255, failure.name(), (0, 0));
         match failure {
             Failure::LinkDown(a, b) => {

@@ -1,13 +1,17 @@
-//! The parameters that a seed chooses for a run: the cluster's shape, its size limits, and the rate
-//! of each fault.
+//! The parameters that a seed chooses for a run: the cluster's shape, its features, its size limits,
+//! and the rate of each fault.
 //!
 //! Most seeds enable only some kinds of fault, because faults can mask each other when all are
 //! active.
 
+use std::collections::BTreeSet;
+
 use fastrand::Rng;
 
 use crate::checker::Workload;
+use crate::features::Feature;
 use crate::panics::Panics;
+use crate::sizes::Sizes;
 use crate::users::FirstUsers;
 
 /// A kind of fault that the simulator injects.
@@ -99,6 +103,8 @@ pub struct Network {
 #[derive(Clone, Debug)]
 pub struct Plan {
     pub seed: u64,
+    pub features: BTreeSet<Feature>,
+    pub sizes: Sizes,
     /// The number of members at the start.
     pub member_count: usize,
     pub zones: Vec<String>,
@@ -139,6 +145,9 @@ pub struct Plan {
     pub memtable_bytes: usize,
     /// The memory limit for all memtables. Writes stall above it.
     pub memtables_bytes_max: usize,
+    pub flush_batch_rows: usize,
+    /// The fewest rows that an engine like fjall ingests.
+    pub ingest_rows_min: usize,
     /// The longest write stall after each log entry with client writes, which simulates a slow
     /// storage engine. 0 disables the stalls.
     pub write_stall_us_max: u64,
@@ -163,36 +172,14 @@ pub struct Plan {
     pub ingests: bool,
     /// Whether large memtables are spilled to files when an open read view prevents flushing them.
     pub spills: bool,
-    /// Whether the cluster starts with an old binary and is upgraded during the run.
-    pub upgrades: bool,
     /// How long all nodes must have supported a higher cluster version before the cluster upgrades
     /// to it.
     pub raise_after_us: u64,
     pub panics: Panics,
-    /// Whether a majority is lost permanently and `recover` starts a new cluster.
-    pub disaster: bool,
-    /// Whether a backup follows the cluster; see `backup.rs`.
-    pub backup: bool,
-    /// Set if the run is the scenario of `users/` instead of the usual workload.
+    /// How the first users are created, in a run with [`Feature::Users`].
     pub users: Option<FirstUsers>,
-    /// Whether the run is the scenario of `import/` instead of the usual workload.
-    pub imports: bool,
-    /// Whether the run is the scenario of `exactly_once.rs` instead of the usual workload.
-    pub retries: bool,
-    /// Whether the run is the scenario of `eviction.rs`.
-    pub evicts: bool,
-    /// Whether the run is the scenario of `search.rs`.
-    pub searches: bool,
-    /// Whether the clients go through the proxy; see `proxy/`.
-    pub has_proxy: bool,
-    /// Whether a supervisor restarts the nodes by their probes; see `rolling_restart.rs`.
-    pub is_supervised: bool,
-    /// Whether links and disks fail partly, and stay so; see `partial_failures.rs`.
-    pub has_partial_failures: bool,
-    /// Whether disks stay nearly full; see `full_disks.rs`.
-    pub fills_disks: bool,
-    /// Whether stores silently lose a row; see `divergence.rs`.
-    pub diverges: bool,
+    /// Whether the proxy's relays stop for so long that their sessions expire.
+    pub expires_sessions: bool,
     #[cfg(feature = "planted-bugs")]
     pub planted: Option<arakoon::planted::Bug>,
 }
@@ -208,6 +195,8 @@ impl Plan {
         let lease_us = [100_000, 200_000, 500_000, 500_000, 1_000_000, 2_000_000][rng.usize(..6)];
         let mut plan = Plan {
             seed,
+            features: BTreeSet::from([Feature::Clients]),
+            sizes: Sizes::new(seed),
             member_count,
             zones,
             has_witness: false,
@@ -242,6 +231,8 @@ impl Plan {
             kept_entries_max: [0, 20, 400][rng.usize(..3)],
             memtable_bytes: [1 << 10, 4 << 10, 32 << 10][rng.usize(..3)],
             memtables_bytes_max: 8 << 20,
+            flush_batch_rows: 7,
+            ingest_rows_min: 5,
             write_stall_us_max: [0, 0, 0, 20_000, 500_000][(seed % 5) as usize],
             window_messages: if (seed / 2).is_multiple_of(2) { 3 } else { 256 },
             chunk_bytes: [1, 300, 4 << 10, 1 << 20][rng.usize(..4)],
@@ -255,26 +246,17 @@ impl Plan {
             saves_wait: seed % 2 == 1,
             ingests: true,
             spills: rng.u8(..4) == 0,
-            upgrades: seed % 7 == 6,
             raise_after_us: if seed % 21 == 6 { 2_000_000 } else { 0 },
             // Inject no panics into runs that test an upgrade or disaster recovery. The old release
             // crashes on a panicking command, and `arakoon recover` refuses to continue after one.
             panics: if matches!(seed % 7, 3 | 6) { Panics::Nowhere } else { Panics::of_seed(seed) },
-            disaster: seed % 7 == 3,
-            backup: false,
             users: None,
-            imports: false,
-            retries: false,
-            evicts: false,
-            searches: false,
-            has_proxy: false,
-            is_supervised: false,
-            has_partial_failures: false,
-            fills_disks: false,
-            diverges: false,
+            expires_sessions: false,
             #[cfg(feature = "planted-bugs")]
             planted: None,
         };
+        plan.features.extend((seed % 7 == 6).then_some(Feature::Upgrade));
+        plan.features.extend((seed % 7 == 3).then_some(Feature::Disaster));
         plan.clock_ppm_max *= 2;
         if seed.is_multiple_of(3) || plan.spills {
             // A low limit makes the memtables fill up, so that writes stall and memtables are
@@ -310,6 +292,21 @@ impl Plan {
             network.late = [0.001, 0.02, 0.2][rng.usize(..3)];
             network.late_us_max = [20_000, 300_000, 3_000_000][rng.usize(..3)];
         }
+    }
+
+    pub fn has(&self, feature: Feature) -> bool {
+        self.features.contains(&feature)
+    }
+
+    /// Replaces the features. Without [`Feature::Clients`], it also removes those clients.
+    pub fn with_features(mut self, features: &[Feature]) -> Plan {
+        self.features = features.iter().copied().collect();
+        if !self.has(Feature::Clients) {
+            (self.clients, self.stale_clients) = (0, 0);
+            (self.caching_clients, self.replica_readers) = (0, 0);
+            self.rates.retain(|(fault, _)| *fault != Fault::DisconnectClient);
+        }
+        self
     }
 
     /// Enables only the faults in `rates`, and makes the network reliable.

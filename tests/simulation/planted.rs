@@ -2,22 +2,14 @@
 //! must be found by some seed.
 //!
 //! Each bug runs with the usual simulation parameters, adjusted so that the conditions which
-//! trigger it are frequent. `ARAKOON_BUG=Name` searches for one bug only, and `ARAKOON_BUG_SEEDS=N`
-//! sets the number of seeds to try.
-
-use std::collections::VecDeque;
-use std::sync::Mutex;
+//! trigger it are frequent. `planted_search.rs` runs the search.
 
 use arakoon::planted::Bug;
 
-use crate::checker::Violation;
+use crate::features::Feature;
 use crate::plan::{Fault, Plan};
-use crate::runner::run;
 
-/// The number of seeds within which each bug must be found.
-const SEEDS_MAX: u64 = 800;
-
-const BUGS: &[Bug] = &[
+pub const BUGS: &[Bug] = &[
     Bug::ResentWriteRunsAgain,
     Bug::ResentReadRunsLate,
     Bug::ExpiredSessionTakenForNew,
@@ -38,11 +30,8 @@ const BUGS: &[Bug] = &[
     Bug::LateSyncTruncates,
     Bug::CorruptionTreatedAsTornTail,
     Bug::AcceptedBeforeDisk,
-    Bug::AcceptsLowerBallot,
     Bug::AdoptsOwnLog,
-    Bug::PromisesDuringLease,
     Bug::ServesAfterRelease,
-    Bug::NominatesWhileServing,
     Bug::RefusedWritesProposedLater,
     Bug::MinorityElects,
     Bug::ZoneIgnored,
@@ -130,34 +119,35 @@ const BUGS: &[Bug] = &[
     Bug::ReplicaAppliesBeforeMaster,
     Bug::LearnerIsReadyBeforeAdmit,
     Bug::LiveNeedsQuorum,
+    Bug::RollbackKeepsMessages,
+    Bug::OnceStoresOutOfMemory,
 ];
 
 /// Returns the simulation parameters for `seed`, adjusted so that the run is likely to trigger
 /// `bug`.
-fn plan(seed: u64, bug: Bug) -> Plan {
-    let mut plan = Plan::new(seed);
+pub fn plan(seed: u64, bug: Bug) -> Plan {
+    let mut plan = Plan::new(seed).with_features(&[Feature::Clients]);
     // Three nodes expose the most bugs. A single node has no peers, and a five-node cluster
     // tolerates two nodes that forget their votes.
     plan.member_count = 3;
     plan.window_messages = 256;
     plan.write_stall_us_max = 0;
-    plan.disaster = false;
     // Do not queue log writes: with queueing, the log rarely holds entries that are not synced.
     plan.saves_wait = false;
     // Only `IndexBehindRows` needs bulk ingestion. Enabling it for the other bugs would change the
     // seeds that expose the hardest-to-find bugs.
     plan.ingests = bug == Bug::IndexBehindRows;
-    plan.upgrades = false;
     plan.panics = crate::panics::Panics::Nowhere;
     let mut plan = match bug {
         // This bug needs a node that is downgraded while the master waits to raise the cluster
         // version, and is still down when the wait ends.
         Bug::GateTrustsClosedLink => {
-            Plan { upgrades: true, raise_after_us: 700_000, restart_us_max: 5_000_000, ..plan }
-                .only(&[])
+            plan.features.insert(Feature::Upgrade);
+            Plan { raise_after_us: 700_000, restart_us_max: 5_000_000, ..plan }.only(&[])
         }
         Bug::GateIgnoresLearner | Bug::ScriptBypassesVersionGate | Bug::OldNodeLoadsNewSnapshot => {
-            Plan { upgrades: true, kept_entries_max: 0, ..plan }
+            plan.features.insert(Feature::Upgrade);
+            Plan { kept_entries_max: 0, ..plan }
         }
         Bug::LimitKeepsWrites | Bug::DeferredAndRefused => {
             Plan { clients: 10, think_us: 3_000, ..plan }
@@ -187,10 +177,8 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             plan
         }
         Bug::CorruptionTreatedAsTornTail => plan.at_least(Fault::CorruptLog, 1.0),
-        Bug::AcceptsLowerBallot
-        | Bug::AdoptsOwnLog
+        Bug::AdoptsOwnLog
         | Bug::MinorityElects
-        | Bug::PromisesDuringLease
         | Bug::AppliesBeforeChosen
         | Bug::ProposedWriteReportedRefused => {
             plan.at_least(Fault::Partition, 1.0).at_least(Fault::Pause, 1.0)
@@ -214,15 +202,6 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             plan.think_us = 3_000;
             plan.lease_us = 2_000_000;
             plan.only(&[(Fault::HandOver, 4.0), (Fault::Partition, 1.0)])
-        }
-        Bug::NominatesWhileServing => {
-            plan.clients = 2;
-            plan.think_us = 60_000;
-            plan.lease_us = 200_000;
-            plan = plan.only(&[(Fault::HandOver, 8.0), (Fault::Partition, 2.0)]);
-            plan.network.late = 0.4;
-            plan.network.late_us_max = 60_000;
-            plan
         }
         Bug::RefusedWritesProposedLater => {
             plan.clients = 7;
@@ -331,7 +310,7 @@ fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::RecoveryContinuesIndexes
         | Bug::RecoveryKeepsUnconfirmedVersions
         | Bug::RecoveryDropsTail => {
-            plan.disaster = true;
+            plan.features.insert(Feature::Disaster);
             plan.clients = 11;
             plan.think_us = 3_000;
             plan.only(&[(Fault::Partition, 1.0)])
@@ -359,6 +338,13 @@ fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::OldCollectionStaysCounted
         | Bug::UnnamedKeyEvicted
         | Bug::RemovedSizeEstimated => crate::eviction::plan(seed),
+        Bug::RollbackKeepsMessages => crate::mixed::plan_with(seed, &[Feature::Publish]),
+        Bug::OnceStoresOutOfMemory => {
+            let plan = crate::mixed::plan_with(seed, &[Feature::Retries, Feature::Eviction]);
+            // A stalled client is given a multiple of these times.
+            Plan { member_count: 1, zones: Vec::new(), lease_us: 100_000, stall_us_max: 0, ..plan }
+                .only(&[])
+        }
         Bug::IndexMissesNewValue => crate::search::plan(seed),
         Bug::BackupTrustsReplica | Bug::BackupIgnoresLease => {
             let plan = Plan { member_count: 3, zones: Vec::new(), ..crate::backup::plan(seed) };
@@ -407,9 +393,12 @@ fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::VoterChangesZoneDuringSuspension
         | Bug::WitnessHintIgnored
         | Bug::ZoneSuspensionWaitsForEstablish => crate::members::plan(seed),
-        // `tests/paxos_simulation` searches for these bugs. They need more restarts than this
+        // `tests/paxos_simulation` searches for these bugs. They need more elections than this
         // slower simulator can run.
         Bug::HalfSyncedOutranks
+        | Bug::AcceptsLowerBallot
+        | Bug::PromisesDuringLease
+        | Bug::NominatesWhileServing
         | Bug::PromiseBeforeDisk
         | Bug::BallotReused
         | Bug::LeaseFromReply
@@ -427,88 +416,16 @@ fn plan(seed: u64, bug: Bug) -> Plan {
     plan
 }
 
-/// Returns the simulation parameters for `seed`, tuned to expose the injected bug called `name`.
-pub fn of(seed: u64, name: &str) -> Plan {
+/// Returns the bug that has this name.
+pub fn named(name: &str) -> Bug {
     let bug = BUGS.iter().copied().find(|bug| format!("{bug:?}") == name);
-    plan(seed, bug.unwrap_or_else(|| panic!("no planted bug is named {name}")))
+    bug.unwrap_or_else(|| panic!("no planted bug is named {name}"))
 }
 
-/// Returns the first seed to try for `bug`. To save time, the search for a rare bug starts near a
-/// seed that is known to expose it. If a change to the simulator invalidates that seed, the search
-/// goes on to later seeds.
-fn first_seed(bug: Bug) -> u64 {
-    match bug {
-        Bug::AcceptsLowerBallot => 952,
-        Bug::NominatesWhileServing => 412,
-        Bug::PromisesDuringLease => 193,
-        Bug::OnceIndexNotRebuilt => 78,
-        Bug::LeaseEndIgnored => 42,
-        Bug::UnansweredNotResent => 31,
-        Bug::ServesAfterRelease => 24,
-        Bug::HeartbeatsCountAsProgress => 23,
-        Bug::SnapshotRenameNotSynced => 21,
-        Bug::GateIgnoresLearner => 11,
-        Bug::AdoptsOwnLog
-        | Bug::ViewOfEarlierMastership
-        | Bug::ReleaseFromAnyNode
-        | Bug::ReadIndexWithoutLease => 13,
-        Bug::GateTrustsClosedLink | Bug::ProposedWriteReportedRefused => 9,
-        Bug::BackupReusesNames => 25,
-        Bug::IndexBeforeRows => 5,
-        _ => 0,
-    }
-}
-
-/// Searches for a seed that exposes `bug`. Returns that seed plus one, and the violation. A
-/// liveness failure can have many causes, so it counts only if `bug` has no other symptom.
-fn search(bug: Bug) -> Option<(u64, Violation)> {
-    let seeds = std::env::var("ARAKOON_BUG_SEEDS").ok().and_then(|text| text.parse().ok());
-    let first = first_seed(bug);
-    (first..first + seeds.unwrap_or(SEEDS_MAX)).find_map(|seed| {
-        let only_stalls =
-            matches!(bug, Bug::UnansweredNotResent | Bug::RecoveredNodeJoinsOldCluster);
-        let wanted = |found: &Violation| found.check != "liveness" || only_stalls;
-        let found = run(plan(seed, bug)).failure.filter(wanted)?;
-        // The same run must pass without the bug. Otherwise the adjusted plan caused the failure.
-        let without = run(Plan { planted: None, ..plan(seed, bug) });
-        assert!(
-            without.failure.is_none(),
-            "the run fails even without {bug:?}: {}",
-            without.report()
-        );
-        Some((seed + 1, found))
-    })
-}
-
-#[test]
-#[ignore = "takes minutes: .ci/test runs it separately"]
-fn planted_bugs_are_found() {
-    let wanted = std::env::var("ARAKOON_BUG").ok();
-    let chosen = |bug: &Bug| wanted.as_ref().is_none_or(|name| *name == format!("{bug:?}"));
-    let bugs: VecDeque<Bug> = BUGS.iter().copied().filter(chosen).collect();
-    assert!(!bugs.is_empty(), "no planted bug is named {wanted:?}");
-    std::panic::set_hook(Box::new(|_| ())); // Planted bugs are expected to cause panics.
-    let (left, missed) = (Mutex::new(bugs), Mutex::new(Vec::new()));
-    let work = || {
-        while let Some(bug) = { left.lock().expect("the lock is not poisoned").pop_front() } {
-            match search(bug) {
-                Some((seeds, Violation { check, what })) => {
-                    let what = what.lines().next().unwrap_or_default();
-                    println!("| {bug:?} | {seeds} | {check} | {what:.90} |");
-                }
-                None => missed.lock().expect("the lock is not poisoned").push(bug),
-            }
-        }
-    };
-    let ended = std::thread::scope(|scope| {
-        let threads = std::thread::available_parallelism().map_or(2, |count| count.get());
-        let workers: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
-        workers.into_iter().map(|worker| worker.join()).collect::<Vec<_>>()
-    });
-    let _ = std::panic::take_hook();
-    for result in ended {
-        result.unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-    }
-    let missed = missed.into_inner().expect("the lock is not poisoned");
-    assert!(missed.is_empty(), "planted bugs not found in {SEEDS_MAX} seeds: {missed:?}");
+/// Returns whether a lack of progress is the only symptom of `bug`.
+pub fn only_stalls(bug: Bug) -> bool {
+    matches!(
+        bug,
+        Bug::UnansweredNotResent | Bug::RecoveredNodeJoinsOldCluster | Bug::OnceStoresOutOfMemory
+    )
 }

@@ -3,6 +3,7 @@
 
 use arakoon::node::Role;
 
+use crate::features::Feature;
 use crate::panics::Panics;
 use crate::plan::{Fault, Plan};
 use crate::runner::run_seeds;
@@ -10,7 +11,7 @@ use crate::world::World;
 
 /// Returns the parameters of the run `seed` of this scenario.
 fn plan(seed: u64) -> Plan {
-    let mut plan = Plan { upgrades: false, disaster: false, ..Plan::new(seed) };
+    let mut plan = Plan::new(seed).with_features(&[Feature::Clients]);
     plan.member_count = plan.member_count.max(3);
     (plan.panics, plan.faults_us) = (Panics::Nowhere, 10_000_000);
     plan.lease_us = plan.lease_us.min(500_000);
@@ -26,11 +27,6 @@ impl World {
             Some(Role::Learner) => self.tally("read on a learner"),
             _ => {}
         }
-    }
-
-    /// Counts an event that a scenario is meant to cause.
-    pub fn tally(&mut self, what: &'static str) {
-        *self.users.counts.entry(what).or_default() += 1;
     }
 }
 

@@ -7,6 +7,7 @@ use arakoon::node::Input;
 use arakoon::server::status::probes::{self, Observation};
 use fastrand::Rng;
 
+use crate::features::Feature;
 use crate::panics::Panics;
 use crate::plan::Plan;
 use crate::runner::run_seeds;
@@ -18,17 +19,17 @@ const PROBE_EVERY_US: u64 = 1_000;
 const ROUNDS: usize = 2;
 
 pub fn plan(seed: u64) -> Plan {
-    let mut plan = Plan::new(seed).only(&[]);
+    let mut plan =
+        Plan::new(seed).only(&[]).with_features(&[Feature::Clients, Feature::RollingRestart]);
     let (member_count, zones): (usize, &[&str]) = match seed % 5 {
         0 | 1 => (3, &[]),
         2 => (5, &[]),
         3 => (3, &["west", "west", "east"]),
         _ => (3, &["west", "east", "third"]),
     };
-    (plan.is_supervised, plan.member_count) = (true, member_count);
+    (plan.member_count, plan.spills) = (member_count, false);
     plan.zones = zones.iter().map(|zone| zone.to_string()).collect();
     plan.has_witness = zones.contains(&"third");
-    (plan.upgrades, plan.disaster, plan.spills) = (false, false, false);
     (plan.panics, plan.faults_us, plan.raise_after_us) = (Panics::Nowhere, 0, 0);
     (plan.snapshot_interrupts, plan.promise_interrupts, plan.late_prepares) = (0.0, 0.0, 0.0);
     (plan.clients, plan.think_us, plan.stale_clients, plan.caching_clients) = (2, 60_000, 0, 0);
@@ -67,16 +68,16 @@ impl World {
             0 => {
                 self.input(node, Input::Stop);
                 self.step(node);
-                self.users.count("stopped");
+                self.tally("stopped");
             }
             1 => {
                 self.crash(node, true);
-                self.users.count("lost power");
+                self.tally("lost power");
             }
             _ => {
                 self.crash(node, false);
                 self.machines[node].wipe();
-                self.users.count("wiped");
+                self.tally("wiped");
             }
         }
     }

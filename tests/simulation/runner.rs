@@ -1,5 +1,6 @@
 //! Runs seeds on several threads and reports the failures.
 
+use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,13 +11,18 @@ use test_support::selected_seeds;
 use crate::checker::Violation;
 use crate::checker::history::{Op, Outcome};
 use crate::plan::Plan;
-use crate::users::Counts;
-use crate::world::World;
+use crate::world::{CUT_SHORT, World};
+
+/// How often each kind of check had something to check.
+pub type Counts = BTreeMap<&'static str, u64>;
 
 /// The result and statistics of one run.
 pub struct RunResult {
     pub seed: u64,
     pub failure: Option<Violation>,
+    /// The time of the failure, if it came before the faults ended.
+    #[cfg(feature = "planted-bugs")]
+    pub failed_early_us: Option<u64>,
     pub trace_hash: u64,
     pub events: u64,
     pub simulated_us: u64,
@@ -27,7 +33,7 @@ pub struct RunResult {
     pub undecided: usize,
     pub scans: usize,
     pub stalled_steps: u64,
-    /// What a scenario with clients of its own has checked.
+    /// What the features' tests have checked.
     pub counts: Counts,
     trace: String,
     plan: String,
@@ -60,17 +66,22 @@ impl RunResult {
 
 /// Runs one seed.
 pub fn run(plan: Plan) -> RunResult {
-    run_traced(plan, false)
+    run_until(plan, None)
+}
+
+/// Runs one seed, or only its beginning up to the simulated time `end_us`.
+pub fn run_until(plan: Plan, end_us: Option<u64>) -> RunResult {
+    run_traced(plan, end_us, false)
 }
 
 /// Runs one seed, printing each event as it happens if `live` is set. A panic in the node counts as
 /// a violation.
-pub fn run_traced(plan: Plan, live: bool) -> RunResult {
+fn run_traced(plan: Plan, end_us: Option<u64>, live: bool) -> RunResult {
     let plan_text = format!("{plan:?}");
     #[cfg(feature = "planted-bugs")]
     arakoon::planted::plant(plan.planted);
     let mut world = World::new(plan);
-    world.trace.live = live;
+    (world.trace.live, world.ends_at_us) = (live, end_us.unwrap_or(u64::MAX));
     let ended = catch_unwind(AssertUnwindSafe(|| world.run()));
     if let Err(panic) = ended {
         let text = panic.downcast_ref::<String>().cloned();
@@ -79,7 +90,6 @@ pub fn run_traced(plan: Plan, live: bool) -> RunResult {
         world.violation = Some(Violation { check: "assertion in the node", what });
     }
     let replied = |op: &&Op| matches!(op.outcome, Outcome::Reply(_));
-    world.users.counts.append(&mut world.import.counts);
     RunResult {
         seed: world.plan.seed,
         trace_hash: world.trace.hash(),
@@ -91,8 +101,10 @@ pub fn run_traced(plan: Plan, live: bool) -> RunResult {
         scans: world.history.scans.completed,
         stalled_steps: world.stalled_steps,
         trace: if world.violation.is_some() { world.trace.text() } else { String::new() },
-        counts: std::mem::take(&mut world.users.counts),
-        failure: world.violation.take(),
+        counts: std::mem::take(&mut world.counts),
+        failure: world.violation.take().filter(|violation| violation.check != CUT_SHORT),
+        #[cfg(feature = "planted-bugs")]
+        failed_early_us: (!world.healed).then(|| world.violated_at_us.unwrap_or(world.now_us)),
         plan: plan_text,
     }
 }
@@ -108,7 +120,7 @@ pub fn selected_seed() -> Option<u64> {
 
 /// Runs one seed and prints its summary. If `ARAKOON_TRACE` is set, every event is printed.
 pub fn replay(plan: Plan) {
-    let done = run_traced(plan, std::env::var("ARAKOON_TRACE").is_ok());
+    let done = run_traced(plan, None, std::env::var("ARAKOON_TRACE").is_ok());
     println!("seed {}: {}", done.seed, done.summary());
     assert!(done.failure.is_none(), "{}", done.report());
 }

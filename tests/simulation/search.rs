@@ -1,11 +1,12 @@
-//! A scenario of its own, in which clients change indexed documents under faults. Every query must
+//! Clients that change indexed documents under faults. Every query must
 //! agree with the documents that its transaction reads, and must see its client's latest write.
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use fastrand::Rng;
-use resp::{Reply, encode_request};
+use resp::Reply;
 
-use crate::link::Link;
+use crate::features::{Feature, FeatureTest, Next};
+use crate::link::{Link, Received, words};
 use crate::plan::Plan;
 use crate::runner::run_seeds;
 use crate::world::World;
@@ -25,18 +26,17 @@ const FILLERS: usize = 1000;
 /// A connection with one pipeline in flight.
 struct Actor {
     link: Link,
-    requests: usize,
     /// The colour that the pipeline's transaction searches for.
     colour: &'static str,
-    until_us: u64,
 }
 
 /// Returns the parameters of the run `seed` of this scenario.
 pub fn plan(seed: u64) -> Plan {
-    Plan { retries: false, searches: true, faults_us: 4_000_000, ..crate::exactly_once::plan(seed) }
+    Plan { faults_us: 4_000_000, ..crate::exactly_once::plan(seed) }
+        .with_features(&[Feature::Search])
 }
 
-/// Returns the commands of a random change.
+/// Returns the commands of a random change in database 6. Other features leave it and the next alone.
 fn change(rng: &mut Rng) -> Vec<String> {
     let [key, other] = [(); 2].map(|()| format!("d{}", rng.usize(..DOCUMENTS)));
     let (colour, ttl_ms) = (COLOURS[rng.usize(..COLOURS.len())], rng.u32(1..200));
@@ -49,7 +49,7 @@ fn change(rng: &mut Rng) -> Vec<String> {
         12..15 => vec![format!("RENAME {key} {other}")],
         15..18 => vec![format!("COPY {key} {other} REPLACE")],
         18 => vec![format!("SET {key} string PX {ttl_ms}")],
-        19 => vec![format!("MOVE {key} 1"), "SWAPDB 0 1".to_owned(), set, "SWAPDB 0 1".to_owned()],
+        19 => vec![format!("MOVE {key} 7"), "SWAPDB 6 7".to_owned(), set, "SWAPDB 6 7".to_owned()],
         20 => vec!["FT.DROPINDEX i".to_owned(), set],
         21 if rng.u8(..8) == 0 => vec!["FLUSHALL".to_owned()],
         _ => vec![set],
@@ -62,45 +62,41 @@ fn found_keys(reply: &Reply) -> Option<Vec<Reply>> {
     Some(parts[1..].to_vec())
 }
 
-impl World {
-    /// Runs the clients while the faults last, and for a while afterwards.
-    pub fn run_search(&mut self) {
-        let mut actors = [None, None];
-        while self.violation.is_none() && self.now_us < self.plan.faults_us + TIMEOUT_US {
-            if self.now_us >= self.plan.faults_us && !self.healed {
-                self.heal();
-            }
-            self.run_until(self.now_us + POLL_US);
-            for actor in &mut actors {
-                *actor = self.poll_search_client(actor.take());
-            }
-        }
-        actors.into_iter().flatten().for_each(|it| self.close_by_client(it.link.connection));
-        if self.violation.is_none() {
-            self.await_convergence();
-        }
-        if self.violation.is_none() {
-            self.check_final_state();
-        }
+/// Runs the clients while the faults last, and for a while afterwards.
+#[derive(Default)]
+pub struct SearchTest([Option<Actor>; 2]);
+
+impl FeatureTest for SearchTest {
+    fn set_up(&mut self, world: &mut World) -> Next {
+        world.poll_after(POLL_US)
     }
 
+    fn poll(&mut self, world: &mut World) -> Next {
+        for actor in &mut self.0 {
+            *actor = world.poll_search_client(actor.take());
+        }
+        if world.now_us < world.plan.faults_us + TIMEOUT_US {
+            return world.poll_after(POLL_US);
+        }
+        self.0.iter().flatten().for_each(|actor| world.close_by_client(actor.link.connection));
+        Next::Done
+    }
+}
+
+impl World {
     /// Returns the client's next state, which is `None` while it has no connection.
     fn poll_search_client(&mut self, actor: Option<Actor>) -> Option<Actor> {
         let Some(mut actor) = actor else {
-            let link = Link::new(self.connect(None, self.master()?));
+            let link = self.link_to_master()?;
             return Some(self.send_searches(link));
         };
-        let connection = &self.connections[actor.link.connection];
-        actor.link.decode(connection.received());
-        let is_waiting = connection.open && self.now_us < actor.until_us;
-        let replies = std::mem::take(&mut actor.link.replies);
-        if replies.len() < actor.requests && is_waiting {
-            actor.link.replies = replies;
-            return Some(actor);
-        }
-        let is_complete = replies.len() == actor.requests;
-        let ([.., Reply::Array(transaction), Reply::Integer(_), own, Reply::Integer(kept)], true) =
-            (&replies[..], is_complete)
+        let replies = match actor.link.receive(self) {
+            Received::Waiting => return Some(actor),
+            Received::Replies(replies) => replies,
+            Received::Lost => Vec::new(),
+        };
+        let [.., Reply::Array(transaction), Reply::Integer(_), own, Reply::Integer(kept)] =
+            &replies[..]
         else {
             self.close_by_client(actor.link.connection);
             return None;
@@ -143,14 +139,15 @@ impl World {
         self.tally(if found.is_empty() { "nothing found" } else { "documents found" });
     }
 
-    fn send_searches(&mut self, link: Link) -> Actor {
+    fn send_searches(&mut self, mut link: Link) -> Actor {
         let colour = COLOURS[self.rng.usize(..COLOURS.len())];
         let search = |query: String| format!("FT.SEARCH i {query} NOCONTENT");
-        let swaps = self.swaps_databases();
+        let (swaps, is_alone) = (self.swaps_databases(), self.plan.features.len() == 1);
         let mut changes = || {
             let mut lines: Vec<_> =
                 (0..self.rng.u8(..3)).flat_map(|_| change(&mut self.rng)).collect();
             lines.retain(|line| swaps || !line.starts_with("SWAPDB"));
+            lines.retain(|line| is_alone || line != "FLUSHALL");
             lines
         };
         let (mut lines, inside) = (changes(), changes());
@@ -167,14 +164,9 @@ impl World {
             let fillers: String = (0..FILLERS).map(|number| format!(" d.{number} 1")).collect();
             lines.splice(..0, [format!("MSETNX{fillers}"), "FT.DROPINDEX i".to_owned()]);
         }
-        let mut bytes = BytesMut::new();
-        for line in &lines {
-            // A tab stands for a space inside an argument.
-            let args: Vec<_> = line.split(' ').map(|arg| arg.replace('\t', " ")).collect();
-            encode_request(&args, &mut bytes);
-        }
-        self.send_to_server(link.connection, bytes.freeze());
-        Actor { link, requests: lines.len(), colour, until_us: self.now_us + TIMEOUT_US }
+        lines.insert(0, "SELECT 6".to_owned());
+        link.send(self, &lines.iter().map(|line| words(line)).collect::<Vec<_>>(), TIMEOUT_US);
+        Actor { link, colour }
     }
 }
 

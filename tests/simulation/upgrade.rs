@@ -56,11 +56,8 @@ fn cluster_version(machine: &Machine) -> u16 {
 }
 
 impl World {
-    /// Installs the old binary on every machine, if this run includes an upgrade.
+    /// Installs the old binary on every machine.
     pub fn begin_upgrade(&mut self) {
-        if !self.plan.upgrades {
-            return;
-        }
         let member_count = 0..self.plan.member_count;
         self.machines.iter_mut().for_each(|machine| machine.version = OLD);
         self.upgrade = Some(Upgrade {

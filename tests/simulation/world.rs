@@ -8,6 +8,7 @@
 use std::cell::Cell;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
+use std::collections::binary_heap::PeekMut;
 
 use arakoon::node::environment::ReadPurpose;
 use arakoon::node::{Input, NodeMessage};
@@ -18,16 +19,21 @@ use fastrand::Rng;
 use crate::checker::{History, Role, Violation};
 use crate::clients::Client;
 use crate::connections::{Connection, EarlierView};
+use crate::features::{Feature, Tests};
 use crate::machine::{Effect, EffectRecorder, Machine, Process};
 use crate::members::{Changes, Lists};
 use crate::outcomes::Outcomes;
 use crate::plan::{Fault, Plan};
+use crate::runner::Counts;
 use crate::trace::Trace;
 use crate::upgrade::Upgrade;
 
 /// The number of connections between two nodes. Heartbeats and updates of the replicated clock use
 /// a separate connection from all other messages.
 pub const CHANNELS: usize = 2;
+
+/// Ends a run like a violation, but is no failure.
+pub const CUT_SHORT: &str = "cut short";
 
 /// An event in the simulator's queue.
 pub enum Event {
@@ -181,6 +187,8 @@ pub struct World {
     /// without calling them.
     pub ending: bool,
     pub healed: bool,
+    pub tests: Tests,
+    pub counts: Counts,
     pub upgrade: Option<Upgrade>,
     pub lists: Lists,
     pub changes: Changes,
@@ -194,6 +202,10 @@ pub struct World {
     pub operator_skips: bool,
     pub trace: Trace,
     pub violation: Option<Violation>,
+    /// The time of the event or poll that caused the violation.
+    pub violated_at_us: Option<u64>,
+    /// The run ends with the violation [`CUT_SHORT`] once this time has passed.
+    pub ends_at_us: u64,
     /// The ballot and hash of each entry that any node has applied, in order from index 1.
     pub applied: Vec<(Ballot, u64)>,
     /// The number of indexes that a recovery has skipped, which `applied` leaves out.
@@ -264,6 +276,8 @@ impl World {
             stalled_steps: 0,
             ending: false,
             healed: false,
+            tests: Tests::default(),
+            counts: Counts::new(),
             upgrade: None,
             lists: Lists::new(&plan),
             changes: Changes::default(),
@@ -274,6 +288,8 @@ impl World {
             operator_skips: false,
             trace: Trace::new(),
             violation: None,
+            violated_at_us: None,
+            ends_at_us: u64::MAX,
             applied: Vec::new(),
             skipped_indexes: 0,
             clock_ms: 0,
@@ -296,11 +312,6 @@ impl World {
             let after_us = world.rng.u64(..500_000);
             world.after(after_us, Event::ClientNext { client });
         }
-        if world.plan.has_proxy {
-            world.begin_proxy();
-        }
-        world.begin_upgrade();
-        world.begin_member_changes();
         for (fault, rate) in world.plan.rates.clone() {
             world.schedule_fault(fault, rate);
         }
@@ -336,69 +347,6 @@ impl World {
         }
     }
 
-    /// Runs the whole simulation: injects faults, heals the cluster, waits until it is available
-    /// and has converged, and runs the final checks.
-    pub fn run(&mut self) {
-        if self.plan.users.is_some() {
-            return self.run_users();
-        }
-        if self.plan.imports {
-            return self.run_import();
-        }
-        if self.plan.retries {
-            return self.run_retries();
-        }
-        if self.plan.searches {
-            return self.run_search();
-        }
-        if self.plan.evicts {
-            return self.run_eviction();
-        }
-        let faults_us = self.plan.faults_us;
-        if self.plan.disaster {
-            self.run_with_disaster();
-        }
-        if self.plan.is_supervised {
-            self.run_rolling_restart();
-        }
-        if self.plan.has_partial_failures {
-            self.run_partial_failures();
-        }
-        if self.plan.fills_disks {
-            self.run_full_disks();
-        }
-        if self.plan.diverges {
-            self.run_divergence();
-        }
-        let backup = self.plan.backup.then(|| self.run_with_backup());
-        self.run_until(faults_us);
-        if self.violation.is_some() {
-            return;
-        }
-        self.heal();
-        let served_by_us = self.now_us.max(self.clients_time_out_by_us) + self.plan.recovery_us();
-        while self.acknowledged_since_heal < 5 && self.violation.is_none() {
-            if self.now_us >= served_by_us {
-                let nodes = self.describe_nodes();
-                self.violate(
-                    "liveness",
-                    format!("the cluster is unavailable after healing\n{nodes}"),
-                );
-            }
-            self.run_until(self.now_us + 50_000);
-        }
-        self.await_convergence();
-        if self.violation.is_none() {
-            self.check_final_state();
-        }
-        if self.violation.is_none() {
-            self.check_blocked_clients();
-        }
-        if let Some(backup) = backup.filter(|_| self.violation.is_none()) {
-            self.check_backup(backup);
-        }
-    }
-
     /// Stops the clients, and runs until all nodes have applied the same entries.
     pub fn await_convergence(&mut self) {
         let mut equal_by_us = self.now_us + self.plan.recovery_us();
@@ -413,7 +361,7 @@ impl World {
                 equal_by_us = limit_us.min(self.now_us + self.plan.recovery_us());
             }
             if self.now_us >= equal_by_us {
-                let (nodes, proxy) = (self.describe_nodes(), self.proxy.describe());
+                let (nodes, proxy) = (self.describe_nodes(), self.describe_proxy());
                 let waiting = self.clients.iter().filter(|client| client.is_waiting()).count();
                 self.violate(
                     "liveness",
@@ -429,16 +377,28 @@ impl World {
         processes.map(|process| process.store.applied()).sum()
     }
 
+    /// Handles the events and polls the tests up to `end_us`. A poll follows the events of its time.
     pub fn run_until(&mut self, end_us: u64) {
         while self.violation.is_none() {
-            match self.queue.peek() {
-                Some(Reverse(scheduled)) if scheduled.at_us <= end_us => {}
-                _ => break,
+            let poll_us = self.tests.due_us.filter(|due_us| *due_us <= end_us);
+            let next = self.queue.peek_mut().filter(|it| it.0.at_us <= poll_us.unwrap_or(end_us));
+            match (next.map(PeekMut::pop), poll_us) {
+                (Some(Reverse(scheduled)), _) => {
+                    (self.now_us, self.current) = (scheduled.at_us, scheduled.sequence);
+                    self.handle_event(*scheduled.event);
+                }
+                (None, Some(poll_us)) => {
+                    self.now_us = self.now_us.max(poll_us);
+                    self.poll_tests();
+                }
+                (None, None) => break,
             }
-            let Some(Reverse(scheduled)) = self.queue.pop() else { break };
-            self.now_us = scheduled.at_us;
-            self.current = scheduled.sequence;
-            self.handle_event(*scheduled.event);
+            if self.now_us > self.ends_at_us {
+                self.violate(CUT_SHORT, String::new());
+            }
+        }
+        if self.violation.is_some() {
+            self.violated_at_us.get_or_insert(self.now_us);
         }
         self.now_us = self.now_us.max(end_us);
     }
@@ -635,7 +595,8 @@ impl World {
         self.stalled_steps += u64::from(held && process.driver.status().queued > 0);
         let status = process.driver.status().clone();
         let indexes = (status.chosen, status.applied);
-        if indexes != machine.progress.0 || status.chosen == status.last {
+        let queue_has_advanced = status.queued > 0 && status.last > process.status.last;
+        if indexes != machine.progress.0 || status.chosen == status.last || queue_has_advanced {
             machine.progress = (indexes, clock_us);
         }
         let leads = process.driver.replica().is_leader();
@@ -680,7 +641,9 @@ impl World {
         if let Some(index) = status.conflict {
             self.violate("one history", format!("n{} reports a conflict at {index}", node + 1));
         }
-        if let Some((index, other)) = status.snapshot_mismatch.filter(|_| !self.plan.diverges) {
+        if let Some((index, other)) =
+            status.snapshot_mismatch.filter(|_| !self.plan.has(Feature::Divergence))
+        {
             self.violate(
                 "snapshot hashes",
                 format!("n{} differs from {other} at {index}", node + 1),
@@ -801,7 +764,7 @@ impl World {
     pub fn has_converged(&mut self) -> bool {
         let now_us = self.now_us;
         let busy = self.clients.iter().any(Client::is_waiting)
-            || self.proxy.is_busy(self.plan.seed)
+            || self.proxy.is_busy()
             || !self.is_upgrade_complete()
             || !self.are_members_settled();
         let mut applied = Vec::new();

@@ -11,6 +11,7 @@ use super::keys::databases::{DATABASES_MIN, Databases};
 use super::keys::deletion_record::RangeDeletion;
 use super::keys::meta::{Database, Meta};
 use super::{Keyspace, Maxmemory, OnceQueue, SessionQueue};
+use crate::planted::{Bug, plants};
 use crate::store::RowsMut;
 
 /// The state that a rollback restores.
@@ -163,7 +164,9 @@ impl Keyspace<'_> {
         }
         (self.deletions, self.changes) = (before.deletions, before.changes);
         self.effects.ready_keys.truncate(before.ready_keys);
-        self.effects.published.truncate(before.published);
+        if !plants(Bug::RollbackKeepsMessages) {
+            self.effects.published.truncate(before.published);
+        }
         self.effects.sizes.truncate(before.sizes);
         self.effects.moves.truncate(before.moves);
         self.effects.event_classes = before.events;

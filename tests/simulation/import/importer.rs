@@ -149,7 +149,7 @@ impl World {
                 // The real sender splits a request only after a limit error, so no node applies it
                 // whole. That holds here because it has never been sent.
                 if is_unsent && self.rng.bool() && queue.split_oldest() {
-                    self.import.count("request split");
+                    self.tally("request split");
                 }
             }
             if self.import.is_cut_over && *next == self.import.produced && queue.backlog().0 == 0 {
@@ -166,7 +166,7 @@ impl World {
         let status = || parse_status(&reply).expect("the reply is a status");
         self.import.importer.phase = match phase {
             Phase::Intrude(copying) if error.starts_with("IMPORTING") => {
-                self.import.count("client refused");
+                self.tally("client refused");
                 Phase::Copy(copying)
             }
             Phase::Prepare if error.starts_with("IMPORTING") => Phase::Status,
@@ -187,7 +187,7 @@ impl World {
                     self.violate("the import runs", format!("run {run} found {record:?}"));
                 }
                 if record.groups > 0 {
-                    self.import.count("import resumed");
+                    self.tally("import resumed");
                 }
                 let offset =
                     |name: &str| record.position(name.as_bytes()).map_or(0, |it| it.offset);
@@ -199,7 +199,7 @@ impl World {
             }
             Phase::Copy(mut copying) => {
                 if reply != Reply::OK {
-                    self.import.count("duplicate request");
+                    self.tally("duplicate request");
                 }
                 copying.queue.confirm();
                 Phase::Copy(copying)

@@ -12,10 +12,11 @@ use arakoon::keyspace::{ImportRecord, ImportState, ReadError, View};
 use arakoon::store::Rows;
 
 use self::importer::Importer;
+use crate::features::{Feature, FeatureTest, Next};
 use crate::panics::Panics;
-use crate::plan::{Fault, Plan};
+use crate::plan::Plan;
 use crate::runner::run_seeds;
-use crate::users::{Counts, read_list};
+use crate::users::read_list;
 use crate::world::World;
 
 const SOURCES: [&str; 2] = ["a", "b"];
@@ -30,14 +31,9 @@ pub struct Scenario {
     produced: [u64; 2],
     /// Whether the sources have produced their last groups.
     is_cut_over: bool,
-    pub counts: Counts,
 }
 
 impl Scenario {
-    fn count(&mut self, what: &'static str) {
-        *self.counts.entry(what).or_default() += 1;
-    }
-
     /// Returns the commands of a source's group, each with its database.
     fn group(&self, source: usize, number: u64) -> Vec<(u32, String)> {
         let name = SOURCES[source];
@@ -62,11 +58,9 @@ impl Scenario {
 
 /// Returns the parameters of the run `seed` of this scenario.
 pub fn plan(seed: u64) -> Plan {
-    let mut plan = Plan { imports: true, upgrades: false, ..Plan::new(seed) };
-    (plan.clients, plan.stale_clients, plan.caching_clients) = (0, 0, 0);
-    (plan.disaster, plan.panics, plan.faults_us) = (false, Panics::Nowhere, 12_000_000);
+    let mut plan = Plan::new(seed).with_features(&[Feature::Import]);
+    (plan.panics, plan.faults_us) = (Panics::Nowhere, 12_000_000);
     plan.lease_us = plan.lease_us.min(500_000);
-    plan.rates.retain(|(fault, _)| *fault != Fault::DisconnectClient);
     plan
 }
 
@@ -99,45 +93,46 @@ fn read_copied(rows: &dyn Rows, name: &str) -> Result<Copied, ReadError> {
     })
 }
 
-impl World {
-    /// Runs the importer while the faults last, and then until it has finished the import.
-    pub fn run_import(&mut self) {
-        while self.violation.is_none() && self.now_us < self.plan.faults_us {
-            let source = self.rng.usize(..16);
-            if let Some(produced) = self.import.produced.get_mut(source) {
-                *produced += 1;
-            }
-            if self.rng.u32(..400) == 0 {
-                self.restart_importer();
-            }
-            self.poll_import();
-        }
-        if self.violation.is_some() {
-            return;
-        }
-        self.heal();
-        self.import.produced.iter_mut().for_each(|produced| *produced += 1);
-        self.import.is_cut_over = true;
-        let deadline_us = self.now_us + 4 * self.plan.recovery_us();
-        while self.violation.is_none() && !self.has_deleted_overdue_keys() {
-            if self.now_us >= deadline_us {
-                let nodes = self.describe_nodes();
-                self.violate("liveness", format!("the import has not ended\n{nodes}"));
-            }
-            self.poll_import();
-        }
-        self.await_convergence();
-        if self.violation.is_none() {
-            self.check_final_state();
-            (0..SOURCES.len()).for_each(|source| self.check_imported_journal(source));
-        }
+/// Runs the importer while the faults last, and then until it has finished the import.
+pub struct ImportTest;
+
+impl FeatureTest for ImportTest {
+    fn set_up(&mut self, world: &mut World) -> Next {
+        world.advance_sources();
+        world.poll_after(POLL_US)
     }
 
-    fn poll_import(&mut self) {
-        self.run_until(self.now_us + POLL_US);
-        self.poll_importer();
-        if self.rng.u8(..4) == 0 {
-            SOURCES.iter().for_each(|name| self.check_counts(name));
+    fn poll(&mut self, world: &mut World) -> Next {
+        if world.healed && !std::mem::replace(&mut world.import.is_cut_over, true) {
+            world.import.produced.iter_mut().for_each(|produced| *produced += 1);
+        }
+        world.poll_importer();
+        if world.rng.u8(..4) == 0 {
+            SOURCES.iter().for_each(|name| world.check_counts(name));
+        }
+        if world.now_us < world.plan.faults_us {
+            world.advance_sources();
+        } else if world.has_deleted_overdue_keys() {
+            return Next::Done;
+        }
+        world.require_progress(4, "the import has not ended");
+        world.poll_after(POLL_US)
+    }
+
+    fn check(&mut self, world: &mut World) {
+        (0..SOURCES.len()).for_each(|source| world.check_imported_journal(source));
+    }
+}
+
+impl World {
+    /// Sometimes lets a source produce a group, or restarts the importer.
+    fn advance_sources(&mut self) {
+        let source = self.rng.usize(..16);
+        if let Some(produced) = self.import.produced.get_mut(source) {
+            *produced += 1;
+        }
+        if self.rng.u32(..400) == 0 {
+            self.restart_importer();
         }
     }
 

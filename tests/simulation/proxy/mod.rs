@@ -15,6 +15,7 @@ use resp::Reply;
 
 use self::steady::SteadyClient;
 use crate::checker::operation::HIDDEN_BY_PROXY;
+use crate::features::Feature;
 use crate::link::Link;
 use crate::panics::Panics;
 use crate::plan::{Fault, Plan};
@@ -26,24 +27,25 @@ const TICK_US: u64 = 5_000;
 
 /// Returns the parameters of the run `seed` of this scenario.
 pub fn plan(seed: u64) -> Plan {
-    let mut plan = Plan { has_proxy: true, upgrades: false, ..Plan::new(seed) };
-    (plan.disaster, plan.panics, plan.faults_us) = (false, Panics::Nowhere, 8_000_000);
-    (plan.clients, plan.stale_clients, plan.workload.ranges) = (plan.clients.min(4), 0, false);
-    if lets_sessions_expire(seed) {
+    let mut plan = Plan::new(seed).with_features(&[Feature::Proxy, Feature::Clients]);
+    (plan.panics, plan.faults_us) = (Panics::Nowhere, 8_000_000);
+    (plan.clients, plan.expires_sessions) = (plan.clients.min(4), seed % 4 == 3);
+    if plan.expires_sessions {
         (plan.clients, plan.caching_clients) = (1, 0);
     }
     plan.lease_us = plan.lease_us.min(500_000);
+    adjust(plan)
+}
+
+/// Removes the clients and faults that do not go with the proxy, and makes failovers frequent.
+pub fn adjust(mut plan: Plan) -> Plan {
+    (plan.stale_clients, plan.replica_readers, plan.workload.ranges) = (0, 0, false);
     // The errors of a full disk are meant to reach clients. A wall clock that jumps while all nodes are
     // down moves the replicated clock, and so expires sessions.
     plan.rates.retain(|(fault, _)| {
         !matches!(fault, Fault::DisconnectClient | Fault::FullDisk | Fault::WallJump)
     });
     plan.at_least(Fault::Kill, 0.5)
-}
-
-/// Returns whether relays stop for so long that their sessions expire.
-fn lets_sessions_expire(seed: u64) -> bool {
-    seed % 4 == 3
 }
 
 /// One client's relay.
@@ -84,21 +86,13 @@ impl Proxy {
     }
 
     /// Returns whether a steady client is waiting, or has jobs left to take.
-    pub fn is_busy(&self, seed: u64) -> bool {
-        (0..self.steady.len()).any(|number| self.has_work(number, seed))
+    pub fn is_busy(&self) -> bool {
+        (0..self.steady.len()).any(|number| self.has_work(number))
     }
 
-    /// Describes each steady client, and the replies that it has got to its pipeline.
-    pub fn describe(&self) -> String {
-        self.steady
-            .iter()
-            .map(|(client, link)| format!("{client:?} {:?}\n", link.replies))
-            .collect()
-    }
-
-    fn has_work(&self, number: usize, seed: u64) -> bool {
+    fn has_work(&self, number: usize) -> bool {
         let (client, producer) = (&self.steady[number].0, &self.steady[number - number % 2].0);
-        !client.is_between_tasks() || client.jobs != producer.jobs && !lets_sessions_expire(seed)
+        !client.is_between_tasks() || client.jobs != producer.jobs && !client.may_skip_jobs()
     }
 
     fn end_behind(&mut self, upstream: usize) -> Option<(usize, &mut End)> {
@@ -108,9 +102,27 @@ impl Proxy {
 }
 
 impl World {
+    /// Describes each steady client, the replies that it has got to its pipeline, and its session.
+    pub fn describe_proxy(&self) -> String {
+        let describe = |(client, link): &(SteadyClient, Link)| {
+            let upstream = self.proxy.ends[&link.connection].upstream.map(|(connection, _)| {
+                let node = self.connections[connection].node;
+                let process = self.machines[node].process.as_ref();
+                let end = process.and_then(|process| process.sessions.ends.get(&connection));
+                format!("n{}: {:?}", node + 1, end.map(|end| end.describe()))
+            });
+            format!("{client:?} {:?} {upstream:?}\n", link.replies)
+        };
+        self.proxy.steady.iter().map(describe).collect()
+    }
+
     pub fn begin_proxy(&mut self) {
         for number in 0..4 {
-            let client = SteadyClient::new(number, lets_sessions_expire(self.plan.seed));
+            let client = SteadyClient::new(
+                number,
+                self.plan.expires_sessions,
+                self.plan.has(Feature::Eviction),
+            );
             let link = Link::new(self.connect_to_proxy(None));
             self.proxy.steady.push((client, link));
         }
@@ -122,6 +134,14 @@ impl World {
             (self.add_connection(client, usize::MAX), Relay::new(self.proxy.context.clone()));
         self.proxy.ends.insert(connection, End { relay, upstream: None, stopped_until_us: 0 });
         connection
+    }
+
+    /// Ends the relay of a client that has closed its connection.
+    pub fn close_relay(&mut self, front: usize) {
+        self.connections[front].open = false;
+        if let Some((upstream, _)) = self.proxy.ends.remove(&front).and_then(|end| end.upstream) {
+            self.close_by_client(upstream);
+        }
     }
 
     pub fn send_to_proxy(&mut self, front: usize, bytes: &[u8]) {
@@ -150,7 +170,7 @@ impl World {
     pub fn check_reply_of_proxy(&mut self, client: usize, reply: &Reply) {
         if let Reply::Error(text) = reply
             && HIDDEN_BY_PROXY.iter().any(|code| text.starts_with(code))
-            && !lets_sessions_expire(self.plan.seed)
+            && !self.plan.expires_sessions
         {
             self.violate("hidden failovers", format!("client {client} got {text}"));
         }
@@ -207,9 +227,9 @@ impl World {
             self.poll_steady_client(number);
         }
         let counters = &self.proxy.context.counters;
-        self.users.counts.insert("reply recovered", counters.recovered_replies.get());
-        self.users.counts.insert("outcome unknown", counters.uncertain_requests.get());
-        self.users.counts.insert("job taken", self.proxy.steady[1].0.jobs.iter().sum());
+        self.counts.insert("reply recovered", counters.recovered_replies.get());
+        self.counts.insert("outcome unknown", counters.uncertain_requests.get());
+        self.counts.insert("job taken", self.proxy.steady[1].0.jobs.iter().sum());
     }
 
     fn find_route(&mut self) {
@@ -242,7 +262,7 @@ impl World {
             && self.now_us >= end.stopped_until_us
         {
             end.relay.lose_node(self.now_us, "broken");
-            if lets_sessions_expire(self.plan.seed) && self.rng.u8(..3) == 0 {
+            if self.plan.expires_sessions && self.rng.u8(..3) == 0 {
                 end.stopped_until_us = self.now_us + 2_500_000;
             }
             self.close_by_client(upstream);
@@ -250,7 +270,7 @@ impl World {
     }
 
     fn poll_steady_client(&mut self, number: usize) {
-        let goes_on = !self.healed || self.proxy.has_work(number, self.plan.seed);
+        let goes_on = !self.healed || self.proxy.has_work(number);
         let (client, link) = &mut self.proxy.steady[number];
         link.decode(self.connections[link.connection].received());
         if client.in_flight() == 0 && goes_on {

@@ -24,6 +24,8 @@ pub struct SteadyClient {
     number: usize,
     /// Whether the proxy may be stopped for longer than the nodes keep its sessions.
     may_fail: bool,
+    /// Whether writes may get OOM.
+    may_lack_memory: bool,
     /// The number of pipelines that have failed. Each failure starts a new counter.
     pub failures: u64,
     count: u64,
@@ -37,8 +39,13 @@ pub struct SteadyClient {
 }
 
 impl SteadyClient {
-    pub fn new(number: usize, may_fail: bool) -> SteadyClient {
-        SteadyClient { number, may_fail, ..SteadyClient::default() }
+    pub fn new(number: usize, may_fail: bool, may_lack_memory: bool) -> SteadyClient {
+        SteadyClient { number, may_fail, may_lack_memory, ..SteadyClient::default() }
+    }
+
+    /// Returns whether pushing a job may fail.
+    pub fn may_skip_jobs(&self) -> bool {
+        self.may_fail || self.may_lack_memory
     }
 
     pub fn in_flight(&self) -> usize {
@@ -135,7 +142,12 @@ impl SteadyClient {
     pub fn check(&mut self, replies: &[Reply]) -> Result<(), String> {
         let expected = std::mem::take(&mut self.expected);
         let has_failed = |reply: &Reply| matches!(reply, Reply::Error(_));
-        if self.may_fail && replies.iter().any(has_failed) {
+        // The group is missing if its creation got OOM.
+        let lacks_memory =
+            |reply: &Reply| ["OOM ", "NOGROUP "].iter().any(|it| flatten(reply).contains(it));
+        if self.may_fail && replies.iter().any(has_failed)
+            || self.may_lack_memory && replies.iter().any(lacks_memory)
+        {
             (self.failures, self.count) = (self.failures + 1, 0);
             self.sequel = vec![("RESET".to_owned(), "RESET".to_owned())];
             self.sequel.push(("SELECT 4".to_owned(), "OK".to_owned()));
@@ -166,6 +178,6 @@ impl SteadyClient {
             return text == "nil";
         };
         let before = std::mem::replace(&mut self.jobs[queue], job);
-        job == before + 1 || self.may_fail && job > before
+        job == before + 1 || self.may_skip_jobs() && job > before
     }
 }

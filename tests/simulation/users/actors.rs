@@ -210,7 +210,7 @@ impl World {
             }
             Request::Intrude => {
                 let users = self.process(node).map(|it| it.sessions.shared().users.current());
-                self.users.count(match users.is_some_and(|it| it.knowledge != Knowledge::Known) {
+                self.tally(match users.is_some_and(|it| it.knowledge != Knowledge::Known) {
                     true => "stranger refused by a node that does not know the users",
                     false => "stranger refused by a node that knows the users",
                 });
@@ -224,9 +224,9 @@ impl World {
             Request::Append(element) if is_denied => {
                 match error {
                     Some(text) if text.contains("rolled back") => {
-                        self.users.count("transaction denied when applied");
+                        self.tally("transaction denied when applied");
                     }
-                    Some(text) if text.contains("in script") => self.users.count("script denied"),
+                    Some(text) if text.contains("in script") => self.tally("script denied"),
                     _ => {}
                 }
                 self.users.outcomes.insert(element, Outcome::Denied);
@@ -239,8 +239,8 @@ impl World {
                 let what = format!("n{} showed a user the mark of its own revocation", node + 1);
                 self.violate("rights hold", what);
             }
-            Request::Read if error.is_none() => self.users.count("read checked"),
-            Request::Wait if is_denied => self.users.count("waiter denied"),
+            Request::Read if error.is_none() => self.tally("read checked"),
+            Request::Wait if is_denied => self.tally("waiter denied"),
             Request::Read | Request::Wait => {}
         }
         error.is_none() || is_denied

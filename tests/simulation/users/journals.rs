@@ -50,7 +50,7 @@ impl World {
         }
         for (element, outcome) in std::mem::take(&mut self.users.outcomes) {
             if outcome == Outcome::Denied {
-                self.users.count("denied write looked up");
+                self.tally("denied write looked up");
             }
             if written.contains(&element) != (outcome == Outcome::Acknowledged) {
                 let what = format!("{element} was {outcome:?}, but the journal disagrees");
@@ -66,7 +66,7 @@ impl World {
                 GRANTED => is_revoked = false,
                 REVOKED => {
                     is_revoked = true;
-                    self.users.count("revocation in a journal");
+                    self.tally("revocation in a journal");
                 }
                 _ if is_revoked => {
                     self.violate(
@@ -74,10 +74,10 @@ impl World {
                         format!("{element} was written after a revocation"),
                     );
                 }
-                "command" => self.users.count("command in a journal"),
-                "transaction" => self.users.count("transaction in a journal"),
-                "script" => self.users.count("script in a journal"),
-                _ => self.users.count("waiter in a journal"),
+                "command" => self.tally("command in a journal"),
+                "transaction" => self.tally("transaction in a journal"),
+                "script" => self.tally("script in a journal"),
+                _ => self.tally("waiter in a journal"),
             }
         }
     }

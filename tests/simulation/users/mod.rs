@@ -23,6 +23,7 @@ use self::actors::Actor;
 use self::journals::Outcome;
 pub use self::journals::read_list;
 use self::revoked::Revoked;
+use crate::features::{Feature, FeatureTest, Next};
 use crate::panics::Panics;
 use crate::plan::{Fault, Plan};
 use crate::runner::run_seeds;
@@ -46,9 +47,6 @@ pub enum FirstUsers {
     Config,
 }
 
-/// How often each kind of check had something to check.
-pub type Counts = BTreeMap<&'static str, u64>;
-
 /// The state of the scenario.
 #[derive(Default)]
 pub struct Scenario {
@@ -63,13 +61,6 @@ pub struct Scenario {
     /// Whether the deletion of [`DELETED`] was acknowledged.
     has_deleted: bool,
     revoked: Revoked,
-    pub counts: Counts,
-}
-
-impl Scenario {
-    pub fn count(&mut self, what: &'static str) {
-        *self.counts.entry(what).or_default() += 1;
-    }
 }
 
 /// Returns the parameters of the run `seed` of this scenario.
@@ -77,12 +68,13 @@ pub fn plan(seed: u64) -> Plan {
     let mut plan = Plan::new(seed);
     let has_config = seed % 2 == 1;
     plan.users = Some(if has_config { FirstUsers::Config } else { FirstUsers::Commands });
-    plan.upgrades &= has_config;
-    (plan.clients, plan.stale_clients, plan.caching_clients) = (0, 0, 0);
-    (plan.disaster, plan.panics, plan.faults_us) = (false, Panics::Nowhere, 12_000_000);
+    let upgrades = plan.has(Feature::Upgrade) && has_config;
+    plan = plan.with_features(&[Feature::Users]);
+    plan.features.extend(upgrades.then_some(Feature::Upgrade));
+    (plan.panics, plan.faults_us) = (Panics::Nowhere, 12_000_000);
     plan.lease_us = plan.lease_us.min(500_000);
     plan.snapshot_every_bytes = 8 << 10;
-    plan.rates.retain(|(fault, _)| !matches!(fault, Fault::DisconnectClient | Fault::Wipe));
+    plan.rates.retain(|(fault, _)| *fault != Fault::Wipe);
     plan.rates.push((Fault::Wipe, 0.3));
     plan
 }
@@ -104,40 +96,41 @@ pub fn seed_of(plan: &Plan) -> Arc<Seed> {
     Arc::new(Seed::new(users, Some(password)).expect("the users are few"))
 }
 
-impl World {
-    /// Runs the clients while the faults last, and then until each has had a reply from the healed
-    /// cluster.
-    pub fn run_users(&mut self) {
-        self.users.actors = actors::all();
-        self.users.is_set_up = self.plan.users == Some(FirstUsers::Config);
-        while self.violation.is_none() && self.now_us < self.plan.faults_us {
-            self.poll_users();
-        }
-        if self.violation.is_some() {
-            return;
-        }
-        self.heal();
-        let deadline_us = self.now_us + 2 * self.plan.recovery_us();
-        self.users.actors.iter_mut().for_each(|actor| actor.is_served = false);
-        while self.violation.is_none() && !self.users.actors.iter().all(|actor| actor.is_served) {
-            if self.now_us >= deadline_us {
-                let nodes = self.describe_nodes();
-                self.violate("liveness", format!("a user is not served after healing\n{nodes}"));
-            }
-            self.poll_users();
-        }
-        self.disconnect_actors();
-        self.end_revoked_login();
-        self.await_convergence();
-        if self.violation.is_none() {
-            self.check_final_state();
-            (0..self.plan.member_count).for_each(|node| self.check_enforced_users(node));
-            self.check_journals();
-        }
+/// Runs the clients while the faults last, and then until each has had a reply from the healed cluster.
+#[derive(Default)]
+pub struct UsersTest {
+    has_seen_healing: bool,
+}
+
+impl FeatureTest for UsersTest {
+    fn set_up(&mut self, world: &mut World) -> Next {
+        world.users.actors = actors::all();
+        world.users.is_set_up = world.plan.users == Some(FirstUsers::Config);
+        world.poll_after(POLL_US)
     }
 
+    fn poll(&mut self, world: &mut World) -> Next {
+        if world.healed && !std::mem::replace(&mut self.has_seen_healing, true) {
+            world.users.actors.iter_mut().for_each(|actor| actor.is_served = false);
+        }
+        world.poll_users();
+        if world.healed && world.users.actors.iter().all(|actor| actor.is_served) {
+            world.disconnect_actors();
+            world.end_revoked_login();
+            return Next::Done;
+        }
+        world.require_progress(2, "a user is not served");
+        world.poll_after(POLL_US)
+    }
+
+    fn check(&mut self, world: &mut World) {
+        (0..world.plan.member_count).for_each(|node| world.check_enforced_users(node));
+        world.check_journals();
+    }
+}
+
+impl World {
     fn poll_users(&mut self) {
-        self.run_until(self.now_us + POLL_US);
         // A node that has merely not applied the first password yet is rightly open.
         self.users.is_protected = self.users.is_protected
             || self.plan.users == Some(FirstUsers::Config)
@@ -158,7 +151,7 @@ impl World {
             self.violate("users follow rows", what);
         }
         if self.healed && self.users.has_deleted && self.has_converged() {
-            self.users.count("deleted user looked up");
+            self.tally("deleted user looked up");
             if enforced.table.get(DELETED.as_bytes()).is_some() {
                 self.violate("seeded once", format!("the deleted user is back on n{}", node + 1));
             }
@@ -168,7 +161,7 @@ impl World {
     /// Checks the users of a node that has installed a snapshot.
     pub fn check_users_after_snapshot(&mut self, node: usize) {
         if self.plan.users.is_some() {
-            self.users.count("snapshot installed");
+            self.tally("snapshot installed");
             self.check_enforced_users(node);
         }
     }
@@ -178,7 +171,7 @@ impl World {
         let (Some(_), Value::Batch(batch)) = (self.plan.users, &entry.value) else { return };
         let holds = |text: &str| batch.windows(text.len()).any(|it| it == text.as_bytes());
         if holds("SETUSER") {
-            self.users.count("logged change searched for passwords");
+            self.tally("logged change searched for passwords");
         }
         if holds(SECRET) {
             self.violate("no password in the log", format!("entry {} holds one", entry.index));

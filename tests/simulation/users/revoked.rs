@@ -54,7 +54,7 @@ impl World {
             None if is_open && self.now_us < attempt.until_us => {}
             None | Some(Reply::Error(_)) => {
                 if attempt.is_logged_in && !is_open {
-                    self.users.count("login with a revoked password ended");
+                    self.tally("login with a revoked password ended");
                 }
                 self.end_revoked_login();
             }

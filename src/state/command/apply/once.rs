@@ -24,6 +24,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::scripting;
 use crate::command::users::DeniedIn;
 use crate::keyspace::ReadError;
+use crate::planted::{Bug, plants};
 use crate::store::StoreError;
 
 /// How many expired ids each request may delete. It exceeds 1 so that deletion keeps up with any
@@ -130,7 +131,7 @@ impl Applying<'_> {
             return Ok(false);
         }
         if self.keyspace.maxmemory().is_out_of_memory && !has_changed && has_oom_reply(outcome) {
-            return Ok(true);
+            return Ok(!plants(Bug::OnceStoresOutOfMemory));
         }
         scripting::is_missing(&self.keyspace.view(), call.spec(), call.args())
             .map_err(ReadError::into_store_error)

@@ -1,0 +1,231 @@
+//! The features that a run can exercise, and the order in which their tests run.
+//!
+//! A plan names a set of features. Most scenarios fix that set, and `mixed.rs` lets the seed pick it.
+
+use crate::models::{Collection, Document, ModelTest};
+use crate::world::World;
+use crate::{backup, clients, eviction, exactly_once, import, publish, search, users};
+
+/// The features, in the order in which they are set up, polled and checked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Feature {
+    /// The usual clients go through the proxy, as do half of the other features' connections.
+    Proxy,
+    /// The cluster starts with an old program and is upgraded during the run.
+    Upgrade,
+    Members,
+    /// The usual clients, whose history `tests/checker` judges.
+    Clients,
+    /// AK.ONCE, feeds and atomic scripts.
+    Retries,
+    Json,
+    /// Strings and collections whose sizes are close to the keyspace's thresholds.
+    Collections,
+    Publish,
+    Search,
+    Eviction,
+    Users,
+    Import,
+    Backup,
+    /// A majority is lost for good, and `recover` starts a new cluster.
+    Disaster,
+    RollingRestart,
+    PartialFailures,
+    FullDisks,
+    Divergence,
+}
+
+impl Feature {
+    pub const ALL: [Feature; 18] = [
+        Feature::Proxy,
+        Feature::Upgrade,
+        Feature::Members,
+        Feature::Clients,
+        Feature::Retries,
+        Feature::Json,
+        Feature::Collections,
+        Feature::Publish,
+        Feature::Search,
+        Feature::Eviction,
+        Feature::Users,
+        Feature::Import,
+        Feature::Backup,
+        Feature::Disaster,
+        Feature::RollingRestart,
+        Feature::PartialFailures,
+        Feature::FullDisks,
+        Feature::Divergence,
+    ];
+
+    /// Returns whether one run may have both features.
+    pub fn goes_with(self, other: Feature) -> bool {
+        self == other || !self.excludes(other) && !other.excludes(self)
+    }
+
+    fn excludes(self, other: Feature) -> bool {
+        match self {
+            // No other client logs in.
+            Feature::Users => other != Feature::Upgrade,
+            // An open import refuses all other writes.
+            Feature::Import => true,
+            // The old program lacks the commands of the others.
+            Feature::Upgrade => {
+                !matches!(other, Feature::Clients | Feature::Users | Feature::Backup)
+            }
+            // The simulated backup knows only the first members.
+            Feature::Backup => other == Feature::Members,
+            // A recovery makes a new cluster, and the other scripts decide when the faults end.
+            Feature::Disaster
+            | Feature::RollingRestart
+            | Feature::PartialFailures
+            | Feature::FullDisks
+            | Feature::Divergence => other != Feature::Clients,
+            _ => false,
+        }
+    }
+
+    fn test(self, world: &mut World) -> Box<dyn FeatureTest> {
+        match self {
+            Feature::Proxy => Box::new(Script(World::begin_proxy)),
+            Feature::Upgrade => Box::new(Script(World::begin_upgrade)),
+            Feature::Members => Box::new(Script(World::begin_member_changes)),
+            Feature::Clients => Box::<clients::ClientsTest>::default(),
+            Feature::Retries => Box::<exactly_once::RetriesTest>::default(),
+            Feature::Json => Box::<ModelTest<Document>>::default(),
+            Feature::Collections => Box::<ModelTest<Collection>>::default(),
+            Feature::Publish => Box::<publish::PublishTest>::default(),
+            Feature::Search => Box::<search::SearchTest>::default(),
+            Feature::Eviction => Box::<eviction::EvictionTest>::default(),
+            Feature::Users => Box::<users::UsersTest>::default(),
+            Feature::Import => Box::new(import::ImportTest),
+            Feature::Backup => Box::new(backup::BackupTest::new(world)),
+            Feature::Disaster => Box::new(Script(World::run_with_disaster)),
+            Feature::RollingRestart => Box::new(Script(World::run_rolling_restart)),
+            Feature::PartialFailures => Box::new(Script(World::run_partial_failures)),
+            Feature::FullDisks => Box::new(Script(World::run_full_disks)),
+            Feature::Divergence => Box::new(Script(World::run_divergence)),
+        }
+    }
+}
+
+/// When a test wants to be polled again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Next {
+    /// At this simulated time, in microseconds.
+    At(u64),
+    /// As soon as the faults have ended.
+    AtHealing,
+    /// Never. The run ends when the faults are over and all tests have said this.
+    Done,
+}
+
+/// The clients and checks of one feature. A test reports a failure with [`World::violate`].
+pub trait FeatureTest {
+    /// Starts the test. It may run the simulation itself, which polls the tests before it.
+    fn set_up(&mut self, world: &mut World) -> Next;
+
+    /// Handles replies and sends requests. After healing, it must be done or fail within a bound.
+    fn poll(&mut self, _world: &mut World) -> Next {
+        Next::Done
+    }
+
+    /// Checks the cluster after it has converged and passed the audit.
+    fn check(&mut self, _world: &mut World) {}
+}
+
+/// A test that only schedules events, or injects its own faults step by step.
+struct Script(fn(&mut World));
+
+impl FeatureTest for Script {
+    fn set_up(&mut self, world: &mut World) -> Next {
+        self.0(world);
+        Next::Done
+    }
+}
+
+/// The tests of a run. One is `None` while it is being called.
+#[derive(Default)]
+pub struct Tests {
+    all: Vec<(Next, Option<Box<dyn FeatureTest>>)>,
+    /// The earliest time at which one wants to be polled.
+    pub due_us: Option<u64>,
+}
+
+impl Tests {
+    /// Returns whether all tests but the one that is being polled are done.
+    pub fn are_others_done(&self) -> bool {
+        self.all.iter().all(|(next, _)| *next == Next::Done)
+    }
+
+    fn update_due_time(&mut self) {
+        let time = |next: Next| if let Next::At(at_us) = next { Some(at_us) } else { None };
+        self.due_us = self.all.iter().filter_map(|(next, _)| time(*next)).min();
+    }
+}
+
+impl World {
+    /// Runs the whole simulation: injects faults, heals the cluster, waits until all tests are done
+    /// and the nodes have converged, and runs the final checks.
+    pub fn run(&mut self) {
+        for feature in self.plan.features.clone() {
+            let mut test = feature.test(self);
+            let next = test.set_up(self);
+            self.tests.all.push((next, Some(test)));
+            self.tests.update_due_time();
+        }
+        self.run_until(self.plan.faults_us);
+        if self.violation.is_some() {
+            return;
+        }
+        self.heal();
+        self.poll_tests();
+        while let Some(due_us) = self.tests.due_us.filter(|_| self.violation.is_none()) {
+            self.run_until(due_us);
+        }
+        self.await_convergence();
+        if self.violation.is_none() {
+            self.check_final_state();
+        }
+        for mut test in std::mem::take(&mut self.tests).all.into_iter().filter_map(|it| it.1) {
+            if self.violation.is_none() {
+                test.check(self);
+            }
+        }
+    }
+
+    /// Polls the tests that are due.
+    pub fn poll_tests(&mut self) {
+        for number in 0..self.tests.all.len() {
+            let is_due = match self.tests.all[number].0 {
+                Next::At(at_us) => at_us <= self.now_us,
+                Next::AtHealing => self.healed,
+                Next::Done => false,
+            };
+            if is_due && let Some(mut test) = self.tests.all[number].1.take() {
+                self.tests.all[number].0 = Next::Done;
+                let next = test.poll(self);
+                self.tests.all[number] = (next, Some(test));
+            }
+        }
+        self.tests.update_due_time();
+    }
+
+    /// Asks for the next poll after a pause.
+    pub fn poll_after(&self, pause_us: u64) -> Next {
+        Next::At(self.now_us + pause_us)
+    }
+
+    /// Fails if the faults ended longer ago than a test may need, which is this many times as long as
+    /// the cluster may take to serve again.
+    pub fn require_progress(&mut self, times: u64, what: &str) {
+        if self.healed && self.now_us >= self.plan.faults_us + times * self.plan.recovery_us() {
+            let nodes = self.describe_nodes();
+            self.violate("liveness", format!("{what} after healing\n{nodes}"));
+        }
+    }
+
+    /// Counts an event that a test is meant to cause.
+    pub fn tally(&mut self, what: &'static str) {
+        *self.counts.entry(what).or_default() += 1;
+    }
+}
