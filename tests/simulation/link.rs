@@ -3,6 +3,7 @@
 use bytes::BytesMut;
 use resp::{Reply, ReplyDecoder, encode_request};
 
+use crate::checker::{Response, operation};
 use crate::features::Feature;
 use crate::world::World;
 
@@ -12,6 +13,14 @@ pub type Request = Vec<String>;
 /// Splits a command at its spaces. A tab stands for a space inside an argument.
 pub fn words(line: &str) -> Request {
     line.split(' ').map(|word| word.replace('\t', " ")).collect()
+}
+
+/// Returns what a reply says about its request. A request without keys gets READONLY instead of MOVED.
+pub fn classify(reply: Reply) -> Response {
+    match &reply {
+        Reply::Error(text) if text.starts_with("READONLY ") => Response::Refused { master: None },
+        _ => operation::classify(reply),
+    }
 }
 
 /// The state of the pipeline in flight.

@@ -15,9 +15,8 @@ use parking_lot::Mutex;
 use resp::Reply;
 
 use crate::checker::Response;
-use crate::checker::operation::classify;
 use crate::features::{FeatureTest, Next};
-use crate::link::{Link, Received, Request, words};
+use crate::link::{Link, Received, Request, classify, words};
 use crate::world::World;
 
 /// This is also the delay of a message between two nodes.

@@ -17,9 +17,8 @@ pub use self::collection::Collection;
 pub use self::document::Document;
 use crate::checker::Response;
 use crate::checker::audit::AUDITED_FEEDS;
-use crate::checker::operation::classify;
 use crate::features::{Feature, FeatureTest, Next};
-use crate::link::{Link, Received, Request, words};
+use crate::link::{Link, Received, Request, classify, words};
 use crate::sizes::Sizes;
 use crate::world::World;
 
