@@ -128,6 +128,10 @@ impl Archiver {
             names.iter().map(String::as_str).filter(|name| !is_scrap(name)).collect();
         if salvages {
             stored.manifest = salvage(&*storage, &listing.names(), None)?;
+            // A process that was killed may have left any of these files unsaved.
+            for name in listed_names(&stored.manifest) {
+                storage.sync(&name).map_err(at(&storage.location().join(&name)))?;
+            }
         } else if !is_intact {
             stored.manifest = self.committed.manifest.clone();
         }
