@@ -574,8 +574,11 @@ impl World {
             );
             return self.violate("served while connected", what);
         }
+        // A new consumer then yields to an older one, whose command is proposed once more.
+        let is_contended = shared.blocked.phases.is_running();
         for (submission, respond) in proposals {
-            self.proposed_for_idle += usize::from(is_for_idle_client(&submission.items));
+            self.proposed_for_idle +=
+                usize::from(!is_contended && is_for_idle_client(&submission.items));
             let respond =
                 Box::new(|outcome: Outcome| respond(outcome.map_err(ClientRefusal::from)));
             self.input(node, Input::Submission(submission.for_driver(read_at_us, respond)));

@@ -111,7 +111,7 @@ impl Phases {
     }
 
     /// Returns whether any key that clients are blocked on has a write in flight.
-    pub(super) fn is_running(&self) -> bool {
+    pub fn is_running(&self) -> bool {
         self.0.lock().running > 0
     }
 }
