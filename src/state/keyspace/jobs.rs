@@ -27,8 +27,8 @@ struct Job {
     step: fn(&mut Keyspace, u16, &mut JobReport) -> Result<(), StoreError>,
 }
 
-/// The jobs in the order in which they run.
-const JOBS: [Job; 9] = [
+/// The jobs that run first, in their order.
+const JOBS: [Job; 7] = [
     // Expired keys and hash fields.
     Job {
         due_ms: |meta| {
@@ -71,30 +71,34 @@ const JOBS: [Job; 9] = [
         due_ms: |meta| meta.maxmemory.is_counting().then_some(meta.clock_ms),
         step: |keyspace, _, _| keyspace.sizes().continue_counting(),
     },
-    // Data above `maxmemory`.
-    Job {
-        due_ms: |meta| meta.awaits_evictions().then_some(meta.clock_ms),
-        step: |keyspace, keys_max, _| {
-            keyspace.eviction().evict_excess(keys_max.into())?;
-            keyspace.eviction().evict_remaining_victims()
-        },
-    },
-    // Documents that existed before their index.
-    Job {
-        due_ms: |meta| (meta.indexes == IndexState::Filling).then_some(meta.clock_ms),
-        step: |keyspace, _, _| keyspace.indexer().continue_filling(),
-    },
 ];
 
-/// The positions of eviction and of filling in [`JOBS`]. A new job goes after them.
-const EVICTION: usize = 7;
-const FILLING: usize = 8;
+/// Data above `maxmemory`.
+const EVICTION: Job = Job {
+    due_ms: |meta| meta.awaits_evictions().then_some(meta.clock_ms),
+    step: |keyspace, keys_max, _| {
+        keyspace.eviction().evict_excess(keys_max.into())?;
+        keyspace.eviction().evict_remaining_victims()
+    },
+};
+
+/// Documents that existed before their index.
+const FILLING: Job = Job {
+    due_ms: |meta| (meta.indexes == IndexState::Filling).then_some(meta.clock_ms),
+    step: |keyspace, _, _| keyspace.indexer().continue_filling(),
+};
+
+/// Returns all jobs in the order in which they run.
+fn all_jobs(evicts_before_filling: bool) -> impl Iterator<Item = Job> {
+    let last = if evicts_before_filling { [EVICTION, FILLING] } else { [FILLING, EVICTION] };
+    JOBS.into_iter().chain(last)
+}
 
 impl Meta {
     /// Returns a lower bound on the time at which a background job is due, or `None` if no job has
     /// work.
     pub fn earliest_deadline_ms(&self) -> Option<u64> {
-        let earliest_ms = JOBS.iter().filter_map(|job| (job.due_ms)(self)).min();
+        let earliest_ms = all_jobs(true).filter_map(|job| (job.due_ms)(self)).min();
         earliest_ms.filter(|ms| *ms != u64::MAX)
     }
 }
@@ -103,11 +107,10 @@ impl Keyspace<'_> {
     /// Runs one step of every background job. `keys_max` limits the keys, ids or sessions that each
     /// of them expires or evicts.
     pub fn run_jobs(&mut self, keys_max: u16) -> Result<JobReport, StoreError> {
-        let (mut jobs, mut report) = (JOBS, JobReport::default());
-        if !self.rules().evicts_before_filling {
-            jobs.swap(EVICTION, FILLING);
+        let mut report = JobReport::default();
+        for job in all_jobs(self.rules().evicts_before_filling) {
+            (job.step)(self, keys_max, &mut report)?;
         }
-        jobs.iter().try_for_each(|job| (job.step)(self, keys_max, &mut report))?;
         Ok(report)
     }
 }
