@@ -76,7 +76,8 @@ fn fuzz(inputs: Inputs, released: Option<&Path>) {
     let mut outcomes = BTreeMap::<&str, (u64, u64)>::new();
     for seed in env_number("ARAKOON_SEED", 1) as u64.. {
         let mut run = Run::start(seed, inputs, released);
-        if released.is_some() {
+        // Cluster version 0 has no scripts.
+        if released.is_some() && run.nodes.cluster_version() > 0 {
             run.reach_write_limit();
         }
         (0..ROUNDS).for_each(|round| run.round(round));
