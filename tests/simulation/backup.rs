@@ -17,7 +17,7 @@ use arakoon::backup::storage::{Directory, Storage};
 use arakoon::backup::{
     Archiver, ArchiverOptions, Backup, BackupError, Moment, Replayed, Step, Until,
 };
-use arakoon::disk::{Disk, SimulatedDisk};
+use arakoon::disk::{Disk, Open, SimulatedDisk};
 use arakoon::keyspace::{ClusterRecord, Identity};
 use arakoon::node::backup::{Confirmations, Request, Source};
 use arakoon::node::disaster_recovery::NewCluster;
@@ -143,6 +143,9 @@ impl World {
         let opened = opened.expect("a committed backup opens");
         if let Some(error) = opened.verify(&mut |_| ()).pop() {
             return self.violate("backup", error.to_string());
+        }
+        if backup.objects.is_none() && !backup.rebuilds_durably(self.plan.seed) {
+            return self.violate("backup", "a rebuilt manifest lists unsynced files".to_owned());
         }
         backup.samples.push((last, state));
         for (index, state) in &backup.samples {
@@ -384,6 +387,26 @@ impl BackupTest {
         self.objects.as_ref().map_or_else(directory, ObjectStore::connect)
     }
 
+    /// Returns whether a manifest that is rebuilt from unsynced copies of the files covers the same entries
+    /// after a power cut.
+    fn rebuilds_durably(&self, seed: u64) -> bool {
+        let (disk, directory) = (SimulatedDisk::new(seed), Path::new(DIRECTORY));
+        disk.create_directory(directory).expect("the disk is new");
+        for name in self.disk.list(directory).expect("list").iter().filter(|it| *it != "manifest") {
+            let bytes = self.disk.contents(&directory.join(name)).expect("the file is listed");
+            let copy = disk.open(&directory.join(name), Open::CreateNew).expect("the disk works");
+            copy.write_at(&bytes, 0).expect("the disk works");
+        }
+        let covered = || {
+            let storage = Directory::at(Arc::new(disk.clone()), directory);
+            let archiver = Archiver::open(storage, options(seed)).expect("the files are a backup");
+            Vec::from_iter(archiver.coverage().iter().map(|it| (it.from.index, it.to.index)))
+        };
+        let before = covered();
+        disk.crash(true);
+        !before.is_empty() && covered() == before
+    }
+
     /// Lets the displaced archiver go on, once its successor has had the time to commit. Returns
     /// whether it has stopped.
     fn step_displaced(&mut self, source: &Source) -> bool {
@@ -395,19 +418,12 @@ impl BackupTest {
     }
 
     fn step(&mut self, source: &Source, seed: u64, commits: bool) -> Result<Step, BackupError> {
-        let options = ArchiverOptions {
-            snapshot_every_ms: 2_000,
-            snapshot_every_bytes: 64 << 10,
-            segment_bytes: 16 << 10,
-            keep_ms: seed.is_multiple_of(3).then_some(3_000),
-            items_max: 4,
-        };
         let end =
             |archiver: &Archiver| archiver.coverage().pop().map_or(Index(0), |it| it.to.index);
         let archiver = match &mut self.archiver {
             Some(archiver) => archiver,
             None => {
-                let mut opened = Archiver::closed(self.storage(), options);
+                let mut opened = Archiver::closed(self.storage(), options(seed));
                 // A repair must not hide that the backup has destroyed one of its own files.
                 let lost = opened.reopen()?.lost;
                 assert!(self.has_losses || lost.is_empty(), "{lost:?} are lost without a cause");
@@ -428,6 +444,16 @@ impl BackupTest {
             }
         }
         Ok(step)
+    }
+}
+
+fn options(seed: u64) -> ArchiverOptions {
+    ArchiverOptions {
+        snapshot_every_ms: 2_000,
+        snapshot_every_bytes: 64 << 10,
+        segment_bytes: 16 << 10,
+        keep_ms: seed.is_multiple_of(3).then_some(3_000),
+        items_max: 4,
     }
 }
 

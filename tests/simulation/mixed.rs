@@ -77,12 +77,6 @@ fn features_work_together() {
     }
 }
 
-/// In this run, a backup rebuilds its manifest from files that were not synced, and the power fails.
-#[test]
-fn a_rebuilt_manifest_lists_only_durable_files() {
-    crate::runner::replay(plan(64));
-}
-
 #[test]
 fn exactly_the_allowed_pairs_of_features_occur() {
     let scenarios: [fn(u64) -> Plan; 9] = [

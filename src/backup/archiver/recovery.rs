@@ -57,6 +57,22 @@ fn listed_names(manifest: &Manifest) -> BTreeSet<String> {
     manifest.files().filter(|(_, bytes)| *bytes > 0).map(|(name, _)| name).collect()
 }
 
+/// Makes the files of a rebuilt manifest durable, which a killed process may have left unsaved. It rewrites
+/// only those at the end, where a failed sync is likely to have ended that process.
+fn sync_salvaged(storage: &dyn Storage, manifest: &Manifest) -> Result<(), BackupError> {
+    let chain = manifest.chains.last();
+    let newest = [
+        chain.and_then(|chain| Some(chain.snapshots.last()?.name())),
+        chain.and_then(|chain| Some(chain.segments.last()?.name())),
+    ];
+    for name in listed_names(manifest) {
+        let is_newest = newest.iter().flatten().any(|it| *it == name);
+        let synced = if is_newest { storage.sync_again(&name) } else { storage.sync(&name) };
+        synced.map_err(at(&storage.location().join(&name)))?;
+    }
+    Ok(())
+}
+
 impl Archiver {
     /// Fails unless `storage` is empty, or holds a backup or the remains of one.
     pub fn check_storage(storage: &dyn Storage) -> Result<(), BackupError> {
@@ -128,10 +144,7 @@ impl Archiver {
             names.iter().map(String::as_str).filter(|name| !is_scrap(name)).collect();
         if salvages {
             stored.manifest = salvage(&*storage, &listing.names(), None)?;
-            // A process that was killed may have left any of these files unsaved.
-            for name in listed_names(&stored.manifest) {
-                storage.sync(&name).map_err(at(&storage.location().join(&name)))?;
-            }
+            sync_salvaged(&*storage, &stored.manifest)?;
         } else if !is_intact {
             stored.manifest = self.committed.manifest.clone();
         }

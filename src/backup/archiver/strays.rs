@@ -59,7 +59,7 @@ pub(super) fn merge(
     }
     let known: BTreeSet<(String, u64)> = before.into_iter().chain(manifest.lost_files()).collect();
     for (name, _) in manifest.files().filter(|file| !known.contains(file)) {
-        storage.sync(&name).map_err(at(&storage.location().join(&name)))?;
+        storage.sync_again(&name).map_err(at(&storage.location().join(&name)))?;
     }
     Ok(())
 }

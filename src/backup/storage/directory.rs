@@ -66,6 +66,10 @@ impl Storage for Directory {
     }
 
     fn sync(&self, name: &str) -> io::Result<()> {
+        self.disk.open(&self.path.join(name), Open::Read)?.sync()
+    }
+
+    fn sync_again(&self, name: &str) -> io::Result<()> {
         let path = self.path.join(name);
         // After a failed sync, the kernel may hold pages that it will never write. Writing the same
         // bytes again makes it do so. A file that cannot be written is synced as it is.

@@ -69,6 +69,10 @@ pub trait Storage: Send + Sync {
     fn sync(&self, _name: &str) -> io::Result<()> {
         Ok(())
     }
+    /// Works like [`Storage::sync`], even if an earlier sync of the file has failed. It rewrites the file.
+    fn sync_again(&self, _name: &str) -> io::Result<()> {
+        Ok(())
+    }
     /// Reads the manifest. Returns `None` if there is none.
     fn read_manifest(&self) -> io::Result<Option<(Vec<u8>, Revision)>>;
     /// Repairs what an interrupted writer has left. A writer calls it before its first change.
