@@ -378,10 +378,14 @@ impl World {
     fn check_reply_time(&mut self, node: usize, ticket: &Ticket, outcome: &Option<Outcome>) {
         let machine = &self.machines[node];
         let paused = machine.last_pause_end_us >= ticket.submitted_at_us;
-        let took_us = machine
-            .clock
-            .now_us(self.now_us)
-            .saturating_sub(ticket.read_at_us.max(machine.progress.1));
+        // The queue's progress counts only until the write has left it, and each entry takes at least one.
+        let advances = &machine.queue_advances;
+        let later = &advances[advances.partition_point(|it| it.at_us < ticket.submitted_at_us)..];
+        let while_queued =
+            later.first().and_then(|first| later.iter().take(first.queued).next_back());
+        let progress_us = machine.progress.1.max(while_queued.map_or(0, |it| it.clock_us));
+        let took_us =
+            machine.clock.now_us(self.now_us).saturating_sub(ticket.read_at_us.max(progress_us));
         // An error reply may come one timer tick (at most 10 ms) after the write timeout. A
         // successful write gets longer, because it must also be applied.
         let limit_us = match outcome {

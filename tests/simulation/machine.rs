@@ -118,9 +118,10 @@ pub struct Machine {
     spill_directory: Option<PathBuf>,
     pub last_pause_end_us: u64,
     /// The chosen and applied log indexes, and when the node last made progress, by its own clock.
-    /// Progress means that either index advanced, that all entries in the log were chosen, or that
-    /// an entry was proposed ahead of writes that are still queued.
+    /// Progress means that either index advanced, or that all entries in the log were chosen.
     pub progress: ((arakoon::paxos::Index, arakoon::paxos::Index), u64),
+    /// The entries that were proposed ahead of writes that stayed queued, in order.
+    pub queue_advances: Vec<QueueAdvance>,
     pub incarnation_floor: Incarnation,
     /// The Paxos state that would survive a power cut.
     pub durable: DurableState,
@@ -215,6 +216,7 @@ impl Machine {
             spill_directory: None,
             last_pause_end_us: 0,
             progress: Default::default(),
+            queue_advances: Vec::new(),
             incarnation_floor: Incarnation(0),
             durable: DurableState::default(),
             damaged: false,
@@ -519,4 +521,13 @@ impl Environment for EffectRecorder {
     fn mark_log(&mut self, cluster_version: u16) {
         self.effects.push(Effect::MarkLog(cluster_version));
     }
+}
+
+/// The proposal of an entry, after which further writes were still queued.
+pub struct QueueAdvance {
+    /// The simulated real time.
+    pub at_us: u64,
+    /// The time on the node's clock.
+    pub clock_us: u64,
+    pub queued: usize,
 }

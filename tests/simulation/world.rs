@@ -20,7 +20,7 @@ use crate::checker::{History, Role, Violation};
 use crate::clients::Client;
 use crate::connections::{Connection, EarlierView};
 use crate::features::{Feature, Tests};
-use crate::machine::{Effect, EffectRecorder, Machine, Process};
+use crate::machine::{Effect, EffectRecorder, Machine, Process, QueueAdvance};
 use crate::members::{Changes, Lists};
 use crate::outcomes::Outcomes;
 use crate::plan::{Fault, Plan};
@@ -595,8 +595,11 @@ impl World {
         self.stalled_steps += u64::from(held && process.driver.status().queued > 0);
         let status = process.driver.status().clone();
         let indexes = (status.chosen, status.applied);
-        let queue_has_advanced = status.queued > 0 && status.last > process.status.last;
-        if indexes != machine.progress.0 || status.chosen == status.last || queue_has_advanced {
+        if status.queued > 0 && status.last > process.status.last {
+            let queued = status.queued;
+            machine.queue_advances.push(QueueAdvance { at_us: now_us, clock_us, queued });
+        }
+        if indexes != machine.progress.0 || status.chosen == status.last {
             machine.progress = (indexes, clock_us);
         }
         let leads = process.driver.replica().is_leader();
