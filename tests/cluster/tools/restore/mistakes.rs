@@ -7,7 +7,7 @@ use std::process::Command;
 
 use resp::Reply;
 use rustix::process::geteuid;
-use test_support::{Cluster, eventually, program, report_skipped};
+use test_support::{Cluster, eventually, program, report_skipped, run_alone};
 
 use super::{BACK_UP, RESTORE, arakoon, ask, move_away};
 use crate::tools::Outcome;
@@ -312,6 +312,8 @@ fn files_that_root_has_written_stop_the_node_until_their_owner_is_changed() {
     if !geteuid().is_root() {
         return report_skipped("only root can run a node as another user");
     }
+    // A child of another test could inherit the copy of the program while it is open for writing.
+    run_alone();
     let mut cluster = Cluster::single_node();
     ask(&cluster, "SET key saved");
     arakoon(&cluster, BACK_UP).succeeds_with(&[]);
