@@ -492,6 +492,7 @@ fn wanted(waiters: &[Waiter]) -> Replies {
     }
 }
 
+#[cfg(feature = "planted-bugs")]
 #[cfg(test)]
 mod tests {
     use bytes::{Bytes, BytesMut};

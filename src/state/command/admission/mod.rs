@@ -18,6 +18,8 @@
 //! client's session handles them.
 
 mod client;
+#[cfg(any(test, feature = "planted-bugs"))]
+mod faulty;
 pub mod out_of_memory;
 mod script;
 pub mod sealed;
@@ -191,13 +193,9 @@ impl<'a> Resolved<'a> {
     /// Looks up the command of a request, without any check.
     pub(super) fn find(args: &'a [Bytes]) -> Option<Resolved<'a>> {
         let name = args.first()?;
-        #[cfg(test)]
-        if name == super::apply::tests::FAILED_AFTER_CHANGE.name {
-            return Some(Resolved {
-                spec: &super::apply::tests::FAILED_AFTER_CHANGE,
-                table_index: 0,
-                args,
-            });
+        #[cfg(any(test, feature = "planted-bugs"))]
+        if name == faulty::FAILED_AFTER_CHANGE.name {
+            return Some(Resolved { spec: &faulty::FAILED_AFTER_CHANGE, table_index: 0, args });
         }
         let (table_index, command) = table::find_with_index(name)?;
         Some(Resolved { spec: command.of_call(args), table_index, args })

@@ -475,4 +475,4 @@ impl<'a> Applying<'a> {
 }
 
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;

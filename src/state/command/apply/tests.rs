@@ -9,33 +9,8 @@ use crate::command::batch::{
     EXPIRED_PER_CLOCK_MAX, Watch, encode_clock, encode_command, encode_level, encode_snapshot,
     encode_transaction, seal,
 };
-use crate::command::spec::access::OVERWRITE;
-use crate::command::spec::{Cost, Group, KeySpec, Kind, More};
 use crate::keyspace::Version;
 use crate::store::Rows;
-
-/// A deliberately faulty command that sets its key and then returns an error.
-pub(crate) static FAILED_AFTER_CHANGE: Spec = Spec {
-    name: "halfdone",
-    arity: 2,
-    kind: Kind::Write {
-        check: |_| Ok(()),
-        apply: crate::command::admission::sealed::Sealed::new(|keyspace, args| {
-            let old = keyspace.find(&args[1])?.map(|old| old.header);
-            keyspace.put_string(&args[1], b"half", 0, old.as_ref())?;
-            Ok(Reply::error("ERR refused"))
-        }),
-    },
-    cost: Cost::ARGUMENTS,
-    keys: &[KeySpec::at(1, OVERWRITE)],
-    flags: &[],
-    group: Group::Generic,
-    since: "",
-    syntax: "",
-    summary: "",
-    complexity: "",
-    more: More::NONE,
-};
 
 #[test]
 fn a_command_that_fails_after_a_change_is_rolled_back_alone() {
