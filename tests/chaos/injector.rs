@@ -367,6 +367,7 @@ impl FaultInjector {
     /// Starts a node, unless it is running.
     pub fn start(&mut self, member_id: usize) -> RunResult {
         if self.cluster.nodes[member_id].state == ProcessState::Down {
+            self.shared.record_start();
             let drift_ppm = self.cluster.start(member_id, &mut self.rng)?;
             self.timeline
                 .log(format!("n{} started with clock drift {drift_ppm:+} ppm", member_id + 1));

@@ -77,6 +77,10 @@ pub struct Shared {
     writes: AtomicU64,
     /// The largest amount by which any node's wall clock has been set ahead.
     wall_ahead_ms: AtomicI64,
+    /// Whether a wall clock has been set off by half the lifetime of a proxy's session.
+    has_far_wall_clock: AtomicBool,
+    /// Whether a node has started since then. After a stop of the cluster, its time follows a wall clock.
+    may_expire_sessions: AtomicBool,
     connections: AtomicU64,
 }
 
@@ -105,6 +109,14 @@ impl Shared {
     /// Records a wall clock offset. It must be called before the offset is applied to a node.
     pub fn record_wall_offset(&self, offset_ms: i64) {
         self.wall_ahead_ms.fetch_max(offset_ms, Ordering::Relaxed);
+        let is_far = offset_ms.abs() > proxy::SESSION_TTL_MS / 2;
+        self.has_far_wall_clock.fetch_or(is_far, Ordering::Relaxed);
+    }
+
+    /// Records that a node is about to start.
+    pub fn record_start(&self) {
+        let is_far = self.has_far_wall_clock.load(Ordering::Relaxed);
+        self.may_expire_sessions.fetch_or(is_far, Ordering::Relaxed);
     }
 
     /// Returns an upper bound on the cluster's replicated clock, which follows the nodes' wall
@@ -139,6 +151,8 @@ impl Load {
             master: AtomicUsize::new(0),
             writes: AtomicU64::new(0),
             wall_ahead_ms: AtomicI64::new(0),
+            has_far_wall_clock: AtomicBool::new(false),
+            may_expire_sessions: AtomicBool::new(false),
             connections: AtomicU64::new(0),
         });
         let few = main.div_ceil(4);
@@ -268,7 +282,10 @@ impl Client {
         let result = timeout(self.reply_timeout, connection.pipeline(&requests)).await;
         let completed_us = self.shared.clock.now_us();
         let replies = result.as_ref().ok().and_then(|it| it.as_ref().ok());
-        if let Some(violation) = self.is_proxied.then(|| proxy::violation(replies)).flatten() {
+        let may_expire = self.shared.may_expire_sessions.load(Ordering::Relaxed);
+        if self.is_proxied
+            && let Some(violation) = proxy::violation(replies, may_expire)
+        {
             self.shared.record().violation.get_or_insert(violation);
         }
         let response = match result {

@@ -12,6 +12,9 @@ use crate::network::client_address;
 /// The proxy's address, on the clients' side of the network.
 pub const ADDRESS: &str = "10.77.0.254:6379";
 
+/// How long the nodes keep an unused session.
+pub const SESSION_TTL_MS: i64 = 600_000;
+
 /// The proxy's process, which is killed on drop.
 pub struct Proxy(Child);
 
@@ -41,8 +44,13 @@ impl Drop for Proxy {
 }
 
 /// Returns the violation if a pipeline through the proxy has had no replies, or one that shows a failover.
-pub fn violation(replies: Option<&Vec<Reply>>) -> Option<Violation> {
-    let is_hidden = |reply: &&Reply| matches!(reply, Reply::Error(text) if HIDDEN_BY_PROXY.iter().any(|it| text.starts_with(it)));
+/// If sessions may have expired, a lost reply becomes UNCERTAIN.
+pub fn violation(replies: Option<&Vec<Reply>>, may_expire: bool) -> Option<Violation> {
+    let is_hidden = |reply: &&Reply| {
+        let Reply::Error(text) = reply else { return false };
+        let is_allowed = may_expire && text.starts_with("UNCERTAIN");
+        !is_allowed && HIDDEN_BY_PROXY.iter().any(|it| text.starts_with(it))
+    };
     let what = match replies {
         None => "a client of the proxy has got no reply".to_owned(),
         Some(replies) => {
