@@ -48,42 +48,57 @@ fn status_fails_when_a_nodes_history_contradicts_the_clusters() {
     set(&cluster, "a");
     cluster.wait_until_healthy();
     cluster.stop_all();
-    let copy = cluster.dir(1).with_file_name("copy");
-    assert!(run(Command::new("cp").arg("-a").arg(cluster.dir(1)).arg(&copy)).status.success());
-    cluster.start_node(0);
-    cluster.start_node(1);
+    let copy_of = |cluster: &Cluster, node: usize| cluster.dir(node).with_extension("copy");
+    for node in [0, 1] {
+        let (dir, copy) = (cluster.dir(node), copy_of(&cluster, node));
+        assert!(run(Command::new("cp").arg("-a").arg(dir).arg(copy)).status.success());
+        cluster.start_node(node);
+    }
     (0..5).for_each(|_| set(&cluster, "forgotten"));
-    cluster.wait_until_caught_up(0);
-    cluster.kill(1);
+    // The master keeps its data. A node that forgot its own ballot could use it again for other entries,
+    // which only the comparison of the next snapshots would notice.
+    let (keeper, restored) = (cluster.master(), cluster.replica());
+    let round = |cluster: &Cluster| {
+        let report = eventually("the master reports", || cluster.report(cluster.master()));
+        report
+            .text("ballot")
+            .split('.')
+            .next()
+            .and_then(|it| it.parse::<u64>().ok())
+            .expect("a ballot")
+    };
+    let forgotten_round = round(&cluster);
+    cluster.kill(restored);
     // Only a graceful stop is sure to record that those writes are chosen.
-    cluster.stop(0);
-    // Restore node n2's data directory from an old copy, which the manual forbids.
-    std::fs::remove_dir_all(cluster.dir(1)).expect("remove the path");
-    std::fs::rename(&copy, cluster.dir(1)).expect("rename the path");
-    cluster.start_node(1);
+    cluster.stop(keeper);
+    // Restore the other node's data directory from an old copy, which the manual forbids.
+    std::fs::remove_dir_all(cluster.dir(restored)).expect("remove the path");
+    std::fs::rename(copy_of(&cluster, restored), cluster.dir(restored)).expect("rename the path");
+    cluster.start_node(restored);
     cluster.start_node(2);
-    // Restoring n2's data from the old copy also made it forget a ballot that it promised. Force
-    // elections until the current ballot exceeds the forgotten one, so that n1 cannot depose the
-    // new master.
-    for member_id in [1, 2, 1, 2] {
-        set(&cluster, "b");
-        cluster.stop(member_id);
-        cluster.start_node(member_id);
+    // Force elections until the ballot exceeds the forgotten one, so that the old master cannot depose
+    // the new one.
+    while round(&cluster) <= forgotten_round + 1 {
+        let master = cluster.master();
+        cluster.kill(master);
+        cluster.start_node(master);
     }
     set(&cluster, "b");
-    cluster.start_node(0);
+    cluster.start_node(keeper);
     let status = |cluster: &Cluster| {
         run(Command::new(program()).args(["status", "--config"]).arg(cluster.file()))
     };
     let failed = eventually("status names the conflict", || {
+        // Logs of equal length are compared only when one of them grows.
+        set(&cluster, "b");
         let output = status(&cluster);
         let text = String::from_utf8_lossy(&output.stdout);
         (text.contains("HISTORY CONFLICT") && text.contains("\nMaster ")).then_some(output.status)
     });
     assert!(!failed.success());
-    cluster.kill(0);
-    std::fs::remove_dir_all(cluster.dir(0)).expect("remove the path");
-    cluster.start_node(0);
+    cluster.kill(keeper);
+    std::fs::remove_dir_all(cluster.dir(keeper)).expect("remove the path");
+    cluster.start_node(keeper);
     cluster.wait_until_healthy();
     assert!(status(&cluster).status.success());
 }
