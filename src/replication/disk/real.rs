@@ -3,7 +3,7 @@
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io;
 use std::os::fd::AsRawFd;
-use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
@@ -31,7 +31,16 @@ impl Disk for RealDisk {
                 options.write(true).create_new(true).mode(0o600);
             }
         }
-        Ok(Arc::new(RealFile { file: options.open(path)?, direct: OnceLock::new() }))
+        let file = options.open(path)?;
+        // The lock keeps `remove_gradually` from truncating a file that is being read. If that has
+        // begun, the file has no name any more. Where locks fail, it truncates nothing.
+        if how == Open::Read {
+            let _ = file.try_lock_shared();
+            if file.metadata()?.nlink() == 0 {
+                return Err(io::ErrorKind::NotFound.into());
+            }
+        }
+        Ok(Arc::new(RealFile { file, direct: OnceLock::new() }))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -44,6 +53,14 @@ impl Disk for RealDisk {
 
     fn remove(&self, path: &Path) -> io::Result<()> {
         fs::remove_file(path)
+    }
+
+    fn remove_gradually(&self, path: &Path) -> io::Result<()> {
+        let file = OpenOptions::new().write(true).open(path);
+        fs::remove_file(path)?;
+        // Closing the file frees the rest, so an error of these steps changes nothing.
+        let _ = file.and_then(|file| truncate_in_steps(&file));
+        Ok(())
     }
 
     fn list(&self, directory: &Path) -> io::Result<Vec<String>> {
@@ -84,6 +101,19 @@ impl Disk for RealDisk {
         let stat = rustix::fs::statvfs(directory)?;
         Ok(stat.f_bavail * stat.f_frsize)
     }
+}
+
+/// Frees most of a removed file, unless it has another name or a reader. Freeing all of it at once
+/// would be one long transaction of the file system's journal, which every sync waits for.
+fn truncate_in_steps(file: &File) -> io::Result<()> {
+    const STEP_BYTES: u64 = 16 << 20;
+    file.try_lock()?;
+    let metadata = file.metadata()?;
+    let steps = if metadata.nlink() == 0 { metadata.len() / STEP_BYTES } else { 0 };
+    (1..steps).rev().try_for_each(|left| {
+        file.set_len(left * STEP_BYTES)?;
+        file.sync_data()
+    })
 }
 
 /// An open file, with a second descriptor for direct I/O.
@@ -203,4 +233,33 @@ mod tests {
         assert_eq!(again.read_at(&mut read, 0).expect("is read"), 3 * block + 7);
         assert_eq!(read[..block], buffer[first..first + block]);
     }
+}
+
+#[test]
+fn a_gradual_removal_leaves_a_reader_and_another_name_the_whole_file() {
+    const BYTES: u64 = 64 << 20;
+    let directory = tempfile::tempdir().expect("create a directory");
+    let (path, other) = (directory.path().join("file"), directory.path().join("other"));
+    let create = || {
+        let file = RealDisk.open(&path, Open::CreateNew).expect("create the file");
+        file.write_at(b"x", BYTES - 1).expect("write");
+        file
+    };
+    let remove = || {
+        RealDisk.remove_gradually(&path).expect("remove the file");
+        assert!(!path.exists());
+    };
+    let unlocked = create();
+    remove();
+    assert!(unlocked.length().expect("stat") < BYTES / 2, "nothing was truncated");
+
+    create();
+    let reader = RealDisk.open(&path, Open::Read).expect("open the file");
+    remove();
+    assert_eq!(reader.length().expect("stat"), BYTES);
+
+    create();
+    RealDisk.link(&path, &other).expect("link the file");
+    remove();
+    assert_eq!(fs::metadata(&other).expect("stat").len(), BYTES);
 }

@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 
 use super::divergence::{COPIED, DIVERGED};
 use super::error::{SnapshotFileError, io_at, snapshot_at};
-use super::file_io::{FileSink, FileSource};
+use super::file_io::{FileSink, FileSource, append};
 use crate::disk::{Disk, DiskFile, Open};
 use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, Meta, NewerVersion};
 use crate::node::members_row::{member_list, members};
@@ -333,9 +333,12 @@ impl SnapshotDirectory {
         snapshots.retain(|snapshot| snapshot.name.index != info.name.index);
         snapshots.push(info.clone());
         snapshots.sort_by_key(|snapshot| snapshot.name.index);
-        while snapshots.len() > 2 {
-            let oldest = snapshots.remove(0);
-            self.remove_if_there(&self.path(oldest.name.index))?;
+        let surplus = snapshots.len().saturating_sub(2);
+        let old: Vec<PathBuf> =
+            snapshots.drain(..surplus).map(|it| self.path(it.name.index)).collect();
+        drop(snapshots);
+        for path in old {
+            unless_missing(self.disk.remove_gradually(&path), &path)?;
         }
         Ok(info)
     }
@@ -356,8 +359,7 @@ impl SnapshotDirectory {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(0),
             Err(error) => return Err(io_at(&path)(error)),
         };
-        file.write_at(&chunk.bytes, chunk.offset_bytes).map_err(io_at(&path))?;
-        Ok(chunk.offset_bytes + chunk.bytes.len() as u64)
+        append(&*file, &chunk.bytes, chunk.offset_bytes).map_err(io_at(&path))
     }
 
     /// Verifies a fetched snapshot and adds it to this node's snapshots. If it is damaged or does
@@ -501,10 +503,14 @@ impl SnapshotDirectory {
     }
 
     pub(super) fn remove_if_there(&self, path: &Path) -> Result<(), SnapshotFileError> {
-        match self.disk.remove(path) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(io_at(path)(error)),
-            _ => Ok(()),
-        }
+        unless_missing(self.disk.remove(path), path)
+    }
+}
+
+fn unless_missing(removed: io::Result<()>, path: &Path) -> Result<(), SnapshotFileError> {
+    match removed {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(io_at(path)(error)),
+        _ => Ok(()),
     }
 }
 

@@ -9,6 +9,20 @@ use crate::snapshot::ReadAt;
 /// The size of the write buffer.
 const BUFFER_BYTES: usize = 256 << 10;
 
+/// A snapshot is synced whenever it has grown by this much. A single sync at its end would hold up the
+/// log's syncs for as long as the disk takes to write all of it.
+const UNSYNCED_BYTES_MAX: u64 = 4 << 20;
+
+/// Appends to a snapshot file whose first `offset` bytes were written in the same way.
+pub(super) fn append(file: &dyn DiskFile, bytes: &[u8], offset: u64) -> io::Result<u64> {
+    file.write_at(bytes, offset)?;
+    let end = offset + bytes.len() as u64;
+    if end / UNSYNCED_BYTES_MAX > offset / UNSYNCED_BYTES_MAX {
+        file.sync()?;
+    }
+    Ok(end)
+}
+
 /// Lets a snapshot reader read from a file.
 pub struct FileSource(pub Arc<dyn DiskFile>);
 
@@ -44,8 +58,7 @@ impl Write for FileSink {
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.file.write_at(&self.buffer, self.offset)?;
-        self.offset += self.buffer.len() as u64;
+        self.offset = append(&*self.file, &self.buffer, self.offset)?;
         self.buffer.clear();
         Ok(())
     }
