@@ -13,6 +13,7 @@ use super::absent_range::AbsentRange;
 use super::id_index::SharedIdIndex;
 use super::loader::Purpose;
 use super::local_rows::{LOCAL_FIRST, retired, space_range};
+use super::memtable::bulk::is_key;
 use super::memtable::changes::{COPIED_BYTES_MAX, HashedKey};
 use super::memtable::empty_ranges::EmptyRanges;
 use super::memtable::entry_changes::{EntryChanges, Written};
@@ -133,9 +134,8 @@ impl EntryRows {
         self.shared.memtables.read_recursive()
     }
 
-    /// Reads a row that is in no memtable from the engine, or from [`Fetched`]. The row is not
-    /// added to the row cache, because it is about to be superseded. The caller should not hold the
-    /// memtables' lock: a flush would wait for the disk too, and all reads would queue behind it.
+    /// Reads a row that is in no memtable from the engine, or from [`Fetched`]. The caller should not
+    /// hold the memtables' lock: a flush would wait for the disk too, and all reads would queue behind it.
     fn fetch(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
         if self.absent.as_ref().is_some_and(|range| range.covers(row, &self.memtables())) {
             return Ok(None);
@@ -148,6 +148,12 @@ impl EntryRows {
             Some(value) => value.clone(),
             None => self.shared.get_from_engine(row)?,
         };
+        // A key's row is about to be superseded, but many writes read the same branch or script. The
+        // value cannot be stale, for the reason given at `Fetched`.
+        if value.is_some() && !is_key(row) {
+            let _memtables = self.memtables();
+            self.shared.cache_row(row, value.as_ref());
+        }
         let bytes_max = self.shared.options.memtables_bytes_max;
         let bytes_max = bytes_max.clamp(FETCHED_BYTES_MIN, FETCHED_BYTES_MAX);
         value.iter().for_each(|value| fetched.keep(row, value, bytes_max));
@@ -415,6 +421,26 @@ mod tests {
         rows.rollback_savepoint();
         let left: Vec<_> = rows.changes.range(&[], None).collect();
         assert_eq!(left, [(&row(1, 0)[..], &Some(value))]);
+    }
+
+    #[test]
+    fn a_tree_node_that_an_entry_reads_stays_in_memory() {
+        let (store, _) =
+            Store::open(StoreOptions::default(), StoreLocation::in_memory()).expect("opens");
+        let (key, node) = (b"\0\0\0\x01Kkey", b"\0\0\0\x01Lone");
+        let mut rows = store.entry();
+        [key, node].iter().for_each(|row| rows.put(*row, Bytes::from_static(b"value")));
+        rows.commit(1);
+        store.freeze_for_flush();
+        while store.flush_step(&|| 1).expect("flushes").worked() {}
+        store.shared.clear_cache();
+
+        let rows = store.entry();
+        let is_cached_by_reading = |row: &[u8]| {
+            assert!(rows.get(row).expect("reads").is_some());
+            !store.shared.is_missing(&rows.memtables(), row)
+        };
+        assert!(is_cached_by_reading(node) && !is_cached_by_reading(key));
     }
 
     #[test]

@@ -24,6 +24,11 @@ pub(in crate::store) fn is_bulk(row: &[u8]) -> bool {
     matches!(row.get(TAG_AT), Some(&(BULK_TAG | UNSCANNED_TAG)))
 }
 
+/// Returns whether `row` holds a user key.
+pub(in crate::store) fn is_key(row: &[u8]) -> bool {
+    row.get(TAG_AT) == Some(&BULK_TAG)
+}
+
 /// Returns whether the range `first <= row < end` can contain a lazily sorted row, that is, a user
 /// key or a collection's B-tree node.
 pub(in crate::store) fn may_be_bulk(first: &[u8], end: Option<&[u8]>) -> bool {
