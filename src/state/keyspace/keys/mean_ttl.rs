@@ -19,8 +19,10 @@ pub fn mean_ttl_ms(
     database: &Database,
     now_ms: u64,
 ) -> Result<u64, StoreError> {
-    let last = deadlines(rows, database.space, now_ms, true, 1)?.pop();
-    let Some(last) = last.filter(|_| database.keys_with_deadline > 0) else { return Ok(0) };
+    if database.keys_with_deadline == 0 {
+        return Ok(0);
+    }
+    let Some(last) = deadlines(rows, database.space, now_ms, true, 1)?.pop() else { return Ok(0) };
     let left = |deadline_ms: u64| (deadline_ms - now_ms) as f64;
     let (mut read, mut sum) = (0, 0.0);
     // Sums over the intervals between samples. `weights` adds up each interval's estimated share of
