@@ -6,7 +6,7 @@ use std::ops::Range;
 use super::leaf::{entries, length_bytes, put_string, string_at};
 use super::node::Nodes;
 use super::order::{Layout, SortKey};
-use super::{SEPARATOR_BYTES_MAX, U48_BYTES, damaged, read_u48, u48};
+use super::{SEPARATOR_BYTES_MAX, STRIDE, U48_BYTES, damaged, read_u48, u48};
 use crate::store::StoreError;
 
 /// A flag in a child's node number, set if the child's separator key (its lower bound) is stored
@@ -30,6 +30,13 @@ pub struct Child {
     pub is_truncated: bool,
 }
 
+impl Child {
+    /// Returns the offsets of the whole child.
+    pub fn range(&self) -> Range<usize> {
+        self.count_at - U48_BYTES..self.separator.end
+    }
+}
+
 /// Decodes the child at the offset `at`. Returns `None` at the end of the branch.
 #[inline]
 pub fn child_at(branch: &[u8], at: usize, number: usize) -> Result<Option<Child>, StoreError> {
@@ -44,6 +51,27 @@ pub fn child_at(branch: &[u8], at: usize, number: usize) -> Result<Option<Child>
         Some(Child { number, node, count, count_at, separator, is_truncated })
     };
     child().map(Some).ok_or_else(|| damaged("malformed branch"))
+}
+
+/// Returns the separator of the child at the offset `at`, if its length takes one byte.
+#[inline(always)]
+fn short_separator_at(branch: &[u8], at: usize) -> Option<Range<usize>> {
+    let start = at + 2 * U48_BYTES + 1;
+    let length = usize::from(*branch.get(start - 1).filter(|length| **length < 0x80)?);
+    (start + length <= branch.len()).then_some(start..start + length)
+}
+
+/// Passes over [`STRIDE`] children with short separators. Returns the offset after them, and the number
+/// of their elements if `COUNTS`.
+#[inline(always)]
+fn skip_stride<const COUNTS: bool>(branch: &[u8], mut at: usize) -> Option<(usize, u64)> {
+    let mut count = 0;
+    for _ in 0..STRIDE {
+        let length = *branch.get(at + 2 * U48_BYTES).filter(|length| **length < 0x80)?;
+        count += if COUNTS { read_u48(&branch[at + U48_BYTES..])? } else { 0 };
+        at += LIST_CHILD_BYTES + usize::from(length);
+    }
+    Some((at, count))
 }
 
 /// The state needed to search one B+ tree branch node for the child that holds a key.
@@ -61,45 +89,38 @@ impl<N: Nodes> Search<'_, N> {
     /// Returns the child that would hold `key`: the last child whose lower bound is not greater
     /// than the key.
     pub fn child(&self, key: &SortKey) -> Result<Child, N::Error> {
-        self.find_child(key, |_| ())
+        self.find_child::<false>(key).map(|(child, _)| child)
     }
 
     /// Returns the child that would hold `key`, and the total number of elements in the children
     /// before that child.
     pub fn child_with_rank(&self, key: &SortKey) -> Result<(Child, u64), N::Error> {
-        let mut count = 0;
-        let add = |at: usize| count += read_u48(&self.branch[at + U48_BYTES..]).unwrap_or(0);
-        let child = self.find_child(key, add)?;
-        let before = count - child.count;
-        Ok((child, before))
+        self.find_child::<true>(key)
     }
 
-    /// Finds the child that would hold `key`. Calls `pass` with the offset of each child up to and
-    /// including the child found.
-    fn find_child(&self, key: &SortKey, mut pass: impl FnMut(usize)) -> Result<Child, N::Error> {
-        let (branch, mut number, mut found_at, mut at) = (self.branch, 0, 0, 0);
-        // Most separators are short and differ from the key early, so they need no full comparison.
-        while let Some([length @ ..0x80, start @ ..]) =
-            branch.get(at + 2 * U48_BYTES..).and_then(<[u8]>::first_chunk::<9>)
-            && key.is_certainly_after(*start, usize::from(*length))
+    /// Finds the child that would hold `key`. The elements before it are counted only if `COUNTS`.
+    fn find_child<const COUNTS: bool>(&self, key: &SortKey) -> Result<(Child, u64), N::Error> {
+        let (branch, malformed) = (self.branch, || damaged("malformed branch"));
+        let (mut at, mut number, mut before) = (0, 0, 0);
+        while let Some((ahead, count)) = skip_stride::<COUNTS>(branch, at)
+            && let Some(separator) = short_separator_at(branch, ahead)
+            && key.compare(branch, separator).is_ge()
         {
-            pass(at);
-            let next = at + 2 * U48_BYTES + 1 + usize::from(*length);
-            (number, found_at, at) = (number + usize::from(at > 0), at, next);
+            (at, number, before) = (ahead, number + STRIDE, before + count);
         }
-        while at < branch.len() {
-            let separator =
-                string_at(branch, at + 2 * U48_BYTES).ok_or_else(|| damaged("malformed branch"))?;
-            let (next, may_be_truncated) = (separator.end, separator.len() == SEPARATOR_BYTES_MAX);
-            if at > 0 && key.compare(branch, separator) == Ordering::Less
-                || may_be_truncated && self.is_before_truncated(key, at)?
+        let mut next = string_at(branch, at + 2 * U48_BYTES).ok_or_else(malformed)?.end;
+        while next < branch.len() {
+            let separator = string_at(branch, next + 2 * U48_BYTES).ok_or_else(malformed)?;
+            let (end, may_be_truncated) = (separator.end, separator.len() == SEPARATOR_BYTES_MAX);
+            if key.compare(branch, separator) == Ordering::Less
+                || may_be_truncated && self.is_before_truncated(key, next)?
             {
                 break;
             }
-            pass(at);
-            (number, found_at, at) = (number + usize::from(at > 0), at, next);
+            before += if COUNTS { read_u48(&branch[at + U48_BYTES..]).unwrap_or(0) } else { 0 };
+            (at, next, number) = (next, end, number + 1);
         }
-        Ok(child_at(branch, found_at, number)?.ok_or_else(|| damaged("branch without children"))?)
+        Ok((child_at(branch, at, number)?.ok_or_else(malformed)?, before))
     }
 
     /// Returns whether `key` sorts before the first element of the child at offset `at`. That
@@ -170,13 +191,22 @@ pub fn skip_without_separator(branch: &[u8], mut rank: u64) -> (usize, u64) {
     (at, rank)
 }
 
+/// Returns the child with this number and the next one, if there is one.
+pub fn pair_of_children(branch: &[u8], number: usize) -> Result<Option<[Child; 2]>, StoreError> {
+    let mut at = 0;
+    for _ in 0..number {
+        at = string_at(branch, at + 2 * U48_BYTES).ok_or_else(|| damaged("malformed branch"))?.end;
+    }
+    let Some(first) = child_at(branch, at, number)? else { return Ok(None) };
+    Ok(child_at(branch, first.separator.end, number + 1)?.map(|second| [first, second]))
+}
+
 /// Decodes all children for editing.
 pub fn children(branch: &[u8]) -> Result<Vec<OwnedChild>, StoreError> {
     let (mut all, mut at) = (Vec::new(), 0);
     while let Some(child) = child_at(branch, at, all.len())? {
         at = child.separator.end;
-        let bytes = branch[child.separator].to_vec();
-        let separator = Separator { bytes, is_truncated: child.is_truncated };
+        let separator = Separator::of(&child, branch);
         all.push(OwnedChild { node: child.node, count: child.count, separator });
     }
     Ok(all)
@@ -190,6 +220,12 @@ pub struct Separator {
 }
 
 impl Separator {
+    /// Returns the separator of a child of `branch`.
+    pub fn of(child: &Child, branch: &[u8]) -> Separator {
+        let bytes = branch[child.separator.clone()].to_vec();
+        Separator { bytes, is_truncated: child.is_truncated }
+    }
+
     /// Returns the shortest prefix of `next` that is greater than `last`.
     pub fn between(last: SortKey, next: SortKey) -> Separator {
         let (last, mut bytes) = (last.to_vec(), next.to_vec());
@@ -219,17 +255,20 @@ impl OwnedChild {
     pub fn bytes(&self) -> usize {
         2 * U48_BYTES + length_bytes(self.separator.bytes.len()) + self.separator.bytes.len()
     }
+
+    /// Appends the child. The first child of a branch needs no lower bound, so it has no separator.
+    pub fn encode(&self, is_first: bool, out: &mut Vec<u8>) {
+        let mark = if !is_first && self.separator.is_truncated { TRUNCATED } else { 0 };
+        out.extend_from_slice(&u48(self.node | mark));
+        out.extend_from_slice(&u48(self.count));
+        put_string(out, if is_first { &[] } else { &self.separator.bytes });
+    }
 }
 
-/// Encodes a branch node. The first child needs no lower bound, so its separator key is omitted.
+/// Encodes a branch node.
 pub fn encode(children: &[OwnedChild]) -> Vec<u8> {
     let mut out = Vec::with_capacity(children.iter().map(OwnedChild::bytes).sum());
-    for (at, child) in children.iter().enumerate() {
-        let mark = if at > 0 && child.separator.is_truncated { TRUNCATED } else { 0 };
-        out.extend_from_slice(&u48(child.node | mark));
-        out.extend_from_slice(&u48(child.count));
-        put_string(&mut out, if at == 0 { &[] } else { &child.separator.bytes });
-    }
+    children.iter().enumerate().for_each(|(at, child)| child.encode(at == 0, &mut out));
     out
 }
 

@@ -8,11 +8,12 @@
 use std::ops::Range;
 
 use super::branch::{
-    OwnedChild, Search, Separator, by_rank, child_at, children, concatenate, encode,
+    Child, OwnedChild, Search, Separator, by_rank, child_at, children, concatenate, encode,
+    pair_of_children,
 };
 use super::cache::{Cache, CachedNodes};
 use super::content::Root;
-use super::leaf::{Entry, entries, entry_at, entry_bytes, find, put};
+use super::leaf::{Entry, Place, entries, entry_at, entry_bytes, find, put, seek};
 use super::node::Data;
 use super::order::{Layout, Order, SortKey};
 use super::read::Found;
@@ -220,9 +221,8 @@ impl Edit<'_> {
         match self.node(level - 1, node, rank, edge)? {
             Parts::One(node) if node.is_empty() => {
                 self.cache.delete(child.node);
-                let mut members = children(&branch)?;
-                members.remove(child.number);
-                Ok(Parts::One(Data::Owned(encode(&members))))
+                remove_child(&mut branch, &child)?;
+                Ok(Parts::One(branch))
             }
             Parts::One(node) => {
                 let is_short = node.len() < NODE_BYTES_MIN && self.delta.bytes < 0;
@@ -238,27 +238,45 @@ impl Edit<'_> {
                     Ok(Parts::One(branch))
                 }
             }
-            Parts::Many(parts) => {
-                let mut members = children(&branch)?;
-                let before = members.remove(child.number);
-                // If the split left one of the resulting nodes unchanged, that node keeps the old
-                // node number, so that it does not have to be written again.
-                let same = parts.iter().position(|part| matches!(part.data, Data::Shared(_)));
-                let same = same.unwrap_or(0);
-                for (at, Part { separator, data, count }) in parts.into_iter().enumerate() {
-                    let separator = if at == 0 { before.separator.clone() } else { separator };
-                    let node = match at == same {
-                        true => {
-                            self.cache.put(before.node, data);
-                            before.node
-                        }
-                        false => self.cache.add(data),
-                    };
-                    members.insert(child.number + at, OwnedChild { node, count, separator });
-                }
-                Ok(split_branch(members, edge, self.cache))
-            }
+            Parts::Many(parts) => self.replace_child(branch, &child, parts, edge),
         }
+    }
+
+    /// Replaces a child that was split with its parts, and splits the branch if they do not fit.
+    fn replace_child(
+        &mut self,
+        mut branch: Data,
+        child: &Child,
+        parts: Vec<Part>,
+        edge: Edge,
+    ) -> Result<Parts, StoreError> {
+        // If the split left one of the resulting nodes unchanged, that node keeps the old node
+        // number, so that it does not have to be written again.
+        let same = parts.iter().position(|part| matches!(part.data, Data::Shared(_))).unwrap_or(0);
+        let mut new = Vec::with_capacity(parts.len());
+        for (at, Part { separator, data, count }) in parts.into_iter().enumerate() {
+            let separator = if at == 0 { Separator::of(child, &branch) } else { separator };
+            let node = match at == same {
+                true => {
+                    self.cache.put(child.node, data);
+                    child.node
+                }
+                false => self.cache.add(data),
+            };
+            new.push(OwnedChild { node, count, separator });
+        }
+        let new_bytes: usize = new.iter().map(OwnedChild::bytes).sum();
+        if branch.len() - child.range().len() + new_bytes > NODE_BYTES_MAX {
+            let mut members = children(&branch)?;
+            members.splice(child.number..=child.number, new);
+            return Ok(split_branch(members, edge, self.cache));
+        }
+        let mut encoded = Vec::with_capacity(new_bytes);
+        for (number, member) in (child.number..).zip(&new) {
+            member.encode(number == 0, &mut encoded);
+        }
+        branch.splice(child.range(), &encoded);
+        Ok(Parts::One(branch))
     }
 
     /// Merges an underfull child with a sibling, if the result is small enough.
@@ -268,12 +286,9 @@ impl Edit<'_> {
         branch: Data,
         short: usize,
     ) -> Result<Parts, StoreError> {
-        let mut members = children(&branch)?;
-        if members.len() == 1 {
-            return Ok(Parts::One(branch));
-        }
         let left = short.saturating_sub(1);
-        let (one, other) = (members[left].node, members[left + 1].node);
+        let Some(pair) = pair_of_children(&branch, left)? else { return Ok(Parts::One(branch)) };
+        let [one, other] = pair.map(|child| child.node);
         let (first, second) =
             (self.cache.take(self.rows, one)?, self.cache.take(self.rows, other)?);
         if first.len() + second.len() > MERGED_NODE_BYTES_MAX {
@@ -281,6 +296,7 @@ impl Edit<'_> {
             self.cache.put(other, second);
             return Ok(Parts::One(branch));
         }
+        let mut members = children(&branch)?;
         let right = members.remove(left + 1);
         let merged = match level {
             1 if plants(Bug::MergedTreeNodeLost) => first.to_vec(),
@@ -337,14 +353,8 @@ impl Edit<'_> {
                 return Ok((leaf.len(), found));
             }
             (None, Order::Bytes) => {
-                while let Some(entry) = entry_at(leaf, at, self.layout)? {
-                    match self.key.compare(leaf, entry.name.clone()) {
-                        std::cmp::Ordering::Greater => at = entry.end(),
-                        std::cmp::Ordering::Equal => return Ok((at, Some(entry))),
-                        std::cmp::Ordering::Less => break,
-                    }
-                }
-                return Ok((at, None));
+                let Place { offset, entry, .. } = seek(leaf, &self.key, self.layout)?;
+                return Ok((offset, entry));
             }
             (Some(rank), _) => {
                 for _ in 0..rank {
@@ -419,6 +429,18 @@ impl Edit<'_> {
         }
         Ok(Parts::Many(parts))
     }
+}
+
+fn remove_child(branch: &mut Data, child: &Child) -> Result<(), StoreError> {
+    match child_at(branch, child.separator.end, 0)? {
+        // The next child becomes the first, which has no separator.
+        Some(next) if child.number == 0 => {
+            let (node, count, separator) = (next.node, next.count, Separator::default());
+            branch.splice(0..next.separator.end, &encode(&[OwnedChild { node, count, separator }]));
+        }
+        _ => branch.splice(child.range(), &[]),
+    }
+    Ok(())
 }
 
 /// Encodes the child nodes in `members` as one branch node, or as several if they do not fit in

@@ -1,9 +1,10 @@
 //! Encodes and searches leaf nodes.
 
+use std::cmp::Ordering;
 use std::ops::Range;
 
-use super::order::Layout;
-use super::{NODE_BYTES_MAX, damaged};
+use super::order::{Layout, Order, SortKey};
+use super::{STRIDE, damaged};
 use crate::store::StoreError;
 
 /// The offsets of an element in its leaf.
@@ -55,27 +56,73 @@ pub fn entries(leaf: &[u8], layout: Layout) -> Result<Vec<Entry>, StoreError> {
     Ok(all)
 }
 
-/// Returns the entry with this name. The leaf need not be sorted.
+/// Returns the entry with this name.
 pub fn find(leaf: &[u8], name: &[u8], layout: Layout) -> Result<Option<Entry>, StoreError> {
-    // Most lookups are for a new name that is about to be inserted, and a substring search quickly
-    // shows that it is absent. Skip that search in an oversized leaf, which has only one entry to
-    // compare.
-    if name.len() > leaf.len()
-        || leaf.len() <= NODE_BYTES_MAX && memchr::memmem::find(leaf, name).is_none()
-    {
-        return Ok(None);
+    match (layout.order, layout.pairs) {
+        (Order::Bytes, _) => Ok(seek(leaf, &SortKey::exact(name), layout)?.entry),
+        // Each call gets a loop of its own, without the test of `pairs`.
+        (_, true) => find_unsorted(leaf, name, Layout { pairs: true, ..layout }),
+        (_, false) => find_unsorted(leaf, name, Layout { pairs: false, ..layout }),
     }
-    let (last, mut at) = (name.last(), 0);
+}
+
+#[inline(always)]
+fn find_unsorted(leaf: &[u8], name: &[u8], layout: Layout) -> Result<Option<Entry>, StoreError> {
+    let (tail, mut at) = (name.last_chunk::<4>(), 0);
     while let Some(entry) = entry_at(leaf, at, layout)? {
-        let found = &leaf[entry.name.clone()];
-        // Compare the last byte before the whole name, because names of equal length most often
-        // differ there.
-        if found.len() == name.len() && found.last() == last && found == name {
+        // Names of equal length most often differ in their last bytes.
+        if entry.name.len() == name.len()
+            && let found = &leaf[entry.name.clone()]
+            && found.last_chunk() == tail
+            && found == name
+        {
             return Ok(Some(entry));
         }
         at = entry.end();
     }
     Ok(None)
+}
+
+/// Where an element is, or would be inserted, in a sorted leaf.
+pub struct Place {
+    /// The number of elements before it.
+    pub rank: u64,
+    pub offset: usize,
+    /// The element, if it exists.
+    pub entry: Option<Entry>,
+}
+
+/// Searches a leaf whose elements are in the order of their bytes.
+pub fn seek(leaf: &[u8], key: &SortKey, layout: Layout) -> Result<Place, StoreError> {
+    let (mut rank, mut offset) = (0, 0);
+    while let Some(last) = nth_entry(leaf, offset, STRIDE as u64 - 1, layout)?
+        && key.compare(leaf, last.name.clone()).is_gt()
+    {
+        (rank, offset) = (rank + STRIDE as u64, last.end());
+    }
+    while let Some(entry) = entry_at(leaf, offset, layout)? {
+        match key.compare(leaf, entry.name.clone()) {
+            Ordering::Greater => (rank, offset) = (rank + 1, entry.end()),
+            Ordering::Equal => return Ok(Place { rank, offset, entry: Some(entry) }),
+            Ordering::Less => break,
+        }
+    }
+    Ok(Place { rank, offset, entry: None })
+}
+
+/// Decodes the entry that follows `skip` others from the offset `at` on.
+#[inline]
+fn nth_entry(
+    leaf: &[u8],
+    mut at: usize,
+    skip: u64,
+    layout: Layout,
+) -> Result<Option<Entry>, StoreError> {
+    for _ in 0..skip << u8::from(layout.pairs) {
+        let Some(string) = string_at(leaf, at) else { return Ok(None) };
+        at = string.end;
+    }
+    entry_at(leaf, at, layout)
 }
 
 /// Appends an entry to `leaf`. `value` is stored only if `layout` says that the elements are

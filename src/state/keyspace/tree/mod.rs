@@ -82,6 +82,10 @@ pub const SEPARATOR_BYTES_MAX: usize = 64 << 10;
 /// The type byte in the keys of the storage rows that hold B+ tree nodes.
 pub const NODE_TAG: u8 = crate::store::UNSCANNED_TAG;
 
+/// A search in a node first compares only every eighth element. Elements have no fixed length, so it
+/// must pass over all of them, but that costs a quarter of a comparison.
+const STRIDE: usize = 8;
+
 /// The encoded size, in bytes, of a tree node number or an element count.
 const U48_BYTES: usize = 6;
 

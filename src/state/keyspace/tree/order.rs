@@ -68,14 +68,6 @@ impl<'a> SortKey<'a> {
         by_first.then_with(|| self.compare_all(&branch[separator]))
     }
 
-    /// Returns whether the first eight bytes alone show that `self` sorts after a string of `length`
-    /// bytes. `start` holds the beginning of that string, followed by any bytes if it is shorter.
-    #[inline]
-    pub fn is_certainly_after(&self, start: [u8; 8], length: usize) -> bool {
-        let unused = u64::MAX.checked_shr(8 * length.min(8) as u32).unwrap_or(0);
-        self.first > u64::from_be_bytes(start) & !unused
-    }
-
     fn compare_all(&self, separator: &[u8]) -> Ordering {
         let hash = &self.hash[..self.hash_bytes];
         match separator.split_at_checked(hash.len()) {
@@ -199,10 +191,6 @@ mod tests {
                         let branch = [b"\xff", &separator[..], after].concat();
                         let found = key.compare(&branch, 1..1 + separator.len());
                         assert_eq!(found, whole.cmp(&separator), "{whole:?} {separator:?}");
-                        if let Some(start) = branch[1..].first_chunk() {
-                            let is_after = key.is_certainly_after(*start, separator.len());
-                            assert!(!is_after || found.is_gt(), "{whole:?} {separator:?}");
-                        }
                     }
                 }
             }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::branch::{Child, Search, child_at, children, skip_without_separator};
-use super::leaf::{Entry, entries, entry_at, find};
+use super::leaf::{Entry, entries, entry_at, find, seek};
 use super::node::{Node, Nodes};
 use super::order::{Layout, Order, SortKey, bytes_of_cursor, cursor_of};
 use crate::store::StoreError;
@@ -58,15 +58,7 @@ impl<'a, N: Nodes> Reader<'a, N> {
             rank += before;
             node = self.nodes.node(child.node)?;
         }
-        let mut at = 0;
-        while let Some(entry) = entry_at(&node, at, self.layout)? {
-            if key.compare(&node, entry.name.clone()).is_le() {
-                break;
-            }
-            rank += 1;
-            at = entry.end();
-        }
-        Ok(rank)
+        Ok(rank + seek(&node, &key, self.layout)?.rank)
     }
 
     /// Visits the elements in order, or in reverse order, after skipping the first `skip`. Stops
