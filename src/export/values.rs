@@ -16,7 +16,7 @@ pub(super) fn write(
 ) -> Result<(), ExportError> {
     let key = Key { name, deadline_ms: real_deadline_ms(view, header.deadline_ms) };
     let write_collection = match header.kind {
-        Type::String => return Ok(file.string(key, content)?),
+        Type::String => return Ok(file.string(key, &view.value_in(header, content.clone())?)?),
         Type::Json => return Ok(file.json(key, content)?),
         Type::List | Type::Set => list_or_set,
         Type::SortedSet => sorted_set,

@@ -113,6 +113,10 @@ pub enum Bug {
     ScoreInOneTree,
     /// The B-tree nodes of a large collection remain in the store after the collection is deleted.
     DeletedCollectionLeaks,
+    /// A long string that replaces a longer one leaves that one's further pages behind.
+    OverwrittenPageLeaks,
+    /// A node that leads again takes the slots of scripts to be as it left them.
+    ScriptSlotsOutliveLeadership,
     /// A read is served from a view of the store that was taken before this node's current
     /// leadership began.
     ViewOfEarlierMastership,

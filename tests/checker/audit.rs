@@ -209,7 +209,8 @@ fn check_feed(state: &State, meta: &Meta, feed: &Feed, position: FeedPosition) -
     let changes = latest_changes(&view, feed, position.seq).map_err(unreadable)?;
     let mut visible = BTreeMap::new();
     let searched = view.search(&KeyRange::of_prefix(&feed.prefix), false, &mut |key, it, value| {
-        visible.insert(key.to_vec(), (*it, value.clone()));
+        let value = view.value_in(it, value.clone()).expect("`verify` has read all pages");
+        visible.insert(key.to_vec(), (*it, value));
         true
     });
     searched.map_err(unreadable)?;

@@ -413,18 +413,11 @@ fn transaction(calls: impl IntoIterator<Item = Vec<Bytes>>) -> Vec<Vec<Bytes>> {
     all
 }
 
-/// Returns commands that make a transaction exceed two limits. First they use up the log entry's
-/// work budget, which defers whatever follows the transaction to a later entry. Then they exceed a
-/// limit that rolls the transaction back. Below cluster version 2 the transaction is applied
-/// instead, and these commands leave no key behind.
-fn over_limits() -> [Vec<Bytes>; 4] {
-    let key = || text("t");
-    [
-        call("SETRANGE", [key(), text(1 << 20), text("x")]),
-        call("EXISTS", std::iter::repeat_n(key(), 8000)),
-        call("SETRANGE", [key(), text(16 << 20), text("x")]),
-        call("DEL", [key()]),
-    ]
+/// Returns a command that makes a transaction exceed two limits. A script that is stopped uses up the
+/// log entry's work budget, which defers whatever follows to a later entry, and rolls its transaction
+/// back. Below cluster version 2 the transaction is applied instead.
+fn over_limits() -> Vec<Bytes> {
+    call("EVAL", [text("return string.rep('x', 2 ^ 30)"), text(0)])
 }
 
 fn guarded(calls: impl IntoIterator<Item = Vec<Bytes>>) -> Vec<Vec<Bytes>> {
@@ -450,7 +443,7 @@ pub fn requests(op: usize, kind: &Kind) -> Vec<Vec<Bytes>> {
         }
         Kind::AppendBoth { keys } => transaction([append(keys.0), append(keys.1)]),
         Kind::ReadAppend { keys } if op.is_multiple_of(8) => {
-            transaction([get(keys.0), append(keys.1)].into_iter().chain(over_limits()))
+            transaction([get(keys.0), append(keys.1), over_limits()])
         }
         Kind::ReadAppend { keys } => transaction([get(keys.0), append(keys.1)]),
         Kind::Get { key } => one(get(*key)),

@@ -47,7 +47,10 @@ pub fn append_both(op: usize, keys_and_element: &[Bytes; 3]) -> Vec<Vec<Bytes>> 
             );
             vec![request(&["FUNCTION", "LOAD", "REPLACE", &library], &[]), run("FCALL", "both")]
         }
-        _ => vec![run("EVAL", APPEND_BOTH)],
+        // Several texts, so that each leader gives them other slots.
+        variant => {
+            vec![request(&["EVAL", &format!("{APPEND_BOTH} -- {variant}"), "2"], keys_and_element)]
+        }
     }
 }
 

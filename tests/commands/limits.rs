@@ -181,7 +181,7 @@ fn rewriting_one_value_counts_once() {
 #[test]
 fn a_transaction_that_examines_too_much_is_rolled_back() {
     let mut client = Client::new();
-    client.run("SETRANGE large 16000000 x");
+    client.set_one_row("large", 16_000_000);
     let reply = exec(&mut client, ["SET before 1", &format!("EXISTS{}", " large".repeat(11_000))]);
     assert_error(&reply, &["command 2 (EXISTS)", "20000000 steps"]);
     assert_eq!(client.run("EXISTS before"), Reply::Integer(0));
@@ -300,7 +300,7 @@ fn a_script_cannot_publish_more_than_a_client() {
 #[test]
 fn items_beyond_the_budget_of_an_entry_run_in_the_next_one() {
     let mut client = Client::new();
-    client.run("SETRANGE large 1000000 x");
+    client.set_one_row("large", 1_000_000);
     let before = client.node.0.lock().index;
     let script = "EVAL redis.call('INCR','n')for\ti=1,9000\tdo\tredis.call('EXISTS','large')end 0";
     client.run(script);

@@ -56,8 +56,13 @@ impl Server {
     fn seed_users(&self) {
         let (mut items, tracking_clients) = (BytesMut::new(), TrackingClients::default());
         batch::encode_seed_users(&mut items, &self.seed.rows());
-        let seeding =
-            ClientSubmission { items: items.freeze(), count: 1, charge: 0, tracking_clients };
+        let seeding = ClientSubmission {
+            has_scripts: false,
+            items: items.freeze(),
+            count: 1,
+            charge: 0,
+            tracking_clients,
+        };
         self.apply(seeding).expect("the node takes writes");
     }
 
@@ -188,7 +193,13 @@ fn a_read_waits_for_the_users_of_the_state_that_it_saw() {
     events::route(&server.shared, NodeEvent::UsersChanging(index));
     assert_eq!(server.send(&mut app, &["get app:a"]), ["null"]);
 
-    let change = ClientSubmission { items: items.freeze(), count: 1, charge: 0, tracking_clients };
+    let change = ClientSubmission {
+        has_scripts: false,
+        items: items.freeze(),
+        count: 1,
+        charge: 0,
+        tracking_clients,
+    };
     server.node.propose(change).expect("the node takes writes");
     assert_eq!(server.send(&mut app, &["get app:a"]), [""; 0]);
     let users = server.node.0.lock().users.remove(0);

@@ -51,7 +51,10 @@ fn open<'v, 'a>(view: &'v View<'a>, kind: Type) -> arakoon::keyspace::Elements<'
 
 const READS: &[(&str, Read)] = &[
     ("strings", |view, _| {
-        collect(|add| Ok(view.find(b"string")?.into_iter().for_each(|it| _ = add(it.content()))))
+        collect(|add| {
+            add(view.string(view.find(b"string")?.expect("it exists"))?);
+            Ok(())
+        })
     }),
     ("keys", |view, _| {
         let long = KeyRange::of_prefix(b"xxx");
@@ -83,7 +86,11 @@ const READS: &[(&str, Read)] = &[
 
 const WRITES: &[(&str, Apply)] = &[
     ("strings", |data, _| {
-        collect(|add| Ok(data.find(b"string")?.into_iter().for_each(|it| _ = add(it.content()))))
+        collect(|add| {
+            let stored = data.find(b"string")?.expect("it exists");
+            add(data.string(&stored)?);
+            Ok(())
+        })
     }),
     ("list", |data, _| {
         let list = collection(data, b"list", Type::List)?;

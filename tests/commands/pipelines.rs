@@ -89,7 +89,7 @@ fn reads_before_the_first_write_and_behind_the_last_are_not_logged() {
 
 #[test]
 fn a_read_waits_below_version_2_and_with_tracking() {
-    let (mut old, mut tracking) = (client(), client());
+    let (mut old, mut tracking) = (Client::new(), Client::new());
     old.node.set_version(V1);
     assert_eq!(tracking.run("CLIENT TRACKING ON"), Reply::OK);
     for client in [&mut old, &mut tracking] {

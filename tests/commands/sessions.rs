@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use arakoon::command::apply::ItemOutcome;
 use arakoon::command::batch;
-use arakoon::keyspace::{Changed, V1};
+use arakoon::keyspace::{Changed, V1, V3};
 use arakoon::node::{NodeEvent, ReadIndex, TrackingClients};
 use arakoon::paxos::Index;
 use arakoon::server::{ClientSubmission, Session, Shared, Step, events};
@@ -55,6 +55,7 @@ fn a_malformed_assertion_in_the_log_undoes_its_transaction() {
     batch::encode_level(&mut items, batch::LEVEL_BOUNDED);
     batch::encode_transaction(&mut items, &[], calls.iter().map(|call| (0, &call[..])));
     let replies = client.node.propose(ClientSubmission {
+        has_scripts: false,
         items: items.freeze(),
         count: 1,
         charge: 0,
@@ -102,6 +103,7 @@ fn a_deep_pipeline_becomes_submissions_of_bounded_size() {
 #[test]
 fn small_writes_with_large_results_do_not_share_an_entry() {
     let mut client = Client::new();
+    client.node.set_version(V3);
     let setrange = |key| request(&format!("SETRANGE k{key} 16777000 x"));
     let (submissions, _) = client.send((0..10).map(setrange).collect());
     let counts: Vec<u32> = submissions.iter().map(|submission| submission.count).collect();
@@ -128,15 +130,15 @@ fn small_writes_of_small_values_share_an_entry() {
         assert!(!replies.iter().any(|reply| matches!(reply, Reply::Error(_))), "{line}");
     }
     client.ask(&[b"SETRANGE", b"a", b"10000000", b"x"]);
-    for line in ["COPY a c REPLACE", "EXPIRE a 100", "APPEND a x"] {
+    for (line, entries) in [("COPY a c REPLACE", 2), ("EXPIRE a 100", 1), ("APPEND a x", 1)] {
         let (submissions, _) = client.send(vec![request(line); 14]);
-        assert_eq!(submissions.len(), 2, "{line} of a large value");
+        assert_eq!(submissions.len(), entries, "{line} of a large value");
     }
     // The estimate of a write's size must account for a value that an earlier command in the
     // pipeline makes large, although the store does not show that value yet.
     client.ask(&[b"FLUSHALL"]);
-    let mut requests = vec![request("SETRANGE a 10000000 x")];
-    requests.extend(vec![request("COPY a c REPLACE"); 10]);
+    let mut requests = vec![request(&format!("SET a {}", "x".repeat(1_000_000)))];
+    requests.extend(vec![request("COPY a c REPLACE"); 100]);
     assert_eq!(client.send(requests).0.len(), 2);
 }
 
@@ -151,6 +153,7 @@ fn version_1_refuses_results_that_are_too_large_together() {
         batch::encode_command(&mut items, 0, &request(&format!("COPY a to{to}")).arguments);
     }
     let submission = ClientSubmission {
+        has_scripts: false,
         items: items.freeze(),
         count: 50,
         charge: 0,
@@ -186,6 +189,7 @@ fn version_1_bounds_short_writes_to_a_value_that_became_long() {
         client.ask(&[b"SETRANGE", b"a", b"16000000", b"x"]);
         let items = Bytes::from(item.repeat(50));
         let submission = ClientSubmission {
+            has_scripts: false,
             items,
             count: 100,
             charge: 0,

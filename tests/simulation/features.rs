@@ -2,7 +2,7 @@
 //!
 //! A plan names a set of features. Most scenarios fix that set, and `mixed.rs` lets the seed pick it.
 
-use crate::models::{Collection, Document, ModelTest};
+use crate::models::{Collection, Document, LongString, ModelTest};
 use crate::world::World;
 use crate::{backup, clients, eviction, exactly_once, import, publish, search, users};
 
@@ -21,6 +21,8 @@ pub enum Feature {
     Json,
     /// Strings and collections whose sizes are close to the keyspace's thresholds.
     Collections,
+    /// Bitmaps and other strings that are stored in pages.
+    LongStrings,
     Publish,
     Search,
     Eviction,
@@ -36,7 +38,7 @@ pub enum Feature {
 }
 
 impl Feature {
-    pub const ALL: [Feature; 18] = [
+    pub const ALL: [Feature; 19] = [
         Feature::Proxy,
         Feature::Upgrade,
         Feature::Members,
@@ -44,6 +46,7 @@ impl Feature {
         Feature::Retries,
         Feature::Json,
         Feature::Collections,
+        Feature::LongStrings,
         Feature::Publish,
         Feature::Search,
         Feature::Eviction,
@@ -93,6 +96,7 @@ impl Feature {
             Feature::Retries => Box::<exactly_once::RetriesTest>::default(),
             Feature::Json => Box::<ModelTest<Document>>::default(),
             Feature::Collections => Box::<ModelTest<Collection>>::default(),
+            Feature::LongStrings => Box::<ModelTest<LongString>>::default(),
             Feature::Publish => Box::<publish::PublishTest>::default(),
             Feature::Search => Box::<search::SearchTest>::default(),
             Feature::Eviction => Box::<eviction::EvictionTest>::default(),

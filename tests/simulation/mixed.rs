@@ -10,13 +10,14 @@ use crate::plan::Plan;
 use crate::runner::run_seeds;
 
 /// The features that go with more than the usual clients.
-const MIXED: [Feature; 10] = [
+const MIXED: [Feature; 11] = [
     Feature::Proxy,
     Feature::Members,
     Feature::Clients,
     Feature::Retries,
     Feature::Json,
     Feature::Collections,
+    Feature::LongStrings,
     Feature::Publish,
     Feature::Search,
     Feature::Eviction,
@@ -64,6 +65,7 @@ fn features_work_together() {
     for what in [
         "json",
         "collection",
+        "long",
         "abandoned key read",
         "message received",
         "message passed on",

@@ -198,6 +198,7 @@ impl World {
         let value = Bytes::from(vec![b'v'; PACKET_BYTES]);
         batch::encode_command(&mut items, DATABASE, &["set".into(), "large".into(), value]);
         let submission = Submission {
+            scripts: Vec::new(),
             items: items.freeze(),
             count: 1,
             charge: 0,

@@ -77,6 +77,8 @@ pub const BUGS: &[Bug] = &[
     Bug::MergedTreeNodeLost,
     Bug::ScoreInOneTree,
     Bug::DeletedCollectionLeaks,
+    Bug::OverwrittenPageLeaks,
+    Bug::ScriptSlotsOutliveLeadership,
     Bug::ScriptUsesLocalTime,
     Bug::ScriptUsesLocalOrder,
     Bug::ScriptUsesLocalSeed,
@@ -338,6 +340,11 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::OldCollectionStaysCounted
         | Bug::UnnamedKeyEvicted
         | Bug::RemovedSizeEstimated => crate::eviction::plan(seed),
+        Bug::OverwrittenPageLeaks => crate::mixed::plan_with(seed, &[Feature::LongStrings]),
+        Bug::ScriptSlotsOutliveLeadership => {
+            plan.think_us = 3_000;
+            plan.only(&[(Fault::Partition, 1.0)])
+        }
         Bug::RollbackKeepsMessages => crate::mixed::plan_with(seed, &[Feature::Publish]),
         Bug::OnceStoresOutOfMemory => {
             let plan = crate::mixed::plan_with(seed, &[Feature::Retries, Feature::Eviction]);

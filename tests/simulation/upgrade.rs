@@ -116,6 +116,7 @@ impl World {
         let mut items = BytesMut::new();
         batch::encode_command(&mut items, PROBE_DATABASE, &["eval", PROBE, "0"].map(Bytes::from));
         let submission = Submission {
+            scripts: Vec::new(),
             items: items.freeze(),
             count: 1,
             charge: 0,

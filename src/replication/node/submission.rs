@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use super::refusal::Refusal;
 use super::tracking::TrackingClients;
 use crate::command::apply::ItemOutcome;
+use crate::command::script_slots::ScriptText;
 
 /// The result of applying the commands that one client submitted together.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -47,6 +48,8 @@ pub struct Submission {
     pub remainder: Option<Box<Remainder>>,
     /// Which of the commands come from clients with CLIENT TRACKING.
     pub tracking_clients: TrackingClients,
+    /// The scripts in `items` that the leader may replace by references.
+    pub scripts: Vec<ScriptText>,
     /// The callback that receives the outcome of the commands.
     pub respond: Respond,
 }

@@ -9,6 +9,7 @@ use self::handover::{FailoverRefused, FailoverRequest};
 use super::ClientRefusal;
 use super::status::NodeInfo;
 use super::status::hello::SentinelPort;
+use crate::command::script_slots::find_scripts;
 use crate::config::{Allowed, NodeConfig};
 use crate::keyspace::ScriptLimits;
 use crate::node::backup::Source;
@@ -195,6 +196,8 @@ pub struct ClientSubmission {
     pub charge: usize,
     /// Records which of the commands and transactions came from clients that use CLIENT TRACKING.
     pub tracking_clients: TrackingClients,
+    /// Whether any of the commands may run a script.
+    pub has_scripts: bool,
 }
 
 impl ClientSubmission {
@@ -206,7 +209,8 @@ impl ClientSubmission {
         read_at_us: u64,
         respond: Box<dyn FnOnce(Outcome) + Send>,
     ) -> crate::node::Submission {
-        let ClientSubmission { items, count, charge, tracking_clients } = self;
+        let ClientSubmission { items, count, charge, tracking_clients, has_scripts } = self;
+        let scripts = if has_scripts { find_scripts(&items, count) } else { Vec::new() };
         let remainder = None;
         crate::node::Submission {
             items,
@@ -215,6 +219,7 @@ impl ClientSubmission {
             read_at_us,
             remainder,
             tracking_clients,
+            scripts,
             respond,
         }
     }

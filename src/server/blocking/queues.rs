@@ -403,6 +403,7 @@ impl Blocked {
             }
         }
         let submission = ClientSubmission {
+            has_scripts: false,
             items: items.freeze(),
             count: served.len() as u32,
             charge: 0,

@@ -5,7 +5,7 @@ pub mod questions;
 pub mod running;
 mod writers;
 
-use std::hash::{DefaultHasher, Hasher};
+use xxhash_rust::xxh3::xxh3_64;
 
 use self::cache::ScriptCache;
 use self::questions::ScriptQuestions;
@@ -24,9 +24,7 @@ pub(super) struct Scripts {
 
 /// Returns a hash of a script's text or name.
 pub(super) fn hash(script: &[u8]) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    hasher.write(script);
-    hasher.finish()
+    xxh3_64(script)
 }
 
 impl Scripts {

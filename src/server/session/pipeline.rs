@@ -70,6 +70,7 @@ pub struct Pipeline {
     /// advance the replicated clock.
     items: BytesMut,
     count: u32,
+    has_scripts: bool,
     /// The estimated total size of the batch's results, in bytes.
     estimate: usize,
     /// The size of the largest command or estimated result in the batch, in bytes.
@@ -261,6 +262,7 @@ impl Pipeline {
         batch::encode_level(&mut self.items, level);
         if let Some(seed) = seed {
             batch::encode_seed(&mut self.items, seed);
+            self.has_scripts = true;
         }
         let user = cx.rights.user();
         let user = user.as_ref().expect("writes are admitted only after a login");
@@ -302,7 +304,9 @@ impl Pipeline {
             batch::set_following(&mut self.items[*offset..], following);
         }
         let items = std::mem::take(&mut self.items).freeze();
-        self.in_flight.insert(ClientSubmission { items, count, charge, tracking_clients }).clone()
+        let has_scripts = std::mem::take(&mut self.has_scripts);
+        let submission = ClientSubmission { items, count, charge, tracking_clients, has_scripts };
+        self.in_flight.insert(submission).clone()
     }
 
     /// Keeps the batch in flight, because it lacks the answers to `questions`. [`Pipeline::resubmit`]

@@ -2,9 +2,10 @@
 //! commands, transactions and internal operations. An item's level is the version of its semantics.
 //!
 //! ```text
-//! batch:       version u8 = 1, stamp_ms u64, seed u64, count u32, optionally victims, then
-//!              `count` items
+//! batch:       version u8 = 1, stamp_ms u64, seed u64, count u32, optionally victims,
+//!              optionally scripts, then `count` items
 //! victims:     the byte 18, then a string with the keys to evict; from cluster version 3 on
+//! scripts:     the byte 19, their number, each {slot u8, text string}; from cluster version 4 on
 //! item:        kind u8, then
 //!   1 command:       db u8, arguments
 //!   2 transaction:   number of watches, each {db u8, key string, version index u64, position u32};
@@ -31,6 +32,8 @@
 //!  17 close round:   a round; from cluster version 3 on
 //! round:       session 16 bytes, number u64, since u64
 //! arguments:   number, then that many strings; the first is the command name
+//! reference:   the bytes 0x80 and 0, slot u8, SHA-1 string. From cluster version 4 on, it may stand
+//!              for the text of a script in the second of the arguments; see `script_slots.rs`
 //! string:      number of bytes, then the bytes
 //! ```
 //!
@@ -42,6 +45,8 @@
 //!
 //! Items are encoded independently of the header. Sessions encode them, and the master only
 //! prepends the header. Decoding copies nothing: every key and argument is a slice of the batch.
+
+use std::ops::Range;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
@@ -69,6 +74,9 @@ const ANSWERS: u8 = 15;
 const ROUND: u8 = 16;
 const CLOSE_ROUND: u8 = 17;
 const VICTIMS: u8 = 18;
+const SCRIPTS: u8 = 19;
+/// No string begins like this, because a length is written in its shortest form.
+const REFERENCE: [u8; 2] = [0x80, 0];
 
 /// The maximum number of expired keys that one clock operation in the log (`Item::Clock`) deletes.
 pub const EXPIRED_PER_CLOCK_MAX: u16 = 1000;
@@ -127,6 +135,15 @@ pub struct Call {
     pub db: u8,
     /// The command name and its arguments; never empty.
     pub args: Vec<Bytes>,
+}
+
+/// Says that the second argument of a decoded command is the SHA-1 of the script in a slot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ScriptReference {
+    /// The position of the command in its transaction, or 0 outside of one.
+    pub call: usize,
+    /// The slot that holds the script.
+    pub slot: u8,
 }
 
 /// One operation in a log entry: a command, a transaction or an internal operation. It is applied
@@ -371,6 +388,30 @@ pub fn add_victims(batch: &[u8], victims: &[u8]) -> Bytes {
     out.freeze()
 }
 
+/// Appends the scripts that an entry stores in slots. They precede its first item.
+pub fn encode_scripts(out: &mut BytesMut, scripts: &[(u8, Bytes)]) {
+    out.put_u8(SCRIPTS);
+    put_number(out, scripts.len());
+    for (slot, text) in scripts {
+        out.put_u8(*slot);
+        put_string(out, text);
+    }
+}
+
+/// Appends what stands for the text of the script with this SHA-1, which is in `slot`.
+pub fn encode_reference(out: &mut BytesMut, slot: u8, name: &[u8]) {
+    out.put_slice(&REFERENCE);
+    out.put_u8(slot);
+    put_string(out, name);
+}
+
+/// Returns the offsets in `items` of an argument that was decoded from them, including its length.
+pub fn range_of_argument(items: &[u8], argument: &[u8]) -> Range<usize> {
+    let start = argument.as_ptr().addr() - items.as_ptr().addr();
+    let length_bytes = (usize::BITS - (argument.len() | 1).leading_zeros()).div_ceil(7) as usize;
+    start - length_bytes..start + argument.len()
+}
+
 fn put_call(out: &mut BytesMut, db: u8, args: &[Bytes]) {
     let size: usize = args.iter().map(|arg| arg.len() + 5).sum();
     out.reserve(size + 6);
@@ -394,6 +435,17 @@ fn put_number(out: &mut BytesMut, number: usize) {
     out.put_u8(rest as u8);
 }
 
+impl Item {
+    /// Returns the commands of a command or a transaction.
+    pub fn calls_mut(&mut self) -> &mut [Call] {
+        match self {
+            Item::Command(call) => std::slice::from_mut(call),
+            Item::Transaction { calls, .. } => calls,
+            _ => &mut [],
+        }
+    }
+}
+
 /// A decoder for a batch, which is the payload of one log entry.
 #[derive(Debug)]
 pub struct Batch {
@@ -405,6 +457,8 @@ pub struct Batch {
     pub count: u32,
     /// The encoded [`crate::keyspace::Victims`], if the master has named any.
     pub victims: Option<Bytes>,
+    /// The texts of the scripts that the entry stores before its first item, with their slots.
+    pub scripts: Vec<(u8, Bytes)>,
     items: Items,
 }
 
@@ -427,7 +481,12 @@ impl Batch {
             items.rest.advance(1);
             victims = Some(items.string()?);
         }
-        Ok(Batch { stamp_ms, seed, count, victims, items })
+        let mut scripts = Vec::new();
+        if items.rest.first() == Some(&SCRIPTS) {
+            items.rest.advance(1);
+            scripts = items.many(|items, _| Ok((items.u8()?, items.string()?)))?;
+        }
+        Ok(Batch { stamp_ms, seed, count, victims, scripts, items })
     }
 
     /// Decodes the next command, transaction or internal operation, or returns `None` after the
@@ -464,6 +523,11 @@ impl Batch {
         self.items.once
     }
 
+    /// Returns the commands of the most recently decoded operation whose scripts are in slots.
+    pub fn references(&self) -> &[ScriptReference] {
+        &self.items.references
+    }
+
     /// Takes the round of the most recently decoded operation, if it came through a proxy.
     pub fn take_round(&mut self) -> Option<RoundMark> {
         self.items.round.take()
@@ -490,6 +554,7 @@ pub struct Items {
     once: Option<OnceMark>,
     answers: Option<Answers>,
     round: Option<RoundMark>,
+    references: Vec<ScriptReference>,
 }
 
 impl Items {
@@ -506,6 +571,7 @@ impl Items {
             once,
             answers: None,
             round: None,
+            references: Vec::new(),
         }
     }
 
@@ -519,6 +585,7 @@ impl Items {
             };
         }
         self.left -= 1;
+        self.references.clear();
         let mut kind = self.u8()?;
         (self.following, self.answers) = (None, None);
         if kind == TENTATIVE {
@@ -566,10 +633,10 @@ impl Items {
             kind = self.u8()?;
         }
         let item = match kind {
-            COMMAND => Item::Command(self.call()?),
+            COMMAND => Item::Command(self.call(0)?),
             TRANSACTION => {
-                let watches = self.many(|items| items.watch())?;
-                let calls = self.many(|items| items.call())?;
+                let watches = self.many(|items, _| items.watch())?;
+                let calls = self.many(Items::call)?;
                 Item::Transaction { watches, calls }
             }
             _ if self.following.is_some() => {
@@ -601,7 +668,7 @@ impl Items {
                 let cut = |_| BatchError::Damaged("truncated digest");
                 Item::ConfirmSkips { digest: self.rest.try_get_u64().map_err(cut)? }
             }
-            SEED_USERS => Item::SeedUsers(self.many(|it| Ok((it.string()?, it.string()?)))?),
+            SEED_USERS => Item::SeedUsers(self.many(|it, _| Ok((it.string()?, it.string()?)))?),
             CLOSE_ROUND => Item::CloseRound(self.round()?),
             other => return Err(BatchError::UnknownKind(other)),
         };
@@ -644,19 +711,27 @@ impl Items {
         Ok(Watch { db, key, version })
     }
 
-    fn call(&mut self) -> Result<Call, BatchError> {
+    fn call(&mut self, call: usize) -> Result<Call, BatchError> {
         let db = self.u8()?;
-        let args = self.many(|items| items.string())?;
+        let args = self.many(|items, position| {
+            if position == 1 && items.rest.starts_with(&REFERENCE) {
+                items.rest.advance(REFERENCE.len());
+                let slot = items.u8()?;
+                items.references.push(ScriptReference { call, slot });
+            }
+            items.string()
+        })?;
         match args.is_empty() {
             true => Err(BatchError::Damaged("a command without a name")),
             false => Ok(Call { db, args }),
         }
     }
 
-    /// Decodes a count, and then that many values of at least one byte each.
+    /// Decodes a count, and then that many values of at least one byte each. `read` gets their
+    /// positions.
     fn many<T>(
         &mut self,
-        read: impl Fn(&mut Items) -> Result<T, BatchError>,
+        read: impl Fn(&mut Items, usize) -> Result<T, BatchError>,
     ) -> Result<Vec<T>, BatchError> {
         let count = self.number()?;
         if count > self.rest.len() {
@@ -664,8 +739,8 @@ impl Items {
         }
         // A corrupt count must not cause an allocation much larger than the log entry.
         let mut all = Vec::with_capacity(count.min(1024));
-        for _ in 0..count {
-            all.push(read(self)?);
+        for position in 0..count {
+            all.push(read(self, position)?);
         }
         Ok(all)
     }

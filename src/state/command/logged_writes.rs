@@ -44,7 +44,7 @@ pub fn writes_of(payload: &Bytes) -> Result<Vec<LoggedWrite>, BatchError> {
         };
         let user = batch.user(payload).map_or(DEFAULT_USER.into(), |name| payload.slice_ref(name));
         let (runs_once, is_from_proxy) = (batch.once().is_some(), batch.take_round().is_some());
-        for Call { db, args } in &calls {
+        for (position, Call { db, args }) in calls.iter().enumerate() {
             let Some(call) = Resolved::find(args) else { continue };
             let spec = call.spec();
             if !(spec.is_write() || Change::of(&call).is_some()) || spec.check_arity(args).is_err()
@@ -56,11 +56,12 @@ pub fn writes_of(payload: &Bytes) -> Result<Vec<LoggedWrite>, BatchError> {
                 Kind::Write { check, .. } => check(args).is_ok(),
                 _ => true,
             };
+            let is_in_slot = batch.references().iter().any(|it| it.call == position);
             writes.push(LoggedWrite {
                 user: Bytes::clone(&user),
                 db: *db,
                 command: spec.name,
-                script: script_of(spec, args),
+                script: if is_in_slot { Some(args[1].clone()) } else { script_of(spec, args) },
                 settings: settings_of(spec, args).filter(|_| is_valid).cloned().collect(),
                 keys: spec.keys_of(args).filter(|_| is_valid).cloned().collect(),
                 prefix: changed_prefix(spec, args).filter(|_| is_valid).map(Bytes::copy_from_slice),

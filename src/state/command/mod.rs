@@ -41,6 +41,7 @@ pub mod logged_writes;
 pub mod outcome;
 pub mod parse;
 pub mod reply_builder;
+pub mod script_slots;
 pub mod scripting;
 pub mod search;
 pub mod session;

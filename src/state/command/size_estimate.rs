@@ -36,7 +36,7 @@ pub fn of_values(spec: &Spec, args: &[Bytes], view: &View) -> Result<usize, Read
     let copies = (spec.cost.values)(args) == Values::Copied;
     let size = |key: &Bytes| -> Result<usize, ReadError> {
         let Some(stored) = view.briefly(|| view.find(key))? else { return Ok(0) };
-        Ok(if copies { stored.bytes()? as usize } else { stored.content().len() })
+        Ok(if copies { stored.bytes()? as usize } else { stored.value_bytes() })
     };
     let first = || spec.keys_of(args).next().map_or(Ok(0), size);
     let stored = match (spec.cost.values)(args) {

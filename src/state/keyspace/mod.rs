@@ -96,6 +96,7 @@ mod scripting;
 mod sessions;
 mod skipped;
 mod streams;
+mod strings;
 pub mod tree;
 mod users;
 mod verify;
@@ -148,6 +149,7 @@ pub use streams::{
     COUNTER_MAX, Consumer, Counters, Entry, Pending, ReadStream, Readers, StreamGroup, StreamId,
     StreamState, entry_reply_bytes,
 };
+pub use strings::StringEditor;
 pub use users::{Seeded, UserRow, UserSummary, read_creation, read_users};
 pub use verify::verify;
 pub use view::View;

@@ -41,6 +41,8 @@ rules! {
     continues_from_origin: V4,
     /// The metadata row has tagged fields instead of a format for each combination of them.
     tags_metadata: V4,
+    /// A long string is stored in pages when it is next written.
+    pages_long_strings: V4,
 
     // Budgets and charges.
     /// Each item has a budget that replaces the limits of single commands, and can be rolled back.
@@ -93,6 +95,8 @@ rules! {
     removes_ranges_without_popping: V2,
     /// Updating a score does not read the old score a second time.
     reuses_old_score: V2,
+    /// Setting a score without a condition searches the member index once.
+    searches_members_once: V4,
     /// ZUNION and ZINTER add scores from the smallest input on, and treat NaN as Redis does.
     aggregates_scores_like_redis: V2,
     /// The distance between opposite points of the earth is a number instead of NaN.

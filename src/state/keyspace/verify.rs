@@ -10,13 +10,14 @@ use super::indexes::verify_indexes;
 use super::keys::header::{HEADER_BYTES, Stored, Type};
 use super::keys::meta::{Database, Meta};
 use super::row_keys::{PREFIX_BYTES, TAG_KEY, prefix};
+use super::strings::PageTable;
 use super::tree::{Content, Location, NODE_TAG, read_node, sum_of_elements};
 use super::users::verify_users;
 use super::{ClusterRecord, Rules};
 use crate::store::{Rows, StoreError};
 
 /// Checks the key counts and sizes, the element counts of all collections, the totals of the users,
-/// the rows of all indexes, and that no tree node is missing or leaked.
+/// the rows of all indexes, and that no tree node or page is missing or leaked.
 pub fn verify(rows: &dyn Rows) -> Result<(), StoreError> {
     let meta = Meta::read(rows)?;
     let mut garbage = meta.garbage.nodes(rows)?;
@@ -56,6 +57,14 @@ fn verify_database(
     for (key, row) in keys {
         let stored = Stored::decode(row)?;
         bytes += (key.len() + HEADER_BYTES) as u64 + stored.bytes()?;
+        if stored.header.is_paged {
+            let table = PageTable::decode(&stored.raw_content())?;
+            for page in table.stored_pages() {
+                table.read(rows, database.space, page)?;
+                let row = table.location(database.space).row(page as u64);
+                nodes.insert(Bytes::copy_from_slice(&row));
+            }
+        }
         if !stored.header.kind.is_collection() {
             continue;
         }
@@ -100,7 +109,7 @@ fn verify_database(
         extra.is_none()
     })?;
     match extra {
-        Some(row) => Err(wrong(format!("node {} belongs to no collection", row.escape_ascii()))),
+        Some(row) => Err(wrong(format!("node {} belongs to no key", row.escape_ascii()))),
         None => Ok(()),
     }
 }

@@ -291,13 +291,13 @@ impl<'a> View<'a> {
         self.due.get()
     }
 
-    /// Returns the key if it exists, and counts a hit or a miss. A string or document is charged as
+    /// Returns the key if it exists, and counts a hit or a miss. A value in the key's row is charged as
     /// loaded.
     pub fn find(&self, key: &[u8]) -> Result<Option<Stored>, ReadError> {
         let found = self.look_up(key)?;
         let count = if found.is_some() { &self.hits } else { &self.misses };
         count.set(count.get() + 1);
-        if let Some(stored) = found.as_ref().filter(|it| !it.header.kind.is_collection()) {
+        if let Some(stored) = found.as_ref().filter(|it| !it.header.has_rows()) {
             self.charge_load(stored.header.size as usize)?;
         }
         Ok(found)

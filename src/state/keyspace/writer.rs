@@ -20,7 +20,7 @@ use super::row_keys::{TAG_KEY, deadline_row, prefix, with_key_row};
 use super::rules::Rules;
 use super::savepoint::Savepoint;
 use super::sessions::OpenRound;
-use super::tree::{Content, Id, Location};
+use super::tree::{Content, Location};
 use super::view::View;
 use crate::planted::{Bug, plants};
 use crate::store::{RowList, Rows, RowsMut, StoreError};
@@ -55,7 +55,7 @@ pub struct Keyspace<'a> {
 
     /// The buffer in which short values are encoded.
     pub(super) buffer: BytesMut,
-    /// The number of ids that the current log entry has allocated for new collections.
+    /// The number of ids that the current log entry has allocated for collections and long strings.
     pub(super) collections: u32,
     /// The bounds of the garbage queue before the current log entry was applied. The queue holds
     /// B-tree nodes that await deletion.
@@ -308,7 +308,7 @@ impl<'a> Keyspace<'a> {
     }
 
     /// Returns the key if it exists. If the key has expired or is hidden by a range deletion, its
-    /// row is deleted. A string or document is charged as loaded.
+    /// row is deleted. A value in the key's row is charged as loaded.
     pub fn find(&mut self, key: &[u8]) -> Result<Option<Stored>, StoreError> {
         let space = self.selected_space();
         let Some(row) = with_key_row(space, key, |row| self.rows.get(row))? else {
@@ -316,7 +316,7 @@ impl<'a> Keyspace<'a> {
         };
         let stored = Stored::decode(row)?;
         let is_visible = self.check_visible(key, &stored.header)?;
-        if is_visible && !stored.header.kind.is_collection() {
+        if is_visible && !stored.header.has_rows() {
             self.charge_load(stored.header.size as usize)?;
         }
         Ok(is_visible.then_some(stored))
@@ -387,8 +387,9 @@ impl<'a> Keyspace<'a> {
         old: Option<&Header>,
     ) -> Result<(), StoreError> {
         let (size, version) = (value.len() as u64, self.version);
-        let fields = FieldDeadlines::default();
-        let header = Header { kind, version, created: version, deadline_ms, size, fields };
+        let (fields, is_paged) = (FieldDeadlines::default(), false);
+        let header =
+            Header { kind, is_paged, version, created: version, deadline_ms, size, fields };
         self.put(key, header, value, old)
     }
 
@@ -403,7 +404,10 @@ impl<'a> Keyspace<'a> {
         if header.gone_at(self.expired_until_ms()) {
             return self.delete(key, &stored.header);
         }
-        self.put_row(key, header, &stored.content(), Some(&stored.header))
+        match self.needs_pages(&header) {
+            true => self.put_pages(key, header, &stored.content(), Some(&stored.header)),
+            false => self.put_row(key, header, &stored.raw_content(), Some(&stored.header)),
+        }
     }
 
     /// Renames a key within the selected database. `old` is the current result of
@@ -417,13 +421,13 @@ impl<'a> Keyspace<'a> {
     ) -> Result<(), StoreError> {
         let header = Header { version: self.version, ..stored.header };
         let (space, selected) = (self.selected_space(), self.selected());
-        let content = self.sizes().remeasured(space, header.kind, stored.content())?;
+        let content = self.sizes().remeasured(space, header.kind, stored.raw_content())?;
         let content = self.requeue_purge(name, header.kind, content)?;
         self.eviction().note_moved(selected, key, name);
         self.put(name, header, &content, old)?;
         self.changes += 1;
-        // If the value is a collection, its tree nodes now belong to the new key, so only the old
-        // key's row is removed.
+        // The value's tree nodes or pages now belong to the new key, so only the old key's row is
+        // removed.
         self.remove_row(self.database, key, &stored.header)
     }
 
@@ -444,6 +448,10 @@ impl<'a> Keyspace<'a> {
                 let content = self.requeue_purge(key, header.kind, content)?;
                 self.put(key, header, &content, old)
             }
+            false if header.is_paged => {
+                let content = self.copy_pages(from, source)?;
+                self.put(key, header, &content, old)
+            }
             false => self.put(key, header, &source.content(), old),
         }
     }
@@ -455,8 +463,7 @@ impl<'a> Keyspace<'a> {
         let Some(allocation) = &mut content.allocation else { return Ok(source.content()) };
         let space = self.meta.databases[usize::from(from)].space;
         let location = Location { space, id: allocation.id };
-        self.collections += 1;
-        allocation.id = Id { index: self.version.index, number: self.collections };
+        allocation.id = self.new_id();
         let copy = Location { space: self.selected_space(), id: allocation.id };
         let (mut nodes, mut total) = (Vec::new(), 0);
         content.all_nodes(&self.rows, location, &mut |node, bytes| {
@@ -523,7 +530,7 @@ impl<'a> Keyspace<'a> {
         self.meta.databases[self.database].space
     }
 
-    /// Writes a key, and frees the B-tree nodes of its `old` value. If there is no old value,
+    /// Writes a key, and frees the further rows of its `old` value. If there is no old value,
     /// `header.created` is ignored, and the key is recorded as created at the current log position.
     pub(super) fn put(
         &mut self,
@@ -532,8 +539,11 @@ impl<'a> Keyspace<'a> {
         content: &[u8],
         old: Option<&Header>,
     ) -> Result<(), StoreError> {
-        if old.is_some_and(|old| old.kind.is_collection()) {
-            self.free_collection(self.database, key)?;
+        if self.needs_pages(&header) {
+            return self.put_pages(key, header, content, old);
+        }
+        if old.is_some_and(Header::has_rows) {
+            self.free_rows_of(self.database, key)?;
         }
         if header.kind == Type::Stream {
             // Clients that are blocked on this key must check it again, because the new stream may
@@ -543,7 +553,7 @@ impl<'a> Keyspace<'a> {
         self.put_row(key, header, content, old)
     }
 
-    /// Like [`Keyspace::put`], but leaves the old value's tree nodes alone, because they are still
+    /// Like [`Keyspace::put`], but leaves the old value's further rows alone, because they are still
     /// in use or already freed.
     pub(super) fn put_row(
         &mut self,
@@ -598,7 +608,7 @@ impl<'a> Keyspace<'a> {
             self.effects.note_ready(self.database, key, header.kind, header.size);
         }
         let database = self.database;
-        self.feed_writer().record_set(key, &header, content);
+        self.feed_writer().record_set(key, &header, content)?;
         self.sizes().count_size(database, key, old, Some((&header, content)));
         let value = header.encode(content, &mut self.buffer);
         self.indexer().update_key(database, key, old, Some(&value))?;
@@ -627,8 +637,8 @@ impl<'a> Keyspace<'a> {
         key: &[u8],
         header: &Header,
     ) -> Result<(), StoreError> {
-        if header.kind.is_collection() {
-            self.free_collection(database, key)?;
+        if header.has_rows() {
+            self.free_rows_of(database, key)?;
         }
         self.remove_row(database, key, header)
     }

@@ -10,7 +10,7 @@ use resp::Reply;
 use super::globals::{self, Settings};
 use super::interpreter::{Interpreter, RunContext, Usage, message_of, to_lua_result};
 use super::libraries::{Loader, Registered};
-use super::{Host, Limits, Program, Stop, convert, redis};
+use super::{Host, Limits, Program, Stop, convert, name_of, redis};
 use crate::planted::{Bug, noise};
 
 /// If a Lua state still uses more memory than this when a script has finished, the state is
@@ -263,8 +263,8 @@ fn error(text: &str) -> Reply {
 fn error_in(program: Program, text: &str, usage: &Usage) -> Reply {
     let Some(location) = &usage.location else { return error(text) };
     let name = match program {
-        Program::Script { name, .. } => String::from_utf8_lossy(name),
-        Program::Function { name, .. } => name.into(),
+        Program::Script { script, .. } => name_of(script).escape_ascii().to_string(),
+        Program::Function { name, .. } => name.to_owned(),
     };
     error(&format!("{text} script: {name}, on {}.", location.display()))
 }

@@ -72,9 +72,9 @@ pub struct Stopped;
 pub enum Program<'a> {
     /// An EVAL script.
     Script {
-        /// The name that appears in error messages.
-        name: &'a Name,
-        /// The source code.
+        /// The whole script. Only an error message needs its name, which takes long to compute.
+        script: &'a [u8],
+        /// The source code, which is the script without its shebang line.
         text: &'a [u8],
     },
     /// A library function. The library is reloaded for each call, because state left by earlier

@@ -33,9 +33,9 @@ impl Host for Echo {
 const LIMITS: Limits = Limits::new(10_000_000, 16 << 20);
 
 fn run_in(engine: &mut Engine, script: &str) -> Result<Reply, Stop> {
-    let (name, script) = (name_of(script.as_bytes()), script.as_bytes());
+    let script = script.as_bytes();
     let arguments = [Bytes::from("a1"), Bytes::from("a2")];
-    let script = Program::Script { name: &name, text: script };
+    let script = Program::Script { script, text: script };
     engine.run(script, &[Bytes::from("k1")], &arguments, LIMITS, &mut Echo)
 }
 

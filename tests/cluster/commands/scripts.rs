@@ -188,3 +188,37 @@ fn what_a_script_has_learned_from_the_master_survives_that_node() {
     let stored = ask(&mut connect(&cluster, cluster.master()), &["MGET", "count", "seen"]);
     assert_eq!(stored, Reply::Array(vec![Reply::bulk("1"), seen]));
 }
+
+/// ioredis sends a script's text once, and only its name afterwards.
+#[test]
+fn a_repeated_script_is_not_logged_again_and_survives_flushes_and_restarts() {
+    const CALLS: i64 = 50;
+    let mut cluster = Cluster::start();
+    let marker = "a comment that occurs nowhere else";
+    let script = format!("return redis.call('incr', 'count') -- {}", marker.repeat(10));
+    let name = arakoon::lua::name_of(script.as_bytes()).escape_ascii().to_string();
+    for round in 0..2 {
+        cluster.wait_until_healthy();
+        let mut client = connect(&cluster, cluster.master());
+        for count in round * CALLS + 1..=(round + 1) * CALLS {
+            if count % 10 == 1 {
+                assert_eq!(ask(&mut client, &["SCRIPT", "FLUSH"]), Reply::OK);
+                assert_error(ask(&mut client, &["EVALSHA", &name, "0"]), "NOSCRIPT");
+            }
+            let call =
+                if count % 10 == 1 { ["EVAL", &script, "0"] } else { ["EVALSHA", &name, "0"] };
+            assert_eq!(ask(&mut client, &call), Reply::Integer(count));
+        }
+        cluster.kill_all();
+        cluster.start_all();
+    }
+    cluster.wait_until_healthy();
+    let count = ask(&mut connect(&cluster, cluster.master()), &["GET", "count"]);
+    assert_eq!(count, Reply::bulk((2 * CALLS).to_string()));
+    cluster.kill_all();
+    let files = std::fs::read_dir(cluster.dir(0).join("log")).expect("list the log").flatten();
+    let log: Vec<u8> =
+        files.flat_map(|it| std::fs::read(it.path()).expect("read a file")).collect();
+    let copies = memchr::memmem::find_iter(&log, &script).count();
+    assert!((1..20).contains(&copies), "the log has the script {copies} times");
+}

@@ -302,7 +302,8 @@ fn the_keys_of_a_range_deletion_make_room_before_any_other_is_evicted() {
     let mut items = BytesMut::new();
     batch::encode_command(&mut items, 0, &["AK.DELPREFIX", "old"].map(Bytes::from));
     let (items, tracking_clients) = (items.freeze(), TrackingClients::default());
-    let submission = ClientSubmission { items, count: 1, charge: 0, tracking_clients };
+    let submission =
+        ClientSubmission { has_scripts: false, items, count: 1, charge: 0, tracking_clients };
     assert!(client.node.propose(submission).is_ok());
     expect(client, "SET old1 new; SETRANGE new 10000 x", ":10001");
     assert!(meta(client).used_bytes() <= limit);

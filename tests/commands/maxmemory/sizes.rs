@@ -204,7 +204,8 @@ fn the_raise_to_version_4_corrects_estimated_sizes() {
         let record = ClusterRecord { version: V4, identity: Identity(0), members: Vec::new() };
         batch::encode_cluster(&mut items, &record);
         let (items, tracking_clients): (Bytes, _) = (items.freeze(), TrackingClients::default());
-        let submission = ClientSubmission { items, count: 1, charge: 0, tracking_clients };
+        let submission =
+            ClientSubmission { has_scripts: false, items, count: 1, charge: 0, tracking_clients };
         assert!(client.node.propose(submission).is_ok());
         client.node.propose_clock();
         // The new name lies in the part that the pass has left behind.

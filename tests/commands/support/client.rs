@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use arakoon::keyspace::{CLUSTER_VERSION, V3};
 use arakoon::node::Eviction;
 use arakoon::server::{ClientSubmission, Session, Shared, Step};
 use bytes::{Bytes, BytesMut};
@@ -50,6 +51,13 @@ impl Client {
     pub fn run_with(&mut self, line: &str, more: &[impl AsRef<[u8]>]) -> Reply {
         let words = line.split(' ').map(str::as_bytes).chain(more.iter().map(AsRef::as_ref));
         self.ask(&words.collect::<Vec<_>>())
+    }
+
+    /// Sets a key to a long string without pages, as cluster version 3 does.
+    pub fn set_one_row(&mut self, key: &str, bytes: usize) {
+        self.node.set_version(V3);
+        assert_eq!(self.run_with(&format!("SET {key}"), &[vec![b'x'; bytes]]), Reply::OK);
+        self.node.set_version(CLUSTER_VERSION);
     }
 
     /// Checks that all collections are consistent and that no row is left over.

@@ -23,6 +23,12 @@ impl MapRows {
     pub fn count(&self) -> usize {
         self.rows.len()
     }
+
+    /// Returns the size of the values that differ from those in `before`.
+    pub fn bytes_changed_since(&self, before: &MapRows) -> usize {
+        let changed = self.rows.iter().filter(|(row, value)| before.rows.get(*row) != Some(value));
+        changed.map(|(_, value)| value.len()).sum()
+    }
 }
 
 impl Rows for MapRows {

@@ -249,6 +249,7 @@ impl OneNode {
         let mut items = BytesMut::new();
         batch::encode_clock(&mut items, batch::EXPIRED_PER_CLOCK_MAX);
         let submission = ClientSubmission {
+            has_scripts: false,
             items: items.freeze(),
             count: 1,
             charge: 0,

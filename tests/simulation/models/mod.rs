@@ -6,6 +6,7 @@
 
 mod collection;
 mod document;
+mod long_string;
 
 use std::collections::VecDeque;
 use std::fmt::Debug;
@@ -15,6 +16,7 @@ use resp::Reply;
 
 pub use self::collection::Collection;
 pub use self::document::Document;
+pub use self::long_string::LongString;
 use crate::checker::Response;
 use crate::checker::audit::AUDITED_FEEDS;
 use crate::features::{Feature, FeatureTest, Next};
@@ -33,7 +35,8 @@ const CALL: &str = "redis.call(unpack(ARGV)) return 1";
 const FAIL: &str =
     "#!lua flags=atomic\nredis.call(unpack(ARGV)) return redis.call('nosuchcommand')";
 /// Its key is the limit on what a script may write.
-const EXCEED: &str = "redis.call(unpack(ARGV)) redis.call('setrange', 'excess', KEYS[1], 'x')";
+const EXCEED: &str = "redis.call(unpack(ARGV)) redis.call('setrange', 'excess', KEYS[1] + 999, 'x') \
+    redis.call('bitop', 'not', 'excess', 'excess')";
 
 /// The expected value of a key. The default is that of a missing key.
 pub trait Model: Clone + Debug + Default + PartialEq + 'static {

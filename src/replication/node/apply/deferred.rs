@@ -20,6 +20,7 @@ use resp::Reply;
 use crate::command::apply::{Ending, ItemOutcome, NotRun};
 use crate::command::batch::Items;
 use crate::command::limits::held_replies_too_large;
+use crate::command::script_slots::find_scripts;
 use crate::node::refusal::Refusal;
 use crate::node::submission::{Outcome, Remainder, Respond, Submission, SubmissionReplies, Waiter};
 use crate::planted::{Bug, plants};
@@ -100,6 +101,7 @@ fn next_piece(waiter: Waiter, done: SubmissionReplies, all: usize) -> Option<Sub
     let (items, tracking_clients) =
         (rest.items.slice(..length), rest.tracking_clients.slice(0..count));
     Some(Submission {
+        scripts: find_scripts(&items, count),
         items,
         count,
         charge: 0,

@@ -60,6 +60,7 @@ use crate::paxos::{
     Ballot, Event, Incarnation, Index, Member, Membership, Message, NodeId, NodeSet, Rank,
     Recovered, Replica, Settings,
 };
+use crate::planted::{Bug, plants};
 
 pub use self::proposals::write_timeout_us;
 
@@ -715,6 +716,9 @@ impl Driver {
                 tracing::info!(%ballot, reason, "leadership ended");
                 self.clock = self.settled_clock();
                 self.lead = None;
+                if !plants(Bug::ScriptSlotsOutliveLeadership) {
+                    self.proposals.script_slots = None;
+                }
                 self.snapshots.leadership_ended();
                 self.hand_over = None;
                 self.clock_entries.leadership_ended();

@@ -12,6 +12,7 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 
 use crate::command::batch;
+use crate::command::script_slots::ScriptSlots;
 use crate::command::size_estimate::ENTRY_ESTIMATE_MAX;
 use crate::node::refusal::Refusal;
 use crate::node::submission::{Submission, Waiter};
@@ -52,6 +53,8 @@ pub(super) struct Proposals {
     progress_us: u64,
     /// The size of the commands in the entry that was built last, in bytes.
     sealed_bytes: usize,
+    /// It is `None` unless this node leads a cluster of version 4 or higher.
+    pub script_slots: Option<ScriptSlots>,
 }
 
 /// Returns how long a client's write may wait for its outcome: twice the lease duration, clamped to
@@ -71,6 +74,7 @@ impl Proposals {
             now_us: 0,
             progress_us: 0,
             sealed_bytes: 0,
+            script_slots: None,
         }
     }
 
@@ -123,8 +127,12 @@ impl Proposals {
                 tracking_clients,
                 respond: Some(respond),
             });
-            items.push(submission.items);
+            match &mut self.script_slots {
+                Some(slots) => slots.shorten(&submission.items, &submission.scripts, &mut items),
+                None => items.push(submission.items),
+            }
         }
+        self.script_slots.iter_mut().for_each(|slots| slots.finish_entry(&mut items));
         self.queue_bytes -= bytes;
         if !items.is_empty() {
             let extra_us = large_write_us(in_flight_bytes + bytes);
@@ -248,6 +256,7 @@ mod tests {
             let respond = Box::new(move |outcome: Result<_, _>| refused.lock().push(outcome.err()));
             let (count, charge, read_at_us) = (1, 0, 0);
             proposals.enqueue(Submission {
+                scripts: Vec::new(),
                 items,
                 count,
                 charge,
@@ -286,6 +295,7 @@ mod tests {
             let respond = Box::new(|_| ());
             let (tracking_clients, read_at_us) = (TrackingClients::default(), 0);
             let submission = Submission {
+                scripts: Vec::new(),
                 items,
                 count: 1,
                 charge,

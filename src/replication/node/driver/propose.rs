@@ -6,6 +6,7 @@ use bytes::{Bytes, BytesMut};
 use super::proposals::LARGE_BATCH_BYTES;
 use super::{Driver, UNAPPLIED_ENTRIES_MAX};
 use crate::command::batch;
+use crate::keyspace::V4;
 use crate::node::environment::Environment;
 use crate::node::eviction::Demand;
 use crate::paxos::Value;
@@ -47,6 +48,9 @@ impl Driver {
         }
         if !self.propose_seed(environment) {
             return;
+        }
+        if self.applied.cluster.is_some_and(|(_, version)| version >= V4) {
+            self.proposals.script_slots.get_or_insert_default();
         }
         while self.may_propose(environment) {
             let stamp_ms = self.stamp_ms();

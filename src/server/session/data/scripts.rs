@@ -56,7 +56,7 @@ pub fn remember_writer(cx: Context, call: Admitted) {
 pub fn is_slow_to_compile(cx: Context, call: Admitted) -> bool {
     let (spec, args) = (call.spec(), call.args());
     let is_long = |text: &Bytes| text.len() > SHORT_TEXT_BYTES_MAX;
-    let is_new = |text: &Bytes| cx.shared.scripts.cache.find(&name_of(text)).is_none();
+    let is_new = |text: &Bytes| !cx.shared.scripts.cache.contains(text);
     spec.does(Behaviour::LoadsFunctions)
         || spec.does(Behaviour::LoadsScript) && is_long(&args[2])
         || spec.does(Behaviour::RunsScript) && is_long(&args[1]) && is_new(&args[1])

@@ -3,7 +3,7 @@
 
 use super::reader::{BRIEF, PANICKED};
 use super::{DataContext, dry_run, scripts, sort_rows};
-use crate::command::admission::Admitted;
+use crate::command::admission::{Admitted, NodePolicy};
 use crate::command::arakoon::once;
 use crate::command::batch::OnceMark;
 use crate::command::delete_only::adds_nothing;
@@ -11,7 +11,7 @@ use crate::command::outcome::{Check, validate};
 use crate::command::parse::{check_command, command_bytes};
 use crate::command::size_estimate;
 use crate::command::spec::Behaviour;
-use crate::keyspace::View;
+use crate::keyspace::{V4, View};
 use crate::node::panics::contain;
 use crate::server::ClientRefusal;
 use crate::server::session::context::{Context, Handled, Response};
@@ -106,6 +106,9 @@ fn run_marked(
 /// yet may make the stored values larger than they are now, up to `largest` bytes.
 pub fn estimate_result(cx: Context, call: Admitted, largest: usize) -> usize {
     let (spec, args) = (call.spec(), call.args());
+    if spec.cost.is_small_with_pages && cx.has_cluster_version(V4) {
+        return 0;
+    }
     if !size_estimate::depends_on_values(spec, args) {
         return size_estimate::of_arguments(spec, args);
     }

@@ -1,7 +1,7 @@
 //! Decodes the items of a log entry in groups, and prefetches their rows.
 
 use super::{ApplyError, spec_of};
-use crate::command::batch::{Batch, BatchError, Call, Item, OnceMark, RoundMark};
+use crate::command::batch::{Batch, BatchError, Call, Item, OnceMark, RoundMark, ScriptReference};
 use crate::command::scripting::questions::Answers;
 use crate::keyspace::Keyspace;
 use crate::store::RowList;
@@ -41,8 +41,11 @@ impl<'a> Next<'a> {
     ) -> Result<bool, ApplyError> {
         self.rows.clear();
         while self.rows.len() < PREFETCH_ROWS && self.items.len() < PREFETCH_ROWS {
-            let Some(item) = batch.next_item()? else { break };
-
+            let Some(mut item) = batch.next_item()? else { break };
+            for ScriptReference { call, slot } in batch.references() {
+                let script = &mut item.calls_mut()[*call].args[1];
+                *script = keyspace.script_in_slot(*slot, script)?;
+            }
             match &item {
                 Item::Command(call) => self.add(call, keyspace)?,
                 Item::Transaction { calls, .. } => {

@@ -50,6 +50,7 @@ use crate::keyspace::{
     Changed, ClusterRecord, EntryEffects, EventClasses, KeyMove, KeySize, Keyspace, Maxmemory,
     Published, ReadyKey, Victims,
 };
+use crate::lua::name_of;
 use crate::store::{Rows, RowsMut, StoreError};
 
 /// The replies and side effects of an applied entry.
@@ -232,6 +233,9 @@ pub fn apply_batch_observed(
         keyspace
             .eviction()
             .set_victims(Victims::decode(victims).ok_or(BatchError::Damaged("invalid victims"))?);
+    }
+    for (slot, script) in &batch.scripts {
+        keyspace.put_script_slot(*slot, &name_of(script), script);
     }
     let mut applying = Applying::new(keyspace, mode, users, observer);
     let outcomes = applying.run_items(&mut batch, payload)?;

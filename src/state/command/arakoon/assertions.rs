@@ -17,7 +17,7 @@ use crate::command::spec::access::{CHANGE, INSPECT, READ};
 use crate::command::spec::{
     Behaviour, Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind,
 };
-use crate::command::string::values::string_of;
+use crate::command::string::values::into_string;
 use crate::keyspace::{EventClass, KeyRange, Keyspace, Rules, Stored, Type, Version, View};
 
 /// The specs of the commands in this module.
@@ -168,6 +168,11 @@ fn parse_version(text: &[u8]) -> Option<Version> {
     Some(Version { index: index.parse().ok()?, position: position.parse().ok()? })
 }
 
+/// Returns whether a key is a string as long as `value`.
+fn has_length_of(stored: &Stored, value: &[u8]) -> bool {
+    stored.header.kind == Type::String && stored.header.size == value.len() as u64
+}
+
 fn assert_key(view: &View, args: &[Bytes]) -> Outcome {
     let key = &args[1];
     let expected = Expected::parse(&args[2..], view.rules())?;
@@ -176,7 +181,7 @@ fn assert_key(view: &View, args: &[Bytes]) -> Outcome {
         (Expected::Present, stored) => stored.is_some(),
         (Expected::Absent, stored) => stored.is_none(),
         (Expected::Value(value), Some(stored)) => {
-            stored.header.kind == Type::String && stored.content() == value
+            has_length_of(stored, value) && view.string(stored.clone())? == value
         }
         (Expected::Value(_), None) => false,
         (Expected::Version(version), stored) => {
@@ -230,8 +235,8 @@ fn key_and_value(args: &[Bytes]) -> Result<(&Bytes, &Bytes), Failure> {
 
 fn confirm(keyspace: &mut Keyspace, (key, value): (&Bytes, &Bytes)) -> Outcome {
     let stored = keyspace.find(key)?;
-    let same = |stored: &Stored| stored.header.kind == Type::String && stored.content() == value;
-    if !stored.as_ref().is_some_and(same) {
+    let similar = stored.as_ref().filter(|stored| has_length_of(stored, value));
+    if similar.map(|stored| keyspace.string(stored)).transpose()?.as_ref() != Some(value) {
         keyspace.put_string(key, value, 0, stored.as_ref().map(|stored| &stored.header))?;
         keyspace.notify(EventClass::String, "set", key);
     }
@@ -243,7 +248,7 @@ fn mget(view: &View, args: &[Bytes]) -> Outcome {
     for key in &args[1..] {
         let stored = view.find(key)?;
         let missing = || Reply::error(format!("ERR no such key: {}", shown(key)));
-        let value = string_of(&stored.ok_or_else(missing)?)?;
+        let value = into_string(view, stored.ok_or_else(missing)?)?;
         values.push(view, Reply::Bulk(value))?;
     }
     Ok(values.into_array())

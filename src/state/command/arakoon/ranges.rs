@@ -178,7 +178,7 @@ fn list(view: &View, range: &KeyRange, options: &[Bytes]) -> Outcome {
         if with_values {
             let value = view.keep(value)?;
             found.push(match header.kind {
-                Type::String => Reply::Bulk(value),
+                Type::String => Reply::Bulk(view.value_in(header, value)?),
                 // WITHVALUES returns only string values. Other types must be read with their own
                 // commands.
                 _ => Reply::Null,

@@ -71,7 +71,7 @@ fn dump(view: &View, args: &[Bytes]) -> Outcome {
 fn value_of(view: &View, stored: &Stored) -> Result<Value, Failure> {
     let kind = stored.header.kind;
     if kind == Type::String {
-        return Ok(Value::String(stored.content()));
+        return Ok(Value::String(view.string(stored.clone())?));
     }
     if kind == Type::Json {
         return Ok(Value::Json(stored.content()));

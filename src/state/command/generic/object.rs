@@ -170,7 +170,7 @@ pub fn encoding(view: &View, stored: &Stored) -> Result<&'static str, ReadError>
     if kind == Type::Stream {
         return Ok("stream");
     }
-    if kind == Type::Json {
+    if kind == Type::Json || stored.header.is_paged {
         return Ok("raw");
     }
     if kind == Type::String {

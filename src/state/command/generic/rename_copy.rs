@@ -18,7 +18,7 @@ pub static COMMANDS: &[Spec] = &[
         name: "rename",
         arity: 3,
         kind: write_kind!(two_keys, rename),
-        cost: Cost::VALUE,
+        cost: Cost::PAGES,
         keys: &[KeySpec::at(1, TAKE), KeySpec::at(2, OVERWRITE)],
         flags: &[],
         group: Group::Generic,
@@ -32,7 +32,7 @@ pub static COMMANDS: &[Spec] = &[
         name: "renamenx",
         arity: 3,
         kind: write_kind!(two_keys, renamenx),
-        cost: Cost::VALUE,
+        cost: Cost::PAGES,
         keys: &[KeySpec::at(1, TAKE), KeySpec::at(2, INSERT)],
         flags: &[Flag::Fast],
         group: Group::Generic,
@@ -134,7 +134,7 @@ fn move_value(
     if old.is_some() && !replace {
         return Ok(false);
     }
-    check_pair(to, stored.content().len())?;
+    check_pair(to, stored.value_bytes())?;
     keyspace.rename(from, &stored, to, old.as_ref())?;
     if old.is_some() {
         keyspace.notify(EventClass::New, "new", to);
@@ -150,7 +150,7 @@ fn check_copy(keyspace: &Keyspace, key: &[u8], stored: &Stored) -> Result<(), Fa
     if stored.header.kind.is_collection() && !keyspace.rules().has_budgets {
         check_copied_size(bytes)?;
     }
-    check_pair(key, stored.content().len())
+    check_pair(key, stored.value_bytes())
 }
 
 struct CopyCall<'a> {

@@ -221,7 +221,7 @@ impl<'a> Pattern<'a> {
             return Ok(None);
         };
         match (stored.header.kind, field) {
-            (Type::String, None) => Ok(Some(stored.content())),
+            (Type::String, None) => view.string(stored).map(Some),
             (Type::Hash, Some(field)) => view.elements(&stored)?.get(field),
             _ => Ok(None),
         }

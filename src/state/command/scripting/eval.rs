@@ -9,7 +9,7 @@ use crate::command::context::{ReadContext, WriteContext};
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{NOT_AN_INTEGER, integer};
 use crate::keyspace::{Rules, V2, View};
-use crate::lua::{Name, Program, name_of};
+use crate::lua::{Name, Program};
 
 /// Returns an error if a script has an invalid shebang or does not compile.
 pub fn check(script: &Bytes) -> Result<(), Reply> {
@@ -36,18 +36,13 @@ impl<'a> Call<'a> {
         Ok(Call { script: &args[1], keys, arguments })
     }
 
-    fn job(
-        &self,
-        (name, script): (&'a Name, &'a [u8]),
-        read_only: bool,
-        rules: &Rules,
-    ) -> Result<Job<'a>, Reply> {
+    fn job(&self, script: &'a [u8], read_only: bool, rules: &Rules) -> Result<Job<'a>, Reply> {
         let (Flags { has_no_writes, is_atomic, allows_oom }, text) = header_of(script, rules)?;
         if read_only && !has_no_writes && script.starts_with(b"#!") {
             return Err(Reply::error(MAY_WRITE));
         }
         Ok(Job {
-            program: Program::Script { name, text },
+            program: Program::Script { script, text },
             keys: self.keys,
             arguments: self.arguments,
             read_only: read_only || has_no_writes,
@@ -118,21 +113,20 @@ fn no_script() -> Reply {
 }
 
 pub(super) fn eval(context: &mut WriteContext, call: Call) -> Outcome {
-    let name = name_of(call.script);
-    run_from_log(context, &call.job((&name, call.script), false, context.rules())?)
+    run_from_log(context, &call.job(call.script, false, context.rules())?)
 }
 
 pub(super) fn evalsha(context: &mut WriteContext, call: Call) -> Outcome {
-    let (name, script) = cached_script(&context.view(), call.script)?;
-    run_from_log(context, &call.job((&name, &script), false, context.rules())?)
+    let script = cached_script(&context.view(), call.script)?;
+    run_from_log(context, &call.job(&script, false, context.rules())?)
 }
 
 /// Looks up a cached script by its SHA1.
-fn cached_script(view: &View, name: &Bytes) -> Result<(Name, Bytes), Failure> {
+fn cached_script(view: &View, name: &Bytes) -> Result<Bytes, Failure> {
     let lower: Result<Name, _> = name.to_ascii_lowercase().try_into();
     let lower = lower.map_err(|_| no_script())?;
     let script = view.script(&lower)?;
-    Ok((lower, script.ok_or_else(no_script)?))
+    Ok(script.ok_or_else(no_script)?)
 }
 
 /// Tries to run EVAL as a read, without going through the log. Returns `None` if the script needs
@@ -142,8 +136,7 @@ pub(super) fn writes_nothing(
     args: &[Bytes],
 ) -> Result<Option<Reply>, Failure> {
     let call = Call::parse(args)?;
-    let name = name_of(call.script);
-    run_on_view(context, &call.job((&name, call.script), false, context.rules())?)
+    run_on_view(context, &call.job(call.script, false, context.rules())?)
 }
 
 /// Tries to run EVALSHA as a read, without going through the log. Returns `None` if the script
@@ -153,17 +146,17 @@ pub(super) fn named_writes_nothing(
     args: &[Bytes],
 ) -> Result<Option<Reply>, Failure> {
     let call = Call::parse(args)?;
-    let (name, script) = cached_script(context, call.script)?;
-    run_on_view(context, &call.job((&name, &script), false, context.rules())?)
+    let script = cached_script(context, call.script)?;
+    run_on_view(context, &call.job(&script, false, context.rules())?)
 }
 
 pub(super) fn eval_ro(context: &ReadContext, args: &[Bytes]) -> Outcome {
     let call = Call::parse(args)?;
-    run_read_only(context, &call.job((&name_of(call.script), call.script), true, context.rules())?)
+    run_read_only(context, &call.job(call.script, true, context.rules())?)
 }
 
 pub(super) fn evalsha_ro(context: &ReadContext, args: &[Bytes]) -> Outcome {
     let call = Call::parse(args)?;
-    let (name, script) = cached_script(context, call.script)?;
-    run_read_only(context, &call.job((&name, &script), true, context.rules())?)
+    let script = cached_script(context, call.script)?;
+    run_read_only(context, &call.job(&script, true, context.rules())?)
 }

@@ -227,6 +227,10 @@ impl<'a> Add<'a> {
         Ok(Add { key: Some(&args[1]), pairs, adds: true, ..Add::default() })
     }
 
+    fn ignores_old_score(&self) -> bool {
+        !(self.only_new || self.only_existing || self.only_higher || self.only_lower || self.adds)
+    }
+
     /// Returns a member's new score, or `None` if the options forbid the change.
     fn score(&self, old: Option<f64>, given: f64) -> Result<Option<f64>, Reply> {
         let Some(old) = old else { return Ok((!self.only_existing).then_some(given)) };
@@ -247,14 +251,15 @@ pub(in crate::command) fn zadd(keyspace: &mut Keyspace, call: Add) -> Outcome {
     let mut set = collection(keyspace, key, Type::SortedSet)?;
     let (mut added, mut changed, mut sum) = (0, 0, None);
     for (given, member) in &call.pairs {
-        let old = set.score(member)?;
+        let is_set = call.ignores_old_score() && set.sets_scores_in_one_search();
+        let old = if is_set { set.set_score(member, *given)? } else { set.score(member)? };
         let Some(score) = call.score(old, *given)? else { continue };
         sum = Some(score);
         match old {
             None => added += 1,
             Some(old) => changed += i64::from(old != score),
         }
-        if old != Some(score) {
+        if !is_set && old != Some(score) {
             set.update_score(member, old, score)?;
         }
     }

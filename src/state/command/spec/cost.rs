@@ -12,6 +12,9 @@ pub struct Cost {
     pub asked: fn(&[Bytes]) -> usize,
     /// Returns which stored values are part of the result.
     pub values: fn(&[Bytes]) -> Values,
+    /// Whether the command changes at most a few pages of a string, and returns little. The other
+    /// fields then describe it below cluster version 4, where a string is one row.
+    pub is_small_with_pages: bool,
 }
 
 /// The stored values that are part of a command's result.
@@ -35,9 +38,12 @@ pub enum Values {
 
 impl Cost {
     /// The result is about as large as the arguments.
-    pub const ARGUMENTS: Cost = Cost { asked: |_| 0, values: |_| Values::Nothing };
+    pub const ARGUMENTS: Cost =
+        Cost { asked: |_| 0, values: |_| Values::Nothing, is_small_with_pages: false };
     /// The command returns or rewrites its first key's value; see [`Values::First`].
     pub const VALUE: Cost = Cost { values: |_| Values::First, ..Cost::ARGUMENTS };
+    /// The command changes a part of its first key's value, or only its header.
+    pub const PAGES: Cost = Cost { is_small_with_pages: true, ..Cost::VALUE };
     /// The command copies its first key's value; see [`Values::Copied`].
     pub const COPY: Cost = Cost { values: |_| Values::Copied, ..Cost::ARGUMENTS };
     /// The command may return many values; see [`Values::Many`].

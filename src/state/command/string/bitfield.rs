@@ -4,7 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::bits::bit_offset;
-use super::values::string_of;
+use super::values::length_of;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, check_pair, integer, integer_argument, is};
 use crate::command::spec::access::{CHANGE, READ};
@@ -19,14 +19,14 @@ pub static COMMANDS: &[Spec] = &[
         name: "bitfield",
         arity: -2,
         kind: write_kind!(BitfieldCall::parse, bitfield),
-        cost: Cost { asked: bytes_of_bitfield, ..Cost::VALUE },
+        cost: Cost { asked: bytes_of_bitfield, ..Cost::PAGES },
         keys: &[KeySpec { flags_of_call: Some(access_of_bitfield), ..KeySpec::at(1, CHANGE) }],
         flags: &[Flag::DenyOom],
         group: Group::Bitmap,
         since: "3.2.0",
         syntax: "key [GET encoding offset | [OVERFLOW (WRAP | SAT | FAIL)] (SET encoding offset value:integer | INCRBY encoding offset increment)] ...",
         summary: "Reads, writes and increments integers of any width inside a string.",
-        complexity: "O(N) for a string of N bytes",
+        complexity: "O(N) for N integers",
         more: More::NONE,
     },
     Spec {
@@ -65,6 +65,9 @@ struct Field {
     /// The offset of the first bit.
     offset: u64,
 }
+
+/// The bytes of a string from a field's first byte on.
+type Window = [u8; 16];
 
 #[derive(Clone, Copy)]
 enum Operation {
@@ -138,25 +141,30 @@ impl Field {
         Ok(Field { signed, bits, offset: bit_offset(offset, bits)? })
     }
 
-    /// Reads the field. Bits past the end of the string are 0.
-    fn get(&self, string: &[u8]) -> i64 {
-        let mut number = 0u64;
-        for position in self.offset..self.offset + u64::from(self.bits) {
-            let byte = string.get((position / 8) as usize).copied().unwrap_or(0);
-            number = number << 1 | u64::from(byte >> (7 - position % 8) & 1);
-        }
-        self.cut(i128::from(number))
+    /// Returns the offset of the field's first byte in the string.
+    fn first_byte(&self) -> usize {
+        (self.offset / 8) as usize
     }
 
-    /// Writes the low bits of `number` to the field. The string must be long enough.
-    fn set(&self, string: &mut [u8], number: i64) {
-        for position in 0..u64::from(self.bits) {
-            let at = self.offset + position;
-            let mask = 0x80 >> (at % 8);
-            let bit = number >> (u64::from(self.bits) - 1 - position) & 1;
-            let byte = &mut string[(at / 8) as usize];
-            *byte = if bit == 1 { *byte | mask } else { *byte & !mask };
-        }
+    /// Returns the number of bytes that hold the field, which is at most nine.
+    fn bytes(&self) -> usize {
+        (self.offset % 8 + u64::from(self.bits)).div_ceil(8) as usize
+    }
+
+    /// Returns how many bits follow the field in a window.
+    fn shift(&self) -> u32 {
+        u128::BITS - self.bits - (self.offset % 8) as u32
+    }
+
+    fn get(&self, window: Window) -> i64 {
+        self.cut((u128::from_be_bytes(window) >> self.shift()) as i128)
+    }
+
+    /// Returns the window with the low bits of `number` in the field.
+    fn set(&self, window: Window, number: i64) -> Window {
+        let mask = ((1 << self.bits) - 1) << self.shift();
+        let field = (number as u128) << self.shift();
+        (u128::from_be_bytes(window) & !mask | field & mask).to_be_bytes()
     }
 
     /// Truncates a number to the field's width, with sign extension if the field is signed.
@@ -196,14 +204,19 @@ fn access_of_bitfield(args: &[Bytes]) -> KeyFlags {
 
 fn bitfield(keyspace: &mut Keyspace, call: BitfieldCall) -> Outcome {
     let stored = keyspace.find(call.key)?;
-    let old = stored.as_ref().map(string_of).transpose()?.unwrap_or_default();
-    let mut value = old.to_vec();
+    stored.as_ref().map(length_of).transpose()?;
     // As in Redis, the string grows even for an operation that then fails.
-    value.resize(value.len().max(call.bytes), 0);
-    let replies = call.operations.iter().map(|(field, operation)| {
-        let before = field.get(&value);
+    let mut string = keyspace.edit_string(call.key, stored.as_ref(), call.bytes)?;
+    let mut replies = Vec::with_capacity(call.operations.len());
+    for (field, operation) in &call.operations {
+        let mut window = Window::default();
+        string.read(field.first_byte(), &mut window[..field.bytes()])?;
+        let before = field.get(window);
         let (after, overflow) = match *operation {
-            Operation::Get => return Reply::Integer(before),
+            Operation::Get => {
+                replies.push(Reply::Integer(before));
+                continue;
+            }
             // For an unsigned field, the bits of a negative argument are read as a large unsigned
             // number.
             Operation::Set(number, overflow) if !field.signed => {
@@ -212,18 +225,22 @@ fn bitfield(keyspace: &mut Keyspace, call: BitfieldCall) -> Outcome {
             Operation::Set(number, overflow) => (i128::from(number), overflow),
             Operation::Add(number, overflow) => (i128::from(before) + i128::from(number), overflow),
         };
-        let Some(after) = field.fit(after, overflow) else { return Reply::Null };
-        field.set(&mut value, after);
-        Reply::Integer(if let Operation::Set(..) = operation { before } else { after })
-    });
-    let replies = Reply::Array(replies.collect());
-    if value != old {
-        let header = stored.as_ref().map(|stored| &stored.header);
-        let deadline_ms = header.map_or(0, |header| header.deadline_ms);
-        keyspace.put_string(call.key, &value, deadline_ms, header)?;
+        let Some(after) = field.fit(after, overflow) else {
+            replies.push(Reply::Null);
+            continue;
+        };
+        string.write(field.first_byte(), &field.set(window, after)[..field.bytes()])?;
+        replies.push(Reply::Integer(if let Operation::Set(..) = operation {
+            before
+        } else {
+            after
+        }));
+    }
+    if string.has_changed() {
+        string.finish()?;
         keyspace.notify(EventClass::String, "setbit", call.key);
     }
-    Ok(replies)
+    Ok(Reply::Array(replies))
 }
 
 fn bitfield_ro(view: &View, args: &[Bytes]) -> Outcome {
@@ -231,7 +248,15 @@ fn bitfield_ro(view: &View, args: &[Bytes]) -> Outcome {
     if call.bytes > 0 {
         return Err(Reply::error("ERR BITFIELD_RO only supports the GET subcommand").into());
     }
-    let value = view.find(call.key)?.as_ref().map(string_of).transpose()?.unwrap_or_default();
-    let get = |(field, _): &(Field, Operation)| Reply::Integer(field.get(&value));
-    Ok(Reply::Array(call.operations.iter().map(get).collect()))
+    let stored = view.find(call.key)?;
+    stored.as_ref().map(length_of).transpose()?;
+    let mut replies = Vec::with_capacity(call.operations.len());
+    for (field, _) in &call.operations {
+        let mut window = Window::default();
+        if let Some(stored) = &stored {
+            view.read_string(stored, field.first_byte(), &mut window[..field.bytes()])?;
+        }
+        replies.push(Reply::Integer(field.get(window)));
+    }
+    Ok(Reply::Array(replies))
 }

@@ -3,14 +3,14 @@
 use bytes::Bytes;
 use resp::Reply;
 
-use super::values::{STRING_BYTES_MAX, string_of};
+use super::values::{STRING_BYTES_MAX, length_of};
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{
     SYNTAX, check_pair, clamped_offset_range, integer, integer_argument, is,
 };
 use crate::command::spec::access::{CHANGE, OVERWRITE, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Values, read_kind, write_kind};
-use crate::keyspace::{EventClass, Keyspace, View};
+use crate::keyspace::{EventClass, Keyspace, ReadError, Stored, View};
 
 /// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
@@ -18,14 +18,14 @@ pub static COMMANDS: &[Spec] = &[
         name: "setbit",
         arity: 4,
         kind: write_kind!(SetbitCall::parse, setbit),
-        cost: Cost { asked: bytes_of_setbit, ..Cost::VALUE },
+        cost: Cost { asked: bytes_of_setbit, ..Cost::PAGES },
         keys: &[KeySpec::at(1, CHANGE)],
         flags: &[Flag::DenyOom],
         group: Group::Bitmap,
         since: "2.2.0",
         syntax: "key offset value:integer",
         summary: "Sets or clears one bit of a string, and returns its previous value.",
-        complexity: "O(N) for a string of N bytes",
+        complexity: "O(1)",
         more: More::NONE,
     },
     Spec {
@@ -125,16 +125,14 @@ impl<'a> SetbitCall<'a> {
 
 fn setbit(keyspace: &mut Keyspace, call: SetbitCall) -> Outcome {
     let stored = keyspace.find(call.key)?;
-    let old = stored.as_ref().map(string_of).transpose()?.unwrap_or_default();
-    let mut value = old.to_vec();
-    let (byte, mask) = ((call.offset / 8) as usize, 0x80 >> (call.offset % 8));
-    value.resize(value.len().max(byte + 1), 0);
-    let was = value[byte] & mask != 0;
-    if was != call.bit || value.len() != old.len() {
-        value[byte] = if call.bit { value[byte] | mask } else { value[byte] & !mask };
-        let header = stored.as_ref().map(|stored| &stored.header);
-        let deadline_ms = header.map_or(0, |header| header.deadline_ms);
-        keyspace.put_string(call.key, &value, deadline_ms, header)?;
+    let old_length = stored.as_ref().map_or(Ok(0), length_of)?;
+    let (at, mask) = ((call.offset / 8) as usize, 0x80 >> (call.offset % 8));
+    let (mut string, mut byte) = (keyspace.edit_string(call.key, stored.as_ref(), at + 1)?, [0]);
+    string.read(at, &mut byte)?;
+    let was = byte[0] & mask != 0;
+    if was != call.bit || at >= old_length {
+        string.write(at, &[if call.bit { byte[0] | mask } else { byte[0] & !mask }])?;
+        string.finish()?;
         keyspace.notify(EventClass::String, "setbit", call.key);
     }
     Ok(Reply::Integer(i64::from(was)))
@@ -143,9 +141,10 @@ fn setbit(keyspace: &mut Keyspace, call: SetbitCall) -> Outcome {
 fn getbit(view: &View, args: &[Bytes]) -> Outcome {
     let offset = bit_offset(&args[2], 0)?;
     let Some(stored) = view.find(&args[1])? else { return Ok(Reply::Integer(0)) };
-    let value = string_of(&stored)?;
-    let byte = value.get((offset / 8) as usize).copied().unwrap_or(0);
-    Ok(Reply::Integer(i64::from(byte >> (7 - offset % 8) & 1)))
+    length_of(&stored)?;
+    let mut byte = [0];
+    view.read_string(&stored, (offset / 8) as usize, &mut byte)?;
+    Ok(Reply::Integer(i64::from(byte[0] >> (7 - offset % 8) & 1)))
 }
 
 /// Parses the unit of a range. Returns true for BIT and false for BYTE.
@@ -158,8 +157,8 @@ fn counts_bits(unit: &[u8]) -> Result<bool, Reply> {
 }
 
 /// Converts a range in bits or bytes to the offsets of its first and last bit.
-fn bit_range(value: &[u8], (first, last, in_bits): (i64, i64, bool)) -> Option<(u64, u64)> {
-    let bytes = value.len() as u64;
+fn bit_range(length: usize, (first, last, in_bits): (i64, i64, bool)) -> Option<(u64, u64)> {
+    let bytes = length as u64;
     match in_bits {
         true => clamped_offset_range(first, last, bytes * 8),
         false => {
@@ -168,26 +167,51 @@ fn bit_range(value: &[u8], (first, last, in_bits): (i64, i64, bool)) -> Option<(
     }
 }
 
-/// Returns the bytes that contain bits `first` to `last`, with the bits outside that range set to
-/// `outside`.
-fn masked(value: &[u8], first: u64, last: u64, outside: bool) -> impl Iterator<Item = u8> {
+/// Works like [`View::visit_string`] for the bytes that contain bits `first` to `last`. In the bytes
+/// that are stored, the bits outside that range are set to `outside`.
+fn visit_bits(
+    view: &View,
+    stored: &Stored,
+    (first, last): (u64, u64),
+    outside: bool,
+    visit: &mut dyn FnMut(usize, &[u8]) -> bool,
+) -> Result<(), Failure> {
     let (first_byte, last_byte) = ((first / 8) as usize, (last / 8) as usize);
-    value[first_byte..=last_byte].iter().enumerate().map(move |(position, byte)| {
-        let mut mask = 0xff;
-        if position == 0 {
-            mask &= 0xff_u8 >> (first % 8);
+    let masked = |at: usize, byte: u8| {
+        let front = if at == first_byte { 0xff_u8 >> (first % 8) } else { 0xff };
+        let mask = front & if at == last_byte { 0xff_u8 << (7 - last % 8) } else { 0xff };
+        [if outside { byte | !mask } else { byte & mask }]
+    };
+    Ok(view.visit_string(stored, first_byte..last_byte + 1, &mut |at, bytes| match bytes {
+        [front, middle @ .., back] => {
+            let end = at + 1 + middle.len();
+            visit(at, &masked(at, *front))
+                && visit(at + 1, middle)
+                && visit(end, &masked(end, *back))
         }
-        if first_byte + position == last_byte {
-            mask &= 0xff_u8 << (7 - last % 8);
-        }
-        if outside { byte | !mask } else { byte & mask }
-    })
+        _ => bytes.iter().all(|byte| visit(at, &masked(at, *byte))),
+    })?)
+}
+
+fn count_ones(bytes: &[u8]) -> u64 {
+    let (words, rest) = bytes.as_chunks();
+    let ones = words.iter().map(|word| u64::from_ne_bytes(*word).count_ones());
+    ones.map(u64::from).sum::<u64>() + rest.iter().map(|it| u64::from(it.count_ones())).sum::<u64>()
+}
+
+/// Returns the offset in bits of the first bit that is equal to `bit`.
+fn find_bit(bytes: &[u8], bit: bool) -> Option<u64> {
+    let other = if bit { 0 } else { 0xff };
+    let skipped =
+        16 * bytes.as_chunks::<16>().0.iter().take_while(|it| **it == [other; 16]).count();
+    let at = skipped + bytes[skipped..].iter().position(|byte| *byte != other)?;
+    Some(8 * at as u64 + u64::from((bytes[at] ^ other).leading_zeros()))
 }
 
 fn bitcount(view: &View, args: &[Bytes]) -> Outcome {
     // As in Redis 7.2, a missing key returns 0 before the range is validated.
     let Some(stored) = view.find(&args[1])? else { return Ok(Reply::Integer(0)) };
-    let value = string_of(&stored)?;
+    let length = length_of(&stored)?;
     let range = match &args[2..] {
         [] => (0, -1, false),
         [first, last, unit @ ..] if unit.len() < 2 => {
@@ -202,11 +226,13 @@ fn bitcount(view: &View, args: &[Bytes]) -> Outcome {
         }
         _ => return Err(SYNTAX.into()),
     };
-    let Some((first, last)) = bit_range(&value, range) else {
-        return Ok(Reply::Integer(0));
-    };
-    let ones = masked(&value, first, last, false).map(|byte| i64::from(byte.count_ones())).sum();
-    Ok(Reply::Integer(ones))
+    let Some(bits) = bit_range(length, range) else { return Ok(Reply::Integer(0)) };
+    let mut ones = 0;
+    visit_bits(view, &stored, bits, false, &mut |_, bytes| {
+        ones += count_ones(bytes);
+        true
+    })?;
+    Ok(Reply::Integer(ones as i64))
 }
 
 fn bitpos(view: &View, args: &[Bytes]) -> Outcome {
@@ -218,7 +244,7 @@ fn bitpos(view: &View, args: &[Bytes]) -> Outcome {
     let Some(stored) = view.find(&args[1])? else {
         return Ok(Reply::Integer(if bit { -1 } else { 0 }));
     };
-    let value = string_of(&stored)?;
+    let length = length_of(&stored)?;
     let (range, has_end) = match &args[3..] {
         [] => ((0, -1, false), false),
         [first] => ((integer_argument(first)?, -1, false), false),
@@ -229,19 +255,23 @@ fn bitpos(view: &View, args: &[Bytes]) -> Outcome {
         }
         _ => return Err(SYNTAX.into()),
     };
-    let Some((first, last)) = bit_range(&value, range) else {
-        return Ok(Reply::Integer(-1));
-    };
-    let wanted = |byte: u8| if bit { byte } else { !byte };
-    let mut bytes = masked(&value, first, last, !bit).map(wanted).enumerate();
-    let found = bytes.find(|(_, byte)| *byte != 0);
-    Ok(Reply::Integer(match found {
-        Some((position, byte)) => {
-            (first / 8 + position as u64) as i64 * 8 + i64::from(byte.leading_zeros())
+    let Some((first, last)) = bit_range(length, range) else { return Ok(Reply::Integer(-1)) };
+    let (mut found, mut next) = (None, first);
+    visit_bits(view, &stored, (first, last), !bit, &mut |at, bytes| {
+        let at = 8 * at as u64;
+        // The bytes that were passed over are zeros.
+        if bit || at <= next {
+            found = find_bit(bytes, bit).map(|position| at + position);
+            next = at + 8 * bytes.len() as u64;
+            return found.is_none();
         }
+        false
+    })?;
+    Ok(Reply::Integer(match found.or((!bit && next <= last).then_some(next)) {
+        Some(position) => position as i64,
         // If BITPOS is given no end position, it treats the string as padded with zeros on the
         // right.
-        None if !bit && !has_end => value.len() as i64 * 8,
+        None if !bit && !has_end => length as i64 * 8,
         None => -1,
     }))
 }
@@ -283,16 +313,29 @@ fn bitop(keyspace: &mut Keyspace, call: BitopCall) -> Outcome {
     let (mut result, mut shortest) = (Vec::new(), usize::MAX);
     for (position, key) in call.sources.iter().enumerate() {
         let stored = keyspace.find_briefly(key)?;
-        let source = stored.as_ref().map(string_of).transpose()?.unwrap_or_default();
+        let length = stored.as_ref().map_or(Ok(0), length_of)?;
         // Shorter strings count as padded with zeros.
-        result.resize(result.len().max(source.len()), 0);
-        shortest = shortest.min(source.len());
-        let pairs = result.iter_mut().zip(source.iter());
-        match call.operation {
-            Operation::Not => pairs.for_each(|(byte, other)| *byte = !other),
-            Operation::And if position > 0 => pairs.for_each(|(byte, other)| *byte &= other),
-            Operation::And | Operation::Or => pairs.for_each(|(byte, other)| *byte |= other),
-            Operation::Xor => pairs.for_each(|(byte, other)| *byte ^= other),
+        let zero = if call.operation == Operation::Not { 0xff } else { 0 };
+        result.resize(result.len().max(length), zero);
+        shortest = shortest.min(length);
+        let Some(stored) = stored else { continue };
+        let (clears, mut done) = (call.operation == Operation::And && position > 0, 0);
+        let visited = keyspace.view().visit_string(&stored, 0..length, &mut |at, source| {
+            if clears {
+                result[done..at].fill(0);
+            }
+            done = at + source.len();
+            let pairs = result[at..].iter_mut().zip(source);
+            match call.operation {
+                Operation::And if clears => pairs.for_each(|(byte, other)| *byte &= other),
+                Operation::And | Operation::Or => pairs.for_each(|(byte, other)| *byte |= other),
+                Operation::Xor | Operation::Not => pairs.for_each(|(byte, other)| *byte ^= other),
+            }
+            true
+        });
+        visited.map_err(ReadError::into_store_error)?;
+        if clears {
+            result[done..length].fill(0);
         }
     }
     if call.operation == Operation::And {

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use resp::Reply;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::values::string_of;
+use super::values::{into_string, string_of};
 use crate::command::outcome::Outcome;
 use crate::command::parse::{is, wrong_arity};
 use crate::command::spec::access::{READ, REMOVE, TAKE};
@@ -122,7 +122,7 @@ fn digest_of(value: &[u8]) -> String {
 
 fn digest(view: &View, args: &[Bytes]) -> Outcome {
     Ok(match view.find(&args[1])? {
-        Some(stored) => Reply::bulk(digest_of(&string_of(&stored)?)),
+        Some(stored) => Reply::bulk(digest_of(&into_string(view, stored)?)),
         None => Reply::Null,
     })
 }
@@ -133,7 +133,7 @@ fn key_and_value(args: &[Bytes]) -> Result<(&Bytes, &Bytes), Reply> {
 
 fn delifeq(keyspace: &mut Keyspace, (key, value): (&Bytes, &Bytes)) -> Outcome {
     match keyspace.find(key)? {
-        Some(stored) if string_of(&stored)? == value => {
+        Some(stored) if string_of(keyspace, &stored)? == value => {
             keyspace.delete(key, &stored.header)?;
             Ok(Reply::Integer(1))
         }
@@ -177,7 +177,7 @@ fn delex(keyspace: &mut Keyspace, call: DelexCall) -> Outcome {
         }
         let invalid = "ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE";
         let kind = kind.ok_or_else(|| Reply::error(invalid))?;
-        if !(Comparison { kind, operand }).holds(&stored.content())? {
+        if !(Comparison { kind, operand }).holds(&keyspace.string(&stored)?)? {
             return Ok(Reply::Integer(0));
         }
     }

@@ -119,7 +119,7 @@ impl<'a> Increment<'a> {
 fn add(keyspace: &mut Keyspace, step: Increment) -> Outcome {
     let stored = keyspace.find(step.key)?;
     let old = match &stored {
-        Some(stored) => integer(&string_of(stored)?).ok_or(NOT_AN_INTEGER)?,
+        Some(stored) => integer(&string_of(keyspace, stored)?).ok_or(NOT_AN_INTEGER)?,
         None => 0,
     };
     let new = old.checked_add(step.amount);
@@ -143,7 +143,7 @@ fn add_float(keyspace: &mut Keyspace, (key, amount): (&Bytes, &Bytes)) -> Outcom
     let invalid = || Reply::error("ERR value is not a valid float");
     let stored = keyspace.find(key)?;
     let old = match &stored {
-        Some(stored) => LongDouble::parse(&string_of(stored)?).ok_or_else(invalid)?,
+        Some(stored) => LongDouble::parse(&string_of(keyspace, stored)?).ok_or_else(invalid)?,
         None => LongDouble::ZERO,
     };
     // The increment is validated here and not in the parser, because a WRONGTYPE error takes

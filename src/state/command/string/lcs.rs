@@ -67,7 +67,7 @@ fn lcs(view: &View, args: &[Bytes]) -> Outcome {
     let mut strings = [Bytes::new(), Bytes::new()];
     for (key, string) in args[1..3].iter().zip(&mut strings) {
         match view.find(key)? {
-            Some(stored) if stored.header.kind == Type::String => *string = stored.content(),
+            Some(stored) if stored.header.kind == Type::String => *string = view.string(stored)?,
             Some(_) => {
                 let text = "ERR The specified keys must contain string values";
                 return Err(Reply::error(text).into());

@@ -235,14 +235,16 @@ impl<'a> SetCall<'a> {
         }
         let old = keyspace.find(self.key)?;
         let value = match (&old, self.get) {
-            (Some(old), true) => Some(string_of(old)?),
+            (Some(old), true) => Some(string_of(keyspace, old)?),
             _ => None,
         };
         let allowed = match (self.condition, &old) {
             (None, _) => true,
             (Some(Condition::Absent), old) => old.is_none(),
             (Some(Condition::Present), old) => old.is_some(),
-            (Some(Condition::If(comparison)), Some(old)) => comparison.holds(&string_of(old)?)?,
+            (Some(Condition::If(comparison)), Some(old)) => {
+                comparison.holds(&string_of(keyspace, old)?)?
+            }
             (Some(Condition::If(comparison)), None) => comparison.holds_for_none(),
         };
         if allowed {

@@ -14,7 +14,7 @@ use crate::command::spec::access::{ADD, CHANGE, INSPECT, READ, TAKE, UPDATE};
 use crate::command::spec::{
     Cost, Deprecated, Flag, Group, KeySpec, More, Spec, Tip, Values, read_kind, write_kind,
 };
-use crate::keyspace::{EventClass, Keyspace, Stored, Type, View, part_of};
+use crate::keyspace::{EventClass, Keyspace, Stored, Type, View};
 
 /// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
@@ -78,14 +78,14 @@ pub static COMMANDS: &[Spec] = &[
         name: "append",
         arity: 3,
         kind: write_kind!(key_and_value, append),
-        cost: Cost::VALUE,
+        cost: Cost::PAGES,
         keys: &[KeySpec::at(1, ADD)],
         flags: &[Flag::DenyOom, Flag::Fast],
         group: Group::String,
         since: "2.0.0",
         syntax: "key value",
         summary: "Adds bytes to the end of a string, creating the key if needed.",
-        complexity: "O(N) for a result of N bytes",
+        complexity: "O(N) for N given bytes",
         more: More::NONE,
     },
     Spec {
@@ -137,14 +137,14 @@ pub static COMMANDS: &[Spec] = &[
         name: "setrange",
         arity: 4,
         kind: write_kind!(SetrangeCall::parse, setrange),
-        cost: Cost { asked: bytes_of_setrange, ..Cost::VALUE },
+        cost: Cost { asked: bytes_of_setrange, ..Cost::PAGES },
         keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::DenyOom],
         group: Group::String,
         since: "2.2.0",
         syntax: "key offset value",
         summary: "Overwrites a string from an offset on, padding it with zero bytes if it is shorter.",
-        complexity: "O(N) for a result of N bytes",
+        complexity: "O(N) for N given bytes",
         more: More::NONE,
     },
 ];
@@ -153,22 +153,30 @@ pub static COMMANDS: &[Spec] = &[
 /// text. This server's own limit is lower; see [`check_pair`].
 pub(super) const STRING_BYTES_MAX: u64 = 512 << 20;
 
-/// Returns the value of a string key, or WRONGTYPE.
-pub(in crate::command) fn string_of(stored: &Stored) -> Result<Bytes, Reply> {
-    match stored.header.kind {
-        Type::String => Ok(stored.content()),
-        _ => Err(WRONG_TYPE),
+/// Returns the length of a string key, or WRONGTYPE.
+pub(super) fn length_of(stored: &Stored) -> Result<usize, Reply> {
+    if stored.header.kind == Type::String {
+        Ok(stored.header.size as usize)
+    } else {
+        Err(WRONG_TYPE)
     }
 }
 
-/// Works like [`string_of`], and is faster.
-fn into_string(stored: Stored) -> Result<Bytes, Reply> {
-    if stored.header.kind == Type::String { Ok(stored.into_content()) } else { Err(WRONG_TYPE) }
+/// Loads the value of a string key for a write, or returns WRONGTYPE.
+pub(super) fn string_of(keyspace: &Keyspace, stored: &Stored) -> Result<Bytes, Failure> {
+    length_of(stored)?;
+    Ok(keyspace.string(stored)?)
+}
+
+/// Works like [`string_of`] for a read.
+pub(in crate::command) fn into_string(view: &View, stored: Stored) -> Result<Bytes, Failure> {
+    length_of(&stored)?;
+    Ok(view.string(stored)?)
 }
 
 fn get(view: &View, args: &[Bytes]) -> Outcome {
     match view.find(&args[1])? {
-        Some(stored) => Ok(Reply::Bulk(into_string(stored)?)),
+        Some(stored) => Ok(Reply::Bulk(into_string(view, stored)?)),
         None => Ok(Reply::Null),
     }
 }
@@ -176,20 +184,16 @@ fn get(view: &View, args: &[Bytes]) -> Outcome {
 fn mget(view: &View, args: &[Bytes]) -> Outcome {
     let mut values = ReplyBuilder::with_capacity(view, args.len() - 1);
     for key in &args[1..] {
-        let value = view.find(key)?.and_then(|stored| into_string(stored).ok());
+        let stored = view.find(key)?.filter(|stored| stored.header.kind == Type::String);
+        let value = stored.map(|stored| view.string(stored)).transpose()?;
         values.push(view, value.map_or(Reply::Null, Reply::Bulk))?;
     }
     Ok(values.into_array())
 }
 
 fn strlen(view: &View, args: &[Bytes]) -> Outcome {
-    match view.find(&args[1])? {
-        Some(stored) if stored.header.kind == Type::String => {
-            Ok(Reply::Integer(stored.header.size as i64))
-        }
-        Some(_) => Err(WRONG_TYPE.into()),
-        None => Ok(Reply::Integer(0)),
-    }
+    let length = view.find(&args[1])?.as_ref().map_or(Ok(0), length_of)?;
+    Ok(Reply::Integer(length as i64))
 }
 
 fn first_key(args: &[Bytes]) -> Result<&Bytes, Reply> {
@@ -198,7 +202,7 @@ fn first_key(args: &[Bytes]) -> Result<&Bytes, Reply> {
 
 fn getdel(keyspace: &mut Keyspace, key: &Bytes) -> Outcome {
     let Some(stored) = keyspace.find(key)? else { return Ok(Reply::Null) };
-    let value = string_of(&stored)?;
+    let value = string_of(keyspace, &stored)?;
     keyspace.delete(key, &stored.header)?;
     Ok(Reply::Bulk(value))
 }
@@ -245,7 +249,7 @@ impl<'a> GetexCall<'a> {
 
 fn getex(keyspace: &mut Keyspace, call: GetexCall) -> Outcome {
     let Some(stored) = keyspace.find(call.key)? else { return Ok(Reply::Null) };
-    let value = string_of(&stored)?;
+    let value = string_of(keyspace, &stored)?;
     let deadline_ms = match call.deadline {
         Deadline::Keep => stored.header.deadline_ms,
         Deadline::Remove => 0,
@@ -269,19 +273,21 @@ fn append(keyspace: &mut Keyspace, (key, tail): (&Bytes, &Bytes)) -> Outcome {
         keyspace.notify(EventClass::String, "append", key);
         return Ok(Reply::Integer(tail.len() as i64));
     };
-    let value = [string_of(&stored)?, tail.clone()].concat();
-    check_pair(key, value.len())?;
-    keyspace.put_string(key, &value, stored.header.deadline_ms, Some(&stored.header))?;
+    let offset = length_of(&stored)?;
+    let length = offset + tail.len();
+    check_pair(key, length)?;
+    let mut string = keyspace.edit_string(key, Some(&stored), length)?;
+    string.write(offset, tail)?;
+    string.finish()?;
     keyspace.notify(EventClass::String, "append", key);
-    Ok(Reply::Integer(value.len() as i64))
+    Ok(Reply::Integer(length as i64))
 }
 
 fn getrange(view: &View, args: &[Bytes]) -> Outcome {
     let (first, last) = (integer_argument(&args[2])?, integer_argument(&args[3])?);
     let Some(stored) = view.find(&args[1])? else { return Ok(Reply::Bulk(Bytes::new())) };
-    let value = string_of(&stored)?;
-    Ok(Reply::Bulk(match offset_range(first, last, value.len() as u64) {
-        Some((first, last)) => part_of(&value, first as usize..last as usize + 1),
+    Ok(Reply::Bulk(match offset_range(first, last, length_of(&stored)? as u64) {
+        Some((first, last)) => view.string_part(&stored, first as usize..last as usize + 1)?,
         None => Bytes::new(),
     }))
 }
@@ -324,17 +330,14 @@ impl<'a> SetrangeCall<'a> {
 
 fn setrange(keyspace: &mut Keyspace, call: SetrangeCall) -> Outcome {
     let stored = keyspace.find(call.key)?;
-    let old = stored.as_ref().map(string_of).transpose()?.unwrap_or_default();
+    let old_length = stored.as_ref().map_or(Ok(0), length_of)?;
     if call.part.is_empty() {
-        return Ok(Reply::Integer(old.len() as i64));
+        return Ok(Reply::Integer(old_length as i64));
     }
-    let end = call.end()?;
-    let mut value = old.to_vec();
-    value.resize(value.len().max(end), 0);
-    value[call.offset as usize..end].copy_from_slice(call.part);
-    let header = stored.as_ref().map(|stored| &stored.header);
-    let deadline_ms = header.map_or(0, |header| header.deadline_ms);
-    keyspace.put_string(call.key, &value, deadline_ms, header)?;
+    let mut string = keyspace.edit_string(call.key, stored.as_ref(), call.end()?)?;
+    let length = string.length();
+    string.write(call.offset as usize, call.part)?;
+    string.finish()?;
     keyspace.notify(EventClass::String, "setrange", call.key);
-    Ok(Reply::Integer(value.len() as i64))
+    Ok(Reply::Integer(length as i64))
 }

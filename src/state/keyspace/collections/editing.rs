@@ -10,8 +10,8 @@ use super::reading::{Visit, VisitScored};
 use crate::keyspace::keys::header::is_past;
 use crate::keyspace::limits::meter::STEP_BYTES;
 use crate::keyspace::tree::{
-    Action, Allocation, Cache, CachedNodes, Content, Found, Id, Layout, Location, Reader, Root,
-    Seek, StaleMembers, entry_bytes,
+    Action, Allocation, Cache, CachedNodes, Content, Found, Layout, Location, Reader, Root, Seek,
+    StaleMembers, entry_bytes,
 };
 use crate::keyspace::{Candidate, EventClass, Header, Keyspace, Metering, Rules, Stored, Type};
 use crate::planted::{Bug, plants};
@@ -52,13 +52,8 @@ impl<'a> Keyspace<'a> {
             None => Content { trees: vec![Root::default()], ..Content::default() },
         };
         let space = self.meta.databases[self.database].space;
-        let Allocation { id, next_node } = content.allocation.unwrap_or_else(|| {
-            self.collections += 1;
-            Allocation {
-                id: Id { index: self.version.index, number: self.collections },
-                next_node: 0,
-            }
-        });
+        let Allocation { id, next_node } =
+            content.allocation.unwrap_or_else(|| Allocation { id: self.new_id(), next_node: 0 });
         let old = stored.map(|stored| stored.header);
         let cache =
             Cache::new(Location { space, id }, next_node, self.rules().truncates_separators);
@@ -292,8 +287,38 @@ impl<'k, 'a> Collection<'k, 'a> {
     /// Sets the score of a member of a sorted set, adding the member if needed. Returns the old
     /// score.
     pub fn set_score(&mut self, member: &[u8], score: f64) -> Result<Option<f64>, StoreError> {
-        let old = self.score(member)?;
-        self.replace_score(member, old, score).map(|()| old)
+        if !self.sets_scores_in_one_search() {
+            let old = self.score(member)?;
+            return self.replace_score(member, old, score).map(|()| old);
+        }
+        let old =
+            self.change(1, HASHED_PAIRS, Seek::Name(member), Action::Set(&score_bytes(score)))?;
+        let old = old.and_then(|old| score_of(&old.value));
+        if old != Some(score) {
+            self.move_in_score_tree(member, old, score)?;
+        }
+        Ok(old)
+    }
+
+    /// Returns whether [`Collection::set_score`] is faster than reading the score and updating it.
+    pub fn sets_scores_in_one_search(&self) -> bool {
+        self.rules().searches_members_once
+            && self.trees.len() > 1
+            && self.stale.is_none()
+            && !plants(Bug::ScoreInOneTree)
+    }
+
+    fn move_in_score_tree(
+        &mut self,
+        member: &[u8],
+        old: Option<f64>,
+        score: f64,
+    ) -> Result<(), StoreError> {
+        assert!(!score.is_nan(), "a score must not be NaN");
+        if let Some(old) = old {
+            self.change_first(Seek::Name(&scored(old, member)), Action::Remove)?;
+        }
+        self.change_first(Seek::Name(&scored(score, member)), Action::Set(&[])).map(drop)
     }
 
     /// Works like [`Collection::set_score`] for a member whose current score, `old`, the caller has
@@ -315,14 +340,10 @@ impl<'k, 'a> Collection<'k, 'a> {
         old: Option<f64>,
         score: f64,
     ) -> Result<(), StoreError> {
-        assert!(!score.is_nan(), "a score must not be NaN");
         if old == Some(score) {
             return Ok(());
         }
-        if let Some(old) = old {
-            self.change_first(Seek::Name(&scored(old, member)), Action::Remove)?;
-        }
-        self.change_first(Seek::Name(&scored(score, member)), Action::Set(&[]))?;
+        self.move_in_score_tree(member, old, score)?;
         if self.trees.len() > 1 && !(old.is_some() && plants(Bug::ScoreInOneTree)) {
             let value = score_bytes(score);
             let replaced = self.change(1, HASHED_PAIRS, Seek::Name(member), Action::Set(&value))?;
@@ -463,7 +484,8 @@ impl<'k, 'a> Collection<'k, 'a> {
         }
         let version = keyspace.version;
         let deadline_ms = old.filter(|_| !replaces).map_or(0, |old| old.deadline_ms);
-        let header = Header { kind, version, created: version, deadline_ms, size: count, fields };
+        let (created, size, is_paged) = (version, count, false);
+        let header = Header { kind, is_paged, version, created, deadline_ms, size, fields };
         match replaces {
             true => keyspace.put(key, header, &content.encode(), old.as_ref())?,
             false => keyspace.put_row(key, header, &content.encode(), old.as_ref())?,

@@ -1,4 +1,5 @@
-//! Garbage collection of the B-tree nodes of collections, once no key refers to them.
+//! Garbage collection of the B-tree nodes of collections and the pages of strings, once no key
+//! refers to them.
 //!
 //! Deleting a million elements in one log entry would delay all later writes. So only the key's
 //! row, which holds the only references to the tree nodes, is deleted at once. Unless there are
@@ -11,6 +12,7 @@ use bytes::Bytes;
 
 use super::garbage_queue::{Task, damaged};
 use crate::keyspace::row_keys::key_row;
+use crate::keyspace::strings::PageTable;
 use crate::keyspace::tree::{Content, Location, NODE_BYTES_MAX, NodeList};
 use crate::keyspace::{Keyspace, Stored};
 use crate::planted::{Bug, plants};
@@ -24,16 +26,22 @@ const AT_ONCE_MAX: usize = 32;
 const DELETED_PER_CLOCK_MAX: usize = 1000;
 
 impl Keyspace<'_> {
-    /// Deletes the tree nodes of a collection whose key is about to be deleted or overwritten, or
+    /// Deletes the tree nodes or pages of a key that is about to be deleted or overwritten, or
     /// queues them for garbage collection.
-    pub(in crate::keyspace) fn free_collection(
+    pub(in crate::keyspace) fn free_rows_of(
         &mut self,
         database: usize,
         key: &[u8],
     ) -> Result<(), StoreError> {
         let space = self.meta.databases[database].space;
         let Some(row) = self.rows.get(&key_row(space, key))? else { return Ok(()) };
-        self.free_nodes(space, &Content::decode(&Stored::decode(row)?.content())?)
+        let stored = Stored::decode(row)?;
+        if !stored.header.is_paged {
+            return self.free_nodes(space, &Content::decode(&stored.content())?);
+        }
+        let table = PageTable::decode(&stored.raw_content())?;
+        self.free_subtrees(table.location(space), &table.leaves());
+        Ok(())
     }
 
     /// Deletes all tree nodes below a collection's roots, or queues them for garbage collection.

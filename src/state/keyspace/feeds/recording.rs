@@ -99,13 +99,28 @@ pub(in crate::keyspace) fn is_stream_of_feed(all: &[Feed], database: usize, key:
     all.iter().any(|feed| usize::from(feed.db) == database && feed.stream == key)
 }
 
+fn covers(feed: &Feed, db: usize, key: &[u8]) -> bool {
+    usize::from(feed.db) == db && key.starts_with(&feed.prefix)
+}
+
 impl FeedWriter<'_, '_> {
     /// Records that a key of the selected database was created or changed.
     #[inline]
-    pub(in crate::keyspace) fn record_set(&mut self, key: &[u8], header: &Header, content: &[u8]) {
-        self.record_for_key(self.keyspace.database, key, |number, feed| {
-            FeedEvent::of_set(number, feed, key, header, content)
+    pub(in crate::keyspace) fn record_set(
+        &mut self,
+        key: &[u8],
+        header: &Header,
+        content: &[u8],
+    ) -> Result<(), StoreError> {
+        let db = self.keyspace.database;
+        let needs_value = |feed: &Feed| feed.with_values && covers(feed, db, key);
+        let loaded = (header.is_paged && self.keyspace.feeds().iter().any(needs_value))
+            .then(|| self.keyspace.view().load_pages(content, 0..header.size as usize));
+        let loaded = loaded.transpose().map_err(ReadError::into_store_error)?;
+        self.record_for_key(db, key, |number, feed| {
+            FeedEvent::of_set(number, feed, key, header, loaded.as_deref().unwrap_or(content))
         });
+        Ok(())
     }
 
     /// Records that the row of a key is about to be deleted.
@@ -192,24 +207,34 @@ impl FeedWriter<'_, '_> {
     fn record_all_keys(&mut self, all: &[Feed], number: usize) -> Result<(), ReadError> {
         let (feed, mut events) = (&all[number], Vec::new());
         let view = self.keyspace.view();
+        let mut record = |key: &[u8], header: &Header, content: &Bytes| {
+            let value = match feed.with_values {
+                true => view.briefly(|| view.value_in(header, content.clone()))?,
+                false => Bytes::new(),
+            };
+            let event = FeedEvent::of_set(number, feed, key, header, &value);
+            self.charge_event(&event);
+            events.push(event);
+            Ok::<(), ReadError>(())
+        };
+        let mut recorded = Ok(());
         if view.keys() > 0 {
-            view.search(&KeyRange::of_prefix(&feed.prefix), false, &mut |key, header, value| {
+            view.search(&KeyRange::of_prefix(&feed.prefix), false, &mut |key, header, content| {
                 if !is_stream_of_feed(all, self.keyspace.database, key) {
-                    let event = FeedEvent::of_set(number, feed, key, header, value);
-                    self.charge_event(&event);
-                    events.push(event);
+                    recorded = record(key, header, content);
                 }
-                true
+                recorded.is_ok()
             })?;
         }
+        recorded?;
         events.into_iter().for_each(|event| self.keyspace.feeds.push(event));
         Ok(())
     }
 
     fn record_for_key(&mut self, db: usize, key: &[u8], event: impl Fn(usize, &Feed) -> FeedEvent) {
         let Some(all) = self.keyspace.feeds.all.clone() else { return };
-        let covers = |feed: &Feed| usize::from(feed.db) == db && key.starts_with(&feed.prefix);
-        let mut covering = all.iter().enumerate().filter(|(_, feed)| covers(feed)).peekable();
+        let covering = all.iter().enumerate().filter(|(_, feed)| covers(feed, db, key));
+        let mut covering = covering.peekable();
         if covering.peek().is_none() || is_stream_of_feed(&all, db, key) {
             return;
         }

@@ -24,7 +24,7 @@ impl Version {
 /// The type of a key's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Type {
-    /// A byte string, stored after the header.
+    /// A byte string, stored after the header or in pages (`keyspace::strings`).
     String,
     /// A sequence of strings. This type and the next four are collections (`keyspace::tree`).
     List,
@@ -54,7 +54,7 @@ impl Type {
         }
     }
 
-    /// Returns whether a value of this type can have rows in addition to the key's own.
+    /// Returns whether a value of this type is stored in trees.
     pub fn is_collection(self) -> bool {
         !matches!(self, Type::String | Type::Json)
     }
@@ -101,6 +101,8 @@ const CREATED_BYTES: usize = 8 + 4;
 /// [`FieldDeadlines`].
 const FIELDS_EXPIRE: u8 = 0x40;
 const FIELD_DEADLINES_BYTES: usize = 8 + 8 + 8;
+/// A flag in the type byte of a string that is stored in pages.
+const PAGED: u8 = 0x20;
 /// The size of the shared buffer into which short rows are encoded next to each other.
 const BUFFER_BYTES: usize = 4 << 10;
 
@@ -109,6 +111,8 @@ const BUFFER_BYTES: usize = 4 << 10;
 pub struct Header {
     /// The type of the value.
     pub kind: Type,
+    /// Whether the value is a string that is stored in pages.
+    pub is_paged: bool,
     /// The key's version, which identifies the last change to the key.
     pub version: Version,
     /// The version at which the key was created. Overwriting the key keeps it, so it is never after
@@ -148,6 +152,11 @@ impl Header {
         HEADER_BYTES + created + fields
     }
 
+    /// Returns whether the value can have rows in addition to the key's own.
+    pub fn has_rows(&self) -> bool {
+        self.is_paged || self.kind.is_collection()
+    }
+
     fn fields_expire(&self) -> bool {
         self.fields.first_ms != 0
     }
@@ -159,7 +168,8 @@ impl Header {
     fn write(&self, content: &[u8], row: &mut BytesMut) {
         let overwritten = if self.is_overwritten() { OVERWRITTEN } else { 0 };
         let fields_expire = if self.fields_expire() { FIELDS_EXPIRE } else { 0 };
-        row.put_u8(self.kind.code() | overwritten | fields_expire);
+        let paged = if self.is_paged { PAGED } else { 0 };
+        row.put_u8(self.kind.code() | overwritten | fields_expire | paged);
         row.put_u64(self.version.index);
         row.put_u32(self.version.position);
         row.put_u64(self.deadline_ms);
@@ -187,7 +197,8 @@ impl Header {
         };
         let unknown = || StoreError::Damaged(format!("key of unknown type {}", header[0]));
         let code = header[0] & !(OVERWRITTEN | FIELDS_EXPIRE);
-        let kind = Type::of_code(code).ok_or_else(unknown)?;
+        let is_paged = code == Type::String.code() | PAGED;
+        let kind = if is_paged { Type::String } else { Type::of_code(code).ok_or_else(unknown)? };
         let position = u32::from_be_bytes([header[9], header[10], header[11], header[12]]);
         let version = Version { index: u64_at(1), position };
         let mut rest = &row[HEADER_BYTES..];
@@ -205,7 +216,8 @@ impl Header {
                 counted_ms: rest.get_u64(),
             },
         };
-        Ok(Header { kind, version, created, deadline_ms: u64_at(13), size: u64_at(21), fields })
+        let (deadline_ms, size) = (u64_at(13), u64_at(21));
+        Ok(Header { kind, is_paged, version, created, deadline_ms, size, fields })
     }
 
     /// Returns when the key disappears: at its own expiry time or when its last field expires,
@@ -251,14 +263,33 @@ impl Stored {
         }
     }
 
-    /// Returns the bytes after the header: a string's value, a document's text, or the roots of a
-    /// collection's B+ trees.
+    /// Returns the length of a string or document, or of the roots of a collection's trees.
+    pub fn value_bytes(&self) -> usize {
+        match self.header.is_paged {
+            true => self.header.size as usize,
+            false => self.row.len() - self.header.bytes(),
+        }
+    }
+
+    /// Returns a document's text, or the roots of a collection's B+ trees. A string must be loaded with
+    /// [`crate::keyspace::View::string`], because it may have pages.
     pub fn content(&self) -> Bytes {
-        self.row.slice(self.header.bytes()..)
+        debug_assert!(!self.header.is_paged, "the string is not in its key's row");
+        self.raw_content()
     }
 
     /// Works like [`Stored::content`], without the allocation that sharing the row may need.
-    pub fn into_content(mut self) -> Bytes {
+    pub fn into_content(self) -> Bytes {
+        debug_assert!(!self.header.is_paged, "the string is not in its key's row");
+        self.into_raw_content()
+    }
+
+    /// Returns the bytes after the header, whatever they are.
+    pub(in crate::keyspace) fn raw_content(&self) -> Bytes {
+        self.row.slice(self.header.bytes()..)
+    }
+
+    pub(in crate::keyspace) fn into_raw_content(mut self) -> Bytes {
         self.row.advance(self.header.bytes());
         self.row
     }

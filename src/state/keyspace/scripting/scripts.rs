@@ -6,6 +6,8 @@
 //! value:  the script's source
 //! row:    space 0, tag `Q`; absent while there are no scripts
 //! value:  the number of scripts, u64 big-endian
+//! row:    space 0, tag `Z`, slot u8; see `command/script_slots.rs`
+//! value:  the SHA-1 in hexadecimal digits, then the source
 //! ```
 
 use bytes::Bytes;
@@ -27,6 +29,10 @@ pub fn script_count(rows: &dyn Rows) -> Result<u64, StoreError> {
 
 fn row(name: &[u8]) -> Vec<u8> {
     [&PREFIX, name].concat()
+}
+
+fn slot_row(slot: u8) -> [u8; 6] {
+    [0, 0, 0, 0, b'Z', slot]
 }
 
 impl View<'_> {
@@ -91,6 +97,19 @@ impl Keyspace<'_> {
             self.rows.put(&row, script.clone());
         }
         Ok(())
+    }
+
+    /// Stores a script in a slot. That is free, because no item does it.
+    pub fn put_script_slot(&mut self, slot: u8, name: &[u8], script: &[u8]) {
+        self.rows.unmetered.put(&slot_row(slot), [name, script].concat().into());
+    }
+
+    /// Returns the script in a slot, which must have this SHA-1. That is free, so an item has the
+    /// same charges with and without a slot.
+    pub fn script_in_slot(&self, slot: u8, name: &[u8]) -> Result<Bytes, StoreError> {
+        let row = self.rows.unmetered.get(&slot_row(slot))?.filter(|row| row.starts_with(name));
+        let lacks = || format!("slot {slot} lacks the script {}", name.escape_ascii());
+        row.map(|row| row.slice(name.len()..)).ok_or_else(|| StoreError::Damaged(lacks()))
     }
 
     /// Deletes all stored scripts.

@@ -71,7 +71,7 @@ fn a_small_table_cannot_keep_a_library_busy() {
         format!("{wide} return pcall(cmsgpack.pack, t)"),
     ] {
         let script = script.as_bytes();
-        let program = Program::Script { name: &name_of(script), text: script };
+        let program = Program::Script { script, text: script };
         let reply = engine.run(program, &[], &[], limits, &mut Echo);
         assert_eq!(reply, Err(Stop::Instructions));
     }

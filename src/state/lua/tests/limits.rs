@@ -77,7 +77,7 @@ fn work_outside_of_the_main_loop_is_stopped() {
     ] {
         let began = std::time::Instant::now();
         let limits = Limits { memory_bytes: 64 << 20, ..LIMITS };
-        let program = Program::Script { name: &[0; 40], text: script.as_bytes() };
+        let program = Program::Script { script: b"", text: script.as_bytes() };
         assert_eq!(
             Engine::new().run(program, &[], &[], limits, &mut Echo),
             Err(Stop::Instructions),
@@ -106,7 +106,7 @@ fn the_memory_limit_cannot_be_bypassed() {
 fn hoard(engine: &mut Engine, count: usize, limits: Limits) -> Result<Reply, Stop> {
     let text =
         b"local t = {} for i = 1, ARGV[1] do t[i] = { cjson.encode({ i }), redis.call('nil') } end";
-    let program = Program::Script { name: &name_of(text), text };
+    let program = Program::Script { script: b"", text };
     engine.run(program, &[], &[count.to_string().into()], limits, &mut Echo)
 }
 

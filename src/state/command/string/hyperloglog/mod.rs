@@ -17,7 +17,7 @@ use resp::Reply;
 use self::estimate::{count, locate};
 use self::registers::{REGISTERS, zeros};
 use self::sketch::Sketch;
-use super::values::string_of;
+use super::values::{into_string, string_of};
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{all_arguments, check_pair, is, shown};
 use crate::command::spec::KeyFlag::{Access, Insert, ReadWrite};
@@ -110,9 +110,13 @@ pub fn registers_of(value: &[u8]) -> Option<Vec<u8>> {
     Some(Sketch::read(value)?.registers().ok()?.to_vec())
 }
 
-fn sketch_of(stored: &Stored) -> Result<Sketch, Reply> {
-    let sketch = Sketch::read(&string_of(stored)?);
-    sketch.ok_or_else(|| Reply::error("WRONGTYPE Key is not a valid HyperLogLog string value."))
+fn sketch_in(value: &[u8]) -> Result<Sketch, Failure> {
+    let invalid = || Reply::error("WRONGTYPE Key is not a valid HyperLogLog string value.").into();
+    Sketch::read(value).ok_or_else(invalid)
+}
+
+fn sketch_of(keyspace: &Keyspace, stored: &Stored) -> Result<Sketch, Failure> {
+    sketch_in(&keyspace.briefly(|| string_of(keyspace, stored))?)
 }
 
 /// Stores a modified HyperLogLog and keeps the key's expiry time.
@@ -139,7 +143,8 @@ fn key_and_others(args: &[Bytes]) -> Result<(&Bytes, &[Bytes]), Failure> {
 
 fn pfadd(keyspace: &mut Keyspace, (key, elements): (&Bytes, &[Bytes])) -> Outcome {
     let stored = keyspace.find(key)?;
-    let mut sketch = stored.as_ref().map(sketch_of).transpose()?.unwrap_or_else(Sketch::new);
+    let mut sketch =
+        stored.as_ref().map_or_else(|| Ok(Sketch::new()), |it| sketch_of(keyspace, it))?;
     let raised = sketch.raise(elements.iter().map(|element| locate(element)))?;
     let changed = raised || stored.is_none();
     if changed {
@@ -152,7 +157,7 @@ fn pfcount(view: &View, args: &[Bytes]) -> Outcome {
     let mut union = zeros();
     for key in &args[1..] {
         let Some(stored) = view.briefly(|| view.find(key))? else { continue };
-        let sketch = sketch_of(&stored)?;
+        let sketch = sketch_in(&view.briefly(|| into_string(view, stored))?)?;
         if let (Some(count), 2) = (sketch.cached_count(), args.len()) {
             return Ok(Reply::Integer(count));
         }
@@ -165,11 +170,12 @@ fn pfcount(view: &View, args: &[Bytes]) -> Outcome {
 
 fn pfmerge(keyspace: &mut Keyspace, (destination, sources): (&Bytes, &[Bytes])) -> Outcome {
     let stored = keyspace.find(destination)?;
-    let mut merged = stored.as_ref().map(sketch_of).transpose()?.unwrap_or_else(Sketch::new);
+    let mut merged =
+        stored.as_ref().map_or_else(|| Ok(Sketch::new()), |it| sketch_of(keyspace, it))?;
     let (mut union, mut dense) = (merged.registers()?, merged.is_dense());
     for key in sources {
         let Some(source) = keyspace.find_briefly(key)? else { continue };
-        let source = sketch_of(&source)?;
+        let source = sketch_of(keyspace, &source)?;
         keyspace.view().spend_on_elements(STEPS_PER_VALUE)?;
         dense |= source.is_dense();
         let registers = source.registers()?;
@@ -198,7 +204,7 @@ fn pfdebug(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     let Some(stored) = keyspace.find(key)? else {
         return Err(Reply::error("ERR The specified key does not exist").into());
     };
-    let mut sketch = sketch_of(&stored)?;
+    let mut sketch = sketch_of(keyspace, &stored)?;
     let was_dense = sketch.is_dense();
     let reply = match () {
         () if is(what, "ENCODING") => {

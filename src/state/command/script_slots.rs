@@ -1,0 +1,134 @@
+//! Keeps the texts of repeated scripts out of the log.
+//!
+//! A session logs a script that was not loaded with SCRIPT LOAD as an EVAL with its whole text. When
+//! the leader builds an entry, it replaces a text that it has seen before by a reference to one of 256
+//! slots, and the first such entry stores the text in that slot. Each node puts the text back as it
+//! decodes the entry. Commands never see the slots, so rights and SCRIPT FLUSH do not concern them.
+//!
+//! A reference cannot miss: an entry is applied only after all earlier entries of its leader, and a
+//! new leader assumes nothing about the slots.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::{Range, RangeInclusive};
+
+use bytes::{Bytes, BytesMut};
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::admission::Resolved;
+use super::batch::{Items, encode_reference, encode_scripts, range_of_argument};
+use super::spec::Behaviour;
+use crate::lua::name_of;
+
+/// The lengths of the scripts that get a slot. A reference saves little on a shorter one.
+const TEXT_BYTES: RangeInclusive<usize> = 128..=256 << 10;
+const SLOTS: usize = 256;
+/// The scripts that were seen only once are forgotten when there are this many.
+const SEEN_MAX: usize = 4096;
+
+/// The text of a script among encoded items.
+#[derive(Clone, Debug)]
+pub struct ScriptText {
+    /// The offsets of its encoding.
+    range: Range<usize>,
+    text: Bytes,
+    hash: u64,
+}
+
+/// Finds the scripts that may get a slot in `count` items that a session has encoded.
+pub fn find_scripts(items: &Bytes, count: u32) -> Vec<ScriptText> {
+    let (mut decoder, mut found) = (Items::new(items.clone(), count), Vec::new());
+    while let Ok(Some(mut item)) = decoder.next_item() {
+        for call in item.calls_mut() {
+            if let Some(text) = call.args.get(1).filter(|text| TEXT_BYTES.contains(&text.len()))
+                && Resolved::find(&call.args)
+                    .is_some_and(|it| it.spec().does(Behaviour::RunsScript))
+            {
+                let (range, hash) = (range_of_argument(items, text), xxh3_64(text));
+                found.push(ScriptText { range, text: text.clone(), hash });
+            }
+        }
+    }
+    found
+}
+
+/// What one leader knows about the slots.
+#[derive(Default)]
+pub struct ScriptSlots {
+    slots: Vec<Slot>,
+    by_hash: BTreeMap<u64, u8>,
+    seen: BTreeSet<u64>,
+    /// The number of the entry that is being built.
+    entry: u64,
+    /// The scripts that this entry must store.
+    new: Vec<(u8, Bytes)>,
+}
+
+struct Slot {
+    hash: u64,
+    text: Bytes,
+    reference: Bytes,
+    used_in_entry: u64,
+}
+
+impl ScriptSlots {
+    /// Appends `items` to the pieces of an entry, with references in place of repeated `scripts`.
+    pub fn shorten(&mut self, items: &Bytes, scripts: &[ScriptText], pieces: &mut Vec<Bytes>) {
+        let mut done = 0;
+        for script in scripts {
+            if let Some(reference) = self.reference_to(script) {
+                pieces.extend([items.slice(done..script.range.start), reference]);
+                done = script.range.end;
+            }
+        }
+        pieces.push(items.slice(done..));
+    }
+
+    /// Completes the pieces of an entry, which the caller must then propose.
+    pub fn finish_entry(&mut self, pieces: &mut Vec<Bytes>) {
+        self.entry += 1;
+        if !self.new.is_empty() {
+            let mut scripts = BytesMut::new();
+            encode_scripts(&mut scripts, &std::mem::take(&mut self.new));
+            pieces.insert(0, scripts.freeze());
+        }
+    }
+
+    fn reference_to(&mut self, script: &ScriptText) -> Option<Bytes> {
+        let number = self.by_hash.get(&script.hash).copied().or_else(|| self.assign(script))?;
+        let slot = &mut self.slots[usize::from(number)];
+        slot.used_in_entry = self.entry;
+        // Different texts can have the same hash.
+        (slot.text == script.text).then(|| slot.reference.clone())
+    }
+
+    /// Gives a script the slot that was used least recently, unless it is the script's first use.
+    fn assign(&mut self, script: &ScriptText) -> Option<u8> {
+        if !self.seen.contains(&script.hash) {
+            if self.seen.len() == SEEN_MAX {
+                self.seen.clear();
+            }
+            self.seen.insert(script.hash);
+            return None;
+        }
+        let position = match self.slots.len() {
+            SLOTS => (0..SLOTS).min_by_key(|position| self.slots[*position].used_in_entry)?,
+            free => free,
+        };
+        // An entry stores its scripts before any of its items runs.
+        if self.slots.get(position).is_some_and(|slot| slot.used_in_entry == self.entry) {
+            return None;
+        }
+        let (number, text) = (position as u8, Bytes::copy_from_slice(&script.text));
+        let mut reference = BytesMut::new();
+        encode_reference(&mut reference, number, &name_of(&text));
+        self.new.push((number, text.clone()));
+        let (hash, reference) = (script.hash, reference.freeze());
+        let slot = Slot { hash, text, reference, used_in_entry: self.entry };
+        match self.slots.get_mut(position) {
+            Some(old) => _ = self.by_hash.remove(&std::mem::replace(old, slot).hash),
+            None => self.slots.push(slot),
+        }
+        self.by_hash.insert(hash, number);
+        Some(number)
+    }
+}

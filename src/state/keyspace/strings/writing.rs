@@ -1,0 +1,85 @@
+//! Writes, copies and frees the pages of whole strings.
+
+use bytes::Bytes;
+
+use super::{PageTable, WHOLE_BYTES_MAX, WHOLE_PAGE_BITS, is_zero};
+use crate::keyspace::row_keys::with_key_row;
+use crate::keyspace::tree::Id;
+use crate::keyspace::{Header, Keyspace, Stored, Type};
+use crate::planted::{Bug, plants};
+use crate::store::{Rows, RowsMut, StoreError};
+
+impl Keyspace<'_> {
+    /// Returns whether a value that is about to be written in its key's row must get pages instead.
+    #[inline]
+    pub(in crate::keyspace) fn needs_pages(&self, header: &Header) -> bool {
+        header.size > WHOLE_BYTES_MAX as u64
+            && header.kind == Type::String
+            && !header.is_paged
+            && self.rules().pages_long_strings
+            && !header.gone_at(self.expired_until_ms())
+    }
+
+    /// Sets a key to a string in pages, and frees the rows of its `old` value.
+    pub(in crate::keyspace) fn put_pages(
+        &mut self,
+        key: &[u8],
+        header: Header,
+        value: &[u8],
+        old: Option<&Header>,
+    ) -> Result<(), StoreError> {
+        // The new pages replace the old ones, so that a memtable holds one copy of a busy key.
+        let old_table = old.filter(|old| old.is_paged).map(|_| self.page_table(key)).transpose()?;
+        if old.is_some_and(|old| old.kind.is_collection()) {
+            self.free_rows_of(self.database, key)?;
+        }
+        let id = old_table.as_ref().map_or_else(|| self.new_id(), |table| table.id);
+        let mut table = PageTable::new(id, WHOLE_PAGE_BITS);
+        for (page, bytes) in value.chunks(table.page_bytes()).enumerate() {
+            if !is_zero(bytes) {
+                self.put_page(&mut table, page, Bytes::copy_from_slice(bytes));
+            }
+        }
+        let location = table.location(self.selected_space());
+        for page in old_table.iter().flat_map(PageTable::stored_pages) {
+            if !table.is_stored(page) && !plants(Bug::OverwrittenPageLeaks) {
+                self.rows.delete(&location.row(page as u64));
+            }
+        }
+        self.put_row(key, Header { is_paged: true, ..header }, &table.encode(), old)
+    }
+
+    pub(super) fn put_page(&mut self, table: &mut PageTable, page: usize, bytes: Bytes) {
+        table.mark_stored(page);
+        let row = table.location(self.selected_space()).row(page as u64);
+        self.rows.put(&row, bytes);
+    }
+
+    /// Copies the pages of `source`, a string in the database `from`, to the selected database.
+    /// Returns the content for the copy's row.
+    pub(in crate::keyspace) fn copy_pages(
+        &mut self,
+        from: u8,
+        source: &Stored,
+    ) -> Result<Vec<u8>, StoreError> {
+        let table = PageTable::decode(&source.raw_content())?;
+        let mut copy = PageTable::decode(&source.raw_content())?;
+        copy.id = self.new_id();
+        for page in table.stored_pages() {
+            let bytes = table.read(&self.rows, self.meta.databases[from.into()].space, page)?;
+            self.put_page(&mut copy, page, bytes);
+        }
+        Ok(copy.encode())
+    }
+
+    /// Returns an id for the rows of a new collection or long string.
+    pub(in crate::keyspace) fn new_id(&mut self) -> Id {
+        self.collections += 1;
+        Id { index: self.version.index, number: self.collections }
+    }
+
+    fn page_table(&self, key: &[u8]) -> Result<PageTable, StoreError> {
+        let row = with_key_row(self.selected_space(), key, |row| self.rows.get(row))?;
+        PageTable::decode(&Stored::decode(row.unwrap_or_default())?.raw_content())
+    }
+}

@@ -1,0 +1,84 @@
+//! Entries that refer to repeated scripts instead of holding their texts.
+
+use arakoon::command::apply::{ItemOutcome, apply_batch};
+use arakoon::command::logged_writes::writes_of;
+use arakoon::command::script_slots::{ScriptSlots, find_scripts};
+use arakoon::command::{Replies, batch};
+use arakoon::lua::name_of;
+use bytes::{Bytes, BytesMut};
+use resp::Reply;
+
+use crate::support::map::MapRows;
+use crate::support::node::OneNode;
+
+const PADDING_BYTES: usize = 3000;
+
+fn script(number: u64) -> Bytes {
+    format!("redis.call('incr', 'calls') return {number} --{}", " ".repeat(PADDING_BYTES)).into()
+}
+
+struct Leader {
+    slots: ScriptSlots,
+    rows: MapRows,
+    index: u64,
+}
+
+impl Leader {
+    fn new() -> Leader {
+        let rows = OneNode::new(0).0.into_inner().rows;
+        Leader { slots: ScriptSlots::default(), rows, index: 0 }
+    }
+
+    /// Applies an entry that calls the first script alone and the others in a transaction. Checks the
+    /// replies and what `history` shows, and returns the entry's size.
+    fn run(&mut self, numbers: &[u64]) -> usize {
+        let call = |number: &u64| vec!["EVAL".into(), script(*number), "0".into()];
+        let (calls, mut items): (Vec<_>, _) = (numbers.iter().map(call).collect(), BytesMut::new());
+        batch::encode_command(&mut items, 0, &calls[0]);
+        batch::encode_transaction(&mut items, &[], calls[1..].iter().map(|it| (0, &it[..])));
+        let (items, mut pieces) = (items.freeze(), Vec::new());
+        self.slots.shorten(&items, &find_scripts(&items, 2), &mut pieces);
+        self.slots.finish_entry(&mut pieces);
+        let entry = batch::seal(0, 0, 2, &pieces);
+
+        self.index += 1;
+        let effects = apply_batch(self.index, &entry, &mut self.rows, Replies::Wanted);
+        let mut expected = numbers.iter().map(|number| Reply::Integer(*number as i64));
+        let expected = [expected.next().expect("a call"), Reply::Array(expected.collect())];
+        assert_eq!(ItemOutcome::replies(&effects.expect("applies").outcomes), expected);
+        let shown = writes_of(&entry).expect("decodes").into_iter().map(|write| write.script);
+        assert!(shown.eq(numbers.iter().map(|it| Some(name_of(&script(*it)).to_vec().into()))));
+        entry.len()
+    }
+}
+
+#[test]
+fn a_script_is_stored_at_its_second_call_and_then_only_named() {
+    let mut leader = Leader::new();
+    let rows = leader.rows.count();
+    leader.run(&[1, 2]);
+    assert_eq!(leader.rows.count(), rows + 2, "only the counter and the metadata are new");
+    assert!(leader.run(&[1, 2, 1, 2]) < 3 * PADDING_BYTES);
+    assert!(leader.run(&[2, 1]) < 200);
+}
+
+#[test]
+fn generated_scripts_stay_bounded_and_leave_a_busy_one_its_slot() {
+    let mut leader = Leader::new();
+    for number in 1..600 {
+        let bytes = leader.run(&[0, number, number]);
+        assert!(number < 3 || bytes < 5 * PADDING_BYTES / 2, "{number}: {bytes} bytes");
+    }
+    // One entry repeats more scripts than there are slots.
+    leader.run(&(1..600).chain(1..600).collect::<Vec<_>>());
+    assert!(leader.rows.count() < 256 + 10);
+}
+
+#[test]
+fn a_new_leader_overwrites_the_slots() {
+    let mut leader = Leader::new();
+    leader.run(&[1, 1, 2, 2]);
+    leader.slots = ScriptSlots::default();
+    leader.run(&[2, 2, 1, 1]);
+    assert!(leader.run(&[1, 2]) < 200);
+}
