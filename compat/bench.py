@@ -24,6 +24,7 @@
     compat/bench --confined                 5 GB in control groups of 1 GiB, as root; not part of --all
     compat/bench --large                    50 million keys in a control group of 1 GiB, as root; not part of --all
     compat/bench --flushall                 disk space after FLUSHALL; not part of --all
+    compat/bench --instructions [--check]   instructions for each command, by callgrind; not part of --all
     compat/bench --short                    a quick look, never a verdict
 
 Prints medians, ratios and whether the targets are met. Servers that are compared run at the same
@@ -43,7 +44,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 from cluster import build, target_directory
-from speed import by_size, by_type, documents, experiments, features, held_up, large, memory, pipelines, plot, report, resources, security, sustained, through_proxy, transfer
+from speed import (by_size, by_type, documents, experiments, features, held_up, instructions, large, memory,
+                   pipelines, plot, report, resources, security, sustained, through_proxy, transfer)
 from speed.load import WORKLOADS, ArakoonBench, RedisBenchmark, syncs_per_second
 
 MANY_KEYS = 10_000_000
@@ -84,12 +86,18 @@ def parse():
         help=f"for --confined and --large: each node's control group [{resources.GROUP_MIB}]")
     add("--flushall", type=int, nargs="?", const=resources.FLUSHED_MB, metavar="MB",
         help=f"disk space after FLUSHALL of this much data [{resources.FLUSHED_MB}]")
-    add("--baseline", type=Path, metavar="PROGRAM", help="an earlier program, for --redis and --types; for --security, that of the open cluster")
+    add("--instructions", action="store_true", help="instructions for each command on the apply thread, by callgrind")
+    add("--record", action="store_true", help="for --instructions: write the counts to speed/instructions.txt")
+    add("--check", action="store_true",
+        help="for --instructions: leave Redis out, and fail if a count has grown by a twentieth")
+    add("--profiles", type=Path, metavar="DIRECTORY", help="for --instructions: keep callgrind's output of each load")
+    add("--baseline", type=Path, metavar="PROGRAM",
+        help="an earlier program, for --redis, --types and --instructions; for --security, that of the open cluster")
     add("--user-only", action="store_true", help="for --security: compare only the restricted user without TLS")
     add("--load", choices=[ArakoonBench.name, RedisBenchmark.name], default=ArakoonBench.name,
         help="load generator beside Redis")
     add("--only", default="", metavar="TEXT",
-        help='for --redis and --sustained, only loads with this in their names, such as "400 clients"; '
+        help='for --redis, --sustained and --instructions, only loads with this in their names, such as "400 clients"; '
              f'for --documents, one of {", ".join(documents.PARTS)}')
     add("--engine", choices=["sled", "fjall"], default="sled")
     add("--cache", default="64MiB", help="each node's cache, or default [64MiB]")
@@ -106,6 +114,12 @@ def parse():
     arguments = parser.parse_args()
     if arguments.user_only and not arguments.security:
         parser.error("--user-only needs --security")
+    if (arguments.record or arguments.check or arguments.profiles) and not arguments.instructions:
+        parser.error("--record, --check and --profiles need --instructions")
+    if arguments.record and arguments.check:
+        parser.error("--record cannot be combined with --check")
+    if (arguments.record or arguments.check) and arguments.engine != "sled":
+        parser.error("the recorded counts are those of sled")
     if arguments.features:
         arguments.repetitions = arguments.repetitions or features.REPETITIONS
         arguments.seconds = arguments.seconds or features.SECONDS
@@ -126,7 +140,7 @@ def parse():
     others = (arguments.gap or arguments.follower or arguments.keys or arguments.background or arguments.transfer
               or arguments.delay or arguments.types or arguments.sizes or arguments.memory or arguments.waiting
               or arguments.proxy or arguments.features or arguments.sustained or arguments.pipelines or arguments.confined or arguments.flushall
-              or arguments.large or arguments.documents)
+              or arguments.large or arguments.documents or arguments.instructions)
     if arguments.security and (arguments.redis or arguments.etcd or others):
         parser.error("--security cannot be combined with other measurements")
     if not (arguments.etcd or others or arguments.security):
@@ -220,6 +234,10 @@ def measure(arguments):
             results["tables"] += [large.measure(setting, arguments.large, arguments.group)]
         if arguments.flushall:
             results["tables"] += [resources.after_flushall(setting, arguments.flushall)]
+        if arguments.instructions:
+            table, results["failures"] = instructions.measure(setting, arguments.only, arguments.record,
+                                                              arguments.check, arguments.profiles)
+            results["tables"] += [table]
         if arguments.types:
             results["types"] = by_type.beside_redis(setting, experiments.in_turns)
         if arguments.sizes:
@@ -246,6 +264,8 @@ def main():
     print(report.text(results, arguments.page))
     if arguments.plot:
         arguments.plot.write_text(plot.svg(results))
+    if results.get("failures"):
+        sys.exit("\n".join(results["failures"]))
 
 
 if __name__ == "__main__":

@@ -1,0 +1,212 @@
+"""Counts the instructions that the apply thread executes for a command, beside Redis' main thread."""
+
+import hashlib
+import random
+import re
+import shutil
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from speed.by_type import TWO_CALLS
+from speed.callgrind import Callgrind
+from speed.experiments import Setting, say
+from speed.libraries import BULLMQ
+from speed.load import VALUE_BYTES
+from speed.pipelined import Command, in_chunks
+from speed.standalone import Node, Redis, Server
+
+RECORDED = Path(__file__).resolve().with_name("instructions.txt")
+HEADER = "# Instructions of the apply thread for each command. `compat/bench --instructions --record` writes this file."
+GROWTH_MAX = 0.05
+ELEMENTS = 100_000
+SMALL_HASHES, SMALL_HASH_FIELDS = 1000, 10
+COMMANDS = 3000
+# A pipeline fits into one read of the server, so that it becomes one log entry.
+PIPELINE = 50
+# The numbers of the elements that the commands name.
+CHOSEN = random.Random(0).choices(range(ELEMENTS), k=COMMANDS)
+JOBS = 100
+# Valgrind on a busy machine can stall a node for longer than its lease. The node then replies with these errors.
+LEASE_LOST = re.compile("CLUSTERDOWN|TRYAGAIN|UNCERTAIN")
+ATTEMPTS_MAX = 3
+SCRIPT_NAME = hashlib.sha1(TWO_CALLS.encode()).hexdigest()
+
+
+def value(number: int) -> str:
+    return f"{number:0{VALUE_BYTES}}"
+
+
+def field(number: int) -> str:
+    return f"field:{number:012}"
+
+
+@dataclass(frozen=True)
+class Pipelines:
+    """A load of commands. `command` gets the number of an element, and a number that changes with each call."""
+
+    fill: Callable[[], Sequence[Command]]
+    command: Callable[[int, int], Command]
+    # Reads an element, which brings the rows on its path into the cache. A write leaves unchanged rows in the engine.
+    read: Callable[[int], Command] | None = None
+    # Commands for the state that a restart loses.
+    setup: Sequence[Command] = ()
+
+    def commands(self, seed: int) -> list[Command]:
+        """Returns commands for the same elements with every seed, but with other values."""
+        values = random.Random(seed)
+        return [self.command(element, values.randrange(ELEMENTS)) for element in CHOSEN]
+
+    def count(self, server: Server) -> tuple[Callgrind, int]:
+        server.client.run(self.fill())
+        callgrind = Callgrind(server)
+        # The restart has flushed the data, and the warm-up brings the chosen elements back into memory.
+        server.client.run(map(self.read, CHOSEN) if self.read else [])
+        server.client.run([*self.setup, *self.commands(1)], PIPELINE)
+        commands = self.commands(2)
+        callgrind.start()
+        server.client.run(commands, PIPELINE)
+        callgrind.stop()
+        return callgrind, COMMANDS
+
+
+class Jobs:
+    """A load of BullMQ's jobs."""
+
+    def count(self, server: Server) -> tuple[Callgrind, int]:
+        callgrind = Callgrind(server)
+        BULLMQ.run(server.address, JOBS, callgrind.start, callgrind.stop)
+        return callgrind, JOBS
+
+
+def large_hash() -> list[Command]:
+    return in_chunks(["HSET", "hash"], ([field(it), value(it)] for it in range(ELEMENTS)))
+
+
+def set_field(element: int, number: int) -> Command:
+    return ["HSET", "hash", field(element), value(number)]
+
+
+def get_field(element: int) -> Command:
+    return ["HGET", "hash", field(element)]
+
+
+def small_hashes() -> list[Command]:
+    fields = [word for it in range(SMALL_HASH_FIELDS) for word in (field(it), it)]
+    return [["HSET", f"hash:{it}", *fields] for it in range(SMALL_HASHES)]
+
+
+LOADS: dict[str, Pipelines | Jobs] = {
+    "SET": Pipelines(
+        lambda: in_chunks(["MSET"], ([f"key:{it:012}", value(it)] for it in range(ELEMENTS))),
+        lambda element, number: ["SET", f"key:{element:012}", value(number)],
+    ),
+    "LPUSH": Pipelines(
+        lambda: in_chunks(["LPUSH", "list"], ([value(it)] for it in range(ELEMENTS))),
+        lambda _, number: ["LPUSH", "list", value(number)],
+    ),
+    "HSET": Pipelines(large_hash, set_field, get_field),
+    "HSET on a hash that is never read": Pipelines(large_hash, set_field),
+    "XADD": Pipelines(
+        lambda: [["XADD", "stream", f"{it + 1}-0", "field", value(it)] for it in range(ELEMENTS)],
+        lambda _, number: ["XADD", "stream", "*", "field", value(number)],
+    ),
+    "ZADD": Pipelines(
+        lambda: in_chunks(["ZADD", "sorted"], ([it, field(it)] for it in range(ELEMENTS))),
+        lambda element, number: ["ZADD", "sorted", number, field(element)],
+        lambda element: ["ZRANK", "sorted", field(element)],
+    ),
+    "HSET on small hashes": Pipelines(
+        small_hashes,
+        lambda element, number: ["HSET", f"hash:{element % SMALL_HASHES}", field(number % SMALL_HASH_FIELDS), number],
+    ),
+    "Script with two writes": Pipelines(
+        large_hash,
+        lambda element, number: ["EVALSHA", SCRIPT_NAME, 2, "counter", "hash", field(element), value(number)],
+        get_field,
+        setup=[["SCRIPT", "LOAD", TWO_CALLS]],
+    ),
+    "BullMQ job": Jobs(),
+}
+
+
+def count(load: str, server: Server, profiles: Path | None) -> int:
+    """Returns the instructions for one command or job. Each load gets a new server, so none depends on another."""
+    with server:
+        callgrind, units = LOADS[load].count(server)
+        instructions = round(callgrind.instructions() / units)
+        if profiles:
+            profiles.mkdir(parents=True, exist_ok=True)
+            name = re.sub(r"\W+", "-", f"{load} {server.name}".lower())
+            shutil.copy(callgrind.profile(), profiles / f"callgrind.out.{name}")
+    say(f"{load}: {server.name} {instructions:,} instructions")
+    return instructions
+
+
+def read_recorded() -> dict[str, int]:
+    lines = RECORDED.read_text().splitlines() if RECORDED.exists() else []
+    pairs = (line.rsplit(":", 1) for line in lines if not line.startswith("#"))
+    return {load: int(instructions) for load, instructions in pairs}
+
+
+def write_recorded(counts: dict[str, int]) -> None:
+    RECORDED.write_text("\n".join([HEADER, *(f"{load}: {counts[load]}" for load in LOADS if load in counts)]) + "\n")
+
+
+def loads_named(only: str) -> list[str]:
+    """Returns the load with exactly this name, or else those with this text in their names."""
+    found = [only] if only in LOADS else [load for load in LOADS if only.lower() in load.lower()]
+    if not found:
+        raise SystemExit(f'no load has "{only}" in its name; there are: {", ".join(LOADS)}')
+    return found
+
+
+def has_grown(instructions: int, recorded: int | None) -> bool:
+    return recorded is None or instructions >= recorded * (1 + GROWTH_MAX)
+
+
+def measure(
+    setting: Setting, only: str, record: bool, check: bool, profiles: Path | None
+) -> tuple[dict[str, Any], list[str]]:
+    """Returns a table for `report.py`, and the failures of the check. The check does not measure Redis."""
+    programs = {"Arakoon": setting.program} | ({"Baseline": setting.baseline} if setting.baseline else {})
+
+    def of_node(load: str, name: str) -> int:
+        attempts = 1
+        while True:
+            try:
+                return count(load, Node(name, setting.directory, programs[name], setting.engine), profiles)
+            except SystemExit as error:
+                if attempts == ATTEMPTS_MAX or not LEASE_LOST.search(str(error)):
+                    raise
+                say(f"{load}: {name} lost its lease, so the load is repeated")
+                attempts += 1
+
+    recorded, rows, failures = read_recorded(), [], []
+    for load in loads_named(only):
+        before = recorded.get(load)
+        counts = {name: of_node(load, name) for name in programs}
+        if check and has_grown(counts["Arakoon"], before):
+            # On a busy machine, a flush can start by its timer and add to one count.
+            counts["Arakoon"] = min(counts["Arakoon"], of_node(load, "Arakoon"))
+        if not check:
+            counts["Redis"] = count(load, Redis(setting.directory), profiles)
+        ours = counts["Arakoon"]
+        if check and has_grown(ours, before):
+            failures.append(f"{load} takes {ours} instructions, and the recorded count is {before or 'missing'}.")
+        change = [f"{before / 1000:,.1f}", f"{ours / before - 1:+.1%}"] if before else ["", ""]
+        rows.append([load, *(f"{it / 1000:,.1f}" for it in counts.values()), *change])
+        if record:
+            write_recorded(read_recorded() | {load: ours})
+    if failures:
+        failures.append("If that is intended, run: compat/bench --instructions --record")
+    table = {
+        "title": "Thousands of instructions for each command on the apply thread",
+        "headings": ["Load", *programs, *([] if check else ["Redis"]), "Recorded", "Change"],
+        "rows": rows,
+        "notes": f"Counted by callgrind on a standalone node ({setting.engine}), over {COMMANDS:,} commands in "
+        f"pipelines of {PIPELINE}, or {JOBS} jobs. Large collections have {ELEMENTS:,} elements, and values "
+        f"{VALUE_BYTES} bytes." + ("" if check else " Redis' count is that of its main thread, which includes I/O."),
+    }
+    return table, failures
