@@ -6,7 +6,7 @@ use fastrand::Rng;
 use resp::Reply;
 
 use crate::differential::Redis;
-use crate::support::client::Client;
+use crate::support::client::{Client, is_error};
 
 /// Offsets at which a page ends, or above which a string gets pages.
 const BOUNDARIES: [usize; 8] =
@@ -204,4 +204,29 @@ fn a_rollback_restores_the_pages() {
     assert!(matches!(client.run("EXEC"), Reply::Error(_)));
     assert!(client.run("GET key") == Reply::Bulk(value));
     client.verify();
+}
+
+#[test]
+fn pages_of_zeros_count_towards_the_work_of_a_script() {
+    let mut client = Client::new();
+    client.run("CONFIG SET script-max-instructions 200000");
+    client.run_with("SET zeros", &[vec![0; 4 << 20]]);
+    let Reply::Bulk(dump) = client.run("DUMP zeros") else { panic!("the key is missing") };
+    let Reply::Bulk(compressed) = ({
+        let mut redis = Redis::start();
+        redis.ask(&["RESTORE".into(), "zeros".into(), "0".into(), dump]);
+        redis.ask(&["DUMP", "zeros"].map(Bytes::from))
+    }) else {
+        panic!("Redis lacks the key")
+    };
+    let mut fields = vec![Bytes::from("BITFIELD"), "zeros".into()];
+    for page in 1..=32 {
+        fields.extend(["GET".into(), "u1".into(), Bytes::from((page * 524_288 - 1).to_string())]);
+    }
+    let restore = ["RESTORE".into(), "zeros".into(), "0".into(), compressed, "REPLACE".into()];
+    for (call, times) in [(&fields[..], 60), (&restore, 15)] {
+        let script = format!("for i = 1, {times} do redis.call(unpack(ARGV)) end");
+        let reply = client.run_with("EVAL", &[&[script.into(), "0".into()], call].concat());
+        assert!(is_error(&reply, "script-max-instructions"), "{:?}: {reply:?}", call[0]);
+    }
 }

@@ -48,7 +48,8 @@ pub trait Disk: Send + Sync {
     }
     /// Removes a file. Durable only after [`Disk::sync_directory`].
     fn remove(&self, path: &Path) -> io::Result<()>;
-    /// Works like [`Disk::remove`] for a large file. It takes longer, but delays other syncs less.
+    /// Works like [`Disk::remove`] for a large file. Its space is freed in the background, which
+    /// delays other syncs less.
     fn remove_gradually(&self, path: &Path) -> io::Result<()> {
         self.remove(path)
     }

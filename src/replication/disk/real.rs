@@ -14,6 +14,9 @@ use super::{BLOCK_BYTES, Disk, DiskFile, Open, write_zeros};
 /// The `statfs` magic numbers of btrfs, ZFS and bcachefs.
 const COPY_ON_WRITE: [u32; 3] = [0x9123_683e, 0x2fc1_2fc1, 0xca45_1a4e];
 
+/// A file that is removed gradually shrinks by this much at a time.
+const TRUNCATED_BYTES: u64 = 16 << 20;
+
 /// The machine's real file system. Only their owner may use the files and directories that it creates.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RealDisk;
@@ -59,7 +62,12 @@ impl Disk for RealDisk {
         let file = OpenOptions::new().write(true).open(path);
         fs::remove_file(path)?;
         // Closing the file frees the rest, so an error of these steps changes nothing.
-        let _ = file.and_then(|file| truncate_in_steps(&file));
+        if let Ok(file) = file
+            && may_truncate(&file)
+        {
+            let thread = std::thread::Builder::new().name("remove".to_owned());
+            let _ = thread.spawn(move || truncate_in_steps(&file));
+        }
         Ok(())
     }
 
@@ -103,15 +111,17 @@ impl Disk for RealDisk {
     }
 }
 
-/// Frees most of a removed file, unless it has another name or a reader. Freeing all of it at once
-/// would be one long transaction of the file system's journal, which every sync waits for.
+/// Returns whether a removed file is large, and has neither another name nor a reader.
+fn may_truncate(file: &File) -> bool {
+    file.try_lock().is_ok()
+        && file.metadata().is_ok_and(|it| it.nlink() == 0 && it.len() >= 2 * TRUNCATED_BYTES)
+}
+
+/// Frees most of a file. Freeing all of it at once would be one long transaction of the file system's
+/// journal, which every sync waits for.
 fn truncate_in_steps(file: &File) -> io::Result<()> {
-    const STEP_BYTES: u64 = 16 << 20;
-    file.try_lock()?;
-    let metadata = file.metadata()?;
-    let steps = if metadata.nlink() == 0 { metadata.len() / STEP_BYTES } else { 0 };
-    (1..steps).rev().try_for_each(|left| {
-        file.set_len(left * STEP_BYTES)?;
+    (1..file.metadata()?.len() / TRUNCATED_BYTES).rev().try_for_each(|left| {
+        file.set_len(left * TRUNCATED_BYTES)?;
         file.sync_data()
     })
 }
@@ -236,30 +246,31 @@ mod tests {
 }
 
 #[test]
-fn a_gradual_removal_leaves_a_reader_and_another_name_the_whole_file() {
-    const BYTES: u64 = 64 << 20;
+fn only_a_file_without_a_reader_or_another_name_is_truncated() {
     let directory = tempfile::tempdir().expect("create a directory");
     let (path, other) = (directory.path().join("file"), directory.path().join("other"));
     let create = || {
-        let file = RealDisk.open(&path, Open::CreateNew).expect("create the file");
-        file.write_at(b"x", BYTES - 1).expect("write");
+        let file = File::create_new(&path).expect("create the file");
+        file.set_len(4 * TRUNCATED_BYTES).expect("extend the file");
         file
     };
-    let remove = || {
-        RealDisk.remove_gradually(&path).expect("remove the file");
-        assert!(!path.exists());
-    };
-    let unlocked = create();
-    remove();
-    assert!(unlocked.length().expect("stat") < BYTES / 2, "nothing was truncated");
-
-    create();
+    let file = create();
     let reader = RealDisk.open(&path, Open::Read).expect("open the file");
-    remove();
-    assert_eq!(reader.length().expect("stat"), BYTES);
+    RealDisk.remove(&path).expect("remove the file");
+    assert!(!may_truncate(&file), "it has a reader");
+    drop(reader);
 
-    create();
+    let file = create();
     RealDisk.link(&path, &other).expect("link the file");
-    remove();
-    assert_eq!(fs::metadata(&other).expect("stat").len(), BYTES);
+    RealDisk.remove(&path).expect("remove the file");
+    assert!(!may_truncate(&file), "it has another name");
+
+    let file = create();
+    RealDisk.remove_gradually(&path).expect("remove the file");
+    assert!(!path.exists());
+    let deadline = std::time::Instant::now() + std::time::Duration::from_secs(60);
+    while file.metadata().expect("inspect the file").len() > TRUNCATED_BYTES {
+        assert!(std::time::Instant::now() < deadline, "the file was not truncated");
+        std::thread::yield_now();
+    }
 }

@@ -333,12 +333,9 @@ impl SnapshotDirectory {
         snapshots.retain(|snapshot| snapshot.name.index != info.name.index);
         snapshots.push(info.clone());
         snapshots.sort_by_key(|snapshot| snapshot.name.index);
-        let surplus = snapshots.len().saturating_sub(2);
-        let old: Vec<PathBuf> =
-            snapshots.drain(..surplus).map(|it| self.path(it.name.index)).collect();
-        drop(snapshots);
-        for path in old {
-            unless_missing(self.disk.remove_gradually(&path), &path)?;
+        while snapshots.len() > 2 {
+            let oldest = self.path(snapshots.remove(0).name.index);
+            unless_missing(self.disk.remove_gradually(&oldest), &oldest)?;
         }
         Ok(info)
     }

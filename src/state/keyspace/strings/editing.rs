@@ -61,6 +61,11 @@ impl Pages {
         page: usize,
         length: usize,
     ) -> Result<&mut [u8], StoreError> {
+        if !self.loaded.contains_key(&page) {
+            // The copy can have the page's full size, however little of it is stored.
+            keyspace.meter().spend(self.table.steps_of_page());
+            keyspace.meter().check()?;
+        }
         let piece = match self.loaded.entry(page) {
             Entry::Occupied(entry) => entry.into_mut(),
             Entry::Vacant(entry) if self.table.is_stored(page) => {

@@ -5,6 +5,7 @@ use std::ops::Range;
 use bytes::{Buf, BufMut, Bytes};
 
 use super::{EDITED_PAGE_BITS, WHOLE_PAGE_BITS};
+use crate::keyspace::limits::meter::STEP_BYTES;
 use crate::keyspace::tree::{Id, Location, NodeList};
 use crate::store::{Rows, StoreError};
 
@@ -45,6 +46,11 @@ impl PageTable {
 
     pub(super) fn page_bytes(&self) -> usize {
         1 << self.page_bits
+    }
+
+    /// Returns the work of filling or scanning one page.
+    pub(super) fn steps_of_page(&self) -> u64 {
+        (self.page_bytes() / STEP_BYTES) as u64
     }
 
     /// Returns the pages that hold a range of the string.

@@ -5,7 +5,6 @@ use std::ops::Range;
 use bytes::Bytes;
 
 use super::PageTable;
-use crate::keyspace::limits::meter::STEP_BYTES;
 use crate::keyspace::{Header, Keyspace, Metering, ReadError, Stored, View, part_of};
 use crate::store::{RowList, StoreError};
 
@@ -98,7 +97,7 @@ impl View<'_> {
         let (pages, page_bytes) = (table.pages_of(&range), table.page_bytes());
         for page in pages.clone() {
             // A page without a row costs the same, because the caller may have to write its zeros.
-            self.spend((page_bytes / STEP_BYTES) as u64)?;
+            self.spend(table.steps_of_page())?;
             if !table.is_stored(page) {
                 continue;
             }

@@ -36,7 +36,10 @@ impl Keyspace<'_> {
         let id = old_table.as_ref().map_or_else(|| self.new_id(), |table| table.id);
         let mut table = PageTable::new(id, WHOLE_PAGE_BITS);
         for (page, bytes) in value.chunks(table.page_bytes()).enumerate() {
-            if !is_zero(bytes) {
+            if is_zero(bytes) {
+                // A short command, such as RESTORE, can have produced the zeros.
+                self.meter().spend(table.steps_of_page());
+            } else {
                 self.put_page(&mut table, page, Bytes::copy_from_slice(bytes));
             }
         }
