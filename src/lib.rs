@@ -3,16 +3,12 @@
 
 pub use arakoon_replication::{disk, net, node, paxos, peers, snapshot, transaction_log};
 pub use arakoon_state::{command, json, keyspace, lua, planted, rdb, search, store};
+pub use arakoon_tools::{
+    admin, backup, bench, client, config, directory, export, import, status, terminal,
+};
 
-pub mod admin;
-pub mod backup;
-pub mod bench;
+pub mod check;
 pub mod cli;
-pub mod client;
-pub mod config;
 pub mod dev;
-pub mod export;
-pub mod import;
 pub mod proxy;
 pub mod server;
-pub mod terminal;

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 const LINES_MAX: usize = 900;
 
 /// The folders below `src` that are crates of their own. Their modules follow the same rules.
-const INNER_CRATES: [&str; 2] = ["state", "replication"];
+const INNER_CRATES: [&str; 3] = ["state", "replication", "tools"];
 
 /// The modules that each module may import.
 const IMPORTS: &[(&str, &[&str])] = &[
@@ -33,9 +33,13 @@ const IMPORTS: &[(&str, &[&str])] = &[
         "node",
         &["command", "peers", "transaction_log", "snapshot", "keyspace", "store", "paxos", "disk"],
     ),
+    ("status", &["command", "config", "keyspace", "node", "paxos", "peers"]),
+    ("directory", &["config", "node", "transaction_log", "keyspace", "store", "paxos", "disk"]),
     (
         "server",
         &[
+            "status",
+            "directory",
             "node",
             "proxy",
             "command",
@@ -51,13 +55,23 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "net",
         ],
     ),
-    ("client", &["server::status", "export", "config", "net", "terminal"]),
+    ("client", &["status", "export", "config", "net", "terminal"]),
     ("import", &["client", "command", "keyspace", "store", "rdb", "json", "net", "terminal"]),
     (
         "backup",
         &[
-            "client", "server", "node", "command", "export", "snapshot", "keyspace", "store",
-            "paxos", "disk", "net", "terminal",
+            "client",
+            "directory",
+            "node",
+            "command",
+            "export",
+            "snapshot",
+            "keyspace",
+            "store",
+            "paxos",
+            "disk",
+            "net",
+            "terminal",
         ],
     ),
     (
@@ -65,7 +79,8 @@ const IMPORTS: &[(&str, &[&str])] = &[
         &[
             "backup",
             "client",
-            "server",
+            "status",
+            "directory",
             "keyspace",
             "node",
             "command",
@@ -78,13 +93,44 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "terminal",
         ],
     ),
-    ("bench", &["client", "server::status", "net"]),
-    ("dev", &["admin", "client", "server", "config", "terminal"]),
+    (
+        "check",
+        &[
+            "backup",
+            "server",
+            "status",
+            "directory",
+            "node",
+            "command",
+            "config",
+            "disk",
+            "net",
+            "terminal",
+        ],
+    ),
+    ("bench", &["client", "status", "net"]),
+    ("dev", &["admin", "client", "server", "status", "config", "terminal"]),
     (
         "cli",
         &[
-            "admin", "backup", "bench", "dev", "import", "client", "server", "proxy", "node",
-            "export", "store", "paxos", "config", "net", "terminal",
+            "admin",
+            "check",
+            "backup",
+            "bench",
+            "dev",
+            "import",
+            "status",
+            "directory",
+            "client",
+            "server",
+            "proxy",
+            "node",
+            "export",
+            "store",
+            "paxos",
+            "config",
+            "net",
+            "terminal",
         ],
     ),
 ];
@@ -92,9 +138,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
 /// The modules of `server`, from the bottom. Each may import only those before it.
 const SERVER_ORDER: &[&str] = &[
     "secrets",
-    "options",
     "threads",
-    "status",
     "backend",
     "users",
     "clients",
@@ -375,7 +419,7 @@ fn the_checks_detect_violations() {
         ("command", "use crate::{store::{Row, Rows}, paxos::Index};", "command imports paxos"),
         ("cli", "TcpStream::connect(a)", "opens a connection without the module net"),
         ("config", "use crate::server::Shared;", "config imports server"),
-        ("client", "use crate::server::{status::NodeInfo, Shared};", "client imports server"),
+        ("client", "use crate::{status::NodeInfo, server::Shared};", "client imports server"),
         ("import", "use clap::Args;", "names clap outside of cli"),
         ("unlisted", "", "unlisted is not in IMPORTS"),
         ("store", "fn f() { todo!() }", "names todo!"),
@@ -395,10 +439,14 @@ fn the_checks_detect_violations() {
 #[test]
 fn the_order_of_the_server_is_checked() {
     for (file, text, expected) in [
-        ("status/mod.rs", "use crate::server::backend::Backend;", &["status imports backend"][..]),
-        ("status/mod.rs", "use super::{Shared, secrets as words};", &["status imports shared"]),
-        ("status/tls.rs", "use super::super::tls::NodeTls;", &["status imports tls"]),
-        ("status/hello.rs", "use super::tls::TlsInfo;", &[]),
+        (
+            "threads/mod.rs",
+            "use crate::server::backend::Backend;",
+            &["threads imports backend"][..],
+        ),
+        ("threads/mod.rs", "use super::{Shared, secrets as words};", &["threads imports shared"]),
+        ("threads/tls.rs", "use super::super::tls::NodeTls;", &["threads imports tls"]),
+        ("threads/pool.rs", "use super::tls::TlsInfo;", &[]),
         (
             "users.rs",
             "use crate::{node::Handle, server::{registry, Backend}};",

@@ -8,7 +8,7 @@ use rustix::process::geteuid;
 
 use super::listen::ListenArgs;
 use super::path_parser;
-use crate::admin::check::{self, Finding};
+use crate::check::{self, Finding};
 use crate::terminal::{print, table};
 
 /// Arguments of `arakoon check`.

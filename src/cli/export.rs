@@ -12,9 +12,9 @@ use super::cluster_args::ClusterArgs;
 use super::path_parser;
 use crate::backup::{Location, Replay, Until, format_time};
 use crate::config::parse_memory;
+use crate::directory::open::usable_bytes;
 use crate::export::output::Output;
 use crate::export::{Options, Summary, Target};
-use crate::server::startup::open::usable_bytes;
 use crate::terminal::progress::{Unit, print_line};
 use crate::{backup, client};
 

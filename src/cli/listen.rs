@@ -3,7 +3,7 @@
 use clap::Args;
 
 use crate::config::parse_listening_address;
-use crate::server::ServerOptions;
+use crate::directory::ServerOptions;
 
 /// The listening addresses that `serve` uses and `check` tests.
 #[derive(Args, Debug, Default)]

@@ -18,7 +18,7 @@ use self::client_args::ClientArgs;
 use self::listen::ListenArgs;
 use crate::client::mask_credentials;
 use crate::config::{EngineKind, parse_address, parse_memory, refuse_shell_expansion, refuse_url};
-use crate::server::startup::open::usable_bytes;
+use crate::directory::open::usable_bytes;
 use crate::terminal::one_line;
 
 mod allocator;

@@ -9,8 +9,8 @@ use super::client_args::ClientArgs;
 use super::path_parser;
 use crate::admin::recover::{self, Request};
 use crate::config::Config;
-use crate::server::ServerOptions;
-use crate::server::startup::open;
+use crate::directory::ServerOptions;
+use crate::directory::open;
 
 /// Arguments of `arakoon recover`.
 #[derive(Args, Debug)]

@@ -12,8 +12,8 @@ use crate::admin::new_cluster;
 use crate::backup::restore::{self, Restored};
 use crate::backup::{Location, Until};
 use crate::config::{Config, parse_memory};
-use crate::server::ServerOptions;
-use crate::server::startup::open;
+use crate::directory::ServerOptions;
+use crate::directory::open;
 use crate::terminal::progress::Unit;
 use crate::terminal::{print, shell_word};
 

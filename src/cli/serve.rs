@@ -15,11 +15,12 @@ use self::signals::{ExitWhileLoading, StopSignals};
 use super::{ServeArgs, logging};
 use crate::admin::join::{self, Join};
 use crate::config::Config;
+use crate::directory::ServerOptions;
+use crate::directory::open;
 use crate::node::{EarlyStop, Ended, clock};
 use crate::paxos::Incarnation;
-use crate::server::ServerOptions;
 use crate::server::limits::ConnectionLimits;
-use crate::server::startup::{Host, LoadOutcome, Server, open, open_files};
+use crate::server::startup::{Host, LoadOutcome, Server, open_files};
 use crate::store::{engine_panic_is_caught, record_engine_thread_panic};
 
 /// The exit code of a node whose disk failed.

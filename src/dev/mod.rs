@@ -21,7 +21,7 @@ use crate::client::query;
 use crate::client::{ClientError, Connector, Report};
 use crate::config::{ClientTlsMode, Config};
 use crate::server::http::page_url;
-use crate::server::status::{MemberInfo, NodeState};
+use crate::status::{MemberInfo, NodeState};
 use crate::terminal::background_writer::BackgroundWriter;
 use crate::terminal::{shell_word, table};
 

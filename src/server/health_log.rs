@@ -9,8 +9,8 @@ use tokio::time::{Instant, sleep};
 use crate::node::Handle;
 use crate::server::Shared;
 use crate::server::node_backend::NodeBackend;
-use crate::server::status::exposure::{CLIENT_PORT_WARNING, PEER_PORT_WARNING};
 use crate::server::users::Knowledge;
+use crate::status::exposure::{CLIENT_PORT_WARNING, PEER_PORT_WARNING};
 
 const TROUBLE_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// A problem that ends sooner than this is not logged.

@@ -10,11 +10,11 @@ use resp::Reply;
 use super::clients::login::Updated;
 use super::clients::mailbox::Kind;
 use super::clients::state::{ClientFlag, ClientState};
-use super::status::user_warnings::UserWarnings;
 use super::users::Knowledge;
 use super::{Backend, Shared};
 use crate::command::acl::User;
 use crate::command::users::has_manager;
+use crate::status::user_warnings::UserWarnings;
 
 /// Applies the node's current users to a connection, and closes it if they require that.
 /// With a `backend`, it also begins to confirm a provisional login.

@@ -8,7 +8,7 @@
 //!
 //! The modules form layers, and `tests/tidy.rs` lists their order. From the bottom:
 //!
-//! 1. [`status`] has the plain data that describes a node, and [`backend`] the trait.
+//! 1. [`backend`] has the trait.
 //! 2. The parts of [`Shared`], such as [`users`], [`clients`] and [`pubsub`], do not know it.
 //! 3. `info`, `logins` and [`events`] work on several of those parts.
 //! 4. [`node_backend`] implements the trait, and [`session`] and [`http`] serve requests.
@@ -26,7 +26,6 @@ pub mod http;
 mod info;
 mod logins;
 pub mod node_backend;
-mod options;
 pub mod parameters;
 pub mod pubsub;
 mod scripts;
@@ -35,7 +34,6 @@ pub mod session;
 pub mod shared;
 pub mod startup;
 pub mod statistics;
-pub mod status;
 pub mod threads;
 mod ticker;
 pub mod tls;
@@ -46,8 +44,6 @@ pub use backend::handover::{FailoverRefused, FailoverRequest, Target};
 pub use backend::refusal::ClientRefusal;
 pub use backend::{Backend, ClientSubmission, NodeSettings, Synced};
 pub use clients::{limits, registry};
-pub use options::ServerOptions;
 pub use session::{Session, Step};
 pub use shared::Shared;
 pub use startup::Server;
-pub use status::{NodeInfo, NodeRole, PeerInfo};

@@ -17,12 +17,12 @@ use crate::command::glob;
 use crate::command::parse::{PAIR_BYTES_LIMIT, SYNTAX, integer, is, shown};
 use crate::command::users::HIDDEN_PASSWORD;
 use crate::config::OutputLimits;
-use crate::server::NodeInfo;
 use crate::server::backend::NodeSettings;
 use crate::server::pubsub::tracking;
 use crate::server::secrets::{REDACTED, is_secret_setting};
-use crate::server::status::hello;
 use crate::server::users::Users;
+use crate::status::NodeInfo;
+use crate::status::hello;
 
 /// The default of `tcp-keepalive`, as in Redis. It is below the usual idle timeouts of load
 /// balancers and NAT.

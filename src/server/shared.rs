@@ -19,14 +19,14 @@ use super::pubsub::broker::Broker;
 use super::pubsub::tracking::Tracking;
 use super::scripts::Scripts;
 use super::statistics::Statistics;
-use super::status::exposure::UnauthenticatedPorts;
-use super::status::user_warnings::UserWarnings;
 use super::tls::NodeTls;
 use super::users::{Knowledge, Users};
 use crate::keyspace::ClusterRecord;
 use crate::node::Eviction;
 use crate::proxy;
 use crate::server::threads::relay::Relay;
+use crate::status::exposure::UnauthenticatedPorts;
+use crate::status::user_warnings::UserWarnings;
 
 /// The parts of a node that sessions share. Each part has one job and does its own locking.
 pub struct Shared {

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use anyhow::Context;
 
 use super::connection::opening::ClientPortTls;
-use super::status::tls::{PortTlsInfo, TlsInfo};
 use crate::config::{
     ClientCertificates, ClientTlsMode, Config, NodeConfig, PeerTlsMode, TlsConfig,
 };
 use crate::net::host_of;
 use crate::net::tls::{ClientAuthority, CredentialFiles, Endpoint, Purpose};
 use crate::peers::PeerTls;
+use crate::status::tls::{PortTlsInfo, TlsInfo};
 
 /// Clients' handshakes get one thread for this many processors, so that they can never take most of
 /// the machine.

@@ -13,7 +13,8 @@ use resp::{DecodeError, Protocol, Reply, Request};
 use super::connection::{ConnectionHandler, Step};
 use crate::command::parse::is;
 use crate::server::info;
-use crate::server::{Backend, ClientRefusal, NodeInfo, Shared};
+use crate::server::{Backend, ClientRefusal, Shared};
+use crate::status::NodeInfo;
 
 /// Handles one connection to a witness.
 pub struct WitnessHandler {

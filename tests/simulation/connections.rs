@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use arakoon::config::Config;
+use arakoon::directory::ServerOptions;
 use arakoon::node::{Handle, Inbox, Input, Outcome, ReadWaiter};
 use arakoon::server::blocking::phases::Permit;
 use arakoon::server::blocking::queues::Respond;
@@ -18,9 +19,9 @@ use arakoon::server::node_backend::{NodeBackend, NodeServices};
 use arakoon::server::registry::{ClientRegistry, Registration};
 use arakoon::server::users::Users;
 use arakoon::server::{
-    Backend, ClientRefusal, FailoverRefused, FailoverRequest, NodeInfo, ServerOptions, Session,
-    Shared, Step, Synced,
+    Backend, ClientRefusal, FailoverRefused, FailoverRequest, Session, Shared, Step, Synced,
 };
+use arakoon::status::NodeInfo;
 use arakoon::store::{FrozenView, Rows, Store, StoreError};
 use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;

@@ -3,7 +3,7 @@
 //! While one voter with data has space, it must lead and acknowledge writes, whichever node asks for the
 //! leadership. The full nodes fail their readiness probes, write snapshots and reload their stores.
 
-use arakoon::server::status::probes;
+use arakoon::status::probes;
 
 use crate::features::Feature;
 use crate::plan::Plan;

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use arakoon::command::batch;
 use arakoon::node::{Input, NodeMessage, Submission, TrackingClients};
 use arakoon::paxos::NodeId;
-use arakoon::server::status::probes;
+use arakoon::status::probes;
 use bytes::{Bytes, BytesMut};
 use fastrand::Rng;
 

@@ -4,7 +4,7 @@
 //! wipes the next one. Twice it also has to bring up a cluster in which no node runs.
 
 use arakoon::node::Input;
-use arakoon::server::status::probes::{self, Observation};
+use arakoon::status::probes::{self, Observation};
 use fastrand::Rng;
 
 use crate::features::Feature;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use sd_notify::NotifyState;
 
-use crate::server::NodeInfo;
+use crate::status::NodeInfo;
 
 /// How often the status line is compared with the node's state.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);

@@ -1,7 +1,7 @@
 //! The lines of `arakoon status` about members, lost zones and config files that disagree.
 
 use crate::paxos::MemberRole;
-use crate::server::status::NodeInfo;
+use crate::status::NodeInfo;
 
 /// Returns the sentences about settings and addresses on which the nodes disagree, each once.
 pub(super) fn disagreements(nodes: &[(&str, &NodeInfo)]) -> Vec<String> {

@@ -15,8 +15,8 @@ use serde_json::{Map, Value, json};
 use super::cluster_args::ClusterArgs;
 use crate::admin::status::{ClusterStatus, QueriedNode, other_clusters};
 use crate::client::{ClientError, Report};
-use crate::server::status::disagreements::describe_claim;
-use crate::server::status::{MemberInfo, NodeInfo, NodeState};
+use crate::status::disagreements::describe_claim;
+use crate::status::{MemberInfo, NodeInfo, NodeState};
 use crate::terminal::print;
 use crate::terminal::table;
 

@@ -3,10 +3,10 @@
 use std::time::{Duration, UNIX_EPOCH};
 
 use crate::config::{Choice, ClientCertificates};
-use crate::server::status::NodeInfo;
-use crate::server::status::exposure::{CLIENT_PORT_WARNING, PEER_PORT_WARNING};
-use crate::server::status::tls::TlsInfo;
-use crate::server::status::user_warnings::UserWarnings;
+use crate::status::NodeInfo;
+use crate::status::exposure::{CLIENT_PORT_WARNING, PEER_PORT_WARNING};
+use crate::status::tls::TlsInfo;
+use crate::status::user_warnings::UserWarnings;
 
 /// The last second that RFC 3339 can express.
 const TIME_S_MAX: u64 = 253_402_300_799;

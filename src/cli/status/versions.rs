@@ -1,6 +1,6 @@
 //! The lines of `arakoon status` about the cluster version.
 
-use crate::server::status::NodeInfo;
+use crate::status::NodeInfo;
 
 /// Returns the highest cluster version that a node reports. Releases before 0.2.0 report none.
 pub(super) fn cluster_version<'a>(nodes: impl Iterator<Item = &'a NodeInfo>) -> Option<u16> {

@@ -7,8 +7,6 @@ use bytes::Bytes;
 
 use self::handover::{FailoverRefused, FailoverRequest};
 use super::ClientRefusal;
-use super::status::NodeInfo;
-use super::status::hello::SentinelPort;
 use crate::command::script_slots::find_scripts;
 use crate::config::{Allowed, NodeConfig};
 use crate::keyspace::ScriptLimits;
@@ -18,6 +16,8 @@ use crate::node::{
     ChangeError, Outcome, ReadBarrier, ReadWaiter, Refusal, ReplySlot, TrackingClients,
 };
 use crate::paxos::{MemberChange, MemberList};
+use crate::status::NodeInfo;
+use crate::status::hello::SentinelPort;
 use crate::store::{Rows, StoreError};
 
 /// The operations that a node offers to its client sessions. Only [`Backend::with_rows_for_long`]

@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use redis_protocol::redis_keyslot;
 use resp::Reply;
 
-use crate::server::status::hello::host_and_port;
+use crate::status::hello::host_and_port;
 
 /// Why a command was not served. [`ClientRefusal::Uncertain`] is the only case in which a write may
 /// have been applied.

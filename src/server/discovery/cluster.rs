@@ -7,8 +7,8 @@
 use bytes::Bytes;
 use resp::Reply;
 
-use crate::server::NodeInfo;
 use crate::server::discovery::topology::{Member, Topology, shard_id};
+use crate::status::NodeInfo;
 
 /// The number of hash slots in a Redis cluster.
 pub const SLOTS: u16 = 16_384;

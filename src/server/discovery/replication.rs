@@ -10,7 +10,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use crate::server::discovery::topology::{Topology, replication_id};
-use crate::server::{NodeInfo, NodeRole};
+use crate::status::{NodeInfo, NodeRole};
 
 /// Returns the reply to ROLE. It uses Redis' terms, because clients match on them.
 pub(in crate::server) fn role(node: &NodeInfo) -> Reply {

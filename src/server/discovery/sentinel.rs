@@ -12,10 +12,10 @@ use resp::Reply;
 
 use crate::command::glob;
 use crate::command::parse::{integer, shown};
-use crate::server::NodeInfo;
 use crate::server::discovery::sentinel_port::{listed_replicas, listed_sentinels};
 use crate::server::discovery::topology::{Member, Topology, node_id};
-use crate::server::status::hello::SentinelPort;
+use crate::status::NodeInfo;
+use crate::status::hello::SentinelPort;
 
 /// The master name that Sentinel clients use by default.
 const DEFAULT_NAME: &str = "mymaster";
@@ -313,7 +313,7 @@ fn map(fields: Fields) -> Reply {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::server::PeerInfo;
+    use crate::status::PeerInfo;
 
     #[test]
     fn before_the_first_master_all_nodes_name_the_same_one() {

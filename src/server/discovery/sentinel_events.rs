@@ -8,9 +8,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::server::NodeInfo;
 use crate::server::discovery::sentinel::{majority, names};
 use crate::server::discovery::topology::{Member, Topology};
+use crate::status::NodeInfo;
 
 /// A Sentinel event to publish.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -194,7 +194,7 @@ fn message(name: &str, subject: Subject, epoch: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::server::PeerInfo;
+    use crate::status::PeerInfo;
 
     /// Builds the status that node `a` would report. The cluster id is `mymaster`, so Sentinel
     /// clients know the master by only one name.

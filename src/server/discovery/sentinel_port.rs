@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use crate::config::is_unspecified;
 use crate::server::discovery::topology::{Member, Topology};
-use crate::server::status::hello::{SentinelPort, host_and_port};
+use crate::status::hello::{SentinelPort, host_and_port};
 
 /// Returns the replicas that a port lists. `port` is `None` for the client port.
 pub fn listed_replicas<'a>(
@@ -44,7 +44,7 @@ fn at_sentinel_address<'a>(member: Member<'a>, listening: &'a str) -> Option<Mem
 mod tests {
     use super::*;
     use crate::server::discovery::topology::node_id;
-    use crate::server::{NodeInfo, PeerInfo};
+    use crate::status::{NodeInfo, PeerInfo};
 
     #[test]
     fn only_sentinels_that_clients_can_reach_are_listed() {

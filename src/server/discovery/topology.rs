@@ -4,8 +4,8 @@
 //! built from one [`Topology`], so they never contradict each other. While there is no master, the
 //! last one stays listed and is marked as failed.
 
-use crate::server::NodeInfo;
-use crate::server::status::hello::host_and_port;
+use crate::status::NodeInfo;
+use crate::status::hello::host_and_port;
 
 /// One node of the cluster, as it is presented to Redis clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -142,7 +142,7 @@ fn digits(parts: &[&str]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::server::PeerInfo;
+    use crate::status::PeerInfo;
 
     fn node(address: &str) -> NodeInfo {
         let peer = |name: &str, address: &str| PeerInfo {

@@ -14,8 +14,9 @@ use crate::paxos::MemberRole;
 use crate::proxy;
 use crate::server::http::reports::Reporter;
 use crate::server::statistics::histogram::{Histogram, coarse_bound_us};
-use crate::server::status::probes::{self, Observation};
-use crate::server::{Backend, NodeInfo, Shared};
+use crate::server::{Backend, Shared};
+use crate::status::NodeInfo;
+use crate::status::probes::{self, Observation};
 
 /// The error codes that have a label value of their own. Scripts can invent further codes, even from
 /// keys, so those count as `other`.

@@ -21,8 +21,8 @@ use crate::node::{NodeMessage, Outbox, PeerOutbox};
 use crate::paxos::{Membership, NodeId};
 use crate::server::node_backend::NodeBackend;
 use crate::server::statistics::histogram::COARSE_BUCKETS;
-use crate::server::status::probes;
 use crate::server::{Backend, Shared};
+use crate::status::probes;
 
 /// A larger report is dropped.
 const REPORT_BYTES_MAX: usize = 64 << 10;
@@ -37,7 +37,7 @@ const AGE_MAX: Duration = Duration::from_secs(3);
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct NodeReport {
-    /// The name of the node's [`crate::server::status::NodeState`].
+    /// The name of the node's [`crate::status::NodeState`].
     state: String,
     /// Why `/readyz` fails, if it does.
     not_ready: Option<String>,

@@ -10,7 +10,7 @@ use prometheus_client::encoding::prometheus_text;
 use super::login::{self, Refused, Visitor};
 use super::{Site, metrics, overview};
 use crate::server::http::reports::Reporter;
-use crate::server::status::probes::{self, Observation, Verdict};
+use crate::status::probes::{self, Observation, Verdict};
 
 type Response = hyper::Response<String>;
 

@@ -9,14 +9,15 @@ use std::fmt::Display;
 
 use bytes::Bytes;
 
-use super::status::info_fields;
 use crate::command::acl::DenialReason;
 use crate::command::parse::{is, shown};
 use crate::keyspace::{ImportRecord, Meta, mean_ttl_ms, script_count};
+use crate::server::Shared;
 use crate::server::clients::mailbox::Kind;
 use crate::server::discovery::replication;
-use crate::server::status::{hello, modules};
-use crate::server::{NodeInfo, Shared};
+use crate::status::NodeInfo;
+use crate::status::info_fields;
+use crate::status::{hello, modules};
 use crate::store::{Rows, StoreError};
 
 /// The data from which the INFO sections are built.

@@ -3,9 +3,10 @@
 use bytes::Bytes;
 
 use super::{Shown, is_shown, line};
+use crate::server::Shared;
 use crate::server::discovery::sentinel;
-use crate::server::status::hello::{SentinelPort, host_and_port};
-use crate::server::{NodeInfo, Shared};
+use crate::status::NodeInfo;
+use crate::status::hello::{SentinelPort, host_and_port};
 
 /// The sections that a Sentinel shares with a server.
 const SHARED: [&str; 4] = ["Server", "Clients", "Stats", "CPU"];

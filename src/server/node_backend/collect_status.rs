@@ -10,10 +10,10 @@ use crate::keyspace::{CLUSTER_VERSION, ClusterOrigin, Meta};
 use crate::node::{self, Role, Status};
 use crate::paxos::{FollowerStatus, NodeId};
 use crate::server::discovery::sentinel_events::Event;
-use crate::server::status::disagreements::Disagreements;
-use crate::server::status::probes::Observation;
-use crate::server::status::trouble::{is_leaderless, trouble};
-use crate::server::status::{
+use crate::status::disagreements::Disagreements;
+use crate::status::probes::Observation;
+use crate::status::trouble::{is_leaderless, trouble};
+use crate::status::{
     FollowerInfo, Health, NodeInfo, NodeRole, NodeState, PeerInfo, SnapshotTransfer, Versions,
 };
 

@@ -16,6 +16,7 @@ use self::long_reads::LongReads;
 use self::outcomes::Outcomes;
 use super::backend::{Backend, ClientSubmission, Synced};
 use crate::config::{Config, NodeConfig, ReplicaReads, joined_config};
+use crate::directory::ServerOptions;
 use crate::keyspace::{Meta, ScriptLimits};
 use crate::node::backup::Source;
 use crate::node::runtime::Fatal;
@@ -31,11 +32,10 @@ use crate::server::blocking::queues::Respond;
 use crate::server::discovery::last_master::LastMaster;
 use crate::server::discovery::sentinel_events::Observer;
 use crate::server::discovery::topology::node_id;
-use crate::server::status::hello::SentinelPort;
-use crate::server::status::process::with_process;
-use crate::server::{
-    ClientRefusal, FailoverRefused, FailoverRequest, NodeInfo, ServerOptions, Target,
-};
+use crate::server::{ClientRefusal, FailoverRefused, FailoverRequest, Target};
+use crate::status::NodeInfo;
+use crate::status::hello::SentinelPort;
+use crate::status::process::with_process;
 use crate::store::{Rows, StoreError};
 
 /// The parts of a running node that its backend uses besides the [`Handle`]. The simulator uses the

@@ -20,8 +20,9 @@ use crate::server::blocking::waiters::Awaited;
 use crate::server::clients::state::{ClientFlag, ClientState};
 use crate::server::scripts::running::Slot;
 use crate::server::statistics::acl_log::Denied;
-use crate::server::status::hello;
-use crate::server::{Backend, ClientRefusal, NodeInfo, NodeRole, Shared};
+use crate::server::{Backend, ClientRefusal, Shared};
+use crate::status::hello;
+use crate::status::{NodeInfo, NodeRole};
 
 /// The result of a command handler. After `Err`, the request stays at the front of the queue and is
 /// handled again once the wait is over.

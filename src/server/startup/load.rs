@@ -8,22 +8,24 @@ use std::sync::Arc;
 use anyhow::{Context, bail};
 use tokio::task::spawn_blocking;
 
-use super::users_marker::UsersMarker;
-use super::{CLIENT_SHUTDOWN_TIMEOUT, ClusterIdentity, Host};
-use super::{addresses, data_directory, open};
+use super::addresses;
+use super::{CLIENT_SHUTDOWN_TIMEOUT, Host};
 use crate::command::users::{Seed, has_manager};
 use crate::config::Config;
+use crate::directory::ClusterIdentity;
+use crate::directory::ServerOptions;
+use crate::directory::users_marker::UsersMarker;
+use crate::directory::{data_directory, open};
 use crate::disk::RealDisk;
 use crate::node::startup::{OpenedNode, StartError, finish_switch};
 use crate::paxos::{Incarnation, NodeId};
-use crate::server::ServerOptions;
 use crate::server::connection::listener::ClientListener;
 use crate::server::http::HttpServer;
 use crate::server::startup::loading::{Loading, LoadingHandler};
-use crate::server::status::exposure::UnauthenticatedPorts;
 use crate::server::threads::io_threads::{self, IoThreads};
 use crate::server::tls::NodeTls;
 use crate::server::users::read_seed;
+use crate::status::exposure::UnauthenticatedPorts;
 
 /// The result of [`super::Server::load`].
 pub enum LoadOutcome {

@@ -14,12 +14,13 @@ use crate::command::connection::Connection;
 use crate::config::ClusterConfig;
 use crate::node::clock;
 use crate::paxos::Membership;
+use crate::server::Shared;
 use crate::server::backend::refusal::ClientRefusal;
 use crate::server::connection::{ConnectionHandler, Step};
 use crate::server::info;
-use crate::server::status::process::with_process;
 use crate::server::tls::NodeTls;
-use crate::server::{NodeInfo, Shared};
+use crate::status::NodeInfo;
+use crate::status::process::with_process;
 
 /// The state that a loading node reports in `INFO`.
 pub struct Loading {

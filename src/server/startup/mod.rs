@@ -7,16 +7,11 @@
 
 pub mod addresses;
 mod callbacks;
-mod cluster_identity;
-pub mod data_directory;
 mod load;
 mod loading;
-mod memory_plan;
-pub mod open;
 pub mod open_files;
 mod own_proxy;
 mod peer_links;
-mod users_marker;
 
 use std::fs::File;
 use std::sync::Arc;
@@ -27,13 +22,11 @@ use anyhow::Context;
 use tokio::sync::watch;
 
 use self::callbacks::ClusterListeners;
-use self::cluster_identity::ClusterFile;
-pub use self::cluster_identity::ClusterIdentity;
 pub use self::load::{LoadOutcome, LoadedNode};
 use self::peer_links::PeerLinks;
-pub use self::peer_links::profile_of;
-pub use self::users_marker::expect_users;
 use crate::config::Config;
+use crate::directory::ServerOptions;
+use crate::directory::cluster_identity::ClusterFile;
 use crate::node::backup::Source;
 use crate::node::runtime::Fatal;
 use crate::node::snapshot::SnapshotDirectory;
@@ -44,6 +37,7 @@ use crate::proxy::Proxy;
 use crate::server::Backend;
 use crate::server::Shared;
 use crate::server::connection::listener::ClientListener;
+use crate::server::health_log;
 use crate::server::http::reports::Reporter;
 use crate::server::http::{self, HttpServer};
 use crate::server::limits::ConnectionLimits;
@@ -51,13 +45,13 @@ use crate::server::node_backend::outcomes::Outcomes;
 use crate::server::node_backend::{NodeBackend, NodeServices};
 use crate::server::session::handler::SessionHandler;
 use crate::server::shared::UnwrittenLog;
-use crate::server::status::exposure::UnauthenticatedPorts;
 use crate::server::threads::io_threads::IoThreads;
 use crate::server::ticker;
 use crate::server::tls::NodeTls;
 use crate::server::users::Users;
 use crate::server::witness::WitnessHandler;
-use crate::server::{ServerOptions, health_log};
+use crate::status::disagreements::profile_of;
+use crate::status::exposure::UnauthenticatedPorts;
 
 /// How long clients may take to read their last replies when a listener shuts down.
 const CLIENT_SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(200);
@@ -207,7 +201,7 @@ impl Server {
     }
 
     /// Returns a function that reports the node's current status.
-    pub fn info_source(&self) -> impl Fn() -> super::NodeInfo + Send + use<> {
+    pub fn info_source(&self) -> impl Fn() -> crate::status::NodeInfo + Send + use<> {
         let backend = self.backend.clone();
         move || backend.info()
     }

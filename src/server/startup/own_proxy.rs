@@ -4,9 +4,11 @@ use anyhow::Context;
 
 use super::{Host, addresses};
 use crate::config::{ClientCertificates, ClientTlsMode};
+use crate::directory::ServerOptions;
 use crate::net::{ClientTls, ClientTlsOptions};
 use crate::proxy::{self, ClientSideTls, Listener, Options, Proxy};
-use crate::server::{NodeInfo, ServerOptions, tls};
+use crate::server::tls;
+use crate::status::NodeInfo;
 
 /// The proxy gets one thread for this many processors.
 const PROCESSORS_PER_THREAD: usize = 4;
@@ -48,7 +50,8 @@ pub(super) async fn start(
         timeout: node.proxy_timeout.unwrap_or(proxy::TIMEOUT_DEFAULT),
         // A client takes two descriptors here, and a third while this node is the master.
         clients_max: super::open_files::proxy_clients_allowed(host.limits.clients_max),
-        memory_bytes: proxy::MEMORY_DEFAULT.min(super::open::memory_bytes(options) as usize / 8),
+        memory_bytes: proxy::MEMORY_DEFAULT
+            .min(crate::directory::open::memory_bytes(options) as usize / 8),
         threads: (processors / PROCESSORS_PER_THREAD).max(1),
     };
     let socket = addresses::listen_for_clients(address, options.clients_max).await?;

@@ -9,9 +9,9 @@ use bytes::Bytes;
 use tokio::runtime::Handle as Runtime;
 use tokio::sync::{Notify, watch};
 
-use super::cluster_identity::ClusterFile;
-use super::{ClusterIdentity, addresses};
-use crate::config::{AuthConfig, Config};
+use super::addresses;
+use crate::directory::ClusterIdentity;
+use crate::directory::cluster_identity::ClusterFile;
 use crate::keyspace::{CLUSTER_VERSION, Identity, V2};
 use crate::node::{Handle, Inbox, Input, NodeMessage, PeerOutbox, Role};
 use crate::paxos::{Incarnation, Membership};
@@ -19,24 +19,13 @@ use crate::peers::{
     ClusterDescription, OnFrame, OnOtherMembers, Peers, PeersConfig, Profile, Standing,
 };
 use crate::server::http::reports::ReportInbox;
-use crate::server::status::exposure::PEER_PORT_WARNING;
 use crate::server::{Shared, events};
+use crate::status::exposure::PEER_PORT_WARNING;
 
 /// The most bytes that may be queued for one peer.
 const PEER_QUEUE_BYTES: usize = 64 << 20;
 /// How long a standalone node that has become a cluster waits before it tries again to listen.
 const LISTEN_AGAIN_AFTER: Duration = Duration::from_secs(5);
-
-/// Returns what every node with this config tells its peers about it.
-pub fn profile_of(config: &Config) -> Profile {
-    Profile {
-        settings: config.shared_settings(),
-        raise_after_us: config.cluster.upgrade_after.map(|after| after.as_micros() as u64),
-        has_auth: config.auth != AuthConfig::default(),
-        members: config.members(),
-        sentinel: None,
-    }
-}
 
 /// A signal that the node must restart, because its member id or its role differs from the one that it
 /// was started with.

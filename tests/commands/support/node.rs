@@ -12,11 +12,12 @@ use arakoon::keyspace::{
 use arakoon::node::{
     AppliedUsers, Demand, Eviction, ReadWaiter, SubmissionReplies, TrackingClients,
 };
-use arakoon::server::status::Versions;
 use arakoon::server::{
-    Backend, ClientRefusal, ClientSubmission, FailoverRefused, FailoverRequest, NodeInfo, NodeRole,
-    NodeSettings, PeerInfo, Synced, Target,
+    Backend, ClientRefusal, ClientSubmission, FailoverRefused, FailoverRequest, NodeSettings,
+    Synced, Target,
 };
+use arakoon::status::Versions;
+use arakoon::status::{NodeInfo, NodeRole, PeerInfo};
 use arakoon::store::{Rows, StoreError};
 use bytes::BytesMut;
 

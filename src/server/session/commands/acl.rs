@@ -13,7 +13,7 @@ use crate::command::parse::{integer_argument, is, shown};
 use crate::command::spec::Category;
 use crate::server::Shared;
 use crate::server::session::context::Context;
-use crate::server::status::modules;
+use crate::status::modules;
 
 /// The most bits that ACL GENPASS generates.
 const PASSWORD_BITS_MAX: i64 = 4096;

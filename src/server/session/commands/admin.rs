@@ -10,8 +10,8 @@ use crate::server::parameters::NewSettings;
 use crate::server::session::context::Context;
 use crate::server::statistics::counters::Counters;
 use crate::server::statistics::slowlog::Slowlog;
-use crate::server::status::hello;
 use crate::server::{Backend, Shared};
+use crate::status::hello;
 
 pub fn config(shared: &Shared, backend: &dyn Backend, args: &[Bytes]) -> Result<Reply, Reply> {
     let (subcommand, rest) = (&args[1], &args[2..]);

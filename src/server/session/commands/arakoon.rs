@@ -5,8 +5,9 @@ use resp::Reply;
 
 use crate::command::parse::{SYNTAX, integer_argument};
 use crate::node::backup::Request;
+use crate::server::ClientRefusal;
 use crate::server::session::context::Context;
-use crate::server::{ClientRefusal, NodeInfo};
+use crate::status::NodeInfo;
 
 /// Implements AK.TXID: returns this node's applied index. Every earlier reply on this connection
 /// came from that state or an older one.

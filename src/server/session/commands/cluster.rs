@@ -15,8 +15,8 @@ use crate::server::discovery::cluster::{self, SLOTS};
 use crate::server::discovery::sentinel;
 use crate::server::session::context::Context;
 use crate::server::session::data::reader::LONG;
-use crate::server::status::hello::SentinelPort;
 use crate::server::{Backend, ClientRefusal, FailoverRefused, FailoverRequest, Target};
+use crate::status::hello::SentinelPort;
 use crate::store::{Rows, StoreError};
 
 /// Implements CLUSTER. The subcommand's name and arity have already been validated.

@@ -5,7 +5,8 @@ use resp::Reply;
 
 use crate::command::parse::{SYNTAX, integer, integer_argument, is};
 use crate::server::discovery::topology::Topology;
-use crate::server::{Backend, FailoverRefused, FailoverRequest, NodeRole, Target};
+use crate::server::{Backend, FailoverRefused, FailoverRequest, Target};
+use crate::status::NodeRole;
 
 /// Implements `FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT ms]`.
 pub(super) fn failover(args: &[Bytes], backend: &dyn Backend) -> Reply {

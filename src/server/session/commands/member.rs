@@ -10,10 +10,10 @@ use crate::config::{NodeConfig, check_address, check_name};
 use crate::keyspace::V2;
 use crate::node::ChangeError;
 use crate::paxos::{Member, MemberChange, MemberRole};
-use crate::server::NodeInfo;
 use crate::server::session::context::{Context, Wait};
 use crate::server::session::parked::Parking;
-use crate::server::status::MemberInfo;
+use crate::status::MemberInfo;
+use crate::status::NodeInfo;
 
 const HELP: &[&str] = &[
     "AK.MEMBER <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",

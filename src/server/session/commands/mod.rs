@@ -28,12 +28,13 @@ use crate::command::parse::{DB_OUT_OF_RANGE, integer, is, parse_db, wrong_arity}
 use crate::command::spec::Spec;
 use crate::command::users::{Change, DeniedIn};
 use crate::keyspace::{self, CLUSTER_VERSION, DATABASES_MIN};
+use crate::server::ClientRefusal;
 use crate::server::clients::state::ClientFlag;
 use crate::server::discovery::replication;
 use crate::server::info::{self, Databases};
 use crate::server::secrets::REDACTED;
-use crate::server::status::{hello, modules};
-use crate::server::{ClientRefusal, NodeInfo};
+use crate::status::NodeInfo;
+use crate::status::{hello, modules};
 
 /// Returns whether `number` names a database that only some clusters have.
 pub fn is_further_db(number: &[u8]) -> bool {

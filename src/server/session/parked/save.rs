@@ -7,9 +7,9 @@ use resp::Reply;
 
 use super::{Parked, Parking};
 use crate::server::ClientRefusal;
-use crate::server::NodeInfo;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::session::context::{Context, Wait};
+use crate::status::NodeInfo;
 
 /// SAVE requests a snapshot again if none has been in progress for this long. The earlier request
 /// may have been dropped because the node briefly lost its leadership or lacked disk space. The

@@ -6,9 +6,9 @@ use arakoon::backup::storage::Directory;
 use arakoon::backup::{
     Archiver, ArchiverOptions, Backup, BackupError, Coverage, Until, format_time,
 };
+use arakoon::directory::open::temporary_store;
 use arakoon::disk::RealDisk;
 use arakoon::paxos::Index;
-use arakoon::server::startup::open::temporary_store;
 use resp::Reply;
 use test_support::Cluster;
 

@@ -1,0 +1,11 @@
+//! The tools that set up a cluster and operate it. Each module but `new_cluster` has the logic of one
+//! subcommand.
+
+pub mod certificates;
+pub mod failover;
+pub mod init;
+pub mod join;
+pub mod members;
+pub mod new_cluster;
+pub mod recover;
+pub mod status;

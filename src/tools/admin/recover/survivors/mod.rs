@@ -1,0 +1,185 @@
+//! The safety checks of disaster recovery, which follows the loss of a majority of the nodes. This
+//! module finds the other nodes that still have their data (the *survivors*), and decides whether
+//! the selected node is the right one to recover the cluster from.
+//!
+//! Logs are compared by *rank*: first by ballot, then by last index. A running node reports the
+//! rank of its log in INFO. The directory of a stopped node is read if it is on this machine.
+//! `members.rs` finds out who the members were, and `verdict.rs` draws the conclusions.
+
+mod members;
+mod verdict;
+
+use std::sync::Arc;
+
+pub use self::members::OldCluster;
+use self::verdict::{Found, Log, Node};
+pub use self::verdict::{Survivors, rank_text};
+use crate::config::NodeConfig;
+use crate::directory::ServerOptions;
+use crate::directory::{ClusterIdentity, data_directory};
+use crate::disk::{Disk, RealDisk};
+use crate::node::disaster_recovery::{self, Salvaged, Survivor};
+use crate::node::startup::StartError;
+use crate::paxos::{Index, Member};
+use crate::status::{NodeInfo, NodeState};
+use crate::transaction_log::{LogError, TransactionLog};
+
+/// Returns the names of the nodes that may have data of the old cluster, other than this one: those
+/// of the config, the members, and any other node in `reports`.
+pub fn other_names<'a>(
+    options: &'a ServerOptions,
+    old: &'a OldCluster,
+    reports: &'a [NodeInfo],
+) -> Vec<&'a String> {
+    let configured = options.config.nodes.iter().map(|it| &it.name);
+    let members = old.members().iter().map(|it| &it.name);
+    let mut names = Vec::new();
+    for name in configured.chain(members).chain(reports.iter().map(|it| &it.name)) {
+        if *name != options.node().name && !names.contains(&name) {
+            names.push(name);
+        }
+    }
+    names
+}
+
+impl Survivors {
+    /// Inspects the nodes of [`other_names`]. `reports` has the status of those that are running, and
+    /// `own` and `usable` describe the node that is recovered.
+    pub fn find(
+        options: &ServerOptions,
+        old: &OldCluster,
+        reports: &[NodeInfo],
+        (own, usable): (&Survivor, &Salvaged),
+        without: &[String],
+    ) -> Survivors {
+        let (config, here) = (&options.config, options.node());
+        let node = |name: &String, found, report: Option<&NodeInfo>| Node {
+            name: name.clone(),
+            found,
+            has_vote: old.member(name).map(Member::votes),
+            is_witness: match report.filter(|it| it.has_opened_log()) {
+                Some(report) => report.is_witness,
+                None => old.is_witness(name),
+            },
+            is_running: report.is_some(),
+            is_in_config: config.node(name).is_some(),
+        };
+        let inspect = |name: &String| {
+            // An empty node may already run under the name of one that is still at its old address.
+            let report = reports.iter().filter(|it| it.name == *name).max_by_key(|it| it.log_rank);
+            let (found, identity) = match (report, config.node(name)) {
+                _ if without.contains(name) => (nothing("excluded by --without"), None),
+                (Some(report), _) => read_report(report),
+                (None, Some(node)) => read_directory(node, here, &config.cluster.id),
+                // Configs may leave learners out, so that does not show that the operator gave one up.
+                (None, None) if old.member(name).is_some_and(|it| !it.votes()) => {
+                    (Found::Unreachable, None)
+                }
+                (None, None) => (nothing(UNLISTED), None),
+            };
+            let found = match found {
+                Found::Log(_) if old.is_foreign(identity.as_ref()) => Found::Unclear(
+                    "its data belongs to another cluster, perhaps one that was recovered earlier"
+                        .to_owned(),
+                ),
+                found => found,
+            };
+            node(name, found, report)
+        };
+        let votes = old.members().iter().filter(|it| it.votes()).count();
+        Survivors {
+            own: node(&here.name, log_of(own, usable), None),
+            own_rank: own.rank,
+            others: other_names(options, old, reports).into_iter().map(inspect).collect(),
+            vote_count: if old.has_names() { votes } else { own.member_count },
+            is_list_outdated: old.is_outdated(),
+            has_zones: config.nodes.iter().any(|it| it.zone.is_some()),
+            suspended_zone: old.suspended_zone_of(&here.name).cloned(),
+        }
+    }
+}
+
+const UNLISTED: &str =
+    "is not in the config and does not reply; writes that only it holds are lost";
+
+fn log_of(survivor: &Survivor, usable: &Salvaged) -> Found {
+    let can_vote = survivor.is_admitted && !usable.is_damaged;
+    Found::Log(Log { rank: survivor.rank, base: survivor.base, can_vote })
+}
+
+/// Converts a startup error for display during disaster recovery. It replaces the usual advice for
+/// a damaged log, because that advice assumes a running majority.
+pub fn explain(error: StartError) -> anyhow::Error {
+    match error {
+        StartError::Log(LogError::Damaged { file, .. }) => anyhow::anyhow!(
+            "the log is damaged from its beginning ({}); to continue with the node's snapshot alone, move the log \
+             directory away, which gives up the writes after that snapshot",
+            file.display()
+        ),
+        error => error.into(),
+    }
+}
+
+fn nothing(reason: &str) -> Found {
+    Found::Nothing(reason.to_owned())
+}
+
+/// Returns the state of a running node's log according to its status, and the identity of its
+/// cluster.
+fn read_report(report: &NodeInfo) -> (Found, Option<String>) {
+    let found = match report.log_rank {
+        Some(rank) if rank.index > Index(0) => {
+            Found::Log(Log { rank, base: Index(report.log_base_index), can_vote: report.votes })
+        }
+        _ if report.state == Some(NodeState::Joining) && report.last_index == 0 => {
+            nothing("running, but has no data")
+        }
+        Some(_) => nothing("running, but has no data"),
+        None => Found::Unclear("is still loading, or runs an older release".to_owned()),
+    };
+    (found, report.cluster_identity.clone())
+}
+
+/// Returns the state of a stopped node's log according to its data directory, and the identity of
+/// its cluster.
+fn read_directory(
+    node: &NodeConfig,
+    here: &NodeConfig,
+    cluster_id: &str,
+) -> (Found, Option<String>) {
+    let disk: Arc<dyn Disk> = Arc::new(RealDisk);
+    // Nodes on different machines often use the same path, so only the log shows which node owns
+    // this directory.
+    let is_here = match TransactionLog::read_identity(&*disk, &node.dir.join("log")) {
+        Ok(Some(identity)) => identity.node_name == node.name,
+        _ => node.dir != here.dir && node.dir.join("heads").is_dir(),
+    };
+    if !is_here {
+        let same_machine = machine(node) == machine(here);
+        return (if same_machine { nothing("no data") } else { Found::Unreachable }, None);
+    }
+    let _lock = match data_directory::lock(&node.dir) {
+        Ok(lock) => lock,
+        Err(error) => return (Found::Unclear(format!("{error:#}")), None),
+    };
+    let surveyed =
+        disaster_recovery::salvage(&disk, &node.dir, cluster_id, &node.name).and_then(|usable| {
+            let found = disaster_recovery::survey(&usable.disk, &node.dir, cluster_id, &node.name)?;
+            Ok(found.map(|survivor| log_of(&survivor, &usable)))
+        });
+    let found = match surveyed {
+        Ok(Some(log)) => log,
+        Ok(None) => nothing("no data"),
+        Err(error) => Found::Unclear(explain(error).to_string()),
+    };
+    let stored = ClusterIdentity::read(&node.dir).ok().flatten();
+    (found, stored.map(|stored| stored.identity.to_string()))
+}
+
+/// Returns the host of a node's peer address. All loopback addresses count as one host.
+fn machine(node: &NodeConfig) -> &str {
+    match node.peer.parse::<std::net::SocketAddr>() {
+        Ok(address) if address.ip().is_loopback() => "localhost",
+        _ => node.peer.rsplit_once(':').map_or("", |(host, _)| host),
+    }
+}

@@ -1,0 +1,153 @@
+//! Queries every node of a cluster, and judges the cluster's health from their reports.
+
+mod members;
+pub mod other_clusters;
+mod strangers;
+
+pub use self::strangers::Reference;
+use crate::client::{ClientError, Cluster, Connector, Contact, Report, query};
+use crate::status::{MemberInfo, NodeInfo};
+
+/// A member with the status that it reported, or with the reason why it gave none.
+pub struct QueriedNode {
+    /// The member, as the config or a node lists it.
+    pub member: MemberInfo,
+    /// What the node at its address has reported.
+    pub report: Result<Report, ClientError>,
+}
+
+impl QueriedNode {
+    /// Returns the status, if the node has reported one.
+    pub fn status(&self) -> Option<&NodeInfo> {
+        self.report.as_ref().ok().map(|report| &report.status)
+    }
+}
+
+/// The reports of all nodes, taken at about the same time.
+pub struct ClusterStatus {
+    /// The present members.
+    pub nodes: Vec<QueriedNode>,
+    /// The cluster that is described. Nodes of other clusters count for nothing.
+    pub cluster: Reference,
+}
+
+impl ClusterStatus {
+    /// Queries the nodes of the cluster's config, or else the members that its first node lists.
+    pub fn of(cluster: &Cluster) -> anyhow::Result<ClusterStatus> {
+        let connector = &cluster.connector;
+        let Some(config) = &cluster.config else {
+            return Ok(Self::of_contact(connector, cluster.contact(query::REPLY_TIMEOUT)?));
+        };
+        cluster.announce();
+        Ok(Self::query(connector, query::config_members(config), &config.cluster.id, None))
+    }
+
+    /// Queries the members that `contact` lists.
+    pub fn of_contact(connector: &Connector, contact: Contact) -> ClusterStatus {
+        let Contact { address, mut status } = contact;
+        if status.members.is_empty() {
+            let name = status.name.clone();
+            status.members.push(MemberInfo { name, client: address, ..MemberInfo::default() });
+        }
+        let cluster = Reference::of(&status);
+        Self::query(connector, status.members, &status.cluster_id, cluster)
+    }
+
+    /// Queries the same cluster again.
+    pub fn again(self, connector: &Connector) -> ClusterStatus {
+        let members = self.nodes.into_iter().map(|node| node.member).collect();
+        Self::query(connector, members, "", Some(self.cluster))
+    }
+
+    fn query(
+        connector: &Connector,
+        members: Vec<MemberInfo>,
+        id: &str,
+        cluster: Option<Reference>,
+    ) -> ClusterStatus {
+        let reports = query::fetch_all(connector, &members, query::REPLY_TIMEOUT);
+        let nodes = members.into_iter().zip(reports);
+        let nodes: Vec<_> = nodes.map(|(member, report)| QueriedNode { member, report }).collect();
+        let statuses: Vec<&NodeInfo> = nodes.iter().filter_map(QueriedNode::status).collect();
+        let cluster = cluster.unwrap_or_else(|| Reference::most_common(&statuses, id));
+        ClusterStatus { nodes: members::present(connector, &cluster, nodes), cluster }
+    }
+
+    /// Returns the members that have answered, without the nodes that answer in a member's place.
+    pub fn reachable(&self) -> impl Iterator<Item = (&MemberInfo, &NodeInfo)> {
+        let members = self.nodes.iter().filter(|node| self.objection(node).is_none());
+        members.filter_map(|node| Some((&node.member, node.status()?)))
+    }
+
+    /// Explains why the node that has answered is not the member.
+    pub fn objection(&self, node: &QueriedNode) -> Option<String> {
+        self.cluster.objection(&node.member.name, node.status()?)
+    }
+
+    /// Returns the names of the members that are not what they seem: another node answers in their
+    /// place, another cluster claims them, or the cluster ignores their directory.
+    pub fn misplaced(&self) -> Vec<&str> {
+        let is_misplaced = |node: &&QueriedNode| {
+            let health = node.status().map(|status| &status.health);
+            self.objection(node).is_some()
+                || health.is_some_and(|it| {
+                    it.has_outdated_directory() || it.disagreements.claimed_by.is_some()
+                })
+        };
+        self.nodes.iter().filter(is_misplaced).map(|node| node.member.name.as_str()).collect()
+    }
+
+    /// Returns the name and status of each node that has reported one.
+    pub fn named(&self) -> Vec<(&str, &NodeInfo)> {
+        self.reachable().map(|(member, status)| (member.name.as_str(), status)).collect()
+    }
+
+    /// Returns the member that reports to be the master.
+    pub fn master(&self) -> Option<(&MemberInfo, &NodeInfo)> {
+        self.reachable().find(|(_, status)| status.is_master())
+    }
+
+    /// Returns whether a master can acknowledge writes.
+    pub fn has_quorum(&self) -> bool {
+        self.master().is_some_and(|(_, status)| status.has_quorum)
+    }
+
+    /// Returns the names of the nodes that report that their log contradicts the master's, or that
+    /// their snapshot differs from another node's.
+    pub fn inconsistent(&self) -> Vec<&str> {
+        let nodes = self.reachable().filter(|(_, status)| status.health.data_differs());
+        nodes.map(|(member, _)| member.name.as_str()).collect()
+    }
+
+    /// Returns the name of the import that is open on the node that has applied the most.
+    pub fn open_import(&self) -> Option<&str> {
+        let members = self.nodes.iter().filter(|node| self.objection(node).is_none());
+        let reports = members.filter_map(|node| node.report.as_ref().ok());
+        let newest = reports.max_by_key(|report| report.status.applied_index)?;
+        newest.fields.get("import_name").map(String::as_str)
+    }
+
+    /// Returns whether nodes have started, but none of them has a log entry yet.
+    pub fn is_empty(&self) -> bool {
+        let mut nodes = self.reachable().peekable();
+        nodes.peek().is_some() && nodes.all(|(_, it)| it.has_opened_log() && it.last_index == 0)
+    }
+
+    /// Returns whether a master accepts writes, no data differs, and no member is misplaced.
+    pub fn is_healthy(&self) -> bool {
+        let accepts_writes =
+            self.master().is_some_and(|(_, it)| it.health.writes_refused.is_none());
+        self.has_quorum()
+            && accepts_writes
+            && self.inconsistent().is_empty()
+            && self.misplaced().is_empty()
+    }
+
+    /// Returns the number of chosen entries that a node has not applied, if there is a master to
+    /// compare with.
+    pub fn lag(&self, status: &NodeInfo) -> Option<u64> {
+        let (_, master) =
+            self.master().filter(|_| status.has_opened_log() && self.cluster.includes(status))?;
+        Some(master.chosen_index.saturating_sub(status.applied_index))
+    }
+}

@@ -1,0 +1,102 @@
+//! The state at a moment of a backup, in a temporary store. `restore` and `export` read it.
+
+use std::fs::DirBuilder;
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+
+use crate::backup::{Backup, BackupError, Location, ReplayProgress, Replayed, Until};
+use crate::directory::open;
+use crate::terminal::progress::{Progress, Unit, print_line};
+
+/// How often a replay begins if retention removes its files.
+const ATTEMPTS_MAX: u32 = 3;
+
+/// How a backup is replayed.
+#[derive(Clone, Copy, Debug)]
+pub struct Replay {
+    /// Where the replay stops. `None` is the end of the backup.
+    pub until: Option<Until>,
+    /// Whether to continue if the commands that panic differ from those that the cluster skipped.
+    pub skips_failed_commands: bool,
+    /// The store gets the caches and buffers of a node with this much memory.
+    pub memory_bytes: u64,
+}
+
+/// The state at a moment of a backup. Dropping it removes its files.
+pub struct BackupState {
+    /// The state. `replayed.store.freeze()` returns its rows.
+    pub replayed: Replayed,
+    /// The store's directory. It is the last field, so that it is removed after the store is closed.
+    _scratch: Scratch,
+}
+
+struct Scratch(PathBuf);
+
+impl Drop for Scratch {
+    fn drop(&mut self) {
+        if let Err(error) = std::fs::remove_dir_all(&self.0) {
+            print_line(&format!("cannot remove {}: {error}; remove it yourself", self.0.display()));
+        }
+    }
+}
+
+impl BackupState {
+    /// Opens the backup at `location`, and checks that it covers `until`.
+    pub fn open_backup(location: &Location, until: Option<Until>) -> anyhow::Result<Backup> {
+        super::explain_time("--until", until);
+        let mut backup = super::open(&location.read()?)?;
+        backup.prepare_replay(until)?;
+        Ok(backup)
+    }
+
+    /// Replays `backup`, and shows the progress. The store is kept in `scratch`, a directory that must
+    /// not exist yet, and needs about as much space as a node's.
+    ///
+    /// If retention removes a file that the replay needs, `backup` is opened again.
+    pub fn replay(
+        backup: &mut Backup,
+        replay: Replay,
+        scratch: &Path,
+    ) -> anyhow::Result<BackupState> {
+        let mut attempts = 1;
+        loop {
+            let replayed = Self::replay_once(backup, replay, scratch);
+            let cause = replayed.as_ref().err().and_then(|error| error.downcast_ref());
+            if attempts == ATTEMPTS_MAX || !matches!(cause, Some(BackupError::Expired(_))) {
+                return replayed;
+            }
+            attempts += 1;
+            print_line("A running backup has removed old files, so the replay starts again.");
+            *backup = super::open(&backup.storage)?;
+            backup.prepare_replay(replay.until)?;
+        }
+    }
+
+    fn replay_once(backup: &Backup, replay: Replay, scratch: &Path) -> anyhow::Result<BackupState> {
+        let Replay { until, skips_failed_commands, memory_bytes } = replay;
+        let created = DirBuilder::new().mode(0o700).create(scratch);
+        created.with_context(|| format!("cannot create {}", scratch.display()))?;
+        let scratch = Scratch(scratch.to_path_buf());
+        let store = open::temporary_store(&scratch.0, memory_bytes)?;
+        let mut shown: Option<(&str, Progress)> = None;
+        let replayed = backup.replay(until, store, skips_failed_commands, &mut |step| {
+            let (label, unit, done, total) = match step {
+                ReplayProgress::Loaded { rows, of } => ("loading the snapshot", "rows", rows, of),
+                ReplayProgress::Applied { entries, of } => {
+                    ("replaying the log", "entries", entries, of)
+                }
+                ReplayProgress::SnapshotSkipped(error) => {
+                    return print_line(&format!(
+                        "WARNING: starting from an older snapshot, because {error}"
+                    ));
+                }
+            };
+            shown.take_if(|(phase, _)| *phase != label);
+            let start = || (label, Progress::start(label, Unit::Items(unit), Some(total)));
+            shown.get_or_insert_with(start).1.set(done);
+        })?;
+        Ok(BackupState { replayed, _scratch: scratch })
+    }
+}

@@ -1,0 +1,12 @@
+//! Opens a node's data directory, for the server and for the tools that work on a stopped node.
+
+pub mod cluster_identity;
+pub mod data_directory;
+pub mod memory_plan;
+pub mod open;
+mod options;
+pub mod users_marker;
+
+pub use cluster_identity::ClusterIdentity;
+pub use options::ServerOptions;
+pub use users_marker::expect_users;

@@ -1,0 +1,209 @@
+//! Opens the log, the snapshots and the store in a node's directory. It opens no network
+//! connections and does not start the node's threads.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::Context;
+
+use super::memory_plan::MemoryPlan;
+pub use super::memory_plan::usable_bytes;
+use super::{ClusterIdentity, data_directory};
+use crate::config::{EngineKind, OnZoneLoss, ReplicaReads};
+use crate::directory::ServerOptions;
+use crate::disk::{Disk, RealDisk};
+use crate::keyspace::{CLUSTER_VERSION, Identity};
+use crate::node::disaster_recovery::NewCluster;
+use crate::node::startup::{self, NodeSettings, OpenedNode, StartError};
+use crate::node::{EarlyStop, ServingSettings, VersionSettings, clock};
+use crate::paxos::{Incarnation, Member, Membership, NodeId, Settings};
+use crate::store::{
+    EngineChoice, MemoryFile, RealFile, Store, StoreLocation, StoreOptions, boot_clock_ms, boot_id,
+};
+use crate::transaction_log;
+
+/// Returns a new incarnation number: the time in milliseconds, followed by 20 random bits.
+pub fn new_incarnation() -> Incarnation {
+    Incarnation(clock::wall_ms() << 20 | fastrand::u64(..1 << 20))
+}
+
+/// Returns the node's `memory` setting, or its default.
+pub fn memory_bytes(options: &ServerOptions) -> u64 {
+    MemoryPlan::of(&options.config, options.node()).store.memory_bytes
+}
+
+/// Creates a store in `directory` that is never opened again. It divides `memory_bytes` as a node
+/// does. Its engine is fjall, which loads sorted rows fastest.
+pub fn temporary_store(directory: &Path, memory_bytes: u64) -> anyhow::Result<Store> {
+    let memory = MemoryPlan::divide(memory_bytes, None, EngineKind::Fjall);
+    let location = StoreLocation {
+        engine: engine(EngineKind::Fjall, directory, &memory),
+        journal: Box::new(RealFile::new(directory.join("store.journal"))),
+        // The control file only matters when a store is reopened.
+        control_file: Box::new(MemoryFile::new()),
+        boot_id: String::new(),
+        boot_clock_ms: || 0,
+    };
+    let options = StoreOptions { spill_directory: Some(directory.join("spill")), ..memory.store };
+    Ok(Store::open(options, location)?.0)
+}
+
+/// Opens the data of a stopped node. It uses the member list stored in that data, even if the
+/// config now lists other nodes. The caller must hold the lock on the directory.
+pub fn open_offline(options: &ServerOptions, disk: &Arc<dyn Disk>) -> anyhow::Result<OpenedNode> {
+    let own = options.node();
+    let open_with = |members: &[String]| {
+        let own_id = members.iter().position(|name| *name == own.name);
+        let own_id = NodeId(own_id.context("the data belongs to another node")? as u8);
+        let member =
+            |name: &String| Member { name: name.clone(), ..options.membership.own().clone() };
+        let cluster_name = options.membership.cluster_name().to_owned();
+        let membership =
+            Membership::new(cluster_name, members.iter().map(member).collect(), own_id);
+        let options = ServerOptions { membership: Arc::new(membership), ..options.clone() };
+        open_on(disk, &options, Incarnation(0), &EarlyStop::default())
+    };
+    if let Some(stored) = ClusterIdentity::read(&own.dir)? {
+        return match stored.list {
+            Some(_) => open_on(
+                disk,
+                &stored.arrange(options.clone())?,
+                Incarnation(0),
+                &EarlyStop::default(),
+            ),
+            None => open_with(&stored.members),
+        };
+    }
+    match open_on(disk, options, Incarnation(0), &EarlyStop::default()) {
+        // Data written at cluster version 0 records only the number of members, so make up
+        // placeholder names for the other members.
+        Err(error) => match error.downcast_ref() {
+            Some(StartError::OtherMembers { known, .. }) => {
+                let others = (1..*known).map(|number| format!("{}.{number}", own.name));
+                open_with(&std::iter::once(own.name.clone()).chain(others).collect::<Vec<_>>())
+            }
+            _ => Err(error),
+        },
+        opened => opened,
+    }
+}
+
+/// Prepares the data directory for a restart by recording an incarnation number higher than
+/// `above`. An incarnation number identifies one lifetime of the node's data.
+///
+/// A node restarts in two cases:
+/// - The cluster knows a higher incarnation number for the node, because the node's clock was set
+///   back.
+/// - The cluster gives the node another member id or role than its config does.
+pub fn prepare_restart(options: &ServerOptions, above: Incarnation) -> anyhow::Result<()> {
+    let stored = ClusterIdentity::read(&options.node().dir)?;
+    open(&in_member_order(options, stored.as_ref())?, above, &EarlyStop::default()).map(drop)
+}
+
+/// Returns a copy of `options` whose nodes are in the member order that the data directory records,
+/// if it records one.
+pub fn in_member_order(
+    options: &ServerOptions,
+    stored: Option<&ClusterIdentity>,
+) -> anyhow::Result<ServerOptions> {
+    match stored {
+        Some(stored) => stored.arrange(options.clone()),
+        None => Ok(options.clone()),
+    }
+}
+
+/// Recovers the node's state. The node's incarnation number will be higher than `above`.
+pub fn open(
+    options: &ServerOptions,
+    above: Incarnation,
+    early_stop: &EarlyStop,
+) -> anyhow::Result<OpenedNode> {
+    open_on(&(Arc::new(RealDisk) as Arc<dyn Disk>), options, above, early_stop)
+}
+
+fn open_on(
+    disk: &Arc<dyn Disk>,
+    options: &ServerOptions,
+    above: Incarnation,
+    early_stop: &EarlyStop,
+) -> anyhow::Result<OpenedNode> {
+    let node = options.node();
+    let memory = MemoryPlan::of(&options.config, node);
+    if let Some(warning) = memory.warning() {
+        tracing::warn!("{warning}");
+    }
+    crate::keyspace::limit_vector_cache(memory.vector_cache_bytes());
+    data_directory::make_private(&node.dir);
+    let log_directory = node.dir.join("log");
+    disk.create_directory(&log_directory)
+        .with_context(|| format!("cannot create {}", log_directory.display()))?;
+    let location = || {
+        Ok::<_, anyhow::Error>(StoreLocation {
+            engine: engine(node.engine, &node.dir, &memory),
+            journal: Box::new(RealFile::new(node.dir.join("store.journal"))),
+            control_file: Box::new(RealFile::new(log_directory.join("store.trust"))),
+            boot_id: boot_id().context("cannot read the machine's boot id")?,
+            boot_clock_ms,
+        })
+    };
+    // A witness applies no entries, so its store stays empty and needs no files.
+    let is_witness = options.membership.own().is_witness();
+    let location = if is_witness { StoreLocation::in_memory() } else { location()? };
+    let settings = settings(options, memory.store, early_stop);
+    let (fresh, seed, now_us) = (new_incarnation(), fastrand::u64(..), clock::boot_us());
+    Ok(startup::open(disk, &node.dir, location, settings, fresh, above, seed, now_us)?)
+}
+
+fn engine(kind: EngineKind, directory: &Path, memory: &MemoryPlan) -> EngineChoice {
+    let (directory, cache_capacity_bytes) = (directory.join("store"), memory.engine_cache_bytes);
+    match kind {
+        EngineKind::Sled => {
+            EngineChoice::Sled { directory, cache_capacity_bytes, flush_every_ms: 500 }
+        }
+        EngineKind::Fjall => {
+            let write_buffers_bytes = memory.write_buffers_bytes;
+            EngineChoice::Fjall { directory, cache_capacity_bytes, write_buffers_bytes }
+        }
+    }
+}
+
+fn settings(options: &ServerOptions, store: StoreOptions, early_stop: &EarlyStop) -> NodeSettings {
+    let (config, node) = (&options.config, options.node());
+    let lease_us = config.cluster.lease.as_micros() as u64;
+    let membership = options.membership.clone();
+    NodeSettings {
+        paxos: Settings {
+            continues_after_zone_loss: config.cluster.on_zone_loss == OnZoneLoss::Continue,
+            ..Settings::for_membership(&membership, lease_us)
+        },
+        serving: ServingSettings {
+            has_replica_reads: config.cluster.replica_reads == ReplicaReads::Consistent,
+            preferred_zone: config.cluster.preferred_zone.clone(),
+        },
+        membership,
+        store: StoreOptions { spill_directory: Some(node.dir.join("spill")), ..store },
+        log: transaction_log::Options::with_segment_bytes(config.cluster.log_segment_bytes),
+        snapshot_every_bytes: config.cluster.snapshot_every_bytes,
+        versions: VersionSettings {
+            highest: CLUSTER_VERSION,
+            raise_after_us: config.cluster.upgrade_after.map(|after| after.as_micros() as u64),
+        },
+        early_stop: early_stop.clone(),
+    }
+}
+
+/// Returns a cluster with a new identity, the nodes of the config, and all users.
+pub fn new_cluster(options: &ServerOptions) -> NewCluster {
+    let (identity, members) = (Identity(fastrand::u128(..)), options.membership.names());
+    NewCluster {
+        identity,
+        cluster_file: ClusterIdentity::new(identity, members.clone()).encode(),
+        members,
+        member_id: options.membership.own_id(),
+        skips_failed_commands: false,
+        resets_users: false,
+        incarnation: new_incarnation(),
+        now_ms: clock::wall_ms(),
+        log: transaction_log::Options::with_segment_bytes(options.config.cluster.log_segment_bytes),
+    }
+}

@@ -1,0 +1,441 @@
+//! The status of a node, and the verdicts that follow from it.
+//!
+//! All status that a node reports comes from [`NodeInfo`]. The backend collects it, and INFO,
+//! HELLO, ROLE, CLUSTER and SENTINEL format it. [`info_fields`] encodes it as the section `arakoon`
+//! of INFO, and decodes that section into the same type for `arakoon status`, `recover`, `dev` and
+//! `bench`.
+
+pub mod disagreements;
+pub mod exposure;
+pub mod hello;
+pub mod info_fields;
+pub mod modules;
+pub mod probes;
+pub mod process;
+pub mod tls;
+pub mod trouble;
+pub mod user_warnings;
+
+use serde::Serialize;
+
+use self::disagreements::Disagreements;
+use self::exposure::UnauthenticatedPorts;
+use self::info_fields::serialize_as_text;
+use self::tls::TlsInfo;
+use self::user_warnings::UserWarnings;
+use crate::keyspace::{ClusterOrigin, DataLimits, EventClasses};
+use crate::paxos::{MemberRole, MemberState, Membership, Rank};
+
+/// The status of a node at one moment. A number that the node does not know is 0.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct NodeInfo {
+    /// The cluster's `id` in the config file.
+    pub cluster_id: String,
+    /// The random identity that the cluster chose at bootstrap, in hexadecimal.
+    pub cluster_identity: Option<String>,
+    /// The recovery or restore that has made the cluster, if any.
+    #[serde(skip)]
+    pub origin: Option<ClusterOrigin>,
+    /// This node's name in the config file.
+    pub name: String,
+    /// The `host:port` that this node advertises to clients.
+    pub address: String,
+    /// This node's incarnation number, in hexadecimal. The node gets a new number whenever it
+    /// starts with an empty disk.
+    pub incarnation: String,
+    /// The role that Redis clients see.
+    pub role: NodeRole,
+    /// The state that operators see. It is `None` if the status was decoded from a server that is
+    /// not Arakoon.
+    #[serde(serialize_with = "serialize_as_text")]
+    pub state: Option<NodeState>,
+    /// The node cannot serve reads yet, and replies LOADING.
+    pub loading: bool,
+    /// The node has a vote.
+    pub votes: bool,
+    /// The node is the master and reaches enough nodes to acknowledge writes.
+    pub has_quorum: bool,
+    /// The problems that the node has detected.
+    pub health: Health,
+
+    /// The client address of the master, if one is known. It may be this node's.
+    pub master_address: Option<String>,
+    /// The client address of the master, or of the last known one if there is none now.
+    pub last_master_address: Option<String>,
+    /// The time for which this node has not known of a master, in ms.
+    pub master_lost_ms: u64,
+    /// Whether this node's connection to the master has closed, although the master still counts as
+    /// alive.
+    pub master_disconnected: bool,
+    /// The highest ballot that this node has promised. It is empty until the node has opened its
+    /// log.
+    pub ballot: String,
+    /// The round number of `ballot`, which grows with each election.
+    pub epoch: u64,
+    /// The configured length of the master's lease, in ms.
+    pub lease_ms: u64,
+    /// The time left on the master's lease, in ms.
+    pub lease_left_ms: u64,
+    /// The progress of a planned leadership transfer, which INFO shows as `master_failover_state`.
+    pub handover: &'static str,
+    /// Writes cannot be acknowledged, because too many nodes are unreachable.
+    pub lacks_nodes_for_writes: bool,
+
+    /// All members, including this node, ordered by member id.
+    pub members: Vec<MemberInfo>,
+    /// The epoch of the member list, or 0 while the config file defines the members.
+    pub list_epoch: u64,
+    /// The node is a witness, whether or not it votes yet.
+    pub is_witness: bool,
+    /// The node's config file lists other members, roles or zones than the cluster has.
+    pub config_differs: bool,
+    /// The zones that may lack acknowledged writes because they were lost, separated by commas.
+    pub suspended_zones: String,
+    /// The other members that can serve clients, ordered by member id.
+    pub peers: Vec<PeerInfo>,
+    /// The replication progress of the other members. Only a leader knows it.
+    pub followers: Vec<FollowerInfo>,
+    /// The cluster version, and the versions that the members support.
+    pub versions: Versions,
+
+    /// The log's compaction point: the index before its first entry.
+    pub log_base_index: u64,
+    /// The index of the last entry in the log.
+    pub last_index: u64,
+    /// The index of the last entry that the node knows to be chosen.
+    pub chosen_index: u64,
+    /// The index of the last entry that was applied to the store.
+    pub applied_index: u64,
+    /// The index of the last entry that was flushed to the storage engine.
+    pub flushed_index: u64,
+    /// The log's rank (ballot and last index), by which disaster recovery finds the most up-to-date
+    /// log. Releases before 0.2.0 do not report it.
+    #[serde(serialize_with = "serialize_as_text")]
+    pub log_rank: Option<Rank>,
+    /// The number of submitted write requests that are waiting to be proposed.
+    pub queued_submissions: u64,
+    /// The progress of a snapshot that the node is fetching because it is far behind.
+    pub catch_up: Option<SnapshotTransfer>,
+
+    /// The index of the newest verified snapshot.
+    pub snapshot_index: u64,
+    /// The first digits of the hash of the newest verified snapshot.
+    pub snapshot_hash: Option<String>,
+    /// The time of the newest snapshot, in ms since the epoch, or 0 if there is no snapshot.
+    pub snapshot_stamp_ms: u64,
+    /// A snapshot is being written.
+    pub snapshot_in_progress: bool,
+    /// The number of changes to keys since the newest snapshot or, if this node has written no
+    /// snapshot, since it started.
+    pub changes_since_snapshot: u64,
+    /// The last attempt to write a snapshot failed.
+    pub snapshot_failed: bool,
+    /// The number of failed attempts to write a snapshot since the node started.
+    pub snapshot_failures: u64,
+
+    /// The number of keys in all databases.
+    pub keys: u64,
+    /// The number of keys that have expired since the node started.
+    pub expired_keys: u64,
+    /// The number of keys that were evicted since the process started.
+    #[serde(skip)]
+    pub evicted_keys: u64,
+    /// The number of databases, and the limit on their size.
+    #[serde(skip)]
+    pub data: DataLimits,
+    /// The memory of the memtables, in bytes.
+    pub memtables_bytes: u64,
+    /// The absolute path of the data directory.
+    pub directory: String,
+    /// The size of the data directory, in bytes.
+    pub disk_used_bytes: u64,
+    /// The free space on the data directory's file system, in bytes.
+    pub disk_free_bytes: u64,
+
+    /// When the process started, in ms since the epoch.
+    pub started_ms: u64,
+    /// The time since the process started, in ms.
+    pub uptime_ms: u64,
+    /// The resident memory of the process, in bytes.
+    pub memory_bytes: u64,
+    /// The `memory` setting or its default, in bytes.
+    pub memory_limit_bytes: u64,
+    /// The `cache` setting or its default, in bytes.
+    pub cache_limit_bytes: u64,
+    /// The peak of the resident memory, in bytes.
+    pub memory_peak_bytes: u64,
+    /// The memory of the machine, in bytes.
+    pub memory_total_bytes: u64,
+    /// The CPU time of the process in user mode, in microseconds.
+    pub cpu_user_us: u64,
+    /// The CPU time of the process in the kernel, in microseconds.
+    pub cpu_system_us: u64,
+    /// The number of diagnostic log lines that are buffered because the output is slow or full.
+    pub log_lines_waiting: u64,
+    /// The number of diagnostic log lines that were dropped because the log buffer was full.
+    pub log_lines_dropped: u64,
+
+    /// How the node uses TLS.
+    pub tls: TlsInfo,
+    /// The ports that other machines can use without authentication.
+    pub unauthenticated: UnauthenticatedPorts,
+    /// What is wrong with the users.
+    pub user_warnings: UserWarnings,
+    /// The most client connections that the node accepts.
+    pub clients_max: u64,
+    /// The enabled classes of keyspace notifications.
+    #[serde(serialize_with = "serialize_as_text")]
+    pub events: EventClasses,
+}
+
+impl NodeInfo {
+    /// Returns the client addresses of the members that hold data.
+    pub fn data_addresses(&self) -> Vec<String> {
+        let with_data = self.members.iter().filter(|it| it.role.as_deref() != Some("witness"));
+        with_data.map(|member| member.client.clone()).collect()
+    }
+
+    /// Returns the status of a node that is still loading its data. Only the fields that are known
+    /// from the cluster membership are filled in.
+    pub fn before_start(membership: &Membership) -> NodeInfo {
+        NodeInfo {
+            cluster_id: membership.cluster_name().to_owned(),
+            name: membership.own().name.clone(),
+            address: membership.own().client_address.clone(),
+            state: Some(NodeState::Loading),
+            handover: crate::node::HandOverState::None.name(),
+            members: MemberInfo::list(membership),
+            list_epoch: membership.list().map_or(0, |list| list.epoch),
+            is_witness: membership.own().is_witness(),
+            config_differs: membership.differs_from_config(),
+            ..NodeInfo::default()
+        }
+    }
+
+    /// Returns whether the node serves clients as the master.
+    pub fn is_master(&self) -> bool {
+        self.state == Some(NodeState::Master)
+    }
+
+    /// Returns whether the node has opened its log. Until then it knows only what its config says.
+    pub fn has_opened_log(&self) -> bool {
+        !self.ballot.is_empty()
+    }
+
+    /// Returns the time of the last save, in seconds since the epoch. As in Redis, starting the
+    /// server counts as a save.
+    pub fn last_save_s(&self) -> u64 {
+        self.snapshot_stamp_ms.max(self.started_ms) / 1000
+    }
+}
+
+/// The role of a node, as Redis clients see it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum NodeRole {
+    /// The node is the leader and holds the lease, so it serves clients.
+    Master,
+    /// The node is a voting member, but not the master.
+    #[default]
+    Replica,
+    /// The node receives the data, but has no vote.
+    Learner,
+}
+
+impl NodeRole {
+    /// Returns the name that INFO and AK.STATS show.
+    pub fn name(self) -> &'static str {
+        match self {
+            NodeRole::Master => "master",
+            NodeRole::Replica => "replica",
+            NodeRole::Learner => "learner",
+        }
+    }
+}
+
+/// The state of a node, as operators see it. INFO shows it in the field `part`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum NodeState {
+    /// The node is recovering its log and store.
+    Loading,
+    /// The node has no data yet, and waits to learn from its peers which cluster it belongs to.
+    Joining,
+    /// The node receives entries, but has no vote.
+    Learner,
+    /// The node has had no leader for longer than an election takes.
+    Leaderless,
+    /// The node follows a leader and votes on the entries that the leader proposes.
+    Replica,
+    /// The node follows a leader and votes, but has no data.
+    Witness,
+    /// The node won an election, but has not started to serve clients yet, or has stopped serving
+    /// them.
+    Leader,
+    /// The node is the leader, holds the lease and serves clients.
+    Master,
+    /// A state that was reported by a newer release and is unknown to this one.
+    Other(String),
+}
+
+impl NodeState {
+    /// Returns the name that INFO and `arakoon status` show.
+    pub fn name(&self) -> &str {
+        match self {
+            NodeState::Loading => "loading",
+            NodeState::Joining => "joining",
+            NodeState::Learner => "learner",
+            NodeState::Leaderless => "leaderless",
+            NodeState::Replica => "replica",
+            NodeState::Witness => "witness",
+            NodeState::Leader => "leader",
+            NodeState::Master => "master",
+            NodeState::Other(name) => name,
+        }
+    }
+}
+
+/// The problems that a node has detected. The default is a healthy node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Health {
+    /// Why the node or its cluster cannot work normally, in one sentence.
+    pub trouble: Option<String>,
+    /// If the node serves reads but refuses writes, the reason for that.
+    pub writes_refused: Option<String>,
+    /// Set if this node's snapshot differs from another node's. The message gives the snapshot's
+    /// log index and the other node's name.
+    pub snapshot_mismatch: Option<String>,
+    /// The index at which the master's log contradicts an entry that this node knows to be chosen.
+    pub history_conflict: Option<u64>,
+    /// The difference between this node's wall clock and the replicated clock that timestamps log
+    /// entries, in ms. Small differences are reported as 0.
+    pub clock_off_ms: i64,
+    /// If the row cache is far too small for the load, a sentence that says so, with the remedy.
+    pub cache_warning: Option<String>,
+    /// If the node has too many keys for its engine, a sentence that says so, with the remedy.
+    pub engine_warning: Option<String>,
+    /// The settings and addresses on which the nodes disagree.
+    pub disagreements: Disagreements,
+}
+
+impl Health {
+    /// Returns whether the node has found that its data differs from another node's.
+    pub fn data_differs(&self) -> bool {
+        self.snapshot_mismatch.is_some()
+            || self.history_conflict.is_some()
+            || self.trouble.as_ref().is_some_and(|it| it.starts_with("DIVERGED"))
+    }
+
+    /// Returns whether the node runs on a directory that the cluster ignores.
+    pub fn has_outdated_directory(&self) -> bool {
+        self.trouble.as_ref().is_some_and(|it| it.starts_with("OUTDATED DIRECTORY"))
+    }
+}
+
+/// The cluster version, as one node sees it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Versions {
+    /// The current cluster version. Releases before 0.2.0 do not report it.
+    pub current: Option<u16>,
+    /// The highest cluster version that this node supports.
+    pub supported: u16,
+    /// Each member's name and the highest cluster version that it supports. The version is `None`
+    /// if the member is not connected.
+    pub members: Vec<(String, Option<u16>)>,
+    /// Describes when the next cluster version upgrade begins, or what blocks it. It is `None` if
+    /// the cluster already has the highest version that this node supports.
+    pub upgrade: Option<String>,
+}
+
+/// The progress of a snapshot that a node is fetching.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct SnapshotTransfer {
+    /// The number of bytes of the snapshot that have been received so far.
+    pub received_bytes: u64,
+    /// The size of the snapshot in bytes, or 0 if it is not known yet.
+    pub total_bytes: u64,
+}
+
+/// The name and addresses of a member.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct MemberInfo {
+    /// The member's name in the config file.
+    pub name: String,
+    /// The `host:port` for clients.
+    pub client: String,
+    /// The `host:port` for the other nodes. It is empty for a standalone node.
+    pub peer: String,
+    /// The member's data center.
+    pub zone: Option<String>,
+    /// The member's role, unless it is `voter`.
+    pub role: Option<String>,
+    /// The member's state, unless it is `active`.
+    pub state: Option<String>,
+    /// The name of the member that leaves once this one has joined.
+    pub replaces: Option<String>,
+}
+
+impl MemberInfo {
+    /// Returns all members, ordered by member id.
+    fn list(membership: &Membership) -> Vec<MemberInfo> {
+        let members = membership.iter().map(|(_, member)| MemberInfo {
+            name: member.name.clone(),
+            client: member.client_address.clone(),
+            peer: member.peer_address.clone(),
+            zone: member.zone.clone(),
+            role: (member.role != MemberRole::Voter).then(|| member.role.name().to_owned()),
+            state: (member.state != MemberState::Active).then(|| member.state.name().to_owned()),
+            replaces: match member.state {
+                MemberState::Joining { replaces } => {
+                    replaces.and_then(|old| membership.get(old)).map(|old| old.name.clone())
+                }
+                _ => None,
+            },
+        });
+        members.collect()
+    }
+
+    /// Returns the word for the member's role.
+    pub fn role(&self) -> &str {
+        self.role.as_deref().unwrap_or(MemberRole::Voter.name())
+    }
+
+    /// Returns whether the member is a witness, which serves no clients.
+    pub fn is_witness(&self) -> bool {
+        self.role() == MemberRole::Witness.name()
+    }
+}
+
+/// The status of another member. Every node reports this, not only the leader.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct PeerInfo {
+    /// The member's name in the config file.
+    pub name: String,
+    /// The `host:port` for clients.
+    pub address: String,
+    /// Whether this node can reach the member.
+    pub reachable: bool,
+    /// The index of the last log entry that the member is known to have.
+    pub applied_index: u64,
+    /// The time since the last message from this member, in ms. It is also 0 if that time is
+    /// unknown.
+    pub silent_ms: u64,
+    /// The number of chosen entries that are not in the member's log yet.
+    pub lag_entries: u64,
+}
+
+/// Another member, as the leader sees it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct FollowerInfo {
+    /// The follower's name in the config file.
+    pub name: String,
+    /// The index up to which the follower's log is on disk and matches the leader's.
+    pub matched_index: u64,
+    /// Whether the follower is a voting member.
+    pub votes: bool,
+    /// The time since the follower's last reply, in ms.
+    pub silent_ms: u64,
+    /// The follower lacks entries that the leader has compacted, so it needs a snapshot.
+    pub needs_snapshot: bool,
+    /// The follower replies, but stores no entries. INFO does not show this.
+    pub is_stalled: bool,
+}

@@ -1,0 +1,44 @@
+//! The Redis modules whose commands this server has, for the libraries that probe for them.
+
+use resp::Reply;
+
+use crate::command::spec::Group;
+use crate::keyspace::V3;
+use crate::status::NodeInfo;
+
+/// The version that the modules of Redis 8.0.1 report. Libraries expect more commands from later ones.
+const VERSION: i64 = 80001;
+
+/// Returns whether the cluster has the version that the modules' commands need, or the first write
+/// would raise it.
+pub fn are_available(node: &NodeInfo) -> bool {
+    let members = &node.versions.members;
+    node.versions.current >= Some(V3)
+        || !members.is_empty() && members.iter().all(|(_, highest)| *highest >= Some(V3))
+}
+
+fn names(node: &NodeInfo) -> impl Iterator<Item = &'static str> {
+    let groups = if are_available(node) { Group::ALL } else { &[] };
+    groups.iter().filter_map(|group| group.module())
+}
+
+/// Returns the reply to MODULE LIST, which is also a part of the reply to HELLO.
+pub fn list(node: &NodeInfo) -> Reply {
+    let describe = |name: &'static str| {
+        let fields = [
+            ("name", Reply::bulk(name)),
+            ("ver", Reply::Integer(VERSION)),
+            ("path", Reply::bulk("")),
+            ("args", Reply::Array(Vec::new())),
+        ];
+        Reply::Map(fields.map(|(name, value)| (Reply::bulk(name), value)).to_vec())
+    };
+    Reply::Array(names(node).map(describe).collect())
+}
+
+/// Returns the values of the fields `module` of INFO.
+pub fn info_values(node: &NodeInfo) -> impl Iterator<Item = String> {
+    names(node).map(|name| {
+        format!("name={name},ver={VERSION},api=1,filters=0,usedby=[],using=[],options=[]")
+    })
+}

@@ -1,0 +1,90 @@
+//! Explains in one sentence why a node or its cluster cannot work normally. INFO, `arakoon status`
+//! and the log all show this sentence.
+
+use crate::node::{Refusal, Role, Status, write_timeout_us};
+use crate::paxos::{Membership, NodeId};
+
+/// Returns whether the node has had no leader for longer than an election takes. The node's data
+/// may then be very old, or belong to another cluster.
+pub fn is_leaderless(status: &Status, now_us: u64, lease_us: u64) -> bool {
+    status.role != Role::Joining
+        && (status.followed_until_us == 0
+            || now_us > status.followed_until_us + write_timeout_us(lease_us))
+}
+
+/// Returns a sentence that describes the problem, or `None` if writes can be acknowledged, as far
+/// as this node knows. `refusal_of` returns why the handshake with a node was refused, if it was.
+pub fn trouble(
+    status: &Status,
+    now_us: u64,
+    lease_us: u64,
+    membership: &Membership,
+    is_connected: impl Fn(NodeId) -> bool,
+    refusal_of: impl Fn(NodeId) -> Option<String>,
+) -> Option<String> {
+    let names = |nodes: Vec<NodeId>| {
+        let names: Vec<&str> = nodes.iter().map(|node| membership.name(*node)).collect();
+        names.join(", ")
+    };
+    let refusal = || membership.ids().find_map(&refusal_of);
+    if status.role == Role::Joining {
+        let waits = || match names(status.bootstrap_missing.clone()).as_str() {
+            _ if membership.list().is_some() => "has not reached any other member yet".to_owned(),
+            "" => "waits until the other nodes have joined the new cluster".to_owned(),
+            missing => format!("waits for {missing}: a new cluster begins once all its nodes run"),
+        };
+        return Some(refusal().unwrap_or_else(waits));
+    }
+    // An empty node with an outdated config can bootstrap a second cluster.
+    let join = if membership.differs_from_config() { " and --join" } else { "" };
+    if let Some(index) = status.conflict {
+        return Some(format!(
+            "HISTORY CONFLICT: the master's log contradicts what was committed here at entry {index}, so \
+             acknowledged writes may be lost; stop this node, keep its directory, and start it with an empty one{join}"
+        ));
+    }
+    if status.is_replaced {
+        return Some(format!(
+            "OUTDATED DIRECTORY: the cluster has admitted a newer directory of this node, and ignores this \
+             one; stop this node, keep this directory, and start it with the newer one or an empty one{join}"
+        ));
+    }
+    if status.has_diverged {
+        return Some(
+            "DIVERGED: its data differs from the majority's, so it serves nothing until it has fetched theirs; \
+             check its disk and memory"
+                .to_owned(),
+        );
+    }
+    if status.disk.is_short() {
+        return Some(
+            "DISK FULL: less than `disk_reserve` is free, so it accepts no writes as the master; free space \
+             on its disk, or delete data"
+                .to_owned(),
+        );
+    }
+    if status.disk_has_stalled {
+        return Some(
+            "STALLED: writes to its log or store do not complete, so it counts as failed; check the disk"
+                .to_owned(),
+        );
+    }
+    if status.is_stalled() {
+        return Some(
+            "STALLED: it answers heartbeats but stores no entries, so it counts as failed; check its disk, \
+             and that large packets pass between it and the master"
+                .to_owned(),
+        );
+    }
+    if let Some(Refusal::NoReplicas(reason)) = &status.write_refusal {
+        return Some(format!("updates cannot be acknowledged: {reason}"));
+    }
+    is_leaderless(status, now_us, lease_us).then(|| {
+        let silent: Vec<NodeId> = membership.other_ids().filter(|it| !is_connected(*it)).collect();
+        let reason = refusal().unwrap_or_else(|| match silent.is_empty() {
+            true => "no node was elected".to_owned(),
+            false => format!("{} cannot be reached", names(silent)),
+        });
+        format!("follows no master: {reason}")
+    })
+}
