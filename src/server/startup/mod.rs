@@ -208,7 +208,7 @@ impl Server {
 
     /// Serves clients until the node ends, then closes the node. The node stops gracefully when
     /// `stop_requested` returns or a client sends SHUTDOWN. [`Ended::Superseded`] asks for a
-    /// restart: the caller then calls [`open::prepare_restart`] and starts the node again.
+    /// restart: the caller then calls [`crate::directory::open::prepare_restart`] and starts the node again.
     pub async fn run(mut self, mut stop_requested: impl AsyncFnMut()) -> Ended {
         let ended = loop {
             tokio::select! {
