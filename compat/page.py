@@ -27,15 +27,22 @@ def cell(features, known, column):
     return f"no: {known[column]}" if column in known else "FAILS"
 
 
+def merged(cells):
+    """One cell for the checks before "subscription", which names them unless all have the same result."""
+    if len(set(cells)) == 1:
+        return cells[0]
+    return "; ".join(f"{column}: {it}" for column, it in zip(COLUMNS, cells) if it)
+
+
 def matrix(results):
-    lines = ["| Client | " + " | ".join(COLUMNS) + " | other |", "|---" * (len(COLUMNS) + 2) + "|"]
+    lines = ["| Client | six checks | subscription | other |", "|---|---|---|---|"]
     failovers = [
         "| Client | without an answer | acknowledged and lost | failed (applied all the same) | applied twice |",
         "|---|---|---|---|---|",
     ]
     for client, features, failover in results:
         if isinstance(features, str):
-            lines.append(f"| {client.name} | not run: {features} |" + " |" * len(COLUMNS))
+            lines.append(f"| {client.name} | not run: {features} | | |")
             continue
         cells = [cell(features, client.known, column) for column in COLUMNS]
         shown = {*COLUMNS, "goes on after a failover"}
@@ -45,7 +52,7 @@ def matrix(results):
             return f"`{name}`" if ok else f"`{name}` no: {known}" if known else f"`{name}` FAILS"
 
         other = ", ".join(show(name, ok) for name, ok in others.items())
-        lines.append(f"| {client.name} | " + " | ".join(cells) + f" | {other} |")
+        lines.append(f"| {client.name} | {merged(cells[:-1])} | {cells[-1]} | {other} |")
         if failover:
             failovers.append(
                 f"| {client.name} | {failover['gap_ms']} ms | {failover['lost']} of "
