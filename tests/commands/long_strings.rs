@@ -1,12 +1,13 @@
 //! Strings that are stored in pages.
 
-use arakoon::keyspace::{V3, V4, View};
+use arakoon::keyspace::{EntryEffects, Keyspace, V3, V4, View};
 use bytes::Bytes;
 use fastrand::Rng;
 use resp::Reply;
 
 use crate::differential::Redis;
-use crate::support::client::{Client, is_error};
+use crate::support::client::Client;
+use crate::support::map::MapRows;
 
 /// Offsets at which a page ends, or above which a string gets pages.
 const BOUNDARIES: [usize; 8] =
@@ -206,27 +207,20 @@ fn a_rollback_restores_the_pages() {
     client.verify();
 }
 
+/// A short command can make a node fill or scan such pages, as RESTORE and BITFIELD do.
 #[test]
-fn pages_of_zeros_count_towards_the_work_of_a_script() {
-    let mut client = Client::new();
-    client.run("CONFIG SET script-max-instructions 200000");
-    client.run_with("SET zeros", &[vec![0; 4 << 20]]);
-    let Reply::Bulk(dump) = client.run("DUMP zeros") else { panic!("the key is missing") };
-    let Reply::Bulk(compressed) = ({
-        let mut redis = Redis::start();
-        redis.ask(&["RESTORE".into(), "zeros".into(), "0".into(), dump]);
-        redis.ask(&["DUMP", "zeros"].map(Bytes::from))
-    }) else {
-        panic!("Redis lacks the key")
-    };
-    let mut fields = vec![Bytes::from("BITFIELD"), "zeros".into()];
-    for page in 1..=32 {
-        fields.extend(["GET".into(), "u1".into(), Bytes::from((page * 524_288 - 1).to_string())]);
-    }
-    let restore = ["RESTORE".into(), "zeros".into(), "0".into(), compressed, "REPLACE".into()];
-    for (call, times) in [(&fields[..], 60), (&restore, 15)] {
-        let script = format!("for i = 1, {times} do redis.call(unpack(ARGV)) end");
-        let reply = client.run_with("EVAL", &[&[script.into(), "0".into()], call].concat());
-        assert!(is_error(&reply, "script-max-instructions"), "{:?}: {reply:?}", call[0]);
-    }
+fn pages_of_zeros_count_as_work() {
+    const BYTES: usize = 4 << 20;
+    const STEPS: u64 = BYTES as u64 / (8 << 10);
+    let (mut rows, mut effects) = (MapRows::default(), EntryEffects::default());
+    let mut keyspace = Keyspace::begin(&mut rows, &mut effects, 1, 0, 0).unwrap();
+    keyspace.set_cluster_version(V4);
+    keyspace.put_string(b"zeros", &vec![0; BYTES], 0, None).unwrap();
+    assert!(keyspace.meter().steps() >= STEPS);
+
+    let stored = keyspace.find(b"zeros").unwrap();
+    let mut string = keyspace.edit_string(b"zeros", stored.as_ref(), 0).unwrap();
+    (0..BYTES).step_by(64 << 10).for_each(|offset| string.read(offset, &mut [0]).unwrap());
+    drop(string);
+    assert!(keyspace.meter().steps() >= 2 * STEPS);
 }
