@@ -417,7 +417,8 @@ fn transaction(calls: impl IntoIterator<Item = Vec<Bytes>>) -> Vec<Vec<Bytes>> {
 /// log entry's work budget, which defers whatever follows to a later entry, and rolls its transaction
 /// back. Below cluster version 2 the transaction is applied instead.
 fn over_limits() -> Vec<Bytes> {
-    call("EVAL", [text("return string.rep('x', 2 ^ 30)"), text(0)])
+    // This exceeds the default limit on instructions before it allocates anything.
+    call("EVAL", [text("return string.rep('x', 2 ^ 31 - 1)"), text(0)])
 }
 
 fn guarded(calls: impl IntoIterator<Item = Vec<Bytes>>) -> Vec<Vec<Bytes>> {
