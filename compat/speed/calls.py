@@ -9,6 +9,8 @@ from speed.shapes import KEYSPACE, SHAPES
 
 # The commands of these groups do not work on a key's data.
 OTHER_GROUPS = {"cluster", "connection", "pubsub", "scripting", "sentinel", "transactions"}
+# These use no data, and one call of PFSELFTEST takes Redis seconds.
+OTHER_ENDINGS = (" HELP", "PFSELFTEST")
 # These would change what later calls measure. The same holds for writes without keys that ACL calls dangerous.
 LASTING = ("AK.FEED", "AK.IMPORT", "AK.UPGRADE", "FT.")
 # Calls that depend on the data, although the command table does not say so.
@@ -165,7 +167,7 @@ def generate(client: Client) -> tuple[list[Call], list[str]]:
     for command, row, document in sorted(command_table(client), key=lambda it: it[0]):
         flags, categories, has_keys = row[2], row[6], bool(row[8])
         group, writes = document["group"].decode(), b"write" in flags
-        if group in OTHER_GROUPS or command.endswith(" HELP") or not (has_keys or writes or b"readonly" in flags):
+        if group in OTHER_GROUPS or command.endswith(OTHER_ENDINGS) or not (has_keys or writes or b"readonly" in flags):
             continue
         if command.startswith(LASTING) or (writes and not has_keys and b"@dangerous" in categories):
             left_out.append(command)

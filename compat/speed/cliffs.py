@@ -141,7 +141,11 @@ class Data:
         count += count % 2 if case.call.command in REVERSIBLE else 0
         commands = self.commands(case, count)
         watch = Stopwatch(self.server.process.pid)
-        replies = self.server.client.send(commands)
+        try:
+            replies = self.server.client.send(commands)
+        except TimeoutError:
+            call = " ".join(case.call.words)
+            raise SystemExit(f"{self.server.name} has not answered {call} on the {case.shape.name}") from None
         microseconds = watch.microseconds() / count
         destroys = self.clean_up(case, count)
         return next((it for it in replies if isinstance(it, Error)), Timing(microseconds, destroys))
