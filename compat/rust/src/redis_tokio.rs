@@ -18,7 +18,6 @@ use crate::protocol::{
     EXPIRES_WITHIN, Outcome, Writes, binary, large, master, name, nodes, report, same,
 };
 
-// snippet: redis-rs with Tokio, Sentinel
 /// Keeps a connection to the master. It sends the SENTINEL command directly, because the library's
 /// `SentinelClient` only accepts nodes whose ROLE is "sentinel".
 struct Master {
@@ -74,7 +73,6 @@ async fn open(
         .set_response_timeout(Some(Duration::from_secs(5)));
     Client::open(address)?.get_multiplexed_async_connection_with_config(&config).await
 }
-// end
 
 fn sentinel(protocol: ProtocolVersion) -> Master {
     Master { nodes: nodes(), name: name(), protocol, connection: None }
