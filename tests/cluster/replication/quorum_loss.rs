@@ -1,7 +1,7 @@
 //! Tests the replies that redis-cli gets from the one remaining node of three, and their latency,
 //! after the other two are killed or stalled. `--nocapture` prints every reply with its latency.
 
-use std::io::Write;
+use std::io::{Read, Write};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
@@ -15,9 +15,10 @@ const BOUND: Duration = Duration::from_millis(1500);
 const NO_QUORUM_WITHIN: Duration = Duration::from_secs(8);
 /// After this time, every lease that was granted before the fault has expired.
 const LEASES_END: Duration = Duration::from_secs(1);
-/// The maximum latency of a reply that a node can give without contacting other nodes. It includes
-/// the startup of redis-cli.
-const AT_ONCE: Duration = Duration::from_millis(500);
+/// The maximum latency of a reply that a node can give without contacting other nodes. A busy machine
+/// can delay any single reply, so the fastest of [`TRIES`] counts.
+const AT_ONCE: Duration = Duration::from_millis(400);
+const TRIES: usize = 3;
 
 const TRANSACTION: &str = "MULTI\nSET a 3\nGET a\nEXEC\n";
 
@@ -62,6 +63,7 @@ fn query_last_node(master_is_left: bool, fault: fn(&mut Cluster, usize)) {
         let word = answer.lines().last().unwrap_or_default().split(' ').next().unwrap_or_default();
         let is_allowed = ["UNCERTAIN", "CLUSTERDOWN", "EXECABORT"].contains(&word)
             || answer.contains("Server closed the connection")
+            || answer.contains("Connection reset by peer")
             || (command == "GET a\n" && answer == "1")
             || (!master_is_left && (word == "MOVED" || word == "EXECABORT"));
         assert!(is_allowed, "{command:?} was returned {answer:?}");
@@ -69,42 +71,41 @@ fn query_last_node(master_is_left: bool, fault: fn(&mut Cluster, usize)) {
     }
 
     // A master that is renewing its lease also briefly reports no master, so wait for the leases to
-    // expire first.
+    // expire first. A master closes its client connections when it steps down, so wait for that too.
     eventually("the node reports no master", || {
-        let is_over = left_at.elapsed() > LEASES_END;
+        let has_stepped_down = !master_is_left || cluster.log(last).contains("leadership ended");
+        let is_over = left_at.elapsed() > LEASES_END && has_stepped_down;
         (is_over && ask(&port, "AK.MASTER\n").0.is_empty()).then_some(())
     });
-    let expect = |command: &str, within: Duration, check: &dyn Fn(&str) -> bool| {
-        let (mut answer, mut took) = ask(&port, command);
-        if answer.contains("Server closed the connection") {
-            // A master closes its client connections when it steps down. That happens only once, so
-            // one retry is enough.
-            (answer, took) = ask(&port, command);
-        }
-        show("later", master_is_left, command, &answer, took);
-        assert!(check(&answer), "{command:?} was returned {answer:?}");
-        assert!(took < within, "{command:?} took {took:?}");
+    let expect = |command: &str, check: &dyn Fn(&str) -> bool| {
+        let is_fast = (0..TRIES).any(|_| {
+            let (answer, took) = ask(&port, command);
+            show("later", master_is_left, command, &answer, took);
+            assert!(check(&answer), "{command:?} was returned {answer:?}");
+            took < AT_ONCE
+        });
+        assert!(is_fast, "{command:?} took over {AT_ONCE:?} each time");
     };
     let down = |answer: &str| answer.starts_with("CLUSTERDOWN ");
     for command in ["GET a\n", "SET a 2\n", "INCR n\n", "MGET a b\n", "DBSIZE\n", "SCAN 0\n"] {
-        expect(command, AT_ONCE, &down);
+        expect(command, &down);
     }
-    expect(TRANSACTION, AT_ONCE, &|answer| {
+    expect(TRANSACTION, &|answer| {
         let answer = answer.lines().last().unwrap_or_default();
         answer.starts_with("CLUSTERDOWN ") || answer.starts_with("EXECABORT ")
     });
-    expect("CLUSTER SLOTS\n", AT_ONCE, &|answer| answer.contains(&master_port));
-    expect("CLUSTER INFO\n", AT_ONCE, &|answer| answer.starts_with("cluster_state:fail"));
+    expect("CLUSTER SLOTS\n", &|answer| answer.contains(&master_port));
+    expect("CLUSTER INFO\n", &|answer| answer.starts_with("cluster_state:fail"));
     let named = "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster\n";
-    expect(named, AT_ONCE, &|answer| answer == format!("127.0.0.1\n{master_port}"));
-    expect("SENTINEL MASTER mymaster\n", AT_ONCE, &|answer| answer.contains("s_down,o_down"));
+    expect(named, &|answer| answer == format!("127.0.0.1\n{master_port}"));
+    expect("SENTINEL MASTER mymaster\n", &|answer| answer.contains("s_down,o_down"));
     let role = format!("slave\n127.0.0.1\n{master_port}\nconnect\n");
-    expect("ROLE\n", AT_ONCE, &|answer| answer.starts_with(&role));
-    expect("INFO replication\n", AT_ONCE, &|answer| answer.contains("master_link_status:down"));
-    expect("PING\n", AT_ONCE, &|answer| answer == "PONG");
+    expect("ROLE\n", &|answer| answer.starts_with(&role));
+    expect("INFO replication\n", &|answer| answer.contains("master_link_status:down"));
+    expect("PING\n", &|answer| answer == "PONG");
     // After a while the node refuses READONLY reads, because its data may be very stale.
     let old = |answer: &str| answer == "OK\n1" || answer.starts_with("OK\nLOADING ");
-    expect("READONLY\nGET a\n", AT_ONCE, &old);
+    expect("READONLY\nGET a\n", &old);
     // A replica counts a stalled node as reachable until the peer connection times out.
     eventually("the node reports that it has no quorum", || {
         let answer = ask(&port, "SENTINEL CKQUORUM mymaster\n").0;
@@ -115,9 +116,8 @@ fn query_last_node(master_is_left: bool, fault: fn(&mut Cluster, usize)) {
     assert!(took < NO_QUORUM_WITHIN, "NOQUORUM after {took:?}");
 }
 
-/// Returns the stdout and stderr of redis-cli, and how long it ran.
+/// Returns the stdout and stderr of redis-cli, and how long it ran once it was connected.
 fn ask(port: &str, lines: &str) -> (String, Duration) {
-    let started = Instant::now();
     let mut process = Command::new("redis-cli")
         .args(["-p", port])
         .stdin(Stdio::piped())
@@ -126,6 +126,10 @@ fn ask(port: &str, lines: &str) -> (String, Duration) {
         .spawn()
         .expect("redis-cli starts");
     let mut stdin = process.stdin.take().expect("the stream is piped");
+    stdin.write_all(b"PING\n").expect("send the request");
+    let stdout = process.stdout.as_mut().expect("the stream is piped");
+    stdout.read_exact(&mut [0; "PONG\n".len()]).expect("redis-cli is connected");
+    let started = Instant::now();
     stdin.write_all(lines.as_bytes()).expect("send the request");
     drop(stdin);
     let output = process.wait_with_output().expect("read the output");

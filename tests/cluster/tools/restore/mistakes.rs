@@ -113,10 +113,12 @@ impl Operator {
             self.stop(nodes_in(rest)[0]);
             let line = rest.split_once("arakoon ").expect("there is a command").1;
             let line = line.replace("FILE", "cluster.toml");
-            eventually("recover asks for --yes", || {
-                self.run(&line).has(&["Add --yes"]).then_some(())
+            // The command changes nothing while a node that was just started is loading.
+            let steps = eventually("recover asks for --yes, and succeeds with it", || {
+                self.run(&line).has(&["Add --yes"]).then_some(())?;
+                Some(self.run(&format!("{line} --yes"))).filter(|it| !it.has(&["still loading"]))
             });
-            self.follow(&self.run(&format!("{line} --yes")).text);
+            self.follow(&steps.text);
         } else {
             for node in after("Start ").unwrap_or_else(|| panic!("unknown step: {step}")) {
                 let (name, file) = (format!("n{}", node + 1), self.cluster.file().to_owned());
