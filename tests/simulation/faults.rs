@@ -63,6 +63,7 @@ impl World {
                 }
                 let (row, bit) = (self.rng.usize(..1 << 20), self.rng.usize(..1 << 20));
                 self.machines[node].engine.damage(row, bit);
+                self.machines[node].was_ever_damaged = true;
             }
             Fault::CorruptLog => self.corrupt_log(node),
             Fault::Pause => {
@@ -279,6 +280,7 @@ impl World {
             false => disk.flip_bit(&segments[chosen], offset, bit),
         };
         self.machines[node].damaged |= done;
+        self.machines[node].was_ever_damaged |= done;
         self.note(node, "log corrupted", (offset, u64::from(bit)));
     }
 
@@ -347,7 +349,10 @@ impl World {
                         machine.journal = MemoryFile::new();
                     }
                 }
-                1 => machine.engine.damage(row, bit),
+                1 => {
+                    machine.engine.damage(row, bit);
+                    machine.was_ever_damaged = true;
+                }
                 _ => {}
             }
         }
@@ -437,7 +442,7 @@ impl World {
         let failed = self.process(node).and_then(|process| process.failed.take());
         if let Some(why) = failed {
             if !is_disk_failure(&why)
-                && !why.contains("damaged")
+                && !self.machines[node].explains(&why)
                 && !self.upgrades_after(node, &why)
             {
                 self.violate("storage", format!("n{} failed: {why}", node + 1));
@@ -466,8 +471,8 @@ impl World {
             let durable = process.driver.replica().durable();
             let view_held = !process.snapshot_jobs.is_empty();
             if !view_held && let Err(error) = process.store.close(durable.0) {
-                let damaged = error.to_string().contains("damaged");
-                if !damaged {
+                let is_explained = self.machines[node].explains(&error.to_string());
+                if !is_explained {
                     self.violate(
                         "storage",
                         format!("n{} failed to close its store: {error}", node + 1),

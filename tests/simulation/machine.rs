@@ -126,6 +126,8 @@ pub struct Machine {
     /// The Paxos state that would survive a power cut.
     pub durable: DurableState,
     pub damaged: bool,
+    /// Whether a fault has ever changed the bytes of the log or the store.
+    pub was_ever_damaged: bool,
     /// Whether the node has lost its snapshots, which may prevent it from starting.
     pub lost_snapshots: bool,
     /// The highest cluster version that the installed binary supports.
@@ -220,6 +222,7 @@ impl Machine {
             incarnation_floor: Incarnation(0),
             durable: DurableState::default(),
             damaged: false,
+            was_ever_damaged: false,
             lost_snapshots: false,
             version: CLUSTER_VERSION,
             users_marker: Arc::default(),
@@ -241,6 +244,11 @@ impl Machine {
 
     pub fn wall_ms(&self, true_us: u64) -> u64 {
         (WALL_START_MS + true_us / 1000).saturating_add_signed(self.wall_offset_ms)
+    }
+
+    /// Returns whether `error` reports damage that a fault may have caused. Other damage is a bug.
+    pub fn explains(&self, error: &str) -> bool {
+        self.was_ever_damaged && error.contains("damaged")
     }
 
     /// Returns whether the node is admitted, and will still be after a restart.

@@ -342,8 +342,8 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::RemovedSizeEstimated => crate::eviction::plan(seed),
         Bug::OverwrittenPageLeaks => crate::mixed::plan_with(seed, &[Feature::LongStrings]),
         Bug::ScriptSlotsOutliveLeadership => {
-            plan.think_us = 3_000;
-            plan.only(&[(Fault::Partition, 1.0)])
+            (plan.clients, plan.think_us, plan.faults_us) = (8, 3_000, 10_000_000);
+            Plan { member_count: 3, zones: Vec::new(), ..plan }.only(&[(Fault::HandOver, 2.0)])
         }
         Bug::RollbackKeepsMessages => crate::mixed::plan_with(seed, &[Feature::Publish]),
         Bug::OnceStoresOutOfMemory => {
