@@ -48,11 +48,6 @@ pub trait Disk: Send + Sync {
     }
     /// Removes a file. Durable only after [`Disk::sync_directory`].
     fn remove(&self, path: &Path) -> io::Result<()>;
-    /// Works like [`Disk::remove`] for a large file. Its space is freed in the background, which
-    /// delays other syncs less.
-    fn remove_gradually(&self, path: &Path) -> io::Result<()> {
-        self.remove(path)
-    }
     /// Returns the sorted names of the files in a directory, or nothing if it does not exist.
     fn list(&self, directory: &Path) -> io::Result<Vec<String>>;
     /// Creates a directory and its parents, durably.

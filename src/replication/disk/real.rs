@@ -3,7 +3,7 @@
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io;
 use std::os::fd::AsRawFd;
-use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
@@ -13,9 +13,6 @@ use super::{BLOCK_BYTES, Disk, DiskFile, Open, write_zeros};
 
 /// The `statfs` magic numbers of btrfs, ZFS and bcachefs.
 const COPY_ON_WRITE: [u32; 3] = [0x9123_683e, 0x2fc1_2fc1, 0xca45_1a4e];
-
-/// A file that is removed gradually shrinks by this much at a time.
-const TRUNCATED_BYTES: u64 = 16 << 20;
 
 /// The machine's real file system. Only their owner may use the files and directories that it creates.
 #[derive(Clone, Copy, Debug, Default)]
@@ -35,14 +32,6 @@ impl Disk for RealDisk {
             }
         }
         let file = options.open(path)?;
-        // The lock keeps `remove_gradually` from truncating a file that is being read. If that has
-        // begun, the file has no name any more. Where locks fail, it truncates nothing.
-        if how == Open::Read {
-            let _ = file.try_lock_shared();
-            if file.metadata()?.nlink() == 0 {
-                return Err(io::ErrorKind::NotFound.into());
-            }
-        }
         Ok(Arc::new(RealFile { file, direct: OnceLock::new() }))
     }
 
@@ -56,19 +45,6 @@ impl Disk for RealDisk {
 
     fn remove(&self, path: &Path) -> io::Result<()> {
         fs::remove_file(path)
-    }
-
-    fn remove_gradually(&self, path: &Path) -> io::Result<()> {
-        let file = OpenOptions::new().write(true).open(path);
-        fs::remove_file(path)?;
-        // Closing the file frees the rest, so an error of these steps changes nothing.
-        if let Ok(file) = file
-            && may_truncate(&file)
-        {
-            let thread = std::thread::Builder::new().name("remove".to_owned());
-            let _ = thread.spawn(move || truncate_in_steps(&file));
-        }
-        Ok(())
     }
 
     fn list(&self, directory: &Path) -> io::Result<Vec<String>> {
@@ -109,21 +85,6 @@ impl Disk for RealDisk {
         let stat = rustix::fs::statvfs(directory)?;
         Ok(stat.f_bavail * stat.f_frsize)
     }
-}
-
-/// Returns whether a removed file is large, and has neither another name nor a reader.
-fn may_truncate(file: &File) -> bool {
-    file.try_lock().is_ok()
-        && file.metadata().is_ok_and(|it| it.nlink() == 0 && it.len() >= 2 * TRUNCATED_BYTES)
-}
-
-/// Frees most of a file. Freeing all of it at once would be one long transaction of the file system's
-/// journal, which every sync waits for.
-fn truncate_in_steps(file: &File) -> io::Result<()> {
-    (1..file.metadata()?.len() / TRUNCATED_BYTES).rev().try_for_each(|left| {
-        file.set_len(left * TRUNCATED_BYTES)?;
-        file.sync_data()
-    })
 }
 
 /// An open file, with a second descriptor for direct I/O.
@@ -242,35 +203,5 @@ mod tests {
         let again = RealDisk.open(&renamed, Open::Read).expect("opens");
         assert_eq!(again.read_at(&mut read, 0).expect("is read"), 3 * block + 7);
         assert_eq!(read[..block], buffer[first..first + block]);
-    }
-}
-
-#[test]
-fn only_a_file_without_a_reader_or_another_name_is_truncated() {
-    let directory = tempfile::tempdir().expect("create a directory");
-    let (path, other) = (directory.path().join("file"), directory.path().join("other"));
-    let create = || {
-        let file = File::create_new(&path).expect("create the file");
-        file.set_len(4 * TRUNCATED_BYTES).expect("extend the file");
-        file
-    };
-    let file = create();
-    let reader = RealDisk.open(&path, Open::Read).expect("open the file");
-    RealDisk.remove(&path).expect("remove the file");
-    assert!(!may_truncate(&file), "it has a reader");
-    drop(reader);
-
-    let file = create();
-    RealDisk.link(&path, &other).expect("link the file");
-    RealDisk.remove(&path).expect("remove the file");
-    assert!(!may_truncate(&file), "it has another name");
-
-    let file = create();
-    RealDisk.remove_gradually(&path).expect("remove the file");
-    assert!(!path.exists());
-    let deadline = std::time::Instant::now() + std::time::Duration::from_secs(60);
-    while file.metadata().expect("inspect the file").len() > TRUNCATED_BYTES {
-        assert!(std::time::Instant::now() < deadline, "the file was not truncated");
-        std::thread::yield_now();
     }
 }

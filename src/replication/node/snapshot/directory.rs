@@ -335,7 +335,7 @@ impl SnapshotDirectory {
         snapshots.sort_by_key(|snapshot| snapshot.name.index);
         while snapshots.len() > 2 {
             let oldest = self.path(snapshots.remove(0).name.index);
-            unless_missing(self.disk.remove_gradually(&oldest), &oldest)?;
+            self.remove_if_there(&oldest)?;
         }
         Ok(info)
     }
@@ -500,14 +500,10 @@ impl SnapshotDirectory {
     }
 
     pub(super) fn remove_if_there(&self, path: &Path) -> Result<(), SnapshotFileError> {
-        unless_missing(self.disk.remove(path), path)
-    }
-}
-
-fn unless_missing(removed: io::Result<()>, path: &Path) -> Result<(), SnapshotFileError> {
-    match removed {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(io_at(path)(error)),
-        _ => Ok(()),
+        match self.disk.remove(path) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(io_at(path)(error)),
+            _ => Ok(()),
+        }
     }
 }
 
