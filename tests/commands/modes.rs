@@ -1,7 +1,8 @@
 //! Sends a command in every way that a client can, and compares the results.
 //!
 //! The golden scripts supply the commands and the data. Each mode runs on a copy of the node, and must give
-//! the reply and the keys that the command gives alone.
+//! the reply and the keys that the command gives alone. If the reply depends on the connection, on the
+//! place in the log or on chance, it must be of the same type.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -24,6 +25,38 @@ const ROWS_MAX: usize = 1500;
 const NEUTRAL: &str = "DEL modes";
 /// How the refusals of AK.ONCE begin, which treats every script as a write.
 const REFUSALS_OF_ONCE: [&str; 2] = ["-ERR AK.ONCE cannot run", "-IMPORTING"];
+/// How the replies begin with which scripts refuse commands of the node, and the proxy those for discovery.
+const REFUSALS_OF_NODE_COMMANDS: [&str; 3] = [
+    "-ERR This Redis command is not allowed from script",
+    "-ERR This instance has cluster support disabled",
+    "-ERR unknown command 'sentinel'",
+];
+/// The commands that change how a connection replies to the later ones. The modes consist of them.
+const FRAMING: [&str; 12] = [
+    "multi",
+    "exec",
+    "discard",
+    "watch",
+    "ak.once",
+    "hello",
+    "reset",
+    "quit",
+    "monitor",
+    "client reply",
+    "client pause",
+    "ak.export",
+];
+/// The commands that the proxy never sends again. They get UNCERTAIN if their reply is lost.
+const SENT_ONCE: [&str; 8] = [
+    "shutdown",
+    "failover",
+    "debug",
+    "client kill",
+    "client unblock",
+    "script kill",
+    "function kill",
+    "ak.member",
+];
 /// Words in a command whose result depends on its place in the log, or on chance.
 const UNREPEATABLE: [&str; 9] = [
     "ak.",
@@ -197,26 +230,39 @@ fn essence(reply: &Reply, mode: Mode) -> String {
     }
 }
 
+fn begins_with(text: &str, beginnings: &[&str]) -> bool {
+    beginnings.iter().any(|it| text.starts_with(it))
+}
+
+/// Returns the type of a reply, as far as it is the same in all modes.
+fn type_of(reply: &Reply, mode: Mode) -> String {
+    match reply {
+        Reply::Error(_) => essence(reply, mode).split(' ').take(1).collect(),
+        Reply::NullArray => type_of(&Reply::Null, mode),
+        _ => format!("{:?}", std::mem::discriminant(reply)),
+    }
+}
+
 /// Runs a command in all modes on copies of `node`. Returns the number of runs, and adds each
 /// difference to `differences`.
 pub fn compare(node: &OneNode, db: &Bytes, args: &[Bytes], differences: &mut Vec<String>) -> usize {
     let line = String::from_utf8_lossy(&args.join(&b' ')).to_lowercase();
-    let is_data =
-        |spec: &&Spec| !matches!(spec.kind, Kind::Connection(_)) && spec.check_arity(args).is_ok();
-    let Some(spec) = table::find_call(args).filter(is_data) else { return 0 };
-    // Each call of a scan gets another cursor.
-    if spec.does(Behaviour::HasCursor) {
-        return 0;
-    }
-    if UNREPEATABLE.iter().any(|word| line.contains(word)) || node.0.lock().rows.count() > ROWS_MAX
-    {
-        return 0;
-    }
-    let mut alone = Fork::of(node, db);
-    let Some(mut replies) = alone.send(vec![Request { arguments: args.to_vec() }]) else {
+    let Some(spec) = table::find_call(args).filter(|spec| spec.check_arity(args).is_ok()) else {
         return 0;
     };
-    let (expected, expected_keys) = (replies.pop().expect("a reply"), alone.keys(spec, args));
+    let is_framing = spec.changes_subscriptions() || begins_with(&line, &FRAMING);
+    if is_framing || node.0.lock().rows.count() > ROWS_MAX {
+        return 0;
+    }
+    // Each call of a scan gets another cursor.
+    let is_repeatable = !matches!(spec.kind, Kind::Connection(_))
+        && !spec.does(Behaviour::HasCursor)
+        && !UNREPEATABLE.iter().any(|word| line.contains(word));
+    let mut alone = Fork::of(node, db);
+    let replies = alone.send(vec![Request { arguments: args.to_vec() }]);
+    // A command that waits or ends the node has no reply.
+    let Some(expected) = replies.and_then(|mut replies| replies.pop()) else { return 0 };
+    let expected_keys = alone.keys(spec, args);
     let modes = [
         Some(Mode::Pipelined),
         Some(Mode::Transaction).filter(|_| !spec.has(Flag::NoMulti)),
@@ -227,19 +273,50 @@ pub fn compare(node: &OneNode, db: &Bytes, args: &[Bytes], differences: &mut Vec
     for mode in modes.into_iter().flatten().chain((1..).map(Mode::Proxy)) {
         let mut fork = Fork::of(node, db);
         let Some(reply) = fork.run(mode, args) else { break };
-        let [found, wanted] = [&reply, &expected].map(|reply| essence(reply, mode));
-        if mode == Mode::Once && REFUSALS_OF_ONCE.iter().any(|it| found.starts_with(it)) {
+        let shown = text::of(&reply);
+        let is_expected = match mode {
+            Mode::Once => begins_with(&shown, &REFUSALS_OF_ONCE),
+            Mode::Proxy(_) if shown.starts_with("-UNCERTAIN") => begins_with(&line, &SENT_ONCE),
+            _ => !is_repeatable && begins_with(&shown, &REFUSALS_OF_NODE_COMMANDS),
+        };
+        if is_expected {
             continue;
         }
+        let summary = if is_repeatable { essence } else { type_of };
+        let [found, wanted] = [&reply, &expected].map(|reply| summary(reply, mode));
         if found != wanted {
             let [found, wanted] = [&reply, &expected].map(text::of);
             differences.push(format!(
                 "{mode:?}: {line:.150}\n  gives {found:.200}\n  alone {wanted:.200}"
             ));
-        } else if fork.keys(spec, args) != expected_keys {
+        } else if is_repeatable && fork.keys(spec, args) != expected_keys {
             differences.push(format!("{mode:?}: {line:.150}\n  leaves other keys"));
         }
         runs += 1;
     }
     runs
+}
+
+#[test]
+fn at_version_3_a_cut_connection_never_reports_a_script_that_lacked_answers_as_run() {
+    let node = OneNode::new(1_000_000);
+    node.set_version(3);
+    let script = || request("EVAL return({redis.call('incr','n'),#redis.call('info','cpu')}) 0");
+    for requests in [
+        vec![script()],
+        vec![with("AK.ONCE id", &script().arguments)],
+        vec![request("MULTI"), script(), request("EXEC")],
+    ] {
+        for cut_at in 1.. {
+            let mut fork = Fork::of(&node, &"0".into());
+            let (replies, was_cut) = fork.send_by_proxy(requests.clone(), cut_at);
+            let reply = text::of(replies.last().expect("a reply"));
+            let has_run = fork.send(vec![request("EXISTS n")]) == Some(vec![Reply::Integer(1)]);
+            let says_so = !reply.starts_with("-ERR nothing was changed");
+            assert_eq!(says_so, has_run, "cut at step {cut_at}: {reply}");
+            if !was_cut {
+                break;
+            }
+        }
+    }
 }

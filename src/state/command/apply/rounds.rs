@@ -12,6 +12,7 @@ use bytes::{Buf, BufMut, Bytes};
 use resp::Reply;
 
 use super::decoding::NextItem;
+use super::legacy::version_3;
 use super::{ApplyError, Applying, Ending, NotRun};
 use crate::command::stored_reply::{put_reply, take_reply};
 use crate::keyspace::Round;
@@ -46,7 +47,7 @@ impl RecordedItem {
                     rest.advance(1);
                     None
                 }
-                _ => Some(take_reply(&mut rest)?),
+                _ => Some(version_3::reply_for_client(take_reply(&mut rest)?)),
             };
             all.push(RecordedItem { context, time_ms, reply });
         }

@@ -20,10 +20,18 @@ impl Applying<'_> {
 /// Replaces the ending of an item whose reply is such a record, which no client may see.
 pub fn hide_record(ending: Ending) -> Ending {
     match ending {
-        Ending::Applied(Reply::Push(_)) => Ending::RolledBack(Reply::error(
-            "ERR nothing was changed: this script needs cluster version 4 to call INFO or PUBSUB here; \
-             upgrade all nodes and send AK.UPGRADE",
-        )),
+        Ending::Applied(record @ Reply::Push(_)) => Ending::RolledBack(reply_for_client(record)),
         other => other,
+    }
+}
+
+/// Returns a stored reply, or an error in place of such a record.
+pub fn reply_for_client(stored: Reply) -> Reply {
+    match stored {
+        Reply::Push(_) => Reply::error(
+            "ERR nothing was changed: this script needs cluster version 4 to call INFO or PUBSUB here; \
+             upgrade all nodes, send AK.UPGRADE, and take a new id if you use AK.ONCE",
+        ),
+        reply => reply,
     }
 }
