@@ -82,3 +82,21 @@ fn a_new_leader_overwrites_the_slots() {
     leader.run(&[2, 2, 1, 1]);
     assert!(leader.run(&[1, 2]) < 200);
 }
+
+#[test]
+fn script_flush_empties_the_slots_of_all_leaders_except_those_of_its_own_entry() {
+    let mut leader = Leader::new();
+    leader.run(&[1, 2]);
+    let rows = leader.rows.count();
+    leader.run(&[1, 2, 3, 3, 4, 4]);
+    leader.slots = ScriptSlots::default();
+    leader.run(&[4, 4, 2, 2]);
+
+    let mut flush = BytesMut::new();
+    batch::encode_command(&mut flush, 0, &["SCRIPT", "FLUSH"].map(Bytes::from));
+    let flush = flush.freeze();
+    leader.slots.shorten(&flush, &find_scripts(&flush, 1), &mut Vec::new());
+    leader.run(&[2, 2]);
+    assert_eq!(leader.rows.count(), rows + 1);
+    leader.run(&[4, 4, 2, 2]);
+}

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use super::refusal::Refusal;
 use super::tracking::TrackingClients;
 use crate::command::apply::ItemOutcome;
-use crate::command::script_slots::ScriptText;
+use crate::command::script_slots::ScriptUse;
 
 /// The result of applying the commands that one client submitted together.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -49,7 +49,7 @@ pub struct Submission {
     /// Which of the commands come from clients with CLIENT TRACKING.
     pub tracking_clients: TrackingClients,
     /// The scripts in `items` that the leader may replace by references.
-    pub scripts: Vec<ScriptText>,
+    pub scripts: Vec<ScriptUse>,
     /// The callback that receives the outcome of the commands.
     pub respond: Respond,
 }

@@ -196,7 +196,7 @@ pub struct ClientSubmission {
     pub charge: usize,
     /// Records which of the commands and transactions came from clients that use CLIENT TRACKING.
     pub tracking_clients: TrackingClients,
-    /// Whether any of the commands may run a script.
+    /// Whether any of the commands may run or flush scripts.
     pub has_scripts: bool,
 }
 

@@ -12,7 +12,7 @@ use super::round::CurrentRound;
 use super::transaction::layout::Layout;
 use crate::command::admission::{Admitted, NodePolicy};
 use crate::command::batch::{self, OnceMark, Watch};
-use crate::command::parse::command_bytes;
+use crate::command::parse::{command_bytes, is};
 use crate::command::scripting::questions::Question;
 use crate::command::size_estimate::ENTRY_ESTIMATE_MAX;
 use crate::command::spec::Behaviour;
@@ -213,6 +213,7 @@ impl Pipeline {
         if call.spec().does(Behaviour::LoadsFunctions) {
             self.function_load = Some(cx.shared.scripts.questions.begin_load());
         }
+        self.has_scripts |= call.spec().does(Behaviour::FlushesScripts);
         self.begin_item(cx, call.spec().level(call.args()), seed, estimate);
         self.mark_round(|| None);
         once.iter().for_each(|mark| batch::encode_once(&mut self.items, mark));
@@ -237,6 +238,7 @@ impl Pipeline {
         self.begin_item(cx, item.level, item.seed, item.estimate);
         self.mark_round(|| Some(layout.describe(cx.client.db())));
         item.once.iter().for_each(|mark| batch::encode_once(&mut self.items, mark));
+        let calls = calls.inspect(|(_, args)| self.has_scripts |= is(&args[0], "SCRIPT"));
         batch::encode_transaction(&mut self.items, item.watches, calls);
         self.pending.push(Pending::Transaction(layout, exec.stats_index()));
     }

@@ -3,10 +3,11 @@
 //! A session logs a script that was not loaded with SCRIPT LOAD as an EVAL with its whole text. When
 //! the leader builds an entry, it replaces a text that it has seen before by a reference to one of 256
 //! slots, and the first such entry stores the text in that slot. Each node puts the text back as it
-//! decodes the entry. Commands never see the slots, so rights and SCRIPT FLUSH do not concern them.
+//! decodes the entry. Commands never see the slots, so rights do not concern them. An entry with
+//! SCRIPT FLUSH empties the slots that it does not use.
 //!
-//! A reference cannot miss: an entry is applied only after all earlier entries of its leader, and a
-//! new leader assumes nothing about the slots.
+//! A reference always finds its script: an entry is applied only after all earlier entries of its
+//! leader, and a new leader assumes nothing about the slots.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Range, RangeInclusive};
@@ -25,6 +26,15 @@ const SLOTS: usize = 256;
 /// The scripts that were seen only once are forgotten when there are this many.
 const SEEN_MAX: usize = 4096;
 
+/// A command among encoded items that concerns the slots.
+#[derive(Clone, Debug)]
+pub enum ScriptUse {
+    /// It runs a script that may get a slot.
+    Run(ScriptText),
+    /// It is SCRIPT FLUSH.
+    Flush,
+}
+
 /// The text of a script among encoded items.
 #[derive(Clone, Debug)]
 pub struct ScriptText {
@@ -34,17 +44,19 @@ pub struct ScriptText {
     hash: u64,
 }
 
-/// Finds the scripts that may get a slot in `count` items that a session has encoded.
-pub fn find_scripts(items: &Bytes, count: u32) -> Vec<ScriptText> {
+/// Finds the commands that concern the slots in `count` items that a session has encoded.
+pub fn find_scripts(items: &Bytes, count: u32) -> Vec<ScriptUse> {
     let (mut decoder, mut found) = (Items::new(items.clone(), count), Vec::new());
     while let Ok(Some(mut item)) = decoder.next_item() {
         for call in item.calls_mut() {
-            if let Some(text) = call.args.get(1).filter(|text| TEXT_BYTES.contains(&text.len()))
-                && Resolved::find(&call.args)
-                    .is_some_and(|it| it.spec().does(Behaviour::RunsScript))
+            let Some(spec) = Resolved::find(&call.args).map(|it| it.spec()) else { continue };
+            if spec.does(Behaviour::FlushesScripts) {
+                found.push(ScriptUse::Flush);
+            } else if spec.does(Behaviour::RunsScript)
+                && let Some(text) = call.args.get(1).filter(|text| TEXT_BYTES.contains(&text.len()))
             {
                 let (range, hash) = (range_of_argument(items, text), xxh3_64(text));
-                found.push(ScriptText { range, text: text.clone(), hash });
+                found.push(ScriptUse::Run(ScriptText { range, text: text.clone(), hash }));
             }
         }
     }
@@ -59,8 +71,10 @@ pub struct ScriptSlots {
     seen: BTreeSet<u64>,
     /// The number of the entry that is being built.
     entry: u64,
-    /// The scripts that this entry must store.
+    /// The scripts that this entry must store. An empty text empties its slot.
     new: Vec<(u8, Bytes)>,
+    /// Whether this entry has SCRIPT FLUSH.
+    flushes: bool,
 }
 
 struct Slot {
@@ -72,10 +86,13 @@ struct Slot {
 
 impl ScriptSlots {
     /// Appends `items` to the pieces of an entry, with references in place of repeated `scripts`.
-    pub fn shorten(&mut self, items: &Bytes, scripts: &[ScriptText], pieces: &mut Vec<Bytes>) {
+    pub fn shorten(&mut self, items: &Bytes, scripts: &[ScriptUse], pieces: &mut Vec<Bytes>) {
         let mut done = 0;
         for script in scripts {
-            if let Some(reference) = self.reference_to(script) {
+            self.flushes |= matches!(script, ScriptUse::Flush);
+            if let ScriptUse::Run(script) = script
+                && let Some(reference) = self.reference_to(script)
+            {
                 pieces.extend([items.slice(done..script.range.start), reference]);
                 done = script.range.end;
             }
@@ -85,10 +102,19 @@ impl ScriptSlots {
 
     /// Completes the pieces of an entry, which the caller must then propose.
     pub fn finish_entry(&mut self, pieces: &mut Vec<Bytes>) {
+        let mut new = std::mem::take(&mut self.new);
+        if self.flushes {
+            // Earlier leaders may have filled any slot.
+            let is_used = |slot: &Slot| slot.used_in_entry == self.entry;
+            let is_unused =
+                |number: &u8| !self.slots.get(usize::from(*number)).is_some_and(is_used);
+            new.extend((0..=u8::MAX).filter(is_unused).map(|number| (number, Bytes::new())));
+            *self = ScriptSlots::default();
+        }
         self.entry += 1;
-        if !self.new.is_empty() {
+        if !new.is_empty() {
             let mut scripts = BytesMut::new();
-            encode_scripts(&mut scripts, &std::mem::take(&mut self.new));
+            encode_scripts(&mut scripts, &new);
             pieces.insert(0, scripts.freeze());
         }
     }

@@ -99,9 +99,13 @@ impl Keyspace<'_> {
         Ok(())
     }
 
-    /// Stores a script in a slot. That is free, because no item does it.
+    /// Stores a script in a slot, or empties the slot if the script is empty. That is free, because no
+    /// item does it.
     pub fn put_script_slot(&mut self, slot: u8, name: &[u8], script: &[u8]) {
-        self.rows.unmetered.put(&slot_row(slot), [name, script].concat().into());
+        match script {
+            [] => self.rows.unmetered.delete(&slot_row(slot)),
+            _ => self.rows.unmetered.put(&slot_row(slot), [name, script].concat().into()),
+        }
     }
 
     /// Returns the script in a slot, which must have this SHA-1. That is free, so an item has the
