@@ -18,8 +18,10 @@ pub fn check_variables() {
 
 fn is_unknown(name: &str) -> bool {
     let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+    // A comment has the name bare or in backticks.
+    let in_code = format!(r#"(["'${{]|export ){name}\b"#);
     let search =
-        Command::new("grep").args(["-rqwIF", name]).args(READERS).current_dir(root).status();
+        Command::new("grep").args(["-rqIE", &in_code]).args(READERS).current_dir(root).status();
     // Any other result means that the sources are not here.
     search.is_ok_and(|status| status.code() == Some(1))
 }
@@ -45,6 +47,7 @@ pub fn selected_seeds(count: u64) -> std::ops::Range<u64> {
 
 #[test]
 fn only_a_variable_that_no_code_names_is_unknown() {
+    // This comment does not make `ARAKOON_SEEDS_OF_NOTHING` known.
     let misspelled = ["ARAKOON", "SEEDS", "OF", "NOTHING"].join("_");
     assert_eq!([is_unknown("ARAKOON_SEEDS"), is_unknown(&misspelled)], [false, true]);
 }
