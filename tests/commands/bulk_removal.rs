@@ -178,3 +178,28 @@ fn pops_can_return_more_than_64_mib() {
     }
     client.verify();
 }
+
+#[test]
+fn lexicographic_bounds_select_the_same_members_in_cluster_versions_3_and_4() {
+    let mut random = fastrand::Rng::with_seed(1);
+    let mut name = move || -> Vec<u8> {
+        (0..random.usize(..9)).map(|_| [0, b'a', 0xff][random.usize(..3)]).collect()
+    };
+    let mut client = Client::new();
+    for (key, scores) in [("same", 1), ("mixed", 3)] {
+        let pairs = (0..3000).flat_map(|at| [format!("{}", at % scores).into_bytes(), name()]);
+        client.run_with(&format!("ZADD {key}"), &pairs.collect::<Vec<_>>());
+        let mut counts = std::collections::BTreeSet::new();
+        for round in 0..200 {
+            let bounds = [round & 1, round >> 1 & 1].map(|at| [&[b"[("[at]], &name()[..]].concat());
+            let [old, new] = [3, 4].map(|version| {
+                client.node.set_version(version);
+                client.run_with(&format!("ZRANGEBYLEX {key}"), &bounds)
+            });
+            assert_eq!(old, new, "{bounds:?}");
+            let Reply::Array(members) = new else { panic!("{new:?}") };
+            counts.insert(members.len());
+        }
+        assert!(counts.len() > 5, "the ranges hardly differ: {counts:?}");
+    }
+}

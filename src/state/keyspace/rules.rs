@@ -97,6 +97,8 @@ rules! {
     reuses_old_score: V2,
     /// Setting a score without a condition searches the member index once.
     searches_members_once: V4,
+    /// A lexicographic bound takes one search if all members have the same score.
+    seeks_lexicographic_bounds: V4,
     /// ZUNION and ZINTER add scores from the smallest input on, and treat NaN as Redis does.
     aggregates_scores_like_redis: V2,
     /// The distance between opposite points of the earth is a number instead of NaN.

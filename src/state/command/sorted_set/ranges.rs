@@ -299,18 +299,36 @@ impl<'a> Bounds<'a> {
                 set.below(low.score, !low.included)?..set.below(high.score, high.included)?
             }
             Bounds::Lex(low, high) => {
+                let score = common_score(set)?;
                 let before = |bound: LexBound, is_upper: bool| match bound {
                     LexBound::First => Ok(0),
                     LexBound::Last => Ok(count),
-                    LexBound::Member { member, included } => {
-                        members_before(set, member, included == is_upper)
-                    }
+                    LexBound::Member { member, included } => match (score, included == is_upper) {
+                        (Some(score), false) => set.rank(score, member),
+                        (Some(score), true) => set.rank(score, &[member, &[0]].concat()),
+                        (None, or_equal) => members_before(set, member, or_equal),
+                    },
                 };
                 before(low, false)?..before(high, true)?
             }
         };
         Ok(range.start.min(range.end)..range.end)
     }
+}
+
+/// Returns the score of all members, if they have the same one.
+fn common_score(set: &Elements) -> Result<Option<f64>, ReadError> {
+    if !set.view().rules().seeks_lexicographic_bounds {
+        return Ok(None);
+    }
+    let mut ends = [None; 2];
+    for (end, reverse) in ends.iter_mut().zip([false, true]) {
+        set.search_scored(0, reverse, &mut |_, score| {
+            *end = Some(score.to_bits());
+            Ok(false)
+        })?;
+    }
+    Ok(ends[0].filter(|_| ends[0] == ends[1]).map(f64::from_bits))
 }
 
 /// Returns the number of members that sort bytewise before `member`. If `or_equal` is true,
