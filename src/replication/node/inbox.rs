@@ -53,9 +53,14 @@ impl Inbox {
         }
     }
 
-    /// Waits until the driver has been woken since the last [`Inbox::take`]. Cancel safe.
+    /// Returns whether the driver has been woken since the last [`Inbox::take`].
+    pub fn is_woken(&self) -> bool {
+        self.state.lock().is_woken
+    }
+
+    /// Waits until [`Inbox::is_woken`]. Cancel safe.
     pub async fn wait(&self) {
-        while !self.state.lock().is_woken {
+        while !self.is_woken() {
             self.arrived.notified().await;
         }
     }

@@ -105,6 +105,11 @@ fn is_shown(title: &str, shown: Shown, asked: &[Bytes]) -> bool {
     implied || names(title)
 }
 
+/// Returns whether a requested section shows the memory or the processor time of the process.
+pub(in crate::server) fn shows_process(asked: &[Bytes]) -> bool {
+    ["Memory", "CPU", "Arakoon"].iter().any(|title| is_shown(title, Shown::Default, asked))
+}
+
 /// Returns the text of INFO. `asked` holds the names of the requested sections, and is empty for
 /// the default ones.
 pub(in crate::server) fn text(

@@ -255,7 +255,10 @@ pub fn info(cx: Context, sections: &[Bytes]) -> Reply {
         databases.and_then(|read| read.map_err(|error| cx.backend.store_failed(error)).ok());
     let loading =
         matches!(cx.check_serves_reads(), Err(ClientRefusal::Loading)) || databases.is_none();
-    let node = NodeInfo { loading, ..cx.backend.info_with_process() };
+    let node = match info::shows_process(sections) {
+        true => NodeInfo { loading, ..cx.backend.info_with_process() },
+        false => NodeInfo { loading, ..cx.backend.info() },
+    };
     let node = match cx.presented(node) {
         Ok(node) => node,
         Err(error) => return error,

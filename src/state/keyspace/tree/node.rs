@@ -30,7 +30,11 @@ impl Data {
     pub fn splice(&mut self, range: Range<usize>, new: &[u8]) {
         match self {
             Data::Shared(old) => {
-                *self = Data::Owned([&old[..range.start], new, &old[range.end..]].concat());
+                let mut bytes = Vec::with_capacity(old.len() - range.len() + new.len());
+                bytes.extend_from_slice(&old[..range.start]);
+                bytes.extend_from_slice(new);
+                bytes.extend_from_slice(&old[range.end..]);
+                *self = Data::Owned(bytes);
             }
             Data::Owned(bytes) => {
                 let (before, after) = (bytes.len(), range.start + new.len());
