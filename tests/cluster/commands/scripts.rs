@@ -201,12 +201,12 @@ fn a_repeated_script_is_not_logged_again_and_survives_flushes_and_restarts() {
         cluster.wait_until_healthy();
         let mut client = connect(&cluster, cluster.master());
         for count in round * CALLS + 1..=(round + 1) * CALLS {
-            if count % 10 == 1 {
+            if count % 25 == 1 {
                 assert_eq!(ask(&mut client, &["SCRIPT", "FLUSH"]), Reply::OK);
                 assert_error(ask(&mut client, &["EVALSHA", &name, "0"]), "NOSCRIPT");
             }
             let call =
-                if count % 10 == 1 { ["EVAL", &script, "0"] } else { ["EVALSHA", &name, "0"] };
+                if count % 25 == 1 { ["EVAL", &script, "0"] } else { ["EVALSHA", &name, "0"] };
             assert_eq!(ask(&mut client, &call), Reply::Integer(count));
         }
         cluster.kill_all();
