@@ -53,14 +53,9 @@ impl Inbox {
         }
     }
 
-    /// Returns whether the driver has been woken since the last [`Inbox::take`].
-    pub fn is_woken(&self) -> bool {
-        self.state.lock().is_woken
-    }
-
-    /// Waits until [`Inbox::is_woken`]. Cancel safe.
+    /// Waits until the driver has been woken since the last [`Inbox::take`]. Cancel safe.
     pub async fn wait(&self) {
-        while !self.is_woken() {
+        while !self.state.lock().is_woken {
             self.arrived.notified().await;
         }
     }

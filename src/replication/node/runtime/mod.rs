@@ -318,11 +318,8 @@ async fn drive(
         if driver.stopped() {
             return Ended::Stopped;
         }
-        // The peer connections share this thread. They also run while the driver waits below, and
-        // yielding costs a system call.
-        if inbox.is_woken() {
-            tokio::task::yield_now().await;
-        }
+        // Yield, so that the peer connections, which share this thread, can run.
+        tokio::task::yield_now().await;
         tokio::select! {
             biased;
             () = inbox.wait() => {}
