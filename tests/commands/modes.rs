@@ -25,13 +25,14 @@ const ROWS_MAX: usize = 1500;
 const NEUTRAL: &str = "DEL modes";
 /// How the refusals of AK.ONCE begin, which treats every script as a write.
 const REFUSALS_OF_ONCE: [&str; 2] = ["-ERR AK.ONCE cannot run", "-IMPORTING"];
-/// How the replies begin with which scripts refuse commands of the node, and the proxy those for discovery.
+/// The beginnings of expected errors: scripts refuse administrative commands, and the proxy refuses
+/// CLUSTER and SENTINEL.
 const REFUSALS_OF_NODE_COMMANDS: [&str; 3] = [
     "-ERR This Redis command is not allowed from script",
     "-ERR This instance has cluster support disabled",
     "-ERR unknown command 'sentinel'",
 ];
-/// The commands that change how a connection replies to the later ones. The modes consist of them.
+/// The commands that change how a connection handles later commands. They cannot be wrapped in a mode.
 const FRAMING: [&str; 12] = [
     "multi",
     "exec",
