@@ -60,29 +60,39 @@ impl Feature {
         Feature::Divergence,
     ];
 
+    /// The features whose clients write data of their own, and check it.
+    pub const DATA: [Feature; 7] = [
+        Feature::Retries,
+        Feature::Json,
+        Feature::Collections,
+        Feature::LongStrings,
+        Feature::Publish,
+        Feature::Search,
+        Feature::Eviction,
+    ];
+
     /// Returns whether one run may have both features.
     pub fn goes_with(self, other: Feature) -> bool {
         self == other || !self.excludes(other) && !other.excludes(self)
     }
 
     fn excludes(self, other: Feature) -> bool {
+        let is_data = Feature::DATA.contains(&other);
         match self {
-            // No other client logs in.
-            Feature::Users => other != Feature::Upgrade,
+            // The usual clients, the proxy and the tools do not log in.
+            Feature::Users => !is_data && other != Feature::Upgrade,
             // An open import refuses all other writes.
             Feature::Import => true,
-            // The old program lacks the commands of the others.
-            Feature::Upgrade => {
-                !matches!(other, Feature::Clients | Feature::Users | Feature::Backup)
-            }
+            // The simulated connections between versions know only the first members, and no proxy.
+            Feature::Upgrade => matches!(other, Feature::Members | Feature::Proxy),
             // The simulated backup knows only the first members.
             Feature::Backup => other == Feature::Members,
-            // A recovery makes a new cluster, and the other scripts decide when the faults end.
-            Feature::Disaster
-            | Feature::RollingRestart
-            | Feature::PartialFailures
-            | Feature::FullDisks
-            | Feature::Divergence => other != Feature::Clients,
+            // A recovery may lose acknowledged writes, and a divergence is damage on purpose.
+            Feature::Disaster | Feature::Divergence => other != Feature::Clients,
+            // These scripts choose all faults themselves.
+            Feature::RollingRestart | Feature::PartialFailures | Feature::FullDisks => {
+                !is_data && other != Feature::Clients
+            }
             _ => false,
         }
     }

@@ -41,13 +41,31 @@ pub struct Link {
     pub replies: Vec<Reply>,
     /// The number of requests that were last sent with [`Link::send`], and when they time out.
     in_flight: (usize, u64),
+    login: Login,
+}
+
+/// The state of the login that precedes a link's own requests.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Login {
+    Sent,
+    Done,
+    /// The link shows no replies, so its requests time out.
+    Refused,
 }
 
 impl Link {
     pub fn new(connection: usize) -> Link {
         let decoder = ReplyDecoder::new(1 << 20, 1 << 20);
         let (buffer, replies) = Default::default();
-        Link { connection, taken: 0, buffer, decoder, replies, in_flight: (0, 0) }
+        Link {
+            connection,
+            taken: 0,
+            buffer,
+            decoder,
+            replies,
+            in_flight: (0, 0),
+            login: Login::Done,
+        }
     }
 
     /// Sends a pipeline. The one before it must have had its replies.
@@ -77,18 +95,28 @@ impl Link {
         self.buffer.extend_from_slice(&received[self.taken..]);
         self.taken = received.len();
         while let Some(reply) = self.decoder.decode(&mut self.buffer).expect("replies are valid") {
-            self.replies.push(reply);
+            match self.login {
+                Login::Sent if reply == Reply::OK => self.login = Login::Done,
+                Login::Sent | Login::Refused => self.login = Login::Refused,
+                Login::Done => self.replies.push(reply),
+            }
         }
     }
 }
 
 impl World {
-    /// Connects to a node, or in half of the cases to the proxy if the run has one.
+    /// Connects to a node, or in half of the cases to the proxy if the run has one. Logs in if the
+    /// run has users.
     pub fn link_to(&mut self, node: usize) -> Link {
-        Link::new(match self.plan.has(Feature::Proxy) && self.rng.bool() {
+        let mut link = Link::new(match self.plan.has(Feature::Proxy) && self.rng.bool() {
             true => self.connect_to_proxy(None),
             false => self.connect(None, node),
-        })
+        });
+        if self.plan.has(Feature::Users) {
+            link.send(self, &[crate::users::default_login()], 0);
+            link.login = Login::Sent;
+        }
+        link
     }
 
     pub fn link_to_master(&mut self) -> Option<Link> {

@@ -24,6 +24,7 @@ mod mixed;
 mod models;
 mod node_work;
 mod object_store;
+mod operated;
 mod outcomes;
 mod panics;
 mod partial_failures;

@@ -81,9 +81,10 @@ fn features_work_together() {
 
 #[test]
 fn exactly_the_allowed_pairs_of_features_occur() {
-    let scenarios: [fn(u64) -> Plan; 9] = [
+    let scenarios: [fn(u64) -> Plan; 10] = [
         Plan::new,
         plan,
+        crate::operated::plan,
         crate::backup::plan,
         crate::users::plan,
         crate::import::plan,
@@ -93,7 +94,7 @@ fn exactly_the_allowed_pairs_of_features_occur() {
         crate::divergence::plan,
     ];
     let mut pairs = BTreeSet::new();
-    for Plan { features, .. } in scenarios.into_iter().flat_map(|plan| (0..30).map(plan)) {
+    for Plan { features, .. } in scenarios.into_iter().flat_map(|plan| (0..200).map(plan)) {
         pairs.extend(features.iter().flat_map(|one| features.iter().map(|other| (*one, *other))));
     }
     for (one, other) in Feature::ALL.into_iter().flat_map(|one| Feature::ALL.map(|it| (one, it))) {

@@ -175,6 +175,8 @@ pub struct Plan {
     /// How long all nodes must have supported a higher cluster version before the cluster upgrades
     /// to it.
     pub raise_after_us: u64,
+    /// The highest cluster version of the old binary, in a run with [`Feature::Upgrade`].
+    pub oldest_version: u16,
     pub panics: Panics,
     /// How the first users are created, in a run with [`Feature::Users`].
     pub users: Option<FirstUsers>,
@@ -247,6 +249,7 @@ impl Plan {
             ingests: true,
             spills: rng.u8(..4) == 0,
             raise_after_us: if seed % 21 == 6 { 2_000_000 } else { 0 },
+            oldest_version: arakoon::keyspace::V1,
             // Inject no panics into runs that test an upgrade or disaster recovery. The old release
             // crashes on a panicking command, and `arakoon recover` refuses to continue after one.
             panics: if matches!(seed % 7, 3 | 6) { Panics::Nowhere } else { Panics::of_seed(seed) },

@@ -61,6 +61,7 @@ impl World {
             (0..count).for_each(|node| self.crash(node, false));
             self.await_all_ready();
         }
+        self.plan.faults_us = self.plan.faults_us.min(self.now_us);
     }
 
     fn take_down(&mut self, node: usize) {

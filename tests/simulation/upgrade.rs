@@ -21,13 +21,11 @@ use crate::machine::Machine;
 use crate::plan::Plan;
 use crate::world::{Event, World};
 
-/// The highest cluster version that the old binary supports.
-const OLD: u16 = V1;
 /// The text that ends every error about a binary being too old for its data.
 const TOO_OLD: &str = "upgrade this node";
 /// The database for [`PROBE`]. The simulated clients do not use it.
 const PROBE_DATABASE: u8 = 9;
-/// A script that calls a command which the old binary does not have, and stores the resulting
+/// A script that calls a command which version 1 does not have, and stores the resulting
 /// error.
 const PROBE: &str = "return redis.call('set', 'probe', redis.pcall('ak.upgrade').err)";
 
@@ -37,16 +35,16 @@ pub struct Upgrade {
     peers: Vec<PeerVersions>,
     /// The open connections, by receiver and sender.
     links: Vec<Vec<Option<CountedVersion>>>,
-    /// The payloads of the log entries that have proposed a cluster version above [`OLD`].
+    /// The payloads of the log entries that have proposed a cluster version above the old binary's.
     raises: BTreeSet<Bytes>,
 }
 
 /// Returns the payload of a log entry if the entry raises the cluster version above that of the old
 /// binary.
-fn raise_in(entry: &Entry) -> Option<&Bytes> {
+fn raise_in(entry: &Entry, old: u16) -> Option<&Bytes> {
     let Value::Batch(bytes) = &entry.value else { return None };
     let first = Batch::open(bytes).ok()?.next_item().ok()??;
-    matches!(first, Item::Cluster(record) if record.version > OLD).then_some(bytes)
+    matches!(first, Item::Cluster(record) if record.version > old).then_some(bytes)
 }
 
 /// Returns the cluster version that a machine's process has applied.
@@ -59,7 +57,7 @@ impl World {
     /// Installs the old binary on every machine.
     pub fn begin_upgrade(&mut self) {
         let member_count = 0..self.plan.member_count;
-        self.machines.iter_mut().for_each(|machine| machine.version = OLD);
+        self.machines.iter_mut().for_each(|machine| machine.version = self.plan.oldest_version);
         self.upgrade = Some(Upgrade {
             peers: member_count.clone().map(|_| PeerVersions::new(member_count.len())).collect(),
             links: member_count
@@ -83,16 +81,19 @@ impl World {
         match self.rng.u8(..12) {
             0 => self.install_program(node, CLUSTER_VERSION),
             1 | 2 => {
-                let old = self.machines.iter().position(|machine| machine.version == OLD);
+                let old = self
+                    .machines
+                    .iter()
+                    .position(|machine| machine.version == self.plan.oldest_version);
                 self.install_program(old.unwrap_or(node), CLUSTER_VERSION);
             }
-            3 if may_roll_back => self.install_program(node, OLD),
+            3 if may_roll_back => self.install_program(node, self.plan.oldest_version),
             // Replace the machine with an empty one that runs the old binary. If the cluster
             // version has already been raised, this simulates an operator's mistake.
             4 if self.may_lose(node) => {
                 self.crash(node, false);
                 self.machines[node].wipe();
-                self.machines[node].version = OLD;
+                self.machines[node].version = self.plan.oldest_version;
             }
             5 => self.input(node, Input::RaiseVersion(CLUSTER_VERSION)),
             _ => self.submit_probe(node),
@@ -110,7 +111,7 @@ impl World {
 
     fn submit_probe(&mut self, node: usize) {
         let machine = &self.machines[node];
-        if cluster_version(machine) < V1 {
+        if cluster_version(machine) < V1 || self.plan.oldest_version > V1 {
             return;
         }
         let mut items = BytesMut::new();
@@ -172,15 +173,16 @@ impl World {
     /// If `node` runs the old binary and `entry` raises the cluster version, returns the error with
     /// which the node stops.
     pub fn too_old_for(&self, node: usize, entry: &Entry) -> Option<String> {
-        (self.machines[node].version == OLD && raise_in(entry).is_some())
-            .then(|| TOO_OLD.to_owned())
+        (self.machines[node].version == self.plan.oldest_version
+            && raise_in(entry, self.plan.oldest_version).is_some())
+        .then(|| TOO_OLD.to_owned())
     }
 
     /// Upgrades the binary of `node` if `error` says that the binary is too old. Returns whether it
     /// was upgraded.
     pub fn upgrades_after(&mut self, node: usize, error: &str) -> bool {
         let machine = &mut self.machines[node];
-        let is_too_old = machine.version == OLD && error.contains(TOO_OLD);
+        let is_too_old = machine.version == self.plan.oldest_version && error.contains(TOO_OLD);
         if is_too_old {
             machine.version = CLUSTER_VERSION;
         }
@@ -191,9 +193,12 @@ impl World {
     /// binary.
     pub fn check_raises(&mut self, saves: &[Save]) {
         let Some(upgrade) = &mut self.upgrade else { return };
-        let raises = saves.iter().flat_map(|save| &save.entries).filter_map(raise_in);
+        let raises = saves
+            .iter()
+            .flat_map(|save| &save.entries)
+            .filter_map(|it| raise_in(it, self.plan.oldest_version));
         let proposed = raises.filter(|batch| upgrade.raises.insert((*batch).clone())).count();
-        let old = self.machines.iter().find(|machine| machine.version == OLD);
+        let old = self.machines.iter().find(|machine| machine.version == self.plan.oldest_version);
         if let Some(old) = old.filter(|_| proposed > 0) {
             let what = format!("a raise was proposed while n{} has the old program", old.node + 1);
             self.violate("version gate", what);
@@ -216,7 +221,7 @@ impl World {
             () if version > machine.version => {
                 format!("the old program has a state of version {version}")
             }
-            () if version > OLD => return,
+            () if version > self.plan.oldest_version => return,
             () => match probe().filter(|error| !error.contains("Unknown Redis command")) {
                 Some(error) => format!("a script got {error:?} from a command that is too new"),
                 None => return,
@@ -239,7 +244,7 @@ fn an_old_program_refuses_a_newer_store_and_a_newer_snapshot() {
     world.crash(0, false);
     let World { machines, plan, now_us, .. } = &mut world;
     let machine = &mut machines[0];
-    machine.version = OLD;
+    machine.version = plan.oldest_version;
     let started = machine.start(plan, Incarnation(1), 0, *now_us);
     assert!(matches!(started, Err(StartError::Newer { .. })), "{started:?}");
     machine.engine = MemoryEngine::new();

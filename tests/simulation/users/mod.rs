@@ -24,6 +24,7 @@ use self::journals::Outcome;
 pub use self::journals::read_list;
 use self::revoked::Revoked;
 use crate::features::{Feature, FeatureTest, Next};
+use crate::link::{Request, words};
 use crate::panics::Panics;
 use crate::plan::{Fault, Plan};
 use crate::runner::run_seeds;
@@ -82,6 +83,11 @@ pub fn plan(seed: u64) -> Plan {
 /// Returns the rules of a restricted user that may use its journal.
 fn rules_of(user: &str) -> String {
     format!("reset on >{SECRET}-{user} +@all -@admin ~free:* ~journal:{user}")
+}
+
+/// Returns the request with which the clients of other features log in.
+pub fn default_login() -> Request {
+    words(&format!("AUTH {SECRET}-default"))
 }
 
 /// Returns the users in the config of every node.
