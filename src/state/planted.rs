@@ -38,6 +38,14 @@ pub enum Bug {
     /// The leader measures its lease from when a heartbeat's reply arrives instead of from when the
     /// heartbeat was sent.
     LeaseFromReply,
+    /// A follower disregards the read lease too when its leader's process seems to have ended.
+    EndedLeaderLosesReadLease,
+    /// The leader takes the read lease to last as long as the lease.
+    ReadLeaseLastsWholeLease,
+    /// A master serves reads under its lease, although its read lease has expired.
+    ReadsWithoutReadLease,
+    /// A master that has its lease but no read lease tells replicas its read index.
+    ReadIndexWithoutReadLease,
     /// A new master serves clients before the first log entry of its leadership is applied.
     ServesBeforeEstablished,
     /// A delayed log synchronization message from the leader makes a follower truncate entries that

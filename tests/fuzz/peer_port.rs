@@ -79,6 +79,7 @@ impl Identity {
                 last: Index(0),
                 chosen: Index(0),
                 witness_needs_after: None,
+                read_lease_us: rng.bool().then_some(number),
             }),
             2 => NodeMessage::Paxos(Message::PreVote { attempt: number }),
             3 => NodeMessage::AskForMastership { ballot },

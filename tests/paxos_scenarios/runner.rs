@@ -14,6 +14,8 @@
 //! - `losing n1 n2 Accept`: drops every message of that kind on that link.
 //! - `mend`: undoes `slow`, `cut-off` and `losing`.
 //! - `catching-up n3`: marks a node as far behind in applying, so that it does not campaign.
+//! - `ended n1 n2 n3`: tells the later nodes that the first one's process seems to have ended.
+//! - `read n1`: asks for the read lease, and prints how long it lasts.
 //! - `stall n1`, `wake n1`: stops and resumes the ticks of a node.
 //! - `isolate n3 ...`, `heal`: starts and stops dropping all messages of these nodes.
 //! - `hold-disk n2`, `sync n2`, `free-disk n2`: delays saves, makes the delayed saves durable once,
@@ -130,6 +132,20 @@ fn act(cluster: &mut Cluster, command: &Command) -> Result<(), Failure> {
             cluster.losing.insert((link.0, link.1, kind.to_owned()));
         }
         "catching-up" => cluster.replica(next_node(&mut arguments)?)?.set_catching_up(true),
+        "ended" => {
+            let (ended, now_us) = (next_node(&mut arguments)?, cluster.now_us);
+            while let Some(name) = arguments.next_pos() {
+                let replica = cluster.replica(text::node(name)?)?;
+                replica.note_ended(now_us, [ended].into_iter().collect());
+            }
+        }
+        "read" => {
+            let (node, now_us) = (next_node(&mut arguments)?, cluster.now_us);
+            let replica = cluster.replica(node)?;
+            replica.want_read_lease(now_us);
+            let left_ms = replica.read_lease_until_us().saturating_sub(now_us) / 1000;
+            cluster.note(format!("{node}: {left_ms} ms of the read lease are left"));
+        }
         "fast" => {
             let link = (next_node(&mut arguments)?, next_node(&mut arguments)?);
             cluster.slow.remove(&link);

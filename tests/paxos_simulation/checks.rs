@@ -4,7 +4,7 @@
 use arakoon::paxos::{Ballot, Index, Member};
 
 use crate::member_checks::MemberChecks;
-use crate::node::Node;
+use crate::node::{Lease, Node};
 use crate::runner::Failure;
 
 pub struct Checks {
@@ -15,12 +15,14 @@ pub struct Checks {
     /// The name of the first check that failed, and a description of the violation.
     pub failure: Option<Failure>,
     pub members: MemberChecks,
+    /// The lease that no two nodes may hold at once.
+    pub exclusive: Lease,
 }
 
 impl Checks {
-    pub fn new(founders: Vec<Member>) -> Checks {
+    pub fn new(founders: Vec<Member>, exclusive: Lease) -> Checks {
         let members = MemberChecks::new(founders);
-        Checks { chosen: Vec::new(), acknowledged: Index(0), failure: None, members }
+        Checks { chosen: Vec::new(), acknowledged: Index(0), failure: None, members, exclusive }
     }
 
     /// Records the failure in `result`, unless there is an earlier one.
@@ -40,20 +42,22 @@ impl Checks {
         if !nodes[node].serves(now_us) {
             return;
         }
-        let serving = |other: &usize| *other == node || nodes[*other].serves(now_us);
+        let serving = |other: &usize| {
+            nodes[*other].serves(now_us) && nodes[*other].holds(self.exclusive, now_us)
+        };
         let serving: Vec<usize> = (0..nodes.len()).filter(serving).map(|node| node + 1).collect();
         if serving.len() > 1 {
             self.fail("one master", || format!("nodes {serving:?} serve at once"));
         }
         let Some(replica) = &nodes[node].replica else { return };
         let chosen = replica.chosen();
-        if chosen < self.acknowledged {
+        if chosen < self.acknowledged && serving.contains(&(node + 1)) {
             let acknowledged = self.acknowledged;
             self.fail("stale reads", || {
                 format!("n{} serves {chosen}, {acknowledged} was acknowledged", node + 1)
             });
         }
-        self.acknowledged = chosen;
+        self.acknowledged = self.acknowledged.max(chosen);
     }
 
     fn chosen_once(&mut self, member_id: &mut Node, node: usize) {

@@ -1,8 +1,8 @@
 //! A simulated cluster of Paxos replicas, each run by a minimal event loop.
 
 use arakoon::paxos::{
-    Event as PaxosEvent, Incarnation, Index, Member, Message, NodeId, Ready, Replica, Settings,
-    Value,
+    Event as PaxosEvent, Incarnation, Index, Member, Message, NodeId, NodeSet, Ready, Replica,
+    Settings, Value,
 };
 use bytes::Bytes;
 use fastrand::Rng;
@@ -11,8 +11,8 @@ use crate::checks::Checks;
 use crate::disk::{Disk, Snapshot};
 use crate::members::IDS_MAX;
 use crate::network::{Cut, Event, Links, Queue, channel};
-use crate::node::Node;
-use crate::plan::Plan;
+use crate::node::{Lease, Node};
+use crate::plan::{Plan, Signs};
 use crate::steps::Progress;
 
 /// The maximum number of events in one run. It is exceeded only if nodes exchange messages in an
@@ -60,13 +60,14 @@ impl Cluster {
         if plan.members.is_some() && plan.sequence.is_empty() {
             queue.add(plan.lease_us, Event::Change);
         }
+        let exclusive = if plan.signs == Signs::AlsoFalse { Lease::Read } else { Lease::Whole };
         Cluster {
             rng,
             now_us: 0,
             queue,
             links: Links::new(IDS_MAX),
             nodes,
-            checks: Checks::new(plan.founders()),
+            checks: Checks::new(plan.founders(), exclusive),
             incarnations: [1].into(),
             events: 0,
             sequence: Progress::default(),
@@ -214,8 +215,13 @@ impl Cluster {
             Event::Tick { node, process } => {
                 let now_us = self.nodes[node].clocks.now_us(self.now_us);
                 let catches_up = self.nodes[node].catches_up_until_us > self.now_us;
+                let ended = self.ended_peers(node);
                 if let Some(replica) = &mut self.nodes[node].replica {
                     replica.set_catching_up(catches_up && !self.healed);
+                    replica.note_ended(now_us, ended);
+                    if self.plan.has_reads && !self.healed {
+                        replica.want_read_lease(now_us);
+                    }
                     replica.tick(now_us);
                     self.flush(node);
                     if self.plan.members.is_some() {
@@ -250,6 +256,20 @@ impl Cluster {
         }
     }
 
+    /// Returns the nodes whose processes seem to `node` to have ended.
+    fn ended_peers(&mut self, node: usize) -> NodeSet {
+        let (signs, now_us) = (self.plan.signs, self.now_us);
+        if signs == Signs::Never || self.plan.old_node == Some(node) {
+            return NodeSet::EMPTY;
+        }
+        let has_ended = |other: &usize| match self.links.drops_all(*other, node, now_us) {
+            true => signs == Signs::AlsoFalse,
+            false => self.nodes[*other].is_port_closed,
+        };
+        let others = (0..self.nodes.len()).filter(|other| *other != node);
+        others.filter(has_ended).map(|other| NodeId(other as u8)).collect()
+    }
+
     fn start(&mut self, node: usize) {
         let Plan { member_count, lease_us, .. } = self.plan;
         let (now_us, seed) = (self.nodes[node].clocks.now_us(self.now_us), self.rng.u64(..));
@@ -262,7 +282,7 @@ impl Cluster {
         settings.window_messages_max = self.plan.window_messages;
         settings.cache_bytes_max = self.plan.cache_bytes;
         let recovered = member_id.disk.recover(node, member_id.incarnation, lease_us);
-        member_id.checked = recovered.base.index;
+        (member_id.checked, member_id.is_port_closed) = (recovered.base.index, false);
         member_id.replica = Some(Replica::new(settings, recovered, seed, now_us));
         let (incarnation, process) = (member_id.incarnation, member_id.process);
         self.note(|| format!("n{} starts as incarnation {incarnation}", node + 1));
@@ -360,7 +380,8 @@ impl Cluster {
         }
         self.checks.after(&mut self.nodes, node, self.now_us);
         if self.plan.members.is_some() {
-            let result = self.checks.members.after(&self.nodes, node, self.now_us);
+            let result =
+                self.checks.members.after(&self.nodes, node, self.now_us, self.checks.exclusive);
             self.checks.require(result);
             self.start_new_members();
         }
@@ -382,11 +403,19 @@ impl Cluster {
         }
     }
 
-    fn send(&mut self, from: usize, to: usize, message: Message) {
+    fn send(&mut self, from: usize, to: usize, mut message: Message) {
         let incarnation = self.nodes[from].incarnation;
-        if let Message::HeartbeatReply { granted: true, .. } = message {
+        // An old node neither sends nor understands that field.
+        if let Message::Heartbeat { read_lease_us, .. } = &mut message {
+            read_lease_us.take_if(|_| self.plan.old_node.is_some_and(|it| it == from || it == to));
+        }
+        if let Message::HeartbeatReply { granted: true, read_lease_us, .. } = message {
             // The extra thousandth allows for clock drift.
-            self.nodes[from].granted_until_us = self.now_us + self.plan.lease_us * 1_001 / 1_000;
+            let end_us = |span_us: u64| self.now_us + span_us * 1_001 / 1_000;
+            let (grantor, lease_us) = (&mut self.nodes[from], self.plan.lease_us);
+            grantor.granted_until_us = end_us(lease_us);
+            let read_end_us = end_us(read_lease_us.unwrap_or(lease_us));
+            grantor.read_granted_until_us = grantor.read_granted_until_us.max(read_end_us);
         }
         let is_prepare = matches!(message, Message::Prepare { .. });
         if is_prepare && self.rng.f64() < self.plan.stalled_candidates {

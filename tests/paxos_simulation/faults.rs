@@ -179,6 +179,8 @@ impl Cluster {
         }
         let kept = self.rng.usize(..=self.nodes[node].unsynced.len());
         self.nodes[node].end(kept);
+        // In the other cases, the whole machine has gone down.
+        self.nodes[node].is_port_closed = !self.now_us.is_multiple_of(4);
         self.note(|| format!("n{} crashes, {kept} unsynced saves kept", node + 1));
         self.restart(node, down_us);
     }

@@ -4,7 +4,7 @@ use arakoon::paxos::{
     Entry, Index, Member, MemberList, MemberState, NodeId, Position, Replica, Value,
 };
 
-use crate::node::Node;
+use crate::node::{Lease, Node};
 use crate::runner::Failure;
 
 /// All member lists of a run.
@@ -97,7 +97,13 @@ impl MemberChecks {
     }
 
     /// Checks the invariants after an event on `node`.
-    pub fn after(&mut self, nodes: &[Node], node: usize, now_us: u64) -> Result<(), Failure> {
+    pub fn after(
+        &mut self,
+        nodes: &[Node],
+        node: usize,
+        now_us: u64,
+        lease: Lease,
+    ) -> Result<(), Failure> {
         let Some(replica) = &nodes[node].replica else { return Ok(()) };
         if replica.chosen() > self.chosen_to {
             self.note_chosen(replica)?;
@@ -108,16 +114,22 @@ impl MemberChecks {
             let what = format!("n{} lacks the list at {}", node + 1, replica.chosen());
             return Err(("chosen list is known", what));
         }
-        if !nodes[node].has_lease(now_us) {
+        if !nodes[node].holds(lease, now_us) {
             return Ok(());
         }
-        if let Some(other) = (0..nodes.len()).find(|it| *it != node && nodes[*it].has_lease(now_us))
+        if let Some(other) =
+            (0..nodes.len()).find(|it| *it != node && nodes[*it].holds(lease, now_us))
         {
             return Err(("one lease", format!("n{} and n{} hold a lease", node + 1, other + 1)));
         }
         let voters = replica.members().voters();
         let is_free = |id: &NodeId| {
-            usize::from(id.0) != node && nodes[usize::from(id.0)].granted_until_us < now_us
+            let voter = &nodes[usize::from(id.0)];
+            let until_us = match lease {
+                Lease::Whole => voter.granted_until_us,
+                Lease::Read => voter.read_granted_until_us,
+            };
+            usize::from(id.0) != node && until_us < now_us
         };
         match 2 * voters.iter().filter(is_free).count() > voters.len() {
             true => Err(("lease is granted", format!("a majority could replace n{}", node + 1))),

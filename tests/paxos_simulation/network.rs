@@ -143,6 +143,14 @@ impl Links {
         self.link(from, to, channel).cut_until_us > now_us
     }
 
+    /// Returns whether all connections from one node to another drop their messages.
+    pub fn drops_all(&mut self, from: usize, to: usize, now_us: u64) -> bool {
+        (0..CHANNELS).all(|channel| {
+            let link = self.link(from, to, channel);
+            link.cut_until_us > now_us && link.cut == Cut::Drops
+        })
+    }
+
     /// Returns the arrival time of a message that is sent at `now_us` with a delay of `delay_us`,
     /// or `None` if the message is lost.
     pub fn arrives_us(

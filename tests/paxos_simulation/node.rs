@@ -39,6 +39,13 @@ impl Clocks {
     }
 }
 
+/// The lease, or the read lease within it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Lease {
+    Whole,
+    Read,
+}
+
 pub struct Node {
     pub clocks: Clocks,
     pub disk: Disk,
@@ -72,6 +79,10 @@ pub struct Node {
     pub connections: [Option<(u32, u32)>; IDS_MAX],
     /// The latest true time at which a lease that this machine has granted can end.
     pub granted_until_us: u64,
+    /// The same for a read lease.
+    pub read_granted_until_us: u64,
+    /// Whether the machine refuses connections, because it runs without the node's process.
+    pub is_port_closed: bool,
     /// Whether the machine is gone for good.
     pub is_destroyed: bool,
 }
@@ -96,6 +107,8 @@ impl Node {
             checked: Index(0),
             connections: [None; IDS_MAX],
             granted_until_us: 0,
+            read_granted_until_us: 0,
+            is_port_closed: false,
             is_destroyed: false,
         }
     }
@@ -112,17 +125,20 @@ impl Node {
         self.establish = None;
     }
 
-    /// Returns whether the node leads and holds a lease, by its own clock.
-    pub fn has_lease(&self, true_us: u64) -> bool {
-        let leader = self.replica.as_ref().filter(|replica| replica.is_leader());
-        leader.is_some_and(|leader| self.clocks.now_us(true_us) < leader.lease_until_us())
+    /// Returns whether the node leads and holds that lease, by its own clock.
+    pub fn holds(&self, lease: Lease, true_us: u64) -> bool {
+        let until_us = self.replica.as_ref().map_or(0, |replica| match lease {
+            Lease::Whole => replica.lease_until_us(),
+            Lease::Read => replica.read_lease_until_us(),
+        });
+        self.clocks.now_us(true_us) < until_us
     }
 
-    /// Returns whether the node may serve reads and writes now, by its own clock.
+    /// Returns whether the node is the master now, by its own clock.
     pub fn serves(&self, true_us: u64) -> bool {
         let (Some(replica), Some(establish)) = (&self.replica, self.establish) else {
             return false;
         };
-        replica.chosen() >= establish && self.has_lease(true_us)
+        replica.chosen() >= establish && self.holds(Lease::Whole, true_us)
     }
 }

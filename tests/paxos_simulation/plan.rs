@@ -9,8 +9,8 @@ use crate::node::Clocks;
 use crate::sequences::{
     candidate_misses_two_removals, deposed_leader_admits_an_ended_incarnation,
     deposed_leader_meets_a_lower_incarnation, holders_of_compacted_entries_are_removed,
-    larger_zone_is_suspended, late_prepare_after_a_snapshot, new_voter_misses_its_promotion,
-    suspended_zone_returns_briefly, suspension_is_not_chosen,
+    larger_zone_is_suspended, late_prepare_after_a_snapshot, master_is_cut_off,
+    new_voter_misses_its_promotion, suspended_zone_returns_briefly, suspension_is_not_chosen,
     voter_changes_zone_during_a_suspension, voter_forgets_its_promise, voter_is_wiped_twice,
     wiped_voter_hears_an_old_leader, witness_has_skipped_entries,
 };
@@ -64,8 +64,25 @@ pub struct Plan {
     pub ends_with_stuck_leader: bool,
     /// Within how many leases the cluster must serve again after the faults have ended.
     pub recovery_leases: u64,
+    /// Whether clients read, so that the leader keeps renewing its read lease.
+    pub has_reads: bool,
+    pub signs: Signs,
+    /// A node that runs a release without read leases.
+    pub old_node: Option<usize>,
     /// How the members change, if they do.
     pub members: Option<MembersPlan>,
+}
+
+/// When a node sees the sign that another's process has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Signs {
+    /// Never, as if every crash were the loss of a machine.
+    Never,
+    /// After most crashes.
+    AfterCrashes,
+    /// Also while a firewall drops that node's messages. The lease then no longer excludes a second leader,
+    /// so the checks use the read lease.
+    AlsoFalse,
 }
 
 /// The parameters of a run with member changes.
@@ -147,6 +164,9 @@ impl Plan {
             // The first election takes a little over two leases, and a leader that makes no progress
             // steps down only after ten.
             recovery_leases: 30,
+            has_reads: seed % 2 == 1,
+            signs: [Signs::Never, Signs::AfterCrashes, Signs::AlsoFalse][(seed % 3) as usize],
+            old_node: (seed % 5 == 4).then_some(0),
             members: None,
         };
         match rng.u8(..16) {
@@ -305,6 +325,29 @@ impl Plan {
     pub fn with_unchosen_admission(self) -> Plan {
         let sequence = deposed_leader_meets_a_lower_incarnation();
         Plan { sequence, ..self.with_fewer_faults(5, 500_000) }
+    }
+
+    /// Returns a plan in which three nodes serve reads under short read leases, and cut links look like
+    /// the end of a process. It has no faults of its own.
+    pub fn with_short_read_leases(seed: u64) -> Plan {
+        Plan {
+            faults_us: 1_600_000,
+            weights: Default::default(),
+            tick_us_max: 10_000,
+            one_catches_up: false,
+            sequence: Vec::new(),
+            ends_with_stuck_leader: false,
+            has_reads: true,
+            signs: Signs::AlsoFalse,
+            old_node: None,
+            ..Plan::new(seed).with_fewer_faults(3, 500_000)
+        }
+    }
+
+    /// Returns such a plan with the fault sequence of [`master_is_cut_off`].
+    pub fn with_master_cut_off(seed: u64) -> Plan {
+        let sequence = master_is_cut_off(&mut Rng::with_seed(seed));
+        Plan { sequence, ..Plan::with_short_read_leases(seed) }
     }
 
     /// Makes random faults ten times rarer and syncs immediate, so that a fault sequence can play

@@ -2,29 +2,35 @@
 //! the protocol.
 //!
 //! Each search uses the ordinary simulation parameters, with the faults that the bug needs made
-//! more frequent. `ARAKOON_BUG=Name` searches for one bug only.
+//! more frequent. `ARAKOON_BUG=Name,Other` searches only for those bugs.
 
 use arakoon::planted::{Bug, plant};
+use fastrand::Rng;
 
 use crate::faults::{FAULTS, Fault};
-use crate::plan::Plan;
+use crate::plan::{Plan, Signs};
 use crate::runner::run;
 use crate::sequences::{
     deposed_leader_admits_an_ended_incarnation, new_voter_misses_its_promotion,
+    only_grantor_restarts,
 };
+use crate::steps::{Act, When};
 
 /// The number of seeds within which each bug must be found.
 const SEEDS_MAX: u64 = 40_000;
 
 /// Each bug, with the checks that are expected to detect it.
-const BUGS: [(Bug, &[&str]); 31] = [
+const BUGS: [(Bug, &[&str]); 34] = [
     (Bug::AcceptsLowerBallot, SPLIT_BRAIN),
     (Bug::PromisesDuringLease, SPLIT_BRAIN),
     (Bug::NominatesWhileServing, SPLIT_BRAIN),
+    (Bug::ServesAfterRelease, SPLIT_BRAIN),
     (Bug::BallotReused, &["chosen once", "one master", "stale reads"]),
     (Bug::PromiseBeforeDisk, &["chosen once", "one master", "stale reads"]),
     (Bug::LeaseFromReply, &["one master", "stale reads"]),
     (Bug::NoWaitAfterRestart, &["one master", "stale reads"]),
+    (Bug::EndedLeaderLosesReadLease, &["one master", "stale reads"]),
+    (Bug::ReadLeaseLastsWholeLease, &["one master", "stale reads"]),
     (Bug::HalfSyncedOutranks, &["chosen once", "one master", "stale reads"]),
     (Bug::ChosenIndexAdoptedUnchecked, &["chosen once"]),
     (Bug::ReleaseEndsInheritedWait, &["one master", "stale reads"]),
@@ -68,6 +74,49 @@ const SPLIT_BRAIN: &[&str] = &[
 /// Returns the simulation parameters for `seed`, adjusted so that the conditions that trigger `bug`
 /// occur often.
 fn plan(seed: u64, bug: Bug) -> Plan {
+    let plain = || Plan {
+        has_reads: false,
+        signs: Signs::Never,
+        old_node: None,
+        ..plan_for_log(seed, bug)
+    };
+    plan_for_read_lease(seed, bug).unwrap_or_else(plain)
+}
+
+/// Returns the parameters that search for a bug in leases. Only the short read leases are checked.
+fn plan_for_read_lease(seed: u64, bug: Bug) -> Option<Plan> {
+    let often = |faults: &[Fault]| {
+        let mut plan = Plan { faults_us: 4_000_000, ..Plan::with_short_read_leases(seed) };
+        plan.inject_often(faults);
+        plan
+    };
+    let with_reads =
+        |plan: Plan| Plan { has_reads: true, signs: Signs::AlsoFalse, old_node: None, ..plan };
+    Some(match bug {
+        Bug::EndedLeaderLosesReadLease | Bug::ReadLeaseLastsWholeLease => {
+            Plan::with_master_cut_off(seed)
+        }
+        Bug::LeasesUseSlewedClock => Plan { slew_ppm: 100_000, ..Plan::with_master_cut_off(seed) },
+        Bug::NoWaitAfterRestart => {
+            let sequence = only_grantor_restarts(&mut Rng::with_seed(seed));
+            Plan { sequence, ..Plan::with_short_read_leases(seed) }
+        }
+        Bug::LeaseFromReply => often(&[Fault::CutNode, Fault::Stall]),
+        Bug::PromisesDuringLease => often(&[Fault::CutLink, Fault::Campaign]),
+        Bug::NominatesWhileServing => often(&[Fault::HandOver, Fault::CutLink]),
+        Bug::ServesAfterRelease => {
+            // The old master does not hear of its successor.
+            let acts = vec![Act::HandOverTo(1), Act::Partition(0, vec![1, 2])];
+            let sequence = vec![(When::After(300), Vec::new()), (When::Serves(0), acts)];
+            Plan { sequence, ..Plan::with_short_read_leases(seed) }
+        }
+        Bug::LeaseOutlivesMembers => with_reads(Plan::with_members(seed)),
+        _ => return None,
+    })
+}
+
+/// Returns the parameters that search for any other bug.
+fn plan_for_log(seed: u64, bug: Bug) -> Plan {
     let mut plan = Plan::new(seed);
     plan.ends_with_stuck_leader = bug == Bug::StuckLeaderStays;
     match bug {
@@ -88,18 +137,10 @@ fn plan(seed: u64, bug: Bug) -> Plan {
             (plan.repeated, plan.late, plan.late_us_max) = (0.3, 0.3, 50_000);
             plan.inject_often(&[Fault::HoldDisk, Fault::Crash, Fault::Campaign]);
         }
-        Bug::LeaseFromReply => plan.inject_often(&[Fault::CutNode, Fault::Stall]),
-        Bug::NoWaitAfterRestart => plan.inject_often(&[Fault::CutNode, Fault::Crash]),
-        Bug::LeasesUseSlewedClock => {
-            plan.slew_ppm = 100_000;
-            plan.inject_often(&[Fault::CutNode]);
-        }
         Bug::AcceptsLowerBallot => {
             (plan.late, plan.late_us_max) = (0.3, 50_000);
             plan.inject_often(&[Fault::CutLink, Fault::Stall, Fault::Campaign, Fault::HandOver]);
         }
-        Bug::PromisesDuringLease => plan.inject_often(&[Fault::CutLink, Fault::Campaign]),
-        Bug::NominatesWhileServing => plan.inject_often(&[Fault::HandOver, Fault::CutLink]),
         Bug::StuckLeaderStays => {}
         _ => return plan_with_members(seed, bug),
     }
@@ -149,12 +190,9 @@ pub fn of(seed: u64, name: &str) -> Plan {
 fn first_seed(bug: Bug) -> u64 {
     match bug {
         Bug::BallotReused => 11_898,
-        Bug::NoWaitAfterRestart => 3_539,
         Bug::HalfSyncedOutranks => 1_415,
         Bug::WitnessReliesOnTooFewVoters => 1_235,
-        Bug::NominatesWhileServing => 663,
         Bug::AcceptsLowerBallot => 339,
-        Bug::LeasesUseSlewedClock => 304,
         _ => 0,
     }
 }
@@ -163,7 +201,8 @@ fn first_seed(bug: Bug) -> u64 {
 #[ignore = "takes minutes: .ci/test runs it apart from the others"]
 fn planted_bugs_are_found() {
     let wanted = std::env::var("ARAKOON_BUG").ok();
-    let is_wanted = |bug: Bug| wanted.as_ref().is_none_or(|name| *name == format!("{bug:?}"));
+    let is_named = |names: &String, bug: Bug| names.split(',').any(|it| it == format!("{bug:?}"));
+    let is_wanted = |bug: Bug| wanted.as_ref().is_none_or(|names| is_named(names, bug));
     let mut missed = Vec::new();
     for (bug, checks) in BUGS.into_iter().filter(|(bug, _)| is_wanted(*bug)) {
         plant(Some(bug));

@@ -267,3 +267,29 @@ pub fn suspended_zone_returns_briefly(rng: &mut Rng) -> FaultSequence {
         (When::After(1_500), vec![Act::PartitionExceptHeartbeats(leader, vec![witness])]),
     ]
 }
+
+/// Returns a fault sequence for three nodes, in which the master loses both its links.
+pub fn master_is_cut_off(rng: &mut Rng) -> FaultSequence {
+    let master = rng.usize(..3);
+    let others: Vec<usize> = (0..3).filter(|other| *other != master).collect();
+    vec![
+        (When::After(300), vec![Act::HandOverTo(master)]),
+        (When::After(rng.u64(300..400)), vec![Act::Partition(master, others)]),
+    ]
+}
+
+/// Returns a fault sequence for three nodes. The master's read lease rests on one follower, which
+/// restarts and then hears only the third node.
+#[cfg(feature = "planted-bugs")]
+pub fn only_grantor_restarts(rng: &mut Rng) -> FaultSequence {
+    let (master, grantor, rival) = (0, 1, 2);
+    vec![
+        (When::After(300), vec![Act::HandOverTo(master)]),
+        (When::After(200), vec![Act::Partition(master, vec![rival])]),
+        (
+            When::After(rng.u64(600..700)),
+            vec![Act::Partition(master, vec![grantor]), Act::Crash(grantor)],
+        ),
+        (When::After(2), vec![Act::Campaign(rival)]),
+    ]
+}

@@ -1,27 +1,17 @@
 //! Leases stay safe while time daemons slew the clocks. A master is partitioned, and the other
 //! nodes elect a new one.
 
-use crate::plan::Plan;
+use crate::plan::{Plan, Signs};
 use crate::runner::run;
-use crate::steps::{Act, When};
 
 /// The default maximum slew rate of chrony, rounded up.
 const SLEW_PPM: i64 = 100_000;
 
-/// Returns a plan that makes one node the leader, and then partitions it from all others.
+/// Returns a plan that relies on the lease for even seeds, and on the read lease for odd ones.
 fn plan(seed: u64) -> Plan {
-    let mut plan = Plan::new(seed).with_fewer_faults(3, 500_000);
-    plan.faults_us = 3_500_000;
-    (plan.weights, plan.drift_ppm, plan.slew_ppm) = (Default::default(), 500, SLEW_PPM);
-    (plan.one_catches_up, plan.ends_with_stuck_leader) = (false, false);
-    let leader = (seed % 3) as usize;
-    let others: Vec<usize> = (0..3).filter(|other| *other != leader).collect();
-    plan.sequence = vec![
-        (When::After(600), vec![Act::HandOverTo(leader)]),
-        (When::After(400 + seed % 100), vec![Act::Partition(leader, others.clone())]),
-        (When::After(1_500), vec![Act::Reconnect(leader, others)]),
-    ];
-    plan
+    let plan = Plan::with_master_cut_off(seed);
+    let signs = if seed.is_multiple_of(2) { Signs::Never } else { Signs::AlsoFalse };
+    Plan { drift_ppm: 500, slew_ppm: SLEW_PPM, signs, ..plan }
 }
 
 #[test]
@@ -38,7 +28,9 @@ fn two_masters_never_serve_while_clocks_are_slewed() {
 fn leases_on_a_slewed_clock_let_two_masters_serve() {
     use arakoon::planted::{Bug, plant};
     plant(Some(Bug::LeasesUseSlewedClock));
-    let found = (0..300).find_map(|seed| run(plan(seed), false));
+    let found = [0, 1].map(|first| (first..300).step_by(2).find_map(|seed| run(plan(seed), false)));
     plant(None);
-    assert!(matches!(found, Some(("one master" | "stale reads", _))), "{found:?}");
+    let is_found =
+        |it: &Option<(&str, String)>| matches!(it, Some(("one master" | "stale reads", _)));
+    assert!(found.iter().all(is_found), "{found:?}");
 }

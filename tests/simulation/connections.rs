@@ -258,6 +258,14 @@ impl Backend for Turn<'_> {
         self.node.lease(view_index)
     }
 
+    fn confirms_read(&self, view_index: u64) -> Result<bool, ClientRefusal> {
+        self.node.confirms_read(view_index)
+    }
+
+    fn await_read_lease(&self, reader: arakoon::node::ReplySlot<()>) {
+        self.node.await_read_lease(reader);
+    }
+
     fn follows(&self) -> Result<(), ClientRefusal> {
         self.node.follows()
     }
@@ -555,7 +563,9 @@ impl World {
     fn forward_read_index_requests(&mut self, node: usize) {
         let Some(process) = self.process(node) else { return };
         let inputs = process.sessions.take_inputs();
-        for input in inputs.into_iter().filter(|it| matches!(it, Input::AwaitReadIndex(_))) {
+        let is_for_reads =
+            |it: &Input| matches!(it, Input::AwaitReadIndex(_) | Input::WantReadLease);
+        for input in inputs.into_iter().filter(is_for_reads) {
             self.input(node, input);
         }
     }

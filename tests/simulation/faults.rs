@@ -334,6 +334,7 @@ impl World {
         let ends = machine.process.take().map(|process| process.sessions.ends);
         let mut ends: Vec<usize> = ends.into_iter().flatten().map(|(end, _)| end).collect();
         machine.generation += 1;
+        machine.is_port_closed = !power;
         machine.last_pause_end_us = self.now_us;
         machine.disk.crash(power);
         machine.engine.lose_unflushed(kept);

@@ -20,7 +20,7 @@ use arakoon::node::{
 };
 use arakoon::paxos::{
     Ballot, DurableState, Incarnation, Index, Member, MemberList, MemberRole, Membership, NodeId,
-    Position, Save, SaveId, Settings,
+    NodeSet, Position, Save, SaveId, Settings,
 };
 use arakoon::peers::Profile;
 use arakoon::server::events;
@@ -105,6 +105,8 @@ pub struct Machine {
     /// Changes whenever a process starts or ends, so that events for an earlier process can be
     /// dropped.
     pub generation: u64,
+    /// Whether the machine refuses connections, because it runs without the node's process.
+    pub is_port_closed: bool,
     pub paused_until_us: u64,
     /// Whether the machine was frozen and the node has not read its clocks since.
     pub is_frozen: bool,
@@ -209,6 +211,7 @@ impl Machine {
             wall_offset_ms: rng.i64(-2_000..2_000),
             process: None,
             generation: 0,
+            is_port_closed: false,
             paused_until_us: 0,
             is_frozen: false,
             deferred_events: Vec::new(),
@@ -340,6 +343,7 @@ impl Machine {
         if plan.users.is_some() {
             applier.report_users(users_needed)?;
         }
+        self.is_port_closed = false;
         self.process = Some(Process {
             driver,
             log,
@@ -472,6 +476,8 @@ pub struct EffectRecorder {
     pub proposed: Cell<bool>,
     /// The highest cluster version that each node is known to support, by member id.
     pub peer_versions: Vec<Option<u16>>,
+    /// The nodes whose processes seem to have ended.
+    pub ended_peers: NodeSet,
     pub effects: Vec<Effect>,
 }
 
@@ -521,6 +527,9 @@ impl Environment for EffectRecorder {
     }
     fn peer_version(&self, node: NodeId) -> Option<u16> {
         self.peer_versions.get(usize::from(node.0)).copied().flatten()
+    }
+    fn peer_has_ended(&self, node: NodeId) -> bool {
+        self.ended_peers.contains(node)
     }
     /// The simulated nodes share one config, so no peer's profile objects to anything.
     fn peer_profile(&self, _node: NodeId) -> Option<Arc<Profile>> {

@@ -12,6 +12,7 @@ mod disaster;
 mod divergence;
 mod eviction;
 mod exactly_once;
+mod failover;
 mod faults;
 mod features;
 mod final_state;

@@ -128,6 +128,10 @@ pub struct Plan {
     /// second.
     pub rates: Vec<(Fault, f64)>,
     pub network: Network,
+    /// The time that every message between nodes takes on top of the network's delay.
+    pub distance_us: u64,
+    /// Whether a cut link closes its connections and refuses new ones, as the end of a process does.
+    pub has_firewalls: bool,
     pub restart_us_max: u64,
     pub sync_us_max: u64,
     pub apply_us_max: u64,
@@ -220,6 +224,8 @@ impl Plan {
                 late_us_max: 0,
                 delay_us_max: [500, 2_000, 10_000][rng.usize(..3)],
             },
+            distance_us: 0,
+            has_firewalls: seed % 4 == 2,
             restart_us_max: [20_000, 500_000, 5_000_000][rng.usize(..3)],
             sync_us_max: [500, 5_000, 20_000][rng.usize(..3)],
             apply_us_max: [50, 1_000, 10_000][rng.usize(..3)],

@@ -133,6 +133,7 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
     // tolerates two nodes that forget their votes.
     plan.member_count = 3;
     plan.window_messages = 256;
+    plan.has_firewalls = false;
     plan.write_stall_us_max = 0;
     // Do not queue log writes: with queueing, the log rarely holds entries that are not synced.
     plan.saves_wait = false;
@@ -382,6 +383,8 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
             (plan.workload.lists, plan.faults_us) = (2, 10_000_000);
             plan.only(&[(Fault::Partition, 2.0), (Fault::HandOver, 4.0), (Fault::Pause, 1.0)])
         }
+        // A scenario in `failover.rs` finds these.
+        Bug::ReadsWithoutReadLease | Bug::ReadIndexWithoutReadLease => plan,
         // `tests/paxos_simulation` searches for these bugs in changes of the members.
         Bug::MembersBeforeEstablish
         | Bug::MembersBesideAdmit
@@ -409,6 +412,8 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::PromiseBeforeDisk
         | Bug::BallotReused
         | Bug::LeaseFromReply
+        | Bug::EndedLeaderLosesReadLease
+        | Bug::ReadLeaseLastsWholeLease
         | Bug::NoWaitAfterRestart
         | Bug::ChosenIndexAdoptedUnchecked
         | Bug::ReleaseEndsInheritedWait

@@ -566,7 +566,7 @@ impl World {
     }
 
     pub fn step(&mut self, node: usize) {
-        let peer_versions = self.peer_versions(node);
+        let (peer_versions, ended_peers) = (self.peer_versions(node), self.ended_peers(node));
         self.permit_skips(node);
         let now_us = self.now_us;
         let machine = &mut self.machines[node];
@@ -586,6 +586,7 @@ impl World {
             held: Cell::new(held),
             proposed: Cell::new(false),
             peer_versions,
+            ended_peers,
             effects: Vec::new(),
         };
         process.driver.step(clock_us, inputs, &mut recorder);
@@ -749,11 +750,15 @@ impl World {
     }
 
     /// Checks that at most one node holds a valid lease at this moment, each judged by its own
-    /// clock.
+    /// clock. Firewalls can make a master seem dead, so then only the read lease is exclusive.
     fn check_masters(&mut self) {
         let now_us = self.now_us;
+        let until_us = |process: &Process| match self.plan.has_firewalls {
+            true => process.status.reading_until_us,
+            false => process.status.serving_until_us,
+        };
         let serving = self.machines.iter().filter(|machine| {
-            let until_us = machine.process.as_ref().map_or(0, |p| p.status.serving_until_us);
+            let until_us = machine.process.as_ref().map_or(0, until_us);
             // A frozen node does not count, because it has not served any request since the freeze
             // began.
             machine.clock.now_us(now_us) < until_us && !machine.is_frozen

@@ -188,6 +188,8 @@ pub enum Input {
     MembersHeard(Box<MemberList>),
     /// A client's read or a barrier needs a read index from the master.
     AwaitReadIndex(ReadIndexUser),
+    /// Clients read from this master, so it must keep renewing its read lease.
+    WantReadLease,
 }
 
 /// How far the store has applied the log, and the parts of its state that the consensus loop needs.
@@ -285,6 +287,9 @@ pub trait Environment {
     /// Returns the highest cluster version that another node supports, or `None` while it is not
     /// connected.
     fn peer_version(&self, node: NodeId) -> Option<u16>;
+    /// Returns whether another node's process seems to have ended, because its connections have closed
+    /// and a new one was refused. This is only a hint: the node may still run.
+    fn peer_has_ended(&self, node: NodeId) -> bool;
     /// Returns what another node's config says, or `None` while it is not connected or if its release
     /// does not tell.
     fn peer_profile(&self, node: NodeId) -> Option<Arc<Profile>>;

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 
 use super::apply::AppliedCounts;
 use super::clock::StampFloor;
@@ -13,11 +13,15 @@ use super::inbox::Inbox;
 use super::member_request::MemberRequest;
 use super::read_index::{BarrierCounts, ReadBarrier, ReadIndexUser, ReadWaiter};
 use super::refusal::Refusal;
-use super::status::Status;
+use super::reply_slot::ReplySlot;
+use super::status::{Role, Status};
 use super::submission::Submission;
 use crate::paxos::Index;
 use crate::planted::{Bug, plants};
 use crate::store::Store;
+
+/// How often reads tell the driver that they need the read lease. It renews it for much longer.
+const WANT_READ_LEASE_EVERY_US: u64 = 100_000;
 
 /// A function that reads the node's monotonic clock, real or simulated, in microseconds since boot.
 pub type Clock = Arc<dyn Fn() -> u64 + Send + Sync>;
@@ -26,32 +30,41 @@ pub type Clock = Arc<dyn Fn() -> u64 + Send + Sync>;
 /// are atomics.
 struct Published {
     serving_until_us: AtomicU64,
+    reading_until_us: AtomicU64,
     serving_from: AtomicU64,
     stamp_floor: AtomicI64,
     /// When the node's status was last published, in microseconds since boot; 0 if it has not been
     /// published yet.
     stepped_us: AtomicU64,
     status: RwLock<Option<Arc<Status>>>,
+    /// When a read next sends [`Input::WantReadLease`].
+    wants_again_at_us: AtomicU64,
+    /// The sessions that wait for the read lease.
+    readers: Mutex<Vec<ReplySlot<()>>>,
 }
 
 impl Published {
     fn new() -> Published {
         Published {
             serving_until_us: AtomicU64::new(0),
+            reading_until_us: AtomicU64::new(0),
             serving_from: AtomicU64::new(0),
             stamp_floor: AtomicI64::new(0),
             stepped_us: AtomicU64::new(0),
             status: RwLock::new(None),
+            wants_again_at_us: AtomicU64::new(0),
+            readers: Mutex::default(),
         }
     }
 
     /// Makes `status` the node's current status. Other threads see it as soon as this call returns.
     fn publish(&self, status: &Arc<Status>) {
         // Store `serving_from`, the lowest log index that a read must see, before storing the
-        // lease's end. A thread that sees the lease then also sees the index. The index never
+        // leases' ends. A thread that sees a lease then also sees the index. The index never
         // decreases, so a stale read view cannot become valid again when leadership ends.
         self.serving_from.fetch_max(status.serving_from.0, Ordering::SeqCst);
         self.serving_until_us.store(status.serving_until_us, Ordering::SeqCst);
+        self.reading_until_us.store(status.reading_until_us, Ordering::SeqCst);
         self.stamp_floor.store(status.stamp_floor.0, Ordering::SeqCst);
         *self.status.write() = Some(status.clone());
     }
@@ -88,7 +101,12 @@ impl Handle {
     /// Publishes the node's status. Every clone of the handle sees it once this returns.
     pub fn publish(&self, status: &Arc<Status>) {
         self.published.publish(status);
-        self.published.stepped_us.store(self.boot_us(), Ordering::SeqCst);
+        let now_us = self.boot_us();
+        self.published.stepped_us.store(now_us, Ordering::SeqCst);
+        if status.role != Role::Master || now_us < status.reading_until_us {
+            let readers = std::mem::take(&mut *self.published.readers.lock());
+            readers.iter().for_each(|reader| reader.set(()));
+        }
     }
 
     /// Returns the microseconds since the consensus loop last published its status; 0 if it has not
@@ -110,9 +128,9 @@ impl Handle {
         &self.store
     }
 
-    /// Checks that a read may be answered. This node must be the master with a valid lease, and the
-    /// data that was read (as of `view_index`) must include this leader's first log entry. Call it
-    /// after reading and before replying.
+    /// Checks that this node is the master with a valid lease, and that the state at `view_index`
+    /// includes its first log entry. That does not prove that the state is current; see
+    /// [`Handle::confirms_read`].
     pub fn serves(&self, view_index: u64) -> Result<(), Refusal> {
         if self.counts.is_unconfirmed() {
             return Err(Refusal::UNCONFIRMED);
@@ -120,15 +138,56 @@ impl Handle {
         // The clock is read after the lease, so a lease that expires in between counts as expired.
         let until_us = self.published.serving_until_us.load(Ordering::SeqCst);
         if self.boot_us() < until_us || (until_us > 0 && plants(Bug::LeaseEndIgnored)) {
-            let from = self.published.serving_from.load(Ordering::SeqCst);
-            return match view_index >= from || plants(Bug::ViewOfEarlierMastership) {
-                true => Ok(()),
-                false => Err(Refusal::TryAgain("leadership changed during the read")),
-            };
+            return self.check_view(view_index);
         }
         match &*self.published.status.read() {
             Some(status) => Err(status.refusal.clone()),
             None => Err(Refusal::Loading("the node is starting")),
+        }
+    }
+
+    fn check_view(&self, view_index: u64) -> Result<(), Refusal> {
+        let from = self.published.serving_from.load(Ordering::SeqCst);
+        match view_index >= from || plants(Bug::ViewOfEarlierMastership) {
+            true => Ok(()),
+            false => Err(Refusal::TryAgain("leadership changed during the read")),
+        }
+    }
+
+    /// Returns whether this node holds its read lease now, and the time by which that was judged.
+    fn read_lease(&self) -> (bool, u64) {
+        // The clock is read after the lease, so a lease that expires in between counts as expired.
+        let until_us = self.published.reading_until_us.load(Ordering::SeqCst);
+        let now_us = self.boot_us();
+        let ignores_end = until_us > 0 && plants(Bug::LeaseEndIgnored);
+        ((now_us < until_us || ignores_end) && !self.counts.is_unconfirmed(), now_us)
+    }
+
+    /// Returns whether this node holds its read lease now. It does not ask for a renewal.
+    pub fn has_read_lease(&self) -> bool {
+        self.read_lease().0
+    }
+
+    /// Returns whether a read of the state at `view_index` may be answered, and keeps the read lease
+    /// renewed. Call it after reading and before replying. After `Ok(false)`, this node is the master
+    /// but its read lease has expired, so the read must [wait](Handle::await_read_lease) and be repeated.
+    pub fn confirms_read(&self, view_index: u64) -> Result<bool, Refusal> {
+        let (is_held, now_us) = self.read_lease();
+        if is_held { self.check_view(view_index) } else { self.serves(view_index) }?;
+        if now_us >= self.published.wants_again_at_us.load(Ordering::Relaxed) {
+            let again_at_us = now_us + WANT_READ_LEASE_EVERY_US;
+            self.published.wants_again_at_us.store(again_at_us, Ordering::Relaxed);
+            self.inbox.push(Input::WantReadLease);
+        }
+        Ok(is_held || plants(Bug::ReadsWithoutReadLease))
+    }
+
+    /// Sets `reader` once the driver has renewed the read lease, or this node is no longer the master.
+    pub fn await_read_lease(&self, reader: ReplySlot<()>) {
+        self.published.readers.lock().push(reader.clone());
+        // The driver may have renewed it just before.
+        if self.has_read_lease() {
+            reader.set(());
         }
     }
 

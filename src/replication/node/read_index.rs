@@ -36,8 +36,8 @@ pub enum ReadIndexUser {
 
 /// Tells when a node has applied every write that was acknowledged before the barrier was created.
 ///
-/// The proof is a lease or a round trip to the master that began after the creation. A heartbeat
-/// proves nothing, because it may have been delayed.
+/// The proof is a read lease or a round trip to the master that began after the creation. A
+/// heartbeat proves nothing, because it may have been delayed.
 #[derive(Clone, Debug)]
 pub struct ReadBarrier {
     number: u64,

@@ -87,9 +87,11 @@ pub struct Status {
     pub membership: Arc<Membership>,
     /// The zones that may lack acknowledged writes, because they were lost.
     pub suspended_zones: Vec<String>,
-    /// Reads and writes are served while the boot clock is below this time; 0 if the node does not
-    /// serve.
+    /// The node is the master while the boot clock is below this time; 0 if the node does not serve.
     pub serving_until_us: u64,
+    /// The master's reads need not wait while the boot clock is below this time, the end of its read
+    /// lease; 0 if the node does not serve.
+    pub reading_until_us: u64,
     /// The index of the first log entry of this master's term. A read may only use a view of the
     /// store that includes that entry. An older view may lack writes that earlier masters
     /// acknowledged, even if the lease is valid now.

@@ -80,6 +80,7 @@ impl Replica {
     }
 
     pub(super) fn tick_election(&mut self) {
+        self.reconsider_pre_vote();
         if let Role::Candidate(campaign) = &mut self.role {
             let (to, resend) = match campaign {
                 Campaign::PreVote { .. } => (None, None),
@@ -145,16 +146,12 @@ impl Replica {
     }
 
     /// Returns whether this node may promise a new ballot now. It must be admitted, be past its wait
-    /// after a restart, and neither hold nor have granted an unexpired lease.
+    /// after a restart, hold no lease, and not be bound by its grants.
     pub(super) fn willing(&self) -> bool {
-        let leads = match &self.role {
-            Role::Leader(leading) => self.now_us < leading.lease_until_us,
-            _ => false,
-        };
         self.may_vote()
-            && !leads
+            && self.now_us >= self.lease_until_us()
             && self.now_us >= self.restart_wait_until_us
-            && (self.now_us >= self.following.granted_until_us || plants(Bug::PromisesDuringLease))
+            && (!self.following.granted.binds(self.now_us) || plants(Bug::PromisesDuringLease))
     }
 
     pub(super) fn pre_vote(&mut self) {
@@ -173,6 +170,7 @@ impl Replica {
     pub(super) fn on_pre_vote(&mut self, from: NodeId, attempt: u64) {
         if self.may_vote() {
             let (willing, round) = (self.willing(), self.round_seen);
+            self.following.granted.declined = (!willing).then_some((from, attempt));
             self.send(from, Message::PreVoteReply { attempt, willing, round });
         }
     }

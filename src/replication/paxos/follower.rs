@@ -7,6 +7,7 @@
 //! entry.
 
 use super::election::contiguous;
+use super::lease::Granted;
 use super::log::Holds;
 use super::member_list::MemberList;
 use super::message::{Message, is_plausible_position};
@@ -28,9 +29,7 @@ pub(super) struct FollowerState {
     announced: Index,
     /// A witness needs only the entries after this index, according to the leader.
     pub witness_needs_after: Index,
-    /// The end of the lease granted to `granted_to`.
-    pub granted_until_us: u64,
-    granted_to: Ballot,
+    pub granted: Granted,
     /// The leader is considered alive until this time.
     heard_until_us: u64,
     /// The chosen index in the leader's first heartbeat since this node last had no leader.
@@ -49,8 +48,7 @@ impl FollowerState {
     /// Resets the state for a newly promised ballot. A lease granted to an earlier leader stays in
     /// force.
     pub fn start(&mut self, ballot: Ballot) {
-        let FollowerState { granted_until_us, granted_to, .. } = *self;
-        *self = FollowerState { ballot, granted_until_us, granted_to, ..FollowerState::default() };
+        *self = FollowerState { ballot, granted: self.granted, ..FollowerState::default() };
     }
 
     /// Returns the time since the leader's last message, or 0 if no leader is considered alive.
@@ -85,6 +83,8 @@ impl Replica {
             // force.
             self.promise(ballot);
         }
+        self.end_restart_wait_below(ballot);
+        self.following.granted.leader_has_ended = false;
         self.role = Role::Follower;
         self.forget_hint();
         self.slow_sources = NodeSet::EMPTY;
@@ -252,7 +252,7 @@ impl Replica {
         from: NodeId,
         ballot: Ballot,
         sent_at_us: u64,
-        lease_us: u64,
+        (lease_us, read_lease_us): (u64, Option<u64>),
         last: Index,
         chosen: Index,
     ) {
@@ -283,8 +283,9 @@ impl Replica {
         }
         let granted = self.may_vote();
         if granted {
-            self.following.granted_until_us = self.following.granted_until_us.max(until_us);
-            self.following.granted_to = ballot;
+            // A leader of an older release serves reads for the whole lease.
+            let read_lease_us = read_lease_us.unwrap_or(lease_us);
+            self.following.granted.extend(ballot, self.now_us, lease_us, read_lease_us);
         }
         self.election_at_us = until_us + self.jitter_us();
         // Every leader's log holds all chosen entries, so report that the logs match at least up to
@@ -303,6 +304,7 @@ impl Replica {
             disk_is_healthy,
             is_catching_up: Some(self.catching_up),
             store_has_stalled: Some(self.store_has_stalled()),
+            read_lease_us,
         };
         // Renewing a lease needs no disk write. Only the promise and the longest lease duration
         // ever granted must be durable.
@@ -410,9 +412,7 @@ impl Replica {
 
     /// Ends any lease granted to `ballot`, because its leader has released it.
     pub(super) fn end_grant(&mut self, ballot: Ballot) {
-        if self.following.granted_to == ballot {
-            self.following.granted_until_us = self.now_us;
-        }
+        self.following.granted.release(ballot, self.now_us);
         self.end_restart_wait(ballot);
     }
 }

@@ -1,4 +1,4 @@
-//! The leader: replicates entries, counts votes, and renews the lease.
+//! The leader: replicates entries, counts votes, and sends heartbeats.
 //!
 //! This is phase 2 of "Paxos Made Simple", section 2.2, for a whole log. Each entry is sent to all
 //! followers as soon as it is proposed, within each follower's limit on data in flight. An
@@ -6,6 +6,7 @@
 //! one chunk at a time. A follower whose next entry has been compacted is told to fetch a snapshot.
 
 use super::health::LeaderHealth;
+use super::lease::{LeaseEnds, Leases};
 use super::member_list::{Member, MemberState};
 use super::message::Message;
 use super::progress::{Flow, Progress};
@@ -24,6 +25,8 @@ pub(super) struct HeartbeatGrant {
     /// When the heartbeat was sent, by the leader's clock.
     pub sent_at_us: u64,
     pub granted: bool,
+    /// The length of the granted read lease, if it is shorter than the lease.
+    pub read_lease_us: Option<u64>,
     /// Whether the follower's disk completes its syncs in time.
     pub disk_is_healthy: bool,
     /// Whether the follower has many chosen entries left to apply.
@@ -39,11 +42,7 @@ pub(super) struct LeaderState {
     /// The last index of the log that this leader started with after its election.
     pub adopted: Index,
     pub progress: Vec<Progress>,
-    pub lease_until_us: u64,
-    /// Lease grants for heartbeats sent before this time are ignored, because the clock may have
-    /// stopped since then.
-    grants_from_us: u64,
-    heartbeat_at_us: u64,
+    pub leases: Leases,
     pub elected_at_us: u64,
     /// The last time at which an entry was chosen, or at which no entry was pending.
     pub chosen_at_us: u64,
@@ -137,9 +136,7 @@ impl Replica {
             ballot,
             adopted: last.index,
             progress: progress.collect(),
-            lease_until_us: 0,
-            grants_from_us: 0,
-            heartbeat_at_us: now_us,
+            leases: Leases::new(now_us),
             elected_at_us: now_us,
             chosen_at_us: now_us,
             health: LeaderHealth::default(),
@@ -255,11 +252,11 @@ impl Replica {
             leading.sample_at_us = now_us + lease_us / 2;
             leading.chosen_samples = [leading.chosen_samples[1], chosen.max(leading.adopted)];
         }
-        let alive_at_us = leading.lease_until_us.max(leading.elected_at_us);
+        let alive_at_us = leading.leases.ends.lease_us.max(leading.elected_at_us);
         if now_us > alive_at_us + 2 * lease_us {
             return self.step_down("it has lost its quorum");
         }
-        if now_us >= leading.heartbeat_at_us {
+        if now_us >= leading.leases.heartbeat_at_us {
             self.heartbeat();
         }
         self.resend();
@@ -268,13 +265,12 @@ impl Replica {
         self.advance_members();
     }
 
-    fn heartbeat(&mut self) {
-        let (now_us, every_us) = (self.now_us, self.settings.heartbeat_us());
+    pub(super) fn heartbeat(&mut self) {
+        let (now_us, read_lease_us) = (self.now_us, self.begin_heartbeat());
         let (lease_us, chosen, last) =
             (self.settings.lease_us, self.announced(), self.log.last().index);
         let witness_needs_after = self.held_without_witnesses();
         let Some(leading) = self.leading() else { return };
-        leading.heartbeat_at_us = now_us + every_us;
         leading.witnesses_compact_to =
             leading.witnesses_compact_to.max(witness_needs_after.unwrap_or_default());
         let ballot = leading.ballot;
@@ -285,8 +281,8 @@ impl Replica {
             last,
             chosen,
             witness_needs_after,
+            read_lease_us: Some(read_lease_us),
         });
-        self.renew_lease();
     }
 
     /// Resends entries that were not acknowledged in time, oldest first and one message at a time.
@@ -324,16 +320,17 @@ impl Replica {
         let HeartbeatGrant { sent_at_us, granted, disk_is_healthy, is_catching_up, .. } = grant;
         let last = self.log.last().index;
         let member = self.is_member(from, incarnation);
-        let from_reply = plants(Bug::LeaseFromReply);
         let now_us = self.now_us;
         if !self.leads(ballot) || sent_at_us > now_us || index > self.log.last().index {
             return;
         }
-        let grants_from_us = self.leading().map_or(0, |leading| leading.grants_from_us);
+        let grants_from_us = self.leading().map_or(0, |leading| leading.leases.grants_from_us);
+        let from_us = if plants(Bug::LeaseFromReply) { now_us } else { sent_at_us };
+        let read_lease_us = grant.read_lease_us.unwrap_or(self.settings.lease_us);
+        let ends = LeaseEnds::after(from_us, read_lease_us, &self.settings);
         let Some(progress) = self.progress(from, incarnation, Some(sent_at_us)) else { return };
         if granted && member && sent_at_us >= grants_from_us {
-            let at_us = if from_reply { now_us } else { sent_at_us };
-            progress.granted_us = progress.granted_us.max(Some(at_us));
+            progress.granted.extend(ends);
         }
         (progress.disk_is_healthy, progress.is_catching_up) = (disk_is_healthy, is_catching_up);
         progress.store_has_stalled = grant.store_has_stalled;
@@ -349,7 +346,7 @@ impl Replica {
         if let Some(previous) = matched.and_then(|index| self.log.position_at(index)) {
             self.send_empty_accept(from, ballot, previous);
         }
-        self.renew_lease();
+        self.renew_leases();
         self.count_votes();
     }
 
@@ -382,54 +379,6 @@ impl Replica {
 
     pub(super) fn is_admitted(&self, progress: &Progress) -> bool {
         progress.votes && self.is_member(progress.node, progress.incarnation)
-    }
-
-    /// Extends the lease as far as the grants allow.
-    fn renew_lease(&mut self) {
-        let until_us = self.granted_until_us();
-        if let Some(leading) = self.leading() {
-            leading.lease_until_us = leading.lease_until_us.max(until_us);
-        }
-    }
-
-    /// Returns until when a quorum of the present members has granted the lease, or 0. A lease starts
-    /// at the send time of its heartbeat, and is shortened to allow for clock drift.
-    pub(super) fn granted_until_us(&self) -> u64 {
-        let Role::Leader(leading) = &self.role else { return 0 };
-        let mut grants: Vec<(u64, NodeId)> = vec![(self.now_us, self.settings.node)];
-        let granted = |progress: &Progress| Some((progress.granted_us?, progress.node));
-        grants.extend(leading.progress.iter().filter_map(granted));
-        grants.sort_by(|a, b| b.cmp(a));
-        let mut set = NodeSet::EMPTY;
-        let oldest_needed = grants.into_iter().find(|(_, node)| {
-            set.insert(*node);
-            self.members.quorums.lease(set)
-        });
-        oldest_needed
-            .map_or(0, |(at_us, _)| at_us + self.settings.shortened(self.settings.lease_us))
-    }
-
-    /// Drops the leader's lease and asks the followers for a new one. Call this when the clock may
-    /// have stopped, as in a paused virtual machine, because the lease may then have expired
-    /// without the clock showing it.
-    pub fn distrust_lease(&mut self, now_us: u64) {
-        // Advance the time past the send time of every heartbeat so far, so that late replies to
-        // those heartbeats are ignored.
-        self.now_us = self.now_us.max(now_us) + 1;
-        let now_us = self.now_us;
-        let Some(leading) = self.leading() else { return };
-        leading.lease_until_us = leading.lease_until_us.min(now_us - 1);
-        leading.grants_from_us = now_us;
-        leading.progress.iter_mut().for_each(|progress| progress.granted_us = None);
-        self.heartbeat();
-    }
-
-    /// Returns the end of this node's lease by its own clock, or 0 if it is not the leader.
-    pub fn lease_until_us(&self) -> u64 {
-        match &self.role {
-            Role::Leader(leading) => leading.lease_until_us,
-            _ => 0,
-        }
     }
 
     pub(super) fn on_accepted(

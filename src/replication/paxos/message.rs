@@ -145,7 +145,7 @@ pub enum Message {
         /// matches the sender's up to this index.
         chosen: Index,
     },
-    /// Shows that the leader is alive, and asks for a lease.
+    /// Shows that the leader is alive, and asks for a lease and a read lease.
     Heartbeat {
         /// The leader's ballot.
         ballot: Ballot,
@@ -159,6 +159,9 @@ pub enum Message {
         chosen: Index,
         /// A witness needs only the entries after this index. It is `None` without witnesses.
         witness_needs_after: Option<Index>,
+        /// The duration of the requested read lease, at most `lease_us`. Nodes below cluster version 4
+        /// send `None`, which means `lease_us`.
+        read_lease_us: Option<u64>,
     },
     /// The reply to [`Message::Heartbeat`].
     HeartbeatReply {
@@ -166,8 +169,8 @@ pub enum Message {
         ballot: Ballot,
         /// The time at which the leader sent the heartbeat, copied from the request.
         sent_at_us: u64,
-        /// Whether the sender grants the lease. If so, it promises no other ballot until the lease
-        /// has expired by its own clock.
+        /// Whether the sender grants the leases. If so, it promises no other ballot until the read
+        /// lease has expired by its own clock.
         granted: bool,
         /// The sender's durable log matches the leader's up to this index.
         index: Index,
@@ -183,6 +186,9 @@ pub enum Message {
         /// Whether the sender's store has stopped applying entries. Nodes below cluster version 3
         /// send `None`.
         store_has_stalled: Option<bool>,
+        /// The duration of the read lease, copied from the request. Nodes below cluster version 4 send
+        /// `None`, and are bound for the whole lease.
+        read_lease_us: Option<u64>,
     },
     /// Tells a follower to fetch a snapshot, because the entries it needs have been compacted.
     Behind {
@@ -351,8 +357,12 @@ impl Message {
                     && index(chosen)
                     && index(adopted)
             }
-            Message::Heartbeat { ballot: b, lease_us, last, chosen, .. } => {
-                ballot(b) && *lease_us <= LEASE_US_MAX && index(last) && index(chosen)
+            Message::Heartbeat { ballot: b, lease_us, last, chosen, read_lease_us, .. } => {
+                ballot(b)
+                    && *lease_us <= LEASE_US_MAX
+                    && read_lease_us.is_none_or(|it| it <= *lease_us)
+                    && index(last)
+                    && index(chosen)
             }
             Message::Accepted { ballot: b, index: at, .. }
             | Message::Gap { ballot: b, chosen: at }

@@ -30,12 +30,13 @@
 //! leader's own vote counts after its own sync. A follower that needs entries which the leader has
 //! already compacted is told to install a snapshot.
 //!
-//! # Leases (`leader.rs`, `handover.rs`)
+//! # Leases (`lease.rs`, `handover.rs`)
 //!
-//! Each heartbeat asks for a lease. A follower that grants it will not promise another ballot until
-//! the lease expires. While a majority's grants are valid, no other leader can be elected, so the
-//! leader can serve reads without contacting other nodes. This relies on a bound on clock rates,
-//! not on synchronized clocks. A leader can release its lease early and nominate a successor.
+//! Each heartbeat asks for a short *read lease*. A follower that grants it will not promise another
+//! ballot until it expires. While a majority's grants are valid, no other leader can be elected, so
+//! the leader can serve reads without contacting other nodes. This relies on a bound on clock rates,
+//! not on synchronized clocks. A follower also stays with a silent leader for a longer *lease*, unless
+//! the leader's process has ended. A leader can release both early and nominate a successor.
 //!
 //! # Partial failures (`health.rs`, `survey.rs`)
 //!
@@ -66,6 +67,7 @@ mod follower;
 mod handover;
 mod health;
 mod leader;
+mod lease;
 mod log;
 mod member_change;
 mod member_list;

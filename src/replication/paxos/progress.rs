@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use super::lease::LeaseEnds;
 use super::settings::{Settings, large_write_us};
 use super::types::{Incarnation, Index, NodeId};
 use crate::planted::{Bug, plants};
@@ -86,9 +87,8 @@ pub(super) struct Progress {
     /// When the follower last acknowledged new entries, or when sending started. The resend timeout
     /// runs from this time.
     pub moved_at_us: u64,
-    /// The send time, by the leader's clock, of the newest heartbeat for which the follower granted
-    /// a lease.
-    pub granted_us: Option<u64>,
+    /// Until when the follower has granted the leases.
+    pub granted: LeaseEnds,
     /// Whether the follower was told to fetch a snapshot.
     pub behind: bool,
     /// The highest index up to which the follower, a witness, was told to skip the log.
@@ -134,7 +134,7 @@ impl Progress {
             in_flight_bytes: 0,
             heard_at_us: now_us,
             moved_at_us: now_us,
-            granted_us: None,
+            granted: LeaseEnds::default(),
             behind: false,
             skipped_to: Index(0),
             disk_is_healthy: false,
@@ -172,7 +172,7 @@ impl Progress {
         self.incarnation_since_us = Some(now_us);
         self.matched = Index(0);
         self.votes = false;
-        self.granted_us = None;
+        self.granted = LeaseEnds::default();
         self.forget_waits();
         self.next = next;
         self.restart(now_us);

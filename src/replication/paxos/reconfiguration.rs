@@ -5,7 +5,7 @@
 //! leader proposes a list only when:
 //!
 //! - its own Establish entry, all earlier lists and all admissions are chosen;
-//! - grants from a majority of the present list cover the rest of its lease;
+//! - grants from a majority of the present list cover the rest of its leases;
 //! - the members that respond form a quorum of the new list.
 
 use super::leader::LeaderState;
@@ -141,7 +141,7 @@ impl Replica {
         }
         self.check_quorum_of(leading, &next)?;
         // After two changes, a majority of the list could otherwise miss all grantors of the lease.
-        if self.granted_until_us() < leading.lease_until_us && !plants(Bug::LeaseOutlivesMembers) {
+        if !self.members_back_leases() && !plants(Bug::LeaseOutlivesMembers) {
             return Err(ChangeRefused::Busy);
         }
         Ok(self.append_members(next))

@@ -203,8 +203,8 @@ pub struct Replica {
     /// still be valid.
     pub(super) restart_wait_until_us: u64,
     /// The ballot that this node promised before it restarted. If that ballot's leader releases its
-    /// lease, this node may promise new ballots before `restart_wait_until_us`. If the value is
-    /// [`Ballot::ZERO`], the node always waits the full time.
+    /// lease or is replaced, this node may promise new ballots before `restart_wait_until_us`. If the
+    /// value is [`Ballot::ZERO`], the node always waits the full time.
     restart_ballot: Ballot,
     /// The time at which this node campaigns, unless it hears from a leader first.
     pub(super) election_at_us: u64,
@@ -227,6 +227,8 @@ pub struct Replica {
     /// The previous leader may nominate this node as its successor. This is the time until which
     /// the nomination lasts, during which the node retries its pre-vote quickly.
     pub(super) nominated_until_us: u64,
+    /// See [`Replica::want_read_lease`].
+    pub(super) renews_until_us: u64,
 
     /// The transaction log record that collects changes until the next [`Ready`] is taken.
     pub(super) open_save: Option<Save>,
@@ -284,6 +286,7 @@ impl Replica {
             slow_sources: NodeSet::EMPTY,
             avoids_slow_sources_until_us: 0,
             nominated_until_us: 0,
+            renews_until_us: 0,
             open_save: None,
             state_save: SaveId(0),
             next_save: 1,
@@ -396,8 +399,16 @@ impl Replica {
                 last,
                 chosen,
                 witness_needs_after,
+                read_lease_us,
             } => {
-                self.on_heartbeat(from, ballot, sent_at_us, lease_us, last, chosen);
+                self.on_heartbeat(
+                    from,
+                    ballot,
+                    sent_at_us,
+                    (lease_us, read_lease_us),
+                    last,
+                    chosen,
+                );
                 if self.leader() == Some(from) && self.state.promised == ballot {
                     self.following.witness_needs_after = witness_needs_after.unwrap_or_default();
                 }
@@ -411,10 +422,12 @@ impl Replica {
                 disk_is_healthy,
                 is_catching_up,
                 store_has_stalled,
+                read_lease_us,
             } => {
                 let grant = HeartbeatGrant {
                     sent_at_us,
                     granted,
+                    read_lease_us,
                     disk_is_healthy: disk_is_healthy == Some(true),
                     is_catching_up: is_catching_up == Some(true),
                     store_has_stalled: store_has_stalled == Some(true),
@@ -603,7 +616,7 @@ impl Replica {
         }
     }
 
-    fn advance(&mut self, now_us: u64) {
+    pub(super) fn advance(&mut self, now_us: u64) {
         // Threads may supply timestamps slightly out of order, but the replica's time never goes
         // back.
         self.now_us = self.now_us.max(now_us);
@@ -737,6 +750,14 @@ impl Replica {
         if ballot == self.restart_ballot && self.now_us < self.restart_wait_until_us {
             self.restart_wait_until_us = self.now_us;
             self.election_at_us = self.election_at_us.min(self.now_us + self.jitter_us());
+        }
+    }
+
+    /// Called when `elected` is known to have won. The wait after a restart ends if this node can have
+    /// granted leases only to lower ballots, because that election has waited for their end.
+    pub(super) fn end_restart_wait_below(&mut self, elected: Ballot) {
+        if self.restart_ballot != Ballot::ZERO && self.restart_ballot < elected {
+            self.restart_wait_until_us = self.restart_wait_until_us.min(self.now_us);
         }
     }
 

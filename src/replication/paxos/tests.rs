@@ -233,6 +233,7 @@ fn an_incarnation_below_an_unadmitted_one_must_restart() {
         disk_is_healthy: Some(true),
         is_catching_up: None,
         store_has_stalled: None,
+        read_lease_us: None,
     };
     leader.receive(now_us, id, Incarnation(9), reply);
     leader.receive(now_us, id, Incarnation(5), Message::Discover);
@@ -355,6 +356,7 @@ fn only_the_holder_releases_a_lease() {
         last: Index(0),
         chosen: Index(0),
         witness_needs_after: None,
+        read_lease_us: None,
     };
     replica.receive(1_000, NodeId(0), Incarnation(2), heartbeat);
     settle(&mut replica, 1_000);
@@ -379,6 +381,7 @@ fn a_successor_has_half_a_lease_before_a_rival_campaigns() {
         last,
         chosen,
         witness_needs_after: None,
+        read_lease_us: None,
     };
     replica.receive(0, leader, Incarnation(2), heartbeat);
     replica.receive(0, leader, Incarnation(2), Message::Release { ballot });
@@ -558,6 +561,7 @@ fn any_message() -> impl Strategy<Value = Message> {
                     last,
                     chosen,
                     witness_needs_after,
+                    read_lease_us: Some(sent_at_us).filter(|it| it.is_multiple_of(2)),
                 }
             }
         ),
@@ -572,6 +576,7 @@ fn any_message() -> impl Strategy<Value = Message> {
                     disk_is_healthy: None,
                     is_catching_up: Some(granted),
                     store_has_stalled: Some(vote),
+                    read_lease_us: vote.then_some(u64::MAX - sent_at_us),
                 }
             }
         ),

@@ -25,7 +25,7 @@ impl Replica {
         let list = &self.members.list;
         let continues = self.settings.continues_after_zone_loss;
         let may_change = continues || !list.suspended_zones.is_empty();
-        if !may_change || list.epoch == 0 || self.now_us >= leading.lease_until_us {
+        if !may_change || list.epoch == 0 || self.now_us >= self.lease_until_us() {
             return;
         }
         if self.chosen <= leading.adopted && plants(Bug::ZoneSuspensionWaitsForEstablish) {

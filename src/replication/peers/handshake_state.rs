@@ -2,6 +2,7 @@
 //! handshakes.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -74,6 +75,8 @@ struct PeerState {
     refusal: Mutex<Option<String>>,
     /// The problem that the last attempt to dial the member's address has shown.
     dial_problem: Mutex<Option<AddressProblem>>,
+    /// Whether the last attempt to dial the peer found that no process listens at its address.
+    is_port_closed: AtomicBool,
     /// When a process was last refused because it is not the one at the member's address.
     second_process_at: Mutex<Option<Instant>>,
     processes: Processes,
@@ -105,6 +108,18 @@ impl HandshakeState {
         // This cannot fail, because `self` holds the sender.
         let _ =
             self.membership.subscribe().wait_for(|it| it.get(node).is_some() == is_member).await;
+    }
+
+    /// Records whether an attempt to dial `node` has found its port closed.
+    pub(super) fn set_port_closed(&self, node: NodeId, is_closed: bool) {
+        self.peers[usize::from(node.0)].is_port_closed.store(is_closed, Ordering::Relaxed);
+    }
+
+    /// See [`super::Peers::has_ended`].
+    pub(super) fn has_ended(&self, node: NodeId) -> bool {
+        let is_port_closed = |peer: &PeerState| peer.is_port_closed.load(Ordering::Relaxed);
+        self.peers.get(usize::from(node.0)).is_some_and(is_port_closed)
+            && self.versions.of(node).is_none()
     }
 
     /// Returns the peer address of `node`, if it is a member.

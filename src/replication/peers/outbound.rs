@@ -28,6 +28,9 @@ use crate::net::{LogLimit, ReadHalf, Stream, WriteHalf, is_closed};
 use crate::paxos::{Incarnation, Membership, NodeId};
 
 const BACKOFF_MIN: Duration = Duration::from_millis(20);
+/// The first pause after the loss of a connection that has lasted. It is short, because the election
+/// after the end of a master's process waits for a refused connection.
+const REDIAL_AFTER: Duration = Duration::from_millis(2);
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
 /// The time limit for connecting and completing the handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -117,20 +120,25 @@ impl Outbound {
                 () = moved() => continue,
                 () = stop_requested(&mut stopping) => return,
             };
+            let is_refused = |error: &io::Error| error.kind() == io::ErrorKind::ConnectionRefused;
+            self.handshake_state
+                .set_port_closed(self.to, connected.as_ref().is_err_and(is_refused));
             let error = match connected {
                 Ok(link) => {
                     (backoff, unanswered) = (BACKOFF_MIN, 0);
-                    match self.serve_and_replace(link).await {
-                        Ok(()) => continue,
-                        Err(error) => error,
+                    let connected_at = Instant::now();
+                    let Err(error) = self.serve_and_replace(link).await else { continue };
+                    if connected_at.elapsed() > BACKOFF_MIN {
+                        backoff = REDIAL_AFTER;
                     }
+                    error
                 }
                 Err(error) => self.diagnose(error, &mut unanswered),
             };
             let name = self.name();
             // These errors are routine: the peer is down, or has closed the connection to repeat
             // the handshake.
-            if error.kind() == io::ErrorKind::ConnectionRefused || is_closed(&error) {
+            if is_refused(&error) || is_closed(&error) {
                 tracing::debug!("no connection to peer {name}: {error}");
             } else if log_limit.permits() {
                 tracing::warn!("no connection to peer {name}: {error}");

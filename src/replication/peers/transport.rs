@@ -158,6 +158,12 @@ impl Peers {
         &self.handshake_state.versions
     }
 
+    /// Returns whether a peer's process seems to have ended: all its connections are closed, and its
+    /// machine has refused the last new one. A firewall can give the same sign, and a lost machine does not.
+    pub fn has_ended(&self, node: NodeId) -> bool {
+        self.handshake_state.has_ended(node)
+    }
+
     /// Returns why the last outgoing handshake with a peer was refused, by either side.
     pub fn refusal(&self, node: NodeId) -> Option<String> {
         self.handshake_state.refusal(node)

@@ -42,12 +42,22 @@ pub trait Backend: Send + Sync {
     fn sort_memtables(&self);
 
     /// Checks that this node is the master and that its lease is valid now. Also checks that the
-    /// view of the store at log index `view_index` was taken during its current leadership, because
-    /// an older view may lack writes that another master has acknowledged.
-    ///
-    /// Call this AFTER reading from the view and before sending the reply. Success then proves that
-    /// the view was current. Pass `u64::MAX` if nothing was read.
+    /// view of the store at log index `view_index` was taken during its current leadership. Pass
+    /// `u64::MAX` if nothing was read. A read needs [`Backend::confirms_read`] instead.
     fn lease(&self, view_index: u64) -> Result<(), ClientRefusal>;
+
+    /// Makes the checks of [`Backend::lease`], and returns whether the read lease is valid too.
+    ///
+    /// Call this AFTER reading from the view and before sending the reply. `Ok(true)` then proves that
+    /// the view was current.
+    fn confirms_read(&self, view_index: u64) -> Result<bool, ClientRefusal> {
+        self.lease(view_index).map(|()| true)
+    }
+
+    /// Sets `reader` once the read lease is valid, or this node is no longer the master.
+    fn await_read_lease(&self, reader: ReplySlot<()>) {
+        reader.set(());
+    }
 
     /// Checks that READONLY reads may be served: this node leads or follows a leader, or did so
     /// very recently.

@@ -5,8 +5,8 @@
 //! stays logged in when it gets one. All other changes of the rules apply at once, so
 //! `ACL SETUSER name reset` or `ACL DELUSER name` shuts a user out on every node.
 //!
-//! A node without a lease may have outdated users, and cannot tell. It still logs clients in, but
-//! only provisionally: it checks the login again after each change of users, until a
+//! A node without a read lease may have outdated users, and cannot tell. It still logs clients in,
+//! but only provisionally: it checks the login again after each change of users, until a
 //! [`ReadBarrier`] that was created after the login has passed. Otherwise a client could keep a
 //! login that the cluster had ended long before.
 

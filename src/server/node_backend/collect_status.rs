@@ -237,6 +237,7 @@ impl NodeBackend {
         let follower = status.followers.iter().find(|follower| follower.node == node);
         let is_master = status.master == Some(node);
         let matched = follower.map_or(0, |follower| follower.matched.0);
+        let has_ended = || self.services.peers.get().is_some_and(|peers| peers.has_ended(node));
         PeerInfo {
             name: status.membership.name(node).to_owned(),
             address: status
@@ -245,7 +246,8 @@ impl NodeBackend {
                 .map(|it| it.client_address.clone())
                 .unwrap_or_default(),
             reachable: match follower {
-                Some(follower) => self.is_responsive(follower),
+                // A new master's followers begin as responsive, including the master that has died.
+                Some(follower) => self.is_responsive(follower) && !has_ended(),
                 None => is_master || self.is_connected(node),
             },
             applied_index: if is_master { status.chosen.0 } else { matched },

@@ -201,6 +201,14 @@ impl Backend for NodeBackend {
         self.handle.serves(view_index).map_err(ClientRefusal::from)
     }
 
+    fn confirms_read(&self, view_index: u64) -> Result<bool, ClientRefusal> {
+        self.handle.confirms_read(view_index).map_err(ClientRefusal::from)
+    }
+
+    fn await_read_lease(&self, reader: ReplySlot<()>) {
+        self.handle.await_read_lease(reader);
+    }
+
     fn follows(&self) -> Result<(), ClientRefusal> {
         match self.handle.status() {
             Some(status) if status.has_diverged || self.handle.counts().is_unconfirmed() => {
@@ -212,7 +220,7 @@ impl Backend for NodeBackend {
     }
 
     fn read_barrier(&self) -> Option<ReadBarrier> {
-        self.lease(u64::MAX).is_err().then(|| self.handle.read_barrier())
+        (!self.handle.has_read_lease()).then(|| self.handle.read_barrier())
     }
 
     fn offers_replica_reads(&self) -> bool {

@@ -3,8 +3,8 @@
 //! The master delivers a message to its own clients and sends it to the other nodes. They deliver
 //! it to theirs and acknowledge it with the number of receivers. A node that is unreachable or too
 //! slow counts as having none. Until it responds again, publishers wait for it only if it is needed
-//! for a majority. With neither a majority nor the lease, this node may no longer be the master,
-//! and the publisher gets UNCERTAIN.
+//! for a majority. With neither a majority nor the read lease, this node may no longer be the
+//! master, and the publisher gets UNCERTAIN.
 //!
 //! Publishers wait while the window of unacknowledged messages is full, which limits them to the
 //! speed of the links between nodes.

@@ -24,6 +24,10 @@ use crate::server::{Backend, ClientRefusal, Shared};
 use crate::status::hello;
 use crate::status::{NodeInfo, NodeRole};
 
+/// How long a request sleeps for the read lease before it checks again. The end of the lease must
+/// refuse it even if the driver does not run.
+const READ_LEASE_POLL_INTERVAL: Duration = Duration::from_millis(100);
+
 /// The result of a command handler. After `Err`, the request stays at the front of the queue and is
 /// handled again once the wait is over.
 pub type Handled = Result<Response, Wait>;
@@ -152,9 +156,27 @@ impl Context<'_> {
         if self.is_long_step { Ok(()) } else { Err(Wait::LongStep) }
     }
 
-    /// Fails unless this node is the master and holds the lease.
+    /// Fails unless this node is the master and holds the lease. That decides where a request belongs,
+    /// but a reply that describes the data needs [`Context::confirm_read`].
     pub fn check_master(&self) -> Result<(), ClientRefusal> {
         self.backend.lease(u64::MAX)
+    }
+
+    /// Checks that the state at this log index was current when it was read, and makes the request
+    /// wait while the master renews its read lease. Success with `u64::MAX` also confirms what the
+    /// request reads afterwards, because the store already has every write that preceded the request.
+    pub fn confirm_read(&self, index: u64) -> Result<Result<(), ClientRefusal>, Wait> {
+        let confirmed = self.backend.confirms_read(index);
+        if matches!(confirmed, Ok(false)) {
+            self.backend.await_read_lease(self.reply_slot());
+            return Err(Wait::Park(None, Some(READ_LEASE_POLL_INTERVAL)));
+        }
+        Ok(confirmed.map(drop))
+    }
+
+    /// Makes a request wait while this node is a master that renews its read lease.
+    pub fn await_read_lease(&self) -> Result<(), Wait> {
+        self.confirm_read(u64::MAX).map(drop)
     }
 
     /// Fails unless this node may serve the client's reads. A READONLY client may read from a
@@ -176,7 +198,7 @@ impl Context<'_> {
     }
 
     /// Fails unless the client may read the state at this log index. Reading requires this node to
-    /// hold the master's lease, except in READONLY mode.
+    /// hold the master's lease, except in READONLY mode. The request must have waited for the read lease.
     pub fn check_view(&self, index: u64) -> Result<(), ClientRefusal> {
         if !self.is_read_only() {
             self.backend.lease(index)?;

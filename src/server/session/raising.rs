@@ -157,11 +157,11 @@ fn error_after_raise(
     let mut seed = BytesMut::new();
     batch::encode_seed_users(&mut seed, &cx.shared.users.seed().rows());
     let entries = [seed, items].map(|it| batch::seal(cx.backend.stamp_ms(), cx.now_us(), 1, &[it]));
-    let mut effects = None;
+    let (confirmed, mut effects) = (cx.confirm_read(u64::MAX)?, None);
     let viewed =
         cx.backend.with_rows_for_long(&mut |rows| effects = try_out(rows, &entries, version));
-    // The error is a read of the state, so it needs the lease like any other.
-    if let Err(refusal) = viewed.and_then(|index| cx.backend.lease(index)) {
+    // The error is a read of the state, so it needs the read lease like any other.
+    if let Err(refusal) = confirmed.and(viewed).and_then(|index| cx.backend.lease(index)) {
         return Ok(Some(cx.refuse(&refusal, None)));
     }
     let unchanged = effects.filter(|it| it.changes == 0 && it.published.is_empty());

@@ -32,6 +32,24 @@ fn acknowledged_writes_survive_kills_of_the_master() {
     assert!(longest < Duration::from_secs(2), "longest gap {longest:?}");
 }
 
+/// The lease is so long that a busy machine cannot blur the difference.
+#[test]
+fn a_killed_master_is_replaced_long_before_its_lease_ends() {
+    let mut cluster = Cluster::start_with("lease = \"8s\"");
+    for value in ["1", "2"] {
+        let master = cluster.master();
+        assert_eq!(cluster.call(master, &["SET", "x", value]).expect("a reply"), Reply::OK);
+        let killed_at = Instant::now();
+        cluster.kill(master);
+        let read = cluster.call(cluster.master(), &["GET", "x"]).expect("a reply");
+        assert_eq!(read, Reply::bulk(value));
+        assert!(killed_at.elapsed() < Duration::from_secs(4), "{:?}", killed_at.elapsed());
+        // The next election needs this node, which must not wait a lease after its restart.
+        cluster.start_node(master);
+        cluster.wait_until_caught_up(master);
+    }
+}
+
 /// With many clients, a node's event loop delegates disk writes to the log thread. With few, it
 /// does the writes itself. The test starts with many clients and then stops most of them, so it
 /// covers both modes.

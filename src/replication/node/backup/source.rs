@@ -165,18 +165,22 @@ impl Source {
     }
 
     fn status(&self, status: &Status) -> SourceStatus {
-        // The order is that of a read: first the time, then the index, and last the lease.
+        // The order is that of a read: first the time, then the index, and last the read lease.
         let stamp_ms = status.stamp_floor.stamp_ms(self.handle.boot_us());
         let applied = self.handle.store().applied();
         let is_master = self.is_master(status, applied);
+        let is_current = is_master
+            && (self.handle.confirms_read(applied) == Ok(true) || plants(Bug::BackupIgnoresLease));
         // The published status can lag behind the store, whose writes may already be acknowledged.
         let (available, chosen) = (available(status), status.chosen.max(Index(applied)));
         let obstacle = self.obstacle(status, is_master);
         let complete_stamp_ms = match obstacle {
             Some(_) => None,
-            None if is_master || plants(Bug::BackupTrustsReplica) => {
+            None if is_current || plants(Bug::BackupTrustsReplica) => {
                 (available >= status.last.max(chosen)).then_some(stamp_ms)
             }
+            // The read lease is being renewed for the next request.
+            None if is_master => None,
             None => (self.confirmations.latest(&self.handle, status))
                 .and_then(|(index, stamp_ms)| (index <= available).then_some(stamp_ms)),
         };

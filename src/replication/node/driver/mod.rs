@@ -235,6 +235,7 @@ impl Driver {
             membership: start.membership.clone(),
             suspended_zones: Vec::new(),
             serving_until_us: 0,
+            reading_until_us: 0,
             serving_from: Index(0),
             refusal: Refusal::ClusterDown("no master is known"),
             write_refusal: None,
@@ -373,6 +374,7 @@ impl Driver {
         }
         self.watch_store(environment);
         self.exchange_conditions(environment);
+        self.watch_leader(environment);
         self.replica.tick(self.now_us);
         let waits_for_store = self.dispatched < self.replica.chosen()
             || to_apply >= UNAPPLIED_ENTRIES_MAX
@@ -417,7 +419,9 @@ impl Driver {
 
     /// Returns whether the driver has delayed work that becomes due before the next regular tick.
     pub fn is_waiting(&self) -> bool {
-        self.clock_entries.is_paused(self.now_us) || self.collects_entries()
+        self.clock_entries.is_paused(self.now_us)
+            || self.collects_entries()
+            || self.replica.awaits_end_of_grant()
     }
 
     /// Returns whether the apply thread should wake the driver when it has applied entries.
@@ -548,6 +552,7 @@ impl Driver {
             Input::ChangeMembers(request) => self.on_member_request(*request),
             Input::MembersHeard(list) => self.on_members_heard(&list),
             Input::AwaitReadIndex(waiter) => self.on_read(waiter),
+            Input::WantReadLease => self.replica.want_read_lease(now_us),
             Input::HandOver(order) => self.begin_hand_over(order),
             Input::AbortHandOver => self.abort_hand_over(),
             Input::AskForMastership { force } => self.ask_for_mastership(force, environment),
@@ -707,6 +712,8 @@ impl Driver {
                     has_seeded: false,
                     raise: Index::default(),
                 });
+                // The clients of the previous master are about to arrive.
+                self.replica.want_read_lease(self.now_us);
                 self.catch_up.cancel();
                 self.eviction.set_leading(true);
                 self.wall_clocks = WallClockReports::default();

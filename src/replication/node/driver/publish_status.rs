@@ -26,6 +26,20 @@ impl Driver {
         self.established() && self.now_us < self.replica.lease_until_us()
     }
 
+    /// Returns whether this node serves under its read lease, so that no other node can have
+    /// acknowledged a write that it lacks.
+    pub(super) fn has_read_lease(&self) -> bool {
+        self.established() && self.now_us < self.replica.read_lease_until_us()
+    }
+
+    /// Tells Paxos if the process of its leader seems to have ended.
+    pub(super) fn watch_leader(&mut self, environment: &dyn Environment) {
+        let has_ended = |node: &NodeId| environment.peer_has_ended(*node);
+        if !self.replica.is_leader() && self.replica.leader().is_some_and(|it| has_ended(&it)) {
+            self.replica.note_ended(self.now_us, self.others().filter(has_ended).collect());
+        }
+    }
+
     /// Returns the error that clients get while this node cannot serve requests.
     pub(super) fn refusal(&self) -> Refusal {
         if self.replica.is_leader() {
@@ -122,9 +136,9 @@ impl Driver {
     pub(super) fn publish(&mut self, environment: &mut dyn Environment) {
         self.track_members();
         let established = self.established();
-        let serving_until_us = match self.replica.is_leader() && established {
-            true => self.replica.lease_until_us(),
-            false => 0,
+        let (serving_until_us, reading_until_us) = match established {
+            true => (self.replica.lease_until_us(), self.replica.read_lease_until_us()),
+            false => (0, 0),
         };
         let serving_from = match self.lead {
             Some(lead) if !plants(Bug::ServesBeforeEstablished) => lead.establish,
@@ -165,6 +179,7 @@ impl Driver {
             membership: self.membership.clone(),
             suspended_zones: self.members.suspended_zones.clone(),
             serving_until_us,
+            reading_until_us,
             serving_from,
             refusal,
             write_refusal: self.write_refusal(),

@@ -1,9 +1,9 @@
 //! Linearizable reads on replicas.
 //!
 //! A replica asks the master for a *read index*, once for all reads that arrived before it asked.
-//! The master replies with an index that was chosen at a moment when it held its lease, so the index
-//! covers every write that was acknowledged before those reads arrived. The replica serves the reads
-//! once it has applied that index.
+//! The master replies with an index that was chosen at a moment when it held its read lease, so the
+//! index covers every write that was acknowledged before those reads arrived. The replica serves the
+//! reads once it has applied that index.
 //!
 //! A replica must also not show a write that a later read on the master would miss. The master
 //! therefore reports an entry as chosen only after it has applied that entry itself.
@@ -24,7 +24,8 @@ use crate::node::refusal::Refusal;
 use crate::paxos::{Ballot, NodeId};
 use crate::planted::{Bug, plants};
 
-/// The most requests of replicas that wait for the master to apply their read index.
+/// The most requests of replicas that wait for the read lease, or for the master to apply their read
+/// index.
 const UNSENT_MAX: usize = 1024;
 
 #[derive(Debug, Default)]
@@ -34,7 +35,7 @@ pub(super) struct ReplicaReads {
     asked: Option<Round>,
     /// The rounds that wait until their read index is applied, oldest first.
     granted: VecDeque<(Round, ReadIndex)>,
-    /// On the master: the requests that arrived in this step, each with its sender.
+    /// On the master: the requests that have no read index yet, each with its sender.
     requests: Vec<(NodeId, u64)>,
     /// On the master: the replies that wait until their index is applied, oldest first.
     unsent: VecDeque<(NodeId, u64, ReadIndex)>,
@@ -84,6 +85,10 @@ impl Driver {
     }
 
     pub(super) fn on_read_index_request(&mut self, from: NodeId, id: u64) {
+        // Without reads on replicas, the request is a barrier's, which can wait for a regular heartbeat.
+        if self.serves_replica_reads {
+            self.replica.want_read_lease(self.now_us);
+        }
         self.replica_reads.requests.push((from, id));
     }
 
@@ -105,7 +110,7 @@ impl Driver {
     }
 
     /// Does the work of both sides. It must follow the check for a paused machine, because it relies
-    /// on the lease.
+    /// on the read lease.
     pub(super) fn advance_replica_reads(&mut self, environment: &mut dyn Environment) {
         self.reply_to_replicas(environment);
         self.advance_barriers(environment);
@@ -154,9 +159,15 @@ impl Driver {
     }
 
     fn reply_to_replicas(&mut self, environment: &mut dyn Environment) {
-        for (from, id) in std::mem::take(&mut self.replica_reads.requests) {
-            let may_reply =
-                self.serves() || plants(Bug::ReadIndexWithoutLease) && self.lead.is_some();
+        let may_reply = self.has_read_lease()
+            || plants(Bug::ReadIndexWithoutReadLease) && self.serves()
+            || plants(Bug::ReadIndexWithoutLease) && self.lead.is_some();
+        let mut requests = std::mem::take(&mut self.replica_reads.requests);
+        if self.serves() && !may_reply {
+            requests.truncate(UNSENT_MAX);
+            self.replica_reads.requests = std::mem::take(&mut requests);
+        }
+        for (from, id) in requests {
             let read_index = ReadIndex {
                 index: self.replica.chosen(),
                 stamp_ms: self.stamp_ms(),

@@ -55,9 +55,9 @@ impl Driver {
     }
 
     /// Tells `node` whether the cluster has users, if its `message` shows that it may not know. Only
-    /// a master with a lease says that there are none, since any other node may be behind.
+    /// a master with a read lease says that there are none, since any other node may be behind.
     pub(super) fn answer_about_users(
-        &self,
+        &mut self,
         node: NodeId,
         incarnation: Incarnation,
         message: &Message,
@@ -78,7 +78,10 @@ impl Driver {
             && self.serves()
             && environment.peer_version(node).is_some_and(|version| version >= V2)
         {
-            environment.send(node, NodeMessage::HasNoUsers { incarnation });
+            self.replica.want_read_lease(self.now_us);
+            if self.has_read_lease() {
+                environment.send(node, NodeMessage::HasNoUsers { incarnation });
+            }
         }
     }
 

@@ -17,6 +17,9 @@ pub trait Outbox: Send {
     /// Returns the highest cluster version that `node` supports, if known. See
     /// [`crate::node::Environment::peer_version`].
     fn peer_version(&self, node: NodeId) -> Option<u16>;
+    /// Returns whether the process of `node` seems to have ended. See
+    /// [`crate::node::Environment::peer_has_ended`].
+    fn peer_has_ended(&self, node: NodeId) -> bool;
     /// Returns the profile of `node`, if known. See [`crate::node::Environment::peer_profile`].
     fn peer_profile(&self, node: NodeId) -> Option<Arc<Profile>>;
 }
@@ -50,6 +53,10 @@ impl Outbox for Arc<PeerOutbox> {
 
     fn peer_version(&self, node: NodeId) -> Option<u16> {
         self.peers.get()?.versions().of(node)
+    }
+
+    fn peer_has_ended(&self, node: NodeId) -> bool {
+        self.peers.get().is_some_and(|peers| peers.has_ended(node))
     }
 
     fn peer_profile(&self, node: NodeId) -> Option<Arc<Profile>> {

@@ -158,6 +158,10 @@ impl Environment for ThreadEnvironment {
         self.outbox.lock().peer_version(node)
     }
 
+    fn peer_has_ended(&self, node: NodeId) -> bool {
+        self.outbox.lock().peer_has_ended(node)
+    }
+
     fn peer_profile(&self, node: NodeId) -> Option<Arc<Profile>> {
         self.outbox.lock().peer_profile(node)
     }

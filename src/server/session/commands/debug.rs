@@ -39,7 +39,7 @@ pub fn run(
             Reply::OK
         }
         ("protocol", [kind]) => protocol(kind),
-        ("object", [key]) => object(cx, key),
+        ("object", [key]) => object(cx, key)?,
         // These subcommands have nothing to do: every acknowledged write is already on disk, and is
         // loaded at the next start.
         ("reload", _) | ("loadaof", []) => Reply::OK,
@@ -56,7 +56,7 @@ pub fn run(
 }
 
 /// Implements DEBUG OBJECT with the fields that Redis' tests read. Address and age are always 0.
-fn object(cx: Context, key: &[u8]) -> Reply {
+fn object(cx: Context, key: &[u8]) -> Result<Reply, Wait> {
     let (db, backend) = (cx.client.db(), cx.backend);
     let mut found = Ok(None);
     let viewed = backend.with_rows(&mut |rows| {
@@ -68,11 +68,10 @@ fn object(cx: Context, key: &[u8]) -> Reply {
             found.map_err(ReadError::into_store_error)
         });
     });
-    let permitted = viewed.and_then(|index| backend.lease(index));
-    if let Err(refusal) = permitted {
-        return cx.refuse_read(refusal, Some(key));
+    if let Err(refusal) = viewed.map_or_else(|it| Ok(Err(it)), |index| cx.confirm_read(index))? {
+        return Ok(cx.refuse_read(refusal, Some(key)));
     }
-    match found {
+    Ok(match found {
         Ok(None) => Reply::error("ERR no such key"),
         Ok(Some((encoding, bytes))) => Reply::Simple(
             format!(
@@ -85,7 +84,7 @@ fn object(cx: Context, key: &[u8]) -> Reply {
             backend.store_failed(error);
             ClientRefusal::Loading.reply(None)
         }
-    }
+    })
 }
 
 /// Returns a sample reply of the given type, for testing a client's decoder.

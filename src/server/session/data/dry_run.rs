@@ -64,7 +64,8 @@ pub fn reply(data: &mut DataContext, call: Admitted) -> Result<Option<Reply>, No
                 note_use_by_scripts(cx, cx.client.db(), &scripts, now_ms);
             }
             published = scripts.take_published();
-            Ok((reply, Observed { write: scripts.tried_write(), ..Observed::of(&view) }))
+            let (write, needs_log) = (scripts.tried_write(), reply.is_none());
+            Ok((reply, Observed { write, needs_log, ..Observed::of(&view) }))
         })?;
     // Only the log can tell a proxy whether a message has been sent.
     let reply = reply.filter(|_| published.is_empty() || !cx.client.is_proxied());

@@ -1,4 +1,5 @@
-//! Linearizable reads: take a view of the store, read it, then check the lease.
+//! Linearizable reads: take a view of the store, read it, then check the read lease. If the master's
+//! read lease has expired, the read waits for its renewal and is repeated.
 //!
 //! A read first runs under the store's lock, which delays applying the next log entry. A read that
 //! examines more rows than [`BRIEF`] allows is restarted off the shared I/O thread, on a
@@ -73,6 +74,8 @@ pub struct Observed {
     /// Whether a write command was tried on the read-only view, to see if it would change anything.
     /// If so, the result is valid only if the view shows the master's current state.
     pub write: bool,
+    /// Whether the request must go through the log, so that no reply depends on this read.
+    pub needs_log: bool,
     /// About how much memory the reply takes.
     pub reply_bytes: u64,
 }
@@ -83,6 +86,7 @@ impl Observed {
             expired_key: view.saw_due_key(),
             exceeded: view.meter().exceeded(),
             write: false,
+            needs_log: false,
             reply_bytes: view.meter().bytes(),
         }
     }
@@ -235,7 +239,7 @@ impl Reader {
     }
 
     /// Calls `read` on a view of the store, and then checks that this node may serve the result,
-    /// which normally requires the master's lease. If `read` exceeds the small `BRIEF` work limit,
+    /// which normally requires the read lease. If `read` exceeds the small `BRIEF` work limit,
     /// it is called again with the `LONG` limit.
     pub fn view<T>(&mut self, cx: Context, read: &mut ReadAt<T>) -> Result<T, NoResult> {
         self.check_room(cx, &Observed::default())?;
@@ -281,13 +285,15 @@ impl Reader {
         if !matches!(result, Err(NoResult::Retry(_))) {
             self.loads = Loads::default();
         }
-        let (value, observed, view_index) = result?;
+        let Viewed { value, observed, view_index, is_confirmed } = result?;
         self.check_room(cx, &observed)?;
         if view_index < required.index.0 || cx.rights.have_changed(cx.shared, view_index) {
             return Err(NoResult::Retry(Wait::Park(None, Some(USERS_POLL_INTERVAL))));
         }
-        let serves =
-            if observed.write { cx.backend.lease(view_index) } else { cx.backend.follows() };
+        let serves = match observed.write {
+            true => confirm(cx, view_index, is_confirmed).map_err(NoResult::Retry)?,
+            false => cx.backend.follows(),
+        };
         serves.and_then(|()| cx.check_min_index(view_index)).map_err(NoResult::Refused)?;
         match observed.expired_key && required.expires_keys {
             true => Err(self.replica.await_expiry(cx)),
@@ -314,7 +320,7 @@ impl Reader {
             Err(NoResult::Retry(_)) => self.retry = retry,
             _ => self.loads = Loads::default(),
         }
-        let (value, observed, view_index) = result?;
+        let Viewed { value, observed, view_index, is_confirmed } = result?;
         self.check_room(cx, &observed)?;
         // The view may hold writes that were made after the user lost the right to read them, so
         // the request must be checked again.
@@ -323,7 +329,13 @@ impl Reader {
         }
 
         let may_be_stale = cx.is_read_only() && !observed.write;
-        let serves = if may_be_stale { cx.backend.follows() } else { cx.backend.lease(view_index) };
+        let serves = match may_be_stale {
+            true => cx.backend.follows(),
+            false => confirm(cx, view_index, is_confirmed).map_err(|wait| {
+                self.retry = (attempts > 0).then_some(Retry { now_ms, attempts, refusal: None });
+                NoResult::Retry(wait)
+            })?,
+        };
         serves.and_then(|()| cx.check_min_index(view_index)).map_err(NoResult::Refused)?;
         if !observed.expired_key || may_be_stale || attempts == ATTEMPTS_MAX {
             return Ok(value);
@@ -338,6 +350,25 @@ impl Reader {
     }
 }
 
+/// The result of a read, before the checks that follow it.
+struct Viewed<T> {
+    value: T,
+    observed: Observed,
+    /// The log index of the state that was read.
+    view_index: u64,
+    /// Whether the read lease was valid just before the view was taken, or is not needed.
+    is_confirmed: bool,
+}
+
+/// Checks that this node, as the master, may reply with what it has read at `view_index`.
+fn confirm(
+    cx: Context,
+    view_index: u64,
+    is_confirmed: bool,
+) -> Result<Result<(), ClientRefusal>, Wait> {
+    if is_confirmed { Ok(cx.backend.lease(view_index)) } else { cx.confirm_read(view_index) }
+}
+
 /// Returns whether a node that refuses writes for this reason may still serve reads.
 fn only_stops_writes(refusal: &ClientRefusal) -> bool {
     matches!(
@@ -350,13 +381,13 @@ fn only_stops_writes(refusal: &ClientRefusal) -> bool {
 }
 
 /// Runs `read` under the store's lock. If `read` exceeds the work allowed under the lock, it is
-/// rerun on a point-in-time view. The result includes the log index of the state that was read.
+/// rerun on a point-in-time view.
 fn read_on_suitable_view<T>(
     cx: Context,
     now_ms: u64,
     loads: &mut Loads,
     read: &mut ReadAt<T>,
-) -> Result<(T, Observed, u64), NoResult> {
+) -> Result<Viewed<T>, NoResult> {
     if loads.is_pending() {
         return Err(await_load(cx, loads));
     }
@@ -385,8 +416,14 @@ fn read_on_suitable_view<T>(
         Some(Ok((_, observed))) => observed.exceeded == Some(Limit::Steps),
         other => matches!(other, Some(Err(StoreError::WouldWait | StoreError::NotInMemory))),
     };
+    let mut is_confirmed = false;
     if is_too_long(&result) && !cx.client.is_killed() {
         cx.require_long_step().map_err(NoResult::Retry)?;
+        // A long read can outlast the renewals of the read lease, and would then be repeated forever.
+        is_confirmed = match cx.is_read_only() {
+            true => matches!(cx.backend.confirms_read(u64::MAX), Ok(true)),
+            false => cx.confirm_read(u64::MAX).map_err(NoResult::Retry)?.is_ok(),
+        };
         view_index = read_on_frozen_view(cx, &mut |rows| result = Some(read(rows, now_ms, LONG)))?;
     }
     if is_too_long(&result) && cx.client.is_killed() {
@@ -394,7 +431,8 @@ fn read_on_suitable_view<T>(
     }
     let result = result.ok_or(NoResult::Refused(ClientRefusal::Loading))?;
     let (value, observed) = result.map_err(NoResult::Failed)?;
-    Ok((value, observed, view_index))
+    is_confirmed |= observed.needs_log;
+    Ok(Viewed { value, observed, view_index, is_confirmed })
 }
 
 /// Makes the session sleep until the rows that its read needs are loaded.

@@ -7,7 +7,7 @@ use crate::command::connection::{Connection, Server};
 use crate::command::parse::is;
 use crate::command::users::DeniedIn;
 use crate::server::clients::state::ClientFlag;
-use crate::server::session::commands::{self, debug, member, subscribe};
+use crate::server::session::commands::{self, cluster, debug, member, subscribe};
 use crate::server::session::context::{Context, Handled, Lookahead, Response};
 use crate::server::session::export::Exporting;
 use crate::server::session::parked::{save, wait};
@@ -32,6 +32,12 @@ pub fn run(
     // Reading the log or a snapshot can wait for the disk.
     if command == Connection::Backup && !is(&args[1], "STATUS") {
         cx.require_long_step()?;
+    }
+    // These handlers describe the data, but cannot wait themselves.
+    let is_backup_status = command == Connection::Backup && is(&args[1], "STATUS");
+    let reads = command == Connection::TxId || is_backup_status || cluster::scans_all_keys(call);
+    if reads && !cx.is_read_only() {
+        cx.await_read_lease()?;
     }
     Ok(match command {
         Multi => state.transaction.begin().into(),

@@ -29,6 +29,8 @@ use crate::server::users::NotLogged;
 /// nothing passes.
 pub fn change_users(cx: Context, state: &mut SessionState, call: Admitted) -> Stage {
     let Some(change) = Change::of(&call) else { return Ok(()) };
+    // The read lease confirms the logins so far, which must outlast a change of their password.
+    cx.await_read_lease().or_else(|wait| state.pipeline.require_empty().and(Err(wait)))?;
     if user_changes::is_slow(change, call) {
         cx.require_long_step()?;
     }

@@ -28,7 +28,7 @@ pub fn run(cx: Context, state: &mut Option<Transfer>, args: &[Bytes]) -> Result<
     };
     *state = None;
     let options = Options { target, drops_unsupported, only_functions: false };
-    Ok(match Transfer::begin(cx, options) {
+    Ok(match Transfer::begin(cx, options)? {
         Ok(transfer) => {
             *state = Some(transfer);
             Reply::OK

@@ -83,7 +83,7 @@ pub fn run(
 ) -> Handled {
     let SyncTransfer { transfer, mark } = match state {
         Some(running) => running,
-        None => match begin(cx, options, gets_pushes) {
+        None => match begin(cx, options, gets_pushes)? {
             Ok(transfer) => state.insert(SyncTransfer { transfer, mark: None }),
             Err(error) => return Ok(error.into()),
         },
@@ -113,16 +113,20 @@ pub fn run(
     }
 }
 
-fn begin(cx: Context, options: SyncOptions, gets_pushes: bool) -> Result<Transfer, Reply> {
+fn begin(
+    cx: Context,
+    options: SyncOptions,
+    gets_pushes: bool,
+) -> Result<Result<Transfer, Reply>, Wait> {
     if options.is_replica {
-        return Err(NO_REPLICAS);
+        return Ok(Err(NO_REPLICAS));
     }
     if gets_pushes {
         let text = "ERR SYNC needs a connection without subscriptions, MONITOR or tracking";
-        return Err(Reply::error(text));
+        return Ok(Err(Reply::error(text)));
     }
     let content = Options { only_functions: options.only_functions, ..Options::default() };
-    Ok(Transfer::begin(cx, content)?.announcing_length(!options.accepts_mark))
+    Ok(Transfer::begin(cx, content)?.map(|it| it.announcing_length(!options.accepts_mark)))
 }
 
 /// Returns a mark that no stored value can contain on purpose, because clients cannot predict it.

@@ -49,7 +49,12 @@ pub struct Transfer {
 
 impl Transfer {
     /// Begins an export that includes every write that has been acknowledged so far.
-    pub fn begin(cx: Context, options: Options) -> Result<Transfer, Reply> {
+    pub fn begin(cx: Context, options: Options) -> Result<Result<Transfer, Reply>, Wait> {
+        let confirmed = cx.confirm_read(u64::MAX)?.map_err(|it| cx.refuse_read(it, None));
+        Ok(confirmed.and_then(|()| Transfer::begin_confirmed(cx, options)))
+    }
+
+    fn begin_confirmed(cx: Context, options: Options) -> Result<Transfer, Reply> {
         let refuse = |refusal| cx.refuse_read(refusal, None);
         let index = cx.backend.with_rows(&mut |_| {}).map_err(refuse)?;
         cx.backend.lease(index).map_err(refuse)?;

@@ -197,12 +197,14 @@ impl BlockedCall {
         if time_left != Some(Duration::ZERO) && unblock.is_none() {
             return Err(Wait::Park(None, time_left));
         }
-        let serves =
-            if call.spec().is_write() { cx.check_master() } else { cx.check_serves_reads() };
+        let serves = match cx.is_read_only() && !call.spec().is_write() {
+            true => cx.backend.follows(),
+            false => cx.confirm_read(u64::MAX)?,
+        };
         let reply = match serves {
             _ if unblock == Some(Unblock::Error) => UNBLOCKED,
             Ok(()) => Reply::NullArray,
-            // Without the leader lease, this node cannot be sure that the keys were empty, so it
+            // Without the read lease, this node cannot be sure that the keys were empty, so it
             // returns an error instead of the timeout reply.
             Err(refusal) => cx.refuse_read(refusal, call.first_key()),
         };

@@ -60,7 +60,7 @@ impl Publisher {
         let InFlight { number, until_us, .. } = *first;
         let reply = match broker.received(number, until_us <= now_us) {
             Received::Pending => return Err(park(now_us, until_us)),
-            Received::Unconfirmed(_) if cx.check_master().is_err() => {
+            Received::Unconfirmed(_) if cx.confirm_read(u64::MAX)?.is_err() => {
                 ClientRefusal::Uncertain.reply(None)
             }
             Received::By(count) | Received::Unconfirmed(count) => Reply::Integer(count as i64),

@@ -57,6 +57,10 @@ pub fn handle(cx: Context, responder: &mut Responder, args: &[Bytes]) -> Result<
         }
         (Some(Message::WatchFailed), Phase::Restoring) => state.transaction.mark_watch_failed(),
         (Some(Message::Restored { is_aborted, close }), Phase::Restoring) => {
+            // Below version 3, no log entry confirms that the round is closed.
+            if close.is_some() && !cx.has_cluster_version(V3) {
+                cx.await_read_lease()?;
+            }
             if is_aborted {
                 state.transaction.begin();
                 state.transaction.abort(None, Reply::Null);

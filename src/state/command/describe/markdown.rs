@@ -48,7 +48,7 @@ alternatives, and `...` repeats what precedes it in its brackets. `redis-cli` sh
 
 **Kind** says where a command runs. A command has two kinds if its options decide whether it writes.
 
-- `read`: the master reads its own store, and replies if it still holds its lease.
+- `read`: the master reads its own store, and replies if it holds its read lease.
 - `write`: the command goes through the replicated log and runs on every node.
 - `local`: the node that receives the command handles it.
 ";

@@ -118,8 +118,8 @@ impl Driver {
 
     pub(super) fn advance_barriers(&mut self, environment: &mut dyn Environment) {
         // A master acknowledges a write only after it has applied it.
-        let is_current =
-            self.serves() || plants(Bug::LoginConfirmedByHeartbeat) && self.status.has_caught_up;
+        let is_current = self.has_read_lease()
+            || plants(Bug::LoginConfirmedByHeartbeat) && self.status.has_caught_up;
         let Some(barriers) = &mut self.replica_reads.barriers else { return };
         let number = barriers.newest.number();
         if is_current {
