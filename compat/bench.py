@@ -16,6 +16,7 @@
     compat/bench --all                      all of these
     compat/bench --security                 a restricted user and TLS beside an open cluster; not part of --all
     compat/bench --proxy                    the proxy beside HAProxy, and its pause after kill -9; not part of --all
+    compat/bench --failover [MIB]           pauses, stalls, distance and idle processor time; not part of --all
     compat/bench --transfer                 import and export of a million keys; not part of --all
     compat/bench --sustained                new 1 KiB values for 150 s; not part of --all
     compat/bench --pipelines [--delay 5ms]  one client's pipelines of writes and reads; not part of --all
@@ -46,8 +47,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 from cluster import build, target_directory
-from speed import (by_size, by_type, cliffs, documents, experiments, features, held_up, instructions, large, memory,
-                   pipelines, plot, real_programs, report, resources, security, sustained, through_proxy, transfer)
+from speed import (by_size, by_type, cliffs, documents, experiments, failover, features, held_up, instructions, large,
+                   memory, pipelines, plot, real_programs, report, resources, security, sustained, through_proxy, transfer)
 from speed.load import WORKLOADS, ArakoonBench, RedisBenchmark, syncs_per_second
 
 MANY_KEYS = 10_000_000
@@ -73,6 +74,8 @@ def parse():
     add("--all", action="store_true", help="all of these")
     add("--security", action="store_true", help="only this: a restricted user and TLS beside an open cluster")
     add("--proxy", action="store_true", help="the proxy beside HAProxy, and its pause after kill -9")
+    add("--failover", type=int, nargs="?", const=failover.DATA_MIB, metavar="MIB",
+        help=f"pauses, also with this much data in memory [{failover.DATA_MIB}]; stalls, distance, idle processor time")
     add("--transfer", type=int, nargs="?", const=transfer.KEYS, metavar="KEYS", help=f"import and export [{transfer.KEYS}]")
     add("--sustained", type=int, nargs="?", const=sustained.SECONDS, metavar="SECONDS",
         help=f"new values without pause [{sustained.SECONDS}]")
@@ -96,7 +99,7 @@ def parse():
     add("--programs", action="store_true", help="the master's processor time and log bytes for real programs' work")
     add("--cliffs", action="store_true", help="commands that take over ten times Redis' processor time")
     add("--baseline", type=Path, metavar="PROGRAM",
-        help="an earlier program, for --redis, --types, --instructions and --programs; "
+        help="an earlier program, for --redis, --types, --failover, --instructions and --programs; "
              "for --security, that of the open cluster")
     add("--user-only", action="store_true", help="for --security: compare only the restricted user without TLS")
     add("--load", choices=[ArakoonBench.name, RedisBenchmark.name], default=ArakoonBench.name,
@@ -104,11 +107,12 @@ def parse():
     add("--only", default="", metavar="TEXT",
         help='for --redis, --sustained, --instructions and --programs, only loads with this in their names, such as '
              '"400 clients"; for --cliffs, a command or a shape, as in "GETBIT on string of 4 MiB"; '
+             f'for --failover, one of {", ".join(failover.PARTS)}; '
              f'for --documents, one of {", ".join(documents.PARTS)}')
     add("--engine", choices=["sled", "fjall"], default="sled")
     add("--cache", default="64MiB", help="each node's cache, or default [64MiB]")
     add("--node-memory", metavar="SIZE", help="each node's memory, such as 1GiB [a third of the machine's]")
-    add("--repetitions", type=int, help="[5; with --security 8; with --transfer, --features or --documents 3]")
+    add("--repetitions", type=int, help="[5; with --failover 11; with --security 8; with --transfer, --features or --documents 3]")
     add("--seconds", type=int, help="of each measurement [5; with --features 3; with --documents 2]")
     add("--short", action="store_true", help="one repetition of 2 s each; with --programs, a tenth of the work")
     add("--program", type=Path, help="instead of a build of this tree as packages have it")
@@ -129,6 +133,10 @@ def parse():
     if arguments.features:
         arguments.repetitions = arguments.repetitions or features.REPETITIONS
         arguments.seconds = arguments.seconds or features.SECONDS
+    if arguments.failover:
+        if arguments.only and arguments.only not in failover.PARTS:
+            parser.error(f'with --failover, --only takes one of {", ".join(failover.PARTS)}')
+        arguments.repetitions = arguments.repetitions or failover.REPETITIONS
     if arguments.documents:
         if arguments.only and arguments.only not in documents.PARTS:
             parser.error(f'with --documents, --only takes one of {", ".join(documents.PARTS)}')
@@ -147,7 +155,7 @@ def parse():
               or arguments.delay or arguments.types or arguments.sizes or arguments.memory or arguments.waiting
               or arguments.proxy or arguments.features or arguments.sustained or arguments.pipelines or arguments.confined or arguments.flushall
               or arguments.large or arguments.documents or arguments.instructions or arguments.programs
-              or arguments.cliffs)
+              or arguments.cliffs or arguments.failover)
     if arguments.security and (arguments.redis or arguments.etcd or others):
         parser.error("--security cannot be combined with other measurements")
     if not (arguments.etcd or others or arguments.security):
@@ -227,6 +235,8 @@ def measure(arguments):
             results["tables"] += [security.compare(setting, arguments.baseline, user_only=arguments.user_only)]
         if arguments.proxy:
             results["tables"] += [through_proxy.beside_haproxy(setting), through_proxy.pauses(setting)]
+        if arguments.failover:
+            results["tables"] += [failover.measure(setting, arguments.failover, arguments.only)]
         if arguments.transfer:
             results["tables"] += [transfer.measure(setting, arguments.transfer)]
         if arguments.sustained:
