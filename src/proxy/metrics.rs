@@ -40,6 +40,7 @@ pub struct Counters {
     pub requests: Figure,
     pub master_changes: Figure,
     pub reconnects: Figure,
+    pub unrestored_connections: Figure,
     pub recovered_replies: Figure,
     pub failed_requests: Figure,
     pub uncertain_requests: Figure,
@@ -83,6 +84,11 @@ impl Collector for Metrics {
                 "reconnects",
                 "How often a client's state was restored on a new connection.",
                 &it.reconnects,
+            ),
+            (
+                "unrestored_connections",
+                "The connections that were closed because their state could not be restored.",
+                &it.unrestored_connections,
             ),
             (
                 "recovered_replies",

@@ -12,6 +12,7 @@ mod listener;
 pub mod metrics;
 pub mod protocol;
 pub mod relay;
+pub mod resumption;
 mod router;
 
 use std::io;
@@ -72,7 +73,8 @@ impl Proxy {
     ) -> io::Result<Proxy> {
         let mut secret = [0; 32];
         getrandom::fill(&mut secret).map_err(|error| io::Error::other(error.to_string()))?;
-        let context = Arc::new(Context::new(secret, options.timeout));
+        let context =
+            Arc::new(Context::new(secret, options.timeout).with_memory(options.memory_bytes));
         let clients = Arc::new(Clients::new(
             options.clients_max,
             options.memory_bytes,

@@ -10,12 +10,13 @@
 //!
 //! So the proxy parses no reply, and the node tells it which requests restore a connection. Messages and
 //! notes are in postcard's encoding. A later release may only append variants, and must not send them to a
-//! side that has not announced them.
+//! side that has not announced them. [`super::resumption`] is such an addition.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use resp::encode_request;
 use serde::{Deserialize, Serialize};
 
+use super::resumption::Progress;
 use crate::keyspace::Round;
 
 /// The name of the requests that carry a [`Message`]. Unlike a command's name it must be in upper case.
@@ -38,7 +39,7 @@ pub enum Message {
         /// A secret that determines the client's id, so that the id is the same on every master.
         token: [u8; 16],
     },
-    /// Adds a script to the node's cache, as an earlier EVAL of this client did.
+    /// Adds a script to the node's cache, as an earlier EVAL through this proxy did.
     CacheScript(Bytes),
     /// Sets the version with which EXEC compares a watched key of the selected database.
     WatchedVersion {
@@ -116,7 +117,7 @@ pub enum Part {
     Database,
     /// One subscription, whose key also has its kind and its name.
     Subscription,
-    /// What affects only the next command, and MONITOR.
+    /// What affects only the next command.
     Last,
 }
 
@@ -159,6 +160,8 @@ pub enum Note {
     },
     /// The client's connection must be closed after the output.
     Goodbye,
+    /// What the client's next connection needs.
+    Progress(Progress),
 }
 
 /// The state of a connection after a frame's last answered request.

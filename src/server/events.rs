@@ -31,22 +31,34 @@ pub fn route(shared: &Arc<Shared>, event: NodeEvent) {
             if applied.table.has_users() {
                 shared.blocked.name_users();
             }
+            let old = &shared.users.current().table;
+            shared.pubsub.sequence().note_users(old, &applied.table, applied.index);
             shared.users.set_applied(applied);
             logins::update_all(shared);
         }
         NodeEvent::UsersChanging(index) => shared.users.begin_change(index),
         NodeEvent::NoUsers => shared.users.expect_none(),
         NodeEvent::Swapped => shared.blocked.swapped(),
-        NodeEvent::Published(published) => {
-            if published.contains(&Published::ScriptsFlushed) {
-                shared.scripts.cache.forget();
+        NodeEvent::Published(publication) => {
+            if publication.items.contains(&Published::ScriptsFlushed) {
+                shared.scripts.note_flush(publication.index, publication.is_replayed);
             }
-            shared.pubsub.publish_applied(&published);
+            shared.pubsub.publish_applied(publication);
+        }
+        NodeEvent::RepeatedScripts(texts) => {
+            texts.iter().for_each(|text| shared.scripts.cache.add(text));
         }
         NodeEvent::Changed(changed, tracking_clients) => {
             shared.tracking.changed(&changed, &tracking_clients)
         }
     }
+}
+
+/// Tells the proxies how far their subscribers have been served, before they move to the next master. It
+/// never blocks.
+pub fn report_positions(shared: &Arc<Shared>) {
+    let for_relay = shared.clone();
+    shared.relay.run(move || for_relay.pubsub.sequence().report_positions());
 }
 
 /// Records that the cluster has users, which this node may not have applied yet.

@@ -146,6 +146,8 @@ struct Sources<'a> {
     registry: Option<&'a ClientRegistry>,
     /// Set for CONFIG GET only.
     users: Option<&'a Users>,
+    /// Whether the node presents itself to the client as a part of a Redis Cluster.
+    is_cluster: bool,
 }
 
 /// How CONFIG SET treats a setting.
@@ -265,7 +267,7 @@ static SETTINGS: &[Setting] = &[
         change: Change::OutputLimits,
     },
     immutable("cluster-enabled", |sources| {
-        if sources.parameters.cluster_enabled() { "yes" } else { "no" }.to_owned()
+        if sources.is_cluster { "yes" } else { "no" }.to_owned()
     }),
     immutable("daemonize", no),
     replicated("databases", |sources| sources.node.data.databases.to_string()),
@@ -444,8 +446,10 @@ impl Parameters {
         settings: NodeSettings,
         registry: Option<&ClientRegistry>,
         users: &Users,
+        is_cluster: bool,
     ) -> Reply {
-        let sources = Sources { node, settings, parameters: self, registry, users: Some(users) };
+        let sources =
+            Sources { node, settings, parameters: self, registry, users: Some(users), is_cluster };
         let patterns: Vec<Vec<u8>> = patterns.iter().map(|it| it.to_ascii_lowercase()).collect();
         let asked = |name: &str| patterns.iter().any(|it| glob::matches_name(it, name));
         let found = SETTINGS.iter().filter(|setting| asked(setting.name));
@@ -489,7 +493,8 @@ impl Parameters {
         if let Some(refused) = refused {
             return Err(refused);
         }
-        let sources = Sources { node, settings, parameters: self, registry, users: None };
+        let sources =
+            Sources { node, settings, parameters: self, registry, users: None, is_cluster: false };
         let parse = |(setting, value): &(&'static Setting, &Bytes)| {
             let new = self.parse(setting, value, &sources);
             new.map_err(|reason| failed(setting.name.as_bytes(), &reason))
@@ -652,8 +657,14 @@ mod tests {
     fn a_setting_accepts_its_own_value_unless_it_is_immutable() {
         let (parameters, node) = (Parameters::default(), NodeInfo::default());
         let settings = NodeSettings::default();
-        let sources =
-            Sources { node: &node, settings, parameters: &parameters, registry: None, users: None };
+        let sources = Sources {
+            node: &node,
+            settings,
+            parameters: &parameters,
+            registry: None,
+            users: None,
+            is_cluster: true,
+        };
         for setting in SETTINGS.iter().filter(|it| !matches!(it.change, Change::Clients)) {
             let pair = [Bytes::from(setting.name), Bytes::from((setting.value)(&sources))];
             let immutable = matches!(setting.change, Change::Immutable);

@@ -1,5 +1,6 @@
-//! Periodic work for clients: it publishes Sentinel events, samples the rates for INFO, shrinks the
-//! buffers of idle clients, and disconnects clients that exceed the `timeout` setting.
+//! Periodic work for clients: it publishes Sentinel events, samples the rates for INFO, reports the
+//! positions of subscribers, shrinks the buffers of idle clients, and disconnects clients that exceed
+//! the `timeout` setting.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,6 +22,7 @@ pub async fn run(shared: Arc<Shared>, on_tick: impl Fn() + Send + 'static) {
         on_tick();
         shared.stats.sample_rates(shared.clock.now_us());
         let now_us = shared.clock.now_us();
+        shared.pubsub.sequence().tick(now_us);
         if now_us >= last_shrink_us + SHRINK_INTERVAL_US
             && let Some(registry) = shared.clients.registry()
         {

@@ -21,6 +21,10 @@ pub enum Bug {
     BlockedPopUnmarked,
     /// A proxy does not select its client's database on a new connection.
     DatabaseNotRestored,
+    /// A proxy's subscriber does not get the first entry's messages that follow its position.
+    ResumedSubscriberMissesMessage,
+    /// A proxy's subscriber gets the messages of the entry at its position again.
+    ResumedSubscriberGetsMessageTwice,
     /// A node whose snapshot differs from the majority's goes on as before.
     DivergedNodeServes,
     /// A master whose disk is nearly full does not hand over.

@@ -15,6 +15,7 @@ use resp::Reply;
 use test_support::text;
 use tokio::time::{sleep, timeout};
 
+use crate::checker::subscribers::requests;
 use crate::checker::{Checked, violation};
 use crate::connection::Connection;
 use crate::load::Shared;
@@ -34,11 +35,6 @@ const CREATE_INDEX: &str =
 const REPLY_WITHIN: Duration = Duration::from_secs(3);
 /// The longest pause between two pipelines.
 const THINK_MS_MAX: u64 = 100;
-
-fn requests(lines: &[impl AsRef<str>]) -> Vec<Vec<Bytes>> {
-    let words = |line: &str| line.split(' ').map(|word| word.to_owned().into()).collect();
-    lines.iter().map(|line| words(line.as_ref())).collect()
-}
 
 fn record(shared: &Shared, check: &'static str, result: Checked<()>) {
     let mut record = shared.record();

@@ -28,6 +28,7 @@ use crate::documents;
 use crate::exactly_once;
 use crate::network::client_address;
 use crate::proxy;
+use crate::subscribers;
 use crate::timeline::Clock;
 
 const TIMEOUTS: [Duration; 4] = [
@@ -137,7 +138,7 @@ pub struct Load {
 impl Load {
     /// Starts the regular clients. It also starts clients that do stale reads and clients that use
     /// client-side caching, each a quarter as many, the clients that retry with AK.ONCE, and those
-    /// of `documents.rs`.
+    /// of `documents.rs` and `subscribers.rs`.
     pub fn start(runtime: &Runtime, clock: Clock, arguments: &Arguments) -> Load {
         let main = usize::from(arguments.clients);
         let shared = Arc::new(Shared {
@@ -174,6 +175,7 @@ impl Load {
             .chain([
                 runtime.spawn(documents::write(shared.clone())),
                 runtime.spawn(documents::subscribe(shared.clone())),
+                runtime.spawn(subscribers::run(shared.clone())),
             ])
             .collect();
         Load { shared, clients }

@@ -26,6 +26,7 @@ mod operator;
 mod proxy;
 mod report;
 mod run_directory;
+mod subscribers;
 mod timeline;
 
 use std::process::ExitCode;
@@ -142,7 +143,8 @@ fn check_clients(injector: &mut FaultInjector, arguments: &Arguments) -> RunResu
     if let Some(violation) = record.violation.clone() {
         return Err(violation.into());
     }
-    let unused = documents::CHECKS.into_iter().find(|it| !record.counts.contains_key(it));
+    let mut checks = documents::CHECKS.into_iter().chain([subscribers::NUMBER_RECEIVED]);
+    let unused = checks.find(|it| !record.counts.contains_key(it));
     if let Some(check) = unused.filter(|_| arguments.must_cover_all()) {
         return Err(Violation { check: "coverage", what: format!("never counted: {check}") }.into());
     }

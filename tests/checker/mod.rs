@@ -15,6 +15,7 @@ pub mod queues;
 pub mod registers;
 pub mod scans;
 mod scripts;
+pub mod subscribers;
 mod verdict;
 pub mod workload;
 

@@ -137,8 +137,8 @@ impl Scripts {
                     for (changed, tracking_clients) in changed {
                         events::route(&self.shared, NodeEvent::Changed(changed, tracking_clients));
                     }
-                    let published = std::mem::take(&mut self.node.0.lock().published);
-                    events::route(&self.shared, NodeEvent::Published(published));
+                    let publication = self.node.0.lock().take_publication();
+                    events::route(&self.shared, publication);
                     session.complete(outcome, &mut out);
                 }
                 Step::Long => panic!("`turn` has already run the long read"),

@@ -45,7 +45,9 @@ impl Leader {
         let effects = apply_batch(self.index, &entry, &mut self.rows, Replies::Wanted);
         let mut expected = numbers.iter().map(|number| Reply::Integer(*number as i64));
         let expected = [expected.next().expect("a call"), Reply::Array(expected.collect())];
-        assert_eq!(ItemOutcome::replies(&effects.expect("applies").outcomes), expected);
+        let effects = effects.expect("applies");
+        assert_eq!(ItemOutcome::replies(&effects.outcomes), expected);
+        assert!(effects.repeated_scripts.iter().all(|text| calls.iter().any(|it| it[1] == text)));
         let shown = writes_of(&entry).expect("decodes").into_iter().map(|write| write.script);
         assert!(shown.eq(numbers.iter().map(|it| Some(name_of(&script(*it)).to_vec().into()))));
         entry.len()

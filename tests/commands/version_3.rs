@@ -65,7 +65,7 @@ impl Nodes {
             let mut node = self.master.0.lock();
             apply_batch(node.index, &entry, &mut self.replica, Replies::Unwanted).expect("applies");
             node.users.drain(..).for_each(|it| events::route(&self.shared, NodeEvent::Users(it)));
-            events::route(&self.shared, NodeEvent::Published(std::mem::take(&mut node.published)));
+            events::route(&self.shared, node.take_publication());
             session.complete(outcome, &mut out);
         }
         let reply = ReplyDecoder::new(1 << 20, 1 << 10).decode(&mut out).expect("RESP");

@@ -659,6 +659,28 @@ impl World {
         }
     }
 
+    /// Schedules the idle subscribers that were woken. If `ticks` is set, the nodes first do their periodic
+    /// work for them.
+    pub fn wake_listeners(&mut self, ticks: bool) {
+        for node in 0..self.machines.len() {
+            let (now_us, machine) = (self.now_us, &self.machines[node]);
+            let awake = machine.process.as_ref().filter(|_| machine.paused_until_us <= now_us);
+            let Some(Sessions { shared, ends, .. }) = awake.map(|it| &it.sessions) else {
+                continue;
+            };
+            if ticks {
+                shared.pubsub.sequence().tick(now_us);
+            }
+            let is_woken = |end: &ServerEnd| {
+                let is_idle = !end.waiting && end.parked_until_us.is_none();
+                end.session.is_listener() && is_idle && end.registration.client().take_call()
+            };
+            let woken: Vec<usize> =
+                ends.iter().filter(|it| is_woken(it.1)).map(|it| *it.0).collect();
+            woken.into_iter().for_each(|connection| self.schedule_turn(node, connection));
+        }
+    }
+
     fn submit(
         &mut self,
         node: usize,

@@ -24,6 +24,8 @@ pub enum Feature {
     /// Bitmaps and other strings that are stored in pages.
     LongStrings,
     Publish,
+    /// Subscribers of the proxy, which must miss nothing.
+    Subscribers,
     Search,
     Eviction,
     Users,
@@ -38,7 +40,7 @@ pub enum Feature {
 }
 
 impl Feature {
-    pub const ALL: [Feature; 19] = [
+    pub const ALL: [Feature; 20] = [
         Feature::Proxy,
         Feature::Upgrade,
         Feature::Members,
@@ -48,6 +50,7 @@ impl Feature {
         Feature::Collections,
         Feature::LongStrings,
         Feature::Publish,
+        Feature::Subscribers,
         Feature::Search,
         Feature::Eviction,
         Feature::Users,
@@ -83,6 +86,8 @@ impl Feature {
             Feature::Users => !is_data && other != Feature::Upgrade,
             // An open import refuses all other writes.
             Feature::Import => true,
+            // It sets the keyspace notifications, and expects its writes to succeed.
+            Feature::Subscribers => other != Feature::Proxy,
             // The simulated connections between versions know only the first members, and no proxy.
             Feature::Upgrade => matches!(other, Feature::Members | Feature::Proxy),
             // The simulated backup knows only the first members.
@@ -108,6 +113,7 @@ impl Feature {
             Feature::Collections => Box::<ModelTest<Collection>>::default(),
             Feature::LongStrings => Box::<ModelTest<LongString>>::default(),
             Feature::Publish => Box::<publish::PublishTest>::default(),
+            Feature::Subscribers => Box::<crate::proxy::subscribers::SubscribersTest>::default(),
             Feature::Search => Box::<search::SearchTest>::default(),
             Feature::Eviction => Box::<eviction::EvictionTest>::default(),
             Feature::Users => Box::<users::UsersTest>::default(),

@@ -339,6 +339,7 @@ impl Machine {
             }
             events::route(&shared, news)
         }));
+        applier.enable_notifications(Default::default(), log.last())?;
         // The usual workload has no users, and also reads from nodes that are still learners.
         if plan.users.is_some() {
             applier.report_users(users_needed)?;

@@ -81,10 +81,11 @@ fn features_work_together() {
 
 #[test]
 fn exactly_the_allowed_pairs_of_features_occur() {
-    let scenarios: [fn(u64) -> Plan; 10] = [
+    let scenarios: [fn(u64) -> Plan; 11] = [
         Plan::new,
         plan,
         crate::operated::plan,
+        crate::proxy::subscribers::plan,
         crate::backup::plan,
         crate::users::plan,
         crate::import::plan,

@@ -15,6 +15,8 @@ pub const BUGS: &[Bug] = &[
     Bug::ExpiredSessionTakenForNew,
     Bug::BlockedPopUnmarked,
     Bug::DatabaseNotRestored,
+    Bug::ResumedSubscriberMissesMessage,
+    Bug::ResumedSubscriberGetsMessageTwice,
     Bug::GateIgnoresLearner,
     Bug::GateTrustsClosedLink,
     Bug::ScriptBypassesVersionGate,
@@ -333,6 +335,9 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::ResentReadRunsLate
         | Bug::BlockedPopUnmarked
         | Bug::DatabaseNotRestored => crate::proxy::plan(4 * seed),
+        Bug::ResumedSubscriberMissesMessage | Bug::ResumedSubscriberGetsMessageTwice => {
+            crate::proxy::subscribers::plan(2 * seed)
+        }
         Bug::OnceIdExpiresEarly
         | Bug::OnceIndexNotRebuilt
         | Bug::FeedMissesExpiry

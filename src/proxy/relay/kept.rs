@@ -1,16 +1,14 @@
 //! The requests that restore a client's state on a new connection.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::{Bytes, BytesMut};
-use xxhash_rust::xxh3::xxh3_128;
 
+use super::requests::Queued;
+use crate::command::scripting::Name;
 use crate::planted::{Bug, plants};
 use crate::proxy::protocol::{Message, Part};
 
-/// The most bytes of scripts that are kept for one client. It gets NOSCRIPT for further ones, as after a
-/// restart of Redis.
-const SCRIPT_BYTES_MAX: usize = 1 << 20;
 /// The memory that an element takes besides its bytes.
 const ELEMENT_BYTES: usize = 96;
 
@@ -19,18 +17,16 @@ pub struct Kept {
     /// What the nodes have reported, by the keys that they chose.
     parts: BTreeMap<Bytes, Bytes>,
     part_bytes: usize,
-    /// The scripts that the client has sent with EVAL, by hash. Only the master caches them, and a client
-    /// whose connection stays open expects EVALSHA to find them.
-    scripts: BTreeMap<u128, Bytes>,
-    script_bytes: usize,
     /// The answered requests of the open transaction, from MULTI on.
     transaction: VecDeque<Bytes>,
     transaction_bytes: usize,
+    /// The scripts that those requests name.
+    script_names: BTreeSet<Name>,
 }
 
 impl Kept {
     pub fn memory_bytes(&self) -> usize {
-        self.part_bytes + self.script_bytes + self.transaction_bytes
+        self.part_bytes + self.transaction_bytes
     }
 
     /// Sets the requests for a part of the state. If they are empty, the part needs none.
@@ -65,28 +61,20 @@ impl Kept {
         self.keep(Part::Watches.key(), request.freeze());
     }
 
-    pub fn add_script(&mut self, script: &[u8]) {
-        let bytes = self.script_bytes + script.len() + ELEMENT_BYTES;
-        if bytes <= SCRIPT_BYTES_MAX {
-            self.scripts.entry(xxh3_128(script)).or_insert_with(|| {
-                self.script_bytes = bytes;
-                Bytes::copy_from_slice(script)
-            });
-        }
-    }
-
-    pub fn forget_scripts(&mut self) {
-        (self.scripts, self.script_bytes) = Default::default();
+    pub fn has_subscriptions(&self) -> bool {
+        let first = self.parts.range(Part::Subscription.key()..).next();
+        first.is_some_and(|(key, _)| key.starts_with(&[Part::Subscription as u8]))
     }
 
     pub fn has_transaction(&self) -> bool {
         !self.transaction.is_empty()
     }
 
-    pub fn add_to_transaction(&mut self, request: &[u8]) {
-        self.transaction_bytes += request.len() + ELEMENT_BYTES;
+    pub fn add_to_transaction(&mut self, request: &Queued) {
+        self.transaction_bytes += request.bytes.len() + ELEMENT_BYTES;
+        self.script_names.extend(request.script_names());
         // The copy avoids keeping the input buffer alive.
-        self.transaction.push_back(Bytes::copy_from_slice(request));
+        self.transaction.push_back(Bytes::copy_from_slice(&request.bytes));
     }
 
     /// Keeps only the last `count` requests of the transaction.
@@ -98,17 +86,25 @@ impl Kept {
         }
         if count == 0 {
             self.transaction.shrink_to_fit();
+            self.script_names.clear();
         }
     }
 
-    /// Appends all requests, in the order in which they must run.
-    pub fn restore(&self, out: &mut BytesMut) {
+    /// Returns the scripts that the open transaction names.
+    pub fn script_names(&self) -> impl Iterator<Item = &Name> {
+        self.script_names.iter()
+    }
+
+    /// Appends the requests for everything but the transaction, in the order in which they must run.
+    pub fn restore_parts(&self, out: &mut BytesMut) {
         let is_omitted =
             |key: &Bytes| plants(Bug::DatabaseNotRestored) && *key == Part::Database.key();
         for (_, requests) in self.parts.iter().filter(|(key, _)| !is_omitted(key)) {
             out.extend_from_slice(requests);
         }
-        self.scripts.values().for_each(|script| Message::CacheScript(script.clone()).encode(out));
+    }
+
+    pub fn restore_transaction(&self, out: &mut BytesMut) {
         self.transaction.iter().for_each(|request| out.extend_from_slice(request));
     }
 }

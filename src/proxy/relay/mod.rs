@@ -7,14 +7,18 @@
 //! - A request that may write is sent only in a round, and a round only while nothing else is unanswered.
 //! - No request of a round is sent again before a node has said that it has not run and never will.
 //! - The client gets the output of a frame only together with the frame's effect on this state.
+//! - A client whose state a new connection does not have exactly gets an invalidation, or is closed.
 
 mod kept;
 mod outage;
+mod precedence;
 mod receiving;
 mod requests;
+mod scripts;
 mod sending;
 mod sessions;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,17 +26,24 @@ use bytes::{Bytes, BytesMut};
 use resp::Protocol;
 
 use self::kept::Kept;
+use self::precedence::{Claim, Precedence, Rank};
 use self::requests::{Class, Requests};
+use self::scripts::{Holder, Scripts};
 use self::sessions::Sessions;
 use super::metrics::Counters;
 use super::protocol::{Flags, Header, ROUND_REQUESTS_MAX};
+use super::resumption::{Place, Position};
+use crate::command::scripting::Name;
 use crate::keyspace::Round;
 
 /// A relay adds nothing to output that has reached this size.
 pub const OUTPUT_BYTES_MAX: usize = 256 << 10;
-/// After a change of the master, clients without subscriptions wait this long. Those with subscriptions then
-/// miss fewer messages.
-const LISTENERS_HEAD_START_US: u64 = 20_000;
+/// The memory for scripts. Half of it holds as much as a node's cache.
+const SCRIPT_BYTES_MAX: usize = 32 << 20;
+/// The shortest pause of a client that lets others reach a new master first.
+const PRECEDENCE_POLL_US: u64 = 1_000;
+/// An idle client reconnects this long after a change of the master at the earliest.
+const IDLE_DELAY_US: u64 = 100_000;
 /// The longest pause before another attempt to use the same master.
 const BACKOFF_US_MAX: u64 = 50_000;
 /// An idle client reconnects within this time, after those that are waiting.
@@ -45,6 +56,8 @@ const HALF_CLOSED_US: u64 = 6_000_000;
 /// What all relays of a proxy share.
 pub struct Context {
     sessions: Sessions,
+    scripts: Scripts,
+    precedence: Precedence,
     timeout: Duration,
     /// The figures for the metrics.
     pub counters: Arc<Counters>,
@@ -53,7 +66,14 @@ pub struct Context {
 impl Context {
     /// Creates the context of a proxy. All its ids derive from `secret`, which must be random.
     pub fn new(secret: [u8; 32], timeout: Duration) -> Context {
-        Context { sessions: Sessions::new(secret), timeout, counters: Arc::default() }
+        let (sessions, scripts) = (Sessions::new(secret), Scripts::new(SCRIPT_BYTES_MAX));
+        let (precedence, counters) = Default::default();
+        Context { sessions, scripts, precedence, timeout, counters }
+    }
+
+    /// Limits the scripts to a quarter of what the buffers of all clients may take.
+    pub fn with_memory(self, buffer_bytes_max: usize) -> Context {
+        Context { scripts: Scripts::new(SCRIPT_BYTES_MAX.min(buffer_bytes_max / 4)), ..self }
     }
 
     fn timeout_us(&self) -> u64 {
@@ -121,6 +141,14 @@ struct OpenRound {
     answered: u32,
 }
 
+/// A request that waits for keys.
+#[derive(Clone, Copy)]
+struct Blocked {
+    since_us: u64,
+    /// Its place among the waiters, if a node has named that.
+    place: Option<Place>,
+}
+
 /// Passes one client's requests to whichever node is the master, each exactly once.
 pub struct Relay {
     context: Arc<Context>,
@@ -132,10 +160,20 @@ pub struct Relay {
     /// Whether the client is in a transaction that will fail. The relay can cause that itself.
     is_aborted: bool,
     round: Option<OpenRound>,
+    /// How far the client has been served as a subscriber. A node of 0.3.0 does not say that.
+    position: Option<Position>,
+    /// Makes other clients wait for this one after a change of the master.
+    claim: Option<Claim>,
 
     upstream: Upstream,
     /// The master of the latest connection.
     master: u64,
+    /// The process of that master; `None` until it has answered, and if it is of 0.3.0.
+    process: Option<u64>,
+    /// The scripts that were sent on the connection, until a request that names them is answered.
+    offered: BTreeSet<Name>,
+    /// The log index of the latest SCRIPT FLUSH that precedes the connection's next reply.
+    flushed_at: u64,
     must_disconnect: bool,
     /// How many of the unanswered requests the current connection has been sent.
     sent: usize,
@@ -144,8 +182,8 @@ pub struct Relay {
     window: usize,
     /// Whether the next request needs an announcement even if it is in no round.
     needs_begin: bool,
-    /// When the first unanswered request began to wait for keys.
-    blocked_at_us: Option<u64>,
+    /// It is set once the first unanswered request has waited for keys.
+    blocked: Option<Blocked>,
 
     /// The number of failures since the last progress.
     failures: u32,
@@ -178,13 +216,18 @@ impl Relay {
             flags: None,
             is_aborted: false,
             round: None,
+            position: None,
+            claim: None,
             upstream: Upstream::Down(0),
             master: 0,
+            process: None,
+            offered: BTreeSet::new(),
+            flushed_at: 0,
             must_disconnect: false,
             sent: 0,
             window: ROUND_REQUESTS_MAX as usize,
             needs_begin: false,
-            blocked_at_us: None,
+            blocked: None,
             failures: 0,
             waiting_since_us: None,
             last_error: None,
@@ -257,6 +300,11 @@ impl Relay {
         buffers + self.requests.memory_bytes() + self.kept.memory_bytes()
     }
 
+    /// Returns whether the client has any subscription.
+    pub fn is_subscriber(&self) -> bool {
+        self.flags.is_some_and(|flags| flags.is_listener) && self.kept.has_subscriptions()
+    }
+
     /// Takes the client's login if it is new.
     pub fn take_login(&mut self) -> Option<Login> {
         self.new_login.take()
@@ -282,6 +330,10 @@ impl Relay {
                 self.give_up(now_us, route);
             }
         }
+        self.update_claim();
+        if self.must_reconnect_for_script() {
+            self.fail(now_us, "CLUSTERDOWN the proxy cannot send a script".to_owned(), true);
+        }
         let close_at_us = self.close_at_us(now_us);
         if self.is_closing || close_at_us.is_some_and(|us| us <= now_us) {
             self.is_closing = true;
@@ -293,7 +345,7 @@ impl Relay {
         let mut connect_at_us = None;
         match (self.upstream, route.master) {
             (Upstream::Down(since_us), Some(master)) => {
-                connect_at_us = Some(self.connect_at_us(since_us, route));
+                connect_at_us = Some(self.connect_at_us(now_us, since_us, route));
                 if connect_at_us <= Some(now_us) {
                     self.attach(master);
                     return Action::Connect;
@@ -323,7 +375,7 @@ impl Relay {
         {
             return;
         }
-        let count = self.requests.decode(is_logged_in != Some(false), &mut self.kept);
+        let count = self.requests.decode(is_logged_in != Some(false));
         if count > 0 {
             self.context.counters.requests.add(count as u64);
             if route.master.is_none() && is_logged_in.is_none() {
@@ -369,22 +421,47 @@ impl Relay {
     }
 
     /// Returns when to open a connection, if the last one ended at `down_us`.
-    fn connect_at_us(&self, down_us: u64, route: Route) -> u64 {
+    fn connect_at_us(&self, now_us: u64, down_us: u64, route: Route) -> u64 {
         let is_new_master = route.master != Some(self.master);
         let backoff_us =
             |first_us: u64, longest_us| (first_us << self.failures.min(16)).min(longest_us);
         let is_idle = self.requests.is_empty() && !self.requests.has_input();
         let is_listener = self.flags.is_some_and(|flags| flags.is_listener);
         match is_new_master {
-            true if self.flags.is_none() || is_listener => 0,
-            true if is_idle => {
+            true if is_listener || self.blocked.is_some() => 0,
+            true if is_idle && self.flags.is_some() => {
                 let spread_us = u64::from(self.token[0]) * IDLE_RECONNECT_US / 256;
-                route.changed_at_us + 5 * LISTENERS_HEAD_START_US + spread_us
+                route.changed_at_us + IDLE_DELAY_US + spread_us
             }
-            true => route.changed_at_us + LISTENERS_HEAD_START_US,
+            true => self.yield_until_us(now_us, route),
             false if is_idle && !is_listener => down_us + backoff_us(10_000, IDLE_RECONNECT_US),
             false if self.failures <= 1 => 0,
             false => down_us + backoff_us(500, BACKOFF_US_MAX),
+        }
+    }
+
+    /// Returns until when the client lets those with precedence reach a new master first.
+    fn yield_until_us(&self, now_us: u64, route: Route) -> u64 {
+        let waited_us = now_us.saturating_sub(route.changed_at_us);
+        let master = route.master.filter(|_| waited_us < Rank::Waiter.head_start_us());
+        let Some(rank) = master.and_then(|it| self.context.precedence.awaited_at(it)) else {
+            return 0;
+        };
+        let longest_us = rank.head_start_us().min(self.context.timeout_us() / 2);
+        (route.changed_at_us + longest_us).min(now_us + PRECEDENCE_POLL_US + waited_us / 8)
+    }
+
+    /// Records where the client listens or waits. A claim stays with the old master until the client is back.
+    fn update_claim(&mut self) {
+        let flags = self.flags.unwrap_or_default();
+        let (rank, is_back) = match self.blocked {
+            Some(_) => (Rank::Waiter, flags.is_blocked),
+            None if flags.is_listener => (Rank::Listener, true),
+            None => return self.claim = None,
+        };
+        let is_claimed = self.claim.as_ref().is_some_and(|claim| claim.key == (rank, self.master));
+        if is_back && !is_claimed && matches!(self.upstream, Upstream::Ready(_)) {
+            self.claim = Some(self.context.precedence.claim(rank, self.master));
         }
     }
 
@@ -408,15 +485,35 @@ impl Relay {
         (self.must_disconnect, self.failures, self.last_error) =
             (true, self.failures + 1, Some(error));
         (self.from_node, self.to_node) = Default::default();
-        // The client has a part of a reply, or state that no other connection can have.
-        self.is_closing |=
-            self.streaming.take().is_some() || self.flags.is_some_and(|it| it.is_irreplaceable);
+        // The client may have a part of a reply.
+        if self.streaming.take().is_some() || !self.is_replaceable() {
+            self.close_unrestored();
+        }
         let was_sent = std::mem::take(&mut self.sent) > 0;
         let is_unrepeatable =
             self.requests.first().is_some_and(|it| it.class == Class::Unrepeatable);
         if was_sent && is_uncertain && is_unrepeatable && !self.is_in_transaction() {
             self.answer_first(true, "");
         }
+    }
+
+    /// Returns whether another connection can have the client's state.
+    fn is_replaceable(&self) -> bool {
+        let lacks_position = self.position.is_none() && self.is_subscriber();
+        !lacks_position && !self.flags.is_some_and(|flags| flags.is_irreplaceable)
+    }
+
+    fn close_unrestored(&mut self) {
+        let was_closing = std::mem::replace(&mut self.is_closing, true);
+        self.context.counters.unrestored_connections.add((!was_closing).into());
+    }
+
+    fn is_logged_in(&self) -> bool {
+        self.flags.is_some_and(|flags| flags.is_logged_in)
+    }
+
+    fn holder(&self) -> Holder {
+        (self.master, self.process)
     }
 
     fn end_round(&mut self) {

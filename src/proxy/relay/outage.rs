@@ -71,7 +71,7 @@ impl Relay {
                 failure()
             }
             (Some(Connection::Multi), false) => {
-                self.kept.add_to_transaction(&request.bytes);
+                self.kept.add_to_transaction(&request);
                 Reply::OK
             }
             (Some(ending @ (Connection::Exec | Connection::Discard)), true)
@@ -97,7 +97,7 @@ impl Relay {
         if flags.is_caching {
             self.kept.forget(Part::Last);
         }
-        self.blocked_at_us = None;
+        self.blocked = None;
         self.flags.iter_mut().for_each(|flags| flags.is_blocked = false);
     }
 }

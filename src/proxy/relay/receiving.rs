@@ -2,8 +2,11 @@
 
 use bytes::{Buf, BytesMut};
 
-use super::{Login, Relay, Upstream};
+use super::requests::Queued;
+use super::scripts::ScriptUse;
+use super::{Blocked, Login, Relay, Upstream};
 use crate::proxy::protocol::{FRAME_TAG, HEADER_BYTES, Header, Note, Part, ROUND_REQUESTS_MAX};
+use crate::proxy::resumption::Progress;
 
 /// A frame with more output is passed on as it arrives. Its client is closed if the master fails meanwhile.
 const WHOLE_OUTPUT_BYTES_MAX: u64 = 32 << 20;
@@ -39,6 +42,7 @@ impl Relay {
         };
         let arrived = header.output_bytes.min(self.from_node.len() as u64);
         let output = self.from_node.split_to(arrived as usize);
+        let output_start = self.to_client.len();
         self.to_client.unsplit(output);
         header.output_bytes -= arrived;
         let notes_bytes = header.notes_bytes as usize;
@@ -47,11 +51,16 @@ impl Relay {
         if self.streaming.is_some() {
             return false;
         }
-        let notes = match notes_bytes {
+        let notes: Result<Vec<Note>, _> = match notes_bytes {
             0 => Ok(Vec::new()),
             _ => postcard::from_bytes(&self.from_node.split_to(notes_bytes)),
         };
         match notes {
+            Ok(notes) if self.has_lost_state(header, &notes) => {
+                // The output may hold messages that follow a lost one.
+                self.to_client.truncate(output_start);
+                self.close_unrestored();
+            }
             Ok(notes) => self.apply(now_us, header, notes),
             Err(_) => self.is_closing = true,
         }
@@ -77,6 +86,55 @@ impl Relay {
         true
     }
 
+    /// Returns whether a frame ends a restoration that has not restored the client's state, although the node
+    /// sees no fault.
+    fn has_lost_state(&self, header: Header, notes: &[Note]) -> bool {
+        if !notes.iter().any(|note| matches!(note, Note::Ready | Note::Unknown)) {
+            return false;
+        }
+        let is_welcome = |note: &Note| matches!(note, Note::Progress(Progress::Welcome { .. }));
+        // A login without AUTH cannot be repeated once `default` has a password.
+        self.is_logged_in() && !header.flags.is_logged_in
+            || self.is_subscriber() && !notes.iter().any(is_welcome)
+    }
+
+    /// Takes the notes that concern a frame's replies. Returns whether they report a SCRIPT FLUSH.
+    fn note_scripts(&mut self, notes: &[Note]) -> bool {
+        let mut has_flushed = false;
+        for note in notes {
+            match *note {
+                Note::Progress(Progress::Welcome { process }) => self.process = Some(process),
+                Note::Progress(Progress::ScriptsFlushed(index)) => {
+                    self.context.scripts.note_flush(index);
+                    (self.flushed_at, has_flushed) = (self.flushed_at.max(index), true);
+                }
+                _ => (),
+            }
+        }
+        has_flushed
+    }
+
+    /// Records what an answered request has done to the node's scripts. `may_have_flushed` is false if the
+    /// node must have refused a SCRIPT FLUSH.
+    fn keep_scripts(&mut self, request: &Queued, may_have_flushed: bool) {
+        let Some(script) = request.script.as_deref().filter(|_| self.is_logged_in()) else {
+            return;
+        };
+        // A recovered reply was computed by another master.
+        let holder = Some(self.holder()).filter(|_| self.upstream != Upstream::Attaching);
+        let scripts = &self.context.scripts;
+        match script {
+            ScriptUse::Sends(text) => scripts.add(text, holder, self.flushed_at),
+            ScriptUse::Names(names) => {
+                let Some(holder) = holder else { return };
+                let offered = names.iter().filter(|name| self.offered.remove(*name));
+                offered.for_each(|name| scripts.confirm(name, holder));
+            }
+            ScriptUse::Flushes if may_have_flushed => scripts.clear(),
+            ScriptUse::Flushes => (),
+        }
+    }
+
     fn apply(&mut self, now_us: u64, header: Header, mut notes: Vec<Note>) {
         if let Some(Note::Refused { error, is_uncertain }) =
             notes.pop_if(|it| matches!(it, Note::Refused { .. }))
@@ -87,14 +145,18 @@ impl Relay {
         }
         let (answered, queued) = (header.answered as usize, header.queued as usize);
         if notes.contains(&Note::Goodbye) || answered > self.requests.unanswered().len() {
+            if self.upstream == Upstream::Attaching {
+                self.close_unrestored();
+            }
             return self.is_closing = true;
         }
+        let may_have_flushed = self.note_scripts(&notes) || self.process.is_none();
         for left in (0..answered).rev() {
-            let request = self.requests.pop();
-            request
-                .iter()
-                .filter(|_| left < queued)
-                .for_each(|it| self.kept.add_to_transaction(&it.bytes));
+            let Some(request) = self.requests.pop() else { break };
+            self.keep_scripts(&request, may_have_flushed);
+            if left < queued {
+                self.kept.add_to_transaction(&request);
+            }
         }
         self.kept.shorten_transaction(queued);
         self.sent = self.sent.saturating_sub(answered);
@@ -106,12 +168,12 @@ impl Relay {
             self.end_round();
         }
         if answered > 0 {
-            self.blocked_at_us = None;
+            self.blocked = None;
             self.window = (self.window + answered).min(ROUND_REQUESTS_MAX as usize);
             self.input_ended_at_us = self.input_ended_at_us.map(|_| now_us);
         }
         if header.flags.is_blocked {
-            self.blocked_at_us.get_or_insert(now_us);
+            self.blocked.get_or_insert(Blocked { since_us: now_us, place: None });
         }
         if answered > 0 || header.flags.is_blocked || self.requests.is_empty() {
             (self.failures, self.waiting_since_us, self.last_error) = (0, None, None);
@@ -132,8 +194,10 @@ impl Relay {
                     [Part::Settings, Part::Watches, Part::Database, Part::Last]
                         .into_iter()
                         .for_each(|it| self.kept.forget(it));
-                    if answered > 0 {
-                        // The new master does not track the keys of those replies.
+                    self.position = self.position.filter(|_| self.process.is_some());
+                    if is_reconnect {
+                        // The node has not tracked recovered replies, or what the application has
+                        // read on other connections in the meantime.
                         self.invalidate_cache();
                     }
                     if !is_unknown {
@@ -157,6 +221,11 @@ impl Relay {
                 Note::Since(index) => {
                     self.round.iter_mut().for_each(|open| open.round.since = index)
                 }
+                Note::Progress(Progress::Served(position)) => self.position = Some(position),
+                Note::Progress(Progress::Blocked(place)) => {
+                    self.blocked.iter_mut().for_each(|blocked| blocked.place = Some(place));
+                }
+                Note::Progress(Progress::Welcome { .. } | Progress::ScriptsFlushed(_)) => (),
                 Note::Refused { .. } | Note::Goodbye => self.is_closing = true,
             }
         }

@@ -5,9 +5,10 @@ use std::collections::VecDeque;
 use bytes::{Bytes, BytesMut};
 use resp::{RawRequest, Reply, RequestDecoder};
 
-use super::kept::Kept;
+use super::scripts::ScriptUse;
 use crate::command::connection::{Connection, Server};
 use crate::command::parse::is;
+use crate::command::scripting::Name;
 use crate::command::spec::{Behaviour, Kind, Spec};
 use crate::command::table;
 use crate::net::tls::HANDSHAKE_BYTE;
@@ -40,6 +41,17 @@ pub struct Queued {
     pub command: Option<Connection>,
     /// Whether no request may run after this one unless a node has handled it.
     pub is_barrier: bool,
+    pub script: Option<Box<ScriptUse>>,
+}
+
+impl Queued {
+    /// Returns the names of the scripts that a node must have for this request.
+    pub fn script_names(&self) -> &[Name] {
+        match self.script.as_deref() {
+            Some(ScriptUse::Names(names)) => names,
+            _ => &[],
+        }
+    }
 }
 
 #[derive(Default)]
@@ -105,7 +117,7 @@ impl Requests {
     }
 
     /// Queues complete requests, and returns their number. A client that has to log in gets one at a time.
-    pub fn decode(&mut self, is_logged_in: bool, kept: &mut Kept) -> usize {
+    pub fn decode(&mut self, is_logged_in: bool) -> usize {
         let (before, queued_max) = (self.queue.len(), if is_logged_in { QUEUED_MAX } else { 1 });
         self.decoder.set_authenticated(is_logged_in);
         while self.has_input()
@@ -115,7 +127,7 @@ impl Requests {
         {
             match self.decoder.decode_raw(&mut self.input) {
                 Ok(Some(request)) => {
-                    let queued = classify(request, kept);
+                    let queued = classify(request);
                     self.queued_bytes += queued.bytes.len();
                     self.queue.push_back(queued);
                 }
@@ -169,24 +181,20 @@ impl Requests {
     }
 }
 
-fn classify(request: RawRequest, kept: &mut Kept) -> Queued {
+fn classify(request: RawRequest) -> Queued {
     let (name, argument) = (request.name(), request.first_argument());
     let Some(parent) = table::find(name) else {
         // A node closes the connection at these words, with which a browser begins its requests.
         let is_barrier = is(name, "POST") || is(name, "HOST:");
         let bytes = if name == NAME { Bytes::from_static(UNKNOWN_COMMAND) } else { request.bytes };
         // The nodes may be of a later release, and know the command.
-        return Queued { bytes, class: Class::MayWrite, command: None, is_barrier };
+        return Queued { bytes, class: Class::MayWrite, command: None, is_barrier, script: None };
     };
     let spec = parent.subcommand(argument).unwrap_or(parent);
-    if spec.does(Behaviour::RunsScript) {
-        kept.add_script(argument);
-    } else if spec.does(Behaviour::FlushesScripts) {
-        kept.forget_scripts();
-    }
+    let script = ScriptUse::of(spec, &request).map(Box::new);
     let command = if let Kind::Connection(command) = spec.kind { Some(command) } else { None };
     let is_barrier = command == Some(Connection::Client) && is(argument, "REPLY");
-    Queued { class: class_of(spec, argument), command, is_barrier, bytes: request.bytes }
+    Queued { class: class_of(spec, argument), command, is_barrier, script, bytes: request.bytes }
 }
 
 fn class_of(spec: &Spec, argument: &[u8]) -> Class {

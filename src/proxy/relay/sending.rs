@@ -1,7 +1,13 @@
 //! What a relay sends to a node.
 
-use super::requests::Class;
+use std::collections::BTreeSet;
+
+use bytes::BytesMut;
+
+use super::requests::{Class, Queued};
+use super::scripts::{Holder, Scripts};
 use super::{OUTPUT_BYTES_MAX, OpenRound, Relay, Upstream};
+use crate::command::scripting::Name;
 use crate::planted::{Bug, plants};
 use crate::proxy::protocol::Message;
 
@@ -19,9 +25,47 @@ impl Relay {
         }
         (self.upstream, self.needs_begin) = (Upstream::Attaching, true);
         Message::Attach { token: self.token }.encode(&mut self.to_node);
-        self.kept.restore(&mut self.to_node);
+        self.kept.restore_parts(&mut self.to_node);
+        self.restore_scripts();
+        self.kept.restore_transaction(&mut self.to_node);
         let close = self.round.as_ref().map(|open| (open.round, open.answered));
-        Message::Restored { is_aborted: self.is_aborted, close }.encode(&mut self.to_node);
+        let restored = Message::Restored { is_aborted: self.is_aborted, close };
+        restored.encode_with(&self.position.filter(|_| self.is_subscriber()), &mut self.to_node);
+    }
+
+    /// Sends the scripts that the open transaction names. A node of 0.3.0 takes scripts only now, so after
+    /// such a node those of the unanswered requests are sent too.
+    fn restore_scripts(&mut self) {
+        let scripts = &self.context.scripts;
+        let was_released = self.process.take().is_none();
+        self.flushed_at = scripts.flushed_at();
+        self.offered.clear();
+        let unanswered = self.requests.unanswered().iter();
+        let unanswered = unanswered.filter(|_| was_released && self.is_logged_in());
+        let names = unanswered.flat_map(Queued::script_names).chain(self.kept.script_names());
+        for name in names.copied().collect::<BTreeSet<Name>>() {
+            if scripts.offer(&name, None, &mut self.to_node) {
+                self.offered.insert(name);
+            }
+        }
+    }
+
+    /// Returns whether the node is of 0.3.0, and needs a new connection to get a script for the next requests.
+    pub(super) fn must_reconnect_for_script(&self) -> bool {
+        let is_missing = |name: &Name| {
+            !self.offered.contains(name) && self.context.scripts.is_missing(name, self.holder())
+        };
+        self.process.is_none()
+            && matches!(self.upstream, Upstream::Ready(_))
+            && self.sent == 0
+            && self.is_logged_in()
+            && self.is_replaceable()
+            && self.requests.unanswered().iter().flat_map(Queued::script_names).any(is_missing)
+    }
+
+    /// Returns the node's cache of scripts, if scripts can be added to it now.
+    fn open_holder(&self) -> Option<Holder> {
+        (self.process.is_some() && self.is_logged_in()).then(|| self.holder())
     }
 
     /// Sends the requests that need not wait for earlier replies. `since` is an applied log index.
@@ -30,6 +74,7 @@ impl Relay {
         if self.sent == 0 {
             self.begin(now_us, since, first);
         }
+        let (scripts, holder) = (&self.context.scripts, self.open_holder());
         let unsent = self.requests.unanswered().iter().take(self.window).skip(self.sent);
         for request in
             unsent.take_while(|it| it.class == Class::Harmless && first != Class::Unrepeatable)
@@ -37,6 +82,7 @@ impl Relay {
             if self.to_node.len() >= OUTPUT_BYTES_MAX {
                 break;
             }
+            offer_scripts(scripts, holder, request, &mut self.offered, &mut self.to_node);
             self.to_node.extend_from_slice(&request.bytes);
             self.sent += 1;
         }
@@ -58,11 +104,35 @@ impl Relay {
         let round = (count > 0).then(|| (self.context.sessions.begin_round(since), count as u32));
         self.round = round.map(|(round, count)| OpenRound { round, count, answered: 0 });
         self.to_node.reserve(bytes + 128);
+        // A message between the round's requests would split their submission.
+        let (scripts, holder) = (&self.context.scripts, self.open_holder());
+        for request in unanswered.iter().take(count) {
+            offer_scripts(scripts, holder, request, &mut self.offered, &mut self.to_node);
+        }
         if std::mem::take(&mut self.needs_begin) || round.is_some() {
-            let waited_ms = self.blocked_at_us.map_or(0, |us| now_us.saturating_sub(us) / 1000);
-            Message::Begin { round, waited_ms }.encode(&mut self.to_node);
+            let waited_ms = self.blocked.map_or(0, |it| now_us.saturating_sub(it.since_us) / 1000);
+            let begin = Message::Begin { round, waited_ms };
+            match self.blocked.and_then(|blocked| blocked.place) {
+                Some(place) => begin.encode_with(&place, &mut self.to_node),
+                None => begin.encode(&mut self.to_node),
+            }
         }
         self.sent = if first == Class::Unrepeatable { 1 } else { count };
         unanswered.iter().take(self.sent).for_each(|it| self.to_node.extend_from_slice(&it.bytes));
+    }
+}
+
+/// Appends the scripts that `request` names, except those that `holder` has or has been `offered`.
+fn offer_scripts(
+    scripts: &Scripts,
+    holder: Option<Holder>,
+    request: &Queued,
+    offered: &mut BTreeSet<Name>,
+    out: &mut BytesMut,
+) {
+    for name in request.script_names() {
+        if holder.is_some() && !offered.contains(name) && scripts.offer(name, holder, out) {
+            offered.insert(*name);
+        }
     }
 }

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
+
 use super::tracking::TrackingClients;
 use crate::command::scripting::LuaCall;
 use crate::command::users::UserTable;
@@ -22,9 +24,11 @@ pub enum NodeEvent {
     ReadyKey(Vec<ReadyKey>, Callback),
     /// SWAPDB swapped two databases, or a snapshot replaced all databases.
     Swapped,
-    /// An entry produced these keyspace notifications and pub/sub messages, in order. The pub/sub
-    /// messages are reported only on the node that proposed the entry.
-    Published(Vec<Published>),
+    /// An entry has been applied. An index is left out if a snapshot has covered it, or if the node
+    /// cannot vouch for its effects.
+    Published(Publication),
+    /// The leader has logged these scripts repeatedly.
+    RepeatedScripts(Vec<Bytes>),
     /// A log entry changed these keys, so client-side caches must be invalidated. The second field
     /// says which of the entry's commands came from clients with CLIENT TRACKING. The replies to
     /// those commands and the rest of the entry are sent only after the event listener returns.
@@ -40,6 +44,18 @@ pub enum NodeEvent {
     UsersChanging(u64),
     /// The master has shown that the cluster has no stored users.
     NoUsers,
+}
+
+/// What an entry has published.
+pub struct Publication {
+    /// The index of the entry.
+    pub index: u64,
+    /// The keyspace notifications and pub/sub messages, in order.
+    pub items: Vec<Published>,
+    /// Whether this node has proposed the entry, and a client still waits for it.
+    pub is_proposer: bool,
+    /// Whether the entry was in the log when this node started.
+    pub is_replayed: bool,
 }
 
 /// A callback that must be called exactly once.

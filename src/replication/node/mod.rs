@@ -49,7 +49,7 @@ pub use clock::{StampClock, StampFloor};
 pub use condition::{Condition, DiskSpace};
 pub use driver::{Driver, DriverSetup, ServingSettings, write_timeout_us};
 pub use environment::{Environment, HandOverRequest, Input};
-pub use event::{AppliedUsers, Callback, EventListener, NodeEvent};
+pub use event::{AppliedUsers, Callback, EventListener, NodeEvent, Publication};
 pub use eviction::{Demand, Eviction};
 pub use handle::Handle;
 pub use inbox::Inbox;

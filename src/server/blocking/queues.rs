@@ -33,6 +33,7 @@ use crate::command::spec::{Group, Sharing, Spec};
 use crate::keyspace::{ReadyKey, Type};
 use crate::node::{Callback, SubmissionReplies, TrackingClient, TrackingClients};
 use crate::planted::{Bug, plants};
+use crate::proxy::resumption::Place;
 use crate::server::clients::registry::Client;
 use crate::server::{ClientRefusal, ClientSubmission};
 
@@ -46,7 +47,16 @@ pub type Propose = dyn Fn(ClientSubmission, Respond) + Send + Sync;
 type Key = (u8, Bytes);
 /// A blocked client whose command is being proposed: the client's id, and the key (if any) from
 /// which it is expected to pop a new element.
-type Served = (u64, Option<Key>);
+type Served = (WaiterId, Option<Key>);
+
+/// Identifies a blocked command. The lowest id has waited longest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::server) struct WaiterId {
+    /// When it began to wait. A proxy's client keeps that on its next connection.
+    pub place: Place,
+    /// No two commands of a process have the same.
+    serial: u64,
+}
 
 /// The status of a blocked command.
 #[derive(Clone, Debug, PartialEq)]
@@ -103,10 +113,10 @@ impl Waiter {
 
 #[derive(Default)]
 struct Queues {
-    /// The next waiter's id. The lowest id has waited longest.
-    next: u64,
-    waiters: BTreeMap<u64, Waiter>,
-    by_key: HashMap<Key, BTreeMap<Sharing, BTreeSet<u64>>>,
+    /// The place of the latest new waiter. Its number counts all waiters.
+    latest: Place,
+    waiters: BTreeMap<WaiterId, Waiter>,
+    by_key: HashMap<Key, BTreeMap<Sharing, BTreeSet<WaiterId>>>,
 }
 
 /// All clients of a node that are blocked on keys.
@@ -170,18 +180,21 @@ impl Blocked {
     }
 
     /// Registers a blocked command in the wait queue of each of its keys, and returns the waiter's
-    /// id. The caller must then check whether the keys already have elements.
+    /// id. The caller must then check whether the keys already have elements. `index` is the applied
+    /// log index, and `earlier` the command's place on an earlier connection.
     pub(in crate::server) fn enter(
         &self,
         (client, tracking_client): (Option<Arc<Client>>, Option<TrackingClient>),
         (user, round): (Bytes, Option<RoundMark>),
+        (index, earlier): (u64, Option<Place>),
         db: u8,
         call: Admitted,
         (keys, sharing): (&[Bytes], Sharing),
-    ) -> u64 {
+    ) -> WaiterId {
         let mut queues = self.queues.lock();
-        let number = queues.next;
-        queues.next += 1;
+        let serial = queues.latest.number + 1;
+        queues.latest = Place { index: index.max(queues.latest.index), number: serial };
+        let number = WaiterId { place: earlier.unwrap_or(queues.latest), serial };
         let keys = keys.to_vec();
         for key in &keys {
             let queues = queues.by_key.entry((db, key.clone())).or_default();
@@ -213,7 +226,7 @@ impl Blocked {
     }
 
     /// Records that the round of the waiter `number` has no item up to the log index `since`.
-    pub(in crate::server) fn set_since(&self, number: u64, since: u64) {
+    pub(in crate::server) fn set_since(&self, number: WaiterId, since: u64) {
         let mut queues = self.queues.lock();
         if let Some(mark) = queues.waiters.get_mut(&number).and_then(|it| it.round.as_mut()) {
             mark.round.since = since;
@@ -221,11 +234,11 @@ impl Blocked {
     }
 
     /// Removes a waiter and returns its status.
-    pub(in crate::server) fn leave(&self, number: u64) -> Option<Found> {
+    pub(in crate::server) fn leave(&self, number: WaiterId) -> Option<Found> {
         self.remove(&mut self.queues.lock(), number)
     }
 
-    fn remove(&self, queues: &mut Queues, number: u64) -> Option<Found> {
+    fn remove(&self, queues: &mut Queues, number: WaiterId) -> Option<Found> {
         let waiter = queues.waiters.remove(&number)?;
         for key in &waiter.keys {
             let key = (waiter.db, key.clone());
@@ -247,7 +260,7 @@ impl Blocked {
     /// Removes the blocked client `number` from the queues and returns its status. If its command
     /// has been proposed and has no result yet, the client stays queued and the caller must wait
     /// for the result.
-    pub(in crate::server) fn give_up(&self, number: u64) -> Found {
+    pub(in crate::server) fn give_up(&self, number: WaiterId) -> Found {
         // The check and the removal share one lock, because the apply thread may serve the waiter
         // at any moment.
         let mut queues = self.queues.lock();
@@ -258,20 +271,20 @@ impl Blocked {
     }
 
     /// Returns the status of a waiter.
-    pub(in crate::server) fn status(&self, number: u64) -> Found {
+    pub(in crate::server) fn status(&self, number: WaiterId) -> Found {
         let queues = self.queues.lock();
         queues.waiters.get(&number).map_or(Found::Nothing, |waiter| waiter.found.clone())
     }
 
     /// Returns whether the command of the blocked client `number` has been applied and found no
     /// element. From then on, the command is proposed again whenever an element arrives.
-    pub(in crate::server) fn found_nothing(&self, number: u64) -> bool {
+    pub(in crate::server) fn found_nothing(&self, number: WaiterId) -> bool {
         self.queues.lock().waiters.get(&number).is_some_and(|waiter| waiter.found_nothing)
     }
 
     /// Records that the blocked client `number` timed out while its command was in flight, so that
     /// the command is not proposed again.
-    pub(in crate::server) fn expire(&self, number: u64) {
+    pub(in crate::server) fn expire(&self, number: WaiterId) {
         if let Some(waiter) = self.queues.lock().waiters.get_mut(&number) {
             waiter.is_expired = true;
         }
@@ -286,7 +299,7 @@ impl Blocked {
     /// A stream consumer's command may only need to register the consumer in its group, which no
     /// other client's command can do. A consumer therefore yields to a longer-waiting one at most
     /// once, and only while a write to a key with blocked clients is in flight.
-    pub(in crate::server) fn serve(self: &Arc<Self>, number: u64, rounds: u32, is_over: bool) {
+    pub(in crate::server) fn serve(self: &Arc<Self>, number: WaiterId, rounds: u32, is_over: bool) {
         let is_contended = rounds == 0 && self.phases.is_running();
         let queues = self.queues.lock();
         let Some(waiter) = queues.waiters.get(&number) else { return };
@@ -499,13 +512,14 @@ mod tests {
         (blocked, proposed)
     }
 
-    fn enter(blocked: &Blocked, keys: &str) -> u64 {
+    fn enter(blocked: &Blocked, keys: &str) -> WaiterId {
         let args: Vec<Bytes> =
             format!("blpop {keys} 0").split(' ').map(|it| it.to_owned().into()).collect();
         let Ok(call) = admit(&args, Origin::Log) else { panic!("BLPOP is not admitted") };
         blocked.enter(
             (None, None),
             (DEFAULT_USER.into(), None),
+            (0, None),
             0,
             call,
             (&args[1..args.len() - 1], Sharing::Queue),

@@ -4,7 +4,7 @@
 //! fills.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
@@ -12,11 +12,15 @@ use parking_lot::Mutex;
 use resp::Reply;
 
 use crate::command::acl::User;
+use crate::proxy::resumption::Position;
 use crate::server::clients::limits::{OutputWatch, SharedOutputLimits};
 use crate::server::clients::registry::Client;
 
 /// The estimated overhead of one message, in bytes.
 const MESSAGE_BYTES: usize = 64;
+
+/// A message, and its size in bytes.
+pub(in crate::server) type SizedPush = (Arc<Reply>, usize);
 
 /// The kinds of subscription.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,6 +49,8 @@ pub(in crate::server) struct Mailbox {
     /// The number of subscriptions. It is read without a lock before every command.
     count: AtomicUsize,
     waiting: Mutex<Waiting>,
+    /// Whether the client's proxy can continue it on another connection; see `pubsub/sequence.rs`.
+    is_resumable: AtomicBool,
     /// The user whose key permissions decide which key names a message may reveal; `None` while the
     /// client is not logged in.
     user: Mutex<Option<Arc<User>>>,
@@ -57,6 +63,8 @@ struct Waiting {
     watch: OutputWatch,
     /// Whether the client has exceeded its output buffer limit. It then receives no more messages.
     lost: bool,
+    /// The position of a resumable subscriber that has all `pushes`. It is `None` if it has missed one.
+    position: Option<Position>,
 }
 
 /// The result of adding a Pub/Sub message to a subscriber's queue.
@@ -75,6 +83,31 @@ impl Mailbox {
     pub fn connect(&self, connection: Arc<Client>, limits: Arc<SharedOutputLimits>) {
         let is_first = self.connection.set(connection).is_ok() && self.limits.set(limits).is_ok();
         assert!(is_first, "the connection is already set");
+    }
+
+    pub fn connection(&self) -> Option<&Arc<Client>> {
+        self.connection.get()
+    }
+
+    pub fn is_resumable(&self) -> bool {
+        self.is_resumable.load(Ordering::Relaxed)
+    }
+
+    /// Makes the client resumable at `position`, and drops its pending messages.
+    pub fn begin_resumable(&self, position: Position) {
+        let mut waiting = self.waiting.lock();
+        let lost = waiting.lost;
+        *waiting = Waiting { lost, position: (!lost).then_some(position), ..Waiting::default() };
+        self.is_resumable.store(true, Ordering::Relaxed);
+    }
+
+    pub fn end_resumable(&self) {
+        self.is_resumable.store(false, Ordering::Relaxed);
+    }
+
+    /// Records that a resumable subscriber may have missed a message.
+    pub fn interrupt(&self) {
+        self.waiting.lock().position = None;
     }
 
     /// Sets the client's user.
@@ -144,7 +177,23 @@ impl Mailbox {
     /// Queues the message `push`, whose size is `bytes`. The caller must wake the subscriber's
     /// connection if the result says so.
     pub fn put(&self, push: &Arc<Reply>, bytes: usize) -> Posted {
-        let mut waiting = self.waiting.lock();
+        self.put_into(&mut self.waiting.lock(), push, bytes)
+    }
+
+    /// Queues the messages with which a resumable subscriber reaches `position`, so that it takes either
+    /// all or none. Returns its connection if the caller must wake that.
+    pub fn put_all(&self, pushes: &[SizedPush], position: Position) -> Option<Arc<Client>> {
+        let (mut waiting, mut woken) = (self.waiting.lock(), None);
+        waiting.position = Some(waiting.position?.merge(position));
+        for (push, bytes) in pushes {
+            if let Posted::NeedsWake(connection) = self.put_into(&mut waiting, push, *bytes) {
+                woken = Some(connection);
+            }
+        }
+        woken
+    }
+
+    fn put_into(&self, waiting: &mut Waiting, push: &Arc<Reply>, bytes: usize) -> Posted {
         if waiting.lost {
             return Posted::Lost;
         }
@@ -152,7 +201,6 @@ impl Mailbox {
         let limit = self.limits.get().map(|it| it.get()).unwrap_or_default().pubsub;
         if waiting.watch.is_exceeded(limit, all) && !waiting.pushes.is_empty() {
             *waiting = Waiting { lost: true, ..Waiting::default() };
-            drop(waiting);
             if let Some(connection) = self.connection.get() {
                 let (id, address) = (connection.id(), connection.address());
                 tracing::warn!(
@@ -171,11 +219,12 @@ impl Mailbox {
         }
     }
 
-    /// Removes and returns the pending messages, oldest first.
-    pub fn take(&self) -> VecDeque<Arc<Reply>> {
+    /// Removes and returns the pending messages, oldest first. Also returns the position that a
+    /// resumable subscriber reaches with them, or `None` if it has missed a message.
+    pub fn take(&self) -> (VecDeque<Arc<Reply>>, Option<Position>) {
         let mut waiting = self.waiting.lock();
         (waiting.bytes, waiting.watch) = Default::default();
-        std::mem::take(&mut waiting.pushes)
+        (std::mem::take(&mut waiting.pushes), waiting.position)
     }
 }
 
@@ -191,12 +240,12 @@ mod tests {
         let push = Arc::new(Reply::Push(Vec::new()));
         let half = WAITING_BYTES_MAX / 2 - MESSAGE_BYTES;
         assert!(mailbox.post(&push, 2 * WAITING_BYTES_MAX), "a single large message is accepted");
-        assert_eq!(mailbox.take().len(), 1);
+        assert_eq!(mailbox.take().0.len(), 1);
         assert!(mailbox.post(&push, half) && mailbox.post(&push, half));
-        assert_eq!(mailbox.take().len(), 2, "reading frees the buffer");
+        assert_eq!(mailbox.take().0.len(), 2, "reading frees the buffer");
         assert!(mailbox.post(&push, half) && mailbox.post(&push, half));
         assert!(!mailbox.post(&push, 0));
-        assert_eq!(mailbox.take().len(), 0);
+        assert_eq!(mailbox.take().0.len(), 0);
         assert!(!mailbox.post(&push, 0));
     }
 }

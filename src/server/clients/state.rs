@@ -33,6 +33,8 @@ pub(in crate::server) enum ClientFlag {
     NoTouch,
     /// The client connected just after this node had stepped down; see `late_clients.rs`.
     ArrivedLate,
+    /// Another client's CLIENT TRACKING names this one in REDIRECT.
+    RedirectTarget,
 }
 
 /// How CLIENT UNBLOCK ends a blocking command.
@@ -131,10 +133,11 @@ impl ClientState {
     }
 
     /// Returns whether the node has decided to disconnect the client of a proxy, and not just its
-    /// connection.
+    /// connection. Invalidations would not follow the target of a REDIRECT to a new one.
     pub(super) fn is_dismissed(&self) -> bool {
         let is_killed = self.is_killed() || self.connection().is_some_and(|it| it.is_killed());
-        self.is_proxied() && is_killed && !self.is_replaced()
+        self.is_proxied()
+            && (is_killed && !self.is_replaced() || self.has(ClientFlag::RedirectTarget))
     }
 
     pub fn is_replaced(&self) -> bool {

@@ -15,8 +15,8 @@
 //! A client's message on one of Sentinel's channels reaches nobody. Admission refuses it where it
 //! can, but an import, a script below cluster version 3 or an older master may still bring one.
 //!
-//! Delivery is at most once: nothing is stored or resent. Messages are sent under one lock, so
-//! every node receives them in the master's order.
+//! Delivery between nodes is at most once. Messages are sent under one lock, so every node receives
+//! them in the master's order. The subscribers of proxies do not depend on it; see `sequence.rs`.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, OnceLock};
@@ -25,10 +25,11 @@ use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 
 use crate::keyspace::{ChannelMessage, Published};
-use crate::node::NodeMessage;
+use crate::node::{NodeMessage, Publication};
 use crate::paxos::NodeId;
 use crate::server::clients::registry::Client;
-use crate::server::pubsub::subscriptions::Subscriptions;
+use crate::server::pubsub::sequence::Sequence;
+use crate::server::pubsub::subscriptions::{Audience, Subscriptions};
 
 /// How long a publisher waits for acknowledgements, in microseconds.
 const REPLY_TIMEOUT_US: u64 = 1_000_000;
@@ -51,7 +52,7 @@ struct OtherNodes {
 /// Routes messages between publishers, local subscribers and other nodes.
 #[derive(Default)]
 pub struct Broker {
-    subscriptions: Subscriptions,
+    sequence: Sequence,
     /// The other nodes; unset before [`Broker::connect`].
     others: OnceLock<OtherNodes>,
     sent: Mutex<Sent>,
@@ -136,7 +137,12 @@ impl Broker {
     }
 
     pub(in crate::server) fn subscriptions(&self) -> &Subscriptions {
-        &self.subscriptions
+        &self.sequence.subscriptions
+    }
+
+    /// Returns the order of this node's messages.
+    pub fn sequence(&self) -> &Sequence {
+        &self.sequence
     }
 
     /// Publishes an event of Sentinel to this node's subscribers only. Returns the number of
@@ -146,17 +152,14 @@ impl Broker {
             ChannelMessage::is_reserved(channel.as_bytes()),
             "clients can forge {channel}"
         );
-        self.subscriptions.deliver(&ChannelMessage::new(
-            false,
-            channel.as_bytes(),
-            message.as_bytes(),
-        ))
+        let message = ChannelMessage::new(false, channel.as_bytes(), message.as_bytes());
+        self.subscriptions().deliver(&message, Audience::All)
     }
 
     /// Wakes, in batches, the subscribers of channels that have many subscribers. It never returns,
     /// and must run on an I/O thread.
     pub async fn wake_subscribers(&self) {
-        self.subscriptions.wake_queue().run().await;
+        self.subscriptions().wake_queue().run().await;
     }
 
     /// Sets the other nodes and the function that sends to them. It must be called at most once.
@@ -179,29 +182,23 @@ impl Broker {
         let _in_order = self.sent.lock();
         let publish = |message| {
             self.send_to_others(None, message);
-            self.deliver(message)
+            self.sequence.add_direct(message)
         };
         messages.iter().map(publish).sum()
     }
 
     /// Publishes the messages and keyspace notifications of an applied entry, in order.
-    pub(in crate::server) fn publish_applied(&self, published: &[Published]) {
+    pub(in crate::server) fn publish_applied(&self, publication: Publication) {
+        if self.sequence.pass(&publication) {
+            return;
+        }
         let _in_order = self.sent.lock();
-        for it in published {
-            match it {
-                Published::Message(message) => {
-                    self.send_to_others(None, message);
-                    self.deliver(message);
-                }
-                Published::ScriptsFlushed => (),
-                // Most nodes have no subscribers. In that case, skip building the keyspace
-                // notification's messages.
-                Published::Event(_) if self.subscriptions.is_empty() => (),
-                Published::Event(event) => event.messages().for_each(|message| {
-                    self.subscriptions.deliver_about(&message, Some(event.key()));
-                }),
+        for item in publication.items.iter().filter(|_| publication.is_proposer) {
+            if let Published::Message(message) = item {
+                self.send_to_others(None, message);
             }
         }
+        self.sequence.add_entry(publication);
     }
 
     /// Publishes a message and counts its receivers until [`Broker::forget`]. `publisher` is woken
@@ -224,7 +221,7 @@ impl Broker {
         }
         let (number, bytes) = (sent.next, message.channel.len() + message.payload.len());
         sent.next = number.wrapping_add(1);
-        let receivers = self.deliver(message);
+        let receivers = self.sequence.add_direct(message);
         let unanswered = self.send_to_others(Some(number), message);
         sent.receipts.insert(number, Receipt { receivers, nodes: 1, unanswered, publisher });
         sent.window_bytes += bytes;
@@ -232,11 +229,6 @@ impl Broker {
         let in_flight = InFlight { number, until_us, bytes };
         sent.window.push_back(in_flight);
         Ok(in_flight)
-    }
-
-    /// Delivers a client's message to this node's subscribers, and returns their number.
-    fn deliver(&self, message: &ChannelMessage) -> u64 {
-        if message.imitates_sentinel() { 0 } else { self.subscriptions.deliver(message) }
     }
 
     /// Sends a client's message to the other nodes, and returns those that were reachable.
@@ -279,7 +271,10 @@ impl Broker {
         match message {
             NodeMessage::Publish { number, sharded, channel, payload } => {
                 let message = ChannelMessage { sharded, channel, payload };
-                let receivers = self.deliver(&message);
+                let receivers = match message.imitates_sentinel() {
+                    true => 0,
+                    false => self.subscriptions().deliver(&message, Audience::NotResumable),
+                };
                 if let (Some(number), Some(others)) = (number, self.others.get()) {
                     // Ignore a failure to send the acknowledgement. The publisher then waits until
                     // its timeout.

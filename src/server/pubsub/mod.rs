@@ -2,6 +2,8 @@
 //! invalidations of client-side caching.
 
 pub mod broker;
+mod history;
+pub mod sequence;
 pub(super) mod subscriptions;
 pub(super) mod tracking;
 pub(super) mod wake_queue;

@@ -11,13 +11,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use resp::Reply;
 
 use crate::command::glob;
-use crate::keyspace::ChannelMessage;
-use crate::server::clients::mailbox::{Kind, Mailbox, Posted};
-use crate::server::pubsub::wake_queue::{AT_ONCE, WakeQueue};
+use crate::keyspace::{ChannelMessage, Published};
+use crate::proxy::resumption::Position;
+use crate::server::clients::mailbox::{Kind, Mailbox, Posted, SizedPush};
+use crate::server::clients::registry::Client;
+use crate::server::pubsub::wake_queue::WakeQueue;
 
 /// A pattern or channel name longer than this never matches. This bounds the cost of trying every
 /// pattern on every message.
@@ -29,9 +31,37 @@ type Subscribers = BTreeMap<u64, Arc<Mailbox>>;
 /// All subscriptions of a node's clients.
 #[derive(Debug, Default)]
 pub(in crate::server) struct Subscriptions {
-    /// The subscribers by kind, then by name. A name without subscribers is removed.
-    index: Mutex<[BTreeMap<Bytes, Subscribers>; Kind::COUNT]>,
+    index: Mutex<Index>,
     wake_queue: WakeQueue,
+}
+
+#[derive(Debug, Default)]
+struct Index {
+    /// The subscribers by kind, then by name. A name without subscribers is removed.
+    names: [BTreeMap<Bytes, Subscribers>; Kind::COUNT],
+    /// Those subscribers that are resumable; see `sequence.rs`.
+    resumable: Subscribers,
+}
+
+/// The subscribers that get a message.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Audience {
+    All,
+    Resumable,
+    NotResumable,
+}
+
+/// Delivers messages that resumable subscribers get together. No subscription changes meanwhile.
+pub(super) struct Delivery<'a> {
+    index: MutexGuard<'a, Index>,
+    posting: Posting<'a>,
+}
+
+struct Posting<'a> {
+    wake_queue: &'a WakeQueue,
+    /// The messages for each resumable subscriber, by client id.
+    held: BTreeMap<u64, (Arc<Mailbox>, Vec<SizedPush>)>,
+    has_matched: bool,
 }
 
 impl Subscriptions {
@@ -45,7 +75,10 @@ impl Subscriptions {
         let name = Bytes::copy_from_slice(name);
         let mut index = self.index.lock();
         mailbox.add(kind, name.clone());
-        index[kind as usize].entry(name).or_default().insert(client, mailbox.clone());
+        index.names[kind as usize].entry(name).or_default().insert(client, mailbox.clone());
+        if mailbox.is_resumable() {
+            index.resumable.insert(client, mailbox.clone());
+        }
     }
 
     /// Ends one subscription of a client, if it exists.
@@ -54,7 +87,10 @@ impl Subscriptions {
         if !mailbox.remove(kind, name) {
             return;
         }
-        let names = &mut index[kind as usize];
+        if !mailbox.has_subscriptions() {
+            index.resumable.remove(&client);
+        }
+        let names = &mut index.names[kind as usize];
         if let Some(subscribers) = names.get_mut(name) {
             subscribers.remove(&client);
             if subscribers.is_empty() {
@@ -72,69 +108,51 @@ impl Subscriptions {
         }
     }
 
-    /// Delivers a message once for each subscription to its channel or to a matching pattern.
-    /// Returns the number of deliveries.
-    pub fn deliver(&self, message: &ChannelMessage) -> u64 {
-        self.deliver_about(message, None)
+    /// Makes a subscriber resumable at `position`, and drops its pending messages.
+    pub(super) fn make_resumable(&self, client: u64, mailbox: &Arc<Mailbox>, position: Position) {
+        let mut index = self.index.lock();
+        mailbox.begin_resumable(position);
+        index.resumable.insert(client, mailbox.clone());
     }
 
-    /// Like [`Subscriptions::deliver`]. If the message is about a `key`, it reaches only the
-    /// subscribers that may read that key.
-    pub fn deliver_about(&self, message: &ChannelMessage, key: Option<&[u8]>) -> u64 {
-        let ChannelMessage { sharded, channel, payload } = message;
-        let part = |bytes: &Bytes| Reply::Bulk(bytes.clone());
-        let (kind, word) = match sharded {
-            true => (Kind::ShardChannel, "smessage"),
-            false => (Kind::Channel, "message"),
-        };
+    pub(super) fn count_resumable(&self) -> usize {
+        self.index.lock().resumable.len()
+    }
+
+    /// Wakes the connections of all resumable subscribers.
+    pub(super) fn wake_resumable(&self) {
         let index = self.index.lock();
-        let mut delivered = 0;
-        if let Some(subscribers) = index[kind as usize].get(channel) {
-            let push = vec![Reply::bulk(word), part(channel), part(payload)];
-            delivered += self.post(subscribers, push, message, key);
+        let connections = index.resumable.values().filter_map(|it| it.connection().cloned());
+        self.wake_queue.wake(connections.collect());
+    }
+
+    /// Records that all resumable subscribers may have missed messages.
+    pub(super) fn interrupt_resumable(&self) {
+        self.index.lock().resumable.values().for_each(|mailbox| mailbox.interrupt());
+        self.wake_resumable();
+    }
+
+    pub(super) fn begin_delivery(&self) -> Delivery<'_> {
+        let (wake_queue, held) = (&self.wake_queue, BTreeMap::new());
+        Delivery {
+            index: self.index.lock(),
+            posting: Posting { wake_queue, held, has_matched: false },
         }
-        for (pattern, subscribers) in matching(&index, message) {
-            let push = vec![Reply::bulk("pmessage"), part(pattern), part(channel), part(payload)];
-            delivered += self.post(subscribers, push, message, key);
-        }
+    }
+
+    /// Delivers a message that has no position. Returns the number of deliveries.
+    pub(super) fn deliver(&self, message: &ChannelMessage, audience: Audience) -> u64 {
+        let mut delivery = self.begin_delivery();
+        let delivered = delivery.post(message, None, audience);
+        delivery.finish(Position::default());
         delivered
     }
 
-    fn post(
-        &self,
-        subscribers: &Subscribers,
-        push: Vec<Reply>,
-        message: &ChannelMessage,
-        key: Option<&[u8]>,
-    ) -> u64 {
-        let push = Arc::new(Reply::Push(push));
-        let bytes = message.channel.len() + message.payload.len();
-        let (mut delivered, mut calls) = (0, Vec::new());
-        for mailbox in subscribers.values().filter(|it| key.is_none_or(|key| it.may_name(key))) {
-            match mailbox.put(&push, bytes) {
-                Posted::Lost => continue,
-                Posted::Queued => {}
-                Posted::NeedsWake(connection) => calls.push(connection),
-            }
-            delivered += 1;
-        }
-        let later = calls.split_off(calls.len().min(AT_ONCE));
-        calls.iter().for_each(|connection| connection.notify());
-        self.wake_queue.add(later);
-        delivered
-    }
-
-    /// Returns whether there are no channel or pattern subscriptions. Shard channels do not count.
-    pub fn is_empty(&self) -> bool {
-        let index = self.index.lock();
-        index[Kind::Channel as usize].is_empty() && index[Kind::Pattern as usize].is_empty()
-    }
-
-    /// Returns the number of deliveries that [`Subscriptions::deliver`] would make.
+    /// Returns the number of deliveries that a message would get.
     pub fn count_receivers(&self, message: &ChannelMessage) -> u64 {
         let kind = if message.sharded { Kind::ShardChannel } else { Kind::Channel };
         let index = self.index.lock();
-        let by_name = index[kind as usize].get(&message.channel).map_or(0, BTreeMap::len);
+        let by_name = index.names[kind as usize].get(&message.channel).map_or(0, BTreeMap::len);
         let by_pattern: usize =
             matching(&index, message).map(|(_, subscribers)| subscribers.len()).sum();
         (by_name + by_pattern) as u64
@@ -142,19 +160,106 @@ impl Subscriptions {
 
     /// Returns the number of subscribers to one channel or pattern.
     pub fn subscribers(&self, kind: Kind, name: &[u8]) -> usize {
-        self.index.lock()[kind as usize].get(name).map_or(0, BTreeMap::len)
+        self.index.lock().names[kind as usize].get(name).map_or(0, BTreeMap::len)
     }
 
     /// Returns the number of channels or patterns of this kind that have subscribers.
     pub fn count(&self, kind: Kind) -> usize {
-        self.index.lock()[kind as usize].len()
+        self.index.lock().names[kind as usize].len()
     }
 
     /// Returns the subscribed names that match a pattern, or all of them.
     pub fn names(&self, kind: Kind, pattern: Option<&[u8]>) -> Vec<Bytes> {
         let index = self.index.lock();
-        let names = index[kind as usize].keys();
+        let names = index.names[kind as usize].keys();
         names.filter(|name| pattern.is_none_or(|pattern| matches(pattern, name))).cloned().collect()
+    }
+}
+
+impl Delivery<'_> {
+    /// Delivers a client's message or a keyspace event. Returns the number of deliveries.
+    pub fn post_item(&mut self, item: &Published, audience: Audience) -> u64 {
+        let [channels, patterns, _] = &self.index.names;
+        match item {
+            Published::Message(message) if message.imitates_sentinel() => 0,
+            Published::Message(message) => self.post(message, None, audience),
+            Published::ScriptsFlushed => 0,
+            // Most nodes have no subscribers, and need not build the event's messages.
+            Published::Event(_) if channels.is_empty() && patterns.is_empty() => 0,
+            Published::Event(event) => {
+                event.messages().map(|it| self.post(&it, Some(event.key()), audience)).sum()
+            }
+        }
+    }
+
+    /// Delivers a message once for each subscription to its channel or to a matching pattern. If it
+    /// is about a `key`, it reaches only the subscribers that may read that key.
+    fn post(&mut self, message: &ChannelMessage, key: Option<&[u8]>, audience: Audience) -> u64 {
+        let ChannelMessage { sharded, channel, payload } = message;
+        let part = |bytes: &Bytes| Reply::Bulk(bytes.clone());
+        let (kind, word) = match sharded {
+            true => (Kind::ShardChannel, "smessage"),
+            false => (Kind::Channel, "message"),
+        };
+        let Delivery { index, posting } = self;
+        let mut post = |subscribers: &Subscribers, push: Vec<Reply>| {
+            let push = (Arc::new(Reply::Push(push)), channel.len() + payload.len());
+            posting.post(subscribers, &push, key, audience)
+        };
+        let mut delivered = 0;
+        if let Some(subscribers) = index.names[kind as usize].get(channel) {
+            delivered += post(subscribers, vec![Reply::bulk(word), part(channel), part(payload)]);
+        }
+        for (pattern, subscribers) in matching(index, message) {
+            let push = vec![Reply::bulk("pmessage"), part(pattern), part(channel), part(payload)];
+            delivered += post(subscribers, push);
+        }
+        delivered
+    }
+
+    /// Returns whether any message so far has matched a subscription, whatever the subscriber's rights.
+    pub fn has_matched(&self) -> bool {
+        self.posting.has_matched
+    }
+
+    /// Gives the resumable subscribers their messages, with which they have reached `position`.
+    pub fn finish(self, position: Position) {
+        let held = self.posting.held.values();
+        let woken = held.filter_map(|(mailbox, pushes)| mailbox.put_all(pushes, position));
+        self.posting.wake_queue.wake(woken.collect());
+    }
+}
+
+impl Posting<'_> {
+    fn post(
+        &mut self,
+        subscribers: &Subscribers,
+        push: &SizedPush,
+        key: Option<&[u8]>,
+        audience: Audience,
+    ) -> u64 {
+        self.has_matched = true;
+        let (mut delivered, mut woken) = (0, Vec::<Arc<Client>>::new());
+        for (client, mailbox) in subscribers {
+            let is_resumable = mailbox.is_resumable();
+            let excluded = if is_resumable { Audience::NotResumable } else { Audience::Resumable };
+            if audience == excluded || key.is_some_and(|key| !mailbox.may_name(key)) {
+                continue;
+            }
+            if is_resumable {
+                let new = || (mailbox.clone(), Vec::new());
+                self.held.entry(*client).or_insert_with(new).1.push(push.clone());
+            } else {
+                match mailbox.put(&push.0, push.1) {
+                    Posted::Lost => continue,
+                    Posted::Queued => {}
+                    Posted::NeedsWake(connection) => woken.push(connection),
+                }
+            }
+            delivered += 1;
+        }
+        self.wake_queue.wake(woken);
+        delivered
     }
 }
 
@@ -164,10 +269,10 @@ fn matches(pattern: &[u8], channel: &[u8]) -> bool {
 }
 
 fn matching<'i>(
-    index: &'i [BTreeMap<Bytes, Subscribers>; Kind::COUNT],
+    index: &'i Index,
     message: &'i ChannelMessage,
 ) -> impl Iterator<Item = (&'i Bytes, &'i Subscribers)> {
-    let patterns = index[Kind::Pattern as usize].iter().filter(|_| !message.sharded);
+    let patterns = index.names[Kind::Pattern as usize].iter().filter(|_| !message.sharded);
     patterns.filter(|(pattern, _)| matches(pattern, &message.channel))
 }
 
@@ -198,12 +303,12 @@ mod tests {
             (message(true, "nobody"), 0),
         ] {
             assert_eq!(subscriptions.count_receivers(&message), times, "{message:?}");
-            assert_eq!(subscriptions.deliver(&message), times, "{message:?}");
-            assert_eq!(mailbox.take().len() as u64, times, "{message:?}");
+            assert_eq!(subscriptions.deliver(&message, Audience::All), times, "{message:?}");
+            assert_eq!(mailbox.take().0.len() as u64, times, "{message:?}");
         }
         subscriptions.unsubscribe_all(1, &mailbox);
         assert!(!mailbox.has_subscriptions());
-        assert!(subscriptions.index.lock().iter().all(BTreeMap::is_empty));
+        assert!(subscriptions.index.lock().names.iter().all(BTreeMap::is_empty));
     }
 
     #[test]

@@ -11,7 +11,7 @@ use tokio::task::yield_now;
 use crate::server::clients::registry::Client;
 
 /// The number of connections that are woken together: a few milliseconds of work.
-pub(in crate::server) const AT_ONCE: usize = 100;
+const AT_ONCE: usize = 100;
 
 /// The connections that still have to be woken.
 #[derive(Debug, Default)]
@@ -21,10 +21,12 @@ pub(in crate::server) struct WakeQueue {
 }
 
 impl WakeQueue {
-    /// Appends connections to the queue.
-    pub fn add(&self, connections: Vec<Arc<Client>>) {
-        if !connections.is_empty() {
-            self.waiting.lock().extend(connections);
+    /// Wakes the first batch of `connections` now, and appends the others to the queue.
+    pub fn wake(&self, mut connections: Vec<Arc<Client>>) {
+        let later = connections.split_off(connections.len().min(AT_ONCE));
+        connections.iter().for_each(|connection| connection.notify());
+        if !later.is_empty() {
+            self.waiting.lock().extend(later);
             self.added.notify_one();
         }
     }

@@ -1,7 +1,7 @@
 //! A local cache of the scripts that EVAL, or SCRIPT LOAD on a replica, has sent.
 //!
 //! On the master, SCRIPT LOAD stores a script on all nodes. Other scripts are cached only here, so
-//! that a client can follow them with EVALSHA.
+//! that a client can follow them with EVALSHA. The replicas add those that the log has repeatedly.
 
 use std::collections::HashMap;
 

@@ -5,6 +5,8 @@ pub mod questions;
 pub mod running;
 mod writers;
 
+use std::sync::atomic::{AtomicU64, Ordering};
+
 use xxhash_rust::xxh3::xxh3_64;
 
 use self::cache::ScriptCache;
@@ -20,6 +22,7 @@ pub(super) struct Scripts {
     pub cache: ScriptCache,
     pub writers: Writers,
     pub questions: ScriptQuestions,
+    flushed_at: AtomicU64,
 }
 
 /// Returns a hash of a script's text or name.
@@ -28,6 +31,19 @@ pub(super) fn hash(script: &[u8]) -> u64 {
 }
 
 impl Scripts {
+    /// Returns the log index of the latest SCRIPT FLUSH that this process has applied, or 0.
+    pub fn flushed_at(&self) -> u64 {
+        self.flushed_at.load(Ordering::SeqCst)
+    }
+
+    /// Handles the SCRIPT FLUSH at `index`. One that is replayed precedes all cached scripts.
+    pub fn note_flush(&self, index: u64, is_replayed: bool) {
+        self.flushed_at.store(index, Ordering::SeqCst);
+        if !is_replayed {
+            self.cache.forget();
+        }
+    }
+
     /// Clears the caches that a write makes stale. It is called before the write enters the log.
     pub fn before_write(&self, spec: &Spec) {
         if spec.does(Behaviour::FlushesScripts) {

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 
 use crate::proxy::protocol::{Flags, Note};
+use crate::proxy::resumption::{Position, Progress};
 use crate::server::ClientRefusal;
 use crate::server::clients::mailbox::Kind;
 
@@ -39,6 +40,19 @@ pub struct Attachment {
     /// When the round of a blocked command is next confirmed, on the monotonic clock. It is `None` until
     /// the command has blocked.
     pub confirm_at_us: Option<u64>,
+    /// It is `None` for a proxy of 0.3.0.
+    pub resumption: Option<Resumption>,
+}
+
+/// What a proxy needs to continue its client exactly.
+#[derive(Default)]
+pub struct Resumption {
+    /// The subscriber's position after the output so far.
+    pub served: Option<Position>,
+    /// The position that the proxy has.
+    pub reported: Option<Position>,
+    /// The log index of the latest SCRIPT FLUSH that the proxy was told of.
+    pub flushed_at: u64,
 }
 
 /// The requests that the proxy keeps for a connection, and what may have changed since they were sent.
@@ -57,11 +71,31 @@ pub struct Mirror {
     pub touched: Vec<(Kind, Bytes)>,
     /// Whether any other subscription may have changed.
     pub are_all_touched: bool,
-    /// Whether the client receives the invalidations of other connections.
-    pub is_redirect_target: bool,
+    /// Whether the client has subscribed to the channel for invalidations.
+    pub hears_invalidations: bool,
 }
 
 impl Attachment {
+    /// Adds a note to the next frame, if the proxy understands it.
+    pub fn report(&mut self, progress: Progress) {
+        if self.resumption.is_some() {
+            self.notes.push(Note::Progress(progress));
+        }
+    }
+
+    /// Records that the output has a subscriber's messages up to `position`. `None` says that this node
+    /// has missed some, so that the proxy must continue from the last frame on another connection.
+    pub fn note_served(&mut self, position: Option<Position>) {
+        match (&mut self.resumption, position) {
+            (None, _) => (),
+            (Some(Resumption { served, .. }), Some(position)) => {
+                *served = Some(served.unwrap_or_default().merge(position));
+            }
+            // A blocked command may be proposed at any moment.
+            (Some(_), None) => self.refuse(ClientRefusal::Uncertain),
+        }
+    }
+
     /// Ends the connection, so that the proxy tries again on another. The session's state may be ahead of
     /// its last frame by then, so all later output is dropped.
     pub fn refuse(&mut self, refusal: ClientRefusal) {

@@ -40,6 +40,7 @@ impl Responder<'_> {
                 Some(_) => self.state.transaction = TransactionState::default(),
                 None => self.state.transaction.close(),
             }
+            let mut has_lost_state = false;
             let reply = match (item.reply, layout) {
                 (Some(reply), None) => reply,
                 (Some(reply), Some(Some((layout, db)))) if layout.fits(&reply) => {
@@ -49,11 +50,16 @@ impl Responder<'_> {
                 // The transaction has not run.
                 (Some(reply @ (Reply::NullArray | Reply::Error(_))), _) => reply,
                 (_, layout) => {
+                    // Only the old master knew what the transaction has done to the connection.
+                    has_lost_state = matches!(layout, Some(None));
                     layout.flatten().into_iter().for_each(|(_, db)| self.client.select(db));
                     Reply::error(NOT_KEPT)
                 }
             };
             self.send_recovered(&reply);
+            if has_lost_state {
+                return self.state.attachment.iter_mut().for_each(|it| it.end_with(Note::Goodbye));
+            }
         }
         self.end_restoration(Note::Ready);
     }

@@ -101,7 +101,10 @@ impl Responder<'_> {
             return;
         }
         let may_push = publisher.is_idle() && !parking.owes_reply(&self.shared.blocked);
-        let messages = may_push.then(|| self.client.mailbox().take());
+        // The mailbox has everything up to a position that was read before it.
+        let is_resumable = self.client.is_subscribed() && self.client.mailbox().is_resumable();
+        let delivered = is_resumable.then(|| self.shared.pubsub.sequence().position());
+        let (messages, position) = may_push.then(|| self.client.mailbox().take()).unzip();
         let lines = self.state.monitor.as_ref().map(Monitor::take);
         // The rights are checked after the messages are taken, so that no message that followed a
         // revocation is sent.
@@ -109,6 +112,11 @@ impl Responder<'_> {
         if !self.client.is_killed() {
             messages.into_iter().flatten().for_each(|message| self.send(&message));
             lines.into_iter().flatten().for_each(|line| self.send(&line));
+            if let (Some(attachment), Some(delivered), Some(position)) =
+                (&mut self.state.attachment, delivered, position)
+            {
+                attachment.note_served(position.map(|it| it.merge(delivered)));
+            }
         }
     }
 
@@ -371,7 +379,7 @@ impl Responder<'_> {
         let Some(incomplete) = self.state.parking.take_incomplete() else {
             return Ok(Response::None);
         };
-        match incomplete.poll(cx.backend) {
+        match incomplete.poll(cx.backend, cx.client.is_proxied()) {
             Ok(CountProgress::Waiting(incomplete, longest)) => {
                 self.state.parking.await_counts(incomplete);
                 Err(Wait::Park(Some(Awaited::RangeDeletionEnded), Some(longest)))

@@ -13,6 +13,7 @@ use resp::Reply;
 use crate::command::batch::RoundMark;
 use crate::command::stored_reply::{put_reply, take_reply};
 use crate::keyspace::Round;
+use crate::proxy::resumption::Place;
 
 /// The most bytes of replies that one item carries into the log.
 pub const CARRIED_BYTES_MAX: usize = 64 << 10;
@@ -40,6 +41,8 @@ pub struct CurrentRound {
     must_end: bool,
     /// How long the current request has been blocked on earlier connections.
     pub waited_ms: u64,
+    /// The place that it had among the blocked commands there.
+    pub place: Option<Place>,
 }
 
 impl CurrentRound {

@@ -60,7 +60,10 @@ pub(super) fn for_node(
         },
         close_clients: {
             let shared = shared.clone();
-            Arc::new(move || shared.clients.close_master_clients())
+            Arc::new(move || {
+                events::report_positions(&shared);
+                shared.clients.close_master_clients();
+            })
         },
         master_changed: {
             let (shared, events) = (shared.clone(), master_events.clone());

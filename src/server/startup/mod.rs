@@ -254,6 +254,7 @@ fn start_shared(
     shared.relay.start().context("cannot start the relay thread")?;
     shared.parameters.set_cluster_enabled(config.cluster.redis_cluster);
     shared.parameters.output_limits.set(config.cluster.output_limits);
+    shared.pubsub.sequence().set_default_events(config.cluster.events);
     Ok(Arc::new(shared))
 }
 

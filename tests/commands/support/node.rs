@@ -10,7 +10,8 @@ use arakoon::keyspace::{
     Rules, ScriptLimits,
 };
 use arakoon::node::{
-    AppliedUsers, Demand, Eviction, ReadWaiter, SubmissionReplies, TrackingClients,
+    AppliedUsers, Demand, Eviction, NodeEvent, Publication, ReadWaiter, SubmissionReplies,
+    TrackingClients,
 };
 use arakoon::server::{
     Backend, ClientRefusal, ClientSubmission, FailoverRefused, FailoverRequest, NodeSettings,
@@ -76,6 +77,14 @@ pub struct Node {
     pub eviction: Option<Arc<Eviction>>,
     /// The highest size that counted towards `maxmemory` after an entry, while `eviction` is set.
     pub peak_bytes: u64,
+}
+
+impl Node {
+    /// Takes the messages and events so far, as those of the last entry.
+    pub fn take_publication(&mut self) -> NodeEvent {
+        let (index, items) = (self.index, std::mem::take(&mut self.published));
+        NodeEvent::Published(Publication { index, items, is_proposer: true, is_replayed: false })
+    }
 }
 
 /// A fake single-node backend for client sessions in tests.

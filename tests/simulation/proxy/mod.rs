@@ -5,6 +5,7 @@
 //! stops for longer than the nodes keep its session. Requests may fail there, but none may run twice.
 
 mod steady;
+pub mod subscribers;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -187,6 +188,7 @@ impl World {
             let sent = upstream
                 .filter(|_| action != Action::Connect)
                 .map(|_| end.relay.to_node().split().freeze());
+            let is_subscriber = end.relay.is_subscriber();
             self.send_to_client(front, output);
             let upstream = match (action, upstream) {
                 (Action::Wait(_), Some((upstream, _))) => {
@@ -196,6 +198,8 @@ impl World {
                         .for_each(|it| self.send_to_server(upstream, it));
                 }
                 (Action::Wait(_), None) => return,
+                // The features with subscribers decide whether that was necessary.
+                (Action::Close, _) if is_subscriber => return self.close_relay(front),
                 (Action::Close, _) => {
                     return self
                         .violate("hidden failovers", format!("connection {front} was closed"));

@@ -14,10 +14,10 @@ use crate::command::apply::{
 };
 use crate::command::users::UserTable;
 use crate::keyspace::{
-    Changed, ClusterRecord, EventClasses, Identity, Meta, Published, Rules, Skipped, index_once_ids,
+    Changed, ClusterRecord, EventClasses, Identity, Meta, Rules, Skipped, index_once_ids,
 };
 use crate::node::environment::{Applied, ApplyJob};
-use crate::node::event::{AppliedUsers, EventListener, NodeEvent};
+use crate::node::event::{AppliedUsers, EventListener, NodeEvent, Publication};
 use crate::node::members_row::{change_members, set_member_list};
 use crate::node::message::SnapshotId;
 use crate::node::panics;
@@ -278,17 +278,19 @@ impl Applier {
                     tracking_clients,
                 ));
             }
-            let mut published = std::mem::take(&mut effects.published);
-            published.retain(|it| match it {
-                Published::Message(_) => wanted == Replies::Wanted,
-                Published::Event(_) | Published::ScriptsFlushed => {
-                    entry.index > self.replayed_until.index
-                        || entry.ballot > self.replayed_until.ballot
-                }
-            });
-            if !published.is_empty() {
-                self.emit(NodeEvent::Published(published));
+            let is_replayed = entry.index <= self.replayed_until.index
+                && entry.ballot <= self.replayed_until.ballot;
+            if !effects.repeated_scripts.is_empty() && !is_replayed {
+                self.emit(NodeEvent::RepeatedScripts(std::mem::take(
+                    &mut effects.repeated_scripts,
+                )));
             }
+            self.emit(NodeEvent::Published(Publication {
+                index: entry.index.0,
+                items: std::mem::take(&mut effects.published),
+                is_proposer: wanted == Replies::Wanted,
+                is_replayed,
+            }));
             let filled = std::mem::take(&mut effects.filled);
             let answers = self.distribute(effects, waiters);
             let send_replies = move || {

@@ -13,11 +13,13 @@ use crate::server::statistics::slowlog::Slowlog;
 use crate::server::{Backend, Shared};
 use crate::status::hello;
 
-pub fn config(shared: &Shared, backend: &dyn Backend, args: &[Bytes]) -> Result<Reply, Reply> {
+pub fn config(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
+    let Context { shared, backend, .. } = cx;
     let (subcommand, rest) = (&args[1], &args[2..]);
     let (parameters, registry) = (&shared.parameters, shared.clients.registry());
     if is(subcommand, "GET") {
-        Ok(parameters.get(rest, &backend.info(), backend.settings(), registry, &shared.users))
+        let (node, settings) = (backend.info(), backend.settings());
+        Ok(parameters.get(rest, &node, settings, registry, &shared.users, cx.is_cluster_enabled()))
     } else if is(subcommand, "SET") {
         change_settings(
             shared,

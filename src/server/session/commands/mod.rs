@@ -94,7 +94,7 @@ pub fn reply(cx: Context, tracking: &mut ClientTracking, place: DeniedIn, call: 
         Connection::FunctionKill => Ok(cx.shared.scripts.running.kill(true)),
         Connection::Client => client::run(cx, tracking, args),
         Connection::Command => Ok(describe::command_among(args, listed_commands(cx))),
-        Connection::Config => admin::config(cx.shared, backend, args),
+        Connection::Config => admin::config(cx, args),
         Connection::Info => Ok(info(cx, &args[1..])),
         Connection::Server(command) => server_command(cx, command, args),
         Connection::Role => cx.presented(backend.info()).map(|node| replication::role(&node)),

@@ -9,7 +9,7 @@ use crate::command::parse::{SYNTAX, integer, is};
 use crate::command::scripting::state::ScriptState;
 use crate::keyspace::Quota;
 use crate::node::TrackingClient;
-use crate::server::clients::state::ClientState;
+use crate::server::clients::state::{ClientFlag, ClientState};
 use crate::server::pubsub::tracking::Tracking;
 use crate::server::session::context::Context;
 
@@ -179,6 +179,11 @@ impl ClientTracking {
             .get(cx.client.id())
             .expect("a client is listed while its session exists");
         cx.shared.tracking.begin(&own, redirect.as_ref(), prefixes);
+        if let Some(target) = redirect.filter(|target| target.is_proxied()) {
+            // Its next frame tells its proxy.
+            target.set(ClientFlag::RedirectTarget, true);
+            target.connection().iter().for_each(|connection| connection.notify());
+        }
         self.0 = Some(mode);
         Ok(Reply::OK)
     }

@@ -23,7 +23,7 @@ use crate::command::stream::reading::with_last_ids;
 use crate::keyspace::View;
 use crate::planted::{Bug, plants};
 use crate::server::ClientRefusal;
-use crate::server::blocking::queues::Found;
+use crate::server::blocking::queues::{Found, WaiterId};
 use crate::server::clients::state::Unblock;
 use crate::server::session::context::{Context, Handled, Wait};
 use crate::server::session::data::reader::{NoResult, Observed};
@@ -31,12 +31,18 @@ use crate::server::session::data::write::unless_deleting;
 use crate::server::session::data::{DataContext, dry_run};
 use crate::store::StoreError;
 
+/// How long a command that was blocked on an earlier connection leaves the elements that it finds to those
+/// that have waited longer, and are reconnecting too.
+const RETURN_GRACE_US: u64 = 50_000;
+
 /// A blocked command, such as BLPOP, that is registered in the wait queues of its keys.
 pub(super) struct BlockedCall {
     /// The command's id in the wait queues.
-    pub(super) id: u64,
+    pub(super) id: WaiterId,
     /// When the command times out, by the monotonic clock; `None` if it never does.
     until_us: Option<u64>,
+    /// The command does not ask to be served before this time on the monotonic clock.
+    yields_until_us: u64,
     /// Whether a trial run of the command has shown that its keys hold nothing for it to pop.
     found_empty: bool,
     /// How many times the session has asked the wait queues to propose a blocked command for these
@@ -89,14 +95,18 @@ impl BlockedCall {
             (timeout_ms > 0).then(|| cx.now_us().saturating_add(left_ms.saturating_mul(1000)));
         let client = (cx.client.connection().cloned(), data.tracking.tracking_client(cx.client));
         let user = cx.rights.user().as_ref().expect("the command was admitted").name().clone();
+        let earlier = data.pipeline.round.place;
+        let yields_until_us = earlier.map_or(0, |_| cx.now_us() + RETURN_GRACE_US);
         let id = cx.shared.blocked.enter(
             client,
             (user, data.pipeline.round.mark_of_waiter()),
+            (cx.shared.pubsub.sequence().position().entry, earlier),
             cx.client.db(),
             call,
             (waits.keys, waits.sharing),
         );
-        Ok(BlockedCall { id, until_us, found_empty: false, rounds: 0, repeated_args: None })
+        let (found_empty, rounds, repeated_args) = (false, 0, None);
+        Ok(BlockedCall { id, until_us, yields_until_us, found_empty, rounds, repeated_args })
     }
 
     fn poll_write(&mut self, data: &mut DataContext, call: Admitted) -> Handled {
@@ -114,6 +124,10 @@ impl BlockedCall {
                 }
                 Err(no_result) => return no_result.handle(cx, key),
                 Ok(None) => {
+                    let until_us = self.yields_until_us.min(self.until_us.unwrap_or(u64::MAX));
+                    if let left_us @ 1.. = until_us.saturating_sub(cx.now_us()) {
+                        return Err(Wait::Park(None, Some(Duration::from_micros(left_us))));
+                    }
                     let is_over = self.time_left(cx) == Some(Duration::ZERO);
                     self.rounds += 1;
                     cx.shared.blocked.serve(self.id, self.rounds - 1, is_over);

@@ -20,6 +20,10 @@ use crate::store::{Rows, StoreError};
 /// for example.
 pub(super) const STALLED_MS: u64 = 5_000;
 
+/// What the client of a proxy gets instead of a count. It must not see a failover as an unknown outcome.
+const NOT_COUNTED: &str =
+    "APPLIED the keys were deleted, but their number is not available; do not send it again";
+
 /// A reply that cannot be sent yet, because background range deletions have not reported how many
 /// keys they deleted.
 pub struct IncompleteReply {
@@ -54,13 +58,22 @@ impl IncompleteReply {
 
     /// Fills in the key counts of the range deletions that have finished, and returns whether the
     /// reply must wait longer.
-    pub fn poll(mut self, backend: &dyn Backend) -> Result<CountProgress, StoreError> {
+    pub fn poll(
+        mut self,
+        backend: &dyn Backend,
+        is_proxied: bool,
+    ) -> Result<CountProgress, StoreError> {
+        let error = |direct: Reply| if is_proxied { Reply::error(NOT_COUNTED) } else { direct };
+        // The keys have been deleted, so the error must not say that nothing was changed.
+        let lost = error(ClientRefusal::Uncertain.reply(None));
         let mut filled = Ok(0);
-        let viewed = backend.with_rows(&mut |rows| filled = self.fill(rows));
+        let viewed = backend.with_rows(&mut |rows| filled = self.fill(rows, &lost));
         let is_refused = viewed.and_then(|index| backend.lease(index)).is_err();
         if is_refused || matches!(filled, Err(StoreError::Replaced)) {
-            // The keys have been deleted, so the error must not say that nothing was changed.
-            return Ok(CountProgress::Complete(ClientRefusal::Uncertain.reply(None), None));
+            return Ok(match is_proxied {
+                true => self.complete(&lost),
+                false => CountProgress::Complete(lost, None),
+            });
         }
         let (last_step_ms, now_ms) = (filled?, backend.stamp_ms());
         let since_ms = *self.since_ms.get_or_insert(now_ms);
@@ -68,11 +81,16 @@ impl IncompleteReply {
         if !self.missing.is_empty() && now_ms < stalled_at_ms {
             return Ok(CountProgress::Waiting(self, Duration::from_millis(stalled_at_ms - now_ms)));
         }
+        let text = "UNCERTAIN the keys were deleted, but counting them timed out";
+        Ok(self.complete(&error(Reply::error(text))))
+    }
+
+    /// Returns the reply with `error` in place of each missing count.
+    fn complete(mut self, error: &Reply) -> CountProgress {
         for missing in std::mem::take(&mut self.missing) {
-            let text = "UNCERTAIN the keys were deleted, but counting them timed out";
-            *self.part(missing.part) = Reply::error(text);
+            *self.part(missing.part) = error.clone();
         }
-        Ok(CountProgress::Complete(self.reply, self.layout))
+        CountProgress::Complete(self.reply, self.layout)
     }
 
     fn part(&mut self, part: usize) -> &mut Reply {
@@ -83,18 +101,17 @@ impl IncompleteReply {
     }
 
     /// Copies the counts of finished range deletions from the store into the reply. Returns the
-    /// time at which a background range deletion last made progress.
-    fn fill(&mut self, rows: &dyn Rows) -> Result<u64, StoreError> {
-        for missing in std::mem::take(&mut self.missing) {
-            *self.part(missing.part) = match RangeDeletion::finished(rows, missing.deletion)? {
+    /// time at which a background range deletion last made progress. `lost` stands for a count that the
+    /// store no longer has.
+    fn fill(&mut self, rows: &dyn Rows, lost: &Reply) -> Result<u64, StoreError> {
+        for position in (0..self.missing.len()).rev() {
+            let reply = match RangeDeletion::finished(rows, self.missing[position].deletion)? {
                 Some(Some(count)) => Reply::Integer(count as i64),
-                Some(None) => {
-                    self.missing.push(missing);
-                    continue;
-                }
-                // The range deletion finished so long ago that the store no longer has its count.
-                None => ClientRefusal::Uncertain.reply(None),
+                Some(None) => continue,
+                None => lost.clone(),
             };
+            let part = self.missing.swap_remove(position).part;
+            *self.part(part) = reply;
         }
         Ok(RangeDeletion::in_progress(rows)?.1)
     }

@@ -25,7 +25,7 @@ use self::wait::WaitTarget;
 use super::context::Wait;
 use crate::node::{ChangeError, ReplySlot};
 use crate::server::Shared;
-use crate::server::blocking::queues::{Blocked, Found};
+use crate::server::blocking::queues::{Blocked, Found, WaiterId};
 use crate::server::blocking::waiters::{Awaited, Waiters};
 use crate::server::clients::state::ClientState;
 
@@ -69,7 +69,7 @@ impl Parking {
 
     /// Returns the id of the command that is blocked on keys. If that is a read, also returns the arguments
     /// with which it is repeated.
-    pub fn blocked_call(&self) -> Option<(u64, Option<&[Bytes]>)> {
+    pub fn blocked_call(&self) -> Option<(WaiterId, Option<&[Bytes]>)> {
         let Some(Parked::Blocked(call)) = &self.parked else { return None };
         let args = call.repeated_args.as_deref().filter(|args| !args.is_empty());
         Some((call.id, args.map(Vec::as_slice)))

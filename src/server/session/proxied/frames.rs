@@ -5,8 +5,9 @@
 
 use bytes::BytesMut;
 
-use super::mirror;
+use super::{mirror, resumption};
 use crate::proxy::protocol::{self, Flags, HEADER_BYTES, Header, Note};
+use crate::server::clients::state::ClientFlag;
 use crate::server::session::attachment::{Attachment, Phase};
 use crate::server::session::respond::Responder;
 use crate::server::session::state::SessionState;
@@ -21,7 +22,7 @@ pub fn open(attachment: &mut Attachment, out: &mut BytesMut) -> usize {
 
 /// Completes the frame that begins at `start`, or removes it if it cannot end here or says nothing.
 pub fn close(responder: Responder, start: usize) {
-    let Responder { client, rights, state, out, .. } = responder;
+    let Responder { shared, client, rights, state, out, .. } = responder;
     let Some(mut attachment) = state.attachment.take() else { return };
     let output_start = start + HEADER_BYTES;
     let mut header = Header { flags: attachment.flags, ..Header::default() };
@@ -31,16 +32,21 @@ pub fn close(responder: Responder, start: usize) {
         out.truncate(output_start);
     } else if attachment.phase == Phase::Ended || is_settled(state, &attachment) {
         mirror::update(&mut attachment, client, state);
+        resumption::update(&mut attachment, shared, client);
+        let is_resp3 = client.protocol() == resp::Protocol::Resp3;
         let (is_aborted, queued) = state.transaction.open_requests();
         header.flags = Flags {
             is_logged_in: rights.user().is_some(),
             is_blocked: state.parking.is_blocked(),
             is_listener: client.is_listener() || state.tracking.is_on(),
-            is_caching: state.tracking.is_on() && client.protocol() == resp::Protocol::Resp3,
+            is_caching: state.tracking.is_on() && is_resp3,
             is_aborted,
             is_silent: state.reply_mode.suppresses_next(),
+            // A monitor, or a cache that gets no invalidation from the proxy, would miss something.
             is_irreplaceable: attachment.is_irreplaceable
-                || attachment.mirror.is_redirect_target
+                || client.has(ClientFlag::Monitor)
+                || client.has(ClientFlag::RedirectTarget)
+                || attachment.mirror.hears_invalidations && !is_resp3
                 || state.tracking.is_redirected(),
         };
         let handled = state.pipeline.round.handled;

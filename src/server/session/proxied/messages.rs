@@ -6,7 +6,7 @@ use bytes::Bytes;
 use resp::Reply;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::Next;
+use super::{Next, resumption};
 use crate::command::admission::NodePolicy;
 use crate::keyspace::{Round, V3, Version};
 use crate::proxy::protocol::{self, Message, Note, Probe, ROUND_REQUESTS_MAX};
@@ -42,13 +42,15 @@ pub fn handle(cx: Context, responder: &mut Responder, args: &[Bytes]) -> Result<
             let round = of_user(cx, round).unwrap_or_default();
             state.pipeline.round.begin(round, count.min(ROUND_REQUESTS_MAX));
             state.pipeline.round.waited_ms = waited_ms;
+            state.pipeline.round.place = Message::trailer(args);
             attachment.phase = Phase::Serving;
         }
-        (Some(Message::CacheScript(script)), Phase::Restoring) => {
+        (Some(Message::CacheScript(script)), _) => {
             if script.len() > SHORT_TEXT_BYTES_MAX {
                 cx.require_long_step()?;
             }
-            if cx.rights.user().is_some() {
+            let is_flushed = |known: u64| known < cx.shared.scripts.flushed_at();
+            if cx.rights.user().is_some() && !Message::trailer(args).is_some_and(is_flushed) {
                 cx.shared.scripts.cache.add(&script);
             }
         }
@@ -69,7 +71,10 @@ pub fn handle(cx: Context, responder: &mut Responder, args: &[Bytes]) -> Result<
             attachment.mirror.touched.clear();
             (attachment.answered, attachment.mirror.is_outdated) =
                 (state.pipeline.round.handled, true);
-            close_round(cx, responder, close);
+            resumption::begin(cx, attachment, Message::trailer(args));
+            if attachment.phase != Phase::Ended {
+                close_round(cx, responder, close);
+            }
         }
         _ => attachment.end_with(Note::Goodbye),
     }

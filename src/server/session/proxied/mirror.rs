@@ -105,7 +105,7 @@ pub fn update(attachment: &mut Attachment, client: &ClientState, state: &Session
     };
     // Any command ends the effect of the requests in the last part.
     if is_outdated || !mirror.last.is_empty() {
-        keep(Part::Last, &mut mirror.last, last(client, state));
+        keep(Part::Last, &mut mirror.last, last(state));
     }
     if is_outdated {
         let (watches, selected) = watches(&state.transaction);
@@ -128,7 +128,7 @@ pub fn update(attachment: &mut Attachment, client: &ClientState, state: &Session
             [Kind::Channel, Kind::Pattern, Kind::ShardChannel].into_iter().flat_map(all).collect();
     }
     if is_outdated || !mirror.touched.is_empty() {
-        mirror.is_redirect_target = mailbox.has(Kind::Channel, INVALIDATIONS);
+        mirror.hears_invalidations = mailbox.has(Kind::Channel, INVALIDATIONS);
     }
     for (kind, name) in std::mem::take(&mut mirror.touched) {
         let mut requests = BytesMut::new();
@@ -195,11 +195,8 @@ fn watch(key: &Bytes, version: Version, out: &mut BytesMut) {
     Message::WatchedVersion { key, index, position }.encode(out);
 }
 
-fn last(client: &ClientState, state: &SessionState) -> BytesMut {
+fn last(state: &SessionState) -> BytesMut {
     let mut out = BytesMut::new();
-    if client.has(ClientFlag::Monitor) {
-        encode_request(&["MONITOR"], &mut out);
-    }
     if let Some(caches) = state.tracking.caching() {
         encode_request(&["CLIENT", "CACHING", if caches { "YES" } else { "NO" }], &mut out);
     }

@@ -2,11 +2,12 @@
 //!
 //! Their requests take the same path as any other. This module adds what happens around each request,
 //! `messages` handles the proxy's own requests, and `frames` wraps the output. `mirror` tells the proxy how
-//! to restore the connection.
+//! to restore the connection, and `resumption` where a subscriber continues.
 
 pub mod frames;
 mod messages;
 mod mirror;
+mod resumption;
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -24,6 +25,7 @@ use crate::command::spec::{Kind, Spec};
 use crate::command::table;
 use crate::keyspace::{Meta, is_round_new};
 use crate::proxy::protocol::{NAME, Note};
+use crate::proxy::resumption::Progress;
 use crate::server::ClientRefusal;
 use crate::server::blocking::queues::Found;
 
@@ -91,6 +93,18 @@ pub fn before_request(
         return Ok(Next::Continue);
     }
     let change = spec.map_or(Change::None, |spec| Change::of(spec, args, transaction));
+    // A former master would begin a subscription at an old position.
+    if matches!(change, Change::Subscriptions(_))
+        && let Err(refusal) = cx.check_master()
+    {
+        pipeline.require_empty()?;
+        attachment.refuse(refusal);
+        return Ok(Next::Continue);
+    }
+    // RESET drops the messages that have not been sent.
+    if change == Change::Anything && pipeline.is_empty() {
+        responder.deliver();
+    }
     Ok(Next::Dispatch(Some(Before { spec, change, blocks })))
 }
 
@@ -140,6 +154,7 @@ pub fn after_request(state: &mut SessionState, before: Before, args: &[Bytes], c
     let Some(attachment) = &mut state.attachment else { return };
     let (round, is_about_connection) = (&mut state.pipeline.round, before.is_about_connection());
     (round.handled, round.waited_ms, attachment.confirm_at_us) = (round.handled + 1, 0, None);
+    round.place = None;
     state.transaction.count_request();
     attachment.has_unsent_write |= before.blocks;
     if before.blocks || before.change != Change::None {
@@ -164,12 +179,13 @@ pub fn while_parked(
     };
     let Some((waiter, repeated_args)) = parking.blocked_call() else { return longest };
     let now_us = cx.now_us();
-    if attachment.confirm_at_us.is_none()
-        && let Some(args) = repeated_args
-    {
-        let mut request = BytesMut::new();
-        encode_request(args, &mut request);
-        attachment.notes.push(Note::Rewrite(request.freeze()));
+    if attachment.confirm_at_us.is_none() {
+        attachment.report(Progress::Blocked(waiter.place));
+        if let Some(args) = repeated_args {
+            let mut request = BytesMut::new();
+            encode_request(args, &mut request);
+            attachment.notes.push(Note::Rewrite(request.freeze()));
+        }
     }
     let confirm_at_us = attachment.confirm_at_us.get_or_insert(now_us + FIRST_CONFIRMATION_US);
     if !pipeline.round.is_active() {

@@ -100,6 +100,8 @@ pub struct Effects {
     pub swapped: bool,
     /// The messages and keyspace events for subscribers, in order.
     pub published: Vec<Published>,
+    /// The texts of the scripts that the entry has stored in slots.
+    pub repeated_scripts: Vec<Bytes>,
     /// The classes of keyspace events that are enabled after the entry.
     pub events: EventClasses,
     /// The keys whose values may have changed. If [`Mode::notes_reads`] is set, the keys that were
@@ -240,6 +242,7 @@ pub fn apply_batch_observed(
     let mut applying = Applying::new(keyspace, mode, users, observer);
     let outcomes = applying.run_items(&mut batch, payload)?;
     let effects = applying.finish(outcomes)?;
+    let texts = batch.scripts.into_iter().map(|(_, text)| text);
     Ok(Effects {
         expired_keys: effects.expired_keys + recorded.expired_keys,
         expired_fields: recorded.expired_fields,
@@ -250,6 +253,7 @@ pub fn apply_batch_observed(
         filled: recorded.ready_keys,
         swapped: recorded.swapped,
         published: recorded.published,
+        repeated_scripts: texts.filter(|text| !text.is_empty()).collect(),
         events: recorded.event_classes,
         changed: recorded.changed,
         ..effects

@@ -29,6 +29,7 @@ use super::spec::access::{CHANGE, READ};
 use super::spec::{Behaviour, Cost, Flag, Group, KeySpec, Kind, More, Spec, read_kind, write_kind};
 use crate::keyspace::{Keyspace, ReadError, View};
 use crate::lua;
+pub use crate::lua::{Name, name_of};
 
 /// A call of a script or a function.
 #[derive(Clone, Debug)]

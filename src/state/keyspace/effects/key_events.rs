@@ -102,6 +102,11 @@ impl EventClasses {
         })
     }
 
+    /// Returns a number that is equal exactly for equal settings.
+    pub fn bits(self) -> u16 {
+        self.0
+    }
+
     fn all() -> EventClasses {
         LETTERS[..ALL].iter().fold(EventClasses::NONE, |classes, (_, class)| classes.with(*class))
     }
@@ -168,7 +173,7 @@ impl KeyEvent {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Published {
     /// A message that a client published. The node that proposed the log entry sends it to all
-    /// other nodes.
+    /// other nodes, for their subscribers that do not come through a proxy.
     Message(ChannelMessage),
     /// A keyspace event. Every node produces it and notifies its own subscribers.
     Event(KeyEvent),

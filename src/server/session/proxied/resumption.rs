@@ -1,0 +1,47 @@
+//! Continues a subscriber where its last connection ended, and tells the proxy what the next connection
+//! needs; see [`crate::proxy::resumption`].
+
+use crate::proxy::protocol::Note;
+use crate::proxy::resumption::{Position, Progress};
+use crate::server::clients::state::ClientState;
+use crate::server::pubsub::sequence::NotResumed;
+use crate::server::session::attachment::{Attachment, Resumption};
+use crate::server::session::context::Context;
+use crate::server::{ClientRefusal, Shared};
+
+/// Handles the `trailer` of the message that ends a restoration. It may end the connection.
+pub fn begin(cx: Context, attachment: &mut Attachment, trailer: Option<Option<Position>>) {
+    let (sequence, mailbox) = (cx.shared.pubsub.sequence(), cx.client.mailbox());
+    let Some(from) = trailer else { return mailbox.end_resumable() };
+    attachment.resumption = Some(Resumption::default());
+    attachment.report(Progress::Welcome { process: cx.shared.seed });
+    if !cx.client.is_subscribed() {
+        return mailbox.begin_resumable(sequence.start());
+    }
+    let (id, from) = (cx.client.id(), from.unwrap_or_else(|| sequence.start()));
+    let user = cx.client.login().name();
+    match sequence.resume((id, mailbox), &user, from) {
+        Ok(()) => (),
+        Err(NotResumed::Behind) => attachment.refuse(ClientRefusal::Loading),
+        Err(NotResumed::Inexact(reason)) => {
+            let (address, index) = (cx.client.address(), from.entry);
+            tracing::warn!(
+                "closed subscriber {id} from {address}, which cannot continue after index {index}: {reason}"
+            );
+            attachment.end_with(Note::Goodbye);
+        }
+    }
+}
+
+/// Adds a note for the subscriber's position and for a SCRIPT FLUSH, if the proxy does not know them yet.
+pub fn update(attachment: &mut Attachment, shared: &Shared, client: &ClientState) {
+    let Attachment { resumption: Some(resumption), notes, .. } = attachment else { return };
+    if client.is_subscribed() && resumption.served != resumption.reported {
+        resumption.reported = resumption.served;
+        notes.extend(resumption.served.map(|it| Note::Progress(Progress::Served(it))));
+    }
+    let flushed_at = shared.scripts.flushed_at();
+    if std::mem::replace(&mut resumption.flushed_at, flushed_at) != flushed_at {
+        notes.push(Note::Progress(Progress::ScriptsFlushed(flushed_at)));
+    }
+}
