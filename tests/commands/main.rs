@@ -20,6 +20,7 @@ mod once_and_feeds;
 mod page;
 mod pipelines;
 mod programs;
+mod proxy;
 mod read_ahead;
 mod replicated_results;
 mod replicated_users;

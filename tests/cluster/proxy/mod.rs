@@ -5,6 +5,7 @@ mod failover;
 mod more_databases;
 mod scripts;
 mod sockets;
+mod subscribers;
 
 use std::process::{Child, Command, Stdio};
 

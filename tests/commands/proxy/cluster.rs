@@ -1,0 +1,247 @@
+//! Real relays in front of three servers that share one store, so that any of them can be the master.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use arakoon::node::{NodeEvent, Publication};
+use arakoon::proxy::protocol::Message;
+use arakoon::proxy::relay::{Action, Context, Relay, Route};
+use arakoon::server::blocking::queues::Respond;
+use arakoon::server::registry::{ClientRegistry, Registration};
+use arakoon::server::{Session, Shared, Step, events};
+use bytes::BytesMut;
+use resp::{ReplyDecoder, Request, RequestDecoder, encode_request};
+use test_support::text;
+
+use crate::support::client::{request, turn};
+use crate::support::node::OneNode;
+
+const STEP_US: u64 = 10_000;
+
+/// A node's end of a connection.
+struct End {
+    session: Session,
+    registration: Registration,
+    requests: VecDeque<Request>,
+}
+
+struct Client {
+    relay: Relay,
+    end: Option<End>,
+    received: BytesMut,
+    is_closed: bool,
+}
+
+pub struct Cluster {
+    pub store: Arc<OneNode>,
+    pub nodes: [Arc<Shared>; 3],
+    /// This node does not see the entries, like one that will install a snapshot.
+    pub lagging: Option<usize>,
+    /// Whether trailers are removed, so that each side takes the other for one of release 0.3.0.
+    pub is_released: bool,
+    /// The frames for this client are lost.
+    pub deaf: Option<usize>,
+    route: Route,
+    context: Arc<Context>,
+    registry: Arc<ClientRegistry>,
+    clients: Vec<Client>,
+    now_us: Arc<AtomicU64>,
+    /// The index up to which the nodes have been told of the entries.
+    applied: u64,
+}
+
+fn decode(bytes: &mut BytesMut) -> Vec<String> {
+    let mut decoder = ReplyDecoder::new(1 << 26, 1 << 20);
+    std::iter::from_fn(|| decoder.decode(bytes).expect("RESP")).map(|it| text::of(&it)).collect()
+}
+
+fn start_nodes(store: &Arc<OneNode>, now_us: &Arc<AtomicU64>) -> [Arc<Shared>; 3] {
+    [1, 2, 3].map(|number| {
+        let (clock, store) = (now_us.clone(), store.clone());
+        let shared = Shared::new(number + clock.load(Ordering::SeqCst));
+        let shared = shared.with_clocks(move || clock.load(Ordering::SeqCst), || 0);
+        let propose = move |submission, respond: Respond| respond(store.propose(submission));
+        shared.blocked.propose_with(Arc::new(propose));
+        Arc::new(shared)
+    })
+}
+
+impl Cluster {
+    pub fn new() -> Cluster {
+        let (store, now_us) = (Arc::new(OneNode::new(1_000_000)), Arc::new(AtomicU64::new(0)));
+        Cluster {
+            nodes: start_nodes(&store, &now_us),
+            store,
+            lagging: None,
+            is_released: false,
+            deaf: None,
+            route: Route { master: Some(3), ..Route::default() },
+            context: Arc::new(Context::new([7; 32], Duration::from_secs(60))),
+            registry: Arc::new(ClientRegistry::new(usize::MAX)),
+            clients: Vec::new(),
+            now_us,
+            applied: 0,
+        }
+    }
+
+    /// Returns the number of the master. It is 0 at first, and grows by one with each failover.
+    fn master(&self) -> usize {
+        self.route.master.expect("there is a master") as usize % 3
+    }
+
+    /// Adds a client of the proxy that has sent `lines` and taken their replies.
+    pub fn connect(&mut self, lines: &str) -> usize {
+        let (relay, received) = (Relay::new(self.context.clone()), BytesMut::new());
+        self.clients.push(Client { relay, end: None, received, is_closed: false });
+        let replies = self.ask(self.clients.len() - 1, lines);
+        assert!(!replies.starts_with('-') && !replies.contains(" -"), "{lines}: {replies}");
+        self.clients.len() - 1
+    }
+
+    /// Gives commands that semicolons separate to a client's relay.
+    pub fn send(&mut self, client: usize, lines: &str) {
+        let mut bytes = BytesMut::new();
+        lines.split("; ").for_each(|line| encode_request(&request(line).arguments, &mut bytes));
+        self.clients[client].relay.receive_from_client(&bytes);
+    }
+
+    pub fn ask(&mut self, client: usize, lines: &str) -> String {
+        self.send(client, lines);
+        self.take(client)
+    }
+
+    /// Lets everything run for a while, and returns what a client has received since the last call.
+    pub fn take(&mut self, client: usize) -> String {
+        for _ in 0..130 {
+            self.now_us.fetch_add(STEP_US, Ordering::SeqCst);
+            // The youngest client reconnects first.
+            (0..self.clients.len()).rev().for_each(|client| self.step(client));
+        }
+        let Client { received, is_closed, .. } = &mut self.clients[client];
+        let closed = is_closed.then(|| "closed".to_owned());
+        decode(received).into_iter().chain(closed).collect::<Vec<_>>().join(" ")
+    }
+
+    /// Sends commands to the master's own port, while the proxy stands still. Returns the last reply.
+    pub fn direct(&mut self, lines: &str) -> String {
+        let mut end = self.open();
+        end.requests = lines.split("; ").map(request).collect();
+        decode(&mut self.serve(&mut end)).pop().expect("a reply")
+    }
+
+    /// Ends all connections to the master, and makes the next node the master.
+    pub fn fail_over(&mut self) {
+        self.cut();
+        self.route.master = self.route.master.map(|number| number + 1);
+        self.route.changed_at_us = self.now_us.load(Ordering::SeqCst);
+        self.store.0.lock().lease = None;
+        self.store.propose_clock();
+        self.route_events();
+    }
+
+    /// Makes the nodes forget all that is not in the store, and fails over.
+    pub fn restart_all(&mut self) {
+        self.nodes = start_nodes(&self.store, &self.now_us);
+        self.fail_over();
+    }
+
+    /// Ends all connections between the proxy and the master.
+    pub fn cut(&mut self) {
+        self.deaf = None;
+        for client in &mut self.clients {
+            client.end = None;
+            client.relay.lose_node(self.now_us.load(Ordering::SeqCst), "cut");
+        }
+    }
+
+    /// Does the master's periodic work.
+    pub fn tick(&self) {
+        self.nodes[self.master()].pubsub.sequence().tick(self.now_us.load(Ordering::SeqCst));
+    }
+
+    fn open(&self) -> End {
+        let registration = self.registry.register(([127, 0, 0, 1], 1).into()).expect("no limit");
+        let (shared, client) = (self.nodes[self.master()].clone(), registration.client().clone());
+        let session = Session::new(shared, client.id(), String::new(), String::new());
+        End { session: session.connected(client), registration, requests: VecDeque::new() }
+    }
+
+    fn step(&mut self, number: usize) {
+        let route = Route { since: self.applied, ..self.route };
+        let mut end = self.clients[number].end.take();
+        let Client { relay, received, is_closed, .. } = &mut self.clients[number];
+        let action = relay.advance(self.now_us.load(Ordering::SeqCst), route);
+        received.unsplit(relay.to_client().split());
+        *is_closed = action == Action::Close;
+        let mut sent = relay.to_node().split();
+        match action {
+            Action::Connect => end = Some(self.open()),
+            Action::Disconnect | Action::Close => return,
+            Action::Wait(_) => (),
+        }
+        let Some(mut end) = end else { return };
+        let mut decoder = RequestDecoder::default();
+        decoder.set_authenticated(true);
+        while let Some(mut request) = decoder.decode(&mut sent).expect("RESP") {
+            let is_message = self.is_released && request.name() == b"AK.PROXY";
+            if let Some(message) = Message::decode(&request.arguments).filter(|_| is_message) {
+                assert!(action == Action::Connect || !matches!(message, Message::CacheScript(_)));
+                request.arguments[1] = arakoon::proxy::protocol::encode(&message).into();
+            }
+            end.requests.push_back(request);
+        }
+        let frames = self.serve(&mut end);
+        if self.deaf != Some(number) {
+            self.clients[number].relay.receive_from_node(&frames);
+        }
+        self.clients[number].end = Some(end);
+    }
+
+    /// Runs a session until it waits. Like a connection, it sends messages only if it has been woken.
+    fn serve(&mut self, End { session, registration, requests }: &mut End) -> BytesMut {
+        let mut out = BytesMut::new();
+        if registration.client().take_call() {
+            session.deliver(&mut out);
+        }
+        loop {
+            match turn(session, requests, &mut out, &self.store) {
+                Step::Submit(submission) => {
+                    let outcome = self.store.propose(submission);
+                    self.route_events();
+                    session.complete(outcome, &mut out);
+                }
+                Step::Idle if !requests.is_empty() => (),
+                _ => break,
+            }
+        }
+        self.route_events();
+        out
+    }
+
+    /// Tells the nodes of the new entries, as if the last one had all their effects.
+    fn route_events(&mut self) {
+        let mut store = self.store.0.lock();
+        let (last, users) = (store.index, std::mem::take(&mut store.users));
+        let (items, filled) =
+            (std::mem::take(&mut store.published), std::mem::take(&mut store.filled));
+        let changed = std::mem::take(&mut store.changed);
+        drop(store);
+        let (master, first) = (self.master(), std::mem::replace(&mut self.applied, last) + 1);
+        for (number, shared) in
+            self.nodes.iter().enumerate().filter(|it| Some(it.0) != self.lagging)
+        {
+            users.iter().for_each(|it| events::route(shared, NodeEvent::Users(it.clone())));
+            for index in first..=last {
+                let items = if index == last { items.clone() } else { Vec::new() };
+                let is_proposer = number == master;
+                let publication = Publication { index, items, is_proposer, is_replayed: false };
+                events::route(shared, NodeEvent::Published(publication));
+            }
+        }
+        let shared = &self.nodes[master];
+        changed.into_iter().for_each(|it| events::route(shared, NodeEvent::Changed(it.0, it.1)));
+        shared.blocked.filled(&filled, Box::new(|| ()));
+    }
+}

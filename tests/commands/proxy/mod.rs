@@ -1,0 +1,5 @@
+//! The state of a proxy's client either carries over a failover exactly, or the client is told.
+
+mod cluster;
+mod state;
+mod subscribers;

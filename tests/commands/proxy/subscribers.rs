@@ -1,0 +1,153 @@
+//! A subscriber gets every message once and in order, or its connection is closed.
+
+use arakoon::keyspace::EventClasses;
+
+use super::cluster::Cluster;
+
+/// Returns a transaction that publishes `text` through the log.
+fn logged(channel: &str, text: &str) -> String {
+    format!("MULTI; INCR n; PUBLISH {channel} {text}; EXEC")
+}
+
+/// Returns how a RESP2 client receives these messages on the channel `news`.
+fn news(texts: &[&str]) -> String {
+    let message = |text| format!("[\"message\", \"news\", \"{text}\"]");
+    texts.iter().map(message).collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn logged_messages_and_those_of_the_new_masters_own_port_arrive_once_and_in_order() {
+    let mut cluster = Cluster::new();
+    cluster.direct("PUBLISH news before");
+    let subscriber = cluster.connect("SUBSCRIBE news");
+    cluster.direct("PUBLISH news a");
+    assert_eq!(cluster.take(subscriber), news(&["a"]));
+    cluster.direct(&logged("news", "b"));
+    cluster.fail_over();
+    cluster.direct(&format!("PUBLISH news c; {}; PUBLISH news e", logged("news", "d")));
+    assert_eq!(cluster.take(subscriber), news(&["b", "c", "d", "e"]));
+    cluster.direct("PUBLISH news f");
+    cluster.cut();
+    assert_eq!(cluster.take(subscriber), news(&["f"]));
+    // The subscriber returns to each of the earlier masters.
+    for _ in 0..3 {
+        cluster.fail_over();
+        assert_eq!(cluster.take(subscriber), "");
+    }
+}
+
+#[test]
+fn notifications_follow_the_setting_at_their_entry() {
+    let mut cluster = Cluster::new();
+    let subscriber = cluster.connect("PSUBSCRIBE __keyevent@0__:*");
+    cluster.direct("SET a 1; CONFIG SET notify-keyspace-events E$; SET b 1");
+    cluster.direct("CONFIG SET notify-keyspace-events Eg; SET c 1; DEL a");
+    cluster.fail_over();
+    let event = |name, key| {
+        format!("[\"pmessage\", \"__keyevent@0__:*\", \"__keyevent@0__:{name}\", \"{key}\"]")
+    };
+    assert_eq!(cluster.take(subscriber), format!("{} {}", event("set", "b"), event("del", "a")));
+}
+
+#[test]
+fn a_master_with_other_default_events_closes_only_those_that_may_hear_events() {
+    let mut cluster = Cluster::new();
+    let classes = EventClasses::parse(b"Ex").expect("valid letters");
+    cluster.nodes[0].pubsub.sequence().set_default_events(classes);
+    let lines = ["SUBSCRIBE __keyevent@0__:expired", "PSUBSCRIBE _?k*", "PSUBSCRIBE news*"];
+    let subscribers = lines.map(|line| cluster.connect(line));
+    cluster.fail_over();
+    assert_eq!(subscribers.map(|it| cluster.take(it)), ["closed", "closed", ""]);
+}
+
+#[test]
+fn a_master_that_has_missed_entries_closes_the_subscribers_that_are_older() {
+    for is_reported in [false, true] {
+        let mut cluster = Cluster::new();
+        let subscriber = cluster.connect("SUBSCRIBE news");
+        cluster.lagging = Some(1);
+        cluster.direct("INCR n");
+        if is_reported {
+            cluster.tick();
+        }
+        assert_eq!(cluster.take(subscriber), "");
+        cluster.lagging = None;
+        cluster.fail_over();
+        cluster.direct(&logged("news", "a"));
+        assert_eq!(
+            cluster.take(subscriber),
+            if is_reported { news(&["a"]) } else { "closed".into() }
+        );
+    }
+}
+
+#[test]
+fn a_node_that_misses_entries_sends_its_subscribers_nothing_after_the_gap() {
+    let mut cluster = Cluster::new();
+    let subscriber = cluster.connect("SUBSCRIBE news");
+    cluster.lagging = Some(0);
+    cluster.direct(&logged("news", "a"));
+    cluster.lagging = None;
+    cluster.direct(&logged("news", "b"));
+    assert_eq!(cluster.take(subscriber), "closed");
+}
+
+#[test]
+fn much_traffic_on_other_channels_closes_only_a_subscriber_that_is_not_read() {
+    let mut cluster = Cluster::new();
+    let [idle, slow] = [(); 2].map(|()| cluster.connect("SUBSCRIBE news"));
+    cluster.deaf = Some(slow);
+    let large = logged("other", &"x".repeat(3 << 20));
+    for _ in 0..12 {
+        cluster.direct(&large);
+        assert_eq!(cluster.take(idle), "");
+    }
+    cluster.direct(&logged("news", "a"));
+    cluster.fail_over();
+    assert_eq!([idle, slow].map(|it| cluster.take(it)), [news(&["a"]), "closed".into()]);
+}
+
+#[test]
+fn a_message_from_before_a_change_of_rights_closes_the_subscriber() {
+    let mut cluster = Cluster::new();
+    cluster.direct("ACL SETUSER ann on >pw &* +@all; ACL SETUSER bob on >pw &* +@all");
+    let lines = ["ann pw; SUBSCRIBE news", "ann pw; SUBSCRIBE other", "bob pw; SUBSCRIBE news"];
+    let subscribers = lines.map(|line| cluster.connect(&format!("AUTH {line}")));
+    cluster.cut();
+    cluster.direct("ACL SETUSER ann resetchannels");
+    cluster.direct(&logged("news", "secret"));
+    cluster.direct("ACL SETUSER ann allchannels");
+    cluster.fail_over();
+    let expected = ["closed".into(), String::new(), news(&["secret"])];
+    assert_eq!(subscribers.map(|it| cluster.take(it)), expected);
+}
+
+#[test]
+fn messages_precede_the_unsubscribe_or_reset_that_was_in_flight() {
+    for (line, reply) in [("UNSUBSCRIBE", "[\"unsubscribe\", \"news\", :0]"), ("RESET", "+RESET")] {
+        let mut cluster = Cluster::new();
+        let subscriber = cluster.connect("SUBSCRIBE news");
+        cluster.deaf = Some(subscriber);
+        cluster.direct(&logged("news", "a"));
+        assert_eq!(cluster.ask(subscriber, line), "");
+        cluster.fail_over();
+        assert_eq!(cluster.take(subscriber), format!("{} {reply}", news(&["a"])));
+        cluster.direct(&logged("news", "b"));
+        cluster.fail_over();
+        assert_eq!(cluster.ask(subscriber, "SUBSCRIBE news"), "[\"subscribe\", \"news\", :1]");
+    }
+}
+
+#[test]
+fn a_released_node_before_or_after_the_failover_closes_only_the_subscribers() {
+    for was_released in [false, true] {
+        let mut cluster = Cluster::new();
+        cluster.is_released = was_released;
+        let [subscriber, other] = ["SUBSCRIBE news", "SELECT 1"].map(|it| cluster.connect(it));
+        cluster.direct(&logged("news", "a"));
+        assert_eq!(cluster.take(subscriber), news(&["a"]));
+        cluster.fail_over();
+        cluster.is_released = !was_released;
+        assert_eq!([cluster.take(subscriber), cluster.ask(other, "INCR n")], ["closed", ":1"]);
+    }
+}
