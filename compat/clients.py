@@ -46,6 +46,8 @@ class Client:
     lost_max: int = 0
     # The program refuses other databases. At most one program may say so.
     needs_database_0: bool = False
+    # The prefix of the channels whose messages the kills must hit, if the program runs through a proxy.
+    channel: str = ""
 
 
 def once(mark, wanted, install):
@@ -272,7 +274,7 @@ def all_programs():
     langgraph = ["langgraph-checkpoint-redis==0.5.2", "langgraph==1.3.6", "langchain-core==1.9.7", *redisvl]
     langchain = ["langchain-redis==0.2.6", "langchain-core==1.9.7", *redisvl]
     return [
-        python_program("Celery", "celery_jobs.py", "celery[redis]==5.7.0", **taking),
+        python_program("Celery", "celery_jobs.py", "celery[redis]==5.7.0", channel="celery-task-meta-", **taking),
         python_program("RedBeat", "redbeat_schedule.py", "celery-redbeat==2.4.2", "celery[redis]==5.7.0", **alone),
         python_program("RQ", "rq_jobs.py", "rq==2.12.0", **taking),
         python_program("Huey", "huey_jobs.py", "huey==3.5.4", "redis==8.1.0", **taking),
@@ -280,7 +282,7 @@ def all_programs():
         python_program("arq", "arq_jobs.py", "arq==0.28.0"),
         python_program("taskiq", "taskiq_jobs.py", "taskiq-redis==1.2.4", **taking),
         python_program("SAQ", "saq_jobs.py", "saq[redis]==0.26.4"),
-        python_program("Django Channels", "channels_groups.py", "channels-redis==4.3.0", **alone),
+        python_program("Django Channels", "channels_groups.py", "channels-redis==4.3.0", channel="asgi", **alone),
         python_program("limits, Flask-Limiter", "flask_limits.py", "limits[redis]==5.8.0", **alone),
         python_program("python-redis-lock", "locks.py", "python-redis-lock==4.0.1", **alone),
         python_program("LangGraph", "langgraph_checkpoints.py", *langgraph, **alone),
@@ -291,7 +293,9 @@ def all_programs():
         node_program("Bull", "bull_jobs.mjs", "bull@4.16.5"),
         node_program("Bee-Queue", "bee_queue_jobs.mjs", "bee-queue@2.0.0", "ioredis@4"),
         node_program("node-resque", "resque_jobs.mjs", "node-resque@9.7.1", **taking),
-        node_program("Socket.IO", "socket_io_rooms.mjs", "@socket.io/redis-adapter@8.3.0", *socket_io, **alone),
+        node_program(
+            "Socket.IO", "socket_io_rooms.mjs", "@socket.io/redis-adapter@8.3.0", *socket_io, channel="classic#", **alone
+        ),
         node_program("connect-redis", "sessions.mjs", "connect-redis@10.0.0", *sessions, **alone),
         node_program("rate-limiter-flexible", "limits.mjs", "rate-limiter-flexible@11.4.0", *limits, **alone),
         node_program("Bottleneck", "bottleneck_limits.mjs", "bottleneck@2.19.5", "ioredis@5", **alone),

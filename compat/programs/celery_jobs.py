@@ -18,6 +18,7 @@ if not URL:
 @app.task
 def run(token):
     note(token)
+    return token
 
 
 @app.task
@@ -36,7 +37,12 @@ def results():
     same(chord([add.s(n, n) for n in range(10)])(total.s()).get(timeout=30), 90)
 
 
+def run_and_get(token: str) -> None:
+    """`get` waits for a message, and reads the stored result only when it subscribes."""
+    same(run.delay(token).get(timeout=30), token)
+
+
 def course():
     worker = Worker([sys.executable, "-m", "celery", "-A", "celery_jobs", "worker", "--pool=solo", "-l", "ERROR"])
     feature("results, countdown, chord", results)
-    through_a_failover(run.delay, worker)
+    through_a_failover(run_and_get if URL else run.delay, worker)

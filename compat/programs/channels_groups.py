@@ -37,8 +37,13 @@ def course():
     layers = {"core": RedisChannelLayer(hosts=HOSTS), "pubsub": RedisPubSubChannelLayer(hosts=HOSTS)}
     for name, layer in layers.items():
         feature(f"{name}: groups", lambda: loop.run_until_complete(arrives(layer)))
-    channel = loop.run_until_complete(layers["core"].new_channel())
-    failover(lambda number: loop.run_until_complete(arrives_once(layers["core"], channel, number)))
+    channels = {layer: loop.run_until_complete(layer.new_channel()) for layer in layers.values()}
+
+    def step(number: int) -> None:
+        for layer, channel in channels.items():
+            loop.run_until_complete(arrives_once(layer, channel, number))
+
+    failover(step)
     for name, layer in layers.items():
         feature(f"{name}: groups after a failover", lambda: loop.run_until_complete(arrives(layer)))
     # At the end of its event loop the library waits for connections, some of which are gone.

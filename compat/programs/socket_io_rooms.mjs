@@ -31,6 +31,13 @@ async function arrives({ server }, { client }) {
   throw new Error("nothing arrives");
 }
 
+// Sends a number once. It must be the next one that the other server's client receives.
+async function arrivesOnce({ server }, { client }, number) {
+  const heard = new Promise((done) => client.once("number", done));
+  server.to("room").emit("number", number);
+  same(await Promise.race([heard, sleep(30000)]), number);
+}
+
 const kinds = {
   // Both use the same channels if they are not told otherwise.
   "redis-adapter": () => createAdapter(redis(), redis(), { key: "classic" }),
@@ -45,8 +52,8 @@ for (const [kind, adapter] of Object.entries(kinds)) {
     same((await one.server.in("room").fetchSockets()).length, 2);
   });
 }
-await failover(async () => {
-  for (const [one, other] of Object.values(pairs)) await arrives(one, other);
+await failover(async (number) => {
+  for (const [one, other] of Object.values(pairs)) await arrivesOnce(one, other, number);
 });
 for (const [kind, [one, other]] of Object.entries(pairs)) {
   await feature(`${kind}: rooms after a failover`, async () => {
