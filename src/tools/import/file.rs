@@ -15,7 +15,7 @@ use super::rights::{Writes, databases};
 use super::sandbox::TrialImport;
 use super::scratch::Scratch;
 use super::sender::{check_resumable, status};
-use super::translate::{INDEXES_NOTE, NEEDS_SNAPSHOT, database_number, name_of};
+use super::translate::{NEEDS_SNAPSHOT, database_number, name_of};
 use super::undetermined::Doubts;
 use super::{Existing, Options, Sender, nothing_changed};
 use crate::client::Master;
@@ -76,9 +76,10 @@ pub fn run(options: &Options, path: &Path) -> anyhow::Result<Summary> {
     }
     send_all(&mut file, first, &mut sender).and_then(|()| sender.finish()).map_err(left_open)?;
     let (totals, size) = (file.totals, Unit::Bytes.amount(file.bytes_read()));
+    let indexes_note = file.indexes_note();
     drop(file);
-    if totals.has_indexes {
-        print_line(INDEXES_NOTE);
+    if let Some(note) = indexes_note {
+        print_line(&note);
     }
     let seconds = started.elapsed().as_secs_f64();
     let mut text = format!("Imported {} ({size}) in {seconds:.1} s.\n", totals.content());
@@ -89,9 +90,9 @@ pub fn run(options: &Options, path: &Path) -> anyhow::Result<Summary> {
 }
 
 fn dry_run(options: &Options, path: &Path) -> anyhow::Result<Summary> {
-    let totals = check(options, path, Misfits::List, DATABASES)?.totals;
-    if totals.has_indexes {
-        print_line(INDEXES_NOTE);
+    let Checked { totals, indexes_note, .. } = check(options, path, Misfits::List, DATABASES)?;
+    if let Some(note) = indexes_note {
+        print_line(&note);
     }
     let verdict = match totals.misfits {
         0 => "Everything fits.".to_owned(),
@@ -127,6 +128,7 @@ fn save_pipe(options: &Options, path: &Path) -> anyhow::Result<Scratch> {
 /// What the check of a file has found.
 struct Checked {
     totals: Totals,
+    indexes_note: Option<String>,
     writes: Writes,
     /// The databases that the file flushes or swaps.
     flushed: BTreeSet<u32>,
@@ -168,7 +170,7 @@ fn check(
             }
         }
     }
-    let totals = file.totals;
+    let (totals, indexes_note) = (file.totals, file.indexes_note());
     drop(file);
     // With --merge, the commands may rely on the cluster's data, which a trial lacks.
     if totals.has_logged_writes && options.existing != Existing::Merge {
@@ -179,7 +181,7 @@ fn check(
             false => run_trial(options, path, databases)?,
         }
     }
-    Ok(Checked { totals, writes, flushed })
+    Ok(Checked { totals, indexes_note, writes, flushed })
 }
 
 /// Imports the file into a temporary store, which finds the commands that fail on their data.

@@ -42,8 +42,6 @@ pub(super) struct Totals {
     pub groups: u64,
     /// Whether a command of an append-only file has used keys, so that it may fail on their data.
     pub has_logged_writes: bool,
-    /// Whether the file has search indexes, which are left out.
-    pub has_indexes: bool,
 }
 
 impl Totals {
@@ -209,7 +207,7 @@ impl FileGroups {
                 self.offset = finding.offset;
                 self.translator.add_finding(&finding)?;
             }
-            Item::Indexes => self.translator.has_indexes = true,
+            Item::Indexes(names) => self.translator.indexes.add(names),
             Item::Aux { name, value } => {
                 if let Some(version) = Version::of_field(&name, &value) {
                     self.translator.version = version.max(self.oldest_version);
@@ -217,8 +215,12 @@ impl FileGroups {
                 }
             }
         }
-        self.totals.has_indexes = self.translator.has_indexes;
         Ok(true)
+    }
+
+    /// Returns the note about the search indexes that have been left out so far.
+    pub fn indexes_note(&self) -> Option<String> {
+        self.translator.indexes.note()
     }
 
     fn add_to_digest(&mut self, database: u32, args: &[Bytes]) {

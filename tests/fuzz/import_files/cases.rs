@@ -22,7 +22,7 @@ fn lines(loader: Result<Loader, Error>) -> Vec<String> {
             Some(format!("{database} {}{size}", shown.join(&b' ').escape_ascii()))
         }
         Ok(Item::Finding(finding)) => Some(finding.to_string()),
-        Ok(Item::Indexes) => Some("indexes".to_owned()),
+        Ok(Item::Indexes(names)) => Some(format!("indexes {names:?}")),
         Ok(Item::Aux { .. }) => None,
         Err(error) => Some(error.to_string()),
     };
@@ -124,7 +124,25 @@ fn documents_are_read_and_the_data_of_the_search_module_is_passed_over() {
     };
     let auxiliary = |id, items: &[u8]| [&[0xf7][..], &length(id), &[2, 1], items, &[0]].concat();
     let (indexes, dictionaries) = (0x7edf_e29d_d7b1_d018, 0xb1c7_6dca_97b4_d001);
+    // A word is a number, a float with a dot, a stop word with a tilde, or a string with a NUL.
+    let items = |words: &str| -> Vec<u8> {
+        let item = |word: &str| match (word.parse(), word.strip_prefix('~')) {
+            (Ok(number), _) => [vec![2], length(number)].concat(),
+            (_, Some(stop_word)) => [vec![5], string(stop_word)].concat(),
+            _ if word == "1.0" => [&[4][..], &1f64.to_le_bytes()].concat(),
+            _ => [vec![5], string(format!("{word}\0").as_str())].concat(),
+        };
+        words.split_whitespace().flat_map(item).collect()
+    };
+    // The first index has LANGUAGE_FIELD, stop words, a synonym and an alias.
+    let definitions = items(
+        "3 books 379 2 title 0 1 0 9 0 1.0 year 1 y 2 0 9 \
+         HASH 1 book: 0 1 language 0 0 1.0 0 0 2 ~a ~the 1 tome 1 group 0 1 library \
+         JSON 371 1 tags 1 $.tags 8 0 9 0 ~, JSON 1 doc: 0 0 0 0 1.0 0 0 1 tome 1 group 0 0 \
+         last 115 1 n 0 2 0 9 HASH 1 n: 0 0 0 0 1.0 0 0 0 0",
+    );
     let records = [
+        auxiliary(indexes, &definitions),
         auxiliary(dictionaries, &[]),
         auxiliary(indexes, &[2, 0]),
         auxiliary(indexes, &[&[2, 1, 5][..], &string("idx\0"), &[2, 9]].concat()),
@@ -137,7 +155,8 @@ fn documents_are_read_and_the_data_of_the_search_module_is_passed_over() {
         record(7, "cut", &document(3, "[1")),
     ];
     let expected = [
-        "indexes",
+        r#"indexes [b"books", b"JSON", b"last"]"#,
+        "indexes []",
         "0 DEL d",
         "0 JSON.SET d $ [1,2.5]",
         "0 PEXPIREAT d 5000",

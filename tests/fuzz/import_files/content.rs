@@ -62,7 +62,7 @@ fn import(path: &Path, node: &mut Client) {
                 commands.push(command.arguments);
             }
             Item::Finding(finding) => panic!("{finding}"),
-            Item::Indexes | Item::Aux { .. } => {}
+            Item::Indexes(_) | Item::Aux { .. } => {}
         }
     }
     for batch in commands.chunks(500) {

@@ -14,6 +14,7 @@
 mod append_only;
 mod commands;
 mod files;
+mod index_names;
 mod input;
 mod manifest;
 mod modules;
@@ -43,8 +44,9 @@ pub enum Item {
     Command(Command),
     /// Something in the input that a node cannot store. The loader has skipped it.
     Finding(Finding),
-    /// The definitions of search indexes, which the loader has skipped. They hold no data.
-    Indexes,
+    /// The definitions of search indexes, which the loader has skipped. They hold no data. The list
+    /// has the names that could be read.
+    Indexes(Vec<Bytes>),
     /// An auxiliary field of an RDB file, such as `redis-ver` or `repl-stream-db`.
     Aux {
         /// The field's name.

@@ -13,6 +13,7 @@
 
 use bytes::Bytes;
 
+use super::index_names::{IndexNames, Seen};
 use super::input::Input;
 use super::values::over_limit;
 use super::{Cause, Reason};
@@ -38,8 +39,9 @@ const DOCUMENT_BYTES_MAX: u64 = 64 << 20;
 pub(super) enum Auxiliary {
     /// A search module has stored that it has nothing.
     Empty,
-    /// A search module has stored indexes or dictionaries.
-    Search,
+    /// A search module has stored indexes or dictionaries. These are the names of the indexes, as far as
+    /// they can be read.
+    Search(Vec<Bytes>),
     /// The data belongs to the module type of this name.
     Other(String),
 }
@@ -84,7 +86,7 @@ pub(super) fn skip_auxiliary(input: &mut Input) -> Result<Auxiliary, Cause> {
     if !SEARCH_TYPES.contains(&name.as_str()) {
         skip_items(input)?;
         return Ok(if name == VALKEY_SEARCH_TYPE {
-            Auxiliary::Search
+            Auxiliary::Search(Vec::new())
         } else {
             Auxiliary::Other(name)
         });
@@ -95,8 +97,27 @@ pub(super) fn skip_auxiliary(input: &mut Input) -> Result<Auxiliary, Cause> {
     }
     input.skip(1)?;
     let count = input.length()?;
-    skip_items(input)?;
-    Ok(if count == 0 { Auxiliary::Empty } else { Auxiliary::Search })
+    let mut found = IndexNames::default();
+    while let Some(item) = read_item(input)? {
+        found.see(item);
+    }
+    found.names.retain(|_| name == SEARCH_TYPES[0]);
+    Ok(if count == 0 { Auxiliary::Empty } else { Auxiliary::Search(found.names) })
+}
+
+/// Reads one item of the search module. Returns `None` if it ends the data.
+fn read_item(input: &mut Input) -> Result<Option<Seen>, Cause> {
+    const NAME_BYTES_MAX: usize = 1024;
+    Ok(Some(match input.peek()? {
+        Some(1 | 2) => Seen::Number(input.skip(1).and_then(|()| input.length())?),
+        Some(5) => match input.skip(1).and_then(|()| input.string("a name"))?.as_deref() {
+            Ok([name @ .., 0]) => {
+                Seen::Name(Bytes::copy_from_slice(&name[..name.len().min(NAME_BYTES_MAX)]))
+            }
+            _ => Seen::Other,
+        },
+        _ => return Ok(skip_item(input)?.then_some(Seen::Float)),
+    }))
 }
 
 /// Moves past the metadata that modules have attached to the next key. Returns the name of its last

@@ -78,7 +78,7 @@ impl Records {
             }
             MODULE_AUX => match modules::skip_auxiliary(input)? {
                 Auxiliary::Empty => {}
-                Auxiliary::Search => out.push(Item::Indexes),
+                Auxiliary::Search(names) => out.push(Item::Indexes(names)),
                 Auxiliary::Other(name) => out.push(finding(Reason::ModuleData(name), None)),
             },
             IDLE => input.skip_lengths(1)?,

@@ -98,6 +98,10 @@ pub fn run(options: &Options, source: &Source) -> anyhow::Result<Summary> {
         feeds = Some(settings.start(&shards, record)?);
     }
     let mut output = Output::new(sender, options.skip_unsupported, database_count);
+    if resumes {
+        // This run may not see the snapshot, which names the indexes.
+        shards.iter_mut().try_for_each(|shard| output.list_indexes(shard))?;
+    }
     let report = match feeds {
         Some(feeds) => Replica::new(&mut shards, feeds, &settings, &mut output)
             .and_then(|mut replica| replicate(options, source, &mut replica, &wants_cutover)),
@@ -116,8 +120,8 @@ pub fn run(options: &Options, source: &Source) -> anyhow::Result<Summary> {
     if output.has_earlier_skips {
         print_line("Note: the copy also lacks what earlier runs of this import have skipped.");
     }
-    if output.has_indexes() {
-        print_line(super::translate::INDEXES_NOTE);
+    if let Some(note) = output.indexes_note() {
+        print_line(&note);
     }
     summarize(options, output.tally, &report, started.elapsed())
 }

@@ -125,14 +125,22 @@ impl Output {
         self.sender.as_ref().is_some_and(|sender| sender.confirmed().merges)
     }
 
-    /// Records that the source has search indexes, which are left out.
-    pub fn note_indexes(&mut self) {
-        self.translator.has_indexes = true;
+    /// Records the search indexes that a shard has now, which are left out.
+    pub fn list_indexes(&mut self, shard: &mut Shard) -> anyhow::Result<()> {
+        let reply = shard.server.call(0, &["FT._LIST"])?;
+        let name = |item: &Reply| match item {
+            Reply::Simple(name) => Some(Bytes::copy_from_slice(name.as_bytes())),
+            other => bulk(other).cloned(),
+        };
+        if !items(&reply).is_empty() {
+            self.translator.indexes.add(items(&reply).iter().filter_map(name).collect());
+        }
+        Ok(())
     }
 
-    /// Returns whether the source has search indexes.
-    pub fn has_indexes(&self) -> bool {
-        self.translator.has_indexes
+    /// Returns the note about the search indexes of the source, if it has any.
+    pub fn indexes_note(&self) -> Option<String> {
+        self.translator.indexes.note()
     }
 
     /// Returns the keys that are left out.
@@ -233,8 +241,8 @@ impl Output {
                 self.translator.add_finding(&finding)?;
                 self.take_steps(shard)
             }
-            Item::Indexes => {
-                self.note_indexes();
+            Item::Indexes(names) => {
+                self.translator.indexes.add(names);
                 Ok(())
             }
             Item::Aux { .. } => Ok(()),

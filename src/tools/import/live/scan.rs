@@ -43,9 +43,7 @@ impl<'a> Scanned<'a> {
         let progress = Progress::start("scanning", Unit::Items("keys"), Some(total));
         for (shard, info) in shards.iter_mut().zip(&before) {
             copy_functions(shard, output)?;
-            if !items(&shard.server.call(0, &["FT._LIST"])?).is_empty() {
-                output.note_indexes();
-            }
+            output.list_indexes(shard)?;
             for database in info.key_counts().into_keys() {
                 let address = shard.server.address.clone();
                 copy_database(shard, database, output, &progress)

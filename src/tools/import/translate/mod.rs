@@ -22,7 +22,7 @@ use resp::Reply;
 
 use self::late_checks::{check_setrange, needs_trial};
 use self::rewrite::rewrite;
-pub(super) use self::search::INDEXES_NOTE;
+pub(super) use self::search::Indexes;
 use self::search::changes_only_indexes;
 pub(super) use self::skipped::Skipped;
 pub(super) use self::uses::{Effect, reads_by_pattern, uses};
@@ -101,8 +101,7 @@ pub(super) struct Translator {
     pub version: Version,
     /// Whether the input has stated `version`. Otherwise that is only the oldest one possible.
     pub is_version_known: bool,
-    /// Whether the input has search indexes, which are left out.
-    pub has_indexes: bool,
+    pub indexes: Indexes,
     /// The store on which commands are tried. It is opened when it is first needed.
     empty_store: Option<EmptyStore>,
     skipped: Skipped,
@@ -116,7 +115,7 @@ impl Translator {
             databases,
             version,
             is_version_known,
-            has_indexes: false,
+            indexes: Indexes::default(),
             empty_store: None,
             skipped,
             pending,
@@ -143,7 +142,7 @@ impl Translator {
                     self.skip_and_delete(database, &key, &reason)?;
                 }
                 Item::Finding(finding) => self.report(finding.reason.to_string()),
-                Item::Indexes | Item::Aux { .. } => {}
+                Item::Indexes(_) | Item::Aux { .. } => {}
             }
         }
     }
@@ -181,7 +180,7 @@ impl Translator {
         match (name, command.oversized_at) {
             _ if IGNORED.contains(&name) => return Ok(()),
             _ if changes_only_indexes(name, &command.args)? => {
-                self.has_indexes = true;
+                self.indexes.follow(name, &command.args);
                 return Ok(());
             }
             ("FLUSHALL" | "FLUSHDB" | "SWAPDB", _) => return self.change_databases(name, command),
