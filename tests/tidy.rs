@@ -147,6 +147,8 @@ const SERVER_ORDER: &[&str] = &[
     "blocking",
     "scripts",
     "exports",
+    "long_reads",
+    "query_cursors",
     "discovery",
     "parameters",
     "connection",

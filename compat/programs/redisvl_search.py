@@ -12,7 +12,15 @@ from redisvl.extensions.cache.llm import SemanticCache
 from redisvl.extensions.message_history import SemanticMessageHistory
 from redisvl.extensions.router import Route, SemanticRouter
 from redisvl.index import SearchIndex
-from redisvl.query import AggregateHybridQuery, CountQuery, FilterQuery, TextQuery, VectorQuery, VectorRangeQuery
+from redisvl.query import (
+    AggregateHybridQuery,
+    CountQuery,
+    FilterQuery,
+    HybridQuery,
+    TextQuery,
+    VectorQuery,
+    VectorRangeQuery,
+)
 from redisvl.query.filter import Num, Tag, Text
 from redisvl.utils.vectorize import CustomVectorizer
 
@@ -97,9 +105,21 @@ def hybrid(index: Any) -> None:
     )
     same(skus(index.query(query)), "cabd")
 
+    def fused(**options: Any) -> Any:
+        vector = embed("red apple")
+        return index.query(HybridQuery("car", "title", vector, "embedding", stopwords=None, **options))
+
+    same(skus(fused(return_fields=["sku"], num_results=2)), "ac")
+    linear = {"combination_method": "LINEAR", "linear_alpha": 0.9, "yield_combined_score_as": "score"}
+    rows = fused(return_fields=["sku"], yield_text_score_as="text", yield_vsim_score_as="vector", **linear)
+    same(skus(rows), "cabd")
+    same(round(float(rows[0]["score"]), 6), round(0.9 * float(rows[0]["text"]) + 0.1 * float(rows[0]["vector"]), 6))
+    near = {"vector_search_method": "RANGE", "range_radius": 0.55, "combination_method": "RRF", "rrf_window": 2}
+    same(skus(fused(return_fields=["sku"], filter_expression=Tag("kind") == "fruit", **near)), "ab")
+
 
 def bulk_changes(index: Any) -> None:
-    same(index.update_by_filter(Tag("kind") == "fruit", {"price": 7}).processed, 2)
+    same(index.update_by_filter(Tag("kind") == "fruit", {"price": 7}, batch_size=1).processed, 2)
     same(sorted(by_price(index, Num("price") == 7)), ["a", "b"])
     same(index.drop_by_filter(Num("price") < 1).processed, 1)
     same((bool(index.fetch("d")), index.query(CountQuery(Num("price") >= 0))), (False, 3))
@@ -170,6 +190,7 @@ def course() -> None:
     feature("queries on hashes", lambda: queries(hashes))
     feature("queries on JSON", lambda: queries(documents))
     feature("text with vectors", lambda: hybrid(hashes))
+    feature("text with vectors on JSON", lambda: hybrid(documents))
     feature("changes by filter", change_both)
     feature("semantic cache", caching)
     feature("message history", remembering)

@@ -4,10 +4,9 @@ import re
 
 # A pattern is searched in "TEST: MESSAGE". The first cause that matches counts.
 CAUSES: dict[str, str] = {
-    "FT.HYBRID is missing": r"unknown command 'FT\.HYBRID'",
     "suggestions, dictionaries, synonyms and spell checks are missing": r"unknown command 'FT\.(SUG|DICT|SYN|SPELL)",
     "FT.PROFILE, FT.EXPLAIN and _FT.DEBUG are missing": r"unknown command '_?FT\.(PROFILE|EXPLAIN|DEBUG)",
-    "FT.CURSOR and FT.MGET are missing": r"unknown command 'FT\.(CURSOR|MGET)'",
+    "FT.MGET is missing": r"unknown command 'FT\.MGET'",
     "search has no settings and no section in INFO": (
         r"unknown command 'FT\.CONFIG'|CONFIG SET - 'search-"
         r"|\.test_(config_with_removed_ftconfig|info_exposes_search_info)"

@@ -14,9 +14,11 @@ use super::clients::cursors::Cursors;
 use super::clients::pause::Pause;
 use super::clients::registry::ClientRegistry;
 use super::exports::Exports;
+use super::long_reads::LongReads;
 use super::parameters::Parameters;
 use super::pubsub::broker::Broker;
 use super::pubsub::tracking::Tracking;
+use super::query_cursors::QueryCursors;
 use super::scripts::Scripts;
 use super::statistics::Statistics;
 use super::tls::NodeTls;
@@ -56,6 +58,8 @@ pub struct Shared {
     pub(super) waiters: Waiters,
     pub(super) deletions: DeletionQueue,
     pub(super) exports: Exports,
+    pub(super) long_reads: Arc<LongReads>,
+    pub(super) query_cursors: QueryCursors,
     pub(super) pause: Pause,
     pub(super) scripts: Scripts,
     pub(super) cursors: Mutex<Cursors>,
@@ -87,6 +91,8 @@ impl Shared {
             waiters: Waiters::default(),
             deletions: DeletionQueue::default(),
             exports: Exports::default(),
+            long_reads: Arc::default(),
+            query_cursors: QueryCursors::new(seed),
             pause: Pause::default(),
             scripts: Scripts::default(),
             proxy: Default::default(),

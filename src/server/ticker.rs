@@ -1,6 +1,6 @@
 //! Periodic work for clients: it publishes Sentinel events, samples the rates for INFO, reports the
-//! positions of subscribers, shrinks the buffers of idle clients, and disconnects clients that exceed
-//! the `timeout` setting.
+//! positions of subscribers, shrinks the buffers of idle clients, ends idle cursors, and disconnects
+//! clients that exceed the `timeout` setting.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,6 +28,10 @@ pub async fn run(shared: Arc<Shared>, on_tick: impl Fn() + Send + 'static) {
         {
             last_shrink_us = now_us;
             shrink_idle_buffers(registry);
+        }
+        let expired = shared.query_cursors.take_expired(now_us);
+        if !expired.is_empty() {
+            tokio::task::spawn_blocking(move || drop(expired));
         }
         let timeout_s = shared.parameters.timeout_s();
         if timeout_s > 0 {

@@ -4,7 +4,7 @@ use std::ops::Bound::{Excluded, Included};
 use std::time::Duration;
 
 use arakoon::json::Budget;
-use arakoon::search::aggregate::{Expression, Value};
+use arakoon::search::aggregate::{Edition, Expression, Value};
 use arakoon::search::query::{self, DEPTH_MAX, Dialect, Options, Proximity, QueryError};
 use arakoon::search::{
     Algorithm, Element, Field, FieldKind, Filter, Metric, Schema, Source, VectorField,
@@ -216,7 +216,7 @@ fn expressions(seed: &mut Seed) {
         let (text, parameters) = (EXPRESSIONS.input(rng, ""), options(rng).parameters);
         // A long name stands for a column that the row lacks.
         let mut column = |name: &[u8]| Ok(usize::from(name != b"a") * name.len());
-        let expression = Expression::parse(&text, &parameters, &mut column)?;
+        let expression = Expression::parse(&text, &parameters, Edition::Current, &mut column)?;
         expression.evaluate(&row, &mut Budget::unlimited()).map(|value| drop(value.to_text()))
     });
 }

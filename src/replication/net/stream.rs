@@ -77,6 +77,15 @@ impl Stream {
         Ok(set_tcp_user_timeout(&self.socket, 2 * idle.as_millis() as u32)?)
     }
 
+    /// Waits until the other side has closed its sending side, without consuming input. Cancel safe.
+    pub async fn closed(&self) {
+        let readable = || self.socket.ready(tokio::io::Interest::READABLE);
+        // Unread input keeps the socket readable, so the loop must pause.
+        while readable().await.is_ok_and(|ready| !ready.is_read_closed()) {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    }
+
     /// Returns the IP address of the other side.
     pub fn remote_ip(&self) -> io::Result<IpAddr> {
         Ok(self.socket.peer_addr()?.ip())

@@ -3,6 +3,8 @@
 pub mod handover;
 pub mod refusal;
 
+use std::path::PathBuf;
+
 use bytes::Bytes;
 
 use self::handover::{FailoverRefused, FailoverRequest};
@@ -28,10 +30,14 @@ pub trait Backend: Send + Sync {
     fn with_rows(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, ClientRefusal>;
 
     /// Like [`Backend::with_rows`], but for expensive reads: the view is a point-in-time view that
-    /// does not block writes. Such reads run one at a time. [`ClientRefusal::TryAgain`] means that
-    /// `read` was not called because another read is still running, and the caller decides whether
-    /// to keep waiting.
+    /// does not block writes. [`ClientRefusal::TryAgain`] means that `read` was not called because
+    /// the views of other reads hold too much memory, and the caller decides whether to keep waiting.
     fn with_rows_for_long(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, ClientRefusal>;
+
+    /// Returns a directory for temporary files, and the space that must stay free on its disk.
+    fn scratch_space(&self) -> (PathBuf, u64) {
+        (std::env::temp_dir(), 0)
+    }
 
     /// Returns whether the memtables are sorted by key, or soon will be. Scans need sorted
     /// memtables: without them, a scan through [`Backend::with_rows`] fails with

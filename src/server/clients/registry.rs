@@ -48,6 +48,8 @@ pub struct Client {
     address: SocketAddr,
     created: Instant,
     is_tls: OnceLock<bool>,
+    /// Whether the client was seen to close its sending side during a long read.
+    has_closed: AtomicBool,
 }
 
 impl Client {
@@ -69,6 +71,14 @@ impl Client {
 
     pub(in crate::server) fn set_tls(&self, is_tls: bool) {
         self.is_tls.get_or_init(|| is_tls);
+    }
+
+    pub(in crate::server) fn has_closed(&self) -> bool {
+        self.has_closed.load(Ordering::Relaxed)
+    }
+
+    pub(in crate::server) fn set_closed(&self) {
+        self.has_closed.store(true, Ordering::Relaxed);
     }
 
     /// Returns how long the connection has been open.
@@ -252,6 +262,7 @@ impl ClientRegistry {
             address,
             created: Instant::now(),
             is_tls: OnceLock::new(),
+            has_closed: AtomicBool::new(false),
             last_used_ms: AtomicU64::new(coarse_ms()),
 
             leaving: AtomicU8::new(STAY),

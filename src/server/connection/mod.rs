@@ -164,15 +164,24 @@ impl<H: ConnectionHandler> Connection<H> {
                 Ok(Next::Turn) => {}
                 Ok(Next::LongTurn(permit)) => {
                     let Connection { stream, mut state } = self;
-                    let handled = spawn_blocking(move || {
+                    let client = state.registration.client().clone();
+                    let mut handled = spawn_blocking(move || {
                         let step = state
                             .handler
                             .handle_blocking(&mut state.input.requests, &mut state.out);
                         drop(permit);
                         (state, step)
                     });
+                    let handled = tokio::select! {
+                        biased;
+                        handled = &mut handled => handled,
+                        () = stream.closed() => {
+                            client.set_closed();
+                            handled.await
+                        }
+                    };
                     // Blocking tasks are cancelled when the node stops.
-                    let Ok((state, step)) = handled.await else { return };
+                    let Ok((state, step)) = handled else { return };
                     self = Connection { stream, state };
                     // Restart the write timeout. The time that the request spent on a blocking
                     // thread must not count as time in which the client failed to read its replies.

@@ -1,18 +1,18 @@
 //! The [`Backend`] implementation for a running node. Both real servers and the simulator use it.
 
 mod collect_status;
-mod long_reads;
+mod frozen_views;
 mod members;
 pub mod outcomes;
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
-use self::long_reads::LongReads;
+use self::frozen_views::FrozenViews;
 use self::outcomes::Outcomes;
 use super::backend::{Backend, ClientSubmission, Synced};
 use crate::config::{Config, NodeConfig, ReplicaReads, joined_config};
@@ -81,7 +81,7 @@ pub struct NodeBackend {
     disk_used: Mutex<Option<(Instant, u64)>>,
     last_master: LastMaster,
     observer: Mutex<Observer>,
-    long_reads: LongReads,
+    frozen_views: FrozenViews,
     shutdown: Notify,
     /// Ends the process after a read from the store has failed.
     fatal: Fatal,
@@ -110,7 +110,7 @@ impl NodeBackend {
             disk_used: Mutex::new(None),
             last_master: LastMaster::default(),
             observer: Mutex::default(),
-            long_reads: LongReads::default(),
+            frozen_views: FrozenViews::default(),
             shutdown: Notify::new(),
             fatal,
         }
@@ -182,11 +182,20 @@ impl Backend for NodeBackend {
     }
 
     fn with_rows_for_long(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, ClientRefusal> {
-        self.long_reads.read(|| {
-            let view = self.handle.store().freeze_if_ready().ok_or(ClientRefusal::Loading)?;
-            read(&view);
-            Ok(view.applied())
-        })
+        let view = self.handle.store().freeze_if_ready().ok_or(ClientRefusal::Loading)?;
+        // One old view leaves room for the views of the present.
+        let bytes_max = 2 * view.memtables_bytes_max();
+        let Some(_admitted) = self.frozen_views.admit(view.held_memtables(), bytes_max) else {
+            drop(view);
+            self.frozen_views.await_release(Duration::from_millis(500));
+            return Err(ClientRefusal::TryAgain("other long reads hold too much memory".into()));
+        };
+        read(&view);
+        Ok(view.applied())
+    }
+
+    fn scratch_space(&self) -> (PathBuf, u64) {
+        (self.directory.clone(), self.disk_reserve_bytes())
     }
 
     fn are_memtables_sorted(&self) -> bool {

@@ -1,6 +1,6 @@
 //! The scripts that are running on this node, for BUSY, SCRIPT KILL and FUNCTION STATS.
 //!
-//! There are at most two: one that is applied from the log, and one slow read-only script. A
+//! At most one is applied from the log, and a few slow read-only scripts run as long reads. A
 //! read-only script's first attempt is limited to a few milliseconds, and is not registered here.
 
 use std::sync::Arc;
@@ -31,37 +31,39 @@ impl Run {
     }
 }
 
-/// Holds at most one running script.
+/// Holds running scripts, oldest first.
 #[derive(Default)]
 pub struct Slot {
-    run: Mutex<Option<Run>>,
+    runs: Mutex<Vec<Run>>,
     /// Whether a script is running. Writes check this flag without taking the lock.
     is_taken: AtomicBool,
 }
 
 impl Slot {
-    fn set(&self, run: Option<Run>) {
-        self.is_taken.store(run.is_some(), Ordering::Relaxed);
-        *self.run.lock() = run;
+    fn change(&self, change: impl FnOnce(&mut Vec<Run>)) {
+        let mut runs = self.runs.lock();
+        change(&mut runs);
+        self.is_taken.store(!runs.is_empty(), Ordering::Relaxed);
     }
 
-    /// Returns BUSY if the script has run for at least `threshold_ms`. A threshold of 0 turns BUSY
+    /// Returns BUSY if a script has run for at least `threshold_ms`. A threshold of 0 turns BUSY
     /// off.
     pub fn busy(&self, threshold_ms: u64, now_us: impl Fn() -> u64) -> Option<ClientRefusal> {
         if threshold_ms == 0 || !self.is_taken.load(Ordering::Relaxed) {
             return None;
         }
         let is_long = |run: &&Run| now_us().saturating_sub(run.began_us) / 1000 >= threshold_ms;
-        self.run.lock().as_ref().filter(is_long).map(Run::busy)
+        self.runs.lock().first().filter(is_long).map(Run::busy)
     }
 }
 
 /// Keeps a script registered until it is dropped.
-pub struct RunningGuard<'a>(&'a Slot);
+pub struct RunningGuard<'a>(&'a Slot, Arc<AtomicBool>);
 
 impl Drop for RunningGuard<'_> {
     fn drop(&mut self) {
-        self.0.set(None);
+        let is_own = |run: &Run| run.killed.as_ref().is_some_and(|it| Arc::ptr_eq(it, &self.1));
+        self.0.change(|runs| runs.retain(|run| !is_own(run)));
     }
 }
 
@@ -69,14 +71,17 @@ impl Drop for RunningGuard<'_> {
 pub struct Running {
     /// The script that is being applied from the log. Writes wait for it.
     pub in_log: Slot,
-    /// The slow read-only script that is running, if any. It runs on this node only, without a log
-    /// entry. Other slow reads wait for it.
+    /// The slow read-only scripts, which run on this node only. A further script may have to wait
+    /// for one of them.
     pub on_view: Slot,
 }
 
 impl Running {
     pub fn set_in_log(&self, call: Option<LuaCall>, now_us: u64) {
-        self.in_log.set(call.map(|call| Run { call, began_us: now_us, killed: None }));
+        self.in_log.change(|runs| {
+            runs.clear();
+            runs.extend(call.map(|call| Run { call, began_us: now_us, killed: None }));
+        });
     }
 
     /// Registers a read-only script that is about to run on `view`, so that SCRIPT KILL can stop
@@ -89,29 +94,32 @@ impl Running {
     ) -> RunningGuard<'_> {
         let killed = Arc::new(AtomicBool::new(false));
         scripts.set_kill_flag(killed.clone());
-        self.on_view.set(Some(Run { call, began_us: now_us, killed: Some(killed) }));
-        RunningGuard(&self.on_view)
+        let run = Run { call, began_us: now_us, killed: Some(killed.clone()) };
+        self.on_view.change(|runs| runs.push(run));
+        RunningGuard(&self.on_view, killed)
     }
 
-    /// Calls `answer` for each running script until it returns a reply. The read-only script, which
-    /// SCRIPT KILL can stop, comes first.
+    /// Calls `answer` for each running script until it returns a reply. The read-only scripts, which
+    /// SCRIPT KILL can stop, come first.
     fn find(&self, answer: impl Fn(&Run) -> Option<Reply>) -> Option<Reply> {
-        [&self.on_view, &self.in_log].iter().find_map(|slot| answer(slot.run.lock().as_ref()?))
+        [&self.on_view, &self.in_log]
+            .iter()
+            .find_map(|slot| slot.runs.lock().iter().find_map(&answer))
     }
 
     /// Implements FUNCTION KILL, which kills only functions, and SCRIPT KILL, which kills only EVAL
-    /// scripts.
+    /// scripts. It kills the one that has run longest.
     pub fn kill(&self, is_function: bool) -> Reply {
-        let reply = self.find(|run| {
-            Some(match &run.killed {
-                None => Reply::error(UNKILLABLE),
-                Some(_) if run.call.is_function != is_function => run.busy().reply(None),
-                Some(killed) => {
-                    killed.store(true, Ordering::Relaxed);
-                    Reply::OK
-                }
-            })
+        let killed = self.find(|run| {
+            let killed = run.killed.as_ref().filter(|_| run.call.is_function == is_function)?;
+            killed.store(true, Ordering::Relaxed);
+            Some(Reply::OK)
         });
+        let refusal = |run: &Run| match run.killed {
+            None => Some(Reply::error(UNKILLABLE)),
+            Some(_) => Some(run.busy().reply(None)),
+        };
+        let reply = killed.or_else(|| self.find(refusal));
         reply.unwrap_or_else(|| Reply::error("NOTBUSY No scripts in execution right now."))
     }
 

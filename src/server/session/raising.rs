@@ -10,6 +10,7 @@ use bytes::{Bytes, BytesMut};
 use resp::Reply;
 
 use super::context::{Context, Wait};
+use super::data::long_read;
 use super::state::SessionState;
 use crate::command::admission::{Action, Admitted, NodePolicy, Origin, Resolved, admit};
 use crate::command::apply::{Effects, Mode, Replies, apply_batch_as};
@@ -158,8 +159,12 @@ fn error_after_raise(
     batch::encode_seed_users(&mut seed, &cx.shared.users.seed().rows());
     let entries = [seed, items].map(|it| batch::seal(cx.backend.stamp_ms(), cx.now_us(), 1, &[it]));
     let (confirmed, mut effects) = (cx.confirm_read(u64::MAX)?, None);
-    let viewed =
-        cx.backend.with_rows_for_long(&mut |rows| effects = try_out(rows, &entries, version));
+    let viewed = long_read::run(cx, false, &mut |rows| {
+        // A log entry cannot pause for memory, so the trial takes a whole quota first.
+        if rows.pace().is_some_and(|pace| pace.may_hold(0)) {
+            effects = try_out(rows, &entries, version);
+        }
+    });
     // The error is a read of the state, so it needs the read lease like any other.
     if let Err(refusal) = confirmed.and(viewed).and_then(|index| cx.backend.lease(index)) {
         return Ok(Some(cx.refuse(&refusal, None)));

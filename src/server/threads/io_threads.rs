@@ -14,9 +14,9 @@ use tokio::runtime::{Builder, Handle};
 use tokio::sync::Notify;
 
 /// The maximum number of Tokio blocking threads per I/O thread. They run requests that would block
-/// the I/O thread, such as expensive reads. When all are busy, further such requests wait, because
-/// too many runnable threads would starve the consensus thread.
-pub(in crate::server) const LONG_STEP_THREADS_MAX: usize = 8;
+/// the I/O thread, such as long reads, most of which sleep until their next time slice. When all are
+/// busy, further such requests wait.
+pub(in crate::server) const LONG_STEP_THREADS_MAX: usize = 32;
 /// The upper bound of the default thread count. The value has not been benchmarked on more than two
 /// processors.
 const THREADS_MAX: usize = 8;

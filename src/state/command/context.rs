@@ -12,6 +12,7 @@ use resp::Reply;
 use super::legacy::v1_texts;
 use super::outcome::{Apply, Failure, Outcome, Read};
 use super::scripting::state::ScriptState;
+use super::search::cursors::Pager;
 use super::users::Caller;
 use crate::keyspace::{Keyspace, Metering, View};
 use crate::store::StoreError;
@@ -21,6 +22,7 @@ pub struct Context<'c, D> {
     data: D,
     caller: Option<&'c Caller>,
     scripts: &'c ScriptState,
+    pager: Option<&'c dyn Pager>,
 }
 
 /// The context of a read, or of a write that is tried without changing anything.
@@ -31,7 +33,18 @@ pub type WriteContext<'c, 'a> = Context<'c, &'c mut Keyspace<'a>>;
 impl<'c, D> Context<'c, D> {
     /// Creates a context. Without a caller, scripts may call every command.
     pub fn new(data: D, caller: Option<&'c Caller>, scripts: &'c ScriptState) -> Context<'c, D> {
-        Context { data, caller, scripts }
+        Context { data, caller, scripts, pager: None }
+    }
+
+    /// Returns the context with access to the cursors of this node.
+    pub fn with_pager(self, pager: Option<&'c dyn Pager>) -> Context<'c, D> {
+        Context { pager, ..self }
+    }
+
+    /// Returns the access to the cursors of this node. Scripts and transactions have none, because
+    /// they may run on all nodes.
+    pub fn pager(&self) -> Option<&'c dyn Pager> {
+        self.pager
     }
 
     /// Returns the user whose rights limit the command. Only scripts and commands with

@@ -18,6 +18,9 @@ pub const ENTRY_BYTES_MAX: u64 = 64 << 20;
 /// commands are deferred to a later entry. This is a few seconds of work. All nodes must use the
 /// same value.
 pub const ENTRY_STEPS_MAX: u64 = 1_000_000;
+/// The steps that the search queries of one logged command or transaction may take, during which all
+/// other writes wait. An entry whose queries have taken half as many defers its remaining commands.
+pub const QUERY_STEPS_MAX: u64 = 100_000;
 
 /// Returns the reply to a request that exceeds the limit that `cause` names.
 pub fn limit_reply(cause: impl std::fmt::Display) -> Reply {

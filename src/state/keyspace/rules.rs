@@ -63,8 +63,18 @@ rules! {
     restores_collections: V1,
     /// RESTORE reads newer streams, limits the size of a value, and says why it refuses one.
     restores_with_limits: V2,
-    /// RESTORE accepts JSON documents, and ACL rules may name the JSON and search commands.
+    /// RESTORE accepts JSON documents.
     has_documents: V3,
+
+    // The results of queries and of JSON commands.
+    /// The search queries of an item have a limit of their own, and can end their entry.
+    bounds_queries: V4,
+    /// Expressions, groups, LIMIT, SORTBY and the fields of a result follow Redis 8.8.
+    shapes_results_like_redis: V4,
+    /// In a definition or a query, the JSONPath `$name` means `$.name`.
+    implies_dot_in_paths: V4,
+    /// Arithmetic on an integer in a JSON array is exact up to 2^64 - 1.
+    computes_unsigned_elements: V4,
 
     // Scripts.
     /// A limit error stops a script, so that the script cannot catch it.

@@ -80,11 +80,10 @@ impl<'a> View<'a> {
         let ViewMeta { clock, is_importing, is_configured, database, deletions } =
             Meta::read_for_view(rows, database)?;
         let deletions = RangeDeletion::read_all(rows, deletions)?;
-        Ok(View {
-            is_importing,
-            is_configured,
-            ..View::of(rows, database, clock, now_ms, seed, &deletions)
-        })
+        let mut view = View::of(rows, database, clock, now_ms, seed, &deletions);
+        (view.is_importing, view.is_configured) = (is_importing, is_configured);
+        view.meter.pace = rows.pace();
+        Ok(view)
     }
 
     #[inline]

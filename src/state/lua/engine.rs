@@ -225,7 +225,7 @@ impl Engine {
         let Engine { lua, interpreter, settings: Settings { resp3, .. }, .. } = self;
         let given = (self.list(keys)?, self.list(arguments)?);
         let globals = matches!(program, Program::Script { .. }).then(|| given.clone());
-        let killed = host.kill_flag();
+        let killed = host.kill_check();
         let run = || {
             let value = match program {
                 Program::Script { .. } => interpreter.call(compiled, Some(&self.globals), ())?,

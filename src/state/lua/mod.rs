@@ -21,8 +21,7 @@ mod output;
 mod redis;
 mod structs;
 
-use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::rc::Rc;
 
 use bytes::Bytes;
 use resp::Reply;
@@ -55,13 +54,15 @@ pub trait Host {
     /// nodes.
     fn seed(&self) -> u64;
 
-    /// Returns the flag for `SCRIPT KILL`, which aborts the script with an error once it is set. A
-    /// script that is applied from the replicated log must have no such flag, because the nodes
-    /// would stop it at different points.
-    fn kill_flag(&self) -> Option<Arc<AtomicBool>> {
+    /// Returns the check that kills the script. A script that is applied from the replicated log
+    /// must have none, because the nodes would stop it at different points.
+    fn kill_check(&self) -> Option<KillCheck> {
         None
     }
 }
+
+/// A function that a running script calls regularly. It may block, and returns true to kill the script.
+pub type KillCheck = Rc<dyn Fn() -> bool>;
 
 /// The host's request to abort the script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,10 +4,13 @@
 //! journal and the engine handle only rows. The first four bytes of a row key are its *space*; the
 //! `keyspace` module assigns them.
 
+use std::rc::Rc;
+
 use bytes::Bytes;
 
 use super::id_index::SharedIdIndex;
 use super::loader::{Loads, Missed};
+use super::pace::Pace;
 
 /// An error from the store. It is never sent to a client. `Io`, `Engine` and `Damaged` stop the
 /// node.
@@ -53,6 +56,11 @@ pub trait Rows {
     /// Returns the index of the last log entry applied to these rows. Returns `None` if it is
     /// unknown or an entry is being applied.
     fn index(&self) -> Option<u64> {
+        None
+    }
+
+    /// Returns the pace that a long read of these rows must follow.
+    fn pace(&self) -> Option<&Rc<dyn Pace>> {
         None
     }
 

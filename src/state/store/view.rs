@@ -220,6 +220,17 @@ impl FrozenView {
         self.applied
     }
 
+    /// Returns the address and the size of each memtable that this view keeps in memory, even after
+    /// the store has flushed it.
+    pub fn held_memtables(&self) -> Vec<(usize, usize)> {
+        self.memtables.iter().map(|it| (Arc::as_ptr(it).addr(), it.bytes)).collect()
+    }
+
+    /// Returns the limit on the memtables of the store, which is about the most that one view holds.
+    pub fn memtables_bytes_max(&self) -> usize {
+        self.shared.options.memtables_bytes_max
+    }
+
     /// Visits the rows that belong in a snapshot, in ascending order from `first`. It skips the
     /// store's internal rows, and the rows under discarded key prefixes, which are waiting to be
     /// deleted.

@@ -187,7 +187,6 @@ fn client_kill_cancels_a_long_read() {
     assert!(rest.is_empty(), "{}", String::from_utf8_lossy(&rest));
     let took = killed.elapsed();
     assert!(took < Duration::from_secs(10), "the read ended {took:?} after it was killed");
-    // The killed read no longer delays the next long read.
     let mut next = send_on_new_connection(&cluster, master, &[b"KEYS", b"0001*b"]);
     let mut reply = [0; 4];
     next.read_exact(&mut reply).expect("a reply");

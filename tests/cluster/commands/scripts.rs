@@ -103,7 +103,24 @@ fn a_long_script_that_has_not_written_blocks_no_write_and_can_be_killed() {
         running_ms(&mut client).filter(|ms| *ms > 10)
     });
     assert_eq!(ask(&mut client, &["SET", "key", "new"]), Reply::OK);
-    assert_error(ask(&mut client, &["EVAL", "for _ = 1, 1e7 do end", "0"]), "BUSY ");
+    let long = ["EVAL", "for _ = 1, 1e6 do end", "0"];
+    assert_eq!(ask(&mut client, &long), Reply::Null);
+    // Four scripts take all places.
+    let others = [(); 3].map(|()| {
+        let mut other = Client::connect(cluster.address(master), WAIT_TIMEOUT).expect("connect");
+        let is_busy = |it: &Reply| matches!(it, Reply::Error(text) if text.starts_with("BUSY "));
+        let call = move || other.call(&["EVAL_RO", "while true do end", "0"]).ok();
+        thread::spawn(move || std::iter::from_fn(call).find(|reply| !is_busy(reply)))
+    });
+    assert_error(
+        eventually("BUSY", || Some(ask(&mut client, &long)).filter(|it| *it != Reply::Null)),
+        "BUSY ",
+    );
+    eventually("the other scripts are killed", || {
+        ask(&mut client, &["SCRIPT", "KILL"]);
+        others.iter().all(JoinHandle::is_finished).then_some(())
+    });
+    others.into_iter().for_each(was_killed);
     assert_error(ask(&mut client, &["SCRIPT", "KILL"]), "BUSY ");
     assert_eq!(ask(&mut client, &["FUNCTION", "KILL"]), Reply::OK);
     was_killed(function);

@@ -32,3 +32,29 @@ fn an_index_shows_every_acknowledged_write_across_a_failover_and_on_a_replica() 
     assert!(ask(&mut replica, "FT.DROPINDEX i").starts_with("-MOVED 0 "));
     assert!(ask(&mut replica, "INFO").contains("module:name=search,ver=8"));
 }
+
+#[test]
+fn a_cursor_works_on_any_connection_and_ends_clearly_when_it_is_idle_or_its_master_fails() {
+    let mut cluster = Cluster::start();
+    let proxy = Proxy::start(&cluster, "1m");
+    let (mut client, mut other) = (connect(&proxy.address), connect(&proxy.address));
+    ask(
+        &mut client,
+        "FT.CREATE i SCHEMA n NUMERIC; HSET a n 1; HSET b n 2; HSET c n 3; HSET d n 4",
+    );
+    let mut open = |option: &str| {
+        let page =
+            ask(&mut client, &format!("FT.AGGREGATE i * LOAD 1 @n WITHCURSOR COUNT 1{option}"));
+        let id = page.strip_prefix("[[:4, [\"n\", \"1\"]], :").and_then(|it| it.strip_suffix(']'));
+        format!("FT.CURSOR READ i {}", id.unwrap_or_else(|| panic!("{page}")))
+    };
+    let (read, read_idle) = (open(""), open(" MAXIDLE 1"));
+    assert!(ask(&mut other, &read).starts_with("[[:1, [\"n\", \"2\"]], :"));
+    assert!(ask(&mut client, &read).starts_with("[[:1, [\"n\", \"3\"]], :"));
+    std::thread::sleep(std::time::Duration::from_millis(2));
+    assert!(ask(&mut other, &read_idle).starts_with("-Cursor not found"));
+
+    cluster.kill(cluster.master());
+    let reply = ask(&mut client, &read);
+    assert!(reply.starts_with("-Cursor not found") && reply.contains("the master has changed"));
+}

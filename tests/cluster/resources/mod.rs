@@ -5,4 +5,5 @@ mod eviction;
 pub mod idle_cpu;
 mod large_values;
 pub mod limits;
+mod long_reads;
 mod overload;

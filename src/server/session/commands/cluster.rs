@@ -14,6 +14,7 @@ use crate::keyspace::{KeyRange, Limit, ReadError, View};
 use crate::server::discovery::cluster::{self, SLOTS};
 use crate::server::discovery::sentinel;
 use crate::server::session::context::Context;
+use crate::server::session::data::long_read;
 use crate::server::session::data::reader::LONG;
 use crate::server::{Backend, ClientRefusal, FailoverRefused, FailoverRequest, Target};
 use crate::status::hello::SentinelPort;
@@ -86,7 +87,7 @@ fn read_slot(
         });
         found = scanned.map(|()| (count, keys));
     };
-    let viewed = backend.with_rows_for_long(&mut |rows| read(rows));
+    let viewed = long_read::run(cx, false, &mut read);
     let permitted = viewed.and_then(|index| match cx.rights.have_changed(cx.shared, index) {
         true => Err(ClientRefusal::TryAgain("the users have just changed".into())),
         false => cx.check_view(index),

@@ -6,6 +6,8 @@
 
 mod ahead;
 pub mod dry_run;
+pub mod long_read;
+mod paging;
 pub mod questions;
 pub mod read;
 pub mod reader;

@@ -77,6 +77,7 @@ pub fn view<T>(
     has_scripts: bool,
     read: &mut ReadAt<T>,
 ) -> Result<T, NoResult> {
+    reader.has_scripts = has_scripts;
     if !has_scripts {
         return reader.view(cx, read);
     }

@@ -1,12 +1,14 @@
 //! The handler of read commands.
 
 use super::ahead::{Prefetched, Run};
-use super::reader::Observed;
+use super::paging::Paging;
+use super::reader::{LONG, Observed};
 use super::{DataContext, questions, scan, scripts};
 use crate::command::admission::Admitted;
 use crate::command::context::ReadContext;
 use crate::command::outcome::{Read, settle};
 use crate::command::scripting::state::ScriptState;
+use crate::command::search::cursors::Pager;
 use crate::command::spec::{Behaviour, Group};
 use crate::command::users::{Caller, DeniedIn};
 use crate::keyspace::View;
@@ -55,10 +57,13 @@ pub fn run(
     let (db, seed) = (cx.client.db(), data.reader.seed());
     let (mut lookups, mut denials, caller) = ((0, 0), Vec::new(), cx.caller(spec));
     let mut ahead = std::mem::take(&mut data.reader.ahead);
+    let mut paging = None;
     let result = questions::view(data.reader, cx, spec.runs_lua(), &mut |rows, now_ms, budget| {
         let view = View::open(rows, db, now_ms, seed)?.until(cx.client.kill_flag());
         let (view, scripts) = (view.with_quota(budget), ScriptState::default());
-        let context = ReadContext::new(&view, caller.as_ref(), &scripts);
+        paging = (spec.group == Group::Search).then(|| Paging::new(cx, budget == LONG));
+        let pager = paging.as_ref().map(|paging| paging as &dyn Pager);
+        let context = ReadContext::new(&view, caller.as_ref(), &scripts).with_pager(pager);
         if let Some(run) = &run {
             run.prefetch_rows(&view);
         } else if args.len() > 2 && call.keys().nth(1).is_some() {
@@ -90,6 +95,10 @@ pub fn run(
     let reply = match result {
         Ok(reply) => reply,
         Err(no_result) => return no_result.handle(cx, call.first_key()),
+    };
+    let reply = match paging {
+        Some(paging) => paging.finish()?.unwrap_or(reply),
+        None => reply,
     };
     let place = if spec.runs_lua() { DeniedIn::Script } else { DeniedIn::TopLevel };
     denials.iter().for_each(|denial| cx.log_denial(place, denial));

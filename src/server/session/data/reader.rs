@@ -23,6 +23,7 @@ use std::time::Duration;
 use resp::Reply;
 
 use super::ahead::ReadAhead;
+use super::long_read;
 use super::replica_read::ReplicaRead;
 use crate::command::scripting::trace;
 use crate::keyspace::{Limit, Quota, View};
@@ -155,6 +156,8 @@ pub struct Reader {
     retry: Option<Retry>,
     /// Whether the current read has dropped a large reply, for which the node had no room.
     needs_room: bool,
+    /// Whether the current read runs scripts.
+    pub(super) has_scripts: bool,
     /// The rows that were loaded from disk for the current read.
     loads: Loads,
     pub(super) ahead: ReadAhead,
@@ -174,6 +177,7 @@ impl Reader {
         Reader {
             retry: None,
             needs_room: false,
+            has_scripts: false,
             loads: Loads::default(),
             ahead: ReadAhead::default(),
             replica: ReplicaRead::default(),
@@ -192,7 +196,7 @@ impl Reader {
 
     pub fn end_request(&mut self) {
         self.replica.end_request();
-        self.needs_room = false;
+        (self.needs_room, self.has_scripts) = (false, false);
         (self.retry, self.seed, self.loads) = (None, None, Loads::default());
     }
 
@@ -281,7 +285,8 @@ impl Reader {
 
     fn view_on_replica<T>(&mut self, cx: Context, read: &mut ReadAt<T>) -> Result<T, NoResult> {
         let required = self.replica.index(cx)?;
-        let result = read_on_suitable_view(cx, required.stamp_ms, &mut self.loads, read);
+        let result =
+            read_on_suitable_view(cx, required.stamp_ms, &mut self.loads, self.has_scripts, read);
         if !matches!(result, Err(NoResult::Retry(_))) {
             self.loads = Loads::default();
         }
@@ -315,7 +320,7 @@ impl Reader {
                 Some(refusal) => return Err(NoResult::Refused(refusal.clone())),
             }
         }
-        let result = read_on_suitable_view(cx, now_ms, &mut self.loads, read);
+        let result = read_on_suitable_view(cx, now_ms, &mut self.loads, self.has_scripts, read);
         match result {
             Err(NoResult::Retry(_)) => self.retry = retry,
             _ => self.loads = Loads::default(),
@@ -386,6 +391,7 @@ fn read_on_suitable_view<T>(
     cx: Context,
     now_ms: u64,
     loads: &mut Loads,
+    has_scripts: bool,
     read: &mut ReadAt<T>,
 ) -> Result<Viewed<T>, NoResult> {
     if loads.is_pending() {
@@ -424,7 +430,11 @@ fn read_on_suitable_view<T>(
             true => matches!(cx.backend.confirms_read(u64::MAX), Ok(true)),
             false => cx.confirm_read(u64::MAX).map_err(NoResult::Retry)?.is_ok(),
         };
-        view_index = read_on_frozen_view(cx, &mut |rows| result = Some(read(rows, now_ms, LONG)))?;
+        let read = &mut |rows: &dyn Rows| result = Some(read(rows, now_ms, LONG));
+        view_index = match long_read::run(cx, has_scripts, read) {
+            Err(_) if cx.client.is_killed() => return Err(NoResult::Killed),
+            viewed => viewed.map_err(NoResult::Refused)?,
+        };
     }
     if is_too_long(&result) && cx.client.is_killed() {
         return Err(NoResult::Killed);
@@ -441,22 +451,4 @@ fn await_load(cx: Context, loads: &Loads) -> NoResult {
         loads.when_finished(move || connection.notify());
     }
     NoResult::Retry(Wait::Park(None, None))
-}
-
-/// Runs a long read on a point-in-time view, after waiting for any other long read to finish.
-/// Returns the view's log index.
-fn read_on_frozen_view(cx: Context, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, NoResult> {
-    loop {
-        cx.check_busy(&cx.shared.scripts.running.on_view).map_err(NoResult::Refused)?;
-        match cx.backend.with_rows_for_long(read) {
-            Err(ClientRefusal::TryAgain(_)) => (),
-            viewed => return viewed.map_err(NoResult::Refused),
-        }
-        if cx.client.is_killed() {
-            return Err(NoResult::Killed);
-        }
-        let serves =
-            if cx.may_read_on_replica() { cx.backend.follows() } else { cx.check_master() };
-        serves.map_err(NoResult::Refused)?;
-    }
 }

@@ -1,7 +1,7 @@
 //! Finds the rules that name the JSON and search commands or their categories.
 //!
-//! A node that does not support cluster version 3 cannot parse such a rule. Below that version, it must
-//! therefore be neither logged nor stored, even if a later rule replaces it.
+//! A node of an older release cannot parse such a rule. Below the cluster version that introduced the
+//! name, it must therefore be neither logged nor stored, even if a later rule replaces it.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -10,27 +10,41 @@ use super::rules::{Cause, RuleError, join_selectors};
 use crate::command::parse::is;
 use crate::command::spec::Category;
 use crate::command::table;
+use crate::keyspace::{Rules, V3};
 
-/// Returns the error that an older release gives for the first JSON or search rule in ACL SETUSER.
-pub fn module_rule_error(arguments: &[Bytes]) -> Option<Reply> {
-    let has_one = |(_, rule): &(usize, Bytes)| match &rule[..] {
-        [b'(', inside @ .., b')'] => {
-            resp::split_words(inside).is_ok_and(|rules| rules.iter().any(|it| is_module_rule(it)))
-        }
-        rule => is_module_rule(rule),
-    };
-    let (position, rule) = join_selectors(arguments).ok()?.into_iter().find(has_one)?;
+/// Returns the cluster version that the JSON and search rules in ACL SETUSER need, or 0 without any.
+pub fn module_rules_version(arguments: &[Bytes]) -> u16 {
+    let rules = join_selectors(arguments).unwrap_or_default();
+    rules.iter().map(|(_, rule)| version_of_argument(rule)).max().unwrap_or(0)
+}
+
+/// Returns the error that an older release gives for the first rule in ACL SETUSER that is too new.
+pub fn module_rule_error(arguments: &[Bytes], rules: &Rules) -> Option<Reply> {
+    let is_too_new = |(_, rule): &(usize, Bytes)| !rules.supports(version_of_argument(rule));
+    let (position, rule) = join_selectors(arguments).ok()?.into_iter().find(is_too_new)?;
     Some(RuleError { position, rule, cause: Cause::UnknownName }.reply())
 }
 
-/// Returns whether a single rule is such a rule.
-pub(super) fn is_module_rule(rule: &[u8]) -> bool {
+/// Like [`version_of_rule`], for a rule or a selector.
+fn version_of_argument(argument: &[u8]) -> u16 {
+    let [b'(', inside @ .., b')'] = argument else { return version_of_rule(argument) };
+    let rules = resp::split_words(inside).unwrap_or_default();
+    rules.iter().map(|rule| version_of_rule(rule)).max().unwrap_or(0)
+}
+
+/// Returns the cluster version that a single JSON or search rule needs, or 0 for another rule.
+pub(super) fn version_of_rule(rule: &[u8]) -> u16 {
     match rule {
-        [b'+' | b'-', b'@', name @ ..] => Category::OF_MODULES.iter().any(|it| is(name, it.name())),
+        [b'+' | b'-', b'@', name @ ..]
+            if Category::OF_MODULES.iter().any(|it| is(name, it.name())) =>
+        {
+            V3
+        }
         [b'+' | b'-', name @ ..] => {
             let command = name.split(|byte| *byte == b'|').next().and_then(table::find);
-            command.is_some_and(|spec| spec.group.module().is_some())
+            let command = command.filter(|spec| spec.group.module().is_some());
+            command.map_or(0, |spec| spec.min_version(&[spec.name.into()]))
         }
-        _ => false,
+        _ => 0,
     }
 }

@@ -7,7 +7,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::modules::is_module_rule;
+use super::modules::version_of_rule;
 use super::password::PasswordHash;
 use super::selector::Selector;
 use super::user::User;
@@ -38,11 +38,11 @@ impl User {
         postcard::to_stdvec(&stored).expect("encoding into memory cannot fail")
     }
 
-    /// Returns whether the result of [`User::to_stored`] has a rule that needs cluster version 3.
-    pub fn has_module_rule(stored: &[u8]) -> bool {
-        postcard::from_bytes(stored).is_ok_and(|Stored::First { selectors, .. }| {
-            selectors.iter().flatten().any(|rule| is_module_rule(rule))
-        })
+    /// Returns the cluster version that the JSON and search rules in the result of
+    /// [`User::to_stored`] need, or 0 without any.
+    pub fn module_rules_version(stored: &[u8]) -> u16 {
+        let Ok(Stored::First { selectors, .. }) = postcard::from_bytes(stored) else { return 0 };
+        selectors.iter().flatten().map(|rule| version_of_rule(rule)).max().unwrap_or(0)
     }
 
     /// Decodes the result of [`User::to_stored`]. Returns `None` if `bytes` is malformed.

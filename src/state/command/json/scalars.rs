@@ -93,34 +93,38 @@ pub static COMMANDS: &[Spec] = &[
 const NUMBER_WORK: usize = 256;
 
 /// An arithmetic operation. It is exact if both operands fit in an `i64`, and otherwise uses doubles.
+/// For the element of an array, it is exact for all integers, as in Redis.
 struct Arithmetic {
     event: &'static str,
-    of_integers: fn(i64, i64) -> Option<i64>,
+    of_integers: fn(i128, i128) -> Option<i128>,
     of_floats: fn(f64, f64) -> f64,
 }
 
 fn numincrby(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
-    Arithmetic { event: "json.numincrby", of_integers: i64::checked_add, of_floats: |a, b| a + b }
+    Arithmetic { event: "json.numincrby", of_integers: i128::checked_add, of_floats: |a, b| a + b }
         .run(keyspace, args)
 }
 
 fn nummultby(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
-    Arithmetic { event: "json.nummultby", of_integers: i64::checked_mul, of_floats: |a, b| a * b }
+    Arithmetic { event: "json.nummultby", of_integers: i128::checked_mul, of_floats: |a, b| a * b }
         .run(keyspace, args)
 }
 
 fn numpowby(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
-    let of_integers = |base: i64, exponent: i64| base.checked_pow(exponent.try_into().ok()?);
+    let of_integers = |base: i128, exponent: i128| base.checked_pow(exponent.try_into().ok()?);
     // The C library's `pow` may differ between nodes.
     Arithmetic { event: "json.numpowby", of_integers, of_floats: libm::pow }.run(keyspace, args)
 }
 
 impl Arithmetic {
-    fn compute(&self, left: Number, right: Number) -> Result<Number, Failure> {
-        if let (Some(left), Some(right)) = (left.to_i64(), right.to_i64()) {
-            let result =
-                (self.of_integers)(left, right).ok_or_else(|| refusal("numeric overflow"))?;
-            return Ok(Number::Integer(result.into()));
+    /// Integers up to `exact_max` are computed exactly.
+    fn compute(&self, left: Number, right: Number, exact_max: i128) -> Result<Number, Failure> {
+        if let (Number::Integer(left), Number::Integer(right)) = (left, right)
+            && left.max(right) <= exact_max
+        {
+            let fits = |result: &i128| (i64::MIN.into()..=exact_max).contains(result);
+            let result = (self.of_integers)(left, right).filter(fits);
+            return result.map(Number::Integer).ok_or_else(|| refusal("numeric overflow"));
         }
         let result = (self.of_floats)(left.to_f64(), right.to_f64());
         result
@@ -134,11 +138,14 @@ impl Arithmetic {
         let operand = metered(keyspace, |budget| Ok(json::parse(&args[3], None, budget)?))?;
         let operand = operand.root().as_number();
         let change = Change { target, kind: Kind::Number, depth: 0, event: self.event };
+        let has_unsigned_elements = keyspace.rules().computes_unsigned_elements;
         let results = change.apply(keyspace, |old, out, budget| {
             budget.scan(NUMBER_WORK)?;
+            let is_unsigned = has_unsigned_elements && old.is_element();
+            let exact_max = if is_unsigned { u64::MAX.into() } else { i64::MAX.into() };
             let (old, operand) =
                 old.as_number().zip(operand).ok_or_else(|| refusal("bad input number"))?;
-            let result = self.compute(old, operand)?;
+            let result = self.compute(old, operand, exact_max)?;
             result.push_to(out);
             Ok(result)
         })?;

@@ -1,8 +1,8 @@
 //! Runs the commands that a script calls, either while a log entry is applied ([`FromLog`]) or on a
 //! read-only view of the keyspace ([`OnView`]).
 
-use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::rc::Rc;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use resp::Reply;
@@ -25,7 +25,7 @@ use crate::command::parse::{
 use crate::command::spec::{Behaviour, Spec};
 use crate::command::users::Caller;
 use crate::keyspace::{Meter, Quota, ReplicatedClock, Rules, ScriptLimits, View};
-use crate::lua::{Host, Stopped};
+use crate::lua::{Host, KillCheck, Stopped};
 use crate::planted::{Bug, noise};
 use crate::store::StoreError;
 
@@ -537,8 +537,12 @@ impl Host for OnView<'_, '_> {
         std::mem::take(&mut self.uncounted_instructions) as usize
     }
 
-    fn kill_flag(&self) -> Option<Arc<AtomicBool>> {
-        self.context.scripts().take_kill_flag()
+    fn kill_check(&self) -> Option<KillCheck> {
+        let killed = self.context.scripts().take_kill_flag()?;
+        let pace = self.context.meter().pace().cloned();
+        // The work since the last check is unknown, so the pace must look at its clock.
+        let must_stop = move || pace.as_ref().is_some_and(|pace| !pace.may_spend(u64::MAX));
+        Some(Rc::new(move || killed.load(Ordering::Relaxed) || must_stop()))
     }
 
     fn seed(&self) -> u64 {

@@ -4,11 +4,12 @@ use std::cell::Cell;
 
 use bytes::Bytes;
 
+use super::request::Search;
 use crate::command::outcome::Failure;
 use crate::json::{self, Budget, Kind, Number, Path};
 use crate::keyspace::{Elements, Type, View};
-use crate::search::aggregate::Value;
-use crate::search::{Schema, Source};
+use crate::search::aggregate::{Edition, Value, format_number, parse_number};
+use crate::search::{FieldKind, Source, lower_case};
 
 /// Where a value is in a document.
 pub(super) enum Selector {
@@ -22,10 +23,11 @@ pub(super) enum Selector {
 impl Selector {
     /// Resolves the name of a field of the schema, a field of a hash, or a JSONPath.
     pub(super) fn new(
-        schema: &Schema,
+        search: &Search,
         name: &Bytes,
         budget: &mut Budget,
     ) -> Result<Selector, json::Exceeded> {
+        let schema = &search.index.schema;
         let path = schema.field(name).map(|(_, field)| &field.path);
         budget.scan(schema.fields.len() + Path::BYTE_WORK * path.unwrap_or(name).len())?;
         Ok(match (schema.source, path) {
@@ -34,10 +36,22 @@ impl Selector {
             (Source::Json, None) if !name.starts_with(b"$") => Selector::Nothing,
             (Source::Json, _) => {
                 budget.hold(Path::BYTE_WORK * path.unwrap_or(name).len())?;
-                Path::parse(path.unwrap_or(name)).map_or(Selector::Nothing, Selector::Path)
+                // The stored path of a field means what it meant when the index was created.
+                let implies_dot = path.is_none() && search.view.rules().implies_dot_in_paths;
+                let dotted = implies_dot.then(|| with_implied_dot(name)).flatten();
+                let path = dotted.as_ref().or(path).unwrap_or(name);
+                Path::parse(path).map_or(Selector::Nothing, Selector::Path)
             }
         })
     }
+}
+
+/// Returns `$.name` for `$name`. The search commands of Redis read it so, although its JSON commands take
+/// it for a legacy path. Returns `None` for other paths.
+pub(super) fn with_implied_dot(path: &[u8]) -> Option<Bytes> {
+    let rest = path.strip_prefix(b"$").filter(|_| Path::is_legacy(path))?;
+    let is_name = !matches!(rest.trim_ascii_start(), [] | [b'.' | b'[', ..]);
+    Some([if is_name { &b"$."[..] } else { b"$" }, rest.trim_ascii_start()].concat().into())
 }
 
 /// How the matches of a JSONPath become a value.
@@ -49,6 +63,47 @@ pub(super) enum Form {
     FirstAsText,
     /// The text of a JSON array of all matches, as in dialect 3.
     All,
+}
+
+/// How FT.SEARCH spells a field of a hash that RETURN or SORTBY names.
+#[derive(Clone, Copy)]
+pub(super) enum Spelling {
+    Stored,
+    /// `1.50` becomes `1.5`, unless Redis' format for numbers would lose digits.
+    Number,
+    LowerCase,
+}
+
+impl Spelling {
+    pub(super) fn of(search: &Search, name: &[u8], is_sort_key: bool) -> Spelling {
+        let schema = &search.index.schema;
+        match schema.field(name) {
+            _ if schema.source == Source::Json || search.edition() == Edition::Version3 => {
+                Spelling::Stored
+            }
+            Some((_, field)) if field.kind == FieldKind::Numeric => Spelling::Number,
+            Some((_, field)) if is_sort_key && field.is_sortable && !field.is_unnormalized => {
+                Spelling::LowerCase
+            }
+            _ => Spelling::Stored,
+        }
+    }
+
+    pub(super) fn apply(self, value: Value) -> Value {
+        // Every integer below this is a double.
+        const EXACT_MAX: f64 = (1u64 << 53) as f64;
+        let is_kept = |number: &f64| {
+            (number.abs() < EXACT_MAX || number.is_infinite())
+                && parse_number(format_number(*number).as_bytes()) == Some(*number)
+        };
+        match (self, &value) {
+            (Spelling::Number, _) => value.to_number().filter(is_kept).map_or(value, Value::number),
+            (Spelling::LowerCase, Value::Text(text)) => {
+                Value::Text(lower_case(text).into_owned().into())
+            }
+            _ => value,
+        }
+    }
 }
 
 enum Content<'v, 'a> {

@@ -12,16 +12,16 @@ use bytes::Bytes;
 use super::arguments::{
     Arguments, check_length, invalid, named_paths, property, unknown_or_lacking, unsupported,
 };
-use super::documents::{Form, Loaded, Selector};
+use super::bounds::bounded;
+use super::documents::{Form, Loaded, Selector, Spelling};
 use super::request::{self, Property, Request, Search, not_in_schema, repeated};
 use super::results::Results;
 use crate::command::context::ReadContext;
-use crate::command::json::metering::metered;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::shown;
 use crate::json::Budget;
 use crate::keyspace::Metering;
-use crate::search::aggregate::{Value, parse_number};
+use crate::search::aggregate::{Edition, Value, parse_number};
 use crate::search::query::{Circle, Dialect};
 use crate::search::top::Top;
 
@@ -159,9 +159,19 @@ fn page(
     Ok((total, sorted.skip(call.offset).collect()))
 }
 
+/// Returns the keys and scores of the `count` best matches, for FT.HYBRID.
+pub(super) fn best(
+    search: &Search,
+    count: usize,
+    budget: &mut Budget,
+) -> Result<Vec<(Bytes, f64)>, Failure> {
+    let (_, page) = page(search, &Call { count, with_scores: true, ..Call::default() }, budget)?;
+    Ok(page.into_iter().map(|candidate| (candidate.key, candidate.score)).collect())
+}
+
 enum Origin {
     Distance(usize),
-    Document(Selector),
+    Document(Selector, Spelling),
 }
 
 /// Returns the named values of each result. Without RETURN, the whole document follows them.
@@ -176,7 +186,9 @@ fn columns(
     for (path, name) in call.returned.clone().unwrap_or_else(|| implied.collect()) {
         let origin = match search.distance_named(&path) {
             Some(at) => Ok(Origin::Distance(at)),
-            None => Selector::new(&search.index.schema, &path, budget).map(Origin::Document),
+            None => Selector::new(search, &path, budget).map(|selector| {
+                Origin::Document(selector, Spelling::of(search, &path, call.returned.is_none()))
+            }),
         };
         match names.insert(name.clone(), path.clone()) {
             None => columns.push((name, origin?)),
@@ -201,21 +213,32 @@ fn content(
     for (name, origin) in columns {
         let value = match origin {
             Origin::Distance(at) => candidate.distances[*at].clone(),
-            Origin::Document(selector) => loaded.get(selector, form, budget)?,
+            Origin::Document(selector, spelling) => {
+                spelling.apply(loaded.get(selector, form, budget)?)
+            }
         };
         search.view.charge_element(value.bytes())?;
         fields.push((name.clone(), value));
     }
     if call.returned.is_none() {
-        let is_new = |field: &(Bytes, Value)| columns.iter().all(|(name, _)| *name != field.0);
-        fields.extend(loaded.all(form)?.into_iter().filter(is_new));
+        let replaces_key = search.edition() == Edition::Current;
+        for (name, value) in loaded.all(form)? {
+            match columns.iter().position(|(column, _)| *column == name) {
+                None => fields.push((name, value)),
+                // As in Redis, a field of the hash replaces the value that SORTBY has added.
+                Some(at) if replaces_key && matches!(columns[at].1, Origin::Document(..)) => {
+                    fields[at].1 = value;
+                }
+                Some(_) => {}
+            }
+        }
     }
     Ok(fields)
 }
 
 pub(super) fn search(context: &ReadContext, args: &[Bytes]) -> Outcome {
     let call = parse(Arguments(&args[3..]))?;
-    metered(&**context, |budget| run(context, args, &call, budget))
+    bounded(context, call.request.timeout, |budget| run(context, args, &call, budget))
 }
 
 fn run(context: &ReadContext, args: &[Bytes], call: &Call, budget: &mut Budget) -> Outcome {

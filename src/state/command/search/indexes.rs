@@ -8,6 +8,7 @@ use resp::Reply;
 
 use super::arguments::{Arguments, invalid, unknown, unsupported};
 use super::definition::{self, schema_failure};
+use super::documents::with_implied_dot;
 use super::rights::{self, UNKNOWN_INDEX};
 use crate::command::context::WriteContext;
 use crate::command::limits::limit_error;
@@ -15,7 +16,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::is;
 use crate::command::spec::access::{READ, TAKE};
 use crate::keyspace::{IndexError, View};
-use crate::search::{Schema, Source};
+use crate::search::{Field, Schema, Source};
 use crate::store::StoreError;
 
 /// Runs the checks of a write on a view. Exceeding a limit there fails the logged command.
@@ -44,7 +45,19 @@ pub(super) fn parse_create(args: &[Bytes]) -> Result<(&[Bytes], Schema), Failure
     Ok((args, definition::schema(Arguments(&args[2..]))?))
 }
 
-pub(super) fn create(context: &mut WriteContext, (args, schema): (&[Bytes], Schema)) -> Outcome {
+fn add_implied_dots(context: &WriteContext, source: Source, fields: &mut [Field]) {
+    if source == Source::Json && context.rules().implies_dot_in_paths {
+        for field in fields {
+            field.path = with_implied_dot(&field.path).unwrap_or_else(|| field.path.clone());
+        }
+    }
+}
+
+pub(super) fn create(
+    context: &mut WriteContext,
+    (args, mut schema): (&[Bytes], Schema),
+) -> Outcome {
+    add_implied_dots(context, schema.source, &mut schema.fields);
     let caller = context.caller();
     inspect(context, |view| rights::require((view, caller), args, &schema.prefixes, READ))?;
     reply(context.indexer().create_index(&args[1], schema)?)
@@ -68,7 +81,8 @@ pub(super) fn parse_alter(args: &[Bytes]) -> Result<(&[Bytes], Arguments<'_>), F
 pub(super) fn alter(context: &mut WriteContext, (args, fields): (&[Bytes], Arguments)) -> Outcome {
     let caller = context.caller();
     let index = inspect(context, |it| rights::open_existing((it, caller), args, &args[1], READ))?;
-    let fields = definition::fields(fields, index.schema.source)?;
+    let mut fields = definition::fields(fields, index.schema.source)?;
+    add_implied_dots(context, index.schema.source, &mut fields);
     reply(context.indexer().alter_index(&args[1], fields)?)
 }
 

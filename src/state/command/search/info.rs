@@ -6,6 +6,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::arguments::invalid;
+use super::bounds::bounded;
 use super::definition::{ALGORITHMS, ELEMENTS, METRICS, tuning_options};
 use super::rights;
 use crate::command::context::ReadContext;
@@ -88,6 +89,10 @@ pub(super) fn aliases(context: &ReadContext, args: &[Bytes]) -> Outcome {
 }
 
 pub(super) fn tag_values(context: &ReadContext, args: &[Bytes]) -> Outcome {
+    bounded(context, None, |_| distinct_tags(context, args))
+}
+
+fn distinct_tags(context: &ReadContext, args: &[Bytes]) -> Outcome {
     let index = rights::open_existing((context, context.caller()), args, &args[1], READ)?;
     let (number, field) = index.schema.field(&args[2]).ok_or_else(|| invalid("No such field"))?;
     if !matches!(field.kind, FieldKind::Tag { .. }) {

@@ -3,9 +3,13 @@
 
 mod aggregate;
 mod arguments;
+mod bounds;
+pub mod cursors;
 mod definition;
 mod documents;
+mod fields;
 mod find;
+mod hybrid;
 mod indexes;
 mod info;
 mod plan;
@@ -17,6 +21,7 @@ use crate::command::parse::all_arguments;
 use crate::command::spec::{
     Behaviour, Category, Cost, Deprecated, Flag, Group, More, Spec, read_kind, write_kind,
 };
+use crate::keyspace::V4;
 
 /// The properties of a command that reads or writes the rows of an index in order.
 const SCANS: More = More { behaviours: &[Behaviour::Scans, Behaviour::NeedsCaller], ..More::NONE };
@@ -65,6 +70,42 @@ const DROP: Spec = Spec {
     more: DROPS,
     ..INFO
 };
+
+/// A cursor belongs to one node, so scripts and transactions, which may run on all, cannot read it.
+const CURSOR: Spec = Spec {
+    name: "ft.cursor|read",
+    arity: -4,
+    kind: read_kind!(cursors::read),
+    flags: &[Flag::NoScript, Flag::NoMulti],
+    since: "1.1.0",
+    syntax: "index:string cursor:integer [COUNT count:integer]",
+    summary: "Returns the next page of an aggregation.",
+    complexity: "O(N) for N rows",
+    more: More { min_version: |_| V4, ..SCANS },
+    ..INFO
+};
+
+static CURSOR_COMMANDS: &[Spec] = &[
+    Spec {
+        name: "ft.cursor|del",
+        arity: 4,
+        kind: read_kind!(cursors::delete),
+        syntax: "index:string cursor:integer",
+        summary: "Ends a cursor before its last page.",
+        complexity: "O(1)",
+        ..CURSOR
+    },
+    Spec {
+        name: "ft.cursor|help",
+        arity: 2,
+        kind: read_kind!(cursors::help),
+        syntax: "",
+        summary: "Lists the subcommands.",
+        complexity: "O(1)",
+        ..CURSOR
+    },
+    CURSOR,
+];
 
 /// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
@@ -165,9 +206,34 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "index:string query [LOAD count field ...] \
                  [GROUPBY count property ... [REDUCE function count [arg ...] [AS name]]] \
                  [APPLY expression AS name] [FILTER expression] [SORTBY count property ...] \
-                 [LIMIT offset count] [PARAMS count (name value) ...] [DIALECT dialect:integer]",
+                 [LIMIT offset count] [WITHCURSOR [COUNT count] [MAXIDLE milliseconds:integer]] \
+                 [PARAMS count (name value) ...] [DIALECT dialect:integer]",
         summary: "Groups, transforms and sorts the documents that match a query.",
         complexity: "O(N) for N matching documents",
+        ..INFO
+    },
+    Spec {
+        name: "ft.cursor",
+        arity: -2,
+        kind: read_kind!(cursors::help),
+        syntax: "",
+        summary: "Groups the subcommands for the cursors of aggregations.",
+        complexity: "O(1)",
+        more: More { subcommands: CURSOR_COMMANDS, ..CURSOR.more },
+        ..CURSOR
+    },
+    Spec {
+        name: "ft.hybrid",
+        arity: -7,
+        kind: read_kind!(hybrid::hybrid),
+        since: "8.4.0",
+        syntax: "index:string SEARCH query [SCORER scorer] [YIELD_SCORE_AS name] VSIM field vector \
+                 [(KNN | RANGE) count (name value) ...] [FILTER query] [YIELD_SCORE_AS name] \
+                 [COMBINE (RRF | LINEAR) count (name value) ...] [LOAD count field ...] \
+                 [LIMIT offset count] [PARAMS count (name value) ...]",
+        summary: "Merges the best matches of a query with the nearest vectors.",
+        complexity: "O(N) for N matching documents and vectors",
+        more: More { min_version: |_| V4, ..SCANS },
         ..INFO
     },
 ];

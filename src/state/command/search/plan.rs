@@ -9,13 +9,14 @@ use bytes::Bytes;
 use super::arguments::{
     Arguments, bad, check_length, invalid, named_paths, property, unknown_or_lacking, unsupported,
 };
+use super::cursors::CursorOptions;
 use super::documents::Selector;
 use super::request::{self, PARSE_WORK, Property, Request, Search, not_in_schema, repeated};
 use crate::command::limits::limit_error;
 use crate::command::outcome::Failure;
 use crate::command::parse::{is, shown};
 use crate::json::Budget;
-use crate::search::aggregate::{Expression, Reducer, Step};
+use crate::search::aggregate::{Edition, Expression, Reducer, Step};
 use crate::search::query::{Dialect, Parameters, QueryError};
 use crate::search::{FieldKind, Source};
 
@@ -25,6 +26,8 @@ const SORTED_ROWS: usize = 10;
 /// The most GROUPBY clauses that collect lists. Each one can nest values one level deeper, and the
 /// code that compares, copies and encodes values is recursive.
 const LIST_LEVELS_MAX: usize = 8;
+const KEY: Bytes = Bytes::from_static(b"__key");
+const SCORE: Bytes = Bytes::from_static(b"__score");
 
 /// A function, its arguments and the name of its result.
 type Reduce<'a> = (&'a Bytes, &'a [Bytes], Option<&'a Bytes>);
@@ -43,7 +46,7 @@ enum Clause<'a> {
 #[derive(Default)]
 pub(super) struct Call<'a> {
     pub(super) request: Request,
-    pub(super) has_cursor: bool,
+    pub(super) cursor: Option<CursorOptions>,
     adds_scores: bool,
     clauses: Vec<Clause<'a>>,
 }
@@ -52,22 +55,26 @@ impl<'a> Call<'a> {
     pub(super) fn parse(mut args: Arguments<'a>) -> Result<Call<'a>, Failure> {
         let mut call = Call::default();
         while let [next, ..] = args.0 {
-            if let Some(clause) = clause(&mut args)? {
-                call.clauses.push(clause);
-                check_length("an aggregation", call.clauses.len())?;
-            } else if args.accept("ADDSCORES") {
+            if args.accept("ADDSCORES") {
                 call.adds_scores = true;
             } else if args.accept("WITHCURSOR") {
-                call.has_cursor = true;
-                while let Some(option) = ["COUNT", "MAXIDLE"].into_iter().find(|it| args.accept(it))
-                {
-                    args.count(option)?;
-                }
-            } else if !call.request.option(&mut args)? {
+                call.cursor = Some(CursorOptions::parse(&mut args)?);
+            } else if !call.add_clause(&mut args)? && !call.request.option(&mut args)? {
                 return Err(unknown_or_lacking(next, LACKING_OPTIONS));
             }
         }
         Ok(call)
+    }
+
+    /// Consumes a clause. Returns false if the next argument begins none.
+    pub(super) fn add_clause(&mut self, args: &mut Arguments<'a>) -> Result<bool, Failure> {
+        let Some(clause) = clause(args)? else { return Ok(false) };
+        self.clauses.push(clause);
+        check_length("an aggregation", self.clauses.len()).map(|()| true)
+    }
+
+    pub(super) fn has_sort(&self) -> bool {
+        self.clauses.iter().any(|clause| matches!(clause, Clause::Sort(..)))
     }
 }
 
@@ -106,7 +113,11 @@ fn clause<'a>(args: &mut Arguments<'a>) -> Result<Option<Clause<'a>>, Failure> {
 /// What a column of a document's row starts with.
 pub(super) enum Input {
     Property(Property),
+    /// A tag of a JSON document. The index has a boolean as text, so the selector must tell which it is.
+    TagOrBoolean(Property, Selector),
     Score,
+    /// The score of one of the two queries of FT.HYBRID.
+    PartialScore(usize),
     Loaded {
         selector: Selector,
         is_numeric: bool,
@@ -136,14 +147,79 @@ struct Planner<'s, 'v, 'a, 'm> {
     loads_all: bool,
     /// The path of each loaded column, by its name.
     paths: BTreeMap<Bytes, Bytes>,
-    /// The latest step since the last GROUPBY that sorts or limits, and whether it has had a LIMIT.
-    arrangement: Option<(usize, bool)>,
+    /// The latest step since the last GROUPBY that sorts or limits.
+    arrangement: Option<Arrangement>,
     list_levels: usize,
+    edition: Edition,
+    /// Whether the rows are those of FT.HYBRID, which loads every property from the documents.
+    is_hybrid: bool,
+    /// Whether a clause was `LIMIT 0 0`, after which Redis returns no rows.
+    only_counts: bool,
+}
+
+#[derive(Clone, Copy)]
+struct Arrangement {
+    step: usize,
+    has_limit: bool,
+    /// The number of columns before the step.
+    columns: usize,
+}
+
+/// What the rows of FT.HYBRID have besides the loaded fields.
+pub(super) struct HybridColumns<'a> {
+    /// The names for the scores of the text query and of the vector query.
+    pub(super) partial_scores: [Option<&'a Bytes>; 2],
+    pub(super) score: Option<&'a Bytes>,
+    /// Whether the rows are limited even without LIMIT or SORTBY.
+    pub(super) is_limited: bool,
 }
 
 impl Plan {
     pub(super) fn new(search: &Search, call: &Call, budget: &mut Budget) -> Result<Plan, Failure> {
-        let mut planner = Planner {
+        let mut planner = Planner::new(search, budget);
+        for (at, distance) in search.query.distances.iter().enumerate() {
+            planner.add(distance.name.clone(), Input::Property(Property::Distance(at)))?;
+        }
+        if call.adds_scores {
+            planner.add(SCORE, Input::Score)?;
+        }
+        planner.clauses(call)?;
+        Ok(planner.plan)
+    }
+
+    pub(super) fn of_hybrid(
+        search: &Search,
+        call: &Call,
+        columns: &HybridColumns,
+        budget: &mut Budget,
+    ) -> Result<Plan, Failure> {
+        let mut planner = Planner { is_hybrid: true, ..Planner::new(search, budget) };
+        if !call.clauses.iter().any(Clause::loads) {
+            for name in [Some(KEY), columns.score.is_none().then_some(SCORE)].iter().flatten() {
+                planner.load(name, name)?;
+            }
+        }
+        for (at, name) in columns.partial_scores.into_iter().enumerate() {
+            name.map(|name| planner.add(name.clone(), Input::PartialScore(at))).transpose()?;
+        }
+        columns.score.map(|name| planner.add(name.clone(), Input::Score)).transpose()?;
+        planner.clauses(call)?;
+        if columns.is_limited && planner.arrangement.is_none() {
+            planner.limit((0, SORTED_ROWS));
+        }
+        Ok(planner.plan)
+    }
+}
+
+impl Clause<'_> {
+    fn loads(&self) -> bool {
+        matches!(self, Clause::Load(_) | Clause::LoadAll)
+    }
+}
+
+impl<'s, 'v, 'a, 'm> Planner<'s, 'v, 'a, 'm> {
+    fn new(search: &'s Search<'v, 'a>, budget: &'s mut Budget<'m>) -> Self {
+        Planner {
             search,
             budget,
             plan: Plan::default(),
@@ -153,30 +229,30 @@ impl Plan {
             paths: BTreeMap::new(),
             arrangement: None,
             list_levels: 0,
-        };
-        for (at, distance) in search.query.distances.iter().enumerate() {
-            planner.add(distance.name.clone(), Input::Property(Property::Distance(at)))?;
+            edition: search.edition(),
+            is_hybrid: false,
+            only_counts: false,
         }
-        if call.adds_scores {
-            planner.add("__score".into(), Input::Score)?;
-        }
+    }
+
+    fn clauses(&mut self, call: &Call) -> Result<(), Failure> {
         let options = &call.request.options;
         for clause in &call.clauses {
-            let loads = matches!(clause, Clause::Load(_) | Clause::LoadAll);
-            if loads && planner.is_grouped {
+            if clause.loads() && self.is_grouped {
                 return Err(invalid("LOAD cannot be applied after projectors or reducers"));
             }
-            let is_json = search.index.schema.source == Source::Json;
-            if loads && is_json && options.dialect == Dialect::Three {
+            let is_json = self.search.index.schema.source == Source::Json;
+            if clause.loads() && is_json && options.dialect == Dialect::Three {
                 return Err(unsupported("LOAD from JSON documents in DIALECT 3 or 4"));
             }
-            planner.clause(clause, &options.parameters)?;
+            self.clause(clause, &options.parameters)?;
         }
-        Ok(planner.plan)
+        if self.only_counts {
+            self.limit((0, 0));
+        }
+        Ok(())
     }
-}
 
-impl Planner<'_, '_, '_, '_> {
     fn clause(&mut self, clause: &Clause, parameters: &Parameters) -> Result<(), Failure> {
         let step = match clause {
             Clause::LoadAll => {
@@ -209,19 +285,19 @@ impl Planner<'_, '_, '_, '_> {
         Ok(())
     }
 
-    /// As in Redis, a LIMIT sets the page of the preceding SORTBY, and replaces a LIMIT directly
-    /// before it. Any other LIMIT is a step of its own.
+    /// As in Redis, a LIMIT sets the page of the preceding SORTBY or LIMIT, whatever lies between.
     fn limit(&mut self, limit: (usize, usize)) {
-        let steps = &mut self.plan.steps;
-        let at = match self.arrangement {
-            Some((at, has_limit)) if !has_limit || at + 1 == steps.len() => at,
-            _ => steps.len(),
-        };
-        match steps.get_mut(at) {
+        let (steps, is_current) = (&mut self.plan.steps, self.edition == Edition::Current);
+        self.only_counts |= is_current && limit.1 == 0;
+        let is_open = |it: &Arrangement| is_current || !it.has_limit || it.step + 1 == steps.len();
+        let new =
+            Arrangement { step: steps.len(), has_limit: true, columns: self.plan.names.len() };
+        let arrangement = self.arrangement.filter(is_open).unwrap_or(new);
+        match steps.get_mut(arrangement.step) {
             Some(Step::Arrange { offset, count, .. }) => (*offset, *count) = limit,
             _ => steps.push(Step::Arrange { keys: Vec::new(), offset: limit.0, count: limit.1 }),
         }
-        self.arrangement = Some((at, true));
+        self.arrangement = Some(Arrangement { has_limit: true, ..arrangement });
     }
 
     /// Adds a column, and returns its position.
@@ -246,9 +322,12 @@ impl Planner<'_, '_, '_, '_> {
         if let Some(at) = self.search.distance_named(path) {
             return self.add(name.clone(), Input::Property(Property::Distance(at)));
         }
+        if self.is_hybrid && *path == SCORE {
+            return self.add(name.clone(), Input::Score);
+        }
         let schema = &self.search.index.schema;
         let is_numeric = schema.field(path).is_some_and(|it| it.1.kind == FieldKind::Numeric);
-        let selector = Selector::new(schema, path, self.budget)?;
+        let selector = Selector::new(self.search, path, self.budget)?;
         self.add(name.clone(), Input::Loaded { selector, is_numeric })
     }
 
@@ -259,17 +338,34 @@ impl Planner<'_, '_, '_, '_> {
         }
         match self.search.property(name)? {
             _ if self.is_grouped => Err(not_in_schema(name)),
-            _ if self.loads_all || name == "__key" => self.load(name, name),
+            _ if self.loads_all || *name == KEY => self.load(name, name),
+            found if self.is_hybrid && (found.is_some() || *name == SCORE) => self.load(name, name),
+            Some(property) if self.may_be_boolean(property) => {
+                let selector = Selector::new(self.search, name, self.budget)?;
+                self.add(name.clone(), Input::TagOrBoolean(property, selector))
+            }
             Some(property) => self.add(name.clone(), Input::Property(property)),
             None => Err(not_in_schema(name)),
         }
+    }
+
+    /// Redis loads a field that is not sortable from the document, where a boolean is a number.
+    fn may_be_boolean(&self, property: Property) -> bool {
+        let (Property::Field(number), schema) = (property, &self.search.index.schema) else {
+            return false;
+        };
+        let field = &schema.fields[number];
+        self.edition == Edition::Current
+            && schema.source == Source::Json
+            && matches!(field.kind, FieldKind::Tag { .. })
+            && !field.is_sortable
     }
 
     fn expression(&mut self, text: &[u8], parameters: &Parameters) -> Result<Expression, Failure> {
         self.budget.scan(PARSE_WORK * text.len())?;
         self.budget.hold(PARSE_WORK * text.len())?;
         let mut refusal = None;
-        let parsed = Expression::parse(text, parameters, &mut |name| {
+        let parsed = Expression::parse(text, parameters, self.edition, &mut |name| {
             self.column(&Bytes::copy_from_slice(name)).map_err(|failure| {
                 refusal = Some(failure);
                 QueryError::Invalid(String::new())
@@ -291,24 +387,45 @@ impl Planner<'_, '_, '_, '_> {
                 keys.push(key);
             }
         }
-        // A LIMIT directly before SORTBY applies to the sorted rows.
-        let steps = self.plan.steps.len();
-        let (offset, count) = match self.plan.steps.last() {
-            Some(Step::Arrange { keys, offset, count }) if keys.is_empty() => {
-                let limit = (*offset, *count);
-                self.plan.steps.pop();
-                limit
+        let is_current = self.edition == Edition::Current;
+        if is_current && keys.is_empty() && most.unwrap_or(0) == 0 {
+            return Ok(());
+        }
+        let end = self.plan.steps.len();
+        // An earlier LIMIT applies to the sorted rows, unless a key is computed only behind it.
+        let is_known = |it: &Arrangement, column: usize| {
+            column < it.columns
+                || !self.is_grouped && !matches!(self.plan.inputs[column], Input::Nothing)
+        };
+        let earlier = self.arrangement.filter(|it| {
+            it.step + 1 == end || is_current && keys.iter().all(|(column, _)| is_known(it, *column))
+        });
+        let earlier = earlier.and_then(|it| Some((it.step, self.plan.steps.get_mut(it.step)?)));
+        let of_most = |count| match most {
+            Some(0) if is_current => SORTED_ROWS,
+            Some(0) | None => count,
+            Some(most) => most,
+        };
+        match earlier {
+            Some((_, Step::Arrange { keys: old, count, .. })) if old.is_empty() => {
+                (*old, *count) = (keys, of_most(*count));
+                self.arrangement.iter_mut().for_each(|it| it.has_limit = true);
             }
-            Some(Step::Arrange { .. }) => {
+            Some((step, _)) if step + 1 == end => {
                 return Err(invalid(
                     "Multiple SORTBY steps are not allowed. Sort multiple fields in a single step",
                 ));
             }
-            _ => (0, SORTED_ROWS),
-        };
-        self.arrangement = Some((self.plan.steps.len(), self.plan.steps.len() < steps));
-        let count = most.filter(|most| *most > 0).unwrap_or(count);
-        self.plan.steps.push(Step::Arrange { keys, offset, count });
+            _ => {
+                let columns = self.plan.names.len();
+                self.arrangement = Some(Arrangement { step: end, has_limit: false, columns });
+                self.plan.steps.push(Step::Arrange {
+                    keys,
+                    offset: 0,
+                    count: of_most(SORTED_ROWS),
+                });
+            }
+        }
         Ok(())
     }
 

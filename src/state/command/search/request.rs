@@ -1,6 +1,7 @@
 //! What FT.SEARCH and FT.AGGREGATE share: the options of a query, and finding its documents.
 
 use std::rc::Rc;
+use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -13,7 +14,7 @@ use crate::command::parse::{integer, shown};
 use crate::command::spec::access::READ;
 use crate::json::Budget;
 use crate::keyspace::{Index, Match, View};
-use crate::search::aggregate::Value;
+use crate::search::aggregate::{Edition, Value};
 use crate::search::query::{self, Dialect, Options, Query, QueryError};
 use crate::search::scoring::{Scorer, Scoring};
 use crate::search::{Pattern, Values, lower_case};
@@ -46,6 +47,7 @@ impl From<QueryError> for Failure {
 #[derive(Default)]
 pub(super) struct Request {
     pub(super) options: Options,
+    pub(super) timeout: Option<Duration>,
     scorer: Scorer,
 }
 
@@ -81,9 +83,9 @@ impl Request {
             let lacking = || unsupported(format!("the SCORER {}", shown(name)));
             self.scorer = definition::named(&SCORERS, name).ok_or_else(lacking)?;
         } else if args.accept("TIMEOUT") {
-            // A query is limited by its work, and never returns a part of its result.
-            args.count("TIMEOUT")
-                .map_err(|_| invalid("TIMEOUT requires a non negative integer"))?;
+            let ms = args.count("TIMEOUT");
+            let ms = ms.map_err(|_| invalid("TIMEOUT requires a non negative integer"))?;
+            self.timeout = (ms > 0).then(|| Duration::from_millis(ms as u64));
         } else if args.accept("FORMAT") {
             if !args.accept("STRING") {
                 return Err(unsupported(format!("FORMAT {}", shown(args.value("FORMAT")?))));
@@ -167,6 +169,14 @@ impl<'v, 'a> Search<'v, 'a> {
         budget.scan(PARSE_WORK * (args[2].len() + args.len()))?;
         let query = query::parse(&args[2], &index.schema, &request.options, budget)?;
         Ok(Search { view, index, query, scorer: request.scorer })
+    }
+
+    pub(super) fn edition(&self) -> Edition {
+        if self.view.rules().shapes_results_like_redis {
+            Edition::Current
+        } else {
+            Edition::Version3
+        }
     }
 
     /// Returns the field or distance with this name.

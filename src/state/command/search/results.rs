@@ -14,7 +14,7 @@ pub(super) struct Results {
     total: Reply,
 }
 
-fn name(text: &'static str) -> Reply {
+pub(super) fn name(text: &'static str) -> Reply {
     Reply::Simple(text.into())
 }
 
@@ -23,8 +23,14 @@ fn reply_of(value: Value) -> Reply {
         Value::Number(number) => Reply::bulk(format_number(number)),
         Value::Text(text) => Reply::Bulk(text),
         Value::List(values) => Reply::Array(values.into_iter().map(reply_of).collect()),
-        Value::Null | Value::Missing => Reply::Null,
+        Value::Null | Value::Undefined | Value::Missing => Reply::Null,
     }
+}
+
+/// Returns the fields of one result, without the missing ones.
+pub(super) fn map_of(fields: Vec<(Bytes, Value)>) -> Reply {
+    let present = fields.into_iter().filter(|(_, value)| !matches!(value, Value::Missing));
+    Reply::Map(present.map(|(name, value)| (Reply::Bulk(name), reply_of(value))).collect())
 }
 
 impl Results {
@@ -42,25 +48,26 @@ impl Results {
         score: Option<f64>,
         fields: Option<Vec<(Bytes, Value)>>,
     ) -> Result<(), Failure> {
-        let fields = fields.map(|fields| {
-            let present = fields.into_iter().filter(|(_, value)| !matches!(value, Value::Missing));
-            Reply::Map(present.map(|(name, value)| (Reply::Bulk(name), reply_of(value))).collect())
-        });
-        let parts = [
-            ("id", key.map(Reply::Bulk)),
-            ("score", score.map(Reply::Double)),
-            ("extra_attributes", fields),
-        ];
+        let parts = [key.map(Reply::Bulk), score.map(Reply::Double), fields.map(map_of)];
+        parts.iter().flatten().try_for_each(|part| view.charge_element(part.memory_bytes()))?;
+        self.add(parts);
+        Ok(view.charge_element(8 * size_of::<Reply>())?)
+    }
+
+    /// Adds a row of an aggregation without charging it.
+    pub(super) fn push_row(&mut self, fields: Vec<(Bytes, Value)>) {
+        self.add([None, None, Some(map_of(fields))]);
+    }
+
+    fn add(&mut self, parts: [Option<Reply>; 3]) {
         let mut entries = Vec::new();
-        for (label, part) in parts {
+        for (label, part) in ["id", "score", "extra_attributes"].into_iter().zip(parts) {
             let Some(part) = part else { continue };
-            view.charge_element(part.memory_bytes())?;
             self.resp2.push(part.clone());
             entries.push((name(label), part));
         }
         entries.push((name("values"), Reply::Array(Vec::new())));
         self.resp3.push(Reply::Map(entries));
-        Ok(view.charge_element(8 * size_of::<Reply>())?)
     }
 
     pub(super) fn finish(self) -> Reply {

@@ -9,7 +9,7 @@ use super::logged_form::{CERTIFICATES, Change, has_manager};
 use super::seed::parts_of;
 use super::table::decode;
 use super::{exceeds_limits, limits_text};
-use crate::command::acl::{DEFAULT_USER, User, module_rule_error};
+use crate::command::acl::{DEFAULT_USER, User, module_rule_error, module_rules_version};
 use crate::command::limits::limit_error;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::SYNTAX;
@@ -67,16 +67,19 @@ pub(in crate::command) fn logged_spec(change: Change) -> &'static Spec {
 }
 
 fn version_of_rules(args: &[Bytes]) -> u16 {
-    if args.get(3..).and_then(module_rule_error).is_some() { V3 } else { V2 }
+    match args.get(3..).map_or(0, module_rules_version) {
+        0 => V2,
+        version => version,
+    }
 }
 
 fn version_of_load(args: &[Bytes]) -> u16 {
     let (rows, certificates) = args.get(2..).unwrap_or_default().as_chunks::<2>();
-    if certificates.is_empty() && !has_module_rule(rows) { V2 } else { V3 }
+    version_of_rows(rows).max(if certificates.is_empty() { V2 } else { V3 })
 }
 
-fn has_module_rule(rows: &[[Bytes; 2]]) -> bool {
-    rows.iter().any(|[_, rules]| User::has_module_rule(rules))
+fn version_of_rows(rows: &[[Bytes; 2]]) -> u16 {
+    rows.iter().map(|[_, rules]| User::module_rules_version(rules)).max().unwrap_or(0)
 }
 
 fn after_subcommand(args: &[Bytes]) -> Result<&[Bytes], Reply> {
@@ -107,9 +110,7 @@ fn ok_within_limits(keyspace: &Keyspace) -> Outcome {
 fn change_user(keyspace: &mut Keyspace, name: &[u8], rules: &[Bytes]) -> Outcome {
     keyspace.meter().spend(rules.len() as u64);
     let user = stored(keyspace, name)?.with_rules(rules)?;
-    if !keyspace.rules().has_documents
-        && let Some(error) = module_rule_error(rules)
-    {
+    if let Some(error) = module_rule_error(rules, keyspace.rules()) {
         return Err(error.into());
     }
     let before = keyspace.user_summary()?;
@@ -148,7 +149,7 @@ fn load(keyspace: &mut Keyspace, rows: &[Bytes]) -> Outcome {
         }
         _ => return Err(SYNTAX.into()),
     };
-    if !keyspace.rules().has_documents && has_module_rule(rows) {
+    if !keyspace.rules().supports(version_of_rows(rows)) {
         return Err(SYNTAX.into());
     }
     let users = rows.iter().map(|[name, rules]| User::from_stored(name, rules).ok_or(SYNTAX));

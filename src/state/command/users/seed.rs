@@ -12,7 +12,7 @@ use bytes::Bytes;
 use super::table::{UserTable, decode, needs_no_password};
 use super::{exceeds_limits, limits_text};
 use crate::command::acl::{DEFAULT_USER, PasswordHash, User};
-use crate::keyspace::{Keyspace, Seeded, UserRow, V2, V3};
+use crate::keyspace::{Keyspace, Seeded, UserRow, V2};
 use crate::store::StoreError;
 
 /// The users that a config file defines. The default has none.
@@ -78,7 +78,7 @@ impl Seed {
 
     /// Returns the cluster version that seeding these users needs.
     pub fn min_version(&self) -> u16 {
-        if self.rows().iter().any(|(_, rules)| User::has_module_rule(rules)) { V3 } else { V2 }
+        self.rows().iter().map(|(_, rules)| User::module_rules_version(rules)).fold(V2, u16::max)
     }
 
     /// Returns the parts that this seed fills.

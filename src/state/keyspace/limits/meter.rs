@@ -12,9 +12,10 @@
 //!   quota, every later read fails with [`StoreError::OverBudget`], and the item is rolled back.
 
 use std::cell::Cell;
+use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::store::StoreError;
+use crate::store::{Pace, StoreError};
 
 /// The maximum size of one stored row, including its value. It leaves room for 16 MiB of Redis key
 /// and value, plus ample space for headers.
@@ -111,6 +112,11 @@ pub struct Meter<'a> {
     pub(in crate::keyspace) outer: Option<&'a Meter<'a>>,
     /// A cancellation flag. Once it is true, no further work is allowed.
     pub(in crate::keyspace) stop: Option<&'a AtomicBool>,
+    /// The pace of a long read.
+    pub(in crate::keyspace) pace: Option<&'a Rc<dyn Pace>>,
+    /// The part of `steps` that search queries have taken, and its value when the item began.
+    query_steps: Cell<u64>,
+    first_query_step: Cell<u64>,
 }
 
 /// A meter's saved counts. They are restored when a script is run again from the start, because the
@@ -119,6 +125,7 @@ pub struct Checkpoint {
     quota: Quota,
     steps: u64,
     first_step: u64,
+    query_steps: u64,
     bytes: u64,
 }
 
@@ -134,6 +141,9 @@ impl Meter<'_> {
             is_tentative: Cell::new(false),
             outer: None,
             stop: None,
+            pace: None,
+            query_steps: Cell::new(0),
+            first_query_step: Cell::new(0),
         }
     }
 
@@ -154,6 +164,7 @@ impl Meter<'_> {
     pub(in crate::keyspace) fn begin_item(&self, tentative: Option<Quota>) {
         self.allow(tentative.unwrap_or(Quota::ITEM));
         self.is_tentative.set(tentative.is_some());
+        self.first_query_step.set(self.query_steps());
     }
 
     /// Ends an item, and returns the memory that it holds. The entry's own work has no limit.
@@ -200,6 +211,35 @@ impl Meter<'_> {
         self.steps.get()
     }
 
+    /// Returns the pace, if the meter is that of a long read.
+    pub fn pace(&self) -> Option<&Rc<dyn Pace>> {
+        self.pace
+    }
+
+    /// Returns the work of the search queries in this log entry.
+    pub fn query_steps(&self) -> u64 {
+        self.query_steps.get()
+    }
+
+    /// Runs a search query on a view of a log entry. All queries of the item may take `steps_max`
+    /// together. Returns `None` if they would take more.
+    pub fn run_query<T>(&self, steps_max: u64, query: impl FnOnce() -> T) -> Option<T> {
+        let Some(item) = self.outer else { return Some(query()) };
+        let allowed = steps_max.saturating_sub(item.query_steps() - item.first_query_step.get());
+        let (quota, before) = (self.quota(), self.steps());
+        let steps = quota.steps.min((before - self.first_step.get()).saturating_add(allowed));
+        self.quota.set(Quota { steps, ..quota });
+        let result = query();
+        self.quota.set(quota);
+        let is_stopped = steps < quota.steps && self.exceeded() == Some(Limit::Steps);
+        let used = if is_stopped { allowed } else { self.steps() - before };
+        item.query_steps.set(item.query_steps() + used);
+        if is_stopped {
+            self.exceeded.set(None);
+        }
+        (!is_stopped).then_some(result)
+    }
+
     /// Returns the memory that counts against the quota.
     pub fn bytes(&self) -> u64 {
         self.bytes.get()
@@ -218,7 +258,10 @@ impl Meter<'_> {
     /// Charges work that a read is about to do, or fails.
     #[inline]
     pub fn try_spend(&self, steps: u64) -> Result<(), ReadError> {
-        if steps > self.left().steps || self.stop.is_some_and(|stop| stop.load(Ordering::Relaxed)) {
+        if steps > self.left().steps
+            || self.stop.is_some_and(|stop| stop.load(Ordering::Relaxed))
+            || self.pace.is_some_and(|pace| !pace.may_spend(steps))
+        {
             return Err(self.refuse(Limit::Steps));
         }
         self.steps.set(self.steps().saturating_add(steps));
@@ -240,7 +283,13 @@ impl Meter<'_> {
     /// Fails unless there is room for `bytes` that a read needs only while it runs.
     #[inline]
     pub fn try_reserve(&self, bytes: u64) -> Result<(), ReadError> {
-        if bytes > self.left().bytes { Err(self.refuse(Limit::Bytes)) } else { Ok(()) }
+        match self.left().bytes.checked_sub(bytes) {
+            None => Err(self.refuse(Limit::Bytes)),
+            Some(left) if self.pace.is_some_and(|pace| !pace.may_hold(left)) => {
+                Err(self.refuse(Limit::Steps))
+            }
+            Some(_) => Ok(()),
+        }
     }
 
     /// Records that a read has reached `limit`, and returns its error.
@@ -296,7 +345,8 @@ impl Meter<'_> {
     /// Saves the counts for [`Meter::restore`].
     pub fn checkpoint(&self) -> Checkpoint {
         let (quota, first_step) = (self.quota(), self.first_step.get());
-        Checkpoint { quota, steps: self.steps(), first_step, bytes: self.bytes() }
+        let (steps, query_steps) = (self.steps(), self.query_steps());
+        Checkpoint { quota, steps, first_step, query_steps, bytes: self.bytes() }
     }
 
     /// Resets the counts to their saved values. A limit that was exceeded stays exceeded.
@@ -304,6 +354,7 @@ impl Meter<'_> {
         self.quota.set(checkpoint.quota);
         self.steps.set(checkpoint.steps);
         self.first_step.set(checkpoint.first_step);
+        self.query_steps.set(checkpoint.query_steps);
         self.bytes.set(checkpoint.bytes);
     }
 }

@@ -8,14 +8,13 @@
 use std::cell::{Cell, RefCell};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::rc::Rc;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use mlua::{
     AppDataRef, Error, Function, IntoLua, IntoLuaMulti, Lua, LuaOptions, LuaString, MultiValue,
     Result, StdLib, Table, Value,
 };
 
+use super::KillCheck;
 use super::limits::{Limits, Stop};
 
 /// The cost of reading or creating one Lua value from Rust, in instructions.
@@ -43,7 +42,7 @@ pub struct Interpreter {
     wrap: Function,
     unpaid: Cell<usize>,
     memory_bytes: Cell<usize>,
-    killed: RefCell<Option<Arc<AtomicBool>>>,
+    killed: RefCell<Option<KillCheck>>,
 }
 
 /// The values that are specific to one execution of a script.
@@ -53,7 +52,7 @@ pub struct RunContext {
     pub globals: Option<(Table, Table)>,
     /// The callback that executes the script's Redis commands. See [`Interpreter::wrap`].
     pub command: Option<Function>,
-    pub killed: Option<Arc<AtomicBool>>,
+    pub killed: Option<KillCheck>,
 }
 
 /// How a script execution ended, and how much of its instruction limit is left.
@@ -197,7 +196,7 @@ impl Interpreter {
     }
 
     fn is_killed(&self) -> bool {
-        self.killed.borrow().as_ref().is_some_and(|killed| killed.load(Ordering::Relaxed))
+        self.killed.borrow().as_ref().is_some_and(|is_killed| is_killed())
     }
 }
 

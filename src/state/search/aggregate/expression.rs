@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 
 use bytes::Bytes;
 
+use super::Edition;
 use super::functions::Function;
 use super::value::{Value, parse_number};
 use crate::json::Budget;
@@ -12,8 +13,10 @@ use crate::search::query::{DEPTH_MAX, Parameters, QueryError, TOKENS_MAX, shown,
 /// The operators, from the weakest to the strongest. One that begins another comes after it.
 const LEVELS: [&[&str]; 6] =
     [&["||"], &["&&"], &["==", "!=", "<=", ">=", "<", ">"], &["+", "-"], &["*", "/", "%"], &["^"]];
-/// The level of the operand of `!` and of a sign, so that `-2^2` is -4.
+/// The level of the operand of a sign, so that `-@n^2` is not positive.
 const UNARY_LEVEL: usize = 5;
+/// The level of the operand of `!`, which takes a whole comparison.
+const NOT_LEVEL: usize = 2;
 /// The work of evaluating one part of an expression, in the unit of [`Budget::scan`].
 const PART_WORK: usize = 32;
 
@@ -22,7 +25,7 @@ pub type FindColumn<'f> = dyn FnMut(&[u8]) -> Result<usize, QueryError> + 'f;
 
 /// A parsed expression.
 #[derive(Debug)]
-pub struct Expression(Part);
+pub struct Expression(Part, Edition);
 
 #[derive(Debug)]
 enum Part {
@@ -39,16 +42,19 @@ impl Expression {
     pub fn parse(
         text: &[u8],
         parameters: &Parameters,
+        edition: Edition,
         find_column: &mut FindColumn,
     ) -> Result<Expression, QueryError> {
-        let mut parser = Parser { text, rest: text, parameters, find_column, depth: 0, parts: 0 };
+        let mut parser =
+            Parser { text, rest: text, parameters, edition, find_column, depth: 0, parts: 0 };
         let part = parser.chain(0)?;
-        if parser.rest.trim_ascii().is_empty() { Ok(Expression(part)) } else { Err(parser.error()) }
+        let is_whole = parser.rest.trim_ascii().is_empty();
+        if is_whole { Ok(Expression(part, edition)) } else { Err(parser.error()) }
     }
 
-    /// Returns the value for a row. Arithmetic on a value that does not exist gives null.
+    /// Returns the value for a row.
     pub fn evaluate(&self, row: &[Value], budget: &mut Budget) -> Result<Value, QueryError> {
-        self.0.evaluate(row, budget)
+        self.0.evaluate(row, self.1, budget)
     }
 }
 
@@ -57,7 +63,7 @@ pub(super) fn is_true(value: &Value) -> bool {
         Value::Number(number) => *number != 0.0,
         Value::Text(text) => !text.is_empty(),
         Value::List(values) => !values.is_empty(),
-        Value::Null | Value::Missing => false,
+        Value::Null | Value::Undefined | Value::Missing => false,
     }
 }
 
@@ -66,30 +72,42 @@ pub(super) fn truth(holds: bool) -> Value {
 }
 
 impl Part {
-    fn evaluate(&self, row: &[Value], budget: &mut Budget) -> Result<Value, QueryError> {
+    fn evaluate(
+        &self,
+        row: &[Value],
+        edition: Edition,
+        budget: &mut Budget,
+    ) -> Result<Value, QueryError> {
         let value = match self {
             Part::Constant(value) => value.clone(),
             Part::Column(column) => row.get(*column).cloned().unwrap_or(Value::Missing),
-            Part::Not(part) => truth(!is_true(&part.evaluate(row, budget)?)),
+            Part::Not(part) => truth(!is_true(&part.evaluate(row, edition, budget)?)),
             Part::Chain(first, rest) => {
-                let mut left = first.evaluate(row, budget)?;
+                let mut left = first.evaluate(row, edition, budget)?;
                 for (operator, right) in rest {
                     left = match (*operator, is_true(&left)) {
                         ("||", true) => return Ok(truth(true)),
                         ("&&", false) => return Ok(truth(false)),
-                        ("||" | "&&", _) => truth(is_true(&right.evaluate(row, budget)?)),
-                        _ => combine(&left, operator, &right.evaluate(row, budget)?)?,
+                        ("||" | "&&", _) => truth(is_true(&right.evaluate(row, edition, budget)?)),
+                        _ => combine(
+                            &left,
+                            operator,
+                            &right.evaluate(row, edition, budget)?,
+                            edition,
+                        )?,
                     };
                 }
                 left
             }
             Part::Call(Function::Case, arguments) => {
-                let holds = is_true(&arguments[0].evaluate(row, budget)?);
-                arguments[if holds { 1 } else { 2 }].evaluate(row, budget)?
+                let holds = is_true(&arguments[0].evaluate(row, edition, budget)?);
+                arguments[if holds { 1 } else { 2 }].evaluate(row, edition, budget)?
             }
             Part::Call(function, arguments) => {
-                let values = arguments.iter().map(|argument| argument.evaluate(row, budget));
-                function.call(&values.collect::<Result<Vec<_>, _>>()?)?
+                let values =
+                    arguments.iter().map(|argument| argument.evaluate(row, edition, budget));
+                let values = values.collect::<Result<Vec<_>, _>>()?;
+                function.call(&values, edition, budget)?
             }
         };
         budget.scan(PART_WORK + value.bytes())?;
@@ -102,9 +120,16 @@ pub(super) fn number_of(value: &Value) -> Result<f64, QueryError> {
     value.to_number().ok_or_else(invalid)
 }
 
-fn combine(left: &Value, operator: &str, right: &Value) -> Result<Value, QueryError> {
+fn combine(
+    left: &Value,
+    operator: &str,
+    right: &Value,
+    edition: Edition,
+) -> Result<Value, QueryError> {
     let order = || match (left, right) {
-        _ if left.exists() != right.exists() => None,
+        _ if left.exists() != right.exists() => {
+            left.null_order(right).filter(|_| edition == Edition::Current)
+        }
         (Value::Number(_), _) | (_, Value::Number(_)) => {
             left.to_number()?.partial_cmp(&right.to_number()?)
         }
@@ -117,7 +142,7 @@ fn combine(left: &Value, operator: &str, right: &Value) -> Result<Value, QueryEr
         "<=" => return Ok(truth(order().is_some_and(Ordering::is_le))),
         ">" => return Ok(truth(order().is_some_and(Ordering::is_gt))),
         ">=" => return Ok(truth(order().is_some_and(Ordering::is_ge))),
-        _ if !left.exists() || !right.exists() => return Ok(Value::Null),
+        _ if !left.exists() || !right.exists() => return Ok(Value::Undefined),
         "+" => |one, other| one + other,
         "-" => |one, other| one - other,
         "*" => |one, other| one * other,
@@ -132,6 +157,7 @@ struct Parser<'a, 'f> {
     text: &'a [u8],
     rest: &'a [u8],
     parameters: &'a Parameters,
+    edition: Edition,
     find_column: &'a mut FindColumn<'f>,
     depth: usize,
     parts: usize,
@@ -184,8 +210,17 @@ impl<'a> Parser<'a, '_> {
             let inner = self.chain(0)?;
             return if self.accept(")") { Ok(inner) } else { Err(self.error()) };
         }
+        let is_current = self.edition == Edition::Current;
         if self.accept("!") {
-            return Ok(Part::Not(Box::new(self.chain(UNARY_LEVEL)?)));
+            return Ok(match self.chain(if is_current { NOT_LEVEL } else { UNARY_LEVEL })? {
+                // Redis drops a double negation, so `!!5` is 5.
+                Part::Not(inner) if is_current => *inner,
+                inner => Part::Not(Box::new(inner)),
+            });
+        }
+        // The sign of a number is a part of it, so `-2^2` is 4.
+        if is_current && matches!(self.rest, [b'-' | b'+', b'0'..=b'9', ..]) {
+            return self.number();
         }
         if let Some(sign) = ["-", "+"].into_iter().find(|sign| self.accept(sign)) {
             let zero = Box::new(Part::Constant(Value::Number(0.0)));
@@ -249,7 +284,7 @@ impl<'a> Parser<'a, '_> {
             };
         }
         let unknown = || QueryError::Unsupported(format!("the function {}", shown(name)));
-        let (function, count) = Function::named(name).ok_or_else(unknown)?;
+        let (function, counts) = Function::named(name, self.edition).ok_or_else(unknown)?;
         let mut arguments = Vec::new();
         while !self.accept(")") {
             if !arguments.is_empty() && !self.accept(",") {
@@ -257,7 +292,11 @@ impl<'a> Parser<'a, '_> {
             }
             arguments.push(self.chain(0)?);
         }
-        if arguments.len() != count {
+        if !counts.contains(&arguments.len()) {
+            let count = match counts.into_inner() {
+                (least, most) if least == most => most.to_string(),
+                (least, most) => format!("between {least} and {most}"),
+            };
             let (name, given) = (shown(name), arguments.len());
             let text = format!("Function '{name}' expects {count} arguments, but got {given}");
             return Err(QueryError::Invalid(text));

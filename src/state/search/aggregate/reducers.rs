@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::Edition;
 use super::value::Value;
 use crate::json::{Budget, Exceeded};
 
@@ -40,6 +41,27 @@ pub(super) struct State {
 impl Reducer {
     /// Adds `row`, whose property is `value`, to a group.
     pub(super) fn add(
+        self,
+        state: &mut State,
+        value: &Value,
+        row: &[Value],
+        edition: Edition,
+        budget: &mut Budget,
+    ) -> Result<(), Exceeded> {
+        use Reducer::{Quantile, StdDev, ToList};
+        match (self, value) {
+            (ToList | StdDev | Quantile(_), Value::List(values)) if edition == Edition::Current => {
+                values.iter().try_for_each(|value| self.add_value(state, value, row, budget))
+            }
+            (ToList, Value::Null) if edition == Edition::Current => {
+                state.distinct.insert(Value::Null);
+                Ok(())
+            }
+            _ => self.add_value(state, value, row, budget),
+        }
+    }
+
+    fn add_value(
         self,
         state: &mut State,
         value: &Value,

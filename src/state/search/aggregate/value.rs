@@ -3,18 +3,22 @@
 use std::cmp::Ordering;
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 /// A property of a row, or the value that a search sorts by.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Value {
     /// A number. Build it with [`Value::number`].
     Number(f64),
     /// A string.
     Text(Bytes),
-    /// The result of a reducer that collects values.
+    /// The result of `split`, or of a reducer that collects values.
     List(Vec<Value>),
-    /// A JSON null, or the result of an expression without a value.
+    /// A JSON null, or the value of a group whose rows lack the property.
     Null,
+    /// The result of an expression on a missing property, for which Redis returns an error. It is
+    /// compared like a missing property, and is null in a reply.
+    Undefined,
     /// The document lacks the property. Replies leave it out.
     Missing,
 }
@@ -26,9 +30,9 @@ impl Value {
         Value::Number(if number.is_nan() { f64::NAN } else { number + 0.0 })
     }
 
-    /// Returns whether this is neither null nor missing.
+    /// Returns whether this is a number, a string or a list.
     pub fn exists(&self) -> bool {
-        !matches!(self, Value::Null | Value::Missing)
+        !matches!(self, Value::Null | Value::Undefined | Value::Missing)
     }
 
     /// Returns the number, or the number that the string spells.
@@ -67,12 +71,33 @@ impl Value {
         }
     }
 
+    /// Compares a null with a value that exists, of which null is the smaller one in Redis.
+    pub(super) fn null_order(&self, other: &Value) -> Option<Ordering> {
+        match (self, other) {
+            (Value::Null, _) if other.exists() => Some(Ordering::Less),
+            (_, Value::Null) if self.exists() => Some(Ordering::Greater),
+            _ => None,
+        }
+    }
+
+    /// Like [`Value::sort_order`], but a null is the smallest value instead of a missing one.
+    pub(super) fn sort_order_with_nulls(&self, other: &Value, is_descending: bool) -> Ordering {
+        let is_absent = |value: &Value| matches!(value, Value::Undefined | Value::Missing);
+        match self.null_order(other) {
+            Some(order) if is_descending => order.reverse(),
+            Some(order) => order,
+            None => {
+                self.sort_order(other, is_descending).then(is_absent(self).cmp(&is_absent(other)))
+            }
+        }
+    }
+
     fn rank(&self) -> u8 {
         match self {
             Value::Number(_) => 0,
             Value::Text(_) => 1,
             Value::List(_) => 2,
-            Value::Null | Value::Missing => 3,
+            Value::Null | Value::Undefined | Value::Missing => 3,
         }
     }
 }

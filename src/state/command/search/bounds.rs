@@ -1,0 +1,38 @@
+//! Ends a query that takes too long: a read by its TIMEOUT, and a query in a log entry by its steps,
+//! because all nodes must stop it at the same point.
+
+use std::time::Duration;
+
+use super::arguments::invalid;
+use crate::command::json::metering::metered;
+use crate::command::limits::{QUERY_STEPS_MAX, limit_error};
+use crate::command::outcome::Outcome;
+use crate::json::Budget;
+use crate::keyspace::View;
+
+/// Runs `query` with a budget that charges `view`.
+pub(super) fn bounded(
+    view: &View,
+    timeout: Option<Duration>,
+    query: impl FnOnce(&mut Budget) -> Outcome,
+) -> Outcome {
+    let (meter, run) = (view.meter(), || metered(view, query));
+    if let Some((pace, timeout)) = meter.pace().zip(timeout) {
+        pace.begin_timeout(timeout);
+        let outcome = run();
+        if !pace.end_timeout() {
+            return outcome;
+        }
+        meter.take_exceeded();
+        return Err(invalid("SEARCH_TIMEOUT Timeout limit was reached"));
+    }
+    if !view.rules().bounds_queries {
+        return run();
+    }
+    meter.run_query(QUERY_STEPS_MAX, run).unwrap_or_else(|| {
+        Err(limit_error(format!(
+            "the queries of a transaction or script that writes may take {QUERY_STEPS_MAX} steps \
+             (narrow the query, or run it before the write)"
+        )))
+    })
+}
