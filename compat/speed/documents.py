@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from cluster import ask
-from speed import queries
+from speed import queries, texts
 from speed.experiments import KEYS, Setting, say
 from speed.processes import install
 from speed.queries import create_index, fill, running_cluster, wait_for_flushes
@@ -153,6 +153,9 @@ PARTS: dict[str, Callable[[Setting, float], dict[str, Any]]] = {
     "writes": indexed_writes,
     "queries": queries.by_number_of_documents,
     "vectors": queries.beside_numpy,
+    "words": texts.beside_fts5,
+    "growth": texts.by_number_of_texts,
+    "vector-writes": texts.vectors_beside_writes,
 }
 
 

@@ -11,6 +11,7 @@ from typing import Any
 
 from speed.by_type import TWO_CALLS
 from speed.callgrind import Callgrind
+from speed.documents import HASH_INDEX
 from speed.experiments import Setting, say
 from speed.libraries import BULLMQ
 from speed.load import VALUE_BYTES
@@ -97,6 +98,15 @@ def small_hashes() -> list[Command]:
     return [["HSET", f"hash:{it}", *fields] for it in range(SMALL_HASHES)]
 
 
+def set_indexed_fields(element: int, number: int) -> Command:
+    fields = ["kind", f"k{number:012}", "price", f"1{number:012}", "title", f"article a{number:012}"]
+    return ["HSET", f"key:{element:012}", *fields]
+
+
+def indexed_hashes() -> list[Command]:
+    return [["FT.CREATE", "index", *HASH_INDEX.split()], *(set_indexed_fields(it, it) for it in range(ELEMENTS))]
+
+
 LOADS: dict[str, Pipelines | Jobs] = {
     "SET": Pipelines(
         lambda: in_chunks(["MSET"], ([f"key:{it:012}", value(it)] for it in range(ELEMENTS))),
@@ -121,6 +131,7 @@ LOADS: dict[str, Pipelines | Jobs] = {
         small_hashes,
         lambda element, number: ["HSET", f"hash:{element % SMALL_HASHES}", field(number % SMALL_HASH_FIELDS), number],
     ),
+    "HSET of three indexed fields": Pipelines(indexed_hashes, set_indexed_fields),
     "Script with two writes": Pipelines(
         large_hash,
         lambda element, number: ["EVALSHA", SCRIPT_NAME, 2, "counter", "hash", field(element), value(number)],
