@@ -329,6 +329,8 @@ pub enum Bug {
     FeedMissesExpiry,
     /// An index does not list a changed document under its new values.
     IndexMissesNewValue,
+    /// While an index is converted, writes do not reach the old rows that still answer queries.
+    ConvertedIndexMissesWrites,
     /// A script with the flag `atomic` keeps its writes after an error.
     AtomicScriptKeepsWrites,
     /// A key that the master has chosen is evicted although it has lost its TTL since.

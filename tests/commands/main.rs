@@ -28,6 +28,7 @@ mod script_slots;
 mod search_cursors;
 mod search_limits;
 mod search_model;
+mod search_ranking;
 mod search_results;
 mod sessions;
 mod streams;

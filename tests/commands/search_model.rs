@@ -1,5 +1,5 @@
 //! Compares random queries with a plain scan of the documents, under writes, rollbacks, expiry and
-//! indexes that are still being filled.
+//! indexes that are still being filled, altered or converted.
 //!
 //! The scan uses no code of the search modules. It reads the keys with ordinary commands, and
 //! evaluates a query's tree, from which the text for the server is written.
@@ -140,6 +140,11 @@ struct Run {
 
 impl Run {
     fn create_index(&mut self) {
+        self.create_without_number();
+        self.add_number();
+    }
+
+    fn create_without_number(&mut self) {
         let (source, path) = if self.is_json { ("JSON", "$.") } else { ("HASH", "") };
         let every = if self.is_json { "[*]" } else { "" };
         let create = format!(
@@ -147,6 +152,10 @@ impl Run {
              {path}w AS w TEXT {path}v AS v {VECTOR}"
         );
         assert_eq!(self.client.run(&create), Reply::OK);
+    }
+
+    fn add_number(&mut self) {
+        let path = if self.is_json { "$." } else { "" };
         let alter = format!("FT.ALTER i SCHEMA ADD {path}n AS n NUMERIC");
         assert_eq!(self.client.run(&alter), Reply::OK);
     }
@@ -361,24 +370,29 @@ fn queries_agree_with_a_scan() {
     }
 }
 
-#[test]
-fn queries_agree_with_a_scan_while_the_index_is_filled() {
+/// Checks queries between writes, from the moment when `begin` makes the index incomplete until it is
+/// complete again. `begin` finds the index as `create` has left it.
+fn check_while_incomplete(create: fn(&mut Run), begin: fn(&mut Run)) {
     for mut run in seeds(2).map(start) {
+        create(&mut run);
         // These keys lie between the others, so writes fall on both sides of the filled part.
         for number in 0..BULK_KEYS {
-            let write = run.store(format!("a:4-{number}"));
+            let key = format!("a:4-{number}");
+            let write = if number % 6 == 0 { run.store(key) } else { vec!["INCR".to_owned(), key] };
             run.send(&write);
         }
-        run.create_index();
+        begin(&mut run);
         assert!(run.is_filling(), "the test needs more documents");
         for round in 0.. {
             let was_filling = run.is_filling();
-            for _ in 0..8 {
-                let write = run.write();
-                run.send(&write);
+            for _ in 0..3 {
+                for _ in 0..8 {
+                    let write = run.write();
+                    run.send(&write);
+                }
+                let documents = run.scan();
+                (0..4).for_each(|_| _ = run.check(&documents));
             }
-            let documents = run.scan();
-            (0..3).for_each(|_| _ = run.check(&documents));
             run.client.verify();
             if !was_filling {
                 break;
@@ -387,4 +401,33 @@ fn queries_agree_with_a_scan_while_the_index_is_filled() {
             run.client.node.propose_clock();
         }
     }
+}
+
+#[test]
+fn queries_agree_with_a_scan_while_the_index_is_filled() {
+    check_while_incomplete(|_| (), Run::create_index);
+}
+
+#[test]
+fn queries_agree_with_a_scan_while_a_field_is_added() {
+    check_while_incomplete(Run::create_without_number, Run::add_number);
+}
+
+#[test]
+fn queries_agree_with_a_scan_while_the_index_is_converted() {
+    let create = |run: &mut Run| {
+        run.client.node.set_version(3);
+        run.create_without_number();
+        // With an even seed, FT.ALTER adds this field in the middle of the conversion.
+        if !run.is_json {
+            run.add_number();
+        }
+    };
+    check_while_incomplete(create, |run| {
+        run.client.node.set_version(4);
+        run.client.node.propose_clock();
+        if run.is_json {
+            run.add_number();
+        }
+    });
 }

@@ -162,7 +162,9 @@ fn depth(filter: &Filter, schema: &Schema) -> usize {
         Filter::And(parts) | Filter::Or(parts) => {
             return 1 + parts.iter().map(|part| depth(part, schema)).max().unwrap_or(0);
         }
-        Filter::Not(part) => return 1 + depth(part, schema),
+        Filter::Not(part) | Filter::Optional(part) | Filter::Weighted(part, _) => {
+            return 1 + depth(part, schema);
+        }
         Filter::All | Filter::None => return 1,
         Filter::Word { fields, .. } | Filter::Phrase { fields, .. } => (fields.clone(), "TEXT"),
         Filter::Tag { field, .. } => (vec![*field], "TAG"),

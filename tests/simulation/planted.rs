@@ -113,6 +113,7 @@ pub const BUGS: &[Bug] = &[
     Bug::UnnamedKeyEvicted,
     Bug::RemovedSizeEstimated,
     Bug::IndexMissesNewValue,
+    Bug::ConvertedIndexMissesWrites,
     Bug::HeartbeatsCountAsProgress,
     Bug::BlockedLeaderStays,
     Bug::HandoverUnproved,
@@ -359,6 +360,7 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
                 .only(&[])
         }
         Bug::IndexMissesNewValue => crate::search::plan(seed),
+        Bug::ConvertedIndexMissesWrites => crate::search::conversion_plan(seed),
         Bug::BackupTrustsReplica | Bug::BackupIgnoresLease => {
             let plan = Plan { member_count: 3, zones: Vec::new(), ..crate::backup::plan(seed) };
             // With pauses between the writes, a replica has often applied all that it has received.

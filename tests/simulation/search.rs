@@ -15,13 +15,17 @@ const POLL_US: u64 = 20_000;
 const TIMEOUT_US: u64 = 1_000_000;
 const DOCUMENTS: usize = 8;
 const COLOURS: [&str; 3] = ["red", "green", "blue"];
-const CREATE: &str = "FT.CREATE i PREFIX 1 d SCHEMA colour TAG mark TAG \
+const CREATE: &str = "FT.CREATE i PREFIX 1 d SCHEMA colour TAG colour AS word TEXT mark TAG \
                       v VECTOR FLAT 6 TYPE UINT8 DIM 2 DISTANCE_METRIC L2";
 /// Stores the result of a search, so that the stores differ unless all nodes compute the same one.
 const SCRIPT: &str =
     "redis.call('SET','nearest',cjson.encode(redis.call(unpack(ARGV))));return{'stored'}";
 /// So many keys sort before the documents that filling the index takes a second log entry.
 const FILLERS: usize = 1000;
+
+/// Adds so many keys to a complete index that converting it takes several log entries.
+const SLOW_CONVERSION: &str = "if\tredis.call('EXISTS','d.1')==0\tand\tredis.call('FT.INFO','i')then\t\
+                               for\ti=1,4000\tdo\tredis.call('SET','d.'..i,'')end\tend";
 
 /// A connection with one pipeline in flight.
 struct Actor {
@@ -34,6 +38,13 @@ struct Actor {
 pub fn plan(seed: u64) -> Plan {
     Plan { faults_us: 4_000_000, ..crate::exactly_once::plan(seed) }
         .with_features(&[Feature::Search])
+}
+
+/// Returns the parameters of a run in which an upgrade converts the index while the clients use it.
+pub fn conversion_plan(seed: u64) -> Plan {
+    // The clients raise the version themselves, so that their next queries meet the conversion.
+    Plan { oldest_version: arakoon::keyspace::V3, raise_after_us: 2_000_000, ..plan(seed) }
+        .with_features(&[Feature::Search, Feature::Upgrade])
 }
 
 /// Returns the commands of a random change in database 6. Other features leave it and the next alone.
@@ -52,6 +63,7 @@ fn change(rng: &mut Rng) -> Vec<String> {
         19 => vec![format!("MOVE {key} 7"), "SWAPDB 6 7".to_owned(), set, "SWAPDB 6 7".to_owned()],
         20 => vec!["FT.DROPINDEX i".to_owned(), set],
         21 if rng.u8(..8) == 0 => vec!["FLUSHALL".to_owned()],
+        22 => vec![format!("FT.ALTER i SCHEMA ADD n{} NUMERIC", ttl_ms % 4), set],
         _ => vec![set],
     }
 }
@@ -75,7 +87,8 @@ impl FeatureTest for SearchTest {
         for actor in &mut self.0 {
             *actor = world.poll_search_client(actor.take());
         }
-        if world.now_us < world.plan.faults_us + TIMEOUT_US {
+        let awaits_conversion = world.converts_index() && !world.is_upgrade_complete();
+        if world.now_us < world.plan.faults_us + TIMEOUT_US || awaits_conversion {
             return world.poll_after(POLL_US);
         }
         self.0.iter().flatten().for_each(|actor| world.close_by_client(actor.link.connection));
@@ -120,6 +133,11 @@ impl World {
         self.plan.seed % 2 == 1
     }
 
+    /// Returns whether the run has [`conversion_plan`], in which no client replaces the index.
+    fn converts_index(&self) -> bool {
+        self.plan.has(Feature::Upgrade) && self.plan.features.len() == 2
+    }
+
     /// Checks the replies of a transaction that ends with a query and a read of every document.
     fn check_transaction(&mut self, replies: &[Reply], colour: &'static str) {
         let (before, colours) = replies.split_at(replies.len() - DOCUMENTS);
@@ -143,11 +161,13 @@ impl World {
         let colour = COLOURS[self.rng.usize(..COLOURS.len())];
         let search = |query: String| format!("FT.SEARCH i {query} NOCONTENT");
         let (swaps, is_alone) = (self.swaps_databases(), self.plan.features.len() == 1);
+        let converts = self.converts_index();
         let mut changes = || {
             let mut lines: Vec<_> =
                 (0..self.rng.u8(..3)).flat_map(|_| change(&mut self.rng)).collect();
             lines.retain(|line| swaps || !line.starts_with("SWAPDB"));
             lines.retain(|line| is_alone || line != "FLUSHALL");
+            lines.retain(|line| !converts || !line.starts_with("FT."));
             lines
         };
         let (mut lines, inside) = (changes(), changes());
@@ -155,12 +175,18 @@ impl World {
         lines.extend([format!("EVAL {SCRIPT} 0 {nearest}"), "MULTI".to_owned(), CREATE.to_owned()]);
         lines.extend(inside);
         lines.push("FT.INFO i".to_owned());
-        lines.push(search(format!("@colour:{{{colour}}}")));
+        lines.push(search(if colour == "red" {
+            "@word:red".to_owned()
+        } else {
+            format!("@colour:{{{colour}}}")
+        }));
         lines.extend((0..DOCUMENTS).map(|at| format!("HGET d{at} colour")));
         let (own, mark) = (format!("dx{}", link.connection), format!("m{}", self.rng.u32(..)));
         lines.extend(["EXEC".to_owned(), format!("HSET {own} mark {mark}")]);
         lines.extend([search(format!("@mark:{{{mark}}}")), format!("EXISTS {own}")]);
-        if self.plan.seed.is_multiple_of(4) && self.rng.u8(..16) == 0 {
+        if converts {
+            lines.splice(..0, [format!("EVAL {SLOW_CONVERSION} 0"), "AK.UPGRADE".to_owned()]);
+        } else if self.plan.seed.is_multiple_of(4) && self.rng.u8(..16) == 0 {
             let fillers: String = (0..FILLERS).map(|number| format!(" d.{number} 1")).collect();
             lines.splice(..0, [format!("MSETNX{fillers}"), "FT.DROPINDEX i".to_owned()]);
         }
@@ -176,5 +202,11 @@ fn queries_agree_with_their_documents() {
     for what in ["documents found", "nothing found", "own write searched", "script searched"] {
         assert!(counts.get(what).is_some_and(|count| *count >= 20), "{what}: {counts:?}");
     }
+    assert!(counts.contains_key("searched while filling"), "{counts:?}");
+}
+
+#[test]
+fn queries_agree_with_their_documents_during_a_conversion() {
+    let Some(counts) = run_seeds(2, conversion_plan) else { return };
     assert!(counts.contains_key("searched while filling"), "{counts:?}");
 }

@@ -82,7 +82,7 @@ const EVICTION: Job = Job {
     },
 };
 
-/// Documents that existed before their index.
+/// Documents that existed before their index, and indexes of an older cluster version.
 const FILLING: Job = Job {
     due_ms: |meta| (meta.indexes == IndexState::Filling).then_some(meta.clock_ms),
     step: |keyspace, _, _| keyspace.indexer().continue_filling(),

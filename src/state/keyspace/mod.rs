@@ -116,7 +116,8 @@ pub use effects::recording::{EntryEffects, ReadyKey};
 pub use feeds::{Feed, FeedPosition, FeedWriter};
 pub use import::{ImportPosition, ImportRecord, ImportState};
 pub use indexes::{
-    Index, IndexError, IndexState, IndexStatistics, Indexer, Match, limit_vector_cache,
+    Evaluation, Index, IndexError, IndexState, IndexStatistics, Indexer, Match, Matches,
+    limit_vector_cache,
 };
 pub use jobs::JobReport;
 pub use keys::databases::{DATABASES_MAX, DATABASES_MIN, Databases};

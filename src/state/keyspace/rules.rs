@@ -116,6 +116,11 @@ rules! {
     /// Removing a range of elements subtracts their real size instead of an estimate.
     measures_removed_elements: V4,
 
+    // Indexes.
+    /// Indexes have posting lists, and are rebuilt beside their old rows. Queries match and rank as
+    /// Redis does, and have all its scorers.
+    has_posting_lists: V4,
+
     // Streams.
     /// XREAD accepts the id `+`.
     reads_last_stream_entry: V2,

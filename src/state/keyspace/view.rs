@@ -470,9 +470,32 @@ impl<'a> View<'a> {
         visited.map(drop)
     }
 
+    /// Returns the last row with `first <= row < end`. It is charged like [`View::scan_plain_rows`].
+    pub(super) fn last_plain_row(
+        &self,
+        first: &[u8],
+        end: &[u8],
+    ) -> Result<Option<Vec<u8>>, ReadError> {
+        if let (Some(deleted), Some(meter)) = (self.deleted_rows, self.item_meter()) {
+            deleted.charge_scan(first, end, meter);
+        }
+        let (mut spent, mut last) = (self.spend(1), None);
+        self.rows.scan_with_removed(first, Some(end), true, &mut |row, value| {
+            spent = self.spend(1);
+            last = value.map(|_| row.to_vec());
+            spent.is_ok() && last.is_none()
+        })?;
+        spent.map(|()| last)
+    }
+
+    /// Returns whether a range deletion may hide keys that have rows.
+    pub(super) fn has_range_deletions(&self) -> bool {
+        !self.deletions.is_empty()
+    }
+
     /// Returns whether any key that has a row may be expired or hidden by a range deletion.
     pub(super) fn may_hide_keys(&self) -> bool {
-        !self.deletions.is_empty() || self.may_have_expired(self.database.earliest_ms)
+        self.has_range_deletions() || self.may_have_expired(self.database.earliest_ms)
     }
 
     fn is_visible(&self, key: &[u8], header: &Header) -> bool {

@@ -150,6 +150,9 @@ impl<'a> Keyspace<'a> {
         if raised.measures_removed_elements && !self.rules.measures_removed_elements {
             self.sizes().begin_remeasuring();
         }
+        if raised.has_posting_lists && !self.rules.has_posting_lists {
+            self.indexer().begin_conversions();
+        }
         Ok(())
     }
 

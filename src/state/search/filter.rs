@@ -21,6 +21,10 @@ pub enum Filter {
     Or(Vec<Filter>),
     /// The filter does not hold.
     Not(Box<Filter>),
+    /// Every document. Those for which the filter holds get its score.
+    Optional(Box<Filter>),
+    /// The filter holds, and its score is multiplied by the weight.
+    Weighted(Box<Filter>, f64),
     /// A tag matches.
     Tag {
         /// The tag field.
@@ -37,17 +41,19 @@ pub enum Filter {
     },
     /// A word matches.
     Word {
-        /// The text fields, of which one must have the word.
+        /// The text fields in ascending order, of which one must have the word.
         fields: Vec<usize>,
         /// The pattern, in [`super::lower_case`]. Documents have no stop words.
         pattern: Pattern,
     },
-    /// Words are near each other in one value of one field. Stop words take no position.
+    /// Words are near each other. Stop words take no position.
     Phrase {
         /// The text fields.
         fields: Vec<usize>,
         /// The patterns, as in [`Filter::Word`].
         words: Vec<Pattern>,
+        /// The weight of each word. Those past the end of the list are 1.
+        weights: Vec<f64>,
         /// The most other words between the first and the last one. It is 0 for an exact phrase.
         slop: u32,
         /// Whether the words must be in the given order. It is true for an exact phrase.
@@ -76,6 +82,24 @@ pub enum Filter {
         /// The greatest distance.
         radius_m: f64,
     },
+}
+
+impl Filter {
+    /// Returns whether `test` holds for the filter, or for a part of it outside of any negation.
+    pub fn contains(&self, test: fn(&Filter) -> bool) -> bool {
+        test(self)
+            || match self {
+                Filter::And(parts) | Filter::Or(parts) => parts.iter().any(|it| it.contains(test)),
+                Filter::Optional(part) | Filter::Weighted(part, _) => part.contains(test),
+                _ => false,
+            }
+    }
+
+    /// Returns whether the filter asks for an order by relevance: with a word, a weight or a `~`.
+    pub fn asks_for_ranking(&self) -> bool {
+        use Filter::{Optional, Phrase, Weighted, Word};
+        self.contains(|it| matches!(it, Word { .. } | Phrase { .. } | Optional(_) | Weighted(..)))
+    }
 }
 
 /// The lower and the upper bound of a range of numbers. Neither may be NaN.

@@ -1,11 +1,10 @@
-//! Tests one document against a filter. This defines the result of a query, and an index only
-//! narrows down the documents to test.
+//! Tests the values of one document against a filter. Cluster version 3 tests whole queries here, and
+//! later versions only the conditions on numbers, points, vectors and missing fields.
 
 use std::ops::RangeBounds;
 
 use bytes::Bytes;
 
-use super::text::words_of;
 use super::{
     Document, Field, FieldKind, Filter, Language, Pattern, Point, Schema, Values, Vector, tags,
 };
@@ -40,7 +39,7 @@ pub struct Matcher<'m, P> {
 }
 
 /// Like [`Iterator::any`], for a test that can fail.
-fn any<T, E>(
+pub(super) fn any<T, E>(
     items: impl IntoIterator<Item = T>,
     mut test: impl FnMut(T) -> Result<bool, E>,
 ) -> Result<bool, E> {
@@ -57,7 +56,8 @@ impl<P: Probe> Matcher<'_, P> {
     pub fn matches(&self, filter: &Filter) -> Result<bool, P::Error> {
         self.probe.spend(VISIT_WORK)?;
         match filter {
-            Filter::All => Ok(true),
+            Filter::All | Filter::Optional(_) => Ok(true),
+            Filter::Weighted(part, _) => self.matches(part),
             Filter::None => Ok(false),
             Filter::And(parts) => Ok(!any(parts, |part| self.matches(part).map(|holds| !holds))?),
             Filter::Or(parts) => any(parts, |part| self.matches(part)),
@@ -73,12 +73,8 @@ impl<P: Probe> Matcher<'_, P> {
                 }
                 _ => Ok(false),
             },
-            Filter::Word { fields, pattern } => self.any_text(fields, |field, text, stemming| {
-                any(words_of(field, text), |word| {
-                    Ok(self.test(pattern, &word, stemming)? && !self.schema.is_stop_word(&word))
-                })
-            }),
-            Filter::Phrase { fields, words, slop, in_order } => {
+            Filter::Word { fields, pattern } => self.has_word(fields, pattern),
+            Filter::Phrase { fields, words, slop, in_order, .. } => {
                 self.any_text(fields, |field, text, stemming| {
                     self.has_phrase((field, text, stemming), words, *slop, *in_order)
                 })
@@ -103,7 +99,7 @@ impl<P: Probe> Matcher<'_, P> {
         Some((field, self.document.values(number)))
     }
 
-    fn any_string(
+    pub(super) fn any_string(
         &self,
         number: usize,
         test: impl Fn(&Field, &Bytes) -> Result<bool, P::Error>,
@@ -116,23 +112,7 @@ impl<P: Probe> Matcher<'_, P> {
         })
     }
 
-    /// `test` also receives the language of a field that is stemmed.
-    fn any_text(
-        &self,
-        fields: &[usize],
-        test: impl Fn(&Field, &Bytes, Option<Language>) -> Result<bool, P::Error>,
-    ) -> Result<bool, P::Error> {
-        any(fields, |number| {
-            self.any_string(*number, |field, text| match field.kind {
-                FieldKind::Text { is_stemmed, .. } => {
-                    test(field, text, is_stemmed.then_some(self.schema.language))
-                }
-                _ => Ok(false),
-            })
-        })
-    }
-
-    fn test(
+    pub(super) fn test(
         &self,
         pattern: &Pattern,
         term: &[u8],
@@ -140,30 +120,5 @@ impl<P: Probe> Matcher<'_, P> {
     ) -> Result<bool, P::Error> {
         self.probe.spend(VISIT_WORK + pattern.work(term))?;
         Ok(pattern.matches(term, stemming))
-    }
-
-    fn has_phrase(
-        &self,
-        (field, text, stemming): (&Field, &Bytes, Option<Language>),
-        patterns: &[Pattern],
-        slop: u32,
-        in_order: bool,
-    ) -> Result<bool, P::Error> {
-        self.probe.spend(patterns.len())?;
-        // In order, this is the latest position at which the patterns up to each one begin to match.
-        // Otherwise it is the latest position of each pattern.
-        let mut latest: Vec<Option<usize>> = vec![None; patterns.len()];
-        let words = words_of(field, text).filter(|word| !self.schema.is_stop_word(word));
-        any(words.enumerate(), |(position, word)| {
-            // The reverse order keeps one word from matching two successive patterns.
-            for (at, pattern) in patterns.iter().enumerate().rev() {
-                if self.test(pattern, &word, stemming)? {
-                    latest[at] = if in_order && at > 0 { latest[at - 1] } else { Some(position) };
-                }
-            }
-            let first = if in_order { latest.last() } else { latest.iter().min() };
-            let span_max = patterns.len().saturating_add(slop as usize);
-            Ok(first.copied().flatten().is_some_and(|first| position - first < span_max))
-        })
     }
 }

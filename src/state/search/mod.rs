@@ -7,10 +7,13 @@
 
 pub mod aggregate;
 mod document;
+mod evaluator;
 mod filter;
 mod geo;
+pub mod legacy;
 mod matching;
 mod pattern;
+mod postings;
 pub mod query;
 mod schema;
 pub mod scoring;
@@ -19,17 +22,22 @@ mod terms;
 mod tests;
 mod text;
 pub mod top;
+mod tree;
+pub mod varint;
 mod vector;
 
 pub use document::{Document, Failure, Values};
+pub use evaluator::{Buffers, Evaluator, Evidence};
 pub use filter::{Filter, Range};
 pub use geo::Point;
 pub use matching::{Matcher, Probe};
 pub use pattern::Pattern;
+pub use postings::{Family, Norms, Posting, Postings};
 pub use schema::{
     Algorithm, DIMENSIONS_MAX, Element, FIELDS_MAX, Field, FieldKind, Language, Metric, Schema,
     SchemaError, Source, VectorField,
 };
 pub use terms::{TermRange, Terms};
 pub use text::{is_separator, lower_case, tags, words};
+pub use tree::{Leaf, Node, Tree, Wanted};
 pub use vector::{Vector, Vectors};

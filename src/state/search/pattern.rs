@@ -1,7 +1,7 @@
 //! Patterns that a tag or a word can match.
 
-/// A condition on one tag or word. The index finds the documents for `Exact`, `Stemmed` and
-/// `Prefix`. The others are tested on every document that the rest of the query leaves.
+/// A condition on one tag or word. All but `Exact` and `Stemmed` are tested on the terms of the index's
+/// dictionary that begin with [`Pattern::fixed_start`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Pattern {
     /// The term is this one. It may be empty in a field with `INDEXEMPTY`.
@@ -32,7 +32,19 @@ const STEM_WORK: usize = 64;
 impl Pattern {
     /// Returns the pattern for a word in lower case and all words with its stem.
     pub fn stemmed(word: Vec<u8>, language: super::Language) -> Pattern {
-        Pattern::Stemmed { stem: language.stem(&word).into_owned(), word }
+        Pattern::Stemmed { stem: language.stem_of_query(&word).into_owned(), word }
+    }
+
+    /// Returns bytes with which every matching term starts.
+    pub fn fixed_start(&self) -> &[u8] {
+        match self {
+            Pattern::Exact(text) | Pattern::Prefix(text) => text,
+            Pattern::Wildcard(text) => {
+                let is_plain = |byte: &&u8| byte.is_ascii() && !b"*?\\".contains(byte);
+                &text[..text.iter().take(256).take_while(is_plain).count()]
+            }
+            _ => &[],
+        }
     }
 
     /// Returns whether a tag or word matches. `stemming` is the language of a field that is stemmed.

@@ -1,116 +1,138 @@
-//! The relevance of a document for the words of a query.
+//! Redis' formulas for the relevance of a document.
 
-use std::collections::BTreeMap;
+use super::postings::Norms;
 
-use bytes::Bytes;
-
-use super::query::ScoredTerm;
-use super::{Document, FieldKind, Schema, Values, words};
-use crate::json::{Budget, Exceeded};
-
-/// The constants of BM25, as in Redis.
-const SATURATION: f64 = 1.2;
+/// The constants of BM25. Redis has them in single precision.
+const SATURATION: f64 = 1.2_f32 as f64;
+const SATURATION_PLUS_ONE: f64 = (1.2_f32 + 1.0) as f64;
 const LENGTH_SHARE: f64 = 0.75;
-/// The work of counting a byte of text, in the unit of [`Budget::scan`].
-const TEXT_WORK: usize = 16;
 
 /// A formula for scores.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Scorer {
-    /// Okapi BM25.
+    /// `BM25STD`: Okapi BM25.
     #[default]
     Bm25,
-    /// TF-IDF, divided by the frequency of the document's most frequent word.
+    /// `BM25STD.NORM`: the same. The command divides it by the highest score among the matches.
+    Bm25Normalized,
+    /// `BM25`: Redis' earlier variant, which ignores the document's own length.
+    EarlierBm25,
+    /// `TFIDF`: divided by the frequency of the document's most frequent word.
     TfIdf,
-    /// TF-IDF, divided by the document's length.
+    /// `TFIDF.DOCNORM`: divided by the document's length.
     TfIdfByLength,
-    /// The score that the index gives to every document.
+    /// `DISMAX`: frequencies, of which a union takes the highest.
+    DisMax,
+    /// `DOCSCORE`: the score that the index gives to every document.
     Document,
 }
 
-/// Computes the scores for one query.
-pub struct Scoring<'q> {
-    /// The formula.
-    pub scorer: Scorer,
-    /// The definition of the index.
-    pub schema: &'q Schema,
-    /// The words of the query, each with the number of documents that have it.
-    pub terms: Vec<(&'q ScoredTerm, u64)>,
-    /// The number of documents in the index.
-    pub documents: u64,
-    /// The number of words in all of them.
-    pub words: u64,
+/// The score of a part of a query.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Score {
+    known: f64,
+    /// The part that must still be multiplied by BM25's factor for one occurrence. That needs the
+    /// document's length, which a tag's posting lacks and a later word's may supply.
+    unscaled: f64,
 }
 
-impl Scoring<'_> {
-    /// Returns a document's score. Without words in the query, it is the index's `SCORE`.
-    pub fn score(&self, document: &Document, budget: &mut Budget) -> Result<f64, Exceeded> {
-        if self.terms.is_empty() || self.scorer == Scorer::Document {
-            return Ok(self.schema.score);
-        }
-        let mut frequencies = vec![0.0; self.terms.len()];
-        let (mut length, mut highest) = (0.0, 0.0_f64);
-        for (number, field) in self.schema.fields.iter().enumerate() {
-            let (FieldKind::Text { weight, is_stemmed }, Values::Strings(texts), true) =
-                (&field.kind, document.values(number), field.is_indexed)
-            else {
-                continue;
-            };
-            let stemming = is_stemmed.then_some(self.schema.language);
-            for (word, count) in budget.briefly(|budget| self.count_words(texts, budget))? {
-                length += count;
-                highest = highest.max(count * weight);
-                for ((term, _), frequency) in self.terms.iter().zip(&mut frequencies) {
-                    budget.scan(8 + term.pattern.work(&word))?;
-                    if term.fields.binary_search(&number).is_ok()
-                        && term.pattern.matches(&word, stemming)
-                    {
-                        *frequency += count * weight;
-                    }
-                }
-            }
-        }
-        budget.scan(8 * (self.terms.len() + self.schema.fields.len()))?;
-        let found = self.terms.iter().zip(frequencies).filter(|(_, frequency)| *frequency > 0.0);
-        let scores = found.map(|((term, holders), frequency)| {
-            term.weight * self.term_score(*holders, frequency, length, highest)
-        });
-        let score = self.schema.score * scores.fold(0.0, |sum, score| sum + score);
-        // Extreme weights can give a NaN, which has no order.
-        Ok(if score.is_nan() { 0.0 } else { score })
+impl Score {
+    pub fn plus(self, other: Score) -> Score {
+        Score { known: self.known + other.known, unscaled: self.unscaled + other.unscaled }
     }
 
-    fn count_words(
-        &self,
-        texts: &[Bytes],
-        budget: &mut Budget,
-    ) -> Result<BTreeMap<Vec<u8>, f64>, Exceeded> {
-        let mut counts = BTreeMap::new();
-        for word in texts.iter().flat_map(|text| words(text)) {
-            budget.scan(TEXT_WORK * (word.len() + 1))?;
-            if let Some(count) = counts.get_mut(&*word) {
-                *count += 1.0;
-            } else if !self.schema.is_stop_word(&word) {
-                budget.hold(64 + word.len())?;
-                counts.insert(word.into_owned(), 1.0);
-            }
-        }
-        Ok(counts)
+    /// Returns the higher of two scores, which must be both known or both unscaled.
+    pub fn higher(self, other: Score) -> Score {
+        Score { known: self.known.max(other.known), unscaled: self.unscaled.max(other.unscaled) }
     }
 
-    /// Returns the score for one word, which `holders` documents have.
-    fn term_score(&self, holders: u64, frequency: f64, length: f64, highest: f64) -> f64 {
-        let (holders, all) = (holders.max(1) as f64, self.documents.max(holders).max(1) as f64);
-        let rarity = libm::log2(1.0 + all / holders).floor();
+    pub fn times(self, weight: f64) -> Score {
+        Score { known: self.known * weight, unscaled: self.unscaled * weight }
+    }
+}
+
+/// A scorer with the statistics of an index.
+#[derive(Clone, Copy, Debug)]
+pub struct Formula {
+    pub(super) scorer: Scorer,
+    documents: u64,
+    mean_length: f64,
+    document_score: f64,
+}
+
+impl Formula {
+    /// `length` is the sum of the lengths of all `documents`, and `document_score` the index's `SCORE`.
+    pub fn new(scorer: Scorer, documents: u64, length: u64, document_score: f64) -> Formula {
+        let scorer = if scorer == Scorer::Bm25Normalized { Scorer::Bm25 } else { scorer };
+        let mean_length = length as f64 / documents.max(1) as f64;
+        Formula { scorer, documents, mean_length, document_score }
+    }
+
+    /// Returns the inverse document frequency of a term that `holders` documents have.
+    pub fn rarity(&self, holders: u64) -> f64 {
+        let (all, holders) = (self.documents.max(holders) as f64, holders as f64);
         match self.scorer {
-            Scorer::TfIdf => rarity * frequency / highest,
-            Scorer::TfIdfByLength => rarity * frequency / length,
-            Scorer::Bm25 | Scorer::Document => {
-                let rarity = libm::log(1.0 + (all - holders + 0.5) / (holders + 0.5));
-                let mean_length = (self.words as f64 / all).max(1.0);
-                let norm = 1.0 - LENGTH_SHARE + LENGTH_SHARE * length / mean_length;
-                rarity * frequency * (SATURATION + 1.0) / (frequency + SATURATION * norm)
-            }
+            Scorer::Bm25 => libm::log(1.0 + (all - holders + 0.5) / (holders + 0.5)),
+            Scorer::DisMax => 1.0,
+            _ => libm::ilogb(1.0 + (all + 1.0) / holders.max(1.0)).into(),
         }
+    }
+
+    fn saturated(&self, frequency: f64, length: u32) -> f64 {
+        // In an index without words, every document has the mean length.
+        let ratio = if self.mean_length > 0.0 { f64::from(length) / self.mean_length } else { 1.0 };
+        let norm = 1.0 - LENGTH_SHARE + LENGTH_SHARE * ratio;
+        frequency * SATURATION_PLUS_ONE / (frequency + SATURATION * norm)
+    }
+
+    /// Returns the score of a word in a document of this length.
+    #[inline]
+    pub(super) fn of_word(&self, rarity: f64, frequency: u32, length: u32) -> Score {
+        let frequency = f64::from(frequency);
+        let factor = match self.scorer {
+            Scorer::Bm25 => self.saturated(frequency, length),
+            Scorer::EarlierBm25 => {
+                frequency / (frequency + SATURATION * (0.5 + 0.5 * self.mean_length))
+            }
+            _ => frequency,
+        };
+        Score { known: rarity * factor, unscaled: 0.0 }
+    }
+
+    /// Returns the score of a tag or another condition, which counts like a word that occurs once.
+    pub(super) fn of_condition(&self, rarity: f64) -> Score {
+        match self.scorer {
+            Scorer::Bm25 => Score { known: 0.0, unscaled: rarity },
+            _ => self.of_word(rarity, 1, 0),
+        }
+    }
+
+    /// Returns whether [`Formula::finish`] uses the document's norms.
+    pub(super) fn needs_norms(&self, score: Score) -> bool {
+        score.unscaled != 0.0 || matches!(self.scorer, Scorer::TfIdf | Scorer::TfIdfByLength)
+    }
+
+    /// Returns whether scores are divided by the distance between the words.
+    pub(super) fn needs_distance(&self) -> bool {
+        matches!(self.scorer, Scorer::EarlierBm25 | Scorer::TfIdf | Scorer::TfIdfByLength)
+    }
+
+    /// Returns a document's score from that of the whole query.
+    #[inline]
+    pub(super) fn finish(&self, score: Score, norms: Norms, distance: f64) -> f64 {
+        let known = self.document_score * score.known;
+        let score = match self.scorer {
+            Scorer::Bm25 | Scorer::Bm25Normalized if score.unscaled == 0.0 => known,
+            Scorer::Bm25 | Scorer::Bm25Normalized => {
+                known + self.document_score * score.unscaled * self.saturated(1.0, norms.length)
+            }
+            Scorer::EarlierBm25 => known / distance,
+            Scorer::TfIdf => known / f64::from(norms.highest.max(1)) / distance,
+            Scorer::TfIdfByLength => known / f64::from(norms.length.max(1)) / distance,
+            Scorer::DisMax => score.known,
+            Scorer::Document => self.document_score,
+        };
+        // Extreme weights can give a NaN, which has no order.
+        if score.is_nan() { 0.0 } else { score }
     }
 }

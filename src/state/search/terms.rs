@@ -1,45 +1,24 @@
-//! The terms under which an index lists a document, and those that a pattern looks for.
+//! The terms that have a row for each of their documents, because queries read them by ranges.
 //!
 //! ```text
-//! term:   field u16, `=`, tag or word, 0
-//!         field u16, `~`, stem, 0        only if the stem differs from the word
-//!         field u16, `#`, number u64     a number or a latitude, in an order-preserving form
+//! term:   field u16, `#`, number u64     a number or a latitude, in an order-preserving form
 //!         field u16, `-`                 the field is missing
+//!         field u16, `^`, text, 0, flag  the first string of a sortable field; the flag is 1 if
+//!                                        the text is only its start, as in `postings.rs`
 //! ```
-//!
-//! Different values can have the same term: a zero byte becomes 1, and a long value is cut and gets
-//! a hash. That is harmless, because a query tests every document that it finds.
 
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
-use xxhash_rust::xxh3::xxh3_64;
+use super::postings::kept;
+use super::{Document, Field, FieldKind, Point, Range, Schema, Values, lower_case};
 
-use super::text::words_of;
-use super::{Document, FieldKind, Pattern, Point, Range, Schema, Values, tags};
-
-/// The number of bytes that a term keeps of a tag or word.
-const KEPT_BYTES: usize = 96;
-
-const EXACT: u8 = b'=';
-const STEM: u8 = b'~';
+const ORDER: u8 = b'^';
 const NUMBER: u8 = b'#';
 const MISSING: u8 = b'-';
 
 fn start(field: usize, kind: u8) -> [u8; 3] {
     let [high, low] = (field as u16).to_be_bytes();
     [high, low, kind]
-}
-
-fn push_prefix(out: &mut Vec<u8>, text: &[u8]) {
-    out.extend(text.iter().take(KEPT_BYTES).map(|byte| (*byte).max(1)));
-}
-
-fn push_text(out: &mut Vec<u8>, text: &[u8]) {
-    push_prefix(out, text);
-    if text.len() > KEPT_BYTES {
-        push_prefix(out, &xxh3_64(text).to_be_bytes());
-    }
-    out.push(0);
 }
 
 /// Returns an integer that sorts like the number. 0 and -0 are equal.
@@ -54,52 +33,75 @@ pub struct Terms {
     bytes: Vec<u8>,
     /// The start and end of each term in `bytes`, in the order of the terms.
     spans: Vec<(usize, usize)>,
-    /// The number of words in all text fields, with repetitions and without stop words.
-    pub words: u64,
 }
 
 impl Terms {
     /// Returns the terms of those fields of a document whose numbers `is_wanted` accepts.
     pub fn of(schema: &Schema, document: &Document, is_wanted: impl Fn(usize) -> bool) -> Terms {
-        let mut terms = Terms { bytes: Vec::with_capacity(256), ..Terms::default() };
-        let fields = schema.fields.iter().enumerate();
-        for (number, field) in fields.filter(|(number, it)| it.is_indexed && is_wanted(*number)) {
-            match (&field.kind, document.values(number)) {
-                (_, Values::Missing) if field.indexes_missing => terms.add(number, MISSING, |_| ()),
-                (_, Values::Numbers(all)) => {
-                    all.iter().for_each(|it| terms.add_number(number, *it))
-                }
-                (FieldKind::Geo, Values::Strings(texts)) => {
-                    let points = texts.iter().filter_map(|text| Point::parse(text));
-                    points.for_each(|point| terms.add_number(number, point.latitude));
-                }
-                (FieldKind::Tag { .. }, Values::Strings(texts)) => {
-                    for tag in texts.iter().flat_map(|text| tags(field, text)) {
-                        terms.add(number, EXACT, |out| push_text(out, &tag));
-                    }
-                }
-                (FieldKind::Text { is_stemmed, .. }, Values::Strings(texts)) => {
-                    let words = texts.iter().flat_map(|text| words_of(field, text));
-                    for word in words.filter(|word| !schema.is_stop_word(word)) {
-                        terms.words += 1;
-                        terms.add(number, EXACT, |out| push_text(out, &word));
-                        let stem = is_stemmed.then(|| schema.language.stem(&word));
-                        if let Some(stem) = stem.filter(|stem| **stem != *word) {
-                            terms.add(number, STEM, |out| push_text(out, &stem));
-                        }
-                    }
-                }
-                _ => {}
+        let mut terms = Terms::default();
+        for (number, field) in schema.fields.iter().enumerate().filter(|it| is_wanted(it.0)) {
+            let values = document.values(number);
+            if field.is_indexed {
+                terms.add_values(number, field, values);
+            }
+            if field.is_sortable {
+                terms.add_order(number, field, values);
             }
         }
-        let Terms { bytes, spans, .. } = &mut terms;
-        spans.sort_unstable_by_key(|(start, end)| &bytes[*start..*end]);
-        spans.dedup_by_key(|(start, end)| &bytes[*start..*end]);
+        terms.sorted()
+    }
+
+    /// Returns the term that has the value by which SORTBY orders a document, if it has one.
+    pub fn of_order(number: usize, field: &Field, values: &Values) -> Terms {
+        let mut terms = Terms::default();
+        terms.add_order(number, field, values);
         terms
     }
 
-    fn add(&mut self, field: usize, kind: u8, push: impl FnOnce(&mut Vec<u8>)) {
+    /// Returns whether documents with this term of [`Terms::of_order`] may differ in their values.
+    pub fn is_cut(term: &[u8]) -> bool {
+        matches!(term, [_, _, ORDER, .., 1])
+    }
+
+    /// Adds the terms of numbers, points or a missing field.
+    pub(super) fn add_values(&mut self, number: usize, field: &Field, values: &Values) {
+        match values {
+            Values::Missing if field.indexes_missing => self.add(number, MISSING, |_| ()),
+            Values::Numbers(all) => all.iter().for_each(|it| self.add_number(number, *it)),
+            Values::Strings(texts) if field.kind == FieldKind::Geo => {
+                let points = texts.iter().filter_map(|text| Point::parse(text));
+                points.for_each(|point| self.add_number(number, point.latitude));
+            }
+            _ => {}
+        }
+    }
+
+    fn add_order(&mut self, number: usize, field: &Field, values: &Values) {
+        match values {
+            Values::Numbers(all) => all.iter().take(1).for_each(|it| self.add_number(number, *it)),
+            Values::Strings(texts) => {
+                let Some(text) = texts.first() else { return };
+                let text = if field.is_unnormalized { text[..].into() } else { lower_case(text) };
+                let start = kept(&text);
+                self.add(number, ORDER, |out| {
+                    out.extend_from_slice(start);
+                    out.extend([0, u8::from(start.len() < text.len())]);
+                });
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn sorted(mut self) -> Terms {
+        let Terms { bytes, spans } = &mut self;
+        spans.sort_unstable_by_key(|(start, end)| &bytes[*start..*end]);
+        spans.dedup_by_key(|(start, end)| &bytes[*start..*end]);
+        self
+    }
+
+    pub(super) fn add(&mut self, field: usize, kind: u8, push: impl FnOnce(&mut Vec<u8>)) {
         let first = self.bytes.len();
+        self.bytes.reserve(32);
         self.bytes.extend(start(field, kind));
         push(&mut self.bytes);
         self.spans.push((first, self.bytes.len()));
@@ -129,6 +131,7 @@ impl Terms {
         match *kind {
             MISSING => Some(rest),
             NUMBER => rest.get(8..),
+            ORDER => rest.get(memchr::memchr(0, rest)? + 2..),
             _ => rest.get(memchr::memchr(0, rest)? + 1..),
         }
     }
@@ -143,7 +146,7 @@ pub struct TermRange {
 }
 
 impl TermRange {
-    fn starting(field: usize, kind: u8, push: impl FnOnce(&mut Vec<u8>)) -> TermRange {
+    pub(super) fn starting(field: usize, kind: u8, push: impl FnOnce(&mut Vec<u8>)) -> TermRange {
         let mut first = start(field, kind).to_vec();
         push(&mut first);
         TermRange { last: first.clone(), first }
@@ -152,11 +155,6 @@ impl TermRange {
     /// Returns the term of the documents that lack a field.
     pub fn of_missing(field: usize) -> TermRange {
         TermRange::starting(field, MISSING, |_| ())
-    }
-
-    /// Returns the term of a tag or word.
-    pub fn of_text(field: usize, text: &[u8]) -> TermRange {
-        TermRange::starting(field, EXACT, |out| push_text(out, text))
     }
 
     /// Returns the terms of a range of numbers or latitudes.
@@ -175,28 +173,15 @@ impl TermRange {
         TermRange { first: term(low), last: term(high) }
     }
 
-    /// Returns the terms of all tags or words that match. Returns `None` if any term may match.
-    pub fn of_pattern(field: usize, pattern: &Pattern) -> Option<Vec<TermRange>> {
-        let starting = |text| vec![TermRange::starting(field, EXACT, |out| push_prefix(out, text))];
-        match pattern {
-            Pattern::Exact(text) => Some(vec![TermRange::of_text(field, text)]),
-            Pattern::Stemmed { word, stem } => {
-                let inflected = TermRange::starting(field, STEM, |out| push_text(out, stem));
-                let mut ranges = vec![
-                    TermRange::of_text(field, word),
-                    TermRange::of_text(field, stem),
-                    inflected,
-                ];
-                ranges.dedup();
-                Some(ranges)
-            }
-            Pattern::Prefix(prefix) => Some(starting(prefix)),
-            Pattern::Wildcard(text) => {
-                let is_plain = |byte: &&u8| byte.is_ascii() && !b"*?\\".contains(byte);
-                let plain = text.iter().take(KEPT_BYTES).take_while(is_plain).count();
-                (plain > 0).then(|| starting(&text[..plain]))
-            }
-            Pattern::Suffix(_) | Pattern::Infix(_) | Pattern::Fuzzy(..) => None,
-        }
+    /// Returns the terms that order the documents by a field, which start with 3 bytes and a value.
+    /// Only an index with posting lists has them for all sortable fields.
+    pub fn of_order(number: usize, field: &Field, has_lists: bool) -> Option<TermRange> {
+        let is_sortable = field.is_sortable && has_lists;
+        let kind = match field.kind {
+            FieldKind::Numeric => (field.is_indexed || is_sortable).then_some(NUMBER),
+            FieldKind::Vector(_) => None,
+            _ => is_sortable.then_some(ORDER),
+        };
+        Some(TermRange::starting(number, kind?, |_| ()))
     }
 }

@@ -85,7 +85,7 @@ fn a_phrase_counts_the_words_between_its_own() {
         ("dog cat", 9, false, false),
     ] {
         let words = phrase.split(' ').map(|word| Pattern::Exact(word.into())).collect();
-        let filter = Filter::Phrase { fields: vec![0], words, slop, in_order };
+        let filter = Filter::Phrase { fields: vec![0], words, weights: Vec::new(), slop, in_order };
         let matcher = Matcher { schema: &schema, document: &document, probe: Free };
         assert_eq!(matcher.matches(&filter), Ok(expected), "{filter:?}");
     }

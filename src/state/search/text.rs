@@ -1,8 +1,11 @@
 //! Splits text into words and tags, and finds the stems of words.
 
 use std::borrow::Cow;
+use std::cell::RefCell;
 
-use super::{Field, FieldKind, Language};
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::{Field, FieldKind, Language, Schema};
 
 /// Returns `text` in lower case. If it is not UTF-8, only its ASCII letters change.
 pub fn lower_case(text: &[u8]) -> Cow<'_, [u8]> {
@@ -72,16 +75,55 @@ pub fn tags<'t>(field: &Field, text: &'t [u8]) -> impl Iterator<Item = Cow<'t, [
 /// A longer word is its own stem. The stemmers need more than linear time.
 const STEMMED_BYTES_MAX: usize = 64;
 
+const RECENT_STEMS_MAX: usize = 4096;
+
+/// A word and its [`Language::other_stem`].
+type KnownStem = (Language, Vec<u8>, Option<Vec<u8>>);
+
+thread_local! {
+    /// Finding a stem takes thousands of instructions, and most words of a text are common ones.
+    static RECENT_STEMS: RefCell<Vec<Option<KnownStem>>> = const { RefCell::new(Vec::new()) };
+}
+
+impl Schema {
+    /// Returns whether the field with this number is a text field without `NOSTEM`.
+    pub(super) fn is_stemmed(&self, field: usize) -> bool {
+        let kind = self.fields.get(field).map(|field| &field.kind);
+        matches!(kind, Some(FieldKind::Text { is_stemmed: true, .. }))
+    }
+}
+
 impl Language {
     /// Returns the stem of a word in lower case. It starts with the same byte as the word.
     pub(super) fn stem(self, word: &[u8]) -> Cow<'_, [u8]> {
-        // Redis does not stem shorter words either.
-        let has_stem = (4..=STEMMED_BYTES_MAX).contains(&word.len());
+        // Redis does not stem the shorter words of documents either.
+        if word.len() < 4 { word.into() } else { self.stem_of_query(word) }
+    }
+
+    /// Like [`Language::stem`], for a word of any length.
+    pub(super) fn stem_of_query(self, word: &[u8]) -> Cow<'_, [u8]> {
+        let has_stem = word.len() <= STEMMED_BYTES_MAX;
         let Some(Ok(text)) = has_stem.then(|| str::from_utf8(word)) else { return word.into() };
         match rust_stemmers::Stemmer::create(self.algorithm()).stem(text) {
             Cow::Owned(stem) if stem.as_bytes().first() == word.first() => stem.into_bytes().into(),
             _ => word.into(),
         }
+    }
+
+    /// Returns the result of [`Language::stem`] if it differs from the word.
+    pub(super) fn other_stem(self, word: &[u8]) -> Option<Vec<u8>> {
+        // The English stemmer changes only letters at the end.
+        let is_number = self == Language::English && word.last().is_some_and(u8::is_ascii_digit);
+        if is_number || word.len() > STEMMED_BYTES_MAX {
+            return None;
+        }
+        RECENT_STEMS.with_borrow_mut(|recent| {
+            recent.resize(RECENT_STEMS_MAX, None);
+            let slot = &mut recent[xxh3_64(word) as usize % RECENT_STEMS_MAX];
+            slot.take_if(|(language, known, _)| *language != self || known != word);
+            let stem = || Some(self.stem(word)).filter(|stem| **stem != *word).map(Cow::into_owned);
+            slot.get_or_insert_with(|| (self, word.to_vec(), stem())).2.clone()
+        })
     }
 
     /// Returns whether `stem` is the stem of `word`.

@@ -13,12 +13,18 @@ pub struct Top<T> {
     count: usize,
     /// Each item, and the memory that it was charged.
     items: Vec<(T, usize)>,
+    cutoff: Option<T>,
 }
 
 impl<T> Top<T> {
     /// Starts without items.
     pub fn new(count: usize) -> Top<T> {
-        Top { count, items: Vec::new() }
+        Top { count, items: Vec::new(), cutoff: None }
+    }
+
+    /// Returns an item that has been dropped. No item that follows it in the order needs to be added.
+    pub fn cutoff(&self) -> Option<&T> {
+        self.cutoff.as_ref()
     }
 
     /// Adds an item that takes `bytes` of memory.
@@ -34,7 +40,10 @@ impl<T> Top<T> {
         self.items.push((item, bytes));
         if self.items.len() / 2 > self.count {
             self.items.select_nth_unstable_by(self.count, |one, other| order(&one.0, &other.0));
-            self.items.drain(self.count..).for_each(|(_, bytes)| budget.release(bytes));
+            for (item, bytes) in self.items.drain(self.count..).rev() {
+                budget.release(bytes);
+                self.cutoff = Some(item);
+            }
         }
         Ok(())
     }

@@ -125,6 +125,56 @@ impl Vectors {
         squares.len()
     }
 
+    /// Returns how many vectors fit into the list's memory.
+    pub fn capacity(&self) -> usize {
+        self.squares.capacity()
+    }
+
+    /// Makes room for `count` more vectors. A full list grows by an eighth, instead of doubling.
+    pub fn reserve(&mut self, count: usize) {
+        if self.squares.len() + count > self.capacity() {
+            let count = count.max(self.squares.len() / 8);
+            self.squares.reserve_exact(count);
+            match &mut self.elements {
+                Elements::Single(all) => all.reserve_exact(count * self.dimensions),
+                Elements::Double(all) => all.reserve_exact(count * self.dimensions),
+            }
+        }
+    }
+
+    /// Replaces the vectors from position `first` on by as many stored ones.
+    pub fn overwrite(&mut self, first: usize, stored: &[u8]) {
+        let (mut new, start) = (self.select(std::iter::empty()), first * self.dimensions);
+        let count = new.extend(stored);
+        self.squares[first..first + count].copy_from_slice(&new.squares);
+        match (&mut self.elements, &new.elements) {
+            (Elements::Single(all), Elements::Single(new)) => {
+                all[start..][..new.len()].copy_from_slice(new)
+            }
+            (Elements::Double(all), Elements::Double(new)) => {
+                all[start..][..new.len()].copy_from_slice(new)
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns a list of the vectors at these positions.
+    pub fn select(&self, positions: impl Iterator<Item = Range<usize>> + Clone) -> Vectors {
+        fn parts<T: Copy>(
+            all: &[T],
+            width: usize,
+            positions: impl Iterator<Item = Range<usize>>,
+        ) -> Vec<T> {
+            positions.map(|it| &all[it.start * width..it.end * width]).collect::<Vec<_>>().concat()
+        }
+        let (dimensions, squares) = (self.dimensions, parts(&self.squares, 1, positions.clone()));
+        let elements = match &self.elements {
+            Elements::Single(all) => Elements::Single(parts(all, dimensions, positions)),
+            Elements::Double(all) => Elements::Double(parts(all, dimensions, positions)),
+        };
+        Vectors { dimensions, elements, squares }
+    }
+
     /// Returns the positions of all vectors.
     pub fn positions(&self) -> Range<usize> {
         0..self.squares.len()

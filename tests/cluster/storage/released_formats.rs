@@ -171,6 +171,34 @@ fn data_of_cluster_version_3_keeps_its_documents_indexes_and_limit_through_the_r
 }
 
 #[test]
+fn the_indexes_of_cluster_version_3_are_converted_and_keep_their_answers() {
+    let cluster = open(VERSION_3, "sled");
+    wait_for_version(&cluster, 0, 3);
+    let ask =
+        |line: &str| cluster.redis_cli(cluster.master(), &line.split(' ').collect::<Vec<_>>());
+    let answers = || {
+        let queries = ["foxes|dog", "run*", "@tags:{red}", "@price:[0\t20]", "\"quick\tfox\""];
+        queries.map(|query| ask(&format!("ft.search documents {query} nocontent withscores")))
+    };
+    // The newest index is converted last, and then has a further row for each sortable value.
+    assert_eq!(ask("ft.create last prefix 1 user: schema name tag sortable"), "OK");
+    let before = answers();
+    assert!(
+        before.iter().zip(["3", "1", "2", "2", "1"]).all(|(it, total)| it.starts_with(total)),
+        "{before:?}"
+    );
+    assert!(ask("ft.info last").contains("num_records\n2\n"));
+    assert_eq!(ask("ak.upgrade"), CLUSTER_VERSION.to_string());
+    eventually("the conversion", || {
+        let is_converted = ask("ft.info last").contains("num_records\n4\n");
+        assert_eq!(answers(), before);
+        is_converted.then_some(())
+    });
+    assert_eq!(ask("json.del doc:1"), "1");
+    assert_eq!(ask("ft.search documents fox nocontent"), "1\ndoc:2");
+}
+
+#[test]
 fn a_cluster_of_version_1_is_raised_by_command_or_after_the_configured_time() {
     let mut cluster = start(unpack(VERSION_1), "fjall", "upgrade_after = \"never\"");
     let ask =

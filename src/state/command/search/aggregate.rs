@@ -7,17 +7,38 @@ use super::arguments::Arguments;
 use super::bounds::bounded;
 use super::cursors;
 use super::fields::{Naming, row};
+use super::hits::Demand;
 use super::plan::{Call, Input, Plan};
-use super::request::Search;
+use super::request::{Property, Search};
 use super::results::Results;
 use crate::command::context::ReadContext;
 use crate::command::outcome::{Failure, Outcome};
 use crate::json::Budget;
 use crate::keyspace::Metering;
-use crate::search::aggregate::{Pipeline, Row, Value};
+use crate::search::aggregate::{Pipeline, Row, Step, Value};
+
+/// Returns the matches that can pass the first limit of a plan, and whether the count in the reply
+/// includes those that this limit leaves out.
+fn demand(plan: &Plan) -> (Demand, bool) {
+    let at = plan.steps.iter().take_while(|step| matches!(step, Step::Apply(..))).count();
+    let Some(Step::Arrange { keys, offset, count }) = plan.steps.get(at) else {
+        return (Demand::ALL, false);
+    };
+    let order = match keys[..] {
+        [] => None,
+        [(column, is_descending)] if at == 0 => match plan.inputs.get(column) {
+            Some(Input::Property(Property::Field(field))) => Some((*field, is_descending)),
+            _ => return (Demand::ALL, false),
+        },
+        _ => return (Demand::ALL, false),
+    };
+    let is_last =
+        plan.steps[at + 1..].iter().all(|it| matches!(it, Step::Apply(..) | Step::Filter(_)));
+    (Demand { count: offset.saturating_add(*count), order }, is_last)
+}
 
 pub(super) fn aggregate(context: &ReadContext, args: &[Bytes]) -> Outcome {
-    let call = Call::parse(Arguments(&args[3..]))?;
+    let call = Call::parse(Arguments(&args[3..]), context.rules())?;
     bounded(context, call.request.timeout, |budget| run(context, args, &call, budget))
 }
 
@@ -31,13 +52,12 @@ fn run(context: &ReadContext, args: &[Bytes], call: &Call, budget: &mut Budget) 
     let keep = |pager, rows: Vec<Row>| {
         rows.into_iter().try_for_each(|row| cursors::keep(pager, &naming.fields(row)))
     };
-    view.briefly(|| {
-        search.each_hit(|hit| {
+    let (demand, counts_skipped) = demand(&plan);
+    let skipped = view.briefly(|| {
+        search.each_hit_in(demand, scoring.as_ref(), |hit| {
             let known = |input: &Input, budget: &mut Budget| match (input, &scoring) {
                 (Input::Property(it) | Input::TagOrBoolean(it, _), _) => search.value(hit, *it),
-                (Input::Score, Some(scoring)) => {
-                    Ok(Value::number(scoring.score(&hit.found.document, budget)?))
-                }
+                (Input::Score, Some(scoring)) => Ok(Value::number(scoring.score(hit, budget)?)),
                 _ => Ok::<_, Failure>(Value::Missing),
             };
             let row = view.briefly(|| row(view, &plan.inputs, &hit.found.key, known, budget))?;
@@ -46,6 +66,7 @@ fn run(context: &ReadContext, args: &[Bytes], call: &Call, budget: &mut Budget) 
         })
     })?;
     let (total, rows) = pipeline.finish(budget)?;
+    let total = if counts_skipped { total + skipped } else { total };
     if let Some((options, pager)) = cursor {
         keep(pager, rows)?;
         return options.open(pager, &search.index, total);

@@ -1,9 +1,5 @@
-//! FT.SEARCH.
-//!
-//! One pass over the matches counts them and keeps the best. Only the keys of the requested page
-//! are read.
+//! FT.SEARCH. Only the keys of the requested page are read.
 
-use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{self, Excluded, Included};
 
@@ -14,16 +10,16 @@ use super::arguments::{
 };
 use super::bounds::bounded;
 use super::documents::{Form, Loaded, Selector, Spelling};
-use super::request::{self, Property, Request, Search, not_in_schema, repeated};
+use super::page::{Candidate, Selection, select};
+use super::request::{self, Request, Search, not_in_schema, repeated};
 use super::results::Results;
 use crate::command::context::ReadContext;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::shown;
 use crate::json::Budget;
-use crate::keyspace::Metering;
+use crate::keyspace::{Metering, Rules};
 use crate::search::aggregate::{Edition, Value, parse_number};
 use crate::search::query::{Circle, Dialect};
-use crate::search::top::Top;
 
 const LACKING_OPTIONS: &[&str] = &[
     "EXPANDER",
@@ -59,8 +55,8 @@ fn bound(args: &mut Arguments, which: &str) -> Result<Bound<f64>, Failure> {
     bound.ok_or_else(|| invalid(format!("Bad {which} range: {}", shown(text))))
 }
 
-fn parse(mut args: Arguments) -> Result<Call, Failure> {
-    let mut call = Call { count: 10, ..Call::default() };
+fn parse(mut args: Arguments, rules: &Rules) -> Result<Call, Failure> {
+    let mut call = Call { request: Request::new(rules), count: 10, ..Call::default() };
     while let [next, ..] = args.0 {
         let options = &mut call.request.options;
         if args.accept("NOCONTENT") {
@@ -98,17 +94,6 @@ fn parse(mut args: Arguments) -> Result<Call, Failure> {
     Ok(call)
 }
 
-/// A document that may be on the requested page.
-struct Candidate {
-    key: Bytes,
-    /// The value of SORTBY, or the score if that decides the order.
-    rank: Value,
-    /// The position among the matches, which orders equal ranks.
-    position: usize,
-    score: f64,
-    distances: Vec<Value>,
-}
-
 /// Returns the number of matches, and those of the requested page.
 fn page(
     search: &Search,
@@ -123,40 +108,9 @@ fn page(
     if call.keys.is_some() && query.nearest.is_some() {
         return Err(unsupported("INKEYS with KNN"));
     }
-    let by_score = sort_by.is_none() && query.nearest.is_none() && !query.terms.is_empty();
-    let needs_scores = call.count > 0 && (by_score || call.with_scores);
-    let scoring = needs_scores.then(|| search.scoring()).transpose()?;
-    let order = |one: &Candidate, other: &Candidate| -> Ordering {
-        let by_rank = one.rank.sort_order(&other.rank, call.is_descending || by_score);
-        by_rank.then(one.position.cmp(&other.position))
-    };
-    let end = call.offset.saturating_add(call.count);
-    let is_ranked = end > 0 && (by_score || sort_by.is_some());
-    let (mut total, mut top) = (0, Top::new(end));
-    search.each_hit(|hit| {
-        if call.keys.as_ref().is_some_and(|keys| !keys.contains(&hit.found.key)) {
-            return Ok(());
-        }
-        total += 1;
-        if total > end && !is_ranked {
-            return Ok(());
-        }
-        let score = scoring.as_ref().map(|scoring| scoring.score(&hit.found.document, budget));
-        let score = score.unwrap_or(Ok(0.0))?;
-        let rank = match sort_by {
-            Some(property) => search.value(hit, property)?,
-            None if by_score => Value::number(score),
-            None => Value::Missing,
-        };
-        let distances = (0..query.distances.len()).map(Property::Distance);
-        let distances = distances.map(|it| search.value(hit, it)).collect::<Result<Vec<_>, _>>()?;
-        let key = hit.found.key.clone();
-        let bytes = size_of::<Candidate>() + key.len() + rank.bytes() + size_of_val(&*distances);
-        let candidate = Candidate { key, rank, position: total, score, distances };
-        top.push(candidate, bytes, order, budget).map_err(Failure::from)
-    })?;
-    let sorted = top.into_sorted(order, budget)?;
-    Ok((total, sorted.skip(call.offset).collect()))
+    let Call { is_descending, offset, count, with_scores, .. } = *call;
+    let keys = call.keys.as_ref();
+    select(search, &Selection { sort_by, is_descending, keys, offset, count, with_scores }, budget)
 }
 
 /// Returns the keys and scores of the `count` best matches, for FT.HYBRID.
@@ -237,7 +191,7 @@ fn content(
 }
 
 pub(super) fn search(context: &ReadContext, args: &[Bytes]) -> Outcome {
-    let call = parse(Arguments(&args[3..]))?;
+    let call = parse(Arguments(&args[3..]), context.rules())?;
     bounded(context, call.request.timeout, |budget| run(context, args, &call, budget))
 }
 

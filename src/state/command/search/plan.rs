@@ -16,6 +16,7 @@ use crate::command::limits::limit_error;
 use crate::command::outcome::Failure;
 use crate::command::parse::{is, shown};
 use crate::json::Budget;
+use crate::keyspace::Rules;
 use crate::search::aggregate::{Edition, Expression, Reducer, Step};
 use crate::search::query::{Dialect, Parameters, QueryError};
 use crate::search::{FieldKind, Source};
@@ -52,8 +53,8 @@ pub(super) struct Call<'a> {
 }
 
 impl<'a> Call<'a> {
-    pub(super) fn parse(mut args: Arguments<'a>) -> Result<Call<'a>, Failure> {
-        let mut call = Call::default();
+    pub(super) fn parse(mut args: Arguments<'a>, rules: &Rules) -> Result<Call<'a>, Failure> {
+        let mut call = Call { request: Request::new(rules), ..Call::default() };
         while let [next, ..] = args.0 {
             if args.accept("ADDSCORES") {
                 call.adds_scores = true;

@@ -1,4 +1,4 @@
-//! What FT.SEARCH and FT.AGGREGATE share: the options of a query, and finding its documents.
+//! What FT.SEARCH and FT.AGGREGATE share: the options of a query, and its properties.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -13,23 +13,24 @@ use crate::command::outcome::Failure;
 use crate::command::parse::{integer, shown};
 use crate::command::spec::access::READ;
 use crate::json::Budget;
-use crate::keyspace::{Index, Match, View};
+use crate::keyspace::{Index, Match, Rules, View};
 use crate::search::aggregate::{Edition, Value};
 use crate::search::query::{self, Dialect, Options, Query, QueryError};
-use crate::search::scoring::{Scorer, Scoring};
-use crate::search::{Pattern, Values, lower_case};
+use crate::search::scoring::Scorer;
+use crate::search::{Values, lower_case};
 
 /// The work of parsing one byte of a query, in the unit of [`Budget::scan`].
 pub(super) const PARSE_WORK: usize = 32;
-/// A score treats a word that more documents have as if this many had it. Counting them all would
-/// make a selective query slower as the index grows.
-const HOLDERS_MAX: u64 = 1000;
 
-const SCORERS: [(&str, Scorer); 4] = [
+/// Cluster version 3 has only the first four.
+const SCORERS: [(&str, Scorer); 7] = [
     ("BM25STD", Scorer::Bm25),
     ("TFIDF", Scorer::TfIdf),
     ("TFIDF.DOCNORM", Scorer::TfIdfByLength),
     ("DOCSCORE", Scorer::Document),
+    ("BM25STD.NORM", Scorer::Bm25Normalized),
+    ("BM25", Scorer::EarlierBm25),
+    ("DISMAX", Scorer::DisMax),
 ];
 
 impl From<QueryError> for Failure {
@@ -48,10 +49,15 @@ impl From<QueryError> for Failure {
 pub(super) struct Request {
     pub(super) options: Options,
     pub(super) timeout: Option<Duration>,
-    scorer: Scorer,
+    scorer: Option<Scorer>,
+    is_version_3: bool,
 }
 
 impl Request {
+    pub(super) fn new(rules: &Rules) -> Request {
+        Request { is_version_3: !rules.has_posting_lists, ..Request::default() }
+    }
+
     /// Consumes an option. Returns false if the next argument is none.
     pub(super) fn option(&mut self, args: &mut Arguments) -> Result<bool, Failure> {
         let options = &mut self.options;
@@ -81,7 +87,8 @@ impl Request {
         } else if args.accept("SCORER") {
             let name = args.value("SCORER")?;
             let lacking = || unsupported(format!("the SCORER {}", shown(name)));
-            self.scorer = definition::named(&SCORERS, name).ok_or_else(lacking)?;
+            let known = if self.is_version_3 { &SCORERS[..4] } else { &SCORERS };
+            self.scorer = Some(definition::named(known, name).ok_or_else(lacking)?);
         } else if args.accept("TIMEOUT") {
             let ms = args.count("TIMEOUT");
             let ms = ms.map_err(|_| invalid("TIMEOUT requires a non negative integer"))?;
@@ -143,7 +150,9 @@ pub(super) enum Property {
 pub(super) struct Hit<'m> {
     pub(super) found: &'m Match,
     /// The distance by which a `KNN` clause has selected the document.
-    distance: Option<f64>,
+    pub(super) distance: Option<f64>,
+    /// The score, if it was computed while the document was found.
+    pub(super) score: Option<f64>,
 }
 
 /// A query and its index, on one view.
@@ -151,7 +160,7 @@ pub(super) struct Search<'v, 'a> {
     pub(super) view: &'v View<'a>,
     pub(super) index: Rc<Index>,
     pub(super) query: Query,
-    scorer: Scorer,
+    pub(super) scorer: Option<Scorer>,
 }
 
 impl<'v, 'a> Search<'v, 'a> {
@@ -167,7 +176,8 @@ impl<'v, 'a> Search<'v, 'a> {
         let index = rights::open((view, context.caller()), args, &args[1], READ)?;
         let index = index.ok_or_else(missing)?;
         budget.scan(PARSE_WORK * (args[2].len() + args.len()))?;
-        let query = query::parse(&args[2], &index.schema, &request.options, budget)?;
+        let parse = if request.is_version_3 { query::parse_version_3 } else { query::parse };
+        let query = parse(&args[2], &index.schema, &request.options, budget)?;
         Ok(Search { view, index, query, scorer: request.scorer })
     }
 
@@ -226,47 +236,5 @@ impl<'v, 'a> Search<'v, 'a> {
             }
         };
         Ok(value.unwrap_or(Value::Missing))
-    }
-
-    /// Reads the statistics that scores need.
-    pub(super) fn scoring(&self) -> Result<Scoring<'_>, Failure> {
-        let (scorer, schema) = (self.scorer, &self.index.schema);
-        let mut scoring = Scoring { scorer, schema, terms: Vec::new(), documents: 0, words: 0 };
-        if self.query.terms.is_empty() || scorer == Scorer::Document {
-            return Ok(scoring);
-        }
-        let statistics = self.view.index_statistics(&self.index)?;
-        (scoring.documents, scoring.words) = (statistics.documents, statistics.words);
-        for term in &self.query.terms {
-            let holders = match &term.pattern {
-                Pattern::Exact(word) | Pattern::Stemmed { word, .. } => {
-                    self.view.count_word(&self.index, &term.fields, word, HOLDERS_MAX)?
-                }
-                _ => 1,
-            };
-            scoring.terms.push((term, holders));
-        }
-        Ok(scoring)
-    }
-
-    /// Visits the matching documents: by distance if the query has a `KNN` clause, or else by key.
-    pub(super) fn each_hit(
-        &self,
-        mut visit: impl FnMut(&Hit) -> Result<(), Failure>,
-    ) -> Result<(), Failure> {
-        let (index, filter) = (&self.index, &self.query.filter);
-        if let Some((count, at)) = self.query.nearest {
-            let query::Distance { field, vector, .. } = &self.query.distances[at];
-            let nearest = self.view.nearest(index, *field, vector, count, filter)?;
-            return nearest.iter().try_for_each(|(found, distance)| {
-                visit(&Hit { found, distance: Some(*distance) })
-            });
-        }
-        let mut outcome = Ok(());
-        self.view.matches(index, filter, &mut |found| {
-            outcome = visit(&Hit { found, distance: None });
-            Ok(outcome.is_ok())
-        })?;
-        outcome
     }
 }

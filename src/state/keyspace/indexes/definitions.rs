@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::directory::{Listed, encode};
 use super::layout::{Counts, IndexSpace};
 use super::{Indexer, vector_cache};
-use crate::keyspace::{Keyspace, Metering, ReadError};
+use crate::keyspace::{IndexState, Keyspace, Metering, ReadError};
 use crate::search::{Field, Filter, Schema, SchemaError};
 use crate::store::{RowsMut, StoreError};
 
@@ -52,6 +52,7 @@ fn disjoint(prefixes: &[Bytes]) -> Vec<Bytes> {
 
 /// Checks the limits on the list of indexes.
 fn check_directory(all: &[Listed]) -> Result<(), IndexError> {
+    let all: Vec<&Listed> = all.iter().filter(|listed| !listed.is_replaced).collect();
     if all.len() > INDEXES_MAX {
         return Err(IndexError::Limit("a cluster may have at most 1024 indexes"));
     }
@@ -98,9 +99,14 @@ impl Indexer<'_, '_> {
             source: schema.source,
             prefixes: disjoint(&schema.prefixes),
             is_filling: true,
+            has_lists: self.rules.has_posting_lists,
+            is_replaced: false,
             opened: OnceCell::new(),
         });
-        self.build_index(all.len() - 1, all, &schema)
+        match self.check(&all, &schema) {
+            Ok(()) => self.build_index(all.len() - 1, all, &schema).map(Ok),
+            Err(error) => Ok(Err(error)),
+        }
     }
 
     /// Adds fields to an index, which is then filled again.
@@ -111,37 +117,87 @@ impl Indexer<'_, '_> {
         let old = self.indexes.directory.all()[position].open(&*self.rows.unmetered)?;
         let (mut all, mut schema) = (self.listed_indexes(), old.schema.clone());
         schema.fields.extend(fields);
-        (all[position].space, all[position].is_filling) = (IndexSpace(self.meta.next_space), true);
-        Ok(self.build_index(position, all, &schema)?.map(|()| self.retire_index(old.space)))
+        let unused = self.replace_listed(&mut all, position);
+        if let Err(error) = self.check(&all, &schema) {
+            return Ok(Err(error));
+        }
+        self.build_index(position, all, &schema)?;
+        unused.into_iter().for_each(|space| self.retire_index(space));
+        Ok(Ok(()))
+    }
+
+    /// Makes clock entries convert the indexes, after a raise to a version with posting lists.
+    pub(in crate::keyspace) fn begin_conversions(&mut self) {
+        self.indexes.is_raised = true;
+        if self.indexes.directory.all().iter().any(|listed| !listed.has_lists) {
+            self.meta.indexes = IndexState::Filling;
+        }
+    }
+
+    /// Starts to build posting lists for the complete index at this position in the directory.
+    pub(super) fn convert_index(&mut self, position: usize) -> Result<(), StoreError> {
+        let old = self.indexes.directory.all()[position].open(&*self.rows.unmetered)?;
+        let mut all = self.listed_indexes();
+        self.replace_listed(&mut all, position);
+        self.build_index(position, all, &old.schema)
+    }
+
+    /// Gives the index at `position` the next unused space. Its present rows stay in the list to
+    /// answer queries, or else their space is returned.
+    fn replace_listed(&self, all: &mut Vec<Listed>, position: usize) -> Option<IndexSpace> {
+        let (has_lists, space) = (self.rules.has_posting_lists, IndexSpace(self.meta.next_space));
+        let new = Listed { space, is_filling: true, has_lists, ..all[position].clone() };
+        let old = std::mem::replace(&mut all[position], new);
+        if old.is_filling || !has_lists {
+            return Some(old.space);
+        }
+        all.push(Listed { is_replaced: true, aliases: Vec::new(), ..old });
+        None
+    }
+
+    /// Checks the limits on a definition, and on the directory `all` that lists it.
+    fn check(&self, all: &[Listed], schema: &Schema) -> Result<(), IndexError> {
+        let bytes = encode(schema).len();
+        self.rows.meter.spend(bytes as u64 / 64);
+        if bytes > DEFINITION_BYTES_MAX {
+            return Err(IndexError::Limit("the definition of an index may have at most 256 KiB"));
+        }
+        schema.validate().map_err(IndexError::Schema)?;
+        check_directory(all)
     }
 
     /// Stores the directory `all`, in which the index at `position` has the next unused space.
-    fn build_index(&mut self, position: usize, all: Vec<Listed>, schema: &Schema) -> Changed {
-        let definition = encode(schema);
-        self.rows.meter.spend(definition.len() as u64 / 64);
-        let checked = match definition.len() > DEFINITION_BYTES_MAX {
-            true => Err(IndexError::Limit("the definition of an index may have at most 256 KiB")),
-            false => schema.validate().map_err(IndexError::Schema),
-        };
-        if let Err(error) = checked.and_then(|()| check_directory(&all)) {
-            return Ok(Err(error));
-        }
-        let cursor = self.first_cursor(&all[position].prefixes)?;
+    fn build_index(
+        &mut self,
+        position: usize,
+        all: Vec<Listed>,
+        schema: &Schema,
+    ) -> Result<(), StoreError> {
+        let cursor = self.first_cursor(&all[position])?;
         let space = IndexSpace(self.meta.take_space());
-        self.rows.put(&space.schema_row(), definition);
+        self.rows.put(&space.schema_row(), encode(schema));
         self.rows.put(&space.counts_row(), Counts::default().encode());
         self.rows.put(&space.cursor_row(), encode(&cursor));
         self.store_directory(all);
         *self.changes += 1;
-        self.fill_some(position).map(Ok)
+        self.fill_some(position)
     }
 
     /// Drops the index at this position in the directory.
     fn drop_at(&mut self, position: usize) {
         let mut all = self.listed_indexes();
-        self.retire_index(all.remove(position).space);
+        let dropped = all.remove(position);
+        self.retire_index(dropped.space);
+        self.drop_predecessor(&mut all, &dropped);
         self.store_directory(all);
         *self.changes += 1;
+    }
+
+    /// Removes the former rows of an index, if it has any, and their entry in `all`.
+    pub(super) fn drop_predecessor(&mut self, all: &mut Vec<Listed>, index: &Listed) {
+        for replaced in all.extract_if(.., |listed| listed.precedes(index)) {
+            self.retire_index(replaced.space);
+        }
     }
 
     /// Drops the indexes of a database that is being flushed.

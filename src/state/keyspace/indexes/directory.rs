@@ -2,7 +2,8 @@
 //!
 //! ```text
 //! row:    space 0, tag `J`; absent while there are no indexes
-//! value:  format u8 = 1, then the list of `Listed` in postcard's encoding
+//! value:  format u8 = 1, then the list of `Listed` in postcard's encoding, then unless all
+//!         are 0, a byte of flags for each: 1 it has posting lists, 2 it is being replaced
 //! ```
 //!
 //! The format of the metadata row says whether this row exists, so a cluster without indexes never
@@ -24,6 +25,8 @@ use crate::store::{Rows, RowsMut, StoreError};
 
 const ROW: [u8; 5] = [0, 0, 0, 0, b'J'];
 const FORMAT: u8 = 1;
+const HAS_LISTS: u8 = 1;
+const IS_REPLACED: u8 = 2;
 /// This many bytes of a definition count as one step when they are decoded.
 const DECODED_BYTES_PER_STEP: usize = 256;
 /// The bytes of changed index rows at which background work stops. It has no budget, and one key can
@@ -38,7 +41,7 @@ pub enum IndexState {
     None,
     /// All of them are complete.
     Complete,
-    /// Clock entries are filling at least one.
+    /// Clock entries are filling at least one, or have one to convert.
     Filling,
 }
 
@@ -55,11 +58,20 @@ pub struct Index {
     /// See [`Listed::prefixes`].
     pub(super) prefixes: Vec<Bytes>,
     pub(super) is_filling: bool,
+    /// See [`Listed::has_lists`].
+    pub(super) has_lists: bool,
+    /// The complete index that this one will replace once it is filled. Only a view sets it.
+    predecessor: Option<Box<Index>>,
     /// The result of [`Schema::paths`].
     pub(super) paths: Vec<Path>,
 }
 
 impl Index {
+    /// Returns the index whose rows queries read. Its fields are the first ones of this index.
+    pub(super) fn serving(&self) -> &Index {
+        self.predecessor.as_deref().unwrap_or(self)
+    }
+
     /// Returns the type of the documents' keys.
     pub(super) fn kind(&self) -> Type {
         kind_of(self.schema.source)
@@ -93,18 +105,31 @@ pub(super) struct Listed {
     /// The prefixes in byte order, without those that start with another one.
     pub prefixes: Vec<Bytes>,
     pub is_filling: bool,
-    /// The definition and its encoded size, once they have been read.
+    /// Whether words and tags are in posting lists. Cluster version 3 writes a row for each posting.
     #[serde(skip)]
-    pub opened: OnceCell<(Rc<Index>, usize)>,
+    pub has_lists: bool,
+    /// Whether these are the former rows of the index with the same name, which is being filled.
+    /// Writes keep them up to date until then, and no command can name them.
+    #[serde(skip)]
+    pub is_replaced: bool,
+    /// The definition, once it has been read.
+    #[serde(skip)]
+    pub opened: OnceCell<Rc<Index>>,
 }
 
 impl Listed {
     /// Returns the index with its definition. Nothing may be charged for reading it, because only
     /// the first use in a log entry reads.
     pub fn open(&self, rows: &dyn Rows) -> Result<Rc<Index>, StoreError> {
-        if let Some((index, _)) = self.opened.get() {
+        if let Some(index) = self.opened.get() {
             return Ok(index.clone());
         }
+        let (index, _) = self.read(rows)?;
+        Ok(self.opened.get_or_init(|| Rc::new(index)).clone())
+    }
+
+    /// Returns the index, and the size of its encoded definition.
+    fn read(&self, rows: &dyn Rows) -> Result<(Index, usize), StoreError> {
         let row = rows.get(&self.space.schema_row())?.ok_or_else(damaged)?;
         let schema: Schema = decode(&row)?;
         let index = Index {
@@ -115,13 +140,39 @@ impl Listed {
             space: self.space,
             prefixes: self.prefixes.clone(),
             is_filling: self.is_filling,
+            has_lists: self.has_lists,
+            predecessor: None,
         };
-        Ok(self.opened.get_or_init(|| (Rc::new(index), row.len())).0.clone())
+        Ok((index, row.len()))
     }
 
     pub fn has_name(&self, name: &[u8]) -> bool {
-        self.name == name || self.aliases.iter().any(|alias| alias == name)
+        !self.is_replaced && (self.name == name || self.aliases.iter().any(|alias| alias == name))
     }
+
+    /// Returns whether these are the former rows of `other`.
+    pub fn precedes(&self, other: &Listed) -> bool {
+        self.is_replaced && self.database_space == other.database_space && self.name == other.name
+    }
+}
+
+fn encode_list(all: &[Listed]) -> Bytes {
+    let flags_of =
+        |it: &Listed| u8::from(it.has_lists) * HAS_LISTS + u8::from(it.is_replaced) * IS_REPLACED;
+    let flags: Vec<u8> = all.iter().map(flags_of).collect();
+    match flags.iter().all(|flags| *flags == 0) {
+        true => encode(&all),
+        false => [&encode(&all)[..], &flags].concat().into(),
+    }
+}
+
+fn decode_list(row: &[u8]) -> Result<Vec<Listed>, StoreError> {
+    let rest = row.strip_prefix(&[FORMAT]).ok_or_else(damaged)?;
+    let (mut all, flags) = postcard::take_from_bytes::<Vec<Listed>>(rest).map_err(|_| damaged())?;
+    for (listed, flags) in all.iter_mut().zip(flags) {
+        (listed.has_lists, listed.is_replaced) = (flags & HAS_LISTS != 0, flags & IS_REPLACED != 0);
+    }
+    Ok(all)
 }
 
 pub(super) fn encode(value: &impl Serialize) -> Bytes {
@@ -138,7 +189,7 @@ pub(in crate::keyspace) struct Directory(pub(super) Option<Rc<[Listed]>>);
 
 impl Directory {
     pub fn read(rows: &dyn Rows) -> Result<Directory, StoreError> {
-        let all = rows.get(&ROW)?.map(|row| decode::<Vec<Listed>>(&row)).transpose()?;
+        let all = rows.get(&ROW)?.map(|row| decode_list(&row)).transpose()?;
         Ok(Directory(all.map(Rc::from)))
     }
 
@@ -158,6 +209,8 @@ pub(in crate::keyspace) struct Indexes {
     pub directory: Directory,
     /// The work on indexes that no budget has limited, as bytes of rows.
     pub(super) background_bytes: u64,
+    /// Whether this entry has raised the cluster to a version with posting lists.
+    pub(super) is_raised: bool,
 }
 
 impl Indexes {
@@ -165,7 +218,7 @@ impl Indexes {
         if state == IndexState::None {
             return Ok(Indexes::default());
         }
-        Ok(Indexes { directory: Directory::read(rows)?, background_bytes: 0 })
+        Ok(Indexes { directory: Directory::read(rows)?, ..Indexes::default() })
     }
 
     /// Returns whether so many rows have changed that background work must leave its remaining keys
@@ -185,14 +238,15 @@ impl Indexer<'_, '_> {
     }
 
     pub(super) fn store_directory(&mut self, all: Vec<Listed>) {
-        self.meta.indexes = match all.iter().any(|listed| listed.is_filling) {
+        let converts = self.rules.has_posting_lists || self.indexes.is_raised;
+        self.meta.indexes = match all.iter().any(|it| it.is_filling || converts && !it.has_lists) {
             true => IndexState::Filling,
             false if all.is_empty() => IndexState::None,
             false => IndexState::Complete,
         };
         match all.is_empty() {
             true => self.rows.delete(&ROW),
-            false => self.rows.put(&ROW, encode(&all)),
+            false => self.rows.put(&ROW, encode_list(&all)),
         }
         self.indexes.directory = Directory((!all.is_empty()).then(|| all.into()));
     }
@@ -201,28 +255,37 @@ impl Indexer<'_, '_> {
 impl View<'_> {
     /// Returns the indexes of the database, in the order of their creation.
     pub fn indexes(&self) -> Result<Vec<Rc<Index>>, ReadError> {
-        self.listed_indexes()?.iter().map(|listed| self.open_index(listed)).collect()
+        let all = self.listed_indexes()?;
+        all.iter()
+            .filter(|it| !it.is_replaced)
+            .map(|listed| self.open_index(listed, &all))
+            .collect()
     }
 
     /// Returns the index with this name or alias.
     pub fn index(&self, name: &[u8]) -> Result<Option<Rc<Index>>, ReadError> {
         self.spend(steps_of(name))?;
         let all = self.listed_indexes()?;
-        all.iter().find(|listed| listed.has_name(name)).map(|it| self.open_index(it)).transpose()
+        all.iter()
+            .find(|listed| listed.has_name(name))
+            .map(|it| self.open_index(it, &all))
+            .transpose()
     }
 
     fn listed_indexes(&self) -> Result<Vec<Listed>, ReadError> {
         let Some(row) = self.rows.get(&ROW)? else { return Ok(Vec::new()) };
         self.spend((1 + row.len() / DECODED_BYTES_PER_STEP) as u64)?;
-        let mut all: Vec<Listed> = decode(&row)?;
+        let mut all = decode_list(&row)?;
         all.retain(|listed| listed.database_space == self.database.space);
         Ok(all)
     }
 
-    fn open_index(&self, listed: &Listed) -> Result<Rc<Index>, ReadError> {
-        let index = listed.open(self.rows)?;
-        let bytes = listed.opened.get().map_or(0, |(_, bytes)| *bytes);
-        self.spend((1 + bytes / DECODED_BYTES_PER_STEP) as u64)?;
-        Ok(index)
+    fn open_index(&self, listed: &Listed, all: &[Listed]) -> Result<Rc<Index>, ReadError> {
+        let read = |listed: &Listed| {
+            let (index, bytes) = listed.read(self.rows)?;
+            self.spend((1 + bytes / DECODED_BYTES_PER_STEP) as u64).map(|()| index)
+        };
+        let predecessor = all.iter().find(|it| it.precedes(listed)).map(read).transpose()?;
+        Ok(Rc::new(Index { predecessor: predecessor.map(Box::new), ..read(listed)? }))
     }
 }

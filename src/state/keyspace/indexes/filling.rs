@@ -1,12 +1,10 @@
 //! Adds the documents that existed before an index, in bounded steps and in the order of their keys.
 //!
 //! Writes update the index meanwhile, wherever their keys are, so filling ends at the last key that
-//! each prefix had at the start. Queries do not use the index until it is complete.
-
-use bytes::Bytes;
+//! each prefix had at the start. Queries do not use the new rows until they are complete.
 
 use super::Indexer;
-use super::directory::encode;
+use super::directory::{Listed, encode};
 use super::layout::{Cursor, KEY_BYTES_MAX};
 use crate::keyspace::limits::meter::steps_of;
 use crate::keyspace::row_keys::PREFIX_BYTES;
@@ -21,18 +19,24 @@ const LOADED_BYTES_MAX: usize = 2 << 20;
 const STEPS_MAX: u64 = 10_000;
 
 impl Indexer<'_, '_> {
-    /// Does one step of filling the oldest incomplete index, if there is one.
+    /// Does one step of filling the oldest incomplete index. If there is none, it starts to convert
+    /// the oldest one without posting lists, so only one index at a time takes twice its space.
     pub fn continue_filling(&mut self) -> Result<(), StoreError> {
-        let oldest = self.indexes.directory.all().iter().position(|listed| listed.is_filling);
-        oldest.map_or(Ok(()), |position| self.fill_some(position))
+        let all = self.indexes.directory.all();
+        if let Some(position) = all.iter().position(|listed| listed.is_filling) {
+            return self.fill_some(position);
+        }
+        let oldest =
+            all.iter().position(|listed| !listed.has_lists && self.rules.has_posting_lists);
+        oldest.map_or(Ok(()), |position| self.convert_index(position))
     }
 
-    /// Returns the position at which filling starts for a new index in the selected database.
-    pub(super) fn first_cursor(&self, prefixes: &[Bytes]) -> Result<Cursor, StoreError> {
+    /// Returns the position at which filling starts for a new index.
+    pub(super) fn first_cursor(&self, listed: &Listed) -> Result<Cursor, StoreError> {
         let mut ends = Vec::new();
-        for prefix in prefixes {
+        for prefix in &listed.prefixes {
             let mut end = Some(prefix.to_vec());
-            if let Some((from, to)) = KeyRange::of_prefix(prefix).rows(self.selected_space()) {
+            if let Some((from, to)) = KeyRange::of_prefix(prefix).rows(listed.database_space) {
                 self.charge_scan_of_keys(&from, &to);
                 self.rows.scan(&from, Some(&to), true, &mut |row, value| {
                     self.rows.meter.spend(steps_of(row) + steps_of(value));
@@ -90,6 +94,8 @@ impl Indexer<'_, '_> {
         self.rows.delete(&index.space.cursor_row());
         let mut all = self.listed_indexes();
         all[position].is_filling = false;
+        let filled = all[position].clone();
+        self.drop_predecessor(&mut all, &filled);
         self.store_directory(all);
         Ok(())
     }

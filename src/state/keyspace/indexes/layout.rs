@@ -8,9 +8,11 @@
 //! | `F` | | the key and the reason of the latest failure |
 //! | `K` | key | a document's record (`record.rs`) |
 //! | `O` | key | empty: the document is oversized |
+//! | `P` | term, level u8, then 0 and a bound, or 1 | a node of a posting list (`lists/`) |
 //! | `S` | | [`Counts`] |
 //! | `T` | term, key | empty: the document has the term (`search::Terms`) |
 //! | `V` | field u16, bucket u8, key | the document's vectors |
+//! | `W` | term | the head of a posting list (`search::Postings`) |
 //! | `Z` | BLAKE3 of a long key | the record of an oversized document |
 
 use bytes::{Buf, Bytes};
@@ -67,6 +69,20 @@ impl IndexSpace {
         [&prefix(self.0, b'T'), term, key].concat()
     }
 
+    pub fn head_row(self, term: &[u8]) -> Vec<u8> {
+        self.row(b'W', term)
+    }
+
+    /// Returns the prefix of the rows of all nodes on one level of a term's list.
+    pub fn nodes(self, term: &[u8], level: u8) -> Vec<u8> {
+        [&prefix(self.0, b'P'), term, &[level]].concat()
+    }
+
+    pub fn node_row(self, term: &[u8], level: u8, bound: Option<&[u8]>) -> Vec<u8> {
+        let kind = [level, u8::from(bound.is_none())];
+        [&prefix(self.0, b'P'), term, &kind, bound.unwrap_or_default()].concat()
+    }
+
     /// Returns the prefix of the rows of all buckets of a field.
     pub fn buckets(self, field: usize) -> Vec<u8> {
         self.row(b'B', &(field as u16).to_be_bytes())
@@ -85,6 +101,11 @@ impl IndexSpace {
     pub fn vector_row(self, field: usize, key: &[u8]) -> Vec<u8> {
         [&self.vectors(field, bucket_of(key)), key].concat()
     }
+}
+
+/// Returns the bound in what follows [`IndexSpace::nodes`] in a row.
+pub(super) fn bound_of(rest: &[u8]) -> Option<&[u8]> {
+    rest.strip_prefix(&[0])
 }
 
 pub(super) fn bucket_of(key: &[u8]) -> u8 {
@@ -136,6 +157,7 @@ pub(super) struct Counts {
     pub oversized: u64,
     /// The documents whose keys are longer than [`KEY_BYTES_MAX`].
     pub long_keys: u64,
+    /// The words of all texts. With posting lists, each counts with the weight of its field.
     pub words: u64,
     pub terms: u64,
 }
@@ -194,8 +216,8 @@ impl Cursor {
     }
 }
 
-/// What FT.INFO reports about an index. The counts are partial while it is being filled. Like
-/// DBSIZE, they include expired keys until those are deleted.
+/// What FT.INFO reports about an index. The counts are partial while it is first being filled.
+/// Like DBSIZE, they include expired keys until those are deleted.
 #[derive(Clone, Debug, PartialEq)]
 pub struct IndexStatistics {
     /// The number of documents.
@@ -219,10 +241,10 @@ impl View<'_> {
     pub fn index_statistics(&self, index: &Index) -> Result<IndexStatistics, ReadError> {
         self.spend(3)?;
         let Counts { documents, failures, words, terms, .. } =
-            Counts::read(self.rows, index.space)?;
+            Counts::read(self.rows, index.serving().space)?;
         let cursor = index.is_filling.then(|| Cursor::read(self.rows, index.space)).transpose()?;
         let share = |cursor: Cursor| (cursor.examined as f64 / self.keys().max(1) as f64).min(0.99);
-        let failure = self.rows.get(&index.space.failure_row())?;
+        let failure = self.rows.get(&index.serving().space.failure_row())?;
         Ok(IndexStatistics {
             documents,
             failures,

@@ -7,7 +7,9 @@ use bytes::Bytes;
 
 use super::directory::{encode, has_prefix_of, kind_of};
 use super::layout::{Bucket, Counts, bucket_of};
-use super::record::{Footprint, ROW_OVERHEAD_BYTES, Record, rows_bytes_of};
+use super::lists::{BLOCK_BYTES, set_posting};
+use super::record::{Footprint, ROW_OVERHEAD_BYTES, Record, Summary};
+use super::vector_cache::{self, Change, Shelf};
 use super::{Index, Indexer, damaged};
 use crate::keyspace::limits::meter::steps_of;
 use crate::keyspace::{Header, Stored, Type};
@@ -59,6 +61,9 @@ impl Indexer<'_, '_> {
             if old_kind != kind && new_kind != kind || !has_prefix_of(&listed.prefixes, key) {
                 continue;
             }
+            if listed.is_replaced && plants(Bug::ConvertedIndexMissesWrites) && !listed.has_lists {
+                continue;
+            }
             let index = listed.open(&*self.rows.unmetered)?;
             let new = new.filter(|_| new_kind == kind).cloned().map(Stored::decode).transpose()?;
             self.update_index(&index, space, key, old_kind == kind, new.as_ref())?;
@@ -81,7 +86,8 @@ impl Indexer<'_, '_> {
                     continue;
                 }
                 let record = self.rows.get(&listed.space.record_row(key))?.unwrap_or_default();
-                bytes += ROW_OVERHEAD_BYTES + key.len() + record.len() + rows_bytes_of(&record);
+                bytes +=
+                    ROW_OVERHEAD_BYTES + key.len() + record.len() + Summary::of(&record).rows_bytes;
                 if bytes > AT_ONCE_BYTES_MAX {
                     return Ok(false);
                 }
@@ -106,21 +112,23 @@ impl Indexer<'_, '_> {
         let new = new.map(|new| Record::of(index, (&*self.rows, space), key, new)).transpose()?;
         self.rows.meter.spend(steps_of(key) + new.as_ref().map_or(0, |(_, steps)| *steps));
         let new = new.map(|(record, _)| record);
-        let old_bytes = old_row.as_deref().map_or(0, rows_bytes_of);
-        if new.as_ref().map(|new| new.encode(old_bytes)) == old_row {
+        let stored = old_row.as_deref().map(Summary::of).unwrap_or_default();
+        if new.as_ref().map(|new| new.encode(stored)) == old_row {
             self.update_vectors(index, key, new.as_ref(), new.as_ref())?;
         } else {
             let old = old_row.map(Record::decode).transpose()?;
-            let [old, new] = Footprint::of_change(index, key, (old, old_bytes), new);
+            let [old, new] = Footprint::of_change(index, key, (old, stored), new);
             self.rows.meter.spend(old.steps + new.steps);
             self.replace_rows(index, key, &old, &new)?;
             match &new.record {
-                Some(record) => self.rows.put(&row, record.encode(new.rows_bytes)),
+                Some(record) => self.rows.put(&row, record.encode(new.summary)),
                 None => self.rows.delete(&row),
             }
         }
         if !self.rows.meter.is_enforced() {
-            let row_bytes = (ROW_OVERHEAD_BYTES + key.len()) as u64;
+            // With posting lists, about every other step writes a block.
+            let block_bytes = if index.has_lists { BLOCK_BYTES / 2 } else { 0 };
+            let row_bytes = (ROW_OVERHEAD_BYTES + key.len() + block_bytes) as u64;
             self.indexes.background_bytes += (self.rows.meter.steps() - steps_before) * row_bytes;
         }
         Ok(())
@@ -138,10 +146,12 @@ impl Indexer<'_, '_> {
         for term in old.terms.without(&new.terms) {
             self.rows.delete(&space.term_row(term, key));
         }
-        if old.record.is_none() || !plants(Bug::IndexMissesNewValue) {
-            for term in new.terms.without(&old.terms) {
-                self.rows.put(&space.term_row(term, key), Bytes::new());
-            }
+        let adds = old.record.is_none() || !plants(Bug::IndexMissesNewValue);
+        for term in new.terms.without(&old.terms).filter(|_| adds) {
+            self.rows.put(&space.term_row(term, key), Bytes::new());
+        }
+        for (term, payload) in old.postings.changes_to(&new.postings) {
+            set_posting(&mut *self.rows, (space, term), key, payload.filter(|_| adds))?;
         }
         match (old.counts.oversized, new.counts.oversized) {
             (0, 1) => self.rows.put(&space.oversized_row(key), Bytes::new()),
@@ -167,7 +177,7 @@ impl Indexer<'_, '_> {
         new: Option<&Record>,
     ) -> Result<(), StoreError> {
         let fields = index.schema.fields.iter().enumerate();
-        for (field, _) in fields.filter(|(_, field)| field.vector().is_some()) {
+        for (field, definition) in fields.filter_map(|(at, field)| Some((at, field.vector()?))) {
             let row = index.space.vector_row(field, key);
             let old = match old.map(|old| old.values(field)) {
                 Some(Values::Vectors(_)) => self.rows.get(&row)?.ok_or_else(damaged)?,
@@ -183,7 +193,10 @@ impl Indexer<'_, '_> {
             let bucket_row = index.space.bucket_row(field, bucket_of(key));
             let bucket = self.rows.get(&bucket_row)?.map(|row| Bucket::decode(&row)).transpose()?;
             let mut bucket = bucket.unwrap_or_default();
+            let before = bucket.digest;
             bucket.change(key, &old, &new);
+            let change = || Change::new(key, [(before, old), (bucket.digest, new.clone())]);
+            vector_cache::note(Shelf::new(index.space, field, definition), bucket_of(key), change);
             self.rows.meter.spend(new.len() as u64 >> 10);
             match bucket.vector_bytes {
                 0 => self.rows.delete(&bucket_row),

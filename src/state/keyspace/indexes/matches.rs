@@ -1,247 +1,330 @@
-//! Finds the documents that match a filter.
+//! Finds, counts and scores the documents that match a filter.
 //!
-//! Most documents are tested by their records. A record cannot be used for an oversized document,
-//! or for a hash with an expired field. Those *exceptions* are read from their keys, as all documents
-//! are while the index is being filled.
-
-use std::cell::Cell;
+//! A query reads the rows that *serve* its index: its own, or while those are being filled, the rows
+//! that they will replace. Such rows only supply candidates if they lack posting lists or some fields.
+//! Without any complete rows, a query reads every key.
 
 use bytes::Bytes;
 
-use super::candidates::Keys;
+use super::candidate::{Candidate, Examination};
+use super::documents::{
+    Documents, KeyScan, Keys, RecordScan, exceptions, has_key, scan_due, worth_listing,
+};
 use super::layout::Counts;
-use super::record::Record;
-use super::{Index, damaged};
-use crate::json::{self, Budget, PathCredit};
-use crate::keyspace::limits::meter::steps_of;
-use crate::keyspace::row_keys::{PREFIX_BYTES, TAG_FIELD_DEADLINE, index_row};
-use crate::keyspace::{KeyRange, Limit, Metering, ReadError, Type, View, after_prefix, next_key};
-use crate::search::{Document, Failure, Filter, Matcher, Probe, Values, Vector, Vectors};
+use super::lists::Head;
+use super::plan::{Plan, Planner};
+use super::record::has_values;
+use super::statistics::Statistics;
+use super::{Index, Match};
+use crate::keyspace::row_keys::TAG_DEADLINE;
+use crate::keyspace::{ReadError, View};
+use crate::search::scoring::Scorer;
+use crate::search::{Buffers, Evaluator, Filter, Node, Tree, Wanted};
 
-/// The work of one step, in the unit of [`Probe::spend`].
-const STEP_WORK: usize = 2048;
-/// A scan loads this many rows, or this many bytes of them, before it tests them. No scan is open
-/// while a visitor runs, because the store does not allow every scan inside another one.
-const PAGE_ROWS: usize = 256;
-const PAGE_BYTES: usize = 1 << 20;
-/// So many candidates are always looked up one by one. Above a quarter of a large index, a scan of
-/// all records is faster.
-const CANDIDATES_MIN: usize = 1024;
+/// The first page of a scan of all records. It is enough for the usual page of results.
+const FIRST_PAGE_ROWS: usize = 16;
 
-/// A document that matches a filter.
-#[derive(Clone, Debug)]
-pub struct Match {
-    /// The key.
-    pub key: Bytes,
-    /// The values of the index's fields.
-    pub document: Document,
+/// A filter on an index.
+pub struct Evaluation<'e> {
+    pub(super) documents: Documents<'e>,
+    filter: &'e Filter,
+    tree: Tree<'e>,
+    /// The totals of the serving rows.
+    pub(super) counts: Counts,
+    /// The result of [`exceptions`] for those rows.
+    pub(super) exceptions: Option<Vec<Bytes>>,
+    /// Whether the records have the values of all fields.
+    has_records: bool,
+    /// It is `None` unless the matches are scored.
+    statistics: Option<Statistics>,
 }
 
-/// A callback that receives a match, and returns whether to continue.
-pub(super) type Visit<'f> = dyn FnMut(Match) -> Result<bool, ReadError> + 'f;
-
-/// One evaluation of a filter.
-pub(super) struct Evaluation<'v, 'a> {
-    view: &'v View<'a>,
-    index: &'v Index,
-    filter: &'v Filter,
-    pub counts: Counts,
-    /// The exceptions in byte order, or `None` if all documents must be read from their keys.
-    pub exceptions: Option<Vec<Bytes>>,
-    /// The work that has not been charged yet.
-    work: Cell<usize>,
-    path_credit: Cell<PathCredit>,
+/// Where the candidates come from.
+enum Walk {
+    Keys(KeyScan),
+    Records(RecordScan),
+    Listed(std::vec::IntoIter<Bytes>),
+    /// The cursors of the plan.
+    Merged,
 }
 
-/// Gives a [`Matcher`] access to the meter and to the vectors of one document.
-struct Access<'e, 'v, 'a>(&'e Evaluation<'v, 'a>, &'e Match);
-
-impl Probe for Access<'_, '_, '_> {
-    type Error = ReadError;
-
-    #[inline]
-    fn spend(&self, work: usize) -> Result<(), ReadError> {
-        let work = self.0.work.get().saturating_add(work);
-        self.0.work.set(work % STEP_WORK);
-        if work < STEP_WORK { Ok(()) } else { self.0.view.spend((work / STEP_WORK) as u64) }
-    }
-
-    fn distance(&self, field: usize, vector: &Vector) -> Result<Option<f64>, ReadError> {
-        self.0.view.distance(self.0.index, self.1, field, vector)
-    }
+/// A cursor over the matches, in the order of their keys.
+pub struct Matches<'e> {
+    evaluation: &'e Evaluation<'e>,
+    walk: Walk,
+    plan: Option<Plan>,
+    /// The result of [`Evaluation::doubtful_keys`].
+    doubtful: Option<Vec<Bytes>>,
+    buffers: Buffers,
+    current: Candidate,
+    score: f64,
 }
 
-/// Charges a view for the work on a JSON document, and keeps the reason of a refusal.
-struct Account<'v, 'a>(&'v View<'a>, Cell<Option<ReadError>>);
-
-impl json::Meter for Account<'_, '_> {
-    fn spend(&self, steps: u64) -> bool {
-        self.0.spend(steps).map_err(|error| self.1.set(Some(error))).is_ok()
-    }
-
-    fn has_room(&self, bytes: u64) -> bool {
-        self.0.meter().try_reserve(bytes).map_err(|error| self.1.set(Some(error))).is_ok()
-    }
-}
-
-impl<'v, 'a> Evaluation<'v, 'a> {
+impl<'e> Evaluation<'e> {
+    /// Prepares a query. Without a scorer, every match has the index's `SCORE`.
     pub fn new(
-        view: &'v View<'a>,
-        index: &'v Index,
-        filter: &'v Filter,
-    ) -> Result<Self, ReadError> {
+        view: &'e View<'e>,
+        index: &'e Index,
+        filter: &'e Filter,
+        scorer: Option<Scorer>,
+    ) -> Result<Evaluation<'e>, ReadError> {
         view.spend(1)?;
-        let counts = Counts::read(view.rows, index.space)?;
-        let is_usable = !index.is_filling && counts.long_keys == 0;
-        let exceptions = if is_usable { exceptions(view, index, counts)? } else { None };
-        let (work, path_credit) = Default::default();
-        Ok(Evaluation { view, index, filter, counts, exceptions, work, path_credit })
+        let (rows, documents) = (index.serving(), Documents::new(view, index));
+        let (tree, counts) =
+            (Tree::new(&index.schema, filter), Counts::read(view.rows, rows.space)?);
+        let exceptions = exceptions(view, rows, counts)?;
+        let has_records =
+            exceptions.is_some() && rows.schema.fields.len() == index.schema.fields.len();
+        let statistics =
+            scorer.map(|it| Statistics::new(&documents, &tree, counts, it)).transpose()?;
+        Ok(Evaluation { documents, filter, tree, counts, exceptions, has_records, statistics })
     }
 
-    /// Visits the matches in the order of their keys. If `candidates` are given, they must include
-    /// all matches other than exceptions.
-    pub fn run(&self, candidates: Option<Vec<Bytes>>, visit: &mut Visit) -> Result<(), ReadError> {
-        let Some(exceptions) = &self.exceptions else { return self.scan_keys(visit) };
-        let Some(mut keys) = candidates else { return self.scan_records(visit) };
-        if !exceptions.is_empty() {
-            keys.extend_from_slice(exceptions);
-            keys.sort();
-            keys.dedup();
+    /// Returns all matches. `loads_all` says that the caller will load the document of each.
+    pub fn matches(&self, loads_all: bool) -> Result<Matches<'_>, ReadError> {
+        let size = self.counts.documents;
+        let keys_max = if loads_all && self.has_records { worth_listing(size) } else { usize::MAX };
+        let (walk, plan) = self.narrow(keys_max)?;
+        let walk = walk.unwrap_or_else(|| match self.has_records {
+            true => Walk::Records(RecordScan::new(self.documents.index.serving(), FIRST_PAGE_ROWS)),
+            false => Walk::Keys(KeyScan::default()),
+        });
+        self.begin(walk, plan)
+    }
+
+    /// Returns all matches, unless the index cannot narrow them down to `keys_max` candidates.
+    pub(super) fn few_matches(&self, keys_max: usize) -> Result<Option<Matches<'_>>, ReadError> {
+        let (walk, plan) = self.narrow(keys_max)?;
+        walk.map(|walk| self.begin(walk, plan)).transpose()
+    }
+
+    /// Returns the matches among some distinct keys in byte order.
+    pub fn matches_among(&self, mut keys: Vec<Bytes>) -> Result<Matches<'_>, ReadError> {
+        self.documents.view.spend(keys.len() as u64 / 16)?;
+        keys.retain(|key| self.documents.index.covers(key));
+        self.begin(Walk::Listed(keys.into_iter()), None)
+    }
+
+    /// Returns a walk over at most `keys_max` candidates if there is one, and the cursors.
+    fn narrow(&self, keys_max: usize) -> Result<(Option<Walk>, Option<Plan>), ReadError> {
+        let (documents, size) = (&self.documents, self.counts.documents);
+        let rows = documents.index.serving();
+        let Some(exceptions) = &self.exceptions else { return Ok((None, None)) };
+        if !rows.has_lists {
+            let limit = keys_max.min(worth_listing(size));
+            let keys =
+                documents.view.candidates(rows, self.filter, size, limit)?.map(|mut keys| {
+                    keys.extend_from_slice(exceptions);
+                    keys.sort();
+                    keys.dedup();
+                    Walk::Listed(keys.into_iter())
+                });
+            return Ok((keys, None));
         }
+        let formula = self.statistics.as_ref().map(|statistics| &statistics.formula);
+        let mean_length = self.counts.words / size.max(1);
+        let planner = Planner { documents, rows, size, mean_length, tree: &self.tree, formula };
+        let plan = planner.plan(exceptions, keys_max as u64)?;
+        let is_narrow = plan.candidates.is_some_and(|keys| keys <= keys_max as u64);
+        Ok((is_narrow.then_some(Walk::Merged), Some(plan)))
+    }
+
+    fn begin(&self, walk: Walk, plan: Option<Plan>) -> Result<Matches<'_>, ReadError> {
+        let candidates = match &walk {
+            Walk::Merged => plan.as_ref().and_then(|plan| plan.candidates).unwrap_or(0),
+            Walk::Listed(keys) => keys.len() as u64,
+            // A scan may end after its first page.
+            Walk::Keys(_) | Walk::Records(_) => FIRST_PAGE_ROWS.pow(2) as u64,
+        };
+        let (doubtful, (buffers, current)) = (self.doubtful_keys(candidates)?, Default::default());
+        Ok(Matches { evaluation: self, walk, plan, doubtful, buffers, current, score: 0.0 })
+    }
+
+    /// Returns the keys that may have expired, in byte order. Returns `None` if any key may be hidden,
+    /// or if that takes more than `rows_max` rows, which are as many as looking up each match.
+    fn doubtful_keys(&self, mut rows_max: u64) -> Result<Option<Vec<Bytes>>, ReadError> {
+        let Documents { view, index, .. } = self.documents;
+        if view.has_range_deletions() {
+            return Ok(None);
+        }
+        let (mut keys, mut is_complete) = (Keys::new(usize::MAX), true);
+        scan_due(view, TAG_DEADLINE, &mut |key| {
+            is_complete = rows_max > 0 && (!index.covers(key) || keys.push(key));
+            rows_max = rows_max.saturating_sub(1);
+            is_complete
+        })?;
+        Ok(is_complete.then(|| keys.into_sorted()))
+    }
+
+    pub(super) fn is_exception(&self, key: &[u8]) -> bool {
+        self.exceptions.as_ref().is_none_or(|all| has_key(all, key))
+    }
+
+    /// Returns the score of a candidate if the filter holds for it.
+    #[inline]
+    fn evaluate(
+        &self,
+        candidate: &mut Candidate,
+        plan: Option<&mut Plan>,
+        buffers: &mut Buffers,
+    ) -> Result<Option<f64>, ReadError> {
+        let (documents, tree, statistics) = (&self.documents, &self.tree, self.statistics.as_ref());
+        let evidence = Examination { documents, tree, statistics, plan, candidate };
+        let formula = statistics.map(|statistics| &statistics.formula);
+        Evaluator::run((&documents.index.schema, tree), formula, evidence, buffers)
+    }
+
+    /// Returns the score of a candidate if it is a visible document that matches.
+    #[inline]
+    fn examine(
+        &self,
+        candidate: &mut Candidate,
+        plan: Option<&mut Plan>,
+        doubtful: Option<&[Bytes]>,
+        buffers: &mut Buffers,
+    ) -> Result<Option<f64>, ReadError> {
+        let documents = &self.documents;
+        if !self.has_records || self.is_exception(&candidate.key) {
+            candidate.record = None;
+            candidate.found = documents.of_key(Bytes::copy_from_slice(&candidate.key))?;
+            return match candidate.found {
+                Some(_) => self.evaluate(candidate, None, buffers),
+                None => Ok(None),
+            };
+        }
+        // The cursors list only documents with values.
+        if (plan.is_none() || candidate.record.is_some())
+            && candidate.record(documents)?.is_none_or(|record| !has_values(record))
+        {
+            return Ok(None);
+        }
+        let Some(score) = self.evaluate(candidate, plan, buffers)? else { return Ok(None) };
+        let is_doubtful = doubtful.is_none_or(|keys| has_key(keys, &candidate.key));
+        Ok((!is_doubtful || documents.view.look_up(&candidate.key)?.is_some()).then_some(score))
+    }
+
+    /// Returns the document at a key that the index covers, if it matches.
+    pub(super) fn test(&self, key: &[u8]) -> Result<Option<Match>, ReadError> {
+        let (mut candidate, buffers) = (Candidate::default(), &mut Buffers::default());
+        candidate.key = key.to_vec();
+        let doubtful = (!self.documents.view.may_hide_keys()).then_some(&[][..]);
+        let score = self.examine(&mut candidate, None, doubtful, buffers)?;
+        score.map(|_| candidate.load(&self.documents).cloned()).transpose()
+    }
+
+    /// Returns the score of a document, which is 0 if it does not match.
+    pub fn score(&self, found: &Match) -> Result<f64, ReadError> {
+        let candidate = &mut Candidate::of(found.clone());
+        Ok(self.evaluate(candidate, None, &mut Buffers::default())?.unwrap_or(0.0))
+    }
+
+    /// Returns the number of matches if the index keeps it, as it does for `*` and for one term.
+    pub(super) fn known_count(&self) -> Result<Option<usize>, ReadError> {
+        let (documents, buffers) = (&self.documents, &mut Buffers::default());
+        let (Some(exceptions), true) = (&self.exceptions, self.has_records) else {
+            return Ok(None);
+        };
+        let Some(mut count) = self.stored_count()? else { return Ok(None) };
+        let Some(mut keys) = self.doubtful_keys(count)? else { return Ok(None) };
+        keys.extend_from_slice(exceptions);
+        keys.sort();
+        keys.dedup();
+        // The stored count includes these keys as their records describe them.
         for key in keys {
-            if !self.test(key, None)?.map_or(Ok(true), &mut *visit)? {
-                break;
-            }
+            let mut candidate = Candidate::default();
+            candidate.key = key.to_vec();
+            let is_counted = candidate.record(documents)?.is_some_and(|record| has_values(record))
+                && self.evaluate(&mut candidate, None, buffers)?.is_some();
+            let matches = (is_counted || self.is_exception(&key)) && self.test(&key)?.is_some();
+            count = (count + u64::from(matches)).saturating_sub(is_counted.into());
         }
-        Ok(())
+        Ok(Some(count as usize))
     }
 
-    fn scan_records(&self, visit: &mut Visit) -> Result<(), ReadError> {
-        let mut first = self.index.space.record_row(&[]);
-        let end = after_prefix(&first).ok_or_else(damaged)?;
-        loop {
-            let (mut page, mut bytes, mut is_last) = (Vec::new(), 0, true);
-            self.view.scan_plain_rows(&first, &end, &mut |row, record| {
-                page.push((Bytes::copy_from_slice(&row[PREFIX_BYTES..]), record.clone()));
-                bytes += row.len() + record.len();
-                is_last = page.len() < PAGE_ROWS && bytes < PAGE_BYTES;
-                Ok(is_last)
-            })?;
-            if let Some((key, _)) = page.last() {
-                first = next_key(&self.index.space.record_row(key));
+    /// Returns the number of records for which the filter holds, if a row has it.
+    fn stored_count(&self) -> Result<Option<u64>, ReadError> {
+        let (view, rows) = (self.documents.view, self.documents.index.serving());
+        let leaves = match &self.tree.root {
+            Node::All => {
+                return Ok(Some(self.counts.documents.saturating_sub(self.counts.oversized)));
             }
-            for (key, record) in page {
-                if !self.test(key, Some(record))?.map_or(Ok(true), &mut *visit)? {
-                    return Ok(());
-                }
-            }
-            if is_last {
-                return Ok(());
-            }
-        }
-    }
-
-    fn scan_keys(&self, visit: &mut Visit) -> Result<(), ReadError> {
-        for prefix in &self.index.prefixes {
-            let (mut range, mut is_last) = (KeyRange::of_prefix(prefix), false);
-            while !is_last {
-                let (mut page, mut bytes) = (Vec::new(), 0);
-                is_last = true;
-                self.view.spend(1)?;
-                self.view.search(&range, false, &mut |key, header, _| {
-                    if header.kind == self.index.kind() {
-                        page.push(Bytes::copy_from_slice(key));
-                        bytes += key.len();
-                    }
-                    is_last = page.len() < PAGE_ROWS && bytes < PAGE_BYTES;
-                    is_last
-                })?;
-                if let Some(key) = page.last() {
-                    range = range.after(key);
-                }
-                for key in page {
-                    if !self.test_key(key)?.map_or(Ok(true), &mut *visit)? {
-                        return Ok(());
-                    }
-                }
-            }
-        }
-        Ok(())
-    }
-
-    pub fn is_exception(&self, key: &[u8]) -> bool {
-        self.exceptions
-            .as_ref()
-            .is_none_or(|all| all.binary_search_by(|it| it[..].cmp(key)).is_ok())
-    }
-
-    /// Returns the document at `key` if it matches. Its record is read unless it is given.
-    pub fn test(&self, key: Bytes, record: Option<Bytes>) -> Result<Option<Match>, ReadError> {
-        if self.is_exception(&key) {
-            return self.test_key(key);
-        }
-        let record = match record {
-            Some(record) => record,
-            None => self.view.rows.get(&self.index.space.record_row(&key))?.ok_or_else(damaged)?,
+            Node::Terms(leaves) if rows.has_lists => &self.tree.leaves[leaves.clone()],
+            _ => return Ok(None),
         };
-        self.view.spend(1 + (record.len() / STEP_WORK) as u64)?;
-        let Record::Indexed(document) = Record::decode(record)? else { return Ok(None) };
-        let Some(found) = self.filtered(Match { key, document })? else { return Ok(None) };
-        let is_visible = !self.view.may_hide_keys() || self.view.look_up(&found.key)?.is_some();
-        Ok(is_visible.then_some(found))
-    }
-
-    /// Like [`Evaluation::test`], but takes the values from the key.
-    fn test_key(&self, key: Bytes) -> Result<Option<Match>, ReadError> {
-        let Evaluation { view, index, .. } = *self;
-        let stored = view.look_up(&key)?.filter(|stored| stored.header.kind == index.kind());
-        let Some(stored) = stored else { return Ok(None) };
-        view.spend(1 + index.schema.fields.len() as u64 / 4)?;
-        let account = Account(view, Cell::new(None));
-        let budget = &mut Budget::new(&account);
-        budget.paths = self.path_credit.get();
-        budget.paths.next_document();
-        let document = if index.kind() == Type::Json {
-            Document::of_json(&index.schema, &index.paths, &stored.content(), budget)
-        } else {
-            let hash = view.elements(&stored)?;
-            Document::of_hash(&index.schema, budget, |name| view.briefly(|| hash.get(name)))?
-        };
-        self.path_credit.set(budget.paths);
-        match document {
-            Ok(document) => self.filtered(Match { key, document }),
-            Err(Failure::Invalid(_)) => Ok(None),
-            Err(Failure::Exceeded) => {
-                Err(account.1.take().unwrap_or_else(|| view.meter().refuse(Limit::Steps)))
+        let mut found = None;
+        for leaf in leaves {
+            let Wanted::Terms(_, terms) = &leaf.wanted else { return Ok(None) };
+            let ([term], false) = (&terms[..], leaf.is_restricted()) else { return Ok(None) };
+            view.spend(1)?;
+            if let Some(head) = Head::read(view.rows, rows.space, term)?
+                && found.replace(head.count).is_some()
+            {
+                return Ok(None);
             }
         }
-    }
-
-    fn filtered(&self, found: Match) -> Result<Option<Match>, ReadError> {
-        let (schema, probe) = (&self.index.schema, Access(self, &found));
-        let matches = Matcher { schema, document: &found.document, probe }.matches(self.filter)?;
-        Ok(matches.then_some(found))
+        Ok(Some(found.unwrap_or(0)))
     }
 }
 
-/// Returns the keys whose records cannot be used, or `None` if they take too much memory.
-fn exceptions(view: &View, index: &Index, counts: Counts) -> Result<Option<Vec<Bytes>>, ReadError> {
-    let (mut keys, database) = (Keys::new(usize::MAX), view.database);
-    if counts.oversized > 0 {
-        let first = index.space.oversized_row(&[]);
-        let end = after_prefix(&first).ok_or_else(damaged)?;
-        view.scan_plain_rows(&first, &end, &mut |row, _| Ok(keys.push(&row[PREFIX_BYTES..])))?;
+impl Matches<'_> {
+    /// Moves to the next match, and returns whether there is one.
+    pub fn advance(&mut self) -> Result<bool, ReadError> {
+        let Matches { evaluation, walk, plan, doubtful, buffers, current, .. } = self;
+        let documents = &evaluation.documents;
+        loop {
+            current.unload();
+            let next = match (&mut *walk, &mut *plan) {
+                (Walk::Merged, Some(plan)) => {
+                    plan.advance(documents, &mut current.key)?.then_some(None)
+                }
+                (Walk::Merged, None) => None,
+                (Walk::Keys(scan), _) => scan.next(documents.view, documents.index)?.map(Some),
+                (Walk::Listed(keys), _) => keys.next().map(Some),
+                (Walk::Records(scan), _) => scan.next(documents.view)?.map(|(key, record)| {
+                    current.record = Some(record);
+                    Some(key)
+                }),
+            };
+            let Some(key) = next else { return Ok(false) };
+            if let Some(key) = key {
+                key[..].clone_into(&mut current.key);
+            }
+            if let Some(score) =
+                evaluation.examine(current, plan.as_mut(), doubtful.as_deref(), buffers)?
+            {
+                self.score = score;
+                return Ok(true);
+            }
+        }
     }
-    let has_expiring_fields = index.kind() == Type::Hash && database.expiring_hashes > 0;
-    if has_expiring_fields && view.may_have_expired(database.earliest_ms) {
-        let row_at = |time_ms| index_row(database.space, TAG_FIELD_DEADLINE, time_ms, &[]);
-        let (first, end) = (row_at(database.earliest_ms), row_at(view.now_ms().saturating_add(1)));
-        view.scan_plain_rows(&first, &end, &mut |row, _| {
-            let key = row.get(first.len()..).ok_or_else(damaged)?;
-            Ok(!index.covers(key) || keys.push(key))
-        })?;
+
+    /// Returns the number of all matches, of which `passed` have been read.
+    pub fn count(mut self, mut passed: usize) -> Result<usize, ReadError> {
+        if !matches!(self.walk, Walk::Listed(_))
+            && let Some(count) = self.evaluation.known_count()?
+        {
+            return Ok(count);
+        }
+        while self.advance()? {
+            passed += 1;
+        }
+        Ok(passed)
     }
-    Ok(keys.fits().then(|| keys.into_sorted()))
+
+    /// Returns the key of the current match.
+    pub fn key(&self) -> &[u8] {
+        &self.current.key
+    }
+
+    /// Returns its score.
+    pub fn score(&self) -> f64 {
+        self.score
+    }
+
+    /// Returns its document.
+    pub fn load(&mut self) -> Result<&Match, ReadError> {
+        self.current.load(&self.evaluation.documents)
+    }
 }
 
 impl View<'_> {
@@ -253,38 +336,12 @@ impl View<'_> {
         filter: &Filter,
         visit: &mut dyn FnMut(&Match) -> Result<bool, ReadError>,
     ) -> Result<(), ReadError> {
-        let evaluation = Evaluation::new(self, index, filter)?;
-        let documents = evaluation.counts.documents;
-        let limit = CANDIDATES_MIN.max((documents / 4) as usize);
-        let candidates = match evaluation.exceptions {
-            Some(_) => self.candidates(index, filter, documents, limit)?,
-            None => None,
-        };
-        evaluation.run(candidates, &mut |found| visit(&found))
-    }
-
-    /// Returns the least distance between `vector` and a document's vectors in a field, if it has any.
-    pub fn distance(
-        &self,
-        index: &Index,
-        found: &Match,
-        field: usize,
-        vector: &Vector,
-    ) -> Result<Option<f64>, ReadError> {
-        let definition = index.schema.fields.get(field).and_then(|field| field.vector());
-        let (Some(definition), Values::Vectors(loaded)) =
-            (definition, found.document.values(field))
-        else {
-            return Ok(None);
-        };
-        let stored = match loaded {
-            Some(stored) => stored.clone(),
-            None => {
-                self.rows.get(&index.space.vector_row(field, &found.key))?.ok_or_else(damaged)?
-            }
-        };
-        self.spend(steps_of(&stored))?;
-        let vectors = Vectors::decode(definition, &stored);
-        Ok(Some(vectors.distance(vectors.positions(), vector)))
+        if !self.rules().has_posting_lists {
+            return self.matches_in_version_3(index, filter, visit);
+        }
+        let evaluation = Evaluation::new(self, index, filter, None)?;
+        let mut matches = evaluation.matches(true)?;
+        while matches.advance()? && visit(matches.load()?)? {}
+        Ok(())
     }
 }

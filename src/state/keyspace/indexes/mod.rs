@@ -5,34 +5,45 @@
 //!
 //! - `definitions.rs` creates, changes and drops indexes and aliases.
 //! - `maintenance.rs` updates the rows of a document, which `record.rs` derives from its key's row.
-//! - `filling.rs` adds the documents that existed before the index.
-//! - `candidates.rs` finds the documents that may match a filter, and `matches.rs` tests them.
+//! - `lists/` stores the postings of each word and tag.
+//! - `filling.rs` adds the documents that existed before the index, and converts older indexes.
+//! - `matches.rs` evaluates a query. `plan.rs` merges the cursors of `sources.rs`, `candidate.rs`
+//!   examines one document, `documents.rs` loads it, and `statistics.rs` counts for its score.
+//! - `ordered.rs` finds the first matches in the order of a field.
 //! - `nearest.rs` searches vectors, which `vector_cache.rs` keeps in memory.
 //!
 //! An index describes the rows of keys as they are stored, so it includes keys and hash fields that
 //! have expired or that a range deletion hides. A query leaves those out.
 
-mod candidates;
+mod candidate;
 mod definitions;
 mod directory;
+mod documents;
 mod filling;
 mod layout;
+mod legacy;
+mod lists;
 mod maintenance;
 mod matches;
 mod nearest;
+mod ordered;
+mod plan;
 mod record;
+mod sources;
+mod statistics;
 mod vector_cache;
 mod verify;
 
 pub use self::definitions::IndexError;
 pub(super) use self::directory::{Directory, Indexes};
 pub use self::directory::{Index, IndexState};
+pub use self::documents::Match;
 pub use self::layout::IndexStatistics;
-pub use self::matches::Match;
+pub use self::matches::{Evaluation, Matches};
 pub use self::vector_cache::limit_vector_cache;
 pub(super) use self::verify::verify_indexes;
 use super::limits::metered_rows::MeteredRows;
-use super::{Keyspace, Meta};
+use super::{Keyspace, Meta, Rules};
 use crate::store::StoreError;
 
 /// Write access to the indexes while a log entry is applied. It changes no key.
@@ -44,6 +55,7 @@ pub struct Indexer<'k, 'a> {
     changes: &'k mut u64,
     /// The number of the selected database.
     selected: usize,
+    rules: &'static Rules,
 }
 
 impl<'a> Keyspace<'a> {
@@ -52,6 +64,7 @@ impl<'a> Keyspace<'a> {
     pub fn indexer(&mut self) -> Indexer<'_, 'a> {
         Indexer {
             selected: self.database,
+            rules: self.rules(),
             rows: &mut self.rows,
             meta: &mut self.meta,
             indexes: &mut self.indexes,

@@ -7,9 +7,7 @@ use std::cmp::Ordering;
 use std::collections::BinaryHeap;
 use std::sync::Arc;
 
-use bytes::Bytes;
-
-use super::candidates::worth_testing;
+use super::documents::worth_testing;
 use super::layout::Bucket;
 use super::matches::Evaluation;
 use super::vector_cache::{self, Loaded, Shelf};
@@ -58,19 +56,20 @@ impl PartialEq for Neighbour {
 impl Eq for Neighbour {}
 
 /// The nearest documents so far. The view is charged for their memory.
-struct Nearest<'v, 'a> {
+pub(super) struct Nearest<'v, 'a> {
     view: &'v View<'a>,
     count: usize,
     heap: BinaryHeap<Neighbour>,
 }
 
 impl Nearest<'_, '_> {
-    fn admits(&self, distance: f64, key: &[u8]) -> bool {
+    pub fn admits(&self, distance: f64, key: &[u8]) -> bool {
         self.heap.len() < self.count
             || self.heap.peek().is_some_and(|farthest| farthest.order(distance, key).is_gt())
     }
 
-    fn add(&mut self, neighbour: Neighbour) -> Result<(), ReadError> {
+    pub fn add(&mut self, found: Match, distance: f64) -> Result<(), ReadError> {
+        let neighbour = Neighbour(found, distance);
         self.view.charge(neighbour.bytes())?;
         self.heap.push(neighbour);
         if self.heap.len() > self.count {
@@ -94,34 +93,54 @@ impl View<'_> {
         if count == 0 || index.schema.fields.get(field).is_none_or(|field| !field.is_indexed) {
             return Ok(Vec::new());
         }
-        let evaluation = Evaluation::new(self, index, filter)?;
         let mut nearest = Nearest { view: self, count, heap: BinaryHeap::new() };
-        let documents = evaluation.counts.documents;
-        let mut candidates = None;
-        if evaluation.exceptions.is_some() {
-            candidates = self.candidates(index, filter, documents, worth_testing(documents))?;
+        match self.rules().has_posting_lists {
+            true => self.find_nearest(index, (field, vector), filter, &mut nearest)?,
+            false => self.nearest_in_version_3(index, (field, vector), filter, &mut nearest)?,
         }
-        if evaluation.exceptions.is_some() && candidates.is_none() {
-            self.scan_vectors(index, field, vector, &mut |key, distance| {
-                if nearest.admits(distance, key)
-                    && !evaluation.is_exception(key)
-                    && let Some(found) = evaluation.test(Bytes::copy_from_slice(key), None)?
-                {
-                    nearest.add(Neighbour(found, distance))?;
-                }
-                Ok(true)
-            })?;
-            // Only the exceptions remain.
-            candidates = Some(Vec::new());
-        }
-        evaluation.run(candidates, &mut |found| {
-            if let Some(distance) = self.distance(index, &found, field, vector)? {
-                nearest.add(Neighbour(found, distance))?;
-            }
-            Ok(true)
-        })?;
         let sorted = nearest.heap.into_sorted_vec().into_iter();
         Ok(sorted.map(|Neighbour(found, distance)| (found, distance)).collect())
+    }
+
+    fn find_nearest(
+        &self,
+        index: &Index,
+        (field, vector): (usize, &Vector),
+        filter: &Filter,
+        nearest: &mut Nearest,
+    ) -> Result<(), ReadError> {
+        let (evaluation, rows) = (Evaluation::new(self, index, filter, None)?, index.serving());
+        let exceptions =
+            evaluation.exceptions.as_ref().filter(|_| field < rows.schema.fields.len());
+        let mut matches = match exceptions {
+            None => evaluation.matches(true)?,
+            Some(exceptions) => {
+                match evaluation.few_matches(worth_testing(evaluation.counts.documents))? {
+                    Some(matches) => matches,
+                    None => {
+                        self.scan_vectors(rows, field, vector, &mut |key, distance| {
+                            if nearest.admits(distance, key)
+                                && !evaluation.is_exception(key)
+                                && let Some(found) = evaluation.test(key)?
+                            {
+                                nearest.add(found, distance)?;
+                            }
+                            Ok(true)
+                        })?;
+                        evaluation.matches_among(exceptions.clone())?
+                    }
+                }
+            }
+        };
+        while matches.advance()? {
+            let found = matches.load()?;
+            if let Some(distance) = self.distance(index, found, field, vector)?
+                && nearest.admits(distance, &found.key)
+            {
+                nearest.add(found.clone(), distance)?;
+            }
+        }
+        Ok(())
     }
 
     /// Visits every key that has vectors in the rows of a field, with its distance to `vector`.

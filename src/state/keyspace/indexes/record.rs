@@ -4,7 +4,8 @@
 //! reading the key, and a write derives the document's old terms from it.
 //!
 //! ```text
-//! record: 0, the memory for its other rows u32, then for each field:
+//! record: 0 and the memory for its other rows u32, or with posting lists 3, that memory, the length
+//!         u32 and the highest frequency u32; then for each field:
 //!            0 missing; 1, count u32, strings with their lengths as varints;
 //!            2, count u32, numbers f64; 3 has vectors
 //!         1: a value is invalid
@@ -12,8 +13,7 @@
 //! ```
 //!
 //! An *oversized* document has no terms or vectors in the index, and every query reads its key
-//! instead. No write is therefore refused because of its values, and deleting a key always fits in
-//! the budget of a command. All nodes must use the same limits.
+//! instead. That bounds the rows that a write or a deletion changes in one index. All nodes must use the same limits.
 
 use std::cell::Cell;
 
@@ -27,7 +27,7 @@ use crate::keyspace::tree::{
     Content, Location, Node, Nodes, Reader, put_string, read_node, string_at,
 };
 use crate::keyspace::{Stored, Type};
-use crate::search::{Document, Failure, Terms, Values};
+use crate::search::{Document, Failure, FieldKind, Norms, Postings, Terms, Values};
 use crate::store::{Rows, StoreError};
 
 /// The most memory for the values of a document.
@@ -44,6 +44,7 @@ const RECORD_BYTES_PER_STEP: usize = 64;
 const INDEXED: u8 = 0;
 const INVALID: u8 = 1;
 const OVERSIZED: u8 = 2;
+const INDEXED_WITH_NORMS: u8 = 3;
 
 /// The state of a document in an index.
 #[derive(Debug)]
@@ -112,16 +113,19 @@ impl Record {
         Ok((record, meter.0.get() + index.schema.fields.len() as u64 / 4))
     }
 
-    /// `rows_bytes` is [`Footprint::rows_bytes`].
-    pub fn encode(&self, rows_bytes: usize) -> Bytes {
+    pub fn encode(&self, Summary { rows_bytes, norms }: Summary) -> Bytes {
         let document = match self {
             Record::Indexed(document) => document,
             Record::Invalid(_) => return Bytes::from_static(&[INVALID]),
             Record::Oversized => return Bytes::from_static(&[OVERSIZED]),
         };
         let mut row = Vec::with_capacity(128);
-        row.push(INDEXED);
+        row.push(if norms.is_some() { INDEXED_WITH_NORMS } else { INDEXED });
         row.put_u32(rows_bytes as u32);
+        if let Some(Norms { length, highest }) = norms {
+            row.put_u32(length);
+            row.put_u32(highest);
+        }
         for values in &document.fields {
             match values {
                 Values::Missing => row.push(0),
@@ -143,7 +147,8 @@ impl Record {
 
     pub fn decode(mut row: Bytes) -> Result<Record, StoreError> {
         let record = match row.try_get_u8() {
-            Ok(INDEXED) => decode_document(row).map(Record::Indexed),
+            Ok(INDEXED) => decode_document(row, 4).map(Record::Indexed),
+            Ok(INDEXED_WITH_NORMS) => decode_document(row, 12).map(Record::Indexed),
             Ok(INVALID) => Some(Record::Invalid(String::new())),
             Ok(OVERSIZED) => Some(Record::Oversized),
             _ => None,
@@ -160,8 +165,8 @@ impl Record {
     }
 }
 
-fn decode_document(mut row: Bytes) -> Option<Document> {
-    row.try_get_u32().ok()?;
+fn decode_document(mut row: Bytes, summary_bytes: usize) -> Option<Document> {
+    (summary_bytes <= row.len()).then(|| row.advance(summary_bytes))?;
     let mut fields = Vec::new();
     while let Ok(kind) = row.try_get_u8() {
         let count = if matches!(kind, 1 | 2) { row.try_get_u32().ok()? } else { 0 };
@@ -183,10 +188,28 @@ fn decode_document(mut row: Bytes) -> Option<Document> {
     Some(Document { fields })
 }
 
-/// Returns the [`Footprint::rows_bytes`] of an encoded record.
-pub(super) fn rows_bytes_of(record: &[u8]) -> usize {
-    record.strip_prefix(&[INDEXED]).and_then(|mut rest| rest.try_get_u32().ok()).unwrap_or(0)
-        as usize
+/// Returns whether an encoded record is that of a valid document that is not oversized.
+pub(super) fn has_values(record: &[u8]) -> bool {
+    matches!(record, [INDEXED | INDEXED_WITH_NORMS, ..])
+}
+
+/// What a record stores about all of its fields together.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Summary {
+    /// The memory for the terms and the rows of vectors, without the vectors themselves.
+    pub rows_bytes: usize,
+    /// Only an index with posting lists stores them.
+    pub norms: Option<Norms>,
+}
+
+impl Summary {
+    /// Returns the summary in an encoded record.
+    pub fn of(record: &[u8]) -> Summary {
+        let mut rest = if has_values(record) { &record[1..] } else { &[] };
+        let mut next = || rest.try_get_u32().unwrap_or(0);
+        let (rows_bytes, has_norms) = (next() as usize, record.starts_with(&[INDEXED_WITH_NORMS]));
+        Summary { rows_bytes, norms: has_norms.then(|| Norms { length: next(), highest: next() }) }
+    }
 }
 
 /// A record with everything that follows from it. The default is that of a key without a record.
@@ -194,9 +217,9 @@ pub(super) fn rows_bytes_of(record: &[u8]) -> usize {
 pub(super) struct Footprint {
     pub record: Option<Record>,
     pub terms: Terms,
+    pub postings: Postings,
     pub counts: Counts,
-    /// The memory for the rows of the terms and vectors, without the vectors themselves.
-    pub rows_bytes: usize,
+    pub summary: Summary,
     /// The work of finding the terms.
     pub steps: u64,
 }
@@ -215,7 +238,7 @@ impl Footprint {
             }
             Record::Oversized => (found.counts.documents, found.counts.oversized) = (1, 1),
         }
-        match found.rows_bytes > ROWS_BYTES_MAX {
+        match found.summary.rows_bytes > ROWS_BYTES_MAX {
             true => {
                 Footprint { steps: found.steps, ..Footprint::of(index, key, Record::Oversized) }
             }
@@ -224,22 +247,32 @@ impl Footprint {
     }
 
     /// Returns the footprints before and after a change. If the document has terms both times, their
-    /// terms and counts leave out the unchanged fields. `old_bytes` is the stored `rows_bytes`.
+    /// terms and counts leave out the unchanged fields. `stored` is the old record's summary.
     pub fn of_change(
         index: &Index,
         key: &[u8],
-        (old, old_bytes): (Option<Record>, usize),
+        (old, stored): (Option<Record>, Summary),
         new: Option<Record>,
     ) -> [Footprint; 2] {
         if let (Some(Record::Indexed(before)), Some(Record::Indexed(after))) = (&old, &new) {
             let differs = |field| before.values(field) != after.values(field);
+            let fields = &index.schema.fields;
+            let is_text = |at: usize| {
+                fields[at].is_indexed && matches!(fields[at].kind, FieldKind::Text { .. })
+            };
+            // The posting of a word depends on all texts of its document.
+            let texts_differ =
+                index.has_lists && (0..fields.len()).any(|at| is_text(at) && differs(at));
+            let is_wanted = |field| texts_differ && is_text(field) || differs(field);
             let [lost, gained] =
-                [before, after].map(|it| Footprint::of_fields(index, key, it, differs));
-            let rows_bytes = (old_bytes + gained.rows_bytes).saturating_sub(lost.rows_bytes);
+                [before, after].map(|it| Footprint::of_fields(index, key, it, is_wanted));
+            let rows_bytes = (stored.rows_bytes + gained.summary.rows_bytes)
+                .saturating_sub(lost.summary.rows_bytes);
             if rows_bytes <= ROWS_BYTES_MAX {
+                let norms = if texts_differ { gained.summary.norms } else { stored.norms };
                 return [
-                    Footprint { record: old, rows_bytes: old_bytes, ..lost },
-                    Footprint { record: new, rows_bytes, ..gained },
+                    Footprint { record: old, summary: stored, ..lost },
+                    Footprint { record: new, summary: Summary { rows_bytes, norms }, ..gained },
                 ];
             }
         }
@@ -253,7 +286,13 @@ impl Footprint {
         document: &Document,
         is_wanted: impl Fn(usize) -> bool,
     ) -> Footprint {
-        let terms = Terms::of(&index.schema, document, &is_wanted);
+        let (schema, mut postings) = (&index.schema, Postings::default());
+        let (terms, words) = if index.has_lists {
+            postings = Postings::of(schema, document, &is_wanted);
+            (Terms::of(schema, document, &is_wanted), postings.norms.length.into())
+        } else {
+            Terms::of_version_3(schema, document, &is_wanted)
+        };
         let (mut vectors, mut bytes) = (0, 0);
         for (_, values) in document.fields.iter().enumerate().filter(|(at, _)| is_wanted(*at)) {
             match values {
@@ -265,18 +304,16 @@ impl Footprint {
                 Values::Vectors(_) => vectors += 1,
             }
         }
-        let count = terms.iter().len();
-        let term_bytes: usize = terms.iter().map(<[u8]>::len).sum();
+        let count = terms.iter().len() + postings.iter().len();
+        let term_bytes: usize =
+            terms.iter().chain(postings.iter().map(|it| it.term)).map(<[u8]>::len).sum();
+        let rows_bytes = term_bytes + (count + vectors) * (ROW_OVERHEAD_BYTES + key.len());
         Footprint {
             record: None,
-            counts: Counts {
-                documents: 1,
-                words: terms.words,
-                terms: count as u64,
-                ..Counts::default()
-            },
+            counts: Counts { documents: 1, words, terms: count as u64, ..Counts::default() },
+            summary: Summary { rows_bytes, norms: index.has_lists.then_some(postings.norms) },
             terms,
-            rows_bytes: term_bytes + (count + vectors) * (ROW_OVERHEAD_BYTES + key.len()),
+            postings,
             steps: (bytes / RECORD_BYTES_PER_STEP) as u64,
         }
     }

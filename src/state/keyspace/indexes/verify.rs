@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use super::directory::{Directory, Index, IndexState};
+use super::directory::{Directory, Index, IndexState, Listed};
 use super::layout::{Bucket, Counts, Cursor, bucket_of};
+use super::lists::Head;
 use super::record::{Footprint, Record};
 use crate::keyspace::row_keys::PREFIX_BYTES;
 use crate::keyspace::{KeyRange, Meta, Stored, after_prefix};
-use crate::search::Values;
+use crate::search::{Posting, Values};
 use crate::store::{Rows, StoreError};
 
 type RowMap = BTreeMap<Vec<u8>, Bytes>;
@@ -17,8 +18,9 @@ type RowMap = BTreeMap<Vec<u8>, Bytes>;
 pub(in crate::keyspace) fn verify_indexes(rows: &dyn Rows, meta: &Meta) -> Result<(), StoreError> {
     let directory = Directory::read(rows)?;
     let is_filling = directory.all().iter().any(|listed| listed.is_filling);
+    let may_convert = directory.all().iter().any(|listed| !listed.has_lists);
     if directory.all().is_empty() != (meta.indexes == IndexState::None)
-        || is_filling != (meta.indexes == IndexState::Filling)
+        || is_filling != (meta.indexes == IndexState::Filling) && (is_filling || !may_convert)
     {
         return Err(StoreError::Damaged(format!("the indexes are not {:?}", meta.indexes)));
     }
@@ -27,8 +29,13 @@ pub(in crate::keyspace) fn verify_indexes(rows: &dyn Rows, meta: &Meta) -> Resul
         if meta.databases.iter().all(|database| database.space != listed.database_space) {
             return Err(wrong("has no database".to_owned()));
         }
+        let is_successor = |other: &Listed| listed.precedes(other) && other.is_filling;
+        if listed.is_replaced && !directory.all().iter().any(is_successor) {
+            return Err(wrong("is replaced by nothing".to_owned()));
+        }
         let (index, first) = (listed.open(rows)?, listed.space.0.to_be_bytes());
         let mut found = load(rows, &first, after_prefix(&first).as_deref())?;
+        flatten_lists(&index, &mut found).map_err(|_| wrong("has a damaged list".to_owned()))?;
         let expected = expected_rows(rows, &index, listed.database_space, &found)?;
         found.remove(&index.space.schema_row()[..]);
         found.remove(&index.space.failure_row()[..]);
@@ -49,6 +56,23 @@ fn load(rows: &dyn Rows, first: &[u8], end: Option<&[u8]>) -> Result<RowMap, Sto
         all.insert(row.to_vec(), value.clone()).is_none()
     })?;
     Ok(all)
+}
+
+/// Replaces the rows of the posting lists by one for each posting: the head's row and the key.
+fn flatten_lists(index: &Index, rows: &mut RowMap) -> Result<(), StoreError> {
+    let prefix = index.space.head_row(&[]);
+    let heads: Vec<_> = rows.extract_if(.., |row, _| row.starts_with(&prefix)).collect();
+    for (row, head) in heads {
+        let list = (index.space, &row[prefix.len()..]);
+        let postings = Head::decode(&head)?.audit(list, &mut |node| rows.remove(node))?;
+        if postings.is_empty() {
+            return Err(super::damaged());
+        }
+        rows.extend(
+            postings.into_iter().map(|(key, payload)| ([&row[..], &key].concat(), payload)),
+        );
+    }
+    Ok(())
 }
 
 /// Returns the rows that an index should have. `found` supplies what depends on its history.
@@ -73,13 +97,16 @@ fn expected_rows(
             continue;
         }
         let (record, _) = Record::of(index, (rows, database_space), key, &stored)?;
-        let Footprint { record, terms, counts: own, rows_bytes, .. } =
+        let Footprint { record, terms, postings, counts: own, summary, .. } =
             Footprint::of(index, key, record);
         counts = counts.replace(Counts::default(), own);
         expected.extend(terms.iter().map(|term| (space.term_row(term, key), Bytes::new())));
+        for Posting { term, payload, .. } in postings.iter() {
+            expected.insert([&space.head_row(term), key].concat(), Bytes::copy_from_slice(payload));
+        }
         expected.extend((own.oversized > 0).then(|| (space.oversized_row(key), Bytes::new())));
         let Some(record) = record else { continue };
-        expected.insert(space.record_row(key), record.encode(rows_bytes));
+        expected.insert(space.record_row(key), record.encode(summary));
         for field in 0..index.schema.fields.len() {
             if let Values::Vectors(Some(vectors)) = record.values(field) {
                 expected.insert(space.vector_row(field, key), vectors.clone());

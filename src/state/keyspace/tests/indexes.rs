@@ -8,8 +8,8 @@ use fastrand::Rng;
 use super::{Map, change, set};
 use crate::json::Budget;
 use crate::keyspace::{
-    EntryEffects, EvictionPolicy, Index, IndexError, IndexState, KeyRange, Keyspace, Meta,
-    ReadError, Type, V3, View, verify,
+    ClusterRecord, EntryEffects, Evaluation, EvictionPolicy, Identity, Index, IndexError,
+    IndexState, KeyRange, Keyspace, Meta, ReadError, Rules, Type, V3, V4, View, verify,
 };
 use crate::search::{
     Algorithm, Document, Element, Field, FieldKind, Filter, Language, Matcher, Metric, Pattern,
@@ -25,13 +25,15 @@ struct Log {
     rows: Map,
     index: u64,
     clock_ms: u64,
+    is_version_3: bool,
 }
 
 impl Log {
     fn apply(&mut self, apply: impl FnOnce(&mut Keyspace)) -> Meta {
         (self.index, self.clock_ms) = (self.index + 1, self.clock_ms + 10);
+        let version = if self.is_version_3 { V3 } else { V4 };
         change(&mut self.rows, self.index, self.clock_ms, |keyspace| {
-            keyspace.set_cluster_version(V3);
+            keyspace.set_cluster_version(version);
             keyspace.bound(true);
             apply(keyspace);
         })
@@ -127,7 +129,9 @@ fn random_value(field: usize, rng: &mut Rng) -> (String, String) {
 }
 
 fn random_key(rng: &mut Rng) -> Vec<u8> {
-    vec![b"abc"[rng.usize(..3)], b'a' + rng.u8(..20)]
+    // The padding gives a posting list several blocks.
+    let name = b'a' + rng.u8(..20);
+    [vec![b"abc"[rng.usize(..3)], name], vec![b'.'; 150 * usize::from(name % 3)]].concat()
 }
 
 fn random_change(keyspace: &mut Keyspace, rng: &mut Rng) {
@@ -210,7 +214,13 @@ fn random_filter(rng: &mut Rng, depth: u8) -> Filter {
         2 => Filter::Word { fields: vec![2], pattern: pattern(rng) },
         3 => {
             let (words, slop) = (vec![pattern(rng), pattern(rng)], rng.u32(..2));
-            Filter::Phrase { fields: vec![2], words, slop, in_order: rng.bool() }
+            Filter::Phrase {
+                fields: vec![2],
+                words,
+                weights: Vec::new(),
+                slop,
+                in_order: rng.bool(),
+            }
         }
         4 => Filter::Missing { field: rng.usize(..5) },
         5 => Filter::VectorRange { field: 3, vector: random_vector(rng), radius: 2.0 },
@@ -268,6 +278,10 @@ fn check_query(view: &View, index: &Index, rng: &mut Rng) -> usize {
     });
     let keys: Vec<Bytes> = all.iter().map(|(key, _)| key.clone()).collect();
     assert_eq!(matching(view, index, &filter), keys, "{filter:?}");
+    if view.rules().has_posting_lists {
+        let evaluation = Evaluation::new(view, index, &filter, None).unwrap();
+        assert_eq!(evaluation.matches(false).unwrap().count(0).unwrap(), keys.len(), "{filter:?}");
+    }
     let distance = |document: &Document| document.distance(3, &vector).unwrap();
     let mut nearest: Vec<_> =
         all.iter().filter_map(|(key, it)| Some((key, distance(it)?))).collect();
@@ -290,7 +304,8 @@ fn queries_equal_a_scan_after_every_kind_of_change() {
             log.rows.0.insert(b"\0\0\0\0W\x01".to_vec(), Bytes::new());
             log.apply(|keyspace| keyspace.sizes().set_maxmemory(40_000, policy).unwrap());
         }
-        for _ in 0..200 {
+        for step in 0..200 {
+            log.is_version_3 = step < [0, 0, 100, 200][seed as usize];
             log.apply(|keyspace| {
                 keyspace.begin_item(None);
                 (0..4).for_each(|_| random_change(keyspace, rng));
@@ -299,10 +314,12 @@ fn queries_equal_a_scan_after_every_kind_of_change() {
                     keyspace.delete_expired(4).unwrap();
                     keyspace.continue_range_deletions(2).unwrap();
                     keyspace.eviction().evict_excess(2).unwrap();
+                    keyspace.indexer().continue_filling().unwrap();
                 }
             });
             verify(&log.rows).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
-            for view in [log.view(0), log.view(1)] {
+            let rules = Rules::of(if log.is_version_3 && rng.bool() { V3 } else { V4 });
+            for view in [log.view(0), log.view(1)].map(|view| view.with_rules(rules)) {
                 for index in view.indexes().unwrap() {
                     matches += check_query(&view, &index, rng);
                 }
@@ -324,7 +341,7 @@ fn add_numbered(keyspace: &mut Keyspace, numbers: std::ops::Range<u32>) {
 
 #[test]
 fn an_index_is_filled_in_steps_and_is_never_partial() {
-    let mut log = Log::default();
+    let mut log = Log { is_version_3: true, ..Log::default() };
     log.apply(|keyspace| add_numbered(keyspace, 0..2500));
     let (mut meta, mut steps) = (log.apply(|keyspace| create(keyspace, "i", "k").unwrap()), 1);
     while meta.earliest_deadline_ms().is_some() {
@@ -360,7 +377,68 @@ fn an_and_costs_as_much_as_its_most_selective_part() {
         log.search(&filter)
     });
     assert_eq!(costs[0].0, ["k00041", "k00042", "k00043"]);
-    assert_eq!(costs[0], costs[1]);
+    assert!(costs[1].0 == costs[0].0 && costs[1].1 <= costs[0].1 + 5, "{costs:?}");
+}
+
+#[test]
+fn counts_first_pages_and_patterns_do_not_grow_with_the_index() {
+    let mut log = Log::default();
+    log.apply(|keyspace| {
+        create(keyspace, "i", "").unwrap();
+        set_fields(keyspace, b"z", &[("text", "lantern")], 0);
+    });
+    let word = |pattern| Filter::Word { fields: vec![2], pattern };
+    let patterns = [Pattern::Suffix("tern".into()), Pattern::Fuzzy("lanter".into(), 1)].map(word);
+    let costs = [0..150, 150..1500].map(|numbers| {
+        let size = numbers.end as usize;
+        log.apply(|keyspace| add_numbered(keyspace, numbers));
+        let view = log.view(0);
+        let index = view.index(b"i").unwrap().unwrap();
+        for (filter, total) in
+            [(&Filter::All, size + 1), (&tag("all"), size), (&patterns[0], 1), (&patterns[1], 1)]
+        {
+            let evaluation = Evaluation::new(&view, &index, filter, None).unwrap();
+            let mut matches = evaluation.matches(false).unwrap();
+            let first = (0..10).take_while(|_| matches.advance().unwrap()).count();
+            assert_eq!(matches.count(first).unwrap(), total);
+            for is_descending in [false, true] {
+                let (matches, _) = evaluation.matches_for_order((1, is_descending), 10).unwrap();
+                assert_eq!(matches.count(0).unwrap(), total.min(10));
+            }
+        }
+        view.meter().steps()
+    });
+    assert!(costs[1] <= costs[0] + costs[0] / 10, "{costs:?}");
+}
+
+#[test]
+fn a_raise_converts_every_index_while_its_old_rows_answer() {
+    let mut log = Log { is_version_3: true, ..Log::default() };
+    log.apply(|keyspace| {
+        ["i", "j"].into_iter().for_each(|name| create(keyspace, name, "k").unwrap());
+        add_numbered(keyspace, 0..1100);
+    });
+    let record = ClusterRecord { version: V4, identity: Identity(0), members: Vec::new() };
+    let (mut meta, mut steps) = (log.apply(|keyspace| keyspace.adopt_cluster(&record).unwrap()), 0);
+    log.is_version_3 = false;
+    while meta.indexes == IndexState::Filling {
+        meta = log.apply(|keyspace| {
+            set_fields(keyspace, b"k00000", &[("tag", &format!("step{steps}"))], 0);
+            keyspace.indexer().continue_filling().unwrap();
+        });
+        let (keys, cost) = log.search(&tag(&format!("step{steps}")));
+        assert!(keys == ["k00000"] && cost < 20, "{keys:?} took {cost} steps");
+        let (view, names) = (log.view(0), ["i", "j"]);
+        assert!(view.indexes().unwrap().iter().map(|index| &index.name).eq(&names));
+        assert_eq!(
+            view.index_statistics(&view.index(b"i").unwrap().unwrap()).unwrap().documents,
+            1100
+        );
+        steps += 1;
+    }
+    assert!(steps >= 4, "{steps}");
+    assert!(!log.rows.0.keys().any(|row| row[4..].starts_with(b"T\0\0=")), "old rows are left");
+    verify(&log.rows).unwrap();
 }
 
 #[test]
@@ -397,8 +475,8 @@ fn oversized_documents_and_long_keys_are_found_and_have_few_rows() {
 #[test]
 fn background_deletion_changes_a_bounded_number_of_index_rows() {
     let words: String = (0..900).map(|number| format!("w{number} ")).collect();
-    for expires in [true, false] {
-        let mut log = Log::default();
+    for (expires, is_version_3) in [(true, true), (false, true), (true, false), (false, false)] {
+        let mut log = Log { is_version_3, ..Log::default() };
         log.apply(|keyspace| {
             create(keyspace, "i", "").unwrap();
             for key in (0..8).map(|byte| vec![byte; 4000]) {
@@ -416,7 +494,7 @@ fn background_deletion_changes_a_bounded_number_of_index_rows() {
             assert!(log.search(&tag("w1")).0.is_empty());
             meta.databases[0].keys
         });
-        assert_eq!(left, [3, 0]);
+        assert_eq!(left, if is_version_3 { [3, 0] } else { [6, 4] });
         verify(&log.rows).unwrap();
     }
 }

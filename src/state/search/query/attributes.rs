@@ -53,7 +53,7 @@ impl<'a> Parser<'a> {
         tokens: usize,
         first_term: usize,
     ) -> Parsed<Option<Filter>> {
-        let (mut proximity, mut weight) = (Proximity::default(), 1.0);
+        let (mut proximity, mut weight) = (Proximity::default(), None);
         for (name, value) in self.attribute_list()? {
             let number = parse_number(&value).filter(|number| number.is_finite());
             let truth = match value.to_ascii_lowercase().as_slice() {
@@ -62,7 +62,7 @@ impl<'a> Parser<'a> {
                 _ => None,
             };
             match (name.to_ascii_lowercase().as_slice(), number, truth) {
-                (b"weight", Some(number @ 0.0..), _) => weight = number,
+                (b"weight", Some(number @ 0.0..), _) => weight = Some(number),
                 (b"slop", Some(number @ -1.0..), _) => {
                     proximity.slop = (number >= 0.0).then_some(number as u32);
                 }
@@ -73,12 +73,18 @@ impl<'a> Parser<'a> {
                 _ => return Err(QueryError::Invalid(format!("Invalid attribute {}", shown(name)))),
             }
         }
-        self.terms[first_term..].iter_mut().for_each(|term| term.weight *= weight);
+        self.terms[first_term..].iter_mut().for_each(|term| term.weight *= weight.unwrap_or(1.0));
         if proximity != Proximity::default() {
             // Each level of the part searches the levels below it, and that time counts like memory.
             self.hold(tokens * DEPTH_MAX)?;
         }
-        part.map(|part| with_proximity(part, proximity)).transpose()
+        let part = part.map(|part| with_proximity(part, proximity)).transpose()?;
+        Ok(match (part, weight.filter(|_| !self.is_version_3)) {
+            // As in Redis, a second weight of the same part replaces the first.
+            (Some(Filter::Weighted(part, _)), Some(weight)) => Some(Filter::Weighted(part, weight)),
+            (Some(part), Some(weight)) => Some(Filter::Weighted(Box::new(part), weight)),
+            (part, _) => part,
+        })
     }
 
     /// Parses the attributes of a vector query, if it has any. Returns the name of its distance.
@@ -119,6 +125,7 @@ fn has_text(filter: &Filter) -> bool {
     match filter {
         Filter::Word { .. } | Filter::Phrase { .. } => true,
         Filter::And(parts) | Filter::Or(parts) => parts.iter().any(has_text),
+        Filter::Weighted(part, _) => has_text(part),
         _ => false,
     }
 }
@@ -133,14 +140,22 @@ pub(super) fn with_proximity(filter: Filter, proximity: Proximity) -> Parsed<Fil
     };
     Ok(match filter {
         Filter::Not(inner) => Filter::Not(Box::new(with_proximity(*inner, proximity)?)),
+        Filter::Weighted(inner, weight) => {
+            Filter::Weighted(Box::new(with_proximity(*inner, proximity)?), weight)
+        }
         Filter::Or(parts) => Filter::Or(each(parts)?),
         Filter::And(parts) if parts.iter().filter(|part| has_text(part)).count() < 2 => {
             Filter::And(each(parts)?)
         }
         Filter::And(parts) => {
             let (texts, others): (Vec<_>, _) = parts.into_iter().partition(has_text);
-            let (mut scope, mut words) = (None, Vec::new());
+            let (mut scope, mut words, mut weights) = (None, Vec::new(), Vec::new());
             for text in texts {
+                let (text, weight) = match text {
+                    Filter::Weighted(text, weight) => (*text, weight),
+                    text => (text, 1.0),
+                };
+                weights.push(weight);
                 match text {
                     Filter::Word { fields, pattern }
                         if scope.as_ref().is_none_or(|scope| *scope == fields) =>
@@ -156,7 +171,8 @@ pub(super) fn with_proximity(filter: Filter, proximity: Proximity) -> Parsed<Fil
             }
             let (slop, in_order) = (proximity.slop.unwrap_or(u32::MAX), proximity.in_order);
             let mut parts: Vec<Filter> = each(others)?;
-            parts.push(Filter::Phrase { fields: scope.unwrap_or_default(), words, slop, in_order });
+            let fields = scope.unwrap_or_default();
+            parts.push(Filter::Phrase { fields, words, weights, slop, in_order });
             Filter::And(parts)
         }
         other => other,

@@ -103,9 +103,13 @@ impl<'a> Parser<'a> {
         if self.is_dropped(&word) {
             return Ok(without_words(kind));
         }
+        let language = self.options.language.unwrap_or(self.schema.language);
         let pattern = match self.options.is_verbatim {
             true => Pattern::Exact(word),
-            false => Pattern::stemmed(word, self.options.language.unwrap_or(self.schema.language)),
+            false if self.is_version_3 => {
+                Pattern::Stemmed { stem: language.stem(&word).into_owned(), word }
+            }
+            false => Pattern::stemmed(word, language),
         };
         self.word(pattern).map(Some)
     }
@@ -124,8 +128,10 @@ impl<'a> Parser<'a> {
 
     fn score(&mut self, pattern: &Pattern) -> Parsed<()> {
         self.hold(WORD_BYTES + 2 * size_of_val(&*self.scope))?;
-        let (fields, pattern) = (self.scope.to_vec(), pattern.clone());
-        self.terms.push(ScoredTerm { fields, pattern, weight: 1.0 });
+        if self.is_version_3 {
+            let (fields, pattern) = (self.scope.to_vec(), pattern.clone());
+            self.terms.push(ScoredTerm { fields, pattern, weight: 1.0 });
+        }
         Ok(())
     }
 
@@ -148,7 +154,13 @@ impl<'a> Parser<'a> {
         Ok(match patterns.len() {
             0 => without_words(Kind::Atom(atom)),
             1 => patterns.pop().map(|pattern| Filter::Word { fields, pattern }),
-            _ => Some(Filter::Phrase { fields, words: patterns, slop: 0, in_order: true }),
+            _ => Some(Filter::Phrase {
+                fields,
+                words: patterns,
+                weights: Vec::new(),
+                slop: 0,
+                in_order: true,
+            }),
         })
     }
 

@@ -130,7 +130,7 @@ pub struct Query {
     pub nearest: Option<(usize, usize)>,
     /// The distances that the results have as properties.
     pub distances: Vec<Distance>,
-    /// The words that raise a document's score.
+    /// The words that raise a document's score. Only [`parse_version_3`] lists them.
     pub terms: Vec<ScoredTerm>,
 }
 
@@ -165,8 +165,24 @@ pub fn parse(
     options: &Options,
     budget: &mut json::Budget,
 ) -> Result<Query, QueryError> {
-    let (query, bytes) =
-        parser::Parser::new(lexer::tokens(text, options.dialect)?, schema, options).query()?;
+    charged(parser::Parser::new(lexer::tokens(text, options.dialect)?, schema, options), budget)
+}
+
+/// Like [`parse`], as cluster version 3 does it: weights and optional parts are not in the filter but
+/// in [`Query::terms`], and short words have no stems.
+pub fn parse_version_3(
+    text: &[u8],
+    schema: &Schema,
+    options: &Options,
+    budget: &mut json::Budget,
+) -> Result<Query, QueryError> {
+    let mut parser = parser::Parser::new(lexer::tokens(text, options.dialect)?, schema, options);
+    parser.is_version_3 = true;
+    charged(parser, budget)
+}
+
+fn charged(parser: parser::Parser, budget: &mut json::Budget) -> Result<Query, QueryError> {
+    let (query, bytes) = parser.query()?;
     budget.scan(bytes)?;
     budget.hold(bytes)?;
     Ok(query)

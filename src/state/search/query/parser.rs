@@ -58,6 +58,8 @@ pub(super) struct Parser<'a> {
     bytes: usize,
     pub(super) distances: Vec<Distance>,
     pub(super) terms: Vec<ScoredTerm>,
+    /// See [`super::parse_version_3`].
+    pub(super) is_version_3: bool,
 }
 
 /// Returns the intersection or union of `parts`, or the only one of them.
@@ -80,6 +82,7 @@ impl<'a> Parser<'a> {
             bytes: 0,
             distances: Vec::new(),
             terms: Vec::new(),
+            is_version_3: false,
         }
     }
 
@@ -239,7 +242,12 @@ impl<'a> Parser<'a> {
             return Ok(inner.map(|inner| Filter::Not(Box::new(inner))));
         }
         if self.accept(Kind::Sign(b'~')) {
-            return Ok(self.expression(self.strengths.optional)?.map(|_| Filter::All));
+            return Ok(self.expression(self.strengths.optional)?.map(|inner| {
+                match self.is_version_3 {
+                    true => Filter::All,
+                    false => Filter::Optional(Box::new(inner)),
+                }
+            }));
         }
         if self.accept(Kind::Sign(b'*')) {
             return Ok(Some(Filter::All));

@@ -5,59 +5,17 @@
 
 use bytes::Bytes;
 
-use super::{Index, damaged};
+use crate::keyspace::indexes::documents::{KEY_OVERHEAD_BYTES, Keys, worth_testing};
+use crate::keyspace::indexes::{Index, damaged};
 use crate::keyspace::row_keys::PREFIX_BYTES;
 use crate::keyspace::{ReadError, View, after_prefix};
-use crate::search::{Filter, Pattern, TermRange, Terms};
+use crate::search::{Family, Filter, Pattern, TermRange, Terms};
 
 /// The first limit on the number of keys, and the factor by which it grows.
 const FIRST_LIMIT: usize = 32;
 const GROWTH: usize = 4;
-/// The most memory for one list of keys.
-const LIST_BYTES_MAX: usize = 32 << 20;
-/// The memory that a key in a list takes in addition to its bytes.
-const KEY_OVERHEAD_BYTES: usize = 48;
-
-/// A list of keys within limits.
-pub(super) struct Keys {
-    pub keys: Vec<Bytes>,
-    bytes: usize,
-    limit: usize,
-}
-
-impl Keys {
-    pub fn new(limit: usize) -> Keys {
-        Keys { keys: Vec::new(), bytes: 0, limit }
-    }
-
-    /// Adds a key, and returns whether the list is still within its limits.
-    pub fn push(&mut self, key: &[u8]) -> bool {
-        self.bytes += KEY_OVERHEAD_BYTES + key.len();
-        self.keys.push(Bytes::copy_from_slice(key));
-        self.fits()
-    }
-
-    pub fn fits(&self) -> bool {
-        self.keys.len() <= self.limit && self.bytes <= LIST_BYTES_MAX
-    }
-
-    /// Returns the distinct keys in byte order.
-    pub fn into_sorted(mut self) -> Vec<Bytes> {
-        self.keys.sort();
-        self.keys.dedup();
-        self.keys
-    }
-}
-
-/// Returns whether `test` holds for a filter, or for a part of it outside of any negation.
-fn contains(filter: &Filter, test: fn(&Filter) -> bool) -> bool {
-    match filter {
-        Filter::And(parts) | Filter::Or(parts) if !test(filter) => {
-            parts.iter().any(|part| contains(part, test))
-        }
-        _ => test(filter),
-    }
-}
+/// Counting the documents of a term stops at this many rows.
+const HOLDERS_MAX: usize = 100_000;
 
 /// One attempt to find candidates. Its methods add keys to a list, and return whether it then has
 /// all that they looked for.
@@ -70,8 +28,25 @@ struct Attempt<'v, 'a> {
 
 impl Attempt<'_, '_> {
     fn add(&self, filter: &Filter, keys: &mut Keys) -> Result<bool, ReadError> {
+        // FT.ALTER has added the fields that these rows lack.
+        let is_added = |field: &usize| *field >= self.index.schema.fields.len();
         match filter {
-            Filter::All | Filter::Not(_) => Ok(false),
+            Filter::All | Filter::Not(_) | Filter::Optional(_) => Ok(false),
+            Filter::Word { fields, .. } | Filter::Phrase { fields, .. }
+                if fields.last().is_some_and(is_added) =>
+            {
+                Ok(false)
+            }
+            Filter::Tag { field, .. }
+            | Filter::Numeric { field, .. }
+            | Filter::GeoRadius { field, .. }
+            | Filter::Missing { field }
+            | Filter::VectorRange { field, .. }
+                if is_added(field) =>
+            {
+                Ok(false)
+            }
+            Filter::Weighted(part, _) => self.add(part, keys),
             Filter::None => Ok(true),
             Filter::And(parts) => self.add_common(parts, keys, |part, keys| self.add(part, keys)),
             Filter::Or(parts) => all(parts, |part| self.add(part, keys)),
@@ -154,7 +129,7 @@ fn all<T>(
 impl View<'_> {
     /// Returns at most `limit` keys in byte order that include every indexed document that matches.
     /// Returns `None` if it finds no such list. `documents` is the size of the index.
-    pub(super) fn candidates(
+    pub(in crate::keyspace::indexes) fn candidates(
         &self,
         index: &Index,
         filter: &Filter,
@@ -167,9 +142,8 @@ impl View<'_> {
                 Attempt { view: self, index, searches_vectors }.add(filter, &mut keys)?;
             Ok(is_complete.then(|| keys.into_sorted()))
         };
-        let has_choice =
-            contains(filter, |it| matches!(it, Filter::And(_) | Filter::Phrase { .. }));
-        let has_vectors = contains(filter, |it| matches!(it, Filter::VectorRange { .. }));
+        let has_choice = filter.contains(|it| matches!(it, Filter::And(_) | Filter::Phrase { .. }));
+        let has_vectors = filter.contains(|it| matches!(it, Filter::VectorRange { .. }));
         let last = if has_vectors { limit.min(worth_testing(documents)) } else { limit };
         let mut next = if has_choice { FIRST_LIMIT.min(last) } else { last };
         loop {
@@ -200,6 +174,24 @@ impl View<'_> {
         })
     }
 
+    /// Returns the number of documents that have a word, a stem or a tag.
+    pub(in crate::keyspace::indexes) fn count_holders(
+        &self,
+        index: &Index,
+        family: Family,
+        text: &[u8],
+    ) -> Result<u64, ReadError> {
+        let fields =
+            if let Family::Tag(field) = family { vec![field] } else { index.schema.text_fields() };
+        let term = if family == Family::Stem { TermRange::of_stem } else { TermRange::of_text };
+        self.charge_hashes(&fields, text)?;
+        let mut keys = Keys::new(HOLDERS_MAX);
+        for field in fields {
+            self.scan_terms(index, &term(field, text), &mut |key| keys.push(key))?;
+        }
+        Ok(keys.into_sorted().len() as u64)
+    }
+
     /// Returns how often the index lists a word in these fields, but at most `count_max`.
     pub fn count_word(
         &self,
@@ -218,9 +210,4 @@ impl View<'_> {
         }
         Ok(count.min(count_max))
     }
-}
-
-/// Returns how many documents can be read one by one in the time that a scan of all vectors takes.
-pub(super) fn worth_testing(documents: u64) -> usize {
-    FIRST_LIMIT.max((documents / 32) as usize)
 }

@@ -1,0 +1,114 @@
+//! Reads a list in the order of its keys, and skips the leaves that a query does not need.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+
+use bytes::Bytes;
+
+use super::{Head, block};
+use crate::keyspace::indexes::documents::Documents;
+use crate::keyspace::indexes::layout::{IndexSpace, bound_of};
+use crate::keyspace::{ReadError, after_prefix};
+
+/// One scan loads no further leaves once it has this many bytes of them.
+const PAGE_BYTES_MAX: usize = 32 << 10;
+/// The work of starting a scan, in the unit of [`Documents::spend`].
+const SCAN_WORK: usize = 4096;
+
+/// A position in a list. It starts before the first posting.
+pub(in crate::keyspace::indexes) struct ListCursor {
+    /// The leaves that follow `block`, unless the root is the only one.
+    leaves: Option<Box<Leaves>>,
+    block: Bytes,
+    key: Vec<u8>,
+    /// The position of the current payload in `block`. It ends at 0 before the block's first entry.
+    payload: Range<usize>,
+}
+
+struct Leaves {
+    /// The start of their rows.
+    prefix: Vec<u8>,
+    /// The loaded ones, each with its bound.
+    waiting: VecDeque<(Option<Vec<u8>>, Bytes)>,
+    /// The size of the latest page.
+    bytes: usize,
+    /// How many leaves of the latest page have been searched. The next page has twice as many, so a
+    /// cursor that skips far loads little.
+    searched: usize,
+    /// The lowest key that a leaf after the loaded ones can have, if there may be such a leaf.
+    unread: Option<Vec<u8>>,
+}
+
+impl ListCursor {
+    pub fn new(space: IndexSpace, term: &[u8], head: Head) -> ListCursor {
+        let leaves = (head.height > 0).then(|| {
+            let (prefix, unread) = (space.nodes(term, 0), Some(Vec::new()));
+            Box::new(Leaves { prefix, waiting: VecDeque::new(), bytes: 0, searched: 0, unread })
+        });
+        let block = if leaves.is_some() { Bytes::new() } else { head.root };
+        ListCursor { leaves, block, key: Vec::new(), payload: 0..0 }
+    }
+
+    #[inline]
+    pub fn key(&self) -> &[u8] {
+        &self.key
+    }
+
+    #[inline]
+    pub fn payload(&self) -> &[u8] {
+        &self.block[self.payload.clone()]
+    }
+
+    /// Moves to the first posting that is not below `target`, and returns whether there is one. The
+    /// cursor must be below `target`.
+    #[inline]
+    pub fn seek(&mut self, documents: &Documents, target: &[u8]) -> Result<bool, ReadError> {
+        let mut from = (self.payload.end, block::shared_bytes(&self.key, target));
+        loop {
+            if let Some(entry) = block::find(&self.block, from, target)?.entry {
+                self.key.clear();
+                self.key.extend_from_slice(&target[..entry.shared]);
+                self.key.extend_from_slice(entry.suffix);
+                self.payload = entry.payload;
+                return Ok(true);
+            }
+            let Some(leaves) = &mut self.leaves else { return Ok(false) };
+            let Some(block) = leaves.next(documents, target)? else { return Ok(false) };
+            (self.block, self.payload, from) = (block, 0..0, (0, 0));
+        }
+    }
+}
+
+impl Leaves {
+    /// Returns the next leaf whose bound is above `target`.
+    fn next(&mut self, documents: &Documents, target: &[u8]) -> Result<Option<Bytes>, ReadError> {
+        loop {
+            while let Some((bound, block)) = self.waiting.pop_front() {
+                if bound.is_none_or(|bound| *bound > *target) {
+                    self.searched += 1;
+                    return Ok(Some(block));
+                }
+            }
+            let Some(unread) = self.unread.take() else { return Ok(None) };
+            self.load(documents, target.max(&unread[..]))?;
+        }
+    }
+
+    /// Loads the first leaves whose bounds are above `key`.
+    fn load(&mut self, documents: &Documents, key: &[u8]) -> Result<(), ReadError> {
+        let Leaves { prefix, waiting, unread, searched, .. } = self;
+        let (count, mut bytes) = ((2 * std::mem::take(searched)).max(2), 0);
+        let first = [&prefix[..], &[0], key, &[0]].concat();
+        let end = after_prefix(prefix).unwrap_or_default();
+        documents.spend(SCAN_WORK)?;
+        documents.view.scan_plain_rows(&first, &end, &mut |row, block| {
+            let bound = bound_of(&row[prefix.len()..]).map(<[u8]>::to_vec);
+            bytes += row.len() + block.len();
+            let is_full = waiting.len() + 1 == count || bytes >= PAGE_BYTES_MAX;
+            *unread = is_full.then(|| bound.clone()).flatten();
+            waiting.push_back((bound, block.clone()));
+            Ok(!is_full)
+        })?;
+        documents.hold(std::mem::replace(&mut self.bytes, bytes), bytes)
+    }
+}

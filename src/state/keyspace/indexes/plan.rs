@@ -1,0 +1,369 @@
+//! Opens a cursor for the leaves of a query, and merges them into the keys that may match.
+//!
+//! The list of a term opens at once, and its head says how long it is. A pattern must first scan the
+//! dictionary, and a range must collect its keys. Those scans advance in turns, and stop once testing
+//! the remaining candidates one by one is cheaper. The work of an AND is therefore proportional to its
+//! most selective part. A leaf without a cursor is tested on each candidate's own values.
+
+use std::cmp::Ordering::Equal;
+use std::ops::Range;
+
+use bytes::Bytes;
+
+use super::documents::{Documents, worth_testing};
+use super::lists::{Head, ListCursor};
+use super::sources::{KeyList, List, Source, Union};
+use super::{Index, damaged};
+use crate::keyspace::row_keys::PREFIX_BYTES;
+use crate::keyspace::{ReadError, after_prefix, next_key};
+use crate::search::scoring::Formula;
+use crate::search::{Family, Filter, Leaf, Node, TermRange, Terms, Tree, Wanted};
+
+/// The rows that each scan reads in its first turn, and the factor by which that grows.
+const FIRST_ROWS: u64 = 32;
+const GROWTH: u64 = 4;
+/// Loading a document takes as long as scanning this many rows. Splitting a text adds one per word.
+const ROWS_PER_DOCUMENT: u64 = 8;
+/// No scan continues once the cursors of a query take this much memory.
+const SCANNED_BYTES_MAX: usize = 64 << 20;
+/// The memory of a list's cursor in addition to its term and blocks.
+const CURSOR_BYTES: usize = 256;
+/// The work of asking a leaf for its key, in the unit of [`Documents::spend`].
+const LEAF_WORK: usize = 24;
+
+/// The cursor of one leaf, while it is being opened.
+struct Opening {
+    /// It is `None` if the leaf gets no cursor.
+    source: Option<Source>,
+    /// The rows that must still be scanned.
+    unread: Option<Range<Vec<u8>>>,
+    rows_read: u64,
+    /// An upper bound on the number of keys.
+    keys: u64,
+    bytes: usize,
+}
+
+impl Opening {
+    fn of(source: Option<Source>, unread: Option<Range<Vec<u8>>>) -> Opening {
+        Opening { source, unread, rows_read: 0, keys: 0, bytes: 0 }
+    }
+
+    fn is_open(&self) -> bool {
+        self.source.is_some() && self.unread.is_none()
+    }
+}
+
+/// How the keys of the cursors combine into a superset of the matches.
+enum Merge {
+    Leaf(usize),
+    /// The parts are in the order of their sizes.
+    Intersection(Vec<Merge>),
+    Union(Vec<Merge>),
+}
+
+/// Returns the merge for a node and an upper bound on its keys, unless any document may match.
+fn merge_of(node: &Node, leaves: &[Opening]) -> Option<(Merge, u64)> {
+    let leaf = |at: usize| leaves[at].is_open().then(|| (Merge::Leaf(at), leaves[at].keys));
+    match node {
+        Node::All | Node::Not(_) | Node::Optional(_) => None,
+        Node::None => unite(std::iter::empty()),
+        Node::And(parts) => intersect(parts.iter().map(|part| merge_of(part, leaves))),
+        Node::Or(parts) => unite(parts.iter().map(|part| merge_of(part, leaves))),
+        Node::Weighted(part, _) => merge_of(part, leaves),
+        Node::Terms(range) => unite(range.clone().map(leaf)),
+        Node::Phrase { words, .. } => {
+            intersect(words.iter().map(|it| unite(it.0.clone().map(leaf))))
+        }
+        Node::Value { leaf: at, .. } => leaf(*at),
+    }
+}
+
+fn unite(parts: impl Iterator<Item = Option<(Merge, u64)>>) -> Option<(Merge, u64)> {
+    let mut parts: Vec<_> = parts.collect::<Option<_>>()?;
+    parts.retain(|(_, keys)| *keys > 0);
+    if parts.len() == 1 {
+        return parts.pop();
+    }
+    let keys = parts.iter().map(|(_, keys)| keys).sum();
+    Some((Merge::Union(parts.into_iter().map(|(part, _)| part).collect()), keys))
+}
+
+fn intersect(parts: impl Iterator<Item = Option<(Merge, u64)>>) -> Option<(Merge, u64)> {
+    let mut parts: Vec<_> = parts.flatten().collect();
+    if parts.len() <= 1 {
+        return parts.pop();
+    }
+    parts.sort_by_key(|(_, keys)| *keys);
+    let keys = parts[0].1;
+    Some((Merge::Intersection(parts.into_iter().map(|(part, _)| part).collect()), keys))
+}
+
+/// What the cursors of a query are opened on.
+pub(super) struct Planner<'p> {
+    pub documents: &'p Documents<'p>,
+    /// The index whose rows are read. It may lack the last fields of the query's index.
+    pub rows: &'p Index,
+    /// The number of its documents, and their mean number of words.
+    pub size: u64,
+    pub mean_length: u64,
+    pub tree: &'p Tree<'p>,
+    pub formula: Option<&'p Formula>,
+}
+
+impl Planner<'_> {
+    /// Returns the cursors. The caller has no use for more than `keys_max` candidates, which include
+    /// the `exceptions`.
+    pub fn plan(&self, exceptions: &[Bytes], keys_max: u64) -> Result<Plan, ReadError> {
+        self.documents.held.set(0);
+        let leaves = &self.tree.leaves;
+        let mut all = leaves.iter().map(|leaf| self.open(leaf)).collect::<Result<Vec<_>, _>>()?;
+        let (mut turn_rows, mut has_scanned) = (FIRST_ROWS, true);
+        while std::mem::take(&mut has_scanned) {
+            let candidates = self.candidates(&all)?;
+            for (leaf, opening) in leaves.iter().zip(&mut all) {
+                let per_document = match leaf.wanted {
+                    Wanted::Expansion(Family::Word, _) => ROWS_PER_DOCUMENT + self.mean_length,
+                    // Each row is a candidate, so a longer range would be of no use.
+                    Wanted::Value(_) if candidates > keys_max => 1,
+                    _ => ROWS_PER_DOCUMENT,
+                };
+                let rows_max = candidates.min(keys_max).saturating_mul(per_document).min(turn_rows);
+                if opening.unread.is_some() && opening.rows_read < rows_max {
+                    self.scan(leaf, opening, rows_max)?;
+                    has_scanned = true;
+                }
+            }
+            turn_rows = turn_rows.saturating_mul(GROWTH);
+        }
+        if self.candidates(&all)? > worth_testing(self.size) as u64 {
+            leaves.iter().zip(&mut all).try_for_each(|(leaf, it)| self.search_vectors(leaf, it))?;
+        }
+        let mut merge = merge_of(&self.tree.root, &all);
+        let mut sources = Vec::with_capacity(all.len() + 1);
+        for Opening { source, unread, bytes, .. } in all {
+            self.documents.hold(if unread.is_some() { bytes } else { 0 }, 0)?;
+            sources.push(source.filter(|_| unread.is_none()));
+        }
+        if !exceptions.is_empty() {
+            let mut list = KeyList::default();
+            exceptions.iter().for_each(|key| _ = list.push(key));
+            let extra = (Merge::Leaf(sources.len()), exceptions.len() as u64);
+            sources.push(Some(Source::Keys(list, false)));
+            merge = unite([merge, Some(extra)].into_iter());
+        }
+        let candidates = merge.as_ref().map(|(_, keys)| *keys);
+        Ok(Plan { sources, merge: merge.map(|(merge, _)| merge), candidates, is_started: false })
+    }
+
+    fn candidates(&self, all: &[Opening]) -> Result<u64, ReadError> {
+        self.documents.spend(4 * LEAF_WORK * all.len())?;
+        Ok(merge_of(&self.tree.root, all).map_or(self.size, |(_, keys)| keys.min(self.size)))
+    }
+
+    fn open(&self, leaf: &Leaf) -> Result<Opening, ReadError> {
+        let (view, space) = (self.documents.view, self.rows.space);
+        let lists = || Some(Source::Lists(Union::default()));
+        let rows =
+            |first: Vec<u8>, last: &[u8]| Some(first..after_prefix(last).unwrap_or_default());
+        let keys = |range: TermRange, is_exact| {
+            let unread = rows(space.term_row(&range.first, &[]), &space.term_row(&range.last, &[]));
+            Opening::of(Some(Source::Keys(KeyList::default(), is_exact)), unread)
+        };
+        Ok(match &leaf.wanted {
+            _ if leaf.last_field >= self.rows.schema.fields.len() => Opening::of(None, None),
+            Wanted::Terms(_, terms) => {
+                let mut opening = Opening::of(lists(), None);
+                for term in terms {
+                    view.spend(1)?;
+                    if let Some(head) = Head::read(view.rows, space, term)? {
+                        self.add_list(&mut opening, term, head, true)?;
+                    }
+                }
+                opening
+            }
+            Wanted::Expansion(family, pattern) => {
+                let prefix = space.head_row(&family.prefix(pattern.fixed_start()));
+                Opening::of(lists(), rows(prefix.clone(), &prefix))
+            }
+            Wanted::Value(Filter::Numeric { field, range }) => {
+                keys(TermRange::of_numbers(*field, *range), true)
+            }
+            Wanted::Value(Filter::GeoRadius { field, centre, radius_m }) => {
+                keys(TermRange::of_numbers(*field, centre.latitudes_within(*radius_m)), false)
+            }
+            Wanted::Value(Filter::Missing { field }) => keys(TermRange::of_missing(*field), true),
+            Wanted::Value(_) => Opening::of(None, None),
+        })
+    }
+
+    fn add_list(
+        &self,
+        opening: &mut Opening,
+        term: &[u8],
+        head: Head,
+        is_certain: bool,
+    ) -> Result<(), ReadError> {
+        let bytes = CURSOR_BYTES + term.len() + head.bytes();
+        (opening.keys, opening.bytes) = (opening.keys + head.count, opening.bytes + bytes);
+        let rarity = self.formula.map_or(0.0, |formula| formula.rarity(head.count));
+        if let Some(Source::Lists(union)) = &mut opening.source {
+            let cursor = ListCursor::new(self.rows.space, term, head);
+            union.lists.push(List { cursor, rarity, is_certain });
+        }
+        self.documents.hold(0, bytes)
+    }
+
+    fn add_key(&self, opening: &mut Opening, key: &[u8]) -> Result<(), ReadError> {
+        let Some(Source::Keys(list, _)) = &mut opening.source else { return Ok(()) };
+        let bytes = list.push(key);
+        (opening.keys, opening.bytes) = (opening.keys + 1, opening.bytes + bytes);
+        self.documents.hold(0, bytes)
+    }
+
+    fn is_full(&self) -> bool {
+        self.documents.held.get() > SCANNED_BYTES_MAX
+    }
+
+    /// Sorts the keys of a cursor that has all of them, or drops one that takes too much memory.
+    fn finish(&self, opening: &mut Opening) -> Result<(), ReadError> {
+        if self.is_full() {
+            let dropped = std::mem::replace(opening, Opening::of(None, None));
+            return self.documents.hold(dropped.bytes, 0);
+        }
+        match (&mut opening.source, &opening.unread) {
+            (Some(Source::Keys(list, _)), None) => list.sort(self.documents),
+            _ => Ok(()),
+        }
+    }
+
+    /// Continues the scan of a leaf until it has read `rows_max` rows in all.
+    fn scan(&self, leaf: &Leaf, opening: &mut Opening, rows_max: u64) -> Result<(), ReadError> {
+        let Some(Range { start, end }) = opening.unread.take() else { return Ok(()) };
+        self.documents.view.scan_plain_rows(&start, &end, &mut |row, value| {
+            let rest = &row[PREFIX_BYTES..];
+            if let Wanted::Expansion(family, pattern) = leaf.wanted {
+                let text = family.text_of(rest);
+                self.documents.spend(text.map_or(0, |text| pattern.work(text)))?;
+                if text.is_none_or(|text| pattern.matches(text, None)) {
+                    self.add_list(opening, rest, Head::decode(value)?, text.is_some())?;
+                }
+            } else {
+                self.add_key(opening, Terms::skip_one(rest).ok_or_else(damaged)?)?;
+            }
+            opening.rows_read += 1;
+            let stops = opening.rows_read >= rows_max || self.is_full();
+            opening.unread = stops.then(|| next_key(row)..end.clone());
+            Ok(!stops)
+        })?;
+        self.finish(opening)
+    }
+
+    /// Opens the cursor of a range of vectors, which examines all of them.
+    fn search_vectors(&self, leaf: &Leaf, opening: &mut Opening) -> Result<(), ReadError> {
+        let Wanted::Value(Filter::VectorRange { field, vector, radius }) = leaf.wanted else {
+            return Ok(());
+        };
+        if *field >= self.rows.schema.fields.len() {
+            return Ok(());
+        }
+        opening.source = Some(Source::Keys(KeyList::default(), true));
+        self.documents.view.scan_vectors(self.rows, *field, vector, &mut |key, distance| {
+            if distance <= *radius {
+                self.add_key(opening, key)?;
+            }
+            Ok(!self.is_full())
+        })?;
+        self.finish(opening)
+    }
+}
+
+/// The open cursors of a query.
+pub(super) struct Plan {
+    /// The cursor of each leaf that has one.
+    pub sources: Vec<Option<Source>>,
+    merge: Option<Merge>,
+    /// An upper bound on the keys that [`Plan::advance`] returns, or `None` if it cannot be used.
+    pub candidates: Option<u64>,
+    is_started: bool,
+}
+
+/// Where a merge is after a seek.
+#[derive(Clone, Copy)]
+enum Reach {
+    Target,
+    /// It has no key below that of this source, which is above the target. The flag says whether it
+    /// is known to have that key.
+    Beyond(usize, bool),
+    End,
+}
+
+impl Plan {
+    /// Replaces `key`, which must be empty at first, by the next key that may match. Returns whether
+    /// there is one. No cursor has then passed that key.
+    pub fn advance(&mut self, documents: &Documents, key: &mut Vec<u8>) -> Result<bool, ReadError> {
+        let Some(merge) = &self.merge else { return Ok(false) };
+        if std::mem::replace(&mut self.is_started, true) {
+            key.push(0);
+        }
+        loop {
+            match seek(merge, &mut self.sources, documents, key)? {
+                Reach::Target => return Ok(true),
+                Reach::End => return Ok(false),
+                Reach::Beyond(source, is_certain) => {
+                    key.clear();
+                    key.extend_from_slice(key_of(&self.sources, source));
+                    if is_certain {
+                        return Ok(true);
+                    }
+                }
+            }
+        }
+    }
+}
+
+#[inline]
+fn key_of(sources: &[Option<Source>], source: usize) -> &[u8] {
+    sources[source].as_ref().map_or(&[], Source::key)
+}
+
+fn seek(
+    merge: &Merge,
+    sources: &mut [Option<Source>],
+    documents: &Documents,
+    target: &[u8],
+) -> Result<Reach, ReadError> {
+    match merge {
+        Merge::Leaf(at) => {
+            let Some(source) = &mut sources[*at] else { return Ok(Reach::End) };
+            documents.spend(LEAF_WORK)?;
+            Ok(match source.seek(documents, target)? {
+                Some(Equal) => Reach::Target,
+                Some(_) => Reach::Beyond(*at, true),
+                None => Reach::End,
+            })
+        }
+        Merge::Intersection(parts) => {
+            for part in parts {
+                match seek(part, sources, documents, target)? {
+                    Reach::Target => {}
+                    Reach::Beyond(source, _) => return Ok(Reach::Beyond(source, false)),
+                    Reach::End => return Ok(Reach::End),
+                }
+            }
+            Ok(Reach::Target)
+        }
+        Merge::Union(parts) => {
+            let mut lowest = Reach::End;
+            for part in parts {
+                match (seek(part, sources, documents, target)?, lowest) {
+                    (Reach::Target, _) => return Ok(Reach::Target),
+                    (Reach::End, _) => {}
+                    (Reach::Beyond(new, _), Reach::Beyond(old, _))
+                        if key_of(sources, old) <= key_of(sources, new) => {}
+                    (reach, _) => lowest = reach,
+                }
+            }
+            Ok(lowest)
+        }
+    }
+}
