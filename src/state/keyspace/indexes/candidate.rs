@@ -151,6 +151,10 @@ impl Evidence for Examination<'_> {
             if source.seek(documents, &self.candidate.key)? != Some(Equal) {
                 return Ok(());
             }
+            if let Source::List(list) = source {
+                visit(list.rarity, list.cursor.payload());
+                return Ok(());
+            }
             if let Source::Lists(union) = source {
                 let lists = union.lists_at_key();
                 if lists.clone().all(|list| list.is_certain) {

@@ -142,7 +142,7 @@ impl Planner<'_> {
         let mut sources = Vec::with_capacity(all.len() + 1);
         for Opening { source, unread, bytes, .. } in all {
             self.documents.hold(if unread.is_some() { bytes } else { 0 }, 0)?;
-            sources.push(source.filter(|_| unread.is_none()));
+            sources.push(source.filter(|_| unread.is_none()).map(Source::simplified));
         }
         if !exceptions.is_empty() {
             let mut list = KeyList::default();

@@ -6,9 +6,8 @@ use super::documents::Documents;
 use super::lists::ListCursor;
 use crate::keyspace::ReadError;
 
-/// The work of comparing two keys, and of moving a cursor, in the unit of [`Documents::spend`].
+/// The work of comparing two keys, in the unit of [`Documents::spend`].
 const COMPARISON_WORK: usize = 16;
-const SEEK_WORK: usize = 64;
 
 /// The list of one term.
 pub(super) struct List {
@@ -44,15 +43,14 @@ impl Union {
     fn start(&mut self, documents: &Documents, target: &[u8]) -> Result<(), ReadError> {
         let mut heap = Vec::new();
         for (at, list) in self.lists.iter_mut().enumerate() {
-            documents.spend(4 * SEEK_WORK)?;
-            heap.extend(list.cursor.seek(documents, target)?.then_some(at));
+            documents.spend(16 * COMPARISON_WORK)?;
+            heap.extend(list.cursor.seek(documents, target)?.map(|_| at));
         }
         heap.sort_by_key(|at| self.lists[*at].cursor.key());
         self.heap = Some(heap);
         Ok(())
     }
 
-    #[inline]
     fn seek(
         &mut self,
         documents: &Documents,
@@ -67,11 +65,11 @@ impl Union {
             if order.is_ge() {
                 return Ok(Some(order));
             }
-            if !lists[top].cursor.seek(documents, target)? {
+            if lists[top].cursor.seek(documents, target)?.is_none() {
                 heap.swap_remove(0);
             }
             let key = |heap: &[usize], at: usize| lists[heap[at]].cursor.key();
-            let (mut at, mut work) = (0, SEEK_WORK + target.len() / 8);
+            let (mut at, mut work) = (0, COMPARISON_WORK);
             while 2 * at + 1 < heap.len() {
                 let (left, right) = (2 * at + 1, 2 * at + 2);
                 let is_right = right < heap.len() && key(heap, right) < key(heap, left);
@@ -158,12 +156,25 @@ impl KeyList {
 
 /// The documents of one leaf.
 pub(super) enum Source {
+    /// The only list of a leaf, whose term is certain to match. It needs no heap.
+    List(List),
     Lists(Union),
     /// The flag says whether the leaf holds for all of the keys.
     Keys(KeyList, bool),
 }
 
 impl Source {
+    /// Returns the fastest source with the same documents. No seek may have moved it.
+    pub fn simplified(mut self) -> Source {
+        if let Source::Lists(Union { lists, .. }) = &mut self
+            && lists.len() == 1
+            && let Some(list) = lists.pop_if(|list| list.is_certain)
+        {
+            return Source::List(list);
+        }
+        self
+    }
+
     /// Moves to the first key that is not below `target`, and compares it with `target`. Returns `None`
     /// if there is no such key. The targets of successive calls must not descend.
     #[inline]
@@ -173,6 +184,7 @@ impl Source {
         target: &[u8],
     ) -> Result<Option<Ordering>, ReadError> {
         match self {
+            Source::List(list) => list.cursor.seek(documents, target),
             Source::Lists(union) => union.seek(documents, target),
             Source::Keys(list, _) => Ok(list.seek(target)),
         }
@@ -182,6 +194,7 @@ impl Source {
     #[inline]
     pub fn key(&self) -> &[u8] {
         match self {
+            Source::List(list) => list.cursor.key(),
             Source::Lists(union) => union.key(),
             Source::Keys(list, _) => list.key(),
         }

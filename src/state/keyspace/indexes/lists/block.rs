@@ -34,7 +34,15 @@ pub(super) struct Place<'b> {
 
 #[inline]
 pub(super) fn shared_bytes(one: &[u8], other: &[u8]) -> usize {
-    one.iter().zip(other).take_while(|(one, other)| one == other).count()
+    let mut shared = 0;
+    for (one, other) in one.as_chunks::<8>().0.iter().zip(other.as_chunks::<8>().0) {
+        match u64::from_le_bytes(*one) ^ u64::from_le_bytes(*other) {
+            0 => shared += 8,
+            different => return shared + different.trailing_zeros() as usize / 8,
+        }
+    }
+    shared
+        + one[shared..].iter().zip(&other[shared..]).take_while(|(one, other)| one == other).count()
 }
 
 #[inline]

@@ -1,5 +1,6 @@
 //! Reads a list in the order of its keys, and skips the leaves that a query does not need.
 
+use std::cmp::Ordering;
 use std::collections::VecDeque;
 use std::ops::Range;
 
@@ -12,7 +13,8 @@ use crate::keyspace::{ReadError, after_prefix};
 
 /// One scan loads no further leaves once it has this many bytes of them.
 const PAGE_BYTES_MAX: usize = 32 << 10;
-/// The work of starting a scan, in the unit of [`Documents::spend`].
+/// The work of moving a cursor, and of starting a scan, in the unit of [`Documents::spend`].
+const SEEK_WORK: usize = 64;
 const SCAN_WORK: usize = 4096;
 
 /// A position in a list. It starts before the first posting.
@@ -21,7 +23,7 @@ pub(in crate::keyspace::indexes) struct ListCursor {
     leaves: Option<Box<Leaves>>,
     block: Bytes,
     key: Vec<u8>,
-    /// The position of the current payload in `block`. It ends at 0 before the block's first entry.
+    /// The position of the current payload in `block`. It ends at 0 if there is no current posting.
     payload: Range<usize>,
 }
 
@@ -59,22 +61,46 @@ impl ListCursor {
         &self.block[self.payload.clone()]
     }
 
-    /// Moves to the first posting that is not below `target`, and returns whether there is one. The
-    /// cursor must be below `target`.
+    /// Moves forward to the first posting that is not below `target`, and compares its key with `target`.
+    /// Returns `None` if there is no such posting.
     #[inline]
-    pub fn seek(&mut self, documents: &Documents, target: &[u8]) -> Result<bool, ReadError> {
-        let mut from = (self.payload.end, block::shared_bytes(&self.key, target));
+    pub fn seek(
+        &mut self,
+        documents: &Documents,
+        target: &[u8],
+    ) -> Result<Option<Ordering>, ReadError> {
+        let shared = block::shared_bytes(&self.key, target);
+        let order = self.key.get(shared).cmp(&target.get(shared));
+        if self.payload.end > 0 && order.is_ge() {
+            return Ok(Some(order));
+        }
+        self.advance(documents, target, shared)
+    }
+
+    /// Continues [`ListCursor::seek`] from a lower key, which has `shared` bytes of `target`.
+    fn advance(
+        &mut self,
+        documents: &Documents,
+        target: &[u8],
+        shared: usize,
+    ) -> Result<Option<Ordering>, ReadError> {
+        documents.spend(SEEK_WORK + target.len() / 8)?;
+        let mut from = (self.payload.end, shared);
         loop {
-            if let Some(entry) = block::find(&self.block, from, target)?.entry {
-                self.key.clear();
-                self.key.extend_from_slice(&target[..entry.shared]);
-                self.key.extend_from_slice(entry.suffix);
+            let place = block::find(&self.block, from, target)?;
+            if let Some(entry) = place.entry {
+                let kept = shared.min(entry.shared);
+                self.key.truncate(kept);
+                self.key.extend(target[kept..entry.shared].iter().chain(entry.suffix));
                 self.payload = entry.payload;
-                return Ok(true);
+                return Ok(Some(if place.is_equal { Ordering::Equal } else { Ordering::Greater }));
             }
-            let Some(leaves) = &mut self.leaves else { return Ok(false) };
-            let Some(block) = leaves.next(documents, target)? else { return Ok(false) };
-            (self.block, self.payload, from) = (block, 0..0, (0, 0));
+            let next = self.leaves.as_mut().map(|leaves| leaves.next(documents, target));
+            (self.block, self.payload, from) =
+                (next.transpose()?.flatten().unwrap_or_default(), 0..0, (0, 0));
+            if self.block.is_empty() {
+                return Ok(None);
+            }
         }
     }
 }
