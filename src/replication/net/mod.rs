@@ -10,17 +10,21 @@
 //! TLS buffers written bytes, so callers must flush after writing. Plain TCP does not buffer, and
 //! flushing it costs nothing.
 
+mod any_stream;
 mod blocking;
 pub mod http;
 mod keepalive;
 mod log_limit;
+mod pipe;
 mod stream;
 pub mod tls;
 
+pub use any_stream::AnyStream;
 pub use blocking::BlockingStream;
 pub use keepalive::enable_keepalive;
 pub use log_limit::LogLimit;
-pub use stream::{ReadHalf, Stream, WriteHalf};
+pub use pipe::Pipe;
+pub use stream::{Detached, ReadHalf, Stream, WriteHalf};
 pub use tls::{ClientTls, ClientTlsOptions};
 
 /// Returns the host of `host:port`, without the brackets of an IPv6 address.

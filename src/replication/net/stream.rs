@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::IpAddr;
+use std::os::fd::{AsFd, BorrowedFd};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -9,7 +10,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use rustix::io::Errno;
-use rustix::net::sockopt::set_tcp_user_timeout;
+use rustix::net::sockopt::{set_socket_linger, set_tcp_user_timeout};
 use rustix::net::{SendFlags, send};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::net::TcpStream;
@@ -31,6 +32,20 @@ pub struct Stream {
     socket: TcpStream,
     /// Once this is set, all bytes pass through it.
     tls: Option<Box<Session>>,
+}
+
+/// A [`Stream`] on its way to another runtime. A socket's events go to the runtime that registers it.
+#[derive(Debug)]
+pub struct Detached {
+    socket: std::net::TcpStream,
+    tls: Option<Box<Session>>,
+}
+
+impl Detached {
+    /// Registers the stream with the current runtime.
+    pub fn attach(self) -> io::Result<Stream> {
+        Ok(Stream { socket: TcpStream::from_std(self.socket)?, tls: self.tls })
+    }
 }
 
 impl Stream {
@@ -84,6 +99,27 @@ impl Stream {
         while readable().await.is_ok_and(|ready| !ready.is_read_closed()) {
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
+    }
+
+    /// Enables TCP keepalive; see [`super::enable_keepalive`].
+    pub fn enable_keepalive(&self, idle: Duration) -> io::Result<()> {
+        super::enable_keepalive(&self.socket, idle)
+    }
+
+    /// Makes closing reset the connection, which discards unsent bytes and frees the local port at once.
+    /// After an orderly close, the port stays in use for a minute.
+    pub fn reset_on_close(&self) -> io::Result<()> {
+        Ok(set_socket_linger(&self.socket, Some(Duration::ZERO))?)
+    }
+
+    /// Waits until the socket has unread bytes. Returns false if the connection ends first. Cancel safe.
+    pub async fn has_input(&self) -> bool {
+        matches!(self.socket.peek(&mut [0]).await, Ok(1..))
+    }
+
+    /// Removes the stream from its runtime.
+    pub fn detach(self) -> io::Result<Detached> {
+        Ok(Detached { socket: self.socket.into_std()?, tls: self.tls })
     }
 
     /// Returns the IP address of the other side.
@@ -142,6 +178,12 @@ impl Stream {
         let (read, write) = self.socket.into_split();
         let tls = self.tls.map(|tls| Arc::new(Mutex::new(*tls)));
         (ReadHalf { socket: read, tls: tls.clone() }, WriteHalf { socket: Arc::new(write), tls })
+    }
+}
+
+impl AsFd for Stream {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.socket.as_fd()
     }
 }
 

@@ -7,19 +7,23 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use rustls::client::Resumption;
+use rustls::client::WantsClientCert;
+use rustls::client::danger::ServerCertVerifier;
 use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{
     ClientHello, NoServerSessionStorage, ResolvesServerCert, WebPkiClientVerifier,
 };
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::version::TLS13;
-use rustls::{CertificateError, ClientConfig, Error, ServerConfig, SupportedProtocolVersion};
+use rustls::{
+    CertificateError, ClientConfig, ConfigBuilder, Error, ServerConfig, SupportedProtocolVersion,
+};
 use rustls_pki_types::{DnsName, UnixTime};
 
 use super::certificate::{Validity, check_dates, first_to_expire, issuer};
 use super::errors::certificate_problem;
 use super::trust::{Side, Trust, exceeds_path_length};
-use super::verifiers::{ClientVerifier, ServerVerifier};
+use super::verifiers::{ClientVerifier, NodeVerifier, ServerVerifier};
 use super::{CredentialError, PemFile, RemoteCertificate, provider};
 
 /// The files with which a node identifies itself on one port.
@@ -75,8 +79,10 @@ pub(super) struct Contents {
 /// The settings for new connections.
 pub(super) struct Credentials {
     pub server: Arc<ServerConfig>,
-    /// The settings for dialing, which only peers have.
-    pub client: Option<Arc<ClientConfig>>,
+    /// The settings for a connection from another node.
+    pub server_for_nodes: Arc<ServerConfig>,
+    /// The settings for dialing another node.
+    pub client: Arc<ClientConfig>,
     /// The validity of the certificate, or of one of its issuers if that ends earlier.
     pub validity: Validity,
     /// The file of the authorities of clients, and the validity of the one that lasts longest.
@@ -136,7 +142,7 @@ impl CredentialFiles {
         };
 
         let verifier = contents.remote_verifier()?;
-        let (server, client) = match (&self.purpose, &contents.ca) {
+        let (server, server_for_nodes, client) = match (&self.purpose, &contents.ca) {
             (Purpose::Peers { .. }, Some(ca)) => {
                 if let Some(error) = wrong_name("issue it for that name, or set tls_name") {
                     return Err(error);
@@ -144,13 +150,20 @@ impl CredentialFiles {
                 verifier.verify_client_cert(own, intermediates, now).map_err(unusable)?;
                 let resolver = OnlyByName::new(&self.name, certified.clone());
                 let server = server_config(&[&TLS13], verifier, Arc::new(resolver));
-                (server, Some(dialer_config(ca, certified.clone())?))
+                let client = dialer(Arc::new(ServerVerifier(Some(Trust::in_file(ca)?))))
+                    .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(certified.clone())));
+                (server.clone(), server, without_resumption(client))
             }
             _ => {
                 // Clients may reach the node by another name, as behind a load balancer.
                 warnings.extend(wrong_name("clients that connect to that address will reject it"));
                 let resolver = Arc::new(SingleCertAndKey::from(certified.clone()));
-                (server_config(rustls::ALL_VERSIONS, verifier, resolver), None)
+                let server = server_config(rustls::ALL_VERSIONS, verifier, resolver.clone());
+                // A node has no client certificate.
+                let anyone = WebPkiClientVerifier::no_client_auth();
+                let trust = contents.ca.as_ref().map(Trust::in_file).transpose()?;
+                let client = dialer(Arc::new(NodeVerifier(trust))).with_no_client_auth();
+                (server, server_config(&[&TLS13], anyone, resolver), without_resumption(client))
             }
         };
         let client_authorities = match (&self.purpose, &contents.remote_ca) {
@@ -159,7 +172,7 @@ impl CredentialFiles {
             }
             _ => None,
         };
-        Ok(Credentials { server, client, validity, client_authorities, warnings })
+        Ok(Credentials { server, server_for_nodes, client, validity, client_authorities, warnings })
     }
 }
 
@@ -208,18 +221,17 @@ fn server_config(
     Arc::new(config)
 }
 
-fn dialer_config(
-    ca: &PemFile,
-    certified: Arc<CertifiedKey>,
-) -> Result<Arc<ClientConfig>, CredentialError> {
-    let mut config = ClientConfig::builder_with_provider(provider())
+fn dialer(verifier: Arc<dyn ServerCertVerifier>) -> ConfigBuilder<ClientConfig, WantsClientCert> {
+    ClientConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS13])
         .expect("ring supports TLS 1.3")
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(ServerVerifier(Some(Trust::in_file(ca)?))))
-        .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(certified)));
+        .with_custom_certificate_verifier(verifier)
+}
+
+fn without_resumption(mut config: ClientConfig) -> Arc<ClientConfig> {
     config.resumption = Resumption::disabled();
-    Ok(Arc::new(config))
+    Arc::new(config)
 }
 
 /// Shows a node's certificate only to a dialer that asks for the node by name. A server presents

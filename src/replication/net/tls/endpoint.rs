@@ -8,7 +8,7 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use rustls::ServerConnection;
+use rustls::{ServerConfig, ServerConnection};
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinSet;
 
@@ -67,7 +67,25 @@ impl Endpoint {
         stream: Stream,
         time_limit: impl Future<Output = ()> + Send + 'static,
     ) -> io::Result<Stream> {
-        let config = self.current.get().server.clone();
+        self.accept_with(self.current.get().server.clone(), stream, time_limit).await
+    }
+
+    /// Like [`Endpoint::accept`], for a node that uses [`Endpoint::dial`]. An endpoint for clients asks
+    /// it for no certificate.
+    pub async fn accept_node(
+        &self,
+        stream: Stream,
+        time_limit: impl Future<Output = ()> + Send + 'static,
+    ) -> io::Result<Stream> {
+        self.accept_with(self.current.get().server_for_nodes.clone(), stream, time_limit).await
+    }
+
+    async fn accept_with(
+        &self,
+        config: Arc<ServerConfig>,
+        stream: Stream,
+        time_limit: impl Future<Output = ()> + Send + 'static,
+    ) -> io::Result<Stream> {
         self.run(async move {
             let connection = ServerConnection::new(config).map_err(|it| errors::explain(&it))?;
             tokio::select! {
@@ -81,10 +99,10 @@ impl Endpoint {
         .await
     }
 
-    /// Performs the dialer's side of the handshake with a peer, whose certificate must carry
-    /// `name`. Only an endpoint for peers can dial.
+    /// Performs the dialer's side of the handshake with the same endpoint of another node. For
+    /// peers, that node's certificate must carry `name`.
     pub async fn dial(&self, stream: Stream, name: &str) -> io::Result<Stream> {
-        let config = self.current.get().client.clone().ok_or(io::ErrorKind::Unsupported)?;
+        let config = self.current.get().client.clone();
         let name = name.to_owned();
         self.run(async move { stream.handshake(client::connection(config, &name)?.into()).await })
             .await

@@ -9,7 +9,7 @@ use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
 use super::provider;
-use super::trust::{Side, Trust};
+use super::trust::{Side, Trust, exceeds_path_length};
 
 fn algorithms() -> WebPkiSupportedAlgorithms {
     provider().signature_verification_algorithms
@@ -60,6 +60,29 @@ impl ServerCertVerifier for ServerVerifier {
             verify_server_name(&ParsedCertificate::try_from(certificate)?, name)?;
         }
         Ok(ServerCertVerified::assertion())
+    }
+
+    verify_signatures!();
+}
+
+/// Verifies another node's certificate for clients as each node verifies its own at its start: by the
+/// authority if one is configured, and under any name.
+#[derive(Debug)]
+pub(super) struct NodeVerifier(pub Option<Trust>);
+
+impl ServerCertVerifier for NodeVerifier {
+    fn verify_server_cert(
+        &self,
+        certificate: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        _name: &ServerName<'_>,
+        _ocsp_response: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        match self.0.as_ref().map(|it| it.verify(Side::Server, certificate, intermediates, now)) {
+            Some(Err(error)) if !exceeds_path_length(&error) => Err(error),
+            _ => Ok(ServerCertVerified::assertion()),
+        }
     }
 
     verify_signatures!();
