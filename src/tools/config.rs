@@ -78,6 +78,9 @@ pub struct Config {
     pub tls: TlsConfig,
 }
 
+/// How long the requests of a node's proxy wait for a master, unless `proxy_timeout` is set.
+pub const PROXY_TIMEOUT_DEFAULT: Duration = Duration::from_secs(5);
+
 /// Parses how long a proxy's requests wait for a master. The error says what to write.
 pub fn parse_proxy_timeout(text: &str) -> Result<Duration, String> {
     let allowed = Duration::from_millis(100)..=Duration::from_secs(600);
@@ -210,7 +213,7 @@ pub struct NodeConfig {
     /// The number of I/O threads, including the one that runs consensus. `None` derives the number
     /// from the number of processors.
     pub io_threads: Option<u8>,
-    /// How long a request to the node's proxy waits for a master. `None` uses the proxy's default.
+    /// How long a request to the node's proxy waits for a master. `None` is [`PROXY_TIMEOUT_DEFAULT`].
     pub proxy_timeout: Option<Duration>,
     /// Whether the obsolete key `keep_awake` is present. It has no effect.
     pub has_keep_awake: bool,
@@ -414,6 +417,19 @@ impl Config {
             preferred_zone.as_ref().filter(|_| !has(&|node| node.zone == *preferred_zone))
         {
             warnings.push(format!("preferred_zone has no effect until a node has the zone {zone}"));
+        }
+        for node in &self.nodes {
+            let default = node.proxy.as_ref().map(|_| PROXY_TIMEOUT_DEFAULT);
+            if let Some(timeout) =
+                node.proxy_timeout.or(default).filter(|it| *it <= self.cluster.lease)
+            {
+                let [timeout, lease] =
+                    [timeout, self.cluster.lease].map(humantime::format_duration);
+                warnings.push(format!(
+                    "the proxy_timeout of {} ({timeout}) is not above the lease ({lease}), so its clients can get errors in a failover; set it to several times the lease",
+                    node.name
+                ));
+            }
         }
         warnings.extend(self.tls.warning());
         warnings

@@ -61,6 +61,20 @@ fn http_addresses_must_differ_unless_they_are_local() {
 }
 
 #[test]
+fn a_proxy_that_would_not_outwait_the_lease_gets_a_warning() {
+    let warns = |lease: &str, keys: &str| {
+        let text = format!(
+            "[cluster]\nid = 'c'\nlease = '{lease}'\n\
+             [[node]]\nname = 'a'\nclient = 'h:1'\npeer = 'h:2'\ndir = 'a'\n{keys}"
+        );
+        let config = Config::parse("c.toml".as_ref(), &text).expect("a valid config");
+        config.warnings().iter().any(|it| it.contains("proxy_timeout of a"))
+    };
+    assert!(warns("1s", "proxy_timeout = '200ms'") && warns("6s", "proxy = 'h:3'"));
+    assert!(!warns("6s", "") && !warns("6s", "proxy = 'h:3'\nproxy_timeout = '20s'"));
+}
+
+#[test]
 fn the_sentinel_and_the_proxy_need_ports_of_their_own() {
     let with = |lines: &str| parse(&DEMO.replace("dir = ", &format!("{lines}\ndir = ")));
     let config = with("sentinel = '0.0.0.0:26379'\nproxy = '127.0.0.1:6379'").expect("it is local");
