@@ -20,6 +20,12 @@ const HUGE_PAGES: &str = "MIMALLOC_ALLOW_THP";
 /// in mimalloc 3 can lose its timer, and no memory is returned from then on.
 const SMALL_BYTES_MAX: u64 = 2 << 30;
 
+/// Like [`configure`], for a process that must return freed memory at once. mimalloc returns kept memory only
+/// while it allocates, so an idle proxy would keep that of a burst for good.
+pub fn configure_frugally() {
+    configure(Some(SMALL_BYTES_MAX));
+}
+
 /// Re-executes the program with the allocator's settings for a node with `memory_bytes`, unless
 /// they are set already. No files are open yet, and the pid stays the same. If the exec fails, the
 /// allocator keeps its defaults.

@@ -228,7 +228,8 @@ pub fn main() -> ExitCode {
         Command::Recover(args) => allocator::configure(recover::memory_bytes(args)),
         Command::Restore(args) => allocator::configure(restore::memory_bytes(args)),
         Command::Export(args) => allocator::configure(Some(export::memory_bytes(args))),
-        Command::Proxy(_) | Command::Backup(_) => allocator::configure(Some(usable_bytes())),
+        Command::Proxy(_) => allocator::configure_frugally(),
+        Command::Backup(_) => allocator::configure(Some(usable_bytes())),
         _ => {}
     }
     // Only these commands write files that are meant for other users.

@@ -20,6 +20,9 @@ use crate::net::tls::{ClientAuthority, CredentialFiles, Endpoint, Purpose};
 use crate::proxy::{self, ClientSideTls, Listener, Options, Proxy};
 use crate::server::startup::{addresses, open_files};
 
+/// How long a proxy that stops lets its clients read, beyond the time that their requests may take.
+const CLOSING_TIME: Duration = Duration::from_secs(2);
+
 /// Arguments of `arakoon proxy`.
 #[derive(Args, Debug)]
 pub struct ProxyArgs {
@@ -59,7 +62,8 @@ pub struct ProxyArgs {
     /// Exit when this parent process exits. `dev` uses it so that no proxy is left running.
     #[arg(long, value_name = "PID", hide = true)]
     exit_with_parent: Option<i32>,
-    /// Some nodes, from which the proxy learns the others. A login serves only to ask for their addresses.
+    /// Some nodes, from which the proxy learns the others. A login serves only to ask for their addresses,
+    /// and to vouch for those of the clients.
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -116,6 +120,7 @@ fn options(args: &ProxyArgs) -> anyhow::Result<Options> {
     open_files::reserve_descriptors(2 * clients_max);
     Ok(Options {
         nodes: cluster.addresses(),
+        own_node: None,
         node_tls: connector.tls().cloned(),
         login: connector.login_request(),
         client_tls: client_tls(args)?,
@@ -183,7 +188,7 @@ async fn serve(args: &ProxyArgs, options: Options) -> anyhow::Result<()> {
     tracing::info!("shutting down once the requests in progress have their replies");
     drop(files);
     tokio::select! {
-        () = proxy.shutdown(args.timeout) => {}
+        () = proxy.shutdown(args.timeout + CLOSING_TIME) => {}
         () = stop_signals.next() => {}
     }
     Ok(())

@@ -3,25 +3,28 @@
 use std::cell::RefCell;
 use std::future::poll_fn;
 use std::io;
+use std::os::fd::AsFd;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
-use bytes::{Buf, BytesMut};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
-use tokio::time::{Sleep, sleep, timeout};
+use bytes::{Buf, Bytes, BytesMut};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::runtime::Handle;
+use tokio::time::{Sleep, sleep};
 
 use super::clients::{Clients, Registration};
-use super::relay::{self, Action, Relay};
-use super::router::Router;
-use crate::net::Stream;
+use super::closing;
+use super::control::{Control, Origin};
+use super::nodes::{Nodes, Opened};
+use super::relay::{self, Action, Login, Relay};
+use crate::net::AnyStream;
 
 /// How long a client with unsent replies may neither read nor send, as on a node.
 const FLUSH_TIMEOUT_US: u64 = 60_000_000;
-/// How long input is read and discarded before closing. Closing with unread input would reset the
-/// connection and destroy replies that the client has not read yet.
-const LINGER: Duration = Duration::from_secs(1);
+/// How long a proxy that stops goes on taking requests that wait behind others.
+const WAITING_INPUT_US: u64 = 500_000;
 
 thread_local! {
     /// All connections of a thread read into this buffer, so that an idle one has none.
@@ -32,7 +35,11 @@ thread_local! {
 pub struct Services {
     pub context: Arc<relay::Context>,
     pub clients: Arc<Clients>,
-    pub router: Arc<Router>,
+    pub nodes: Arc<Nodes>,
+    /// The proxy's own user and password.
+    pub own_login: Option<(Bytes, Bytes)>,
+    /// The runtimes that serve clients. A client stays on one of them.
+    pub threads: Vec<Handle>,
     /// The origin of the relays' clock.
     pub started: Instant,
 }
@@ -45,8 +52,9 @@ struct Socket<S> {
 
 enum Upstream {
     None,
-    Connecting(Pin<Box<dyn Future<Output = io::Result<Stream>> + Send>>),
-    Open(Socket<Stream>),
+    Connecting(Pin<Box<dyn Future<Output = io::Result<Opened>> + Send>>),
+    /// The number is [`Opened::controlled`].
+    Open(Socket<AnyStream>, Option<u64>),
 }
 
 struct Connection<'a, S> {
@@ -55,6 +63,15 @@ struct Connection<'a, S> {
     relay: Relay,
     services: &'a Services,
     registration: Registration,
+    origin: Origin,
+    /// The index of the runtime in [`Services::threads`].
+    thread: usize,
+    /// The client's login, which the router may use meanwhile.
+    login: Option<Login>,
+    /// When the connection noticed that the proxy stops.
+    stop_us: Option<u64>,
+    /// Whether the relay has been told to take no more requests.
+    is_finishing: bool,
     /// Whether the client can no longer receive. Its requests are still passed on.
     is_client_gone: bool,
     /// When the client last sent or received anything, or had nothing to receive.
@@ -63,10 +80,15 @@ struct Connection<'a, S> {
     timer_us: Option<u64>,
 }
 
-/// Serves one client until its connection ends.
-pub async fn serve<S>(stream: S, services: &Services, registration: Registration)
-where
-    S: AsyncRead + AsyncWrite + Unpin,
+/// Serves one client on the runtime with the index `thread`, until its connection ends.
+pub async fn serve<S>(
+    stream: S,
+    origin: Origin,
+    services: &Services,
+    registration: Registration,
+    thread: usize,
+) where
+    S: AsyncRead + AsyncWrite + AsFd + Unpin,
 {
     let mut connection = Connection {
         client: Socket { stream, needs_flush: false },
@@ -74,24 +96,23 @@ where
         relay: Relay::new(services.context.clone()),
         services,
         registration,
+        origin,
+        thread,
+        login: None,
+        stop_us: None,
+        is_finishing: false,
         is_client_gone: false,
         progress_us: 0,
         timer_us: None,
     };
     let mut timer = pin!(sleep(Duration::ZERO));
     let is_orderly = poll_fn(|context| connection.poll(context, timer.as_mut())).await;
-    let Connection { client: Socket { mut stream, .. }, node, relay, registration, .. } =
-        connection;
-    drop((node, relay));
+    let Connection { client, node, relay, registration, login, .. } = connection;
+    services.nodes.replace_login(login.as_ref(), None);
+    drop((node, relay, login));
     registration.count(0);
-    let discard = async {
-        let mut ignored = [0; 512];
-        if is_orderly && stream.shutdown().await.is_ok() {
-            while let Ok(1..) = stream.read(&mut ignored).await {}
-        }
-    };
-    if !registration.must_finish() {
-        let _ = timeout(LINGER, Box::pin(discard)).await;
+    if is_orderly {
+        Box::pin(closing::close(client.stream)).await;
     }
 }
 
@@ -99,9 +120,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
     /// Does all that is possible without waiting. The result says whether the client has got all output.
     fn poll(&mut self, context: &mut Context, mut timer: Pin<&mut Sleep>) -> Poll<bool> {
         self.registration.wakes(context.waker());
-        if self.registration.must_finish() {
-            self.relay.finish();
-        }
         let (mut is_first, mut wake_us) = (true, None);
         loop {
             let now_us = self.services.started.elapsed().as_micros() as u64;
@@ -119,7 +137,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             if !std::mem::take(&mut is_first) && !has_read {
                 break;
             }
-            let action = self.advance(now_us);
+            let mut action = self.advance(now_us);
+            if !self.is_finishing && self.registration.must_finish() {
+                action = self.finish(now_us, action);
+            }
             self.registration.count(self.relay.memory_bytes());
             // Less output, or a new connection, may let the relay do more.
             is_first = self.write_node(context, now_us) | self.write_client(context, now_us);
@@ -146,24 +167,46 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         Poll::Pending
     }
 
+    /// Tells the relay that the proxy stops, once it has taken the requests that have arrived. Returns what
+    /// replaces the relay's latest `action`.
+    fn finish(&mut self, now_us: u64, action: Action) -> Action {
+        let latest_us = *self.stop_us.get_or_insert(now_us) + WAITING_INPUT_US;
+        match action {
+            Action::Wait(until_us) if self.relay.has_waiting_input() && now_us < latest_us => {
+                Action::Wait(Some(until_us.map_or(latest_us, |us| us.min(latest_us))))
+            }
+            _ => {
+                self.is_finishing = true;
+                self.relay.finish();
+                self.advance(now_us)
+            }
+        }
+    }
+
     /// Runs the relay, and opens or closes the connection to the master as it asks.
     fn advance(&mut self, now_us: u64) -> Action {
-        let router = &self.services.router;
+        let nodes = &self.services.nodes;
         loop {
-            let action = self.relay.advance(now_us, router.route());
+            let action = self.relay.advance(now_us, nodes.route());
             if let Some(login) = self.relay.take_login() {
-                router.offer(login);
+                nodes.replace_login(self.login.as_ref(), Some(&login));
+                self.login = Some(login);
             }
             match action {
                 Action::Connect => {
-                    self.node = Upstream::Connecting(Box::pin(router.clone().connect_to_master()))
+                    self.node = Upstream::Connecting(Box::pin(nodes.clone().connect(self.thread)))
                 }
                 Action::Disconnect => {
                     self.node = Upstream::None;
-                    router.suspect_master();
+                    nodes.suspect_master();
                 }
                 Action::Close => {
-                    self.node = Upstream::None;
+                    if let Upstream::Open(Socket { stream, .. }, controlled) =
+                        std::mem::replace(&mut self.node, Upstream::None)
+                        && self.relay.is_node_idle()
+                    {
+                        nodes.give_back(self.thread, Opened { stream, controlled });
+                    }
                     return action;
                 }
                 Action::Wait(_) => return action,
@@ -175,19 +218,28 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
     fn read_node(&mut self, context: &mut Context, now_us: u64) -> bool {
         let read = match &mut self.node {
             Upstream::Connecting(connecting) => {
-                connecting.as_mut().poll(context).map_ok(|stream| {
-                    self.node = Upstream::Open(Socket { stream, needs_flush: false });
-                })
+                connecting.as_mut().poll(context).map_ok(|opened| self.use_node(opened))
             }
-            Upstream::Open(socket) if self.relay.wants_from_node() => {
+            Upstream::Open(socket, _) if self.relay.wants_from_node() => {
                 socket.poll_read(context, |bytes| self.relay.receive_from_node(bytes))
             }
-            Upstream::Open(_) | Upstream::None => return false,
+            Upstream::Open(..) | Upstream::None => return false,
         };
         if let Poll::Ready(Err(error)) = &read {
             self.lose_node(now_us, error);
         }
         read.is_ready()
+    }
+
+    /// Begins to use a connection, on which the client's origin precedes the relay's first bytes.
+    fn use_node(&mut self, Opened { stream, controlled }: Opened) {
+        if controlled.is_some() {
+            let (origin, login) = (self.origin.clone(), self.services.own_login.clone());
+            let first = std::mem::take(self.relay.to_node());
+            Control::Origin { origin, login }.encode(self.relay.to_node());
+            self.relay.to_node().unsplit(first);
+        }
+        self.node = Upstream::Open(Socket { stream, needs_flush: false }, controlled);
     }
 
     fn read_client(&mut self, context: &mut Context, now_us: u64) -> bool {
@@ -204,7 +256,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
 
     /// Returns whether the relay may be able to continue.
     fn write_node(&mut self, context: &mut Context, now_us: u64) -> bool {
-        let Upstream::Open(socket) = &mut self.node else { return false };
+        let Upstream::Open(socket, _) = &mut self.node else { return false };
         let was_full = self.relay.to_node().len() >= relay::OUTPUT_BYTES_MAX;
         let written = socket.write(context, self.relay.to_node());
         written

@@ -36,6 +36,9 @@ fn respond(method: &Method, path: &str, counters: &Arc<Counters>) -> Response<St
             (StatusCode::METHOD_NOT_ALLOWED, "use GET or HEAD\n".to_owned())
         }
         "/livez" => (StatusCode::OK, "the proxy runs\n".to_owned()),
+        "/readyz" if counters.is_stopping.get() > 0 => {
+            (StatusCode::SERVICE_UNAVAILABLE, "the proxy is shutting down\n".to_owned())
+        }
         "/readyz" if counters.has_master.get() > 0 => {
             (StatusCode::OK, "the proxy knows the master\n".to_owned())
         }

@@ -1,6 +1,7 @@
 //! Accepts the clients of a proxy, on a TCP port or a Unix socket.
 
 use std::io;
+use std::net::SocketAddr;
 use std::os::unix::net;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,6 +12,7 @@ use tokio::time::{sleep, timeout};
 
 use super::clients::Registration;
 use super::connection::{self, Services};
+use super::control::{ORIGIN_TEXT_BYTES_MAX, Origin};
 use crate::net::tls::Endpoint;
 use crate::net::{LogLimit, Stream, enable_keepalive, is_closed};
 
@@ -67,7 +69,7 @@ async fn accept_tcp(
     tls: Option<Arc<ClientSideTls>>,
 ) {
     let log_limit = Arc::new(LogLimit::default());
-    loop {
+    for thread in (0..services.threads.len()).cycle() {
         let (socket, address) = match listener.accept().await {
             Ok(accepted) => accepted,
             Err(error) => {
@@ -79,11 +81,17 @@ async fn accept_tcp(
             refuse(&socket);
             continue;
         };
+        // A socket's readiness events go to the runtime that registers it.
+        let Ok(socket) = socket.into_std() else { continue };
+        let runtime = &services.threads[thread];
         let (services, tls, log_limit) = (services.clone(), tls.clone(), log_limit.clone());
-        tokio::spawn(async move {
+        runtime.spawn(async move {
             // The future is boxed, so that it does not enlarge every connection's task for good.
-            match Box::pin(open(socket, tls.as_deref())).await {
-                Ok(stream) => connection::serve(stream, &services, registration).await,
+            match Box::pin(open(socket, address, tls.as_deref())).await {
+                Ok((stream, mut origin)) => {
+                    origin.certified.take_if(|_| !services.nodes.dialer.is_in_node());
+                    connection::serve(stream, origin, &services, registration, thread).await
+                }
                 Err(error) if !is_closed(&error) && log_limit.permits() => {
                     tracing::warn!("the proxy closed the connection from {address}: {error}");
                 }
@@ -94,19 +102,29 @@ async fn accept_tcp(
 }
 
 async fn accept_unix(listener: UnixListener, services: Arc<Services>) {
-    let log_limit = LogLimit::default();
+    let (log_limit, origin) = (LogLimit::default(), unix_origin(&listener));
     loop {
         match listener.accept().await.map(|(socket, _)| (socket, services.clients.register())) {
             Ok((socket, Some(registration))) => {
-                let services = services.clone();
-                tokio::spawn(
-                    async move { connection::serve(socket, &services, registration).await },
-                );
+                let (services, origin) = (services.clone(), origin.clone());
+                tokio::spawn(async move {
+                    connection::serve(socket, origin, &services, registration, 0).await
+                });
             }
             Ok((socket, None)) => refuse(&socket),
             Err(error) => pause_after(&error, &log_limit).await,
         }
     }
+}
+
+/// Returns the origin of all clients of a Unix socket. As in Redis, both addresses are its path with port 0.
+fn unix_origin(listener: &UnixListener) -> Origin {
+    let bound = listener.local_addr().ok();
+    let path = bound.as_ref().and_then(|it| it.as_pathname()).map(|it| it.to_string_lossy());
+    let printable = |c: char| if c.is_ascii_graphic() { c } else { '?' };
+    let path: String =
+        path.unwrap_or_default().chars().map(printable).take(ORIGIN_TEXT_BYTES_MAX - 2).collect();
+    Origin { address: format!("{path}:0"), local_address: format!("{path}:0"), ..Origin::default() }
 }
 
 /// Tells a client that there are too many. If that fails, the client sees only a closed connection.
@@ -121,8 +139,24 @@ async fn pause_after(error: &io::Error, log_limit: &LogLimit) {
     sleep(ACCEPT_AGAIN_AFTER).await;
 }
 
-/// Returns the stream on which a client's requests arrive.
-async fn open(socket: TcpStream, tls: Option<&ClientSideTls>) -> io::Result<Stream> {
+/// Returns the stream on which a client's requests arrive, and its description for the master.
+async fn open(
+    socket: std::net::TcpStream,
+    address: SocketAddr,
+    tls: Option<&ClientSideTls>,
+) -> io::Result<(Stream, Origin)> {
+    let local_address = socket.local_addr()?.to_string();
+    let stream = secure(TcpStream::from_std(socket)?, tls).await?;
+    let origin = Origin {
+        address: address.to_string(),
+        local_address,
+        is_tls: tls.map(|_| stream.is_tls()),
+        certified: stream.remote_certificate().and_then(|it| it.common_name()),
+    };
+    Ok((stream, origin))
+}
+
+async fn secure(socket: TcpStream, tls: Option<&ClientSideTls>) -> io::Result<Stream> {
     // The connection works without keepalive probes too.
     let _ = enable_keepalive(&socket, KEEPALIVE);
     let mut stream = Stream::accept(socket)?;

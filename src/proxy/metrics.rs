@@ -32,6 +32,8 @@ impl Figure {
 #[expect(missing_docs, reason = "the help text of each metric describes its field")]
 pub struct Counters {
     pub has_master: Figure,
+    /// Whether the proxy is shutting down. Only its readiness shows that.
+    pub is_stopping: Figure,
     pub clients: Figure,
     pub buffer_bytes: Figure,
     pub connections: Figure,

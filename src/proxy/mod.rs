@@ -1,48 +1,59 @@
 //! The proxy, which presents a cluster as one standalone Redis and hides its failovers; see
 //! `docs/internals/proxy.md`.
 //!
-//! A [`relay::Relay`] is the state machine for one client. It has no socket or clock, so the simulator runs
-//! it too. `connection` gives it both, `router` finds the master, and [`Proxy`] starts all parts. The
-//! nodes' side of the [`protocol`] is in `server/session/proxied/`.
+//! A [`relay::Relay`] is the state machine for one client, and the [`router::Router`] the one that finds the
+//! master. They have no socket or clock, so the simulator runs them too. `connection` and `nodes` give them
+//! both, and [`Proxy`] starts all parts. The nodes' side of the [`protocol`] is in `server/session/proxied/`.
 
 mod clients;
+mod closing;
 mod connection;
+pub mod control;
+mod dialer;
 mod http;
 mod listener;
 pub mod metrics;
+mod nodes;
 pub mod protocol;
 pub mod relay;
 pub mod resumption;
-mod router;
+pub mod router;
+mod spares;
 
 use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
+use resp::RequestDecoder;
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinHandle;
 
 use self::clients::Clients;
 use self::connection::Services;
+pub use self::dialer::{Dialed, Dialing, OwnNode};
 pub use self::listener::{ClientSideTls, Listener};
 use self::metrics::Counters;
+use self::nodes::Nodes;
 use self::relay::Context;
-use self::router::Router;
+use crate::command::acl::DEFAULT_USER;
 use crate::net::ClientTls;
 
-/// How long a request waits for a master by default.
-pub const TIMEOUT_DEFAULT: Duration = Duration::from_secs(5);
+/// The longest login that the proxy sends with a client's address. Nodes limit requests before a login.
+const OWN_LOGIN_BYTES_MAX: usize = 8 << 10;
 /// The most bytes that the buffers of all clients take by default.
 pub const MEMORY_DEFAULT: usize = 2 << 30;
 
 /// The settings of a proxy.
 pub struct Options {
-    /// The `host:port` of some nodes. The proxy learns the others from them.
+    /// The `host:port` of some nodes. The proxy learns the others from them. With `own_node`, these are the
+    /// names of all members with data.
     pub nodes: Vec<String>,
-    /// How the connections to the nodes are secured.
+    /// The node in which the proxy runs, if it does.
+    pub own_node: Option<Arc<dyn OwnNode>>,
+    /// How the connections to the nodes' client ports are secured.
     pub node_tls: Option<ClientTls>,
-    /// The encoded AUTH with which the proxy asks for the members, until a client has logged in.
+    /// The encoded AUTH with which the proxy asks for the members, and vouches for its clients' addresses.
     pub login: Option<Bytes>,
     /// How the connections of clients are secured.
     pub client_tls: Option<ClientSideTls>,
@@ -52,16 +63,17 @@ pub struct Options {
     pub clients_max: usize,
     /// The most bytes in the buffers of all clients.
     pub memory_bytes: usize,
-    /// The number of threads.
+    /// The number of threads. With `own_node`, the proxy has none of its own.
     pub threads: usize,
 }
 
-/// A running proxy. Dropping it closes all its connections.
+/// A running proxy. Its connections end with its threads.
 pub struct Proxy {
     services: Arc<Services>,
     accepting: Vec<JoinHandle<()>>,
-    /// It is `None` only while the proxy is dropped.
-    threads: Option<Runtime>,
+    /// The tasks that go on while the proxy shuts down.
+    tasks: Vec<JoinHandle<()>>,
+    own_threads: Option<Runtime>,
 }
 
 impl Proxy {
@@ -80,25 +92,48 @@ impl Proxy {
             options.memory_bytes,
             context.counters.clone(),
         ));
-        let started = Instant::now();
-        let router =
-            Arc::new(Router::new(&options, started, clients.clone(), context.counters.clone()));
-        let services = Arc::new(Services { context, clients, router, started });
-        let mut builder = Builder::new_multi_thread();
-        let threads =
-            builder.worker_threads(options.threads).thread_name("proxy").enable_all().build()?;
-        let runtime = threads.handle().clone();
-        let mut proxy = Proxy { services, accepting: Vec::new(), threads: Some(threads) };
+        let (threads, own_threads) = match &options.own_node {
+            Some(node) => (node.threads(), None),
+            None => {
+                let mut builder = Builder::new_multi_thread();
+                let runtime = builder
+                    .worker_threads(options.threads)
+                    .thread_name("proxy")
+                    .enable_all()
+                    .build()?;
+                (vec![runtime.handle().clone()], Some(runtime))
+            }
+        };
+        let (started, counters, runtime) =
+            (Instant::now(), context.counters.clone(), threads[0].clone());
+        let nodes =
+            Arc::new(Nodes::new(&options, threads.len(), started, clients.clone(), counters));
+        let own_login = options.login.as_deref().and_then(user_and_password);
+        let services = Arc::new(Services {
+            context,
+            clients,
+            nodes: nodes.clone(),
+            own_login,
+            threads,
+            started,
+        });
+        let mut proxy = Proxy { services, accepting: Vec::new(), tasks: Vec::new(), own_threads };
         let (_entered, tls) = (runtime.enter(), options.client_tls.map(Arc::new));
-        runtime.spawn(proxy.services.router.clone().run());
-        runtime.spawn(proxy.services.router.clone().follow_tls_files());
+        proxy.tasks.push(runtime.spawn(nodes.clone().run()));
+        proxy.tasks.push(runtime.spawn(async move { nodes.dialer.follow_tls_files().await }));
         for listener in listeners {
             proxy.accepting.push(listener.start(proxy.services.clone(), tls.clone())?);
         }
         if let Some(socket) = http {
-            proxy.accepting.push(http::start(socket, proxy.counters())?);
+            proxy.tasks.push(http::start(socket, proxy.counters())?);
         }
         Ok(proxy)
+    }
+
+    /// Returns a function that replaces [`Options::nodes`].
+    pub fn node_setter(&self) -> impl Fn(Vec<String>) + Send + use<> {
+        let nodes = self.services.nodes.clone();
+        move |seeds| nodes.set_seeds(seeds)
     }
 
     /// Returns the figures for the metrics.
@@ -106,18 +141,30 @@ impl Proxy {
         self.services.context.counters.clone()
     }
 
-    /// Stops accepting clients, and closes each connection once its requests have their replies. It waits at
-    /// most `grace_period` for that.
+    /// Reports the proxy as not ready, stops accepting clients, and closes each connection once its client has
+    /// the replies to its requests. It waits at most `grace_period` for that.
     pub async fn shutdown(&self, grace_period: Duration) {
+        self.services.context.counters.is_stopping.set(1);
         self.accepting.iter().for_each(JoinHandle::abort);
         let _ = tokio::time::timeout(grace_period, self.services.clients.finish_all()).await;
     }
 }
 
+/// Returns the arguments of an encoded AUTH.
+fn user_and_password(request: &[u8]) -> Option<(Bytes, Bytes)> {
+    let mut request = BytesMut::from(Some(request).filter(|it| it.len() <= OWN_LOGIN_BYTES_MAX)?);
+    match &RequestDecoder::default().decode(&mut request).ok()??.arguments[1..] {
+        [password] => Some((Bytes::from_static(DEFAULT_USER), password.clone())),
+        [user, password] => Some((user.clone(), password.clone())),
+        _ => None,
+    }
+}
+
 impl Drop for Proxy {
     fn drop(&mut self) {
+        self.accepting.iter().chain(&self.tasks).for_each(JoinHandle::abort);
         // Simply dropping a runtime blocks, which panics on the thread of another runtime.
-        if let Some(threads) = self.threads.take() {
+        if let Some(threads) = self.own_threads.take() {
             threads.shutdown_background();
         }
     }

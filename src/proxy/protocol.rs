@@ -16,6 +16,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use resp::encode_request;
 use serde::{Deserialize, Serialize};
 
+use super::control::Control;
 use super::resumption::Progress;
 use crate::keyspace::Round;
 
@@ -66,6 +67,8 @@ pub enum Message {
         /// How long the next request has already been blocked on another connection.
         waited_ms: u64,
     },
+    /// Concerns the connection itself.
+    Control(Control),
 }
 
 impl Message {

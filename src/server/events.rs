@@ -68,6 +68,11 @@ pub fn expect_users(shared: &Arc<Shared>) {
     }
 }
 
+/// Wakes the probes of proxies that wait for this node to become the master.
+pub fn master_changed(shared: &Arc<Shared>) {
+    wake_on_relay(shared, Awaited::MasterChanged);
+}
+
 /// Wakes waiting clients on a helper thread (the relay), so that this work does not delay the
 /// consensus thread.
 fn wake_on_relay(shared: &Arc<Shared>, awaited: Awaited) {

@@ -25,6 +25,8 @@ pub enum Bug {
     ResumedSubscriberMissesMessage,
     /// A proxy's subscriber gets the messages of the entry at its position again.
     ResumedSubscriberGetsMessageTwice,
+    /// A proxy takes the master for another node when it answers at a second address.
+    MasterKnownByAddress,
     /// A node whose snapshot differs from the majority's goes on as before.
     DivergedNodeServes,
     /// A master whose disk is nearly full does not hand over.

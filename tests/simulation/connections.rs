@@ -302,6 +302,10 @@ impl Backend for Turn<'_> {
         self.node.info()
     }
 
+    fn topology(&self) -> NodeInfo {
+        self.node.topology()
+    }
+
     fn write_snapshot(&self) -> Result<(), ClientRefusal> {
         self.node.write_snapshot()
     }

@@ -17,6 +17,7 @@ pub const BUGS: &[Bug] = &[
     Bug::DatabaseNotRestored,
     Bug::ResumedSubscriberMissesMessage,
     Bug::ResumedSubscriberGetsMessageTwice,
+    Bug::MasterKnownByAddress,
     Bug::GateIgnoresLearner,
     Bug::GateTrustsClosedLink,
     Bug::ScriptBypassesVersionGate,
@@ -335,6 +336,7 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         Bug::ResentWriteRunsAgain
         | Bug::ResentReadRunsLate
         | Bug::BlockedPopUnmarked
+        | Bug::MasterKnownByAddress
         | Bug::DatabaseNotRestored => crate::proxy::plan(4 * seed),
         Bug::ResumedSubscriberMissesMessage | Bug::ResumedSubscriberGetsMessageTwice => {
             crate::proxy::subscribers::plan(2 * seed)

@@ -9,6 +9,7 @@
 //! - The client gets the output of a frame only together with the frame's effect on this state.
 //! - A client whose state a new connection does not have exactly gets an invalidation, or is closed.
 
+mod ending;
 mod kept;
 mod outage;
 mod precedence;
@@ -84,7 +85,7 @@ impl Context {
 /// What a proxy knows about the master.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Route {
-    /// A number that differs for each change of the master's address. It is `None` while there is no master.
+    /// A number that differs for each change of the master. It is `None` while there is no master.
     pub master: Option<u64>,
     /// A log index that the master has applied.
     pub since: u64,
@@ -334,6 +335,7 @@ impl Relay {
         if self.must_reconnect_for_script() {
             self.fail(now_us, "CLUSTERDOWN the proxy cannot send a script".to_owned(), true);
         }
+        self.answer_quit();
         let close_at_us = self.close_at_us(now_us);
         if self.is_closing || close_at_us.is_some_and(|us| us <= now_us) {
             self.is_closing = true;

@@ -9,6 +9,7 @@ use crate::paxos::{Incarnation, Membership, NodeId};
 use super::handshake::Channel;
 use super::handshake_state::ClusterDescription;
 use super::profile::Profile;
+use super::proxy_links::ProxyLinks;
 use super::tls::PeerTls;
 
 /// Called for each received frame with the sender's member id and incarnation, the channel, and the
@@ -46,6 +47,8 @@ pub struct PeersConfig {
     pub queue_bytes_max: usize,
     /// How connections are secured, or `None` for plain TCP only.
     pub tls: Option<Arc<PeerTls>>,
+    /// Takes the connections from the proxies of other members.
+    pub proxy_links: ProxyLinks,
     /// What this node tells its peers about its config.
     pub profile: Arc<Profile>,
     /// Returns this node's present standing. It must not block.

@@ -36,10 +36,13 @@ pub enum Channel {
     Bulk,
     /// Heartbeats and their replies.
     Heartbeat,
+    /// The requests of a client of the dialer's proxy. Such a connection carries no frames, and only a node
+    /// that supports cluster version 4 knows it.
+    Proxy,
 }
 
 impl Channel {
-    /// All channels, in the order of `Channel::position`.
+    /// All channels for frames, in the order of `Channel::position`.
     pub const ALL: [Channel; Channel::COUNT] =
         [Channel::Protocol, Channel::Bulk, Channel::Heartbeat];
     /// The number of channels.
@@ -51,6 +54,7 @@ impl Channel {
             Channel::Protocol => 0,
             Channel::Bulk => 1,
             Channel::Heartbeat => 2,
+            Channel::Proxy => unreachable!("a proxy's connection carries no frames"),
         }
     }
 }

@@ -145,6 +145,10 @@ impl Inbound {
             _ = slot => return Err(io::Error::other("too many handshakes are in progress")),
         };
         self.handshake_state.addresses.note_seen(hello.from, address.ip());
+        if hello.channel == Channel::Proxy {
+            drop(self.config.proxy_links.try_send((stream.detach()?, address)));
+            return Ok(());
+        }
         let _listed = self.config.tls.as_ref().map(|tls| tls.endpoint.count(&stream));
         let theirs = hello.description.as_ref().and_then(|description| description.identity);
 

@@ -98,6 +98,11 @@ impl Processes {
         self.0.lock().iter().max_by_key(|it| it.address.is_some()).map(|it| it.profile.clone())
     }
 
+    /// Returns the address at which this node has reached the member last, while that connection is open.
+    pub(super) fn dialed_address(&self) -> Option<String> {
+        self.0.lock().iter().rev().find_map(|it| it.address.clone())
+    }
+
     /// Returns the incarnation of the process that answers at `address`, if one is connected.
     pub(super) fn incarnation_at(&self, address: &str) -> Option<Incarnation> {
         let processes = self.0.lock();

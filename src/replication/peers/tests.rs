@@ -71,6 +71,7 @@ async fn listeners(count: usize) -> (Vec<TcpListener>, PeersConfig) {
         listeners.push(listener);
     }
     let config = PeersConfig {
+        proxy_links: tokio::sync::mpsc::channel(1).0,
         membership: Arc::new(Membership::new("test".to_owned(), nodes, NodeId(0))),
         version: 1,
         identity: None,
@@ -137,7 +138,7 @@ async fn frames_arrive_in_order_and_whole() {
                 expected += 1;
             }
             Channel::Bulk => bulk = Some((from, frame)),
-            Channel::Heartbeat => panic!("unexpected frame {frame:?}"),
+            Channel::Heartbeat | Channel::Proxy => panic!("unexpected frame {frame:?}"),
         }
     }
     assert_eq!(bulk, Some((NodeId(2), large)));

@@ -18,9 +18,10 @@ use super::handshake_state::{AddressProblem, HandshakeState};
 use super::inbound::Inbound;
 use super::outbound::Outbound;
 use super::profile::Profile;
+use super::proxy_links;
 use super::queue::Queue;
 use super::versions::PeerVersions;
-use crate::net::LogLimit;
+use crate::net::{LogLimit, Stream};
 use crate::paxos::{IDS_MAX, Incarnation, Membership, NodeId, NodeSet};
 
 /// How long a graceful shutdown may take to write the queued frames.
@@ -135,6 +136,13 @@ impl Peers {
         self.queues
             .get(usize::from(to.0))
             .is_some_and(|queues| queues[channel.position()].push(frame))
+    }
+
+    /// Opens a connection for this node's proxy to a member that supports cluster version 4. It still works
+    /// after [`Peers::shutdown`].
+    pub async fn dial_for_proxy(&self, to: NodeId) -> std::io::Result<Stream> {
+        let incarnation = *self.incarnation.borrow();
+        proxy_links::dial(&self.config, &self.handshake_state, incarnation, to).await
     }
 
     /// Changes this node's incarnation (the number that identifies one lifetime of its disk). All

@@ -126,6 +126,12 @@ pub trait Backend: Send + Sync {
     /// Returns the node's status, without the memory and CPU usage of the process.
     fn info(&self) -> NodeInfo;
 
+    /// Returns the part of the status that identifies the cluster, its members and its master. It waits for
+    /// neither the store nor the disk.
+    fn topology(&self) -> NodeInfo {
+        self.info()
+    }
+
     /// Returns the node's status, including the memory and CPU usage of the process. Reading the
     /// usage is slower than most commands, so only commands that show it call this method.
     fn info_with_process(&self) -> NodeInfo {

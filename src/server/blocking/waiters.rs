@@ -20,10 +20,12 @@ pub(in crate::server) enum Awaited {
     RangeDeletionEnded,
     /// CLIENT UNPAUSE has ended a pause.
     Unpaused,
+    /// This node has learned of a new master, which may be itself, or has lost its master.
+    MasterChanged,
 }
 
 impl Awaited {
-    const COUNT: usize = 4;
+    const COUNT: usize = 5;
 
     fn number(self) -> usize {
         self as usize

@@ -6,11 +6,13 @@
 
 pub(super) mod announced;
 pub mod cursors;
+pub(super) mod forwarded;
 mod late_clients;
 pub mod limits;
 pub(super) mod login;
 pub(super) mod mailbox;
 pub(super) mod pause;
+pub(super) mod promotion;
 pub mod registry;
 pub(super) mod state;
 
@@ -21,6 +23,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use self::late_clients::StepDown;
+use self::promotion::Mastership;
 use self::registry::ClientRegistry;
 use self::state::{ClientFlag, ClientState};
 
@@ -43,6 +46,7 @@ pub struct Clients {
     by_id: Mutex<BTreeMap<u64, Arc<ClientState>>>,
     registry: OnceLock<Arc<ClientRegistry>>,
     step_down: Mutex<StepDown>,
+    mastership: Mutex<Mastership>,
     /// The ids of the dismissed clients of proxies. It is locked after `by_id`.
     dismissed: Mutex<BTreeSet<u64>>,
 }

@@ -50,6 +50,7 @@ pub struct Client {
     is_tls: OnceLock<bool>,
     /// Whether the client was seen to close its sending side during a long read.
     has_closed: AtomicBool,
+    is_from_node: AtomicBool,
 }
 
 impl Client {
@@ -79,6 +80,20 @@ impl Client {
 
     pub(in crate::server) fn set_closed(&self) {
         self.has_closed.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns whether the connection is that of a member's own proxy.
+    pub fn is_from_node(&self) -> bool {
+        self.is_from_node.load(Ordering::Relaxed)
+    }
+
+    pub(in crate::server) fn set_from_node(&self, is_from_node: bool) {
+        self.is_from_node.store(is_from_node, Ordering::Relaxed);
+    }
+
+    /// Returns when the connection was opened.
+    pub fn created(&self) -> Instant {
+        self.created
     }
 
     /// Returns how long the connection has been open.
@@ -263,6 +278,7 @@ impl ClientRegistry {
             created: Instant::now(),
             is_tls: OnceLock::new(),
             has_closed: AtomicBool::new(false),
+            is_from_node: AtomicBool::new(false),
             last_used_ms: AtomicU64::new(coarse_ms()),
 
             leaving: AtomicU8::new(STAY),

@@ -11,12 +11,14 @@ use bytes::{Bytes, BytesMut};
 use parking_lot::{Mutex, MutexGuard};
 use resp::{Protocol, encode_request};
 
+use super::forwarded::Forwarded;
 use super::late_clients::FirstRedirect;
 use super::limits::SharedOutputLimits;
 use super::login::Login;
 use super::mailbox::Mailbox;
 use super::registry::Client;
 use crate::command::table;
+use crate::proxy::control::Origin;
 use crate::server::ClientRefusal;
 
 /// A setting of a connection that is on or off. RESET turns all of them off.
@@ -105,6 +107,7 @@ pub(in crate::server) struct ClientState {
     labels: Mutex<Labels>,
     login: Mutex<Login>,
     first_redirect: FirstRedirect,
+    forwarded: Forwarded,
 }
 
 impl ClientState {
@@ -174,14 +177,23 @@ impl ClientState {
         self.for_proxy.lock().login.take()
     }
 
+    pub fn forwarded(&self) -> &Forwarded {
+        &self.forwarded
+    }
+
+    /// Returns the client's connection to its proxy, if the node believes the proxy.
+    fn origin(&self) -> Option<&Origin> {
+        self.forwarded.trusted().filter(|_| self.is_proxied())
+    }
+
     /// Returns the client's address, as `host:port`.
     pub fn address(&self) -> &str {
-        &self.address
+        self.origin().map_or(&self.address, |origin| &origin.address)
     }
 
     /// Returns the address that the client connected to.
     pub fn local_address(&self) -> &str {
-        &self.local_address
+        self.origin().map_or(&self.local_address, |origin| &origin.local_address)
     }
 
     pub fn connection(&self) -> Option<&Arc<Client>> {
@@ -352,7 +364,7 @@ impl ClientState {
     /// shown instead of the last command. The file descriptor and the sizes of buffers that this
     /// server does not have are 0.
     pub fn list_line(&self, running: Option<&str>) -> String {
-        let (id, ClientState { address, local_address, .. }) = (self.id(), self);
+        let (id, address, local_address) = (self.id(), self.address(), self.local_address());
         let Labels { name, library_name, library_version } = self.labels().clone();
         let (db, age, flags) = (self.db(), self.age_s(), self.list_flags());
         let protocol = if self.has(ClientFlag::Resp3) { 3 } else { 2 };
@@ -368,14 +380,20 @@ impl ClientState {
         let user = String::from_utf8_lossy(&self.login().name()).into_owned();
         let total = received + free + output;
         // Only a port that can use TLS adds this field to those of Redis.
-        let is_tls = connection.and_then(|connection| connection.is_tls());
+        let is_tls =
+            self.origin().and_then(|it| it.is_tls).or(connection.and_then(|it| it.is_tls()));
+        let proxy = if self.is_proxied() {
+            self.forwarded.list_field(&self.address)
+        } else {
+            String::new()
+        };
         let tls = is_tls.map_or("", |is_tls| if is_tls { " tls=yes" } else { " tls=no" });
         format!(
             "id={id} addr={address} laddr={local_address} fd=0 name={name} age={age} idle={idle} \
              flags={flags} db={db} sub={channels} psub={patterns} ssub={shard_channels} \
              multi={multi} qbuf={received} qbuf-free={free} argv-mem=0 multi-mem=0 rbs=0 rbp=0 \
              obl=0 oll=0 omem={output} tot-mem={total} events=r cmd={command} user={user} \
-             redir=-1 resp={protocol} lib-name={library_name} lib-ver={library_version}{tls}\n"
+             redir=-1 resp={protocol} lib-name={library_name} lib-ver={library_version}{tls}{proxy}\n"
         )
     }
 

@@ -11,7 +11,7 @@ use tokio::io::AsyncReadExt;
 
 use super::thread_buffers;
 use super::wrong_protocol::WrongProtocol;
-use crate::net::Stream;
+use crate::net::AnyStream;
 use crate::server::clients::announced::{Announced, AnnouncedBytes};
 
 /// The smallest read size. Reads normally use the thread's shared buffer; the rest of an incomplete
@@ -189,7 +189,7 @@ impl Input {
     }
 
     /// Waits for bytes, appends them to the buffer and returns their count. Cancel safe.
-    pub async fn read(&mut self, stream: &mut Stream) -> io::Result<usize> {
+    pub async fn read(&mut self, stream: &mut AnyStream) -> io::Result<usize> {
         match self.reads_shared() {
             true => {
                 poll_fn(|context| thread_buffers::read(stream, &mut self.buffer, context)).await
@@ -203,7 +203,7 @@ impl Input {
 
     /// Like `read`, but for use while earlier requests are waiting. It may be called repeatedly
     /// without decoding. Cancel safe.
-    pub async fn read_ahead(&mut self, stream: &mut Stream) -> io::Result<usize> {
+    pub async fn read_ahead(&mut self, stream: &mut AnyStream) -> io::Result<usize> {
         if self.queued.is_empty() && self.buffer.len() < READ_AHEAD_BYTES {
             return self.read(stream).await;
         }

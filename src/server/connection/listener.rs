@@ -4,32 +4,32 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
+use resp::Reply;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
+use super::ConnectionHandler;
+use super::node_links::{NodeLinks, Serve};
 use super::opening::ClientPortTls;
-use super::{Connection, ConnectionHandler};
+use super::port::{Admission, Port};
+use super::refusal::Refusals;
 use crate::net::{Stream, enable_keepalive};
 use crate::server::limits::ConnectionLimits;
-use crate::server::registry::{Client, ClientRegistry, Registration};
+use crate::server::registry::{Client, ClientRegistry};
 use crate::server::threads::io_threads::IoThreads;
-
-/// The most clients beyond the limit that get their TLS handshake at once, so that they can read
-/// the error. Each holds a file descriptor meanwhile.
-const REFUSALS_MAX: usize = 32;
-const TOO_MANY_CLIENTS: &[u8] = b"-ERR max number of clients reached\r\n";
 
 /// Accepts clients on ports that share their limits and their TLS. Dropping it stops accepting, but
 /// existing connections continue.
 pub struct ClientListener {
-    registry: Arc<ClientRegistry>,
-    limits: ConnectionLimits,
-    tls: Option<Arc<ClientPortTls>>,
+    admission: Admission,
     threads: Arc<IoThreads>,
     /// One task for each port.
     accepting: Vec<JoinHandle<()>>,
+    /// Keeps `node_links` open until the shutdown.
+    serve_nodes: Mutex<Option<Arc<Serve>>>,
+    node_links: NodeLinks,
 }
 
 impl ClientListener {
@@ -46,9 +46,24 @@ impl ClientListener {
         make_handler: impl Fn(Arc<Client>, usize) -> H + Send + Sync + 'static,
     ) -> io::Result<ClientListener> {
         let registry = Arc::new(ClientRegistry::new(limits.clients_max));
-        let mut started = ClientListener { registry, limits, tls, threads, accepting: Vec::new() };
-        started.add_port(listener, make_handler)?;
-        Ok(started)
+        let admission =
+            Admission { registry, limits, tls: tls.clone(), refusals: Arc::new(Refusals::new()) };
+        let port =
+            Arc::new(Port { admission: admission.clone(), make_handler: Box::new(make_handler) });
+        let accepting = vec![accept(listener, port.clone(), &threads)?];
+        let serve: Arc<Serve> = Arc::new(move |stream, address, thread| {
+            let port = port.clone();
+            Box::pin(async move { port.serve_node(stream, address, thread).await })
+        });
+        let node_links =
+            NodeLinks { serve: Arc::downgrade(&serve), threads: threads.clients().to_vec(), tls };
+        Ok(ClientListener {
+            admission,
+            threads,
+            accepting,
+            serve_nodes: Mutex::new(Some(serve)),
+            node_links,
+        })
     }
 
     /// Accepts clients on another port too.
@@ -60,34 +75,34 @@ impl ClientListener {
         listener: std::net::TcpListener,
         make_handler: impl Fn(Arc<Client>, usize) -> H + Send + Sync + 'static,
     ) -> io::Result<()> {
-        let runtime = self.threads.clients()[self.threads.next_for_client()].clone();
-        let _entered = runtime.enter();
-        let listener = TcpListener::from_std(listener)?;
-        let accept_loop = AcceptLoop {
-            listener,
-            registry: self.registry.clone(),
-            limits: self.limits,
-            tls: self.tls.clone(),
-            refusals: Arc::new(Semaphore::new(REFUSALS_MAX)),
-            threads: self.threads.clone(),
-            make_handler,
-        };
-        self.accepting.push(runtime.spawn(accept_loop.run()));
+        let port = Port { admission: self.admission.clone(), make_handler: Box::new(make_handler) };
+        self.accepting.push(accept(listener, Arc::new(port), &self.threads)?);
         Ok(())
     }
 
     /// Returns the registry of connected clients.
     pub fn registry(&self) -> &Arc<ClientRegistry> {
-        &self.registry
+        &self.admission.registry
+    }
+
+    /// Returns the other ways to the first port.
+    pub fn node_links(&self) -> &NodeLinks {
+        &self.node_links
+    }
+
+    /// Sets the reply to a proxy's probe on a connection that is refused.
+    pub fn answer_probes_when_full(&self, answer: impl Fn() -> Reply + Send + Sync + 'static) {
+        self.admission.refusals.answer_probe.get_or_init(|| Box::new(answer));
     }
 
     /// Stops accepting clients and closes all connections. Requests that have already started get
     /// at most `grace_period` to finish.
     pub async fn shutdown(&self, grace_period: Duration) {
         self.accepting.iter().for_each(JoinHandle::abort);
-        self.registry.close_clients(|_| true);
-        if timeout(grace_period, self.registry.wait_until_empty()).await.is_err() {
-            for client in self.registry.list() {
+        *self.serve_nodes.lock() = None;
+        self.registry().close_clients(|_| true);
+        if timeout(grace_period, self.registry().wait_until_empty()).await.is_err() {
+            for client in self.registry().list() {
                 client.kill();
             }
         }
@@ -100,22 +115,19 @@ impl Drop for ClientListener {
     }
 }
 
-/// The task that accepts connections.
-struct AcceptLoop<F> {
-    listener: TcpListener,
-    registry: Arc<ClientRegistry>,
-    limits: ConnectionLimits,
-    tls: Option<Arc<ClientPortTls>>,
-    refusals: Arc<Semaphore>,
-    threads: Arc<IoThreads>,
-    make_handler: F,
-}
-
-impl<H: ConnectionHandler, F: Fn(Arc<Client>, usize) -> H> AcceptLoop<F> {
-    async fn run(self) {
+/// Starts the task that accepts the connections of a port.
+fn accept<H: ConnectionHandler>(
+    listener: std::net::TcpListener,
+    port: Arc<Port<H>>,
+    threads: &Arc<IoThreads>,
+) -> io::Result<JoinHandle<()>> {
+    let runtime = &threads.clients()[threads.next_for_client()];
+    let _entered = runtime.enter();
+    let (listener, threads) = (TcpListener::from_std(listener)?, threads.clone());
+    Ok(runtime.spawn(async move {
         let mut failing = false;
         loop {
-            match self.accept_one().await {
+            match accept_one(&listener, &port, &threads).await {
                 Ok(()) => failing = false,
                 Err(error) => {
                     // Log only the first failure, because a lack of file descriptors can last a
@@ -128,72 +140,37 @@ impl<H: ConnectionHandler, F: Fn(Arc<Client>, usize) -> H> AcceptLoop<F> {
                 }
             }
         }
-    }
-
-    async fn accept_one(&self) -> io::Result<()> {
-        let (stream, address) = self.listener.accept().await?;
-        let Some(registration) = self.registry.register(address) else {
-            self.refuse(stream).await;
-            return Ok(());
-        };
-
-        let thread = self.threads.next_for_client();
-        let handler = (self.make_handler)(Arc::clone(registration.client()), thread);
-        if let Some(idle) = handler.keepalive() {
-            // Ignore a failure, because the connection works without keepalive probes.
-            let _ = enable_keepalive(&stream, idle);
-        }
-        let (stream, limits, tls) = (stream.into_std()?, self.limits, self.tls.clone());
-        self.threads.clients()[thread].spawn(async move {
-            // A socket's readiness events go to the runtime that registers it, so register it on
-            // the I/O thread.
-            match TcpStream::from_std(stream) {
-                Ok(socket) => serve(socket, tls, handler, registration, limits).await,
-                Err(error) => {
-                    tracing::warn!(%error, "cannot register a client's socket; closing it")
-                }
-            }
-        });
-        Ok(())
-    }
-
-    /// Tells a client that there are too many. This is best effort: if it fails, the client sees
-    /// only that the connection was closed.
-    async fn refuse(&self, socket: TcpStream) {
-        let Some(tls) = self.tls.clone() else {
-            let _ = socket.try_write(TOO_MANY_CLIENTS);
-            return;
-        };
-        // Further clients stay in the kernel's queue until a refusal has ended.
-        let Ok(permit) = self.refusals.clone().acquire_owned().await else { return };
-        let Ok(stream) = Stream::accept(socket) else { return };
-        tokio::spawn(async move {
-            tls.refuse(stream, TOO_MANY_CLIENTS).await;
-            drop(permit);
-        });
-    }
+    }))
 }
 
-/// Serves one client until its connection ends.
-async fn serve(
-    socket: TcpStream,
-    tls: Option<Arc<ClientPortTls>>,
-    mut handler: impl ConnectionHandler,
-    registration: Registration,
-    limits: ConnectionLimits,
-) {
-    // Ignore an error here, which means that the client has already disconnected.
-    let Ok(mut stream) = Stream::accept(socket) else { return };
-    let _counted;
-    if let Some(tls) = tls {
-        let client = registration.client();
-        // The future is boxed, so that it does not enlarge every connection's task for good.
-        let opened = tokio::select! {
-            opened = Box::pin(tls.open(stream, client, &mut handler, limits.login_timeout)) => opened,
-            () = client.finished() => None,
-        };
-        let Some(opened) = opened else { return };
-        (stream, _counted) = opened;
+async fn accept_one<H: ConnectionHandler>(
+    listener: &TcpListener,
+    port: &Arc<Port<H>>,
+    threads: &IoThreads,
+) -> io::Result<()> {
+    let (socket, address) = listener.accept().await?;
+    let Admission { registry, tls, refusals, .. } = &port.admission;
+    let Some(registration) = registry.register(address) else {
+        refusals.refuse_new(socket, tls.clone()).await;
+        return Ok(());
+    };
+
+    let thread = threads.next_for_client();
+    let handler = (port.make_handler)(Arc::clone(registration.client()), thread);
+    if let Some(idle) = handler.keepalive() {
+        // Ignore a failure, because the connection works without keepalive probes.
+        let _ = enable_keepalive(&socket, idle);
     }
-    Connection::new(stream, handler, registration, limits).run().await;
+    let (socket, port) = (socket.into_std()?, port.clone());
+    threads.clients()[thread].spawn(async move {
+        // A socket's readiness events go to the runtime that registers it, so register it on
+        // the I/O thread.
+        match TcpStream::from_std(socket).map(Stream::accept) {
+            Ok(Ok(stream)) => port.serve_accepted(stream, handler, registration, thread).await,
+            // The client has already disconnected.
+            Ok(Err(_)) => (),
+            Err(error) => tracing::warn!(%error, "cannot register a client's socket; closing it"),
+        }
+    });
+    Ok(())
 }

@@ -17,13 +17,16 @@
 //! A client that still has to log in gets small buffers and little time. Its requests are decoded
 //! one at a time, so that the usual limits apply to whatever follows its AUTH in a pipeline.
 //!
-//! [`listener`] accepts the connections, and [`opening`] adds TLS to them.
+//! [`listener`] accepts the connections, [`opening`] adds TLS to them, and `port` gives each its handler.
 
 mod backlog;
 mod handler;
 mod input;
 pub mod listener;
+pub mod node_links;
 pub mod opening;
+mod port;
+mod refusal;
 #[cfg(test)]
 mod tests;
 mod thread_buffers;
@@ -48,7 +51,7 @@ pub use self::handler::{ConnectionHandler, Step};
 use self::input::{Input, READ_AHEAD_BYTES, Undecodable};
 use super::limits::{ConnectionLimits, OutputWatch};
 use super::registry::Registration;
-use crate::net::Stream;
+use crate::net::AnyStream;
 use crate::server::threads::io_threads::LONG_STEP_THREADS_MAX;
 
 /// How long input is read and discarded before closing. Closing with unread input would reset the
@@ -99,7 +102,7 @@ enum Sending {
 
 /// A client's stream and its handler.
 pub struct Connection<H: ConnectionHandler> {
-    stream: Stream,
+    stream: AnyStream,
     state: Box<State<H>>,
 }
 
@@ -130,7 +133,7 @@ struct State<H: ConnectionHandler> {
 impl<H: ConnectionHandler> Connection<H> {
     /// Creates the connection for a newly accepted client.
     pub fn new(
-        stream: Stream,
+        stream: AnyStream,
         handler: H,
         registration: Registration,
         limits: ConnectionLimits,
@@ -152,8 +155,8 @@ impl<H: ConnectionHandler> Connection<H> {
         Connection { stream, state: Box::new(state) }
     }
 
-    /// Serves the client until the connection ends.
-    pub async fn run(mut self) {
+    /// Serves the client until it has gone. Returns the stream if a proxy keeps it for another client.
+    pub async fn run(mut self) -> Option<AnyStream> {
         let mut pending_step = None;
         loop {
             let next = match pending_step.take() {
@@ -181,15 +184,25 @@ impl<H: ConnectionHandler> Connection<H> {
                         }
                     };
                     // Blocking tasks are cancelled when the node stops.
-                    let Ok((state, step)) = handled else { return };
+                    let (state, step) = handled.ok()?;
                     self = Connection { stream, state };
                     // Restart the write timeout. The time that the request spent on a blocking
                     // thread must not count as time in which the client failed to read its replies.
                     self.state.progress_at = None;
                     pending_step = Some(step);
                 }
-                Err(End::Graceful) => return self.linger().await,
-                Err(End::Immediate) => return self.close_at_once().await,
+                Err(End::Graceful) if self.state.is_released() => {
+                    self.state.handler.on_close();
+                    return Some(self.stream);
+                }
+                Err(End::Graceful) => {
+                    self.linger().await;
+                    return None;
+                }
+                Err(End::Immediate) => {
+                    self.close_at_once().await;
+                    return None;
+                }
             }
             // Yield now and then, so that a client that always has input cannot monopolize the
             // thread.
@@ -461,6 +474,14 @@ impl<H: ConnectionHandler> State<H> {
         self.handler.handle(&mut self.input.requests, &mut self.out)
     }
 
+    /// Returns whether a proxy has ended its client, and nothing of that client is left in the buffers.
+    fn is_released(&self) -> bool {
+        self.handler.is_released()
+            && !self.has_unsent_output()
+            && self.input.undecoded_bytes() == 0
+            && !self.registration.client().must_finish()
+    }
+
     fn keep_if_needed(&mut self, ticket: H::Ticket) {
         self.unfinished = self.handler.needs_outcome().then_some(ticket);
     }
@@ -513,7 +534,11 @@ impl<H: ConnectionHandler> State<H> {
 
     /// Writes part of the backlog, or flushes the stream if the backlog is empty. Returns `Pending`
     /// if there is nothing to do.
-    fn poll_write(&mut self, stream: &mut Stream, context: &mut Context) -> Poll<Result<(), End>> {
+    fn poll_write(
+        &mut self,
+        stream: &mut AnyStream,
+        context: &mut Context,
+    ) -> Poll<Result<(), End>> {
         let Some(bytes) = self.backlog.front() else { return self.poll_flush(stream, context) };
         let is_tls = stream.is_tls();
         Pin::new(stream).poll_write(context, bytes).map(|written| {
@@ -528,7 +553,11 @@ impl<H: ConnectionHandler> State<H> {
     }
 
     /// Flushes the stream. Returns `Pending` if there is nothing to flush.
-    fn poll_flush(&mut self, stream: &mut Stream, context: &mut Context) -> Poll<Result<(), End>> {
+    fn poll_flush(
+        &mut self,
+        stream: &mut AnyStream,
+        context: &mut Context,
+    ) -> Poll<Result<(), End>> {
         if !self.needs_flush {
             return Poll::Pending;
         }

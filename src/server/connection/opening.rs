@@ -25,7 +25,7 @@ const OVERLOAD_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a client that is about to be refused may take to send its first byte.
 const REFUSED_SILENCE_MAX: Duration = Duration::from_millis(500);
 /// How long a refused client's input is discarded. It is short, because refusals take turns.
-const REFUSED_LINGER: Duration = Duration::from_millis(100);
+pub(super) const REFUSED_LINGER: Duration = Duration::from_millis(100);
 
 const TLS_REQUIRED: &[u8] = b"-ERR this server requires TLS; connect with a rediss:// URL, or \
                               turn on TLS in the client (redis-cli --tls)\r\n";
@@ -79,31 +79,39 @@ impl ClientPortTls {
             true => self.handshake(stream).await.inspect_err(|it| self.log(client, it)).ok()?,
             false if self.is_required => {
                 self.log(client, &io::Error::other("the client does not use TLS"));
-                send_and_close(stream, TLS_REQUIRED, LINGER).await;
+                send_and_close(stream, TLS_REQUIRED).await;
                 return None;
             }
             false => stream,
         };
-        client.set_tls(is_tls);
-        if let Some(user) = self.certified_user(&stream) {
-            handler.on_certificate(user.as_bytes());
-        }
+        self.introduce(&stream, client, handler);
         let counted = self.endpoint.count(&stream);
         Some((stream, counted))
     }
 
-    /// Sends `error` to a client that will not be served, with TLS if the client begins with it.
-    pub(super) async fn refuse(&self, stream: Stream, error: &[u8]) {
-        let stream = match timeout(REFUSED_SILENCE_MAX, stream.begins_with_tls()).await {
-            Ok(Ok(true)) => {
-                self.endpoint
-                    .accept(stream, async { sleep(OVERLOAD_HANDSHAKE_TIMEOUT).await })
-                    .await
-            }
-            _ => Ok(stream),
-        };
-        if let Ok(stream) = stream {
-            send_and_close(stream, error, REFUSED_LINGER).await;
+    /// Tells a new client's records what the handshake on its stream has established.
+    pub(super) fn introduce(
+        &self,
+        stream: &Stream,
+        client: &Client,
+        handler: &mut impl ConnectionHandler,
+    ) {
+        client.set_tls(stream.is_tls());
+        if let Some(user) = self.certified_user(stream) {
+            handler.on_certificate(user.as_bytes());
+        }
+    }
+
+    /// Returns the stream for the error of a client that will not be served. It has TLS if the client begins
+    /// with it.
+    pub(super) async fn open_refused(&self, stream: Stream) -> Option<Stream> {
+        match timeout(REFUSED_SILENCE_MAX, stream.begins_with_tls()).await {
+            Ok(Ok(true)) => self
+                .endpoint
+                .accept(stream, async { sleep(OVERLOAD_HANDSHAKE_TIMEOUT).await })
+                .await
+                .ok(),
+            _ => Some(stream),
         }
     }
 
@@ -130,8 +138,8 @@ impl ClientPortTls {
     }
 }
 
-async fn send_and_close(mut stream: Stream, error: &[u8], linger: Duration) {
+async fn send_and_close(mut stream: Stream, error: &[u8]) {
     if let Ok(Ok(())) = timeout(LINGER, stream.send(error)).await {
-        stream.linger(linger).await;
+        stream.linger(LINGER).await;
     }
 }

@@ -3,6 +3,7 @@
 
 pub mod cluster;
 pub mod last_master;
+pub mod probe;
 pub(super) mod replication;
 pub mod sentinel;
 pub mod sentinel_events;

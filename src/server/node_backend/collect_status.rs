@@ -146,6 +146,19 @@ impl NodeBackend {
         self.with_snapshots(node, &status)
     }
 
+    /// Implements [`crate::server::Backend::topology`].
+    pub(super) fn collect_topology(&self) -> NodeInfo {
+        let status = self.handle.status();
+        let status = status.as_deref();
+        NodeInfo {
+            lease_ms: self.config.cluster.lease.as_millis() as u64,
+            cluster_identity: status.and_then(|it| it.cluster).map(|(it, _)| it.to_string()),
+            incarnation: status.map(|it| it.incarnation.to_string()).unwrap_or_default(),
+            applied_index: status.map_or(0, |it| it.applied.0),
+            ..self.topology_status(status)
+        }
+    }
+
     /// Returns the part of the status that holds the nodes' addresses and identifies the master.
     fn topology_status(&self, status: Option<&Status>) -> NodeInfo {
         let membership = self.members_in(status);

@@ -310,6 +310,10 @@ impl Backend for NodeBackend {
         self.collect_status()
     }
 
+    fn topology(&self) -> NodeInfo {
+        self.collect_topology()
+    }
+
     fn settings(&self) -> NodeSettings {
         let view = self.handle.store().read();
         NodeSettings {

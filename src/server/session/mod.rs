@@ -99,11 +99,7 @@ impl Session {
     /// Decides the login of a new connection by the users as they are now, rather than at its first
     /// request. `certified` is the name in the client's verified certificate, if it has one.
     pub fn open(&mut self, certified: Option<&[u8]>, backend: &dyn Backend) {
-        if let Some(name) = certified {
-            self.client.login().certify(name);
-            self.rights.invalidate();
-        }
-        self.rights.confirm(&self.shared, &self.client, backend);
+        self.rights.open(&self.shared, &self.client, certified, backend);
         // In a cluster that is not open, such a client may simply be about to send AUTH.
         if let Some(name) = certified.filter(|_| self.rights.is_refused_by_open_cluster()) {
             let denied = Denied::login(DeniedIn::TopLevel, b"TLS", name);

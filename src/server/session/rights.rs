@@ -78,6 +78,21 @@ impl Rights {
         true
     }
 
+    /// Decides the login of a new client. `certified` is the name in its verified certificate, if it has one.
+    pub fn open(
+        &self,
+        shared: &Shared,
+        client: &ClientState,
+        certified: Option<&[u8]>,
+        backend: &dyn Backend,
+    ) {
+        if let Some(name) = certified {
+            client.login().certify(name);
+            self.invalidate();
+        }
+        self.confirm(shared, client, backend);
+    }
+
     /// Like [`Rights::renew`], and also begins to confirm a provisional login.
     pub fn confirm(&self, shared: &Shared, client: &ClientState, backend: &dyn Backend) {
         if self.copy.borrow().needs_barrier {

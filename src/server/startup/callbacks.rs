@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
+use std::time::Instant;
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -109,7 +110,7 @@ pub(super) fn fatal_unless_closing(host: &Host, closing: &Arc<AtomicBool>) -> Fa
     })
 }
 
-/// Turns changes of the master into Sentinel events.
+/// Turns changes of the master into Sentinel events, and tells the clients that depend on them.
 ///
 /// The consensus loop starts, and may report a master, before the `NodeBackend` can be created.
 /// Until `attach` is called, only the latest master is remembered.
@@ -137,6 +138,8 @@ impl MasterEvents {
         state.master = master;
         if let Some((backend, shared)) = &state.target {
             backend.master_changed(master);
+            events::master_changed(shared);
+            close_clients_if_promoted(backend.clone(), shared, master);
             events::publish_sentinel_events(shared, backend.events());
         }
     }
@@ -157,6 +160,21 @@ impl MasterEvents {
             shared.blocked.call_readers();
         }
     }
+}
+
+/// In a cluster with Sentinel ports, a promoted node closes the connections that it has accepted as a replica.
+fn close_clients_if_promoted(
+    backend: Arc<NodeBackend>,
+    shared: &Arc<Shared>,
+    master: Option<NodeId>,
+) {
+    let (for_relay, at) = (shared.clone(), Instant::now());
+    shared.relay.run(move || {
+        let is_own = master == Some(backend.membership().own_id());
+        let ports = backend.sentinel_port();
+        let has_ports = !ports.own.is_empty() || !ports.others.is_empty();
+        for_relay.clients.role_changed(is_own.then(|| backend.topology().epoch), at, has_ports);
+    });
 }
 
 /// Wraps `respond` so that it runs on the relay thread if the write is refused. Refusals are

@@ -19,7 +19,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::Context;
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 
 use self::callbacks::ClusterListeners;
 pub use self::load::{LoadOutcome, LoadedNode};
@@ -37,6 +37,7 @@ use crate::proxy::Proxy;
 use crate::server::Backend;
 use crate::server::Shared;
 use crate::server::connection::listener::ClientListener;
+use crate::server::discovery::probe;
 use crate::server::health_log;
 use crate::server::http::reports::Reporter;
 use crate::server::http::{self, HttpServer};
@@ -58,6 +59,9 @@ const CLIENT_SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// How long the requests in a node's proxy may take to get their replies from the next master.
 const PROXY_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The most connections of other nodes' proxies that wait between the peer port and an I/O thread.
+const PROXY_LINKS_QUEUED_MAX: usize = 1024;
 
 /// What the surrounding process provides to a server.
 pub struct Host {
@@ -127,6 +131,7 @@ impl Server {
             .context("cannot start the node's threads")?;
 
         let ClusterListeners { master_events, file, members, .. } = listeners;
+        let (proxy_links, from_proxies) = mpsc::channel(PROXY_LINKS_QUEUED_MAX);
         let links = PeerLinks {
             at_start: options.membership.clone(),
             address: options.node().peer_listening().to_owned(),
@@ -140,6 +145,7 @@ impl Server {
             inbox: node.inbox(),
             shared: shared.clone(),
             peers: peers.clone(),
+            proxy_links,
             reports: Arc::default(),
             file,
             restart: Arc::default(),
@@ -174,7 +180,11 @@ impl Server {
                 .with_context(|| format!("cannot listen as a Sentinel on {address}"))?;
             tracing::info!(address, "ready for Sentinel clients");
         }
-        let proxy = own_proxy::start(&options, host, &backend.info()).await?;
+        let node_links = listener.node_links().clone();
+        threads.clients()[0].spawn(node_links.clone().accept(from_proxies));
+        let proxy =
+            own_proxy::start(&options, host, node_links, peers.clone(), members.subscribe())
+                .await?;
         if let Some(proxy) = &proxy {
             shared.proxy.get_or_init(|| proxy.counters());
         }
@@ -334,6 +344,8 @@ fn accept_clients(
     });
     let listener = listener.context("cannot listen for clients")?;
     shared.set_registry(listener.registry().clone());
+    let backend = backend.clone();
+    listener.answer_probes_when_full(move || probe::reply(&*backend, false));
     let shared = shared.clone();
     threads.clients()[0].spawn(async move { shared.pubsub.wake_subscribers().await });
     Ok(listener)

@@ -16,7 +16,7 @@ use crate::keyspace::{CLUSTER_VERSION, Identity, V2};
 use crate::node::{Handle, Inbox, Input, NodeMessage, PeerOutbox, Role};
 use crate::paxos::{Incarnation, Membership};
 use crate::peers::{
-    ClusterDescription, OnFrame, OnOtherMembers, Peers, PeersConfig, Profile, Standing,
+    ClusterDescription, OnFrame, OnOtherMembers, Peers, PeersConfig, Profile, ProxyLinks, Standing,
 };
 use crate::server::http::reports::ReportInbox;
 use crate::server::{Shared, events};
@@ -64,6 +64,7 @@ pub(super) struct PeerLinks {
     pub inbox: Arc<Inbox>,
     pub shared: Arc<Shared>,
     pub peers: Arc<PeerOutbox>,
+    pub proxy_links: ProxyLinks,
     pub reports: Arc<ReportInbox>,
     pub file: Arc<ClusterFile>,
     pub restart: Arc<RestartNeeded>,
@@ -94,6 +95,7 @@ impl PeerLinks {
             identity: self.identity.map(|identity| identity.0),
             queue_bytes_max: PEER_QUEUE_BYTES,
             tls: self.shared.tls.peers.clone(),
+            proxy_links: self.proxy_links.clone(),
             profile: self.profile.clone(),
             standing: Arc::new(standing),
         };

@@ -58,6 +58,26 @@ fn start(count: usize, settings: &str) -> Cluster {
 }
 
 #[test]
+fn a_promoted_node_closes_the_connections_that_it_has_accepted_as_a_replica() {
+    let mut cluster = start(3, "");
+    let old = cluster.master();
+    let open = |node, first: &str| {
+        let mut client = cluster.connect(node).expect("connect to the node");
+        client.set_timeout(test_support::WAIT_TIMEOUT);
+        ask(&mut client, first);
+        client
+    };
+    let mut clients = [0, 1, 2].map(|node| (open(node, "ROLE"), open(node, "READONLY")));
+    cluster.kill(old);
+    let (told_replica, reader) = &mut clients[cluster.master()];
+    assert_eq!(
+        told_replica.receive().expect_err("it is closed").kind(),
+        std::io::ErrorKind::UnexpectedEof
+    );
+    assert_eq!(ask(reader, "PING"), "PONG");
+}
+
+#[test]
 fn the_port_identifies_itself_as_a_sentinel_and_follows_the_master() {
     let mut cluster = start(3, "");
     let (master, replica) = (cluster.master(), cluster.replica());

@@ -1,6 +1,6 @@
 //! What the proxy's clients see when the master fails or the members change.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 use test_support::{Client, Cluster, NodeConfig, NodeProcess, eventually, free_ports, text};
@@ -132,16 +132,21 @@ fn keys_that_are_watched_one_by_one_carry_over_until_they_are_unwatched() {
 #[test]
 fn a_master_that_takes_no_more_clients_keeps_serving_those_of_the_proxy() {
     let cluster = Cluster::single_node();
-    let proxy = Proxy::start_with(&["--connect", cluster.address(0), "--timeout", "1s"]);
+    let proxy = Proxy::start_with(&["--connect", cluster.address(0), "--timeout", "1m"]);
     let mut client = connect(&proxy.address);
-    eventually("the proxy serves", || (ask(&mut client, "SET n 0") == "+OK").then_some(()));
+    assert_eq!(ask(&mut client, "SET n 0"), "+OK");
     // This ends the connection for probes, which the node then refuses.
-    assert_eq!(ask(&mut client, "CONFIG SET maxclients 1"), "+OK");
+    assert_eq!(
+        ask(&mut client, "CONFIG SET maxclients 1; CONFIG SET once-ttl-seconds 1"),
+        "+OK +OK"
+    );
     assert!(ask(&mut client, "CLIENT KILL TYPE normal").starts_with(':'));
-    let until = Instant::now() + Duration::from_secs(2);
-    while Instant::now() < until {
-        assert!(ask(&mut client, "INCR n").starts_with(':'));
+    // The session expires in each pause, so the next write must name a later log index.
+    for count in 1..=2 {
+        assert_eq!(ask(&mut client, "INCR n"), format!(":{count}"));
+        std::thread::sleep(Duration::from_millis(1500));
     }
+    assert_eq!(ask(&mut client, "INCR n"), ":3");
 }
 
 #[test]

@@ -1,8 +1,10 @@
 //! The proxy as a real process, and inside a node.
 
+mod clients;
 mod documents;
 mod failover;
 mod more_databases;
+mod own;
 mod scripts;
 mod sockets;
 mod subscribers;
@@ -38,6 +40,11 @@ impl Drop for Proxy {
 
 fn connect(address: &str) -> Client {
     eventually("the proxy listens", || Client::connect(address, WAIT_TIMEOUT).ok())
+}
+
+/// Returns the address from which a client has connected.
+fn own_address(client: &Client) -> String {
+    client.socket().local_addr().expect("the socket is bound").to_string()
 }
 
 /// Sends commands that semicolons separate as one pipeline, and returns the replies.

@@ -4,6 +4,8 @@
 //! them may see a failover, although the relays' connections also break at random. In some runs a relay then
 //! stops for longer than the nodes keep its session. Requests may fail there, but none may run twice.
 
+mod router_cases;
+mod routing;
 mod steady;
 pub mod subscribers;
 
@@ -14,6 +16,7 @@ use std::time::Duration;
 use arakoon::proxy::relay::{Action, Context, Relay, Route};
 use resp::Reply;
 
+use self::routing::Routing;
 use self::steady::SteadyClient;
 use crate::checker::operation::HIDDEN_BY_PROXY;
 use crate::features::Feature;
@@ -60,9 +63,7 @@ struct End {
 pub struct Proxy {
     context: Arc<Context>,
     route: Route,
-    /// The node that the route leads to, and the number of masters so far.
-    master: (usize, u64),
-    confirmed_us: u64,
+    routing: Routing,
     /// The relays by the connection of their client.
     ends: BTreeMap<usize, End>,
     steady: Vec<(SteadyClient, Link)>,
@@ -73,8 +74,7 @@ impl Default for Proxy {
         Proxy {
             context: Arc::new(Context::new([7; 32], Duration::from_secs(600))),
             route: Route::default(),
-            master: (usize::MAX, 0),
-            confirmed_us: 0,
+            routing: Routing::default(),
             ends: BTreeMap::new(),
             steady: Vec::new(),
         }
@@ -209,7 +209,7 @@ impl World {
                     None
                 }
                 (Action::Connect, _) => {
-                    let node = self.proxy.master.0;
+                    let node = self.proxy.routing.master_node();
                     Some((self.connect(None, node), self.machines[node].generation))
                 }
             };
@@ -234,26 +234,6 @@ impl World {
         self.counts.insert("reply recovered", counters.recovered_replies.get());
         self.counts.insert("outcome unknown", counters.uncertain_requests.get());
         self.counts.insert("job taken", self.proxy.steady[1].0.jobs.iter().sum());
-    }
-
-    fn find_route(&mut self) {
-        let (now_us, proxy) = (self.now_us, &mut self.proxy);
-        let serving = self.machines.iter().find_map(|machine| {
-            let process = machine.process.as_ref().filter(|_| machine.paused_until_us <= now_us)?;
-            let serves = machine.clock.now_us(now_us) < process.status.serving_until_us;
-            serves.then(|| (machine.node, process.store.applied()))
-        });
-        let Some((node, since)) = serving else {
-            return proxy.route =
-                Route { master: None, changed_at_us: proxy.confirmed_us, ..proxy.route };
-        };
-        if proxy.master.0 != node {
-            proxy.master = (node, proxy.master.1 + 1);
-        }
-        let master = Some(proxy.master.1);
-        let changed_at_us =
-            if proxy.route.master == master { proxy.route.changed_at_us } else { now_us };
-        (proxy.route, proxy.confirmed_us) = (Route { master, since, changed_at_us }, now_us);
     }
 
     /// Breaks a relay's connection at random, or as TCP keepalive does after a loss of power.

@@ -23,6 +23,7 @@ impl Verified<'_> {
     pub fn log_in(self, cx: Context) {
         cx.client.login().begin(&self.0, self.1);
         cx.client.note_login(self.0.name(), self.2);
+        cx.client.forwarded().note_login(&self.0);
         cx.rights.invalidate();
     }
 }

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use resp::Reply;
-use xxhash_rust::xxh3::xxh3_64;
 
-use super::{Next, resumption};
+use super::{Next, control, resumption};
 use crate::command::admission::NodePolicy;
 use crate::keyspace::{Round, V3, Version};
-use crate::proxy::protocol::{self, Message, Note, Probe, ROUND_REQUESTS_MAX};
+use crate::proxy::control::Control;
+use crate::proxy::protocol::{Message, Note, ROUND_REQUESTS_MAX};
 use crate::server::clients::Attached;
 use crate::server::session::attachment::{Attachment, Phase};
 use crate::server::session::context::{Context, Response, Wait};
@@ -24,7 +24,8 @@ pub fn handle(cx: Context, responder: &mut Responder, args: &[Bytes]) -> Result<
     let state = &mut *responder.state;
     let Some(attachment) = &mut state.attachment else {
         let (reply, next) = match Message::decode(args) {
-            Some(Message::Probe) => (probe(cx), Next::Continue),
+            Some(Message::Probe) => (control::probe(cx), Next::Continue),
+            Some(Message::Control(message)) => return control::handle(cx, responder, message),
             Some(Message::Attach { token }) if cx.check_master().is_ok() => {
                 return attach(cx, responder, &token);
             }
@@ -76,25 +77,12 @@ pub fn handle(cx: Context, responder: &mut Responder, args: &[Bytes]) -> Result<
                 close_round(cx, responder, close);
             }
         }
+        (Some(Message::Control(Control::Release)), Phase::Serving | Phase::Skipping) => {
+            return Ok(control::release(cx));
+        }
         _ => attachment.end_with(Note::Goodbye),
     }
     Ok(Next::Continue)
-}
-
-fn probe(cx: Context) -> Reply {
-    let node = cx.backend.info();
-    let addresses = node.data_addresses();
-    // CLIENT LIST shows operators what this connection is.
-    "arakoon-proxy".clone_into(&mut cx.client.labels().name);
-    let probe = Probe {
-        is_master: cx.check_master().is_ok(),
-        applied_index: cx.backend.with_rows(&mut |_| ()).unwrap_or_default(),
-        name: xxh3_64(node.cluster_id.as_bytes()),
-        identity: node.cluster_identity.as_ref().map(|it| xxh3_64(it.as_bytes())),
-        members: xxh3_64(addresses.join(" ").as_bytes()),
-        addresses: if cx.rights.user().is_some() { addresses } else { Vec::new() },
-    };
-    Reply::bulk(protocol::encode(&probe))
 }
 
 fn attach(cx: Context, responder: &mut Responder, token: &[u8; 16]) -> Result<Next, Wait> {
@@ -112,6 +100,7 @@ fn attach(cx: Context, responder: &mut Responder, token: &[u8; 16]) -> Result<Ne
     }
     responder.state.attachment = Some(attachment);
     cx.rights.confirm(cx.shared, cx.client, cx.backend);
+    control::log_in_by_certificate(cx);
     Ok(if cx.client.is_proxied() { Next::Yield } else { Next::Close })
 }
 

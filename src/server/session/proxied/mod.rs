@@ -4,6 +4,7 @@
 //! `messages` handles the proxy's own requests, and `frames` wraps the output. `mirror` tells the proxy how
 //! to restore the connection, and `resumption` where a subscriber continues.
 
+mod control;
 pub mod frames;
 mod messages;
 mod mirror;

@@ -1,0 +1,255 @@
+//! Runs the [`Router`] on real connections, and provides the clients with connections to its master.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::{sleep_until, timeout};
+
+use super::Options;
+use super::clients::Clients;
+use super::dialer::{Dialer, Link};
+use super::metrics::Counters;
+use super::relay::{Login, Route};
+use super::router::{Outcome, Question, Router, Step};
+use super::spares::Spares;
+use crate::net::{AnyStream, is_closed};
+
+/// The least time that a connection to the master gets to open.
+const CONNECT_TIMEOUT_MIN: Duration = Duration::from_secs(2);
+
+/// A proxy's side of its cluster.
+pub struct Nodes {
+    pub dialer: Dialer,
+    router: Mutex<Router>,
+    /// The unused connections of each thread.
+    spares: Vec<Arc<Spares>>,
+    connect_timeout: Duration,
+    started: Instant,
+    /// A copy of the router's [`Route`]. `master` is 0 without a master; it is written last and read first.
+    master: AtomicU64,
+    since: AtomicU64,
+    changed_at_us: AtomicU64,
+    /// Makes the tasks of all addresses consult the router.
+    schedule_changed: Notify,
+    addresses_changed: Notify,
+    clients: Arc<Clients>,
+    counters: Arc<Counters>,
+}
+
+/// A connection to a master that is ready for a client.
+pub struct Opened {
+    pub stream: AnyStream,
+    /// The number of that master, if it understands [`super::control::Control`].
+    pub controlled: Option<u64>,
+}
+
+impl Nodes {
+    pub fn new(
+        options: &Options,
+        threads: usize,
+        started: Instant,
+        clients: Arc<Clients>,
+        counters: Arc<Counters>,
+    ) -> Nodes {
+        let (master, since, changed_at_us, schedule_changed, addresses_changed) =
+            Default::default();
+        let nodes = Nodes {
+            dialer: Dialer::new(options.own_node.clone(), options.node_tls.clone()),
+            router: Mutex::new(Router::new(options.timeout, options.login.clone())),
+            spares: (0..threads).map(|_| Arc::default()).collect(),
+            connect_timeout: CONNECT_TIMEOUT_MIN.max(options.timeout / 2),
+            started,
+            master,
+            since,
+            changed_at_us,
+            schedule_changed,
+            addresses_changed,
+            clients,
+            counters,
+        };
+        nodes.set_seeds(options.nodes.clone());
+        nodes
+    }
+
+    pub fn set_seeds(&self, seeds: Vec<String>) {
+        self.router.lock().set_seeds(seeds, self.dialer.is_in_node());
+        self.addresses_changed.notify_one();
+    }
+
+    pub fn route(&self) -> Route {
+        Route {
+            master: Some(self.master.load(Ordering::Acquire)).filter(|number| *number > 0),
+            since: self.since.load(Ordering::Acquire),
+            changed_at_us: self.changed_at_us.load(Ordering::Acquire),
+        }
+    }
+
+    /// Returns a connection to the latest master for a client on `thread`.
+    pub async fn connect(self: Arc<Self>, thread: usize) -> io::Result<Opened> {
+        let target = self.router.lock().target().clone();
+        if let Some(stream) = self.spares[thread].take(target.number) {
+            return Ok(Opened { stream, controlled: Some(target.number) });
+        }
+        let opening = async {
+            let mut link = self.dialer.dial(&target.address, Some(thread)).await?;
+            if let AnyStream::Memory(_) = link.stream {
+                return Ok(Opened { stream: link.stream, controlled: Some(target.number) });
+            }
+            // The address may lead elsewhere by now. No password and no request may go there.
+            let problem = match link.ask(&Question::default()).await? {
+                Outcome::Answered(answer) if target.has_sent(&answer) => {
+                    let controlled = answer.details.map(|_| target.number);
+                    return Ok(Opened { stream: link.stream, controlled });
+                }
+                Outcome::Failed(problem) => problem,
+                Outcome::Full(_) => "it replies ERR max number of clients reached".to_owned(),
+                Outcome::Answered(_) | Outcome::Silent => {
+                    self.router.lock().note_misdirected(&target);
+                    "its address leads to another node".to_owned()
+                }
+            };
+            Err(io::Error::other(problem))
+        };
+        timeout(self.connect_timeout, opening).await?
+    }
+
+    /// Keeps the connection of a client that has left for the next one. No request may be unanswered.
+    pub fn give_back(&self, thread: usize, opened: Opened) {
+        // A new connection in memory costs less than reusing one.
+        if let (AnyStream::Socket(_), Some(master)) = (&opened.stream, opened.controlled) {
+            self.spares[thread].give_back(opened.stream, master);
+        }
+    }
+
+    /// Reports that a connection to the master has ended.
+    pub fn suspect_master(&self) {
+        if self.router.lock().suspect_master() {
+            self.schedule_changed.notify_waiters();
+        }
+    }
+
+    /// Tells the router that a client has the login `new` in place of `old`.
+    pub fn replace_login(&self, old: Option<&Login>, new: Option<&Login>) {
+        if old.or(new).is_some() && !self.dialer.is_in_node() {
+            let logins = &mut self.router.lock().logins;
+            new.into_iter().for_each(|login| logins.add(login));
+            old.into_iter().for_each(|login| logins.remove(login));
+        }
+    }
+
+    /// Keeps one task running for each of the router's addresses. It never returns.
+    pub async fn run(self: Arc<Self>) {
+        let (mut tasks, mut by_address) = (JoinSet::new(), BTreeMap::new());
+        loop {
+            self.assign_tasks(&mut tasks, &mut by_address);
+            self.addresses_changed.notified().await;
+        }
+    }
+
+    fn assign_tasks(
+        self: &Arc<Self>,
+        tasks: &mut JoinSet<()>,
+        by_address: &mut BTreeMap<String, AbortHandle>,
+    ) {
+        let mut router = self.router.lock();
+        let wanted = owned_addresses(&router);
+        for (address, task) in by_address.extract_if(.., |address, _| !wanted.contains(address)) {
+            task.abort();
+            router.forget(&address);
+        }
+        while tasks.try_join_next().is_some() {}
+        for address in wanted {
+            let start = |address: &String| tasks.spawn(self.clone().watch(address.clone()));
+            by_address.entry(address).or_insert_with_key(start);
+        }
+    }
+
+    /// Asks the node at `address` whenever the router wants that.
+    async fn watch(self: Arc<Self>, address: String) {
+        let mut link: Option<Link> = None;
+        loop {
+            let schedule_changed = self.schedule_changed.notified();
+            let step = self.router.lock().step(&address, self.now_us());
+            match step {
+                Step::Ask(question) => {
+                    let longest = Duration::from_micros(question.timeout_us);
+                    let outcome =
+                        match timeout(longest, self.ask(&address, &mut link, &question)).await {
+                            Ok(Ok(outcome)) => outcome,
+                            Ok(Err(error)) if error.kind() != io::ErrorKind::TimedOut => {
+                                Outcome::Failed(error.to_string())
+                            }
+                            _ => Outcome::Silent,
+                        };
+                    if !matches!(outcome, Outcome::Answered(_)) || question.login.is_some() {
+                        link = None;
+                    }
+                    self.report(&address, &question, &outcome);
+                }
+                Step::WaitUntil(us) => tokio::select! {
+                    () = sleep_until((self.started + Duration::from_micros(us)).into()) => {}
+                    () = schedule_changed => {}
+                    Some(()) = async { link.as_mut()?.closed().await; Some(()) } => {
+                        link = None;
+                        self.router.lock().note_closed(&address);
+                    }
+                },
+            }
+        }
+    }
+
+    async fn ask(
+        &self,
+        address: &str,
+        link: &mut Option<Link>,
+        question: &Question,
+    ) -> io::Result<Outcome> {
+        if let Some(link) = link {
+            match link.ask(question).await {
+                // A node closes a connection that does not log in, and that of every client when it steps down.
+                Err(error) if is_closed(&error) => (),
+                asked => return asked,
+            }
+        }
+        let opened = timeout(self.connect_timeout, self.dialer.dial(address, None)).await??;
+        link.insert(opened).ask(&Question::default()).await
+    }
+
+    /// Passes an outcome to the router, and publishes what it decides.
+    fn report(&self, address: &str, question: &Question, outcome: &Outcome) {
+        let mut router = self.router.lock();
+        let (before, replacements) = (router.route(), router.replacements());
+        let addresses = owned_addresses(&router);
+        router.report(address, question, outcome, self.now_us());
+        if router.replacements() != replacements {
+            self.clients.close_all();
+        }
+        let route = router.route();
+        self.since.store(route.since, Ordering::Release);
+        if route.master != before.master {
+            self.changed_at_us.store(route.changed_at_us, Ordering::Release);
+            self.master.store(route.master.unwrap_or(0), Ordering::Release);
+            self.counters.has_master.set(route.master.is_some().into());
+            self.counters.master_changes.set(router.master_changes());
+            self.schedule_changed.notify_waiters();
+            self.clients.wake_all();
+        }
+        if !router.addresses().into_iter().eq(&addresses) {
+            self.addresses_changed.notify_one();
+        }
+    }
+
+    fn now_us(&self) -> u64 {
+        self.started.elapsed().as_micros() as u64
+    }
+}
+
+fn owned_addresses(router: &Router) -> Vec<String> {
+    router.addresses().into_iter().map(str::to_owned).collect()
+}

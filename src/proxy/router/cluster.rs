@@ -1,0 +1,133 @@
+//! Keeps a proxy with one cluster: the one whose master it has found first.
+
+use std::collections::BTreeMap;
+
+use super::Outcome;
+use crate::proxy::control::Answer;
+use crate::proxy::protocol::Probe;
+
+/// A cluster that was restored or recovered has a new identity. It is accepted once no node with the old
+/// one has answered for this long.
+const NEW_IDENTITY_AFTER_US: u64 = 10_000_000;
+/// How long a starting proxy waits for all seeds before it chooses a cluster.
+const SEEDS_TIMEOUT_US: u64 = 500_000;
+
+/// The hashes of a cluster's name and identity. A new cluster serves before it has an identity.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Cluster {
+    name: u64,
+    identity: Option<u64>,
+}
+
+/// Why an address cannot be used.
+pub struct Problem {
+    pub text: String,
+    /// Whether it needs the operator even while the proxy has a master.
+    pub is_mistake: bool,
+}
+
+#[derive(Default)]
+pub struct ClusterChoice {
+    chosen: Option<Cluster>,
+    /// When a node of the chosen cluster last answered.
+    seen_at_us: u64,
+    /// The cluster of each seed until one is chosen, and `None` for a seed that has failed. It has an
+    /// identity only if the seed knows a master, so that a leftover of a recovered cluster does not count.
+    seeds: BTreeMap<String, Option<Cluster>>,
+    replacements: u64,
+}
+
+impl Cluster {
+    pub fn of(probe: &Probe) -> Cluster {
+        Cluster { name: probe.name, identity: probe.identity }
+    }
+
+    pub fn includes(&self, probe: &Probe) -> bool {
+        self.name == probe.name && self.identity.is_none_or(|it| probe.identity == Some(it))
+    }
+
+    fn contradicts(&self, other: &Cluster) -> bool {
+        self.name != other.name || self.identity.zip(other.identity).is_some_and(|(a, b)| a != b)
+    }
+}
+
+impl Problem {
+    pub const FULL: &str = "it takes no more clients; raise its maxclients";
+
+    fn passing(text: &str) -> Problem {
+        Problem { text: text.to_owned(), is_mistake: false }
+    }
+
+    fn mistake(text: &str) -> Problem {
+        Problem { text: text.to_owned(), is_mistake: true }
+    }
+}
+
+impl ClusterChoice {
+    pub fn replacements(&self) -> u64 {
+        self.replacements
+    }
+
+    /// Returns the answer in `outcome`, if it comes from a node that the proxy may use.
+    pub fn check<'a>(
+        &mut self,
+        seeds: &[String],
+        address: &str,
+        outcome: &'a Outcome,
+        now_us: u64,
+    ) -> Result<&'a Answer, Problem> {
+        if self.chosen.is_none() && seeds.iter().any(|seed| seed == address) {
+            let claim = |it: &Answer| {
+                let is_live = it.probe.is_master || it.details.is_some_and(|it| it.knows_master);
+                Cluster { name: it.probe.name, identity: it.probe.identity.filter(|_| is_live) }
+            };
+            self.seeds.insert(address.to_owned(), outcome.answer().map(claim));
+        }
+        let answer = match outcome {
+            Outcome::Answered(answer) | Outcome::Full(Some(answer)) => answer,
+            Outcome::Full(None) => return Err(Problem::passing(Problem::FULL)),
+            Outcome::Silent => return Err(Problem::passing("it does not answer in time")),
+            Outcome::Failed(reason) => return Err(Problem::passing(reason)),
+        };
+        match self.chosen {
+            None => self.check_seeds(seeds, &answer.probe, now_us)?,
+            Some(chosen) => self.check_chosen(chosen, &answer.probe, now_us)?,
+        }
+        if answer.probe.is_master {
+            self.chosen = Some(Cluster::of(&answer.probe));
+        }
+        self.seen_at_us = now_us;
+        Ok(answer)
+    }
+
+    /// Keeps the proxy from choosing one of several clusters by chance.
+    fn check_seeds(&self, seeds: &[String], probe: &Probe, now_us: u64) -> Result<(), Problem> {
+        if self.seeds.values().flatten().any(|it| it.contradicts(&Cluster::of(probe))) {
+            return Err(Problem::mistake("--connect names nodes of several clusters; correct it"));
+        }
+        match now_us < SEEDS_TIMEOUT_US && seeds.iter().any(|it| !self.seeds.contains_key(it)) {
+            true => Err(Problem::passing("other nodes have not answered yet")),
+            false => Ok(()),
+        }
+    }
+
+    fn check_chosen(&mut self, chosen: Cluster, probe: &Probe, now_us: u64) -> Result<(), Problem> {
+        if chosen.name != probe.name {
+            return Err(Problem::mistake(
+                "it belongs to another cluster; correct --connect, or restart the proxy to use that cluster",
+            ));
+        }
+        if chosen.includes(probe) {
+            return Ok(());
+        }
+        if now_us < self.seen_at_us + NEW_IDENTITY_AFTER_US || !probe.is_master {
+            let text = "it belongs to another cluster of the same name, or has not joined yet";
+            return Err(Problem::passing(text));
+        }
+        tracing::warn!(
+            "the cluster has been restored, recovered or recreated; the proxy closes its clients, and uses the new one"
+        );
+        self.replacements += 1;
+        Ok(())
+    }
+}

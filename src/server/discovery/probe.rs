@@ -1,0 +1,32 @@
+//! A node's answer to the probes of proxies.
+
+use resp::Reply;
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::proxy::control::{Answer, Details};
+use crate::proxy::protocol::Probe;
+use crate::server::Backend;
+
+/// Returns the reply to a probe. A stranger learns only hashes; `names_members` adds the addresses.
+pub fn reply(backend: &dyn Backend, names_members: bool) -> Reply {
+    let (node, is_master) = (backend.topology(), backend.lease(u64::MAX).is_ok());
+    let addresses = node.data_addresses();
+    let probe = Probe {
+        is_master,
+        // A replica's store may be waiting for its disk, and nobody needs its exact index.
+        applied_index: match is_master {
+            true => backend.with_rows(&mut |_| ()).unwrap_or_default(),
+            false => node.applied_index,
+        },
+        name: xxh3_64(node.cluster_id.as_bytes()),
+        identity: node.cluster_identity.as_ref().map(|it| xxh3_64(it.as_bytes())),
+        members: xxh3_64(addresses.join(" ").as_bytes()),
+        addresses: if names_members { addresses } else { Vec::new() },
+    };
+    let details = Details {
+        node: xxh3_64(format!("{} {}", node.name, node.incarnation).as_bytes()),
+        knows_master: node.master_address.is_some(),
+        lease_ms: node.lease_ms,
+    };
+    Answer { probe, details: Some(details) }.reply()
+}

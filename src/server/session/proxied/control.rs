@@ -1,0 +1,108 @@
+//! Handles the messages with which a proxy finds the master, describes a client, and reuses a connection.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use resp::Reply;
+
+use super::Next;
+use crate::command::users::DeniedIn;
+use crate::proxy::control::{Control, Origin};
+use crate::server::ClientRefusal;
+use crate::server::blocking::waiters::Awaited;
+use crate::server::clients::forwarded::may_vouch;
+use crate::server::clients::login::authenticate;
+use crate::server::clients::promotion::PROBE_NAME;
+use crate::server::discovery;
+use crate::server::session::context::{Context, Response, Wait, log_failure};
+use crate::server::session::respond::Responder;
+use crate::server::statistics::acl_log::Denied;
+
+/// The longest time for which a probe is held back. A client has little more to log in.
+const WAIT_MS_MAX: u32 = 5_000;
+/// How often a probe checks whether a node without a master serves. No event reports the confirmation of a
+/// node's data, for example.
+const LEADERLESS_POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Handles a message on a connection that has no client yet.
+pub fn handle(cx: Context, responder: &mut Responder, control: Control) -> Result<Next, Wait> {
+    let (reply, next) = match control {
+        Control::AwaitMaster { longest_ms } => {
+            if let Err(refusal) = cx.check_master()
+                && let Err(Wait::Park(_, Some(left))) = responder
+                    .state
+                    .parking
+                    .sleep(cx.now_us(), u64::from(longest_ms.min(WAIT_MS_MAX)) * 1000)
+            {
+                let follows = matches!(refusal, ClientRefusal::Moved { .. });
+                let longest = if follows { left } else { left.min(LEADERLESS_POLL_INTERVAL) };
+                return Err(Wait::Park(Some(Awaited::MasterChanged), Some(longest)));
+            }
+            (probe(cx), Next::Continue)
+        }
+        Control::Origin { origin, login } => match set_origin(cx, origin, login) {
+            Ok(()) => return Ok(Next::Continue),
+            Err(error) => (Reply::error(error), Next::Close),
+        },
+        Control::Release => (Reply::error("ERR this connection has no client"), Next::Close),
+    };
+    responder.respond(Response::Reply(reply));
+    Ok(next)
+}
+
+/// Returns the reply to a probe.
+pub fn probe(cx: Context) -> Reply {
+    PROBE_NAME.clone_into(&mut cx.client.labels().name);
+    discovery::probe::reply(cx.backend, cx.rights.user().is_some())
+}
+
+/// Ends the session, but not its connection.
+pub fn release(cx: Context) -> Next {
+    cx.client.forwarded().release();
+    Next::Close
+}
+
+/// Logs a client that has just been attached in by the certificate that it has shown to a node's own proxy.
+pub fn log_in_by_certificate(cx: Context) {
+    let certified = cx.client.forwarded().certified();
+    if let Some(name) = certified.filter(|_| cx.shared.tls.has_certificate_logins) {
+        cx.rights.open(cx.shared, cx.client, Some(name.as_bytes()), cx.backend);
+        if cx.rights.is_refused_by_open_cluster() {
+            log_failure(
+                cx.shared,
+                cx.client,
+                Denied::login(DeniedIn::TopLevel, b"TLS", name.as_bytes()),
+            );
+        }
+    }
+}
+
+fn set_origin(
+    cx: Context,
+    origin: Origin,
+    login: Option<(Bytes, Bytes)>,
+) -> Result<(), &'static str> {
+    let is_from_node = cx.client.connection().is_some_and(|it| it.is_from_node());
+    if origin.certified.is_some() && !is_from_node {
+        return Err("ERR only a node may pass on a client's certificate");
+    }
+    if !cx.client.forwarded().set(origin) {
+        return Err("ERR invalid address of a client");
+    }
+    let is_trusted = is_from_node
+        || cx.rights.user().as_deref().is_some_and(may_vouch)
+        || login.is_some_and(|(name, password)| is_trusted_login(cx, &name, &password));
+    if is_trusted {
+        cx.client.forwarded().trust();
+    }
+    Ok(())
+}
+
+fn is_trusted_login(cx: Context, name: &[u8], password: &[u8]) -> bool {
+    let users = cx.shared.users.current();
+    let user = authenticate(&users.table, name, password).map(|(user, _)| user);
+    if user.is_none() && cx.rights.are_known() {
+        log_failure(cx.shared, cx.client, Denied::login(DeniedIn::TopLevel, b"AUTH", name));
+    }
+    cx.rights.are_known() && user.is_some_and(|user| may_vouch(user))
+}

@@ -1,0 +1,144 @@
+//! Scripted cases for the proxy's router, which the random runs do not produce: other clusters, old releases,
+//! load balancers and logins.
+
+use std::time::Duration;
+
+use arakoon::proxy::control::{Answer, Details};
+use arakoon::proxy::protocol::Probe;
+use arakoon::proxy::relay::Login;
+use arakoon::proxy::router::{Outcome, Question, Router, Step};
+use bytes::Bytes;
+
+const SECOND_US: u64 = 1_000_000;
+
+fn router(seeds: &[&str]) -> Router {
+    let mut router = Router::new(Duration::from_secs(5), None);
+    router.set_seeds(seeds.iter().map(|it| (*it).to_owned()).collect(), false);
+    router
+}
+
+/// Returns the answer of `node`, which is the master if it has an `index`. Node 0 is of release 0.3.0.
+fn answer(node: u64, index: Option<u64>) -> Answer {
+    let (is_master, applied_index) = (index.is_some(), index.unwrap_or(0));
+    Answer {
+        probe: Probe { is_master, applied_index, identity: Some(1), ..Probe::default() },
+        details: (node > 0).then_some(Details { node, knows_master: true, lease_ms: 500 }),
+    }
+}
+
+/// Reports an outcome at a time after the wait for the seeds, and returns the number of the master.
+fn tell(router: &mut Router, address: &str, outcome: Outcome, at_ms: u64) -> Option<u64> {
+    router.report(address, &Question::default(), &outcome, SECOND_US + at_ms * 1000);
+    router.route().master
+}
+
+fn hear(router: &mut Router, address: &str, answer: Answer, at_ms: u64) -> Option<u64> {
+    tell(router, address, Outcome::Answered(answer), at_ms)
+}
+
+#[test]
+fn a_master_keeps_its_number_under_every_address() {
+    for node in [0, 1] {
+        let router = &mut router(&["a", "alias"]);
+        for (step, address) in (1..).zip(["a", "alias", "a", "alias"]) {
+            assert_eq!(hear(router, address, answer(node, Some(step)), step), Some(1));
+        }
+    }
+    let router = &mut router(&["a", "alias"]);
+    hear(router, "a", answer(1, Some(1)), 0);
+    assert_eq!(tell(router, "a", Outcome::Failed("refused".into()), 1), None);
+    assert_eq!(hear(router, "alias", answer(1, Some(1)), 2), Some(1));
+    // Connections to an address that has fallen silent would hang.
+    assert_eq!(tell(router, "alias", Outcome::Silent, 3), None);
+    assert_eq!(hear(router, "a", answer(1, Some(1)), 4), Some(2));
+    assert_eq!(router.master_changes(), 0);
+}
+
+#[test]
+fn another_node_at_the_same_address_is_another_master_but_a_late_answer_is_ignored() {
+    let router = &mut router(&["a", "b"]);
+    hear(router, "a", answer(1, Some(5)), 0);
+    assert_eq!(hear(router, "a", answer(2, Some(6)), 1), Some(2));
+    assert_eq!(hear(router, "b", answer(1, Some(5)), 2), Some(2));
+    assert_eq!(hear(router, "b", answer(1, Some(7)), 3), Some(3));
+}
+
+#[test]
+fn a_connection_must_reach_the_masters_node_and_cluster() {
+    let router = &mut router(&["balancer", "direct"]);
+    hear(router, "balancer", answer(1, Some(5)), 0);
+    hear(router, "direct", answer(1, Some(5)), 1);
+    let (target, mut restored) = (router.target().clone(), answer(1, Some(5)));
+    restored.probe.identity = Some(2);
+    assert!(target.has_sent(&answer(1, None)));
+    assert!(
+        ![restored, answer(2, Some(5)), answer(0, Some(5))].iter().any(|it| target.has_sent(it))
+    );
+    router.note_misdirected(&target);
+    assert_eq!((&*router.target().address, router.route().master), ("direct", Some(1)));
+}
+
+#[test]
+fn two_running_clusters_of_one_name_are_refused_but_a_leftover_node_is_ignored() {
+    for is_running in [true, false] {
+        let (router, mut other) = (&mut router(&["a", "b"]), answer(2, None));
+        other.probe.identity = Some(2);
+        other.details.iter_mut().for_each(|it| it.knows_master = is_running);
+        hear(router, "b", other, 0);
+        assert_eq!(hear(router, "a", answer(1, Some(1)), 1).is_none(), is_running);
+    }
+}
+
+#[test]
+fn a_new_identity_is_accepted_only_after_the_old_one_has_been_silent() {
+    let (router, mut restored) = (&mut router(&["a"]), answer(1, Some(1)));
+    restored.probe.identity = Some(2);
+    hear(router, "a", answer(1, Some(9)), 0);
+    assert_eq!(hear(router, "a", restored.clone(), 9_000), None);
+    assert_eq!(hear(router, "a", restored, 10_000), Some(2));
+    assert_eq!((router.replacements(), router.route().since), (1, 1));
+}
+
+#[test]
+fn a_full_master_stays_known_and_its_index_advances() {
+    let router = &mut router(&["a"]);
+    hear(router, "a", answer(1, Some(1)), 0);
+    assert_eq!(tell(router, "a", Outcome::Full(None), 1), Some(1));
+    assert_eq!(tell(router, "a", Outcome::Full(Some(answer(1, Some(8)))), 2), Some(1));
+    assert_eq!(router.route().since, 8);
+    assert_eq!(tell(router, "a", Outcome::Full(Some(answer(1, None))), 3), None);
+}
+
+#[test]
+fn a_replica_holds_its_answer_back_unless_it_is_of_an_old_release() {
+    let router = &mut router(&["a", "new", "old"]);
+    for (address, node, index) in [("a", 1, Some(1)), ("new", 2, None), ("old", 0, None)] {
+        router.step(address, SECOND_US);
+        hear(router, address, answer(node, index), 0);
+    }
+    let now_us = SECOND_US + 10_000;
+    assert!(matches!(router.step("new", now_us), Step::Ask(Question { wait_ms: 2000, .. })));
+    assert_eq!(router.step("old", now_us), Step::WaitUntil(SECOND_US + 250_000));
+    tell(router, "a", Outcome::Failed("closed".into()), 10);
+    assert!(matches!(router.step("old", now_us), Step::Ask(Question { wait_ms: 0, .. })));
+}
+
+#[test]
+fn the_login_of_a_connected_client_outlasts_any_number_of_deleted_users() {
+    let (router, app) = (&mut router(&["a"]), Bytes::from("z app"));
+    router.logins.add(&Login::Accepted(app.clone()));
+    for number in 0..100 {
+        let deleted = Login::Accepted(format!("user {number}").into());
+        router.logins.add(&deleted);
+        if number % 10 > 0 {
+            router.logins.remove(&deleted);
+        }
+    }
+    for now_us in (SECOND_US..2 * SECOND_US).step_by(1000) {
+        let Step::Ask(question) = router.step("a", now_us) else { continue };
+        let mut answer = answer(1, Some(1));
+        answer.probe.addresses.extend((question.login == Some(app.clone())).then(|| "b".into()));
+        router.report("a", &question, &Outcome::Answered(answer), now_us);
+    }
+    assert_eq!(router.addresses(), ["a", "b"].into());
+}
