@@ -15,7 +15,7 @@
     compat/bench --waiting                  what large commands cost others; subscribers, clients that wait
     compat/bench --all                      all of these
     compat/bench --security                 a restricted user and TLS beside an open cluster; not part of --all
-    compat/bench --proxy                    the proxy beside HAProxy, and its pause after kill -9; not part of --all
+    compat/bench --proxy                    the proxy beside HAProxy, a node's own, and the pause after kill -9; not part of --all
     compat/bench --failover [MIB]           pauses, stalls, distance and idle processor time; not part of --all
     compat/bench --transfer                 import and export of a million keys; not part of --all
     compat/bench --sustained                new 1 KiB values for 150 s; not part of --all
@@ -73,7 +73,7 @@ def parse():
     add("--waiting", action="store_true", help="what large commands cost others; clients that only wait")
     add("--all", action="store_true", help="all of these")
     add("--security", action="store_true", help="only this: a restricted user and TLS beside an open cluster")
-    add("--proxy", action="store_true", help="the proxy beside HAProxy, and its pause after kill -9")
+    add("--proxy", action="store_true", help="the proxy beside HAProxy, a node's own, and the pause after kill -9")
     add("--failover", type=int, nargs="?", const=failover.DATA_MIB, metavar="MIB",
         help=f"pauses, also with this much data in memory [{failover.DATA_MIB}]; stalls, distance, idle processor time")
     add("--transfer", type=int, nargs="?", const=transfer.KEYS, metavar="KEYS", help=f"import and export [{transfer.KEYS}]")
@@ -234,7 +234,8 @@ def measure(arguments):
         if arguments.security:
             results["tables"] += [security.compare(setting, arguments.baseline, user_only=arguments.user_only)]
         if arguments.proxy:
-            results["tables"] += [through_proxy.beside_haproxy(setting), through_proxy.pauses(setting)]
+            results["tables"] += [through_proxy.beside_haproxy(setting), through_proxy.own_proxy(setting)]
+            results["tables"] += [through_proxy.pauses(setting)]
         if arguments.failover:
             results["tables"] += [failover.measure(setting, arguments.failover, arguments.only)]
         if arguments.transfer:

@@ -48,6 +48,8 @@ class Client:
     needs_database_0: bool = False
     # The prefix of the channels whose messages the kills must hit, if the program runs through a proxy.
     channel: str = ""
+    # "proxy": the program runs only through a proxy, and has that to itself. "direct": it never does.
+    only: str = ""
 
 
 def once(mark, wanted, install):
@@ -188,6 +190,14 @@ def python_program(name, file, *packages, **more):
     )
 
 
+def imitation(name, file):
+    """A program that acts like a library which cannot be installed, on the Sentinel ports."""
+    environment = {"PYTHONPATH": f"{HERE / 'python'}:{HERE / 'programs'}", "PYTHONDONTWRITEBYTECODE": "1"}
+    module = Path(file).stem
+    command = [sys.executable, "-c", f"import {module}; {module}.course()"]
+    return Client(name, command, environment=environment, version="imitated", only="direct")
+
+
 def node_program(name, file, *packages, **more):
     if not shutil.which("npm"):
         return Client(name, [], lambda: "npm is not installed")
@@ -289,6 +299,8 @@ def all_programs():
         python_program("LangChain", "langchain_memory.py", *langchain, **alone),
         python_program("RedisVL", "redisvl_search.py", *redisvl, **alone),
         python_program("redis-om", "redis_om_models.py", "redis-om==1.2.0", *redisvl, needs_database_0=True, **alone),
+        python_program("Valkey GLIDE", "glide_counts.py", "valkey-glide==2.5.3", only="proxy"),
+        imitation("StackExchange.Redis", "stackexchange_imitation.py"),
         node_program("BullMQ", "bullmq_jobs.mjs", "bullmq@6.7.6", "ioredis@5"),
         node_program("Bull", "bull_jobs.mjs", "bull@4.16.5"),
         node_program("Bee-Queue", "bee_queue_jobs.mjs", "bee-queue@2.0.0", "ioredis@4"),

@@ -78,13 +78,14 @@ class Relay:
 
 class Cluster:
     def __init__(self, program, parent=None, lease="1s", engine="sled", cache="64MiB", delay_us=0, settings="",
-                 sentinel_ports=False, memory=None):
+                 sentinel_ports=False, memory=None, own_proxies=False):
         """`parent`: where its directory is made. A lease of a second is longer than the default:
         machines that run this build and test at once. `delay_us`: of the network between the nodes, one way."""
         self.program = program
         self.directory = tempfile.TemporaryDirectory(prefix="arakoon-compat-", dir=parent)
-        ports = free_ports(9)
-        self.sentinels = [f"127.0.0.1:{port}" for port in ports[6:] if sentinel_ports]
+        ports = free_ports(12)
+        self.sentinels = [f"127.0.0.1:{port}" for port in ports[6:9] if sentinel_ports]
+        self.proxies = [f"127.0.0.1:{port}" for port in ports[9:] if own_proxies]
         self.nodes = [f"127.0.0.1:{port}" for port in ports[:3]]
         self.relay = Relay(delay_us, ports[3:6]) if delay_us else None
         for own in range(3):
@@ -98,6 +99,7 @@ class Cluster:
                 ) + (f'cache = "{cache}"\n' if cache != "default" else "")
                 text += f'memory = "{memory}"\n' if memory else ""
                 text += f'sentinel = "{self.sentinels[seat]}"\n' if sentinel_ports else ""
+                text += f'proxy = "{self.proxies[seat]}"\n' if own_proxies else ""
             self.config(own).write_text(text)
         self.processes = [None] * 3
         for seat in range(3):

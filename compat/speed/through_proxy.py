@@ -1,4 +1,4 @@
-"""Measures `arakoon proxy` beside HAProxy in TCP mode, and the pause of its clients when the master is killed."""
+"""Measures `arakoon proxy` beside HAProxy, a node's own proxy, and the pause of a client when the master is killed."""
 
 import contextlib
 import itertools
@@ -24,6 +24,8 @@ TARGETS = {"get": 0.8, "set": 0.7}
 # How much longer than the election a client of the proxy may wait.
 EXTRA_PAUSE_MS_MAX = 100
 KILLS_PER_REPETITION = 2
+# The lowest acceptable ratio of the master's own proxy to its client port, without pipelining.
+OWN_TARGET = 0.8
 SIDES = ["direct", "HAProxy", "proxy"]
 HAPROXY_CONFIG = """\
 global
@@ -104,6 +106,42 @@ def beside_haproxy(setting: Setting) -> dict[str, Any]:
         "notes": f"Medians of {setting.repetitions} runs of {setting.seconds} s, in which the loads take turns of "
         f"{TURN_SECONDS * 1000:.0f} ms. The ratio is the proxy's to HAProxy. The last column has the processor time "
         "of HAProxy and of the proxy for one command.",
+    }
+
+
+def own_proxy(setting: Setting) -> dict[str, Any]:
+    """Returns a table for `report.py` with the rates of the master's client port and of its own proxy."""
+    rates: dict[str, list[list[float]]] = {}
+    with contextlib.ExitStack() as cleanup:
+        shape = (setting.program, setting.directory, "500ms", setting.engine, setting.cache)
+        cluster: Any = Cluster(*shape, own_proxies=True)
+        cleanup.callback(cluster.stop)
+        load, seat = ArakoonBench(setting.program, setting.seconds, WARMUP_SECONDS, KEYS), cluster.master()
+        load.fill(cluster.nodes[seat])
+        addresses = [cluster.nodes[seat], cluster.proxies[seat]]
+        for repetition, workload in itertools.product(range(setting.repetitions), WORKLOADS):
+            settle([process.pid for process in cluster.processes], SETTLE_SECONDS_MAX)
+            outputs = run_in_turns([load.command(address, workload) for address in addresses], setting.seconds)
+            figures = [ArakoonBench.figures(output) for output in outputs]
+            if any(it["errors"] for it in figures) and not setting.errors_allowed:
+                raise SystemExit(f"{workload.name}: errors {[it['errors'] for it in figures]}")
+            # Each load has run for an equal share of the time.
+            direct, own = (float(it["per_second"]) * len(addresses) for it in figures)
+            rates.setdefault(workload.name, []).append([direct, own, own / direct])
+            say(f"{repetition + 1}: {workload.name}: client port {direct:.0f}/s, own proxy {own:.0f}/s")
+            if cluster.master() != seat:
+                raise SystemExit("The master has changed during the run; use a quieter machine.")
+    rows = []
+    for workload in WORKLOADS:
+        direct, own, ratio = (statistics.median(column) for column in zip(*rates[workload.name], strict=True))
+        target = verdict(str(OWN_TARGET), ratio >= OWN_TARGET) if workload.pipeline == 1 else ""
+        rows.append([workload.name, f"{direct:,.0f}", f"{own:,.0f}", f"{ratio:.2f}", target])
+    return {
+        "title": "The master's own proxy beside its client port",
+        "headings": ["Load", "Client port /s", "Own proxy /s", "Ratio", "Target"],
+        "rows": rows,
+        "notes": f"Medians of {setting.repetitions} runs of {setting.seconds} s, in which the loads take turns of "
+        f"{TURN_SECONDS * 1000:.0f} ms.",
     }
 
 
