@@ -16,6 +16,7 @@
 //! Temporary files, syncing, renaming, scheduling and transfer are left to `src/replication/node/snapshot/`.
 
 mod format;
+mod incoming;
 mod lookup;
 mod reader;
 #[cfg(test)]
@@ -25,6 +26,7 @@ mod writer;
 use std::io;
 
 pub use format::VERSION;
+pub use incoming::IncomingSnapshot;
 pub use lookup::SnapshotLookup;
 pub use reader::{ReadAt, SnapshotReader, SnapshotRows};
 pub use writer::{SnapshotSummary, SnapshotWriter};

@@ -252,36 +252,9 @@ impl<F: ReadAt> SnapshotRows<'_, F> {
         };
         let mut header = [0; BLOCK_HEADER_BYTES];
         read_exact(&self.snapshot.file, &mut header, self.offset)?;
-        let mut fields = Fields(&header);
-        let (stored_bytes, raw_bytes, checksum) = (fields.u32()?, fields.u32()?, fields.u32()?);
-        if u64::from(stored_bytes) > stored_max
-            || stored_bytes as usize > lz4_flex::block::get_maximum_output_size(RAW_BYTES_MAX)
-        {
-            return damaged(format!("invalid block size {stored_bytes} at offset {}", self.offset));
-        }
-        let mut stored = vec![0; stored_bytes as usize];
+        let mut stored = vec![0; stored_size(&header, stored_max, self.offset)?];
         read_exact(&self.snapshot.file, &mut stored, self.offset + BLOCK_HEADER_BYTES as u64)?;
-        if block_checksum(stored_bytes, raw_bytes, &stored) != checksum {
-            return damaged(format!("the block at offset {} fails its checksum", self.offset));
-        }
-        let raw_bytes = raw_bytes as usize;
-        // Bound the allocation: LZ4 cannot expand data by more than a factor of 255.
-        if raw_bytes == 0 || raw_bytes > RAW_BYTES_MAX.min(stored.len() * 255) {
-            return damaged(format!(
-                "invalid uncompressed block size {raw_bytes} at offset {}",
-                self.offset
-            ));
-        }
-        let raw = match lz4_flex::block::decompress(&stored, raw_bytes) {
-            Ok(raw) if raw.len() == raw_bytes => raw,
-            Ok(raw) => {
-                return damaged(format!(
-                    "a block decompresses to {} bytes instead of {raw_bytes}",
-                    raw.len()
-                ));
-            }
-            Err(error) => return damaged(format!("the block at offset {}: {error}", self.offset)),
-        };
+        let raw = unpack_block(&header, &stored, self.offset)?;
         if let Some(Checks { index, hasher }) = &mut self.checks {
             hasher.update(&raw);
             let mut entries = Fields(index);
@@ -290,8 +263,48 @@ impl<F: ReadAt> SnapshotRows<'_, F> {
             check_indexed(&raw, offset == self.offset, rows, first)?;
         }
         self.block = raw.into();
-        self.offset += BLOCK_HEADER_BYTES as u64 + u64::from(stored_bytes);
+        self.offset += (BLOCK_HEADER_BYTES + stored.len()) as u64;
         Ok(true)
+    }
+}
+
+/// Returns the size of the stored bytes that follow the header of the block at `offset`.
+pub(super) fn stored_size(
+    header: &[u8; BLOCK_HEADER_BYTES],
+    stored_max: u64,
+    offset: u64,
+) -> Result<usize, SnapshotError> {
+    let stored_bytes = Fields(header).u32()?;
+    if u64::from(stored_bytes) > stored_max
+        || stored_bytes as usize > lz4_flex::block::get_maximum_output_size(RAW_BYTES_MAX)
+    {
+        return damaged(format!("invalid block size {stored_bytes} at offset {offset}"));
+    }
+    Ok(stored_bytes as usize)
+}
+
+/// Verifies the checksum of the block at `offset`, and returns its uncompressed rows.
+pub(super) fn unpack_block(
+    header: &[u8; BLOCK_HEADER_BYTES],
+    stored: &[u8],
+    offset: u64,
+) -> Result<Vec<u8>, SnapshotError> {
+    let mut fields = Fields(header);
+    let (stored_bytes, raw_bytes, checksum) = (fields.u32()?, fields.u32()?, fields.u32()?);
+    if block_checksum(stored_bytes, raw_bytes, stored) != checksum {
+        return damaged(format!("the block at offset {offset} fails its checksum"));
+    }
+    let raw_bytes = raw_bytes as usize;
+    // Bound the allocation: LZ4 cannot expand data by more than a factor of 255.
+    if raw_bytes == 0 || raw_bytes > RAW_BYTES_MAX.min(stored.len() * 255) {
+        return damaged(format!("invalid uncompressed block size {raw_bytes} at offset {offset}"));
+    }
+    match lz4_flex::block::decompress(stored, raw_bytes) {
+        Ok(raw) if raw.len() == raw_bytes => Ok(raw),
+        Ok(raw) => {
+            damaged(format!("a block decompresses to {} bytes instead of {raw_bytes}", raw.len()))
+        }
+        Err(error) => damaged(format!("the block at offset {offset}: {error}")),
     }
 }
 

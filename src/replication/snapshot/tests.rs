@@ -30,9 +30,22 @@ fn write(rows: &BTreeMap<Vec<u8>, Vec<u8>>) -> (Vec<u8>, SnapshotSummary) {
 }
 
 fn read(file: Vec<u8>) -> Result<BTreeMap<Vec<u8>, Vec<u8>>, SnapshotError> {
-    let snapshot = SnapshotReader::open(file)?;
-    snapshot.verify()?;
-    snapshot.rows().map(|row| row.map(|(row, value)| (row.to_vec(), value.to_vec()))).collect()
+    let received = receive(&file, 1 + file.len() / 7);
+    let read = SnapshotReader::open(file).and_then(|snapshot| {
+        snapshot.verify()?;
+        snapshot.rows().map(|row| row.map(|(row, value)| (row.to_vec(), value.to_vec()))).collect()
+    });
+    assert!(read.as_ref().ok() == received.as_ref().ok(), "the two ways to verify disagree");
+    read
+}
+
+/// Returns the rows of a file that arrives in pieces of `piece_bytes`.
+fn receive(file: &[u8], piece_bytes: usize) -> Result<BTreeMap<Vec<u8>, Vec<u8>>, SnapshotError> {
+    let (mut incoming, mut rows) = (IncomingSnapshot::new(file.len() as u64), BTreeMap::new());
+    for piece in file.chunks(piece_bytes) {
+        incoming.push(piece, &mut |row, value| drop(rows.insert(row.to_vec(), value.to_vec())))?;
+    }
+    incoming.finish().map(|_| rows)
 }
 
 /// Returns rows that fill at least three blocks. One row is larger than a block.
@@ -57,6 +70,7 @@ fn read_back_as_written() {
         assert_eq!(snapshot.footer().meta, meta());
         assert_eq!(snapshot.footer().hash, summary.hash);
         assert_eq!(snapshot.footer().rows, rows.len() as u64);
+        assert_eq!(receive(&file, 1).expect("verifies"), rows);
         assert_eq!(read(file).expect("verifies"), rows);
     }
 }
