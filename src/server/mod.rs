@@ -14,6 +14,7 @@
 //! 4. [`node_backend`] implements the trait, and [`session`] and [`http`] serve requests.
 //! 5. [`startup`] assembles everything.
 
+mod audit;
 pub mod backend;
 pub mod blocking;
 pub mod clients;

@@ -413,7 +413,7 @@ static SETTINGS: &[Setting] = &[
 
 /// The validated values of a CONFIG SET.
 #[derive(Clone, Default)]
-pub(super) struct NewSettings(Vec<Validated>);
+pub(super) struct NewSettings(Vec<(&'static str, Validated)>);
 
 impl NewSettings {
     /// Appends the values of a later CONFIG SET.
@@ -423,6 +423,10 @@ impl NewSettings {
 
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
+    }
+
+    pub(super) fn names(&self) -> impl Iterator<Item = &'static str> {
+        self.0.iter().map(|(name, _)| *name)
     }
 }
 
@@ -496,7 +500,7 @@ impl Parameters {
         let sources =
             Sources { node, settings, parameters: self, registry, users: None, is_cluster: false };
         let parse = |(setting, value): &(&'static Setting, &Bytes)| {
-            let new = self.parse(setting, value, &sources);
+            let new = self.parse(setting, value, &sources).map(|new| (setting.name, new));
             new.map_err(|reason| failed(setting.name.as_bytes(), &reason))
         };
         found.iter().map(parse).collect::<Result<_, _>>().map(NewSettings)
@@ -504,7 +508,7 @@ impl Parameters {
 
     /// Changes settings to their validated values.
     pub(super) fn set(&self, settings: NewSettings, registry: Option<&ClientRegistry>) {
-        settings.0.into_iter().for_each(|new| self.apply(new, registry));
+        settings.0.into_iter().for_each(|(_, new)| self.apply(new, registry));
     }
 
     fn parse(

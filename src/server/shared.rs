@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 
 use super::Backend;
+use super::audit::Audit;
 use super::blocking::deletion_queue::DeletionQueue;
 use super::blocking::queues::Blocked;
 use super::blocking::waiters::Waiters;
@@ -21,6 +22,7 @@ use super::pubsub::tracking::Tracking;
 use super::query_cursors::QueryCursors;
 use super::scripts::Scripts;
 use super::statistics::Statistics;
+use super::statistics::acl_log::Denied;
 use super::tls::NodeTls;
 use super::users::{Knowledge, Users};
 use crate::keyspace::ClusterRecord;
@@ -54,6 +56,7 @@ pub struct Shared {
     /// The ports that would admit anyone from another machine if the cluster had no users.
     pub(super) exposed: Mutex<UnauthenticatedPorts>,
     pub(super) user_warnings: Mutex<UserWarnings>,
+    pub(super) audit: Audit,
     pub(super) tracking: Tracking,
     pub(super) waiters: Waiters,
     pub(super) deletions: DeletionQueue,
@@ -87,6 +90,7 @@ impl Shared {
             tls: NodeTls::default(),
             exposed: Mutex::default(),
             user_warnings: Mutex::default(),
+            audit: Audit::default(),
             tracking: Tracking::default(),
             waiters: Waiters::default(),
             deletions: DeletionQueue::default(),
@@ -144,6 +148,16 @@ impl Shared {
         let (ports, users) = (*self.exposed.lock(), self.users.current());
         let admits_anyone = users.knowledge == Knowledge::Known && users.table.is_open();
         UnauthenticatedPorts { clients: ports.clients && admits_anyone, ..ports }
+    }
+
+    /// Records a failed login or a denied command in the audit trail and in ACL LOG. `client` is the
+    /// line in CLIENT LIST of the client at `address`.
+    pub(super) fn log_failure(&self, denied: Denied, address: &str, client: String) {
+        let users = self.users.current();
+        let event = denied.event(address, |name| users.table.get(name).is_some());
+        self.audit.record(&event, self.clock.now_us());
+        let entries_max = self.parameters.acl_log_entries_max();
+        self.stats.acl_log().add(denied, client, self.clock.wall_ms(), entries_max);
     }
 
     pub(super) fn unwritten_log(&self) -> UnwrittenLog {

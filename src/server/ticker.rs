@@ -1,6 +1,6 @@
 //! Periodic work for clients: it publishes Sentinel events, samples the rates for INFO, reports the
-//! positions of subscribers, shrinks the buffers of idle clients, ends idle cursors, and disconnects
-//! clients that exceed the `timeout` setting.
+//! positions of subscribers, summarizes floods in the audit trail, shrinks the buffers of idle clients,
+//! ends idle cursors, and disconnects clients that exceed the `timeout` setting.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,6 +23,7 @@ pub async fn run(shared: Arc<Shared>, on_tick: impl Fn() + Send + 'static) {
         shared.stats.sample_rates(shared.clock.now_us());
         let now_us = shared.clock.now_us();
         shared.pubsub.sequence().tick(now_us);
+        shared.audit.tick(now_us);
         if now_us >= last_shrink_us + SHRINK_INTERVAL_US
             && let Some(registry) = shared.clients.registry()
         {

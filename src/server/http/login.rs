@@ -46,9 +46,8 @@ pub(super) fn check(
         return Err(Refused::UsersUnknown);
     }
     let log = |denied| {
-        let client = format!("addr={} name=http", visitor.address);
-        let entries_max = shared.parameters.acl_log_entries_max();
-        shared.stats.acl_log().add(denied, client, shared.clock.wall_ms(), entries_max);
+        let address = visitor.address.to_string();
+        shared.log_failure(denied, &address, format!("addr={address} name=http"));
     };
     let credentials = authorization.and_then(basic_credentials);
     let user = match &credentials {

@@ -257,10 +257,9 @@ impl NodePolicy for Context<'_> {
     }
 }
 
-/// Records a client's failed login or denied command in ACL LOG.
+/// Records a client's failed login or denied command in ACL LOG and in the audit trail.
 pub fn log_failure(shared: &Shared, client: &ClientState, denied: Denied) {
-    let entries_max = shared.parameters.acl_log_entries_max();
-    shared.stats.acl_log().add(denied, client.list_line(None), shared.clock.wall_ms(), entries_max);
+    shared.log_failure(denied, client.address(), client.list_line(None));
 }
 
 /// Returns the error for a refused command in database `db`, in a form that the client understands.

@@ -26,6 +26,7 @@
 
 mod accounting;
 mod attachment;
+mod audit;
 mod commands;
 mod context;
 mod data;

@@ -83,6 +83,8 @@ pub struct Pipeline {
     /// Whether the node accepted writes when that was last checked for this batch.
     is_writable: Cell<bool>,
     in_flight: Option<ClientSubmission>,
+    /// Whether the batch may hold a call that the audit trail records.
+    pub may_be_audited: bool,
     pub rewind: Rewind,
     pub round: CurrentRound,
     /// The inquiry that the current request gets if it enters the log.
@@ -143,6 +145,8 @@ impl Pipeline {
         let defers = |it: &Pending| matches!(it, Pending::Transaction(it, _) if it.has_deferred());
         self.is_in_flight()
             && (!self.settings.is_empty()
+                || self.may_be_audited
+                || self.in_flight.as_ref().is_some_and(|it| it.has_scripts)
                 || self.function_load.is_some()
                 || self.pending.iter().any(defers))
     }

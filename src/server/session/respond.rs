@@ -5,6 +5,7 @@ use bytes::{Bytes, BytesMut};
 use resp::Reply;
 
 use super::attachment::Phase;
+use super::audit::Reporter;
 use super::commands::admin;
 use super::context::{Context, Handled, Response, Wait, log_failure, refusal_reply};
 use super::parked::counted::{CountProgress, IncompleteReply};
@@ -173,6 +174,13 @@ impl Responder<'_> {
             Err(refusal) => (0, Err(refusal)),
         };
         let (mut submission, mut pending) = self.state.pipeline.complete();
+        let reporter = Reporter { shared: self.shared, client: self.client, rights: self.rights };
+        if std::mem::take(&mut self.state.pipeline.may_be_audited) {
+            reporter.completed(&submission, outcome.as_ref());
+        }
+        if let (true, Ok(answers)) = (submission.has_scripts, &outcome) {
+            reporter.scripts_completed(&answers.outcomes);
+        }
         self.state.deletion_slots.release();
         let mut settings = self.state.pipeline.take_settings();
         if self.refuses_to_proxy(round, &pending) {
@@ -211,6 +219,7 @@ impl Responder<'_> {
                     matches!(it.ending.reply(), Some(Reply::Error(_) | Reply::NullArray))
                 };
                 if !settings.is_empty() && !outcomes.last().is_some_and(has_failed) {
+                    reporter.changed_with_password(&settings);
                     admin::change_settings(shared, settings);
                 }
                 self.send_replies(pending, answers);
@@ -274,7 +283,7 @@ impl Responder<'_> {
             }
             let outcome = outcomes.next().expect("the caller has counted the outcomes");
             let reply = outcome.ending.into_reply().expect("a settled item has a reply");
-            let Details { pending_counts: missing, denials, rollback } =
+            let Details { pending_counts: missing, denials, rollback, .. } =
                 outcome.details.map(|it| *it).unwrap_or_default();
             for denied in denials {
                 log_failure(

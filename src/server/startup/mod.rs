@@ -80,6 +80,7 @@ pub struct Server {
     listener: ClientListener,
     proxy: Option<Proxy>,
     backend: Arc<NodeBackend>,
+    shared: Arc<Shared>,
     node: Node,
     links: PeerLinks,
     /// Set before the store is closed. From then on, a failed read from the store is not treated as
@@ -198,7 +199,7 @@ impl Server {
         }
         tokio::spawn(health_log::open_ports(shared.clone()));
         let ticked = backend.clone();
-        tokio::spawn(ticker::run(shared, move || {
+        tokio::spawn(ticker::run(shared.clone(), move || {
             master_events.poll();
             ticked.backup_source().into_iter().for_each(Source::close_idle_files);
         }));
@@ -207,7 +208,18 @@ impl Server {
         tokio::spawn(health_log::trouble(backend.clone()));
 
         let (_http, _threads, _lock) = (loaded.http, threads, loaded.lock);
-        Ok(Server { listener, proxy, backend, node, links, closing, _http, _threads, _lock })
+        Ok(Server {
+            listener,
+            proxy,
+            backend,
+            shared,
+            node,
+            links,
+            closing,
+            _http,
+            _threads,
+            _lock,
+        })
     }
 
     /// Returns a function that reports the node's current status.
@@ -236,6 +248,7 @@ impl Server {
         if let Some(proxy) = &self.proxy {
             proxy.shutdown(PROXY_SHUTDOWN_TIMEOUT).await;
         }
+        self.shared.audit.finish();
         self.links.store_members();
         self.node.close();
         match ended {

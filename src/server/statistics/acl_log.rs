@@ -9,6 +9,7 @@ use resp::Reply;
 
 use crate::command::acl::{Denial, DenialReason};
 use crate::command::users::DeniedIn;
+use crate::server::audit::{Event, Kind};
 
 /// Identical failures within this time are grouped into one entry.
 const GROUPED_WITHIN_MS: u64 = 60_000;
@@ -44,6 +45,34 @@ impl Denied {
     pub fn command(place: DeniedIn, denial: &Denial) -> Denied {
         let (object, user) = (truncated(&denial.object), truncated(&denial.user));
         Denied { reason: Some(denial.reason), place, object, user }
+    }
+
+    /// Describes the failure for the audit trail. A name that is no user's is left out, because it may
+    /// be a password in the wrong place.
+    pub fn event<'a>(&'a self, address: &'a str, is_user: impl Fn(&[u8]) -> bool) -> Event<'a> {
+        let (kind, outcome, action, subjects) = match self.reason {
+            Some(reason) => {
+                (Kind::Denial, "NOPERM", reason.name(), std::slice::from_ref(&self.object))
+            }
+            None => {
+                let ways = ["hello", "http", "tls"];
+                let way =
+                    ways.into_iter().find(|it| self.object.eq_ignore_ascii_case(it.as_bytes()));
+                (Kind::Login, "WRONGPASS", way.unwrap_or("auth"), &[][..])
+            }
+        };
+        let is_shown = kind == Kind::Denial || action == "tls" || is_user(&self.user);
+        let user = if is_shown { &self.user[..] } else { &b"(unknown)"[..] };
+        Event {
+            kind,
+            outcome,
+            address,
+            user,
+            context: self.place.name(),
+            action,
+            db: None,
+            subjects,
+        }
     }
 }
 

@@ -21,6 +21,7 @@ pub mod acl;
 pub mod admission;
 pub mod apply;
 pub mod arakoon;
+pub mod audit;
 pub mod batch;
 pub mod batch_keys;
 pub mod collection;

@@ -1,6 +1,7 @@
 //! Users on real clusters: logging in, every way in which a client could get around its rules, and
 //! failures of nodes.
 
+mod audit;
 mod failures;
 mod login;
 mod messages;

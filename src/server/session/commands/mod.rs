@@ -18,6 +18,7 @@ pub mod user_changes;
 use bytes::Bytes;
 use resp::{Protocol, Reply};
 
+use super::audit::Reporter;
 use super::context::Context;
 use super::data::ClientTracking;
 use super::parked::wait;
@@ -57,6 +58,13 @@ pub fn existing_db(cx: Context, number: &[u8]) -> Result<u8, Reply> {
     // A node that has not caught up may not know all databases yet.
     cx.backend.follows().map_err(|refusal| cx.refuse(&refusal, None))?;
     Err(DB_OUT_OF_RANGE)
+}
+
+/// Runs a command of a transaction that needs no log entry; see [`reply`].
+pub fn reply_in_transaction(cx: Context, tracking: &mut ClientTracking, call: Admitted) -> Reply {
+    let reply = reply(cx, tracking, DeniedIn::Transaction, call);
+    Reporter::of(cx).answered(DeniedIn::Transaction, call, &reply);
+    reply
 }
 
 /// Runs a command that needs no log entry, and returns its single reply without waiting. EXEC also

@@ -21,6 +21,7 @@ use resp::Request;
 
 use self::admission::AdmittedRequest;
 pub use self::connection::reset;
+use super::audit::Reporter;
 use super::context::{Context, Handled, Lookahead, Response, Wait};
 use super::data::{DataContext, read, scripts, tentative, write};
 use super::parked::blocked;
@@ -50,10 +51,11 @@ fn answer<T>(response: impl Into<Response>) -> Stage<T> {
 
 /// Handles the first of `requests`. Its handler may look at those behind it.
 pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Request>) -> Handled {
-    let (user, raised) = (cx.rights.user(), Raised(cx));
+    let (user, raised, mut audited) = (cx.rights.user(), Raised(cx), None);
     let mut stages = || -> Stage<Handled> {
         let AdmittedRequest { call, origin, once_id } =
             admission::admit(&cx, &raised, user.as_deref(), state, &requests[0].arguments)?;
+        audited = preparation::mark_for_audit(state, call);
         gates::users_are_known(cx, state, call)?;
         gates::wait_while_paused(cx, state, call.spec())?;
         gates::raise_version_for_exec(cx, state, call)?;
@@ -70,7 +72,11 @@ pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Reque
         preparation::join_submission(cx, state, call, requests.len() == 1)?;
         Ok(run(cx, state, call, once_id, Lookahead::new(requests, origin)))
     };
-    stages().unwrap_or_else(|Stop(handled)| handled)
+    let handled = stages().unwrap_or_else(|Stop(handled)| handled);
+    if let (Some(call), Ok(response)) = (audited, &handled) {
+        Reporter::of(cx).responded(call, response);
+    }
+    handled
 }
 
 /// Calls the handler of a request that has passed all stages.

@@ -25,6 +25,17 @@ use crate::server::session::state::SessionState;
 use crate::server::session::transaction::{self, TransactionState};
 use crate::server::users::NotLogged;
 
+/// Marks the next submission if the request may add a call to it that the audit trail records. Returns
+/// `call` if it is such a call itself.
+pub fn mark_for_audit<'a>(state: &mut SessionState, call: Admitted<'a>) -> Option<Admitted<'a>> {
+    let is_audited = |spec: &Spec| spec.more.audit.is_some();
+    let is_exec = matches!(call.spec().kind, Kind::Connection(Connection::Exec));
+    if is_audited(call.spec()) || is_exec && state.transaction.has_queued(is_audited) {
+        state.pipeline.may_be_audited = true;
+    }
+    Some(call).filter(|call| is_audited(call.spec()))
+}
+
 /// Batches or queues the logged form of a request that changes users. A request that would change
 /// nothing passes.
 pub fn change_users(cx: Context, state: &mut SessionState, call: Admitted) -> Stage {

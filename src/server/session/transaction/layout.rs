@@ -16,7 +16,7 @@ use crate::command::connection::Connection;
 use crate::command::limits::{Rollback, rolled_back};
 use crate::command::parse::is;
 use crate::command::spec::{Behaviour, Kind};
-use crate::command::users::{Change, DeniedIn};
+use crate::command::users::Change;
 use crate::keyspace::{ChannelMessage, Meter, Quota};
 use crate::server::Shared;
 use crate::server::clients::state::ClientState;
@@ -327,7 +327,7 @@ fn run_in_session(
     call: Admitted,
     meter: &Meter,
 ) -> Reply {
-    let reply = within(meter, commands::reply(cx, tracking, DeniedIn::Transaction, call));
+    let reply = within(meter, commands::reply_in_transaction(cx, tracking, call));
     count_call(cx.shared.stats.counters(), call.stats_index(), &reply);
     reply
 }

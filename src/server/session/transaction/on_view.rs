@@ -134,7 +134,7 @@ fn merge(data: &mut DataContext, transaction: &Transaction, parts: Vec<Part>) ->
                 scan::assign_cursor(cx.shared, reply)
             }
             Some(reply) => scripts::add_local_state(cx, call, reply),
-            None => within(&meter, commands::reply(cx, data.tracking, DeniedIn::Transaction, call)),
+            None => within(&meter, commands::reply_in_transaction(cx, data.tracking, call)),
         };
         count_call(cx.shared.stats.counters(), call.stats_index(), &reply);
         reply

@@ -106,6 +106,7 @@ impl Applying<'_> {
         };
         if is_script {
             (self.observer.on_script)(None);
+            self.details.audited.extend(self.scripts.take_audited());
         }
         for denial in caller.iter().flat_map(Caller::take_denials) {
             self.rights.note(if is_script { DeniedIn::Script } else { place }, denial);

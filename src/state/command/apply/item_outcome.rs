@@ -2,6 +2,7 @@
 
 use resp::Reply;
 
+use crate::command::audit::ScriptCall;
 use crate::command::limits::Rollback;
 use crate::command::scripting::questions::Question;
 use crate::command::users::Denied;
@@ -55,6 +56,8 @@ pub struct Details {
     pub pending_counts: Vec<PendingCount>,
     /// The commands that were denied for lack of rights, for ACL LOG.
     pub denials: Vec<Denied>,
+    /// The calls of its scripts that the audit trail records.
+    pub audited: Vec<ScriptCall>,
     /// The command that has rolled back the transaction.
     pub rollback: Option<Rollback>,
 }
@@ -71,7 +74,10 @@ pub struct PendingCount {
 
 impl Details {
     pub(super) fn is_empty(&self) -> bool {
-        self.pending_counts.is_empty() && self.denials.is_empty() && self.rollback.is_none()
+        self.pending_counts.is_empty()
+            && self.denials.is_empty()
+            && self.audited.is_empty()
+            && self.rollback.is_none()
     }
 }
 

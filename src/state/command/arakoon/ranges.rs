@@ -7,6 +7,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use crate::command::acl::counterparts;
+use crate::command::audit;
 use crate::command::limits::limit_error;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer_argument, is};
@@ -76,6 +77,7 @@ pub static COMMANDS: &[Spec] = &[
             behaviours: &[Behaviour::Deletes, Behaviour::Scans, Behaviour::RepliesLater],
             categories: &[Category::Keyspace, Category::Dangerous],
             reach: Some(|args| reach_of_bounds(args, REMOVE)),
+            audit: Some(audit::unbounded_range),
             ..More::NONE
         },
     },
@@ -96,6 +98,7 @@ pub static COMMANDS: &[Spec] = &[
             behaviours: &[Behaviour::Deletes, Behaviour::Scans, Behaviour::RepliesLater],
             categories: &[Category::Keyspace, Category::Dangerous],
             reach: Some(|args| reach_of_prefix(args, REMOVE)),
+            audit: Some(audit::empty_prefix),
             ..More::NONE
         },
     },

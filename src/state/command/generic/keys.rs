@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use resp::Reply;
 
+use crate::command::audit;
 use crate::command::outcome::Outcome;
 use crate::command::parse::{SYNTAX, is};
 use crate::command::spec::access::{INSPECT, REMOVE};
@@ -139,6 +140,7 @@ pub static COMMANDS: &[Spec] = &[
             behaviours: &[Behaviour::Deletes],
             categories: &[Category::Keyspace, Category::Dangerous],
             tips: &[Tip::RequestAllShards, Tip::ResponseAllSucceeded],
+            audit: Some(audit::nothing),
             ..More::NONE
         },
     },
@@ -158,6 +160,7 @@ pub static COMMANDS: &[Spec] = &[
             behaviours: &[Behaviour::Deletes],
             categories: &[Category::Keyspace, Category::Dangerous],
             tips: &[Tip::RequestAllShards, Tip::ResponseAllSucceeded],
+            audit: Some(audit::nothing),
             ..More::NONE
         },
     },

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use resp::Reply;
 
+use crate::command::audit;
 use crate::command::legacy::v1_commands::check_copied_size;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, check_pair, integer, is, parse_db_below};
@@ -85,6 +86,7 @@ pub static COMMANDS: &[Spec] = &[
         more: More {
             behaviours: &[Behaviour::ChangesDatabase],
             categories: &[Category::Keyspace, Category::Dangerous],
+            audit: Some(audit::arguments),
             ..More::NONE
         },
     },

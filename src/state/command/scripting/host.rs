@@ -191,6 +191,8 @@ impl<'k, 'a> FromLog<'k, 'a> {
         seed: u64,
     ) -> FromLog<'k, 'a> {
         trace::restart();
+        // An earlier run of this script has been undone.
+        context.scripts().take_audited();
         FromLog {
             limits,
             uncounted_instructions: 0,
@@ -245,6 +247,7 @@ impl<'k, 'a> FromLog<'k, 'a> {
             check_command(command_bytes(call.args())).map_err(Failure::Limit)?;
         }
         let outcome = self.run(call)?;
+        self.context.scripts().note_audited(call, self.context.selected(), &outcome);
         self.context.meter().check()?;
         reply_for_script(outcome, rules)
     }

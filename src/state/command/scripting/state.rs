@@ -5,8 +5,11 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
+use resp::Reply;
 
 use crate::command::admission::Admitted;
+use crate::command::audit::{AuditedCall, ScriptCall};
+use crate::command::outcome::Outcome;
 use crate::keyspace::{ChannelMessage, ReadBytes};
 
 /// The inputs of a request's scripts, and what they have done besides writing rows.
@@ -22,7 +25,12 @@ pub struct ScriptState {
     published: RefCell<Vec<ChannelMessage>>,
     read_keys: RefCell<(Vec<Bytes>, ReadBytes)>,
     undeclared_keys: RefCell<(Vec<UsedKey>, ReadBytes)>,
+    /// The calls of the latest logged script that the audit trail records.
+    audited: RefCell<Vec<ScriptCall>>,
 }
+
+/// The most calls of one script that the audit trail records.
+const AUDITED_MAX: usize = 128;
 
 /// A key with its database, where `None` stands for the one that the client has selected.
 type UsedKey = (Option<u8>, Bytes);
@@ -32,6 +40,28 @@ type UsedKey = (Option<u8>, Bytes);
 const COMPARED_KEYS_MAX: usize = 16;
 
 impl ScriptState {
+    /// Remembers a call of a logged script if the audit trail records it. Once there are many, it
+    /// remembers only the first success of each command in each database.
+    pub(in crate::command) fn note_audited(&self, call: Admitted, db: u8, outcome: &Outcome) {
+        let Some(call) = AuditedCall::of(call.spec(), db, call.args()) else { return };
+        let error = match outcome {
+            Ok(reply) => matches!(reply, Reply::Error(_)).then(|| reply.clone()),
+            Err(failure) => Some(failure.to_reply()),
+        };
+        let mut audited = self.audited.borrow_mut();
+        let is_same = |(it, error): &ScriptCall| {
+            (it.command, it.db) == (call.command, call.db) && error.is_none()
+        };
+        if audited.len() < AUDITED_MAX || error.is_none() && !audited.iter().any(is_same) {
+            audited.push((call, error));
+        }
+    }
+
+    /// Takes the calls that [`ScriptState::note_audited`] has remembered.
+    pub(in crate::command) fn take_audited(&self) -> Vec<ScriptCall> {
+        self.audited.take()
+    }
+
     /// Sets the flag through which SCRIPT KILL stops the next script that runs on a view.
     pub fn set_kill_flag(&self, killed: Arc<AtomicBool>) {
         self.kill_flag.set(Some(killed));

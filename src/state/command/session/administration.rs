@@ -1,6 +1,7 @@
 //! The specs of administrative commands: snapshots, statistics, users and shutdown.
 
 use super::{ADMIN, Container, LISTING, PLAIN};
+use crate::command::audit;
 use crate::command::connection::{Connection, Server};
 use crate::command::generic::object::memory_usage;
 use crate::command::spec::Flag::{
@@ -43,7 +44,8 @@ static ACL_SUBCOMMANDS: &[Spec] = &[
         "username ...",
         "Deletes users, and closes their connections on all nodes.",
     )
-    .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded]),
+    .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded])
+    .audited(audit::after_subcommand),
     ACL.subcommand(
         "acl|dryrun",
         -4,
@@ -77,7 +79,8 @@ static ACL_SUBCOMMANDS: &[Spec] = &[
         "6.0.0",
         "",
         "Replaces all users with those in the master's users file.",
-    ),
+    )
+    .audited(audit::nothing),
     ACL.subcommand(
         "acl|log",
         -2,
@@ -100,7 +103,8 @@ static ACL_SUBCOMMANDS: &[Spec] = &[
         "username [rule ...]",
         "Creates or changes a user on all nodes.",
     )
-    .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded]),
+    .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded])
+    .audited(audit::user_and_rules),
     ACL.subcommand("acl|users", 2, "6.0.0", "", "Lists the names of all users."),
     ACL.subcommand("acl|whoami", 2, "6.0.0", "", "Returns the name of this connection's user.")
         .flags(PLAIN),
@@ -385,7 +389,8 @@ pub static COMMANDS: &[Spec] = &[
         "1.0.0",
         "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
         "Stops this node gracefully; a master first gives up its lease.",
-    ),
+    )
+    .audited(audit::nothing),
     spec(
         "slowlog",
         -2,

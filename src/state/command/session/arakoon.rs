@@ -1,6 +1,7 @@
 //! The specs of this server's own `AK.*` commands that report on the log and the nodes.
 
 use super::CONNECTION;
+use crate::command::audit;
 use crate::command::connection::Connection;
 use crate::command::parse::is;
 use crate::command::spec::Flag::{Admin, Fast, Loading, NoMulti, NoScript, Stale};
@@ -91,6 +92,7 @@ pub static COMMANDS: &[Spec] = &[
             // once it has accepted a change, so that no other call prevents a rollback.
             min_version: |args| if args.len() == 1 { V2 } else { 0 },
             categories: &[Category::Admin],
+            audit: Some(audit::member_change),
             ..More::NONE
         },
         ..Spec::of_session(
@@ -106,7 +108,7 @@ pub static COMMANDS: &[Spec] = &[
     // The session upgrades the cluster version whenever a command needs a higher one. AK.UPGRADE
     // therefore only has to declare that it needs the newest version.
     Spec {
-        more: More { min_version: |_| CLUSTER_VERSION, ..More::NONE },
+        more: More { min_version: |_| CLUSTER_VERSION, audit: Some(audit::nothing), ..More::NONE },
         ..Spec::of_session(
             "ak.upgrade",
             1,

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::{ADMIN, data_settings};
+use crate::command::audit;
 use crate::command::outcome::Outcome;
 use crate::command::parse::{integer, is, memory_bytes};
 use crate::command::spec::{Behaviour, Cost, Group, More, Spec, write_kind};
@@ -75,6 +76,7 @@ pub(super) static SET_CLUSTER_SETTING: Spec = Spec {
     more: More {
         behaviours: &[Behaviour::NeedsV1],
         min_version: |args| if args.iter().any(|word| is(word, ONCE_TTL)) { V2 } else { 0 },
+        audit: Some(audit::setting_names),
         ..More::NONE
     },
 };

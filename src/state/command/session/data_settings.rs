@@ -5,6 +5,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::cluster_settings::{SET_CLUSTER_SETTING, failed};
+use crate::command::audit;
 use crate::command::outcome::Outcome;
 use crate::command::parse::{integer, is, memory_bytes};
 use crate::command::spec::{More, Spec, write_kind};
@@ -21,7 +22,11 @@ const DEFAULTS: [(&str, &str, &str); 2] =
 
 static SET_DATA_SETTINGS: Spec = Spec {
     kind: write_kind!(parse, apply),
-    more: More { min_version: |args| if args.len() > 1 { V3 } else { 0 }, ..More::NONE },
+    more: More {
+        min_version: |args| if args.len() > 1 { V3 } else { 0 },
+        audit: Some(audit::setting_names),
+        ..More::NONE
+    },
     ..SET_CLUSTER_SETTING
 };
 

@@ -1,6 +1,7 @@
 //! The specs of the commands with which clients find the master or request a failover.
 
 use super::{ADMIN, CONNECTION, Container};
+use crate::command::audit;
 use crate::command::connection::Connection;
 use crate::command::spec::Flag::{Admin, Fast, NoAsyncLoading, NoScript, Stale};
 use crate::command::spec::{Group, Spec};
@@ -32,7 +33,8 @@ static CLUSTER_SUBCOMMANDS: &[Spec] = &[
             "[FORCE | TAKEOVER]",
             "Asks the master to transfer leadership to this replica.",
         )
-        .flags(&[Admin, Stale, NoAsyncLoading]),
+        .flags(&[Admin, Stale, NoAsyncLoading])
+        .audited(audit::nothing),
     CLUSTER.subcommand(
         "cluster|getkeysinslot",
         4,
@@ -103,13 +105,15 @@ static SENTINEL_SUBCOMMANDS: &[Spec] = &[
         "master-name",
         "Checks whether this node can reach a majority of the nodes.",
     ),
-    SENTINEL.subcommand(
-        "sentinel|failover",
-        3,
-        "2.8.4",
-        "master-name",
-        "Transfers leadership gracefully to another node, without losing writes.",
-    ),
+    SENTINEL
+        .subcommand(
+            "sentinel|failover",
+            3,
+            "2.8.4",
+            "master-name",
+            "Transfers leadership gracefully to another node, without losing writes.",
+        )
+        .audited(audit::nothing),
     SENTINEL.subcommand(
         "sentinel|get-master-addr-by-name",
         3,
@@ -192,5 +196,5 @@ pub static COMMANDS: &[Spec] = &[
         (Group::Server, "6.2.0"),
         "[TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]",
         "Transfers leadership gracefully to another node, without losing writes.",
-    ),
+    ).audited(audit::arguments),
 ];

@@ -2,6 +2,7 @@
 
 use super::cluster_settings::cluster_setting_spec;
 use super::{ADMIN, ALWAYS, CONNECTION, Container, LISTING};
+use crate::command::audit;
 use crate::command::connection::Connection;
 use crate::command::spec::Flag::{Fast, Loading, NoScript, Stale};
 use crate::command::spec::{Category, Group, More, Spec, Tip};
@@ -93,7 +94,8 @@ static CONFIG_SUBCOMMANDS: &[Spec] = &[
         more: More {
             variant: Some(cluster_setting_spec),
             tips: &[Tip::RequestAllNodes, Tip::ResponseAllSucceeded],
-            ..More::NONE
+            audit: Some(audit::setting_names),
+..More::NONE
         },
         ..CONFIG.subcommand(
             "config|set",

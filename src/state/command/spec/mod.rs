@@ -16,6 +16,7 @@ pub use self::cost::{Cost, Values};
 pub use self::flag::{Behaviour, Flag, Tip};
 pub use self::keys::{Begin, Find, KeyFlag, KeyFlags, KeySpec, Reach, access};
 use super::admission::sealed::Sealed;
+use super::audit::SubjectsOf;
 use super::batch;
 use super::connection::Connection;
 use super::outcome::{Apply, Check, DryRun, Read};
@@ -135,6 +136,8 @@ pub struct More {
     /// For a blocking command, returns what a call blocks on. Where blocking is impossible, as in a
     /// transaction, the command returns null.
     pub waits: Option<WaitsOf>,
+    /// Set for a command whose calls the audit trail records; see [`super::audit`].
+    pub audit: Option<SubjectsOf>,
 }
 
 /// What a blocking call waits for.
@@ -178,6 +181,7 @@ impl More {
         assertion: None,
         dry_run: None,
         waits: None,
+        audit: None,
     };
 }
 
@@ -241,6 +245,11 @@ impl Spec {
     /// Sets [`More::tips`].
     pub const fn tips(self, tips: &'static [Tip]) -> Spec {
         Spec { more: More { tips, ..self.more }, ..self }
+    }
+
+    /// Sets [`More::audit`].
+    pub const fn audited(self, subjects: SubjectsOf) -> Spec {
+        Spec { more: More { audit: Some(subjects), ..self.more }, ..self }
     }
 
     /// Returns whether the command goes through the log.

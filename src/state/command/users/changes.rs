@@ -10,6 +10,7 @@ use super::seed::parts_of;
 use super::table::decode;
 use super::{exceeds_limits, limits_text};
 use crate::command::acl::{DEFAULT_USER, User, module_rule_error, module_rules_version};
+use crate::command::audit;
 use crate::command::limits::limit_error;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::SYNTAX;
@@ -31,7 +32,7 @@ const SET_USER: Spec = Spec {
     syntax: "",
     summary: "Changes the users of the whole cluster.",
     complexity: "O(N) for N rules",
-    more: More { min_version: version_of_rules, ..More::NONE },
+    more: More { min_version: version_of_rules, audit: Some(audit::user_and_rules), ..More::NONE },
 };
 
 const DELETE_USERS: Spec = Spec {
@@ -39,7 +40,8 @@ const DELETE_USERS: Spec = Spec {
     kind: write_kind!(after_subcommand, delete_users),
     more: More { behaviours: &[Behaviour::Deletes], min_version: |_| V2, ..More::NONE },
     ..SET_USER
-};
+}
+.audited(audit::after_subcommand);
 
 const LOAD: Spec = Spec {
     name: "acl|load",
@@ -47,14 +49,16 @@ const LOAD: Spec = Spec {
     kind: write_kind!(after_subcommand, load),
     more: More { behaviours: &[Behaviour::Scans], min_version: version_of_load, ..SET_USER.more },
     ..SET_USER
-};
+}
+.audited(audit::nothing);
 
 const REQUIRE_PASS: Spec = Spec {
     name: "config|set",
     arity: 4,
     kind: write_kind!(after_subcommand, require_pass),
     ..SET_USER
-};
+}
+.audited(audit::setting_names);
 
 /// Returns the spec of the write that applies the logged form of `change`.
 pub(in crate::command) fn logged_spec(change: Change) -> &'static Spec {

@@ -17,6 +17,7 @@ use resp::Reply;
 pub use self::group::{Groups, HEADER_ARGUMENTS, importable};
 pub use self::status::{parse_databases, parse_status};
 use crate::command::acl::counterparts;
+use crate::command::audit;
 use crate::command::limits::limit_error;
 use crate::command::outcome::{Failure, Outcome, help_reply};
 use crate::command::parse::{SYNTAX, integer_argument, is, shown};
@@ -89,7 +90,7 @@ static SUBCOMMANDS: &[Spec] = &[
         &[],
         "run name [MERGE | REPLACE]",
         "Opens an import, or takes over the open import of that name.",
-    ),
+    ).audited(audit::import_mode),
     change(
         ("ak.import|apply", -(HEADER_ARGUMENTS as i32), write_kind!(with_databases Groups::parse, advance)),
         &[Behaviour::AppliesGroups],
@@ -102,19 +103,19 @@ static SUBCOMMANDS: &[Spec] = &[
         &[Behaviour::Deletes],
         "run groups",
         "Deletes the imported data and all positions, and leaves the import open.",
-    ),
+    ).audited(audit::nothing),
     change(
         ("ak.import|finish", -2, write_kind!(expectation, finish)),
         &[Behaviour::Deletes],
         "[run groups]",
         "Ends the import and keeps its data, so that clients can write and keys expire.",
-    ),
+    ).audited(audit::nothing),
     change(
         ("ak.import|abort", 2, write_kind!(no_arguments, abort)),
         &[Behaviour::Deletes],
         "",
         "Ends the import and deletes all keys and functions, unless it was begun with MERGE.",
-    ),
+    ).audited(audit::nothing),
     Spec {
         name: "ak.import|status",
         kind: read_kind!(status::status),

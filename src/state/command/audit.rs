@@ -1,0 +1,84 @@
+//! Describes the calls that the audit trail records: changes to users, members, settings and whole
+//! databases. A command takes part through [`More::audit`](super::spec::More::audit), which is one of
+//! the functions here. None of them returns a password or a value.
+
+use bytes::Bytes;
+use resp::Reply;
+
+use super::parse::is;
+use super::spec::Spec;
+
+/// A function that returns the arguments which the audit trail shows of a call, or `None` if the call
+/// asks for no change. The call has at least as many arguments as the command needs.
+pub type SubjectsOf = fn(&[Bytes]) -> Option<Vec<Bytes>>;
+
+/// A call that the audit trail records.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AuditedCall {
+    /// The name in the command table, such as `acl|setuser`.
+    pub command: &'static str,
+    /// The database that was selected.
+    pub db: u8,
+    /// What the call changes. If the call is invalid, a misplaced password may be among them.
+    pub subjects: Vec<Bytes>,
+}
+
+impl AuditedCall {
+    /// Describes a call, or returns `None` if the audit trail does not record it.
+    #[inline]
+    pub fn of(spec: &Spec, db: u8, args: &[Bytes]) -> Option<AuditedCall> {
+        let subjects_of = spec.more.audit?;
+        let has_arguments = args.len() >= spec.arity.unsigned_abs() as usize;
+        let subjects = subjects_of(Some(args).filter(|_| has_arguments)?)?;
+        Some(AuditedCall { command: spec.name, db, subjects })
+    }
+}
+
+/// An audited call of a script, and the error that it has returned, if any.
+pub type ScriptCall = (AuditedCall, Option<Reply>);
+
+pub(super) fn nothing(_: &[Bytes]) -> Option<Vec<Bytes>> {
+    Some(Vec::new())
+}
+
+pub(super) fn arguments(args: &[Bytes]) -> Option<Vec<Bytes>> {
+    Some(args[1..].to_vec())
+}
+
+pub(super) fn after_subcommand(args: &[Bytes]) -> Option<Vec<Bytes>> {
+    Some(args[2..].to_vec())
+}
+
+/// Shows the user and the rules of ACL SETUSER. Of a password or a hash, only its sign remains.
+pub(super) fn user_and_rules(args: &[Bytes]) -> Option<Vec<Bytes>> {
+    let shown = |rule: &Bytes| match rule.first() {
+        Some(b'>' | b'#') => Bytes::from_static(b">(redacted)"),
+        Some(b'<' | b'!') => Bytes::from_static(b"<(redacted)"),
+        _ => rule.clone(),
+    };
+    Some(std::iter::once(args[2].clone()).chain(args[3..].iter().map(shown)).collect())
+}
+
+pub(super) fn setting_names(args: &[Bytes]) -> Option<Vec<Bytes>> {
+    Some(args[2..].iter().step_by(2).cloned().collect())
+}
+
+pub(super) fn member_change(args: &[Bytes]) -> Option<Vec<Bytes>> {
+    let only_reads = ["LIST", "JOIN", "HELP"].iter().any(|word| is(&args[1], word));
+    arguments(args).filter(|_| !only_reads)
+}
+
+/// Shows whether AK.IMPORT BEGIN merges or replaces.
+pub(super) fn import_mode(args: &[Bytes]) -> Option<Vec<Bytes>> {
+    Some(args[4..].to_vec())
+}
+
+/// Records AK.DELPREFIX only if it empties a database.
+pub(super) fn empty_prefix(args: &[Bytes]) -> Option<Vec<Bytes>> {
+    args[1].is_empty().then(Vec::new)
+}
+
+/// Records AK.DELRANGE only if it empties a database.
+pub(super) fn unbounded_range(args: &[Bytes]) -> Option<Vec<Bytes>> {
+    (matches!(&args[1][..], b"-" | b"[") && args[2] == "+").then(Vec::new)
+}
