@@ -65,6 +65,8 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "node",
             "command",
             "export",
+            "import",
+            "rdb",
             "snapshot",
             "keyspace",
             "store",
@@ -138,6 +140,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
 /// The modules of `server`, from the bottom. Each may import only those before it.
 const SERVER_ORDER: &[&str] = &[
     "secrets",
+    "audit",
     "threads",
     "backend",
     "users",

@@ -1,15 +1,20 @@
 //! `arakoon backup`, which writes, verifies or lists a backup.
 
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use anyhow::Context;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{ArgGroup, Args};
 
 use super::cluster_args::ClusterArgs;
+use super::path_parser;
 use super::serve::notify;
 use crate::backup::write::{self, Written};
-use crate::backup::{Backup, BackupError, Coverage, Location, format_time, open, verify};
+use crate::backup::{
+    Backup, BackupError, Coverage, Location, PrivateKeys, Recipients, format_time, open, verify,
+};
 use crate::config::{refuse_shell_expansion, refuse_url};
 use crate::terminal::progress::Unit;
 use crate::terminal::{print, table};
@@ -18,22 +23,30 @@ const EXAMPLES: &str = "\
 Examples:
   arakoon backup --connect 127.0.0.1:4000 --to /backups/demo
   arakoon backup --config cluster.toml --to s3://bucket/demo --follow --keep 7d
+  arakoon backup --config cluster.toml --to /backups/secret --encrypt-to $(age-keygen -y key.txt)
   arakoon backup --list /backups/demo
   arakoon backup --verify /backups/demo
 
 An object store needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY or a role, and AWS_REGION or
 AWS_ENDPOINT_URL.";
 
+const RECIPIENTS_VARIABLE: &str = "ARAKOON_ENCRYPT_TO";
+
 /// Arguments of `arakoon backup`.
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
 #[command(group = ArgGroup::new("action").required(true).args(["to", "verify", "list"]))]
 #[command(group = ArgGroup::new("named").args(["connect", "config"]).conflicts_with_all(["verify", "list"]))]
+#[command(group = ArgGroup::new("decrypting").arg("decrypt_with").conflicts_with_all(["to", "list"]))]
 pub struct BackupArgs {
     /// The directory or the s3://BUCKET/PREFIX to write to. If it holds a backup of this cluster, that
     /// backup is extended.
     #[arg(long, value_name = "BACKUP", value_parser = location_parser())]
     to: Option<Location>,
+    /// Encrypt the backup to this public key from `age-keygen`. Name several, separated by commas, so
+    /// that each of their private keys can read it. Defaults to the variable ARAKOON_ENCRYPT_TO.
+    #[arg(long, value_name = "PUBLIC_KEY", conflicts_with_all = ["verify", "list"])]
+    encrypt_to: Vec<String>,
     /// Keep archiving the log until SIGTERM or Ctrl-C.
     #[arg(long, conflicts_with_all = ["verify", "list"])]
     follow: bool,
@@ -65,14 +78,32 @@ pub struct BackupArgs {
         value_parser = humantime::parse_duration
     )]
     commit_every: Duration,
-    /// Check every file of this backup. No cluster is needed.
+    /// Check every file of this backup. No cluster is needed. With --decrypt-with, the
+    /// files of an encrypted backup are also decrypted.
     #[arg(long, value_name = "BACKUP", value_parser = location_parser())]
     verify: Option<Location>,
+    #[command(flatten)]
+    private_key: KeyArgs,
     /// List the ranges of moments that this backup covers.
     #[arg(long, value_name = "BACKUP", value_parser = location_parser())]
     list: Option<Location>,
     #[command(flatten)]
     cluster: ClusterArgs,
+}
+
+/// The option of the subcommands that read a backup's data.
+#[derive(Args, Debug)]
+pub struct KeyArgs {
+    /// The file from `age-keygen` with the private key of an encrypted backup.
+    #[arg(long, value_name = "FILE", value_parser = path_parser())]
+    pub decrypt_with: Option<PathBuf>,
+}
+
+impl KeyArgs {
+    /// Reads the file, if one is named.
+    pub fn read(&self) -> anyhow::Result<PrivateKeys> {
+        PrivateKeys::read(self.decrypt_with.as_deref())
+    }
 }
 
 /// Parses the place of a backup: an s3:// URL, or else a path.
@@ -93,7 +124,7 @@ pub fn run(args: &BackupArgs) -> anyhow::Result<ExitCode> {
     match (&args.to, &args.verify, &args.list) {
         (Some(location), ..) => write(args, location)?,
         (_, Some(location), _) => {
-            let backup = verify(&location.read()?)?;
+            let backup = verify(&location.read()?, &args.private_key.read()?)?;
             print(&describe(&backup))?;
             check_whole(&backup)?;
             print(&format!(
@@ -151,8 +182,12 @@ fn describe(backup: &Backup) -> String {
             format!("The backup has lost {count} of its files; these ranges do not need them.\n")
         }
     };
+    let encryption = match backup.recipients() {
+        none if none.is_empty() => String::new(),
+        recipients => format!("It is encrypted to {recipients}.\n"),
+    };
     format!(
-        "The backup of the cluster {:?} in {} covers:\n{}{}{losses}",
+        "The backup of the cluster {:?} in {} covers:\n{}{}{losses}{encryption}",
         backup.cluster_id(),
         backup.location().display(),
         table::render(&["from", "to", "first index", "last index", "snapshots", "size"], &rows),
@@ -160,8 +195,19 @@ fn describe(backup: &Backup) -> String {
     )
 }
 
+/// Parses the public keys. Clap does not, because its errors would quote a private key.
+fn recipients(args: &BackupArgs) -> anyhow::Result<Recipients> {
+    match std::env::var_os(RECIPIENTS_VARIABLE).filter(|it| !it.is_empty()) {
+        Some(list) if args.encrypt_to.is_empty() => {
+            Recipients::parse(&[list.to_string_lossy().into_owned()]).context(RECIPIENTS_VARIABLE)
+        }
+        _ => Recipients::parse(&args.encrypt_to).context("--encrypt-to"),
+    }
+}
+
 /// Writes or extends the backup at `location`, and prints a summary.
 fn write(args: &BackupArgs, location: &Location) -> anyhow::Result<()> {
+    let recipients = recipients(args)?;
     let (cluster, started) = (args.cluster.find()?, Instant::now());
     cluster.announce();
     let (connector, addresses) = (cluster.connector.clone(), cluster.addresses());
@@ -173,7 +219,7 @@ fn write(args: &BackupArgs, location: &Location) -> anyhow::Result<()> {
         on_started: notify::started,
     };
     let Written { backup, fetched_bytes, doubt } =
-        write::run(connector, addresses, location, options)?;
+        write::run(connector, addresses, location, recipients, options)?;
     let verdict = match (args.follow, doubt) {
         (false, None) => "The backup is complete and verified.".to_owned(),
         (true, None) => "The backup has every write up to the stop.".to_owned(),

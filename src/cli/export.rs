@@ -4,10 +4,10 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Instant;
 
-use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap::{ArgGroup, Args};
 
-use super::backup::location_parser;
+use super::backup::{KeyArgs, location_parser};
 use super::cluster_args::ClusterArgs;
 use super::path_parser;
 use crate::backup::{Location, Replay, Until, format_time};
@@ -32,6 +32,7 @@ Examples:
 /// Arguments of `arakoon export`.
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
+#[command(group = ArgGroup::new("decrypting").arg("decrypt_with").requires("from").conflicts_with_all(["connect", "config"]))]
 pub struct ExportArgs {
     /// The file to write, or - for standard output. An existing file is replaced once the new one is
     /// complete.
@@ -41,6 +42,8 @@ pub struct ExportArgs {
     /// FILE, or else in TMPDIR.
     #[arg(long, value_name = "BACKUP", conflicts_with_all = ["connect", "config"], value_parser = location_parser())]
     from: Option<Location>,
+    #[command(flatten)]
+    private_key: KeyArgs,
     /// The moment of the backup: a log index, or a time such as "10m ago" or 2031-05-17T16:02+02:00.
     /// A time without an offset is UTC. Defaults to the end of the backup.
     #[arg(long, value_name = "TIME|INDEX", requires = "from", conflicts_with_all = ["connect", "config"])]
@@ -86,7 +89,13 @@ pub fn run(args: &ExportArgs) -> anyhow::Result<ExitCode> {
                 skips_failed_commands: args.skip_failed_commands,
                 memory_bytes: memory_bytes(args),
             };
-            backup::export::export(location, replay, options, &mut output)?
+            backup::export::export(
+                location,
+                &args.private_key.read()?,
+                replay,
+                options,
+                &mut output,
+            )?
         }
     };
     output.complete()?;

@@ -10,9 +10,11 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 use clap::Args;
 
-use super::backup::location_parser;
-use crate::backup::{self, Filter, Location, LoggedWrite, Moment, Until, format_time};
+use super::backup::{KeyArgs, location_parser};
+use crate::backup::restore_keys::{Selection, Undo};
+use crate::backup::{self, Backup, Filter, Location, LoggedWrite, Moment, Until, format_time};
 use crate::terminal::progress::{Progress, Unit, print_line};
+use crate::terminal::shell_word;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -36,6 +38,8 @@ pub struct HistoryArgs {
     /// The directory or the s3://BUCKET/PREFIX that `arakoon backup` wrote.
     #[arg(long, value_name = "BACKUP", value_parser = location_parser())]
     from: Location,
+    #[command(flatten)]
+    private_key: KeyArgs,
     /// The first moment: a log index, or a time such as "1h ago" or 2031-05-17T16:02+02:00. A time
     /// without an offset is UTC.
     #[arg(long, value_name = "TIME|INDEX")]
@@ -68,11 +72,11 @@ pub fn run(args: &HistoryArgs) -> anyhow::Result<ExitCode> {
     };
     backup::explain_time("--since", args.since);
     backup::explain_time("--until", args.until);
-    let backup = backup::open(&args.from.read()?)?;
+    let backup = backup::open_with(&args.from.read()?, &args.private_key.read()?)?;
     let progress = Progress::start("reading the log", Unit::Items("entries"), None);
     let keys_max = if args.all_keys { usize::MAX } else { KEYS_MAX };
     let (mut text, mut printed_at, mut printed) = (String::new(), Instant::now(), Ok(()));
-    let (mut count, mut first) = (0, None);
+    let (mut count, mut first, mut undo) = (0, None, Undo::new(&filter));
     let print = |text: &mut String| {
         progress.suspend(|| io::stdout().write_all(std::mem::take(text).as_bytes()))
     };
@@ -84,6 +88,7 @@ pub fn run(args: &HistoryArgs) -> anyhow::Result<ExitCode> {
         }
         for write in writes {
             push_line(&mut text, columns(moment, write, &filter, keys_max));
+            undo.add(write);
             count += 1;
         }
         if text.len() >= PRINT_BYTES || !text.is_empty() && printed_at.elapsed() > PRINT_EVERY {
@@ -106,10 +111,36 @@ pub fn run(args: &HistoryArgs) -> anyhow::Result<ExitCode> {
             first.index.0 - 1
         ),
     });
+    if let (Some(first), selections @ [_, ..]) = (first, &undo.selections()[..]) {
+        print_line(
+            "To copy only their keys back into the running cluster, run the following with your \
+             --connect or --config. Add --replace for keys that were changed and not deleted.",
+        );
+        for selection in selections {
+            print_line(&restore_command(args, &backup, first.index.0 - 1, selection));
+        }
+    }
     if first.is_some() && backup.coverage().len() > 1 {
         print_line(&format!("WARNING: the backup lacks the writes between its ranges, {ranges}"));
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Returns the command line that restores the selected keys as of `index`.
+fn restore_command(
+    args: &HistoryArgs,
+    backup: &Backup,
+    index: u64,
+    selection: &Selection,
+) -> String {
+    let mut options = vec![("--from", backup.location().display().to_string())];
+    let key_file = &args.private_key.decrypt_with;
+    options.extend(key_file.iter().map(|file| ("--decrypt-with", file.display().to_string())));
+    options.push(("--until", index.to_string()));
+    options.extend(selection.databases.iter().map(|db| ("--db", db.to_string())));
+    options.extend(selection.patterns.iter().map(|pattern| ("--match", pattern.to_string())));
+    let words = options.iter().map(|(name, value)| format!(" {name} {}", shell_word(value)));
+    format!("    arakoon restore-keys{}", words.collect::<String>())
 }
 
 fn push_line(text: &mut String, [time, index, user, db, command, via, keys]: [String; 7]) {
@@ -151,7 +182,7 @@ fn columns(moment: Moment, write: &LoggedWrite, filter: &Filter, keys_max: usize
 }
 
 /// Returns a name as it is if it is plain, and otherwise in quotes, as redis-cli reads it.
-fn word(name: &[u8]) -> String {
+pub fn word(name: &[u8]) -> String {
     let is_plain = |byte: &u8| byte.is_ascii_graphic() && !b"\"'\\*(".contains(byte);
     match !name.is_empty() && name.iter().all(is_plain) {
         true => String::from_utf8_lossy(name).into_owned(),

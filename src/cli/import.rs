@@ -96,7 +96,6 @@ struct SourceArgs {
 impl ImportArgs {
     fn options(&self) -> anyhow::Result<Options> {
         // The default is not /tmp, which many systems keep in memory.
-        let named = std::env::var_os("TMPDIR").filter(|it| !it.is_empty()).map(PathBuf::from);
         Ok(Options {
             cluster: (!self.dry_run).then(|| self.cluster.find()).transpose()?,
             dry_run: self.dry_run,
@@ -106,9 +105,15 @@ impl ImportArgs {
                 (_, true) => Existing::Replace,
                 _ => Existing::Refuse,
             },
-            spool_dir: self.spool_dir.clone().or(named).unwrap_or_else(|| "/var/tmp".into()),
+            spool_dir: spool_dir(self.spool_dir.clone()),
         })
     }
+}
+
+/// Returns the directory for temporary data, given the value of `--spool-dir`.
+pub fn spool_dir(option: Option<PathBuf>) -> PathBuf {
+    let named = std::env::var_os("TMPDIR").filter(|it| !it.is_empty()).map(PathBuf::from);
+    option.or(named).unwrap_or_else(|| "/var/tmp".into())
 }
 
 impl SourceArgs {

@@ -1,6 +1,5 @@
 //! `arakoon member`, which lists and changes the members of a running cluster.
 
-use std::io::{BufRead, IsTerminal};
 use std::process::ExitCode;
 
 use anyhow::{Context, bail};
@@ -15,8 +14,7 @@ use crate::admin::members::{self, change, listing, tolerance, wait_until};
 use crate::client::{ClientOptions, Cluster, Master};
 use crate::config::{parse_listening_address, refuse_shell_expansion};
 use crate::paxos::MemberRole;
-use crate::terminal::print;
-use crate::terminal::table;
+use crate::terminal::{confirm, print, table};
 
 /// The subcommands of `arakoon member`.
 #[derive(Subcommand, Debug)]
@@ -227,7 +225,8 @@ fn remove(master: &mut Master, name: &str, is_confirmed: bool) -> anyhow::Result
         let names: Vec<&str> = members.iter().map(|member| member.name.as_str()).collect();
         bail!("no member is named {name}; the members are {}", names.join(", "));
     }
-    if !is_confirmed && !confirm(&consequences(&members, name))? {
+    let question = || format!("{} Remove it?", consequences(&members, name));
+    if !is_confirmed && !confirm(&question(), "remove the member")? {
         print("Nothing was changed.\n")?;
         return Ok(ExitCode::FAILURE);
     }
@@ -236,19 +235,6 @@ fn remove(master: &mut Master, name: &str, is_confirmed: bool) -> anyhow::Result
         "{name} is removed. If it is running, its process exits. Disable its service. You can delete its directory once `arakoon status` shows that the cluster is healthy.\n"
     ))?;
     Ok(ExitCode::SUCCESS)
-}
-
-fn confirm(consequences: &str) -> anyhow::Result<bool> {
-    eprint!("{consequences} Remove it? [y/N] ");
-    let mut answer = String::new();
-    let read = std::io::stdin().lock().read_line(&mut answer).context("cannot read the answer")?;
-    if !std::io::stdin().is_terminal() || read == 0 {
-        eprintln!();
-    }
-    if read == 0 {
-        bail!("there is nobody to ask; pass --yes to remove the member");
-    }
-    Ok(["y", "yes"].contains(&answer.trim().to_lowercase().as_str()))
 }
 
 /// Formats the members as a table, followed by how many of them may fail.

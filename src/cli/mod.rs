@@ -40,6 +40,7 @@ mod member;
 mod proxy;
 mod recover;
 mod restore;
+mod restore_keys;
 mod serve;
 mod status;
 mod tls;
@@ -85,6 +86,9 @@ Examples:
     arakoon backup --connect 127.0.0.1:4000 --to backup --follow
     arakoon history --from backup --command flushall
     arakoon restore --from backup --until 2031-05-17T14:02Z --dir restored
+
+  Bring back deleted keys while the cluster runs:
+    arakoon restore-keys --from backup --until '10m ago' --match 'order:*' --connect 127.0.0.1:4000
 
   Write a file that Redis loads:
     arakoon export --file dump.rdb --connect 127.0.0.1:4000
@@ -136,6 +140,8 @@ enum Command {
     History(history::HistoryArgs),
     /// Start a new cluster from a backup, as of any moment that it covers.
     Restore(restore::RestoreArgs),
+    /// Copy some keys from a moment of a backup into the running cluster.
+    RestoreKeys(restore_keys::RestoreKeysArgs),
     /// Write the data of a cluster or of a backup as an RDB file, which Redis loads.
     Export(export::ExportArgs),
     /// Run a load against a server, and measure throughput and latency.
@@ -227,6 +233,7 @@ pub fn main() -> ExitCode {
         Command::Serve(args) => allocator::configure(serve::memory_bytes(args)),
         Command::Recover(args) => allocator::configure(recover::memory_bytes(args)),
         Command::Restore(args) => allocator::configure(restore::memory_bytes(args)),
+        Command::RestoreKeys(args) => allocator::configure(Some(restore_keys::memory_bytes(args))),
         Command::Export(args) => allocator::configure(Some(export::memory_bytes(args))),
         Command::Proxy(_) => allocator::configure_frugally(),
         Command::Backup(_) => allocator::configure(Some(usable_bytes())),
@@ -256,6 +263,7 @@ pub fn main() -> ExitCode {
         Command::Backup(args) => backup::run(&args),
         Command::History(args) => history::run(&args),
         Command::Restore(args) => restore::run(&args),
+        Command::RestoreKeys(args) => restore_keys::run(&args),
         Command::Export(args) => export::run(&args),
         Command::Bench(args) => bench::run(&args),
         Command::Tls(command) => tls::run(&command),

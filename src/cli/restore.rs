@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 
-use super::backup::location_parser;
+use super::backup::{KeyArgs, location_parser};
 use super::path_parser;
 use crate::admin::new_cluster;
 use crate::backup::restore::{self, Restored};
@@ -32,6 +32,8 @@ pub struct RestoreArgs {
     /// The directory or the s3://BUCKET/PREFIX that `arakoon backup` wrote.
     #[arg(long, value_name = "BACKUP", value_parser = location_parser())]
     from: Location,
+    #[command(flatten)]
+    private_key: KeyArgs,
     /// The moment to restore: a log index, or a time such as "10m ago" or 2031-05-17T16:02+02:00. A
     /// time without an offset is UTC. Defaults to the end of the backup; see `arakoon history`.
     #[arg(long, value_name = "TIME|INDEX")]
@@ -62,6 +64,7 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<ExitCode> {
     let options = options(args)?;
     let Restored { keys, moment, cluster_id, origin, has_users, is_importing } = restore::run(
         &args.from,
+        &args.private_key.read()?,
         &options,
         args.until,
         args.skip_failed_commands,

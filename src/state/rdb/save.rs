@@ -18,7 +18,7 @@ use super::opcodes::{AUX, DEADLINE_MS, END, LIBRARY, SELECT, SIZES};
 pub use super::stream::StreamTotals;
 use super::stream::{self, Form, NodeSize};
 use super::strings::{put_length, put_string};
-use super::{Id, Pending, hash, json, types};
+use super::{Id, Pending, VERSION_7_4, hash, json, types};
 
 /// The checksum of DUMP, with larger tables that make it several times as fast.
 static CRC: Crc<u64, Table<16>> = Crc::<u64, Table<16>>::new(&CRC_64_REDIS);
@@ -139,6 +139,8 @@ impl NodeCount {
 pub struct FileWriter<'a> {
     out: &'a mut dyn Write,
     target: Target,
+    /// Whether the output is the payload of DUMP for one key, instead of a file.
+    is_dump: bool,
     buffer: BytesMut,
     checksum: Digest<'static, u64, Table<16>>,
     written_bytes: u64,
@@ -160,10 +162,16 @@ impl<'a> FileWriter<'a> {
             put_string(&mut buffer, name.as_bytes());
             put_string(&mut buffer, value.as_bytes());
         }
+        FileWriter { target, is_dump: false, buffer, ..FileWriter::of_dump(out) }
+    }
+
+    /// Begins a payload for RESTORE. Exactly one key must follow, of which only the value is written.
+    pub fn of_dump(out: &'a mut dyn Write) -> FileWriter<'a> {
         FileWriter {
             out,
-            target,
-            buffer,
+            target: Target::Redis8,
+            is_dump: true,
+            buffer: BytesMut::new(),
             checksum: CRC.digest(),
             written_bytes: 0,
             first_field_ms: None,
@@ -317,7 +325,10 @@ impl<'a> FileWriter<'a> {
 
     /// Ends the file, flushes the output, and returns the file's size in bytes.
     pub fn finish(mut self) -> io::Result<u64> {
-        self.buffer.put_u8(END);
+        match self.is_dump {
+            true => self.buffer.put_u16_le(VERSION_7_4),
+            false => self.buffer.put_u8(END),
+        }
         self.write()?;
         let checksum = self.checksum.finalize().to_le_bytes();
         self.out.write_all(&checksum)?;
@@ -326,6 +337,9 @@ impl<'a> FileWriter<'a> {
     }
 
     fn key(&mut self, key: Key, kind: u8) {
+        if self.is_dump {
+            return self.buffer.put_u8(kind);
+        }
         if key.deadline_ms != 0 {
             self.buffer.put_u8(DEADLINE_MS);
             self.buffer.put_i64_le(signed(key.deadline_ms));

@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use super::{Location, Replay};
+use super::{Location, PrivateKeys, Replay};
 use crate::backup::BackupState;
 use crate::export::output::{Output, show_progress, start_progress};
 use crate::export::{self, Control, Options, Summary};
@@ -11,11 +11,12 @@ use crate::terminal::progress::Progress;
 /// Exports the moment that `replay` selects from the backup at `location` to `output`.
 pub fn export(
     location: &Location,
+    keys: &PrivateKeys,
     replay: Replay,
     options: Options,
     output: &mut Output,
 ) -> anyhow::Result<Summary> {
-    let mut backup = BackupState::open_backup(location, replay.until)?;
+    let mut backup = BackupState::open_backup(location, keys, replay.until)?;
     let state = BackupState::replay(&mut backup, replay, output.scratch())?;
     let (rows, control) = (state.replayed.store.freeze(), Control::default());
     let mut shown = Shown { output, control: &control, progress: start_progress() };

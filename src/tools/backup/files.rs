@@ -5,6 +5,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use super::encryption::Recipients;
 use super::error::{BackupError, at};
 use super::manifest::Tag;
 use super::storage::{Medium, NewFile, Storage};
@@ -13,6 +14,8 @@ use crate::planted::{Bug, plants};
 /// The snapshots and files of entries that an archiver is responsible for.
 pub(super) struct Files {
     pub storage: Arc<dyn Storage>,
+    /// The keys that new files are encrypted to.
+    pub recipients: Recipients,
     /// The files that existed before this archiver took over, and those that it has created. It
     /// removes no others, so it cannot harm a writer that has since taken over from it.
     known: BTreeSet<String>,
@@ -31,6 +34,7 @@ impl Files {
     pub fn new(storage: Arc<dyn Storage>) -> Files {
         Files {
             storage,
+            recipients: Recipients::default(),
             known: BTreeSet::new(),
             strays: BTreeMap::new(),
             tags: 0,
@@ -60,15 +64,17 @@ impl Files {
     }
 
     /// Like [`Files::new_tag`], but in a directory too, the name differs from that of any existing file.
+    /// An encrypted file does not take a lost file's name either, because its bytes differ.
     pub fn unused_tag(&mut self, name_with: impl Fn(&Tag) -> String) -> Tag {
         let mut tag = self.new_tag();
         let is_free = |storage: &dyn Storage, tag: &Tag| {
             let name = name_with(tag);
             *storage.medium() != Medium::Files
-                || storage.open(&name).is_err_and(|error| {
-                    error.kind() == io::ErrorKind::NotFound
-                        || tag.is_some() && !self.known.contains(&name)
-                })
+                || (self.recipients.is_empty() || !self.known.contains(&name))
+                    && storage.open(&name).is_err_and(|error| {
+                        error.kind() == io::ErrorKind::NotFound
+                            || tag.is_some() && !self.known.contains(&name)
+                    })
         };
         while !is_free(&*self.storage, &tag) {
             self.tags += 1;

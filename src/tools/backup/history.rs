@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::error::BackupError;
 use super::manifest::Chain;
 use super::moment::{Moment, Until};
-use super::reader::{Backup, read_ahead_ms};
+use super::reader::Backup;
 use super::replay::{Marks, snapshot_for, undecodable};
 use crate::command::logged_writes::{LoggedWrite, writes_of};
 use crate::command::{glob, table};
@@ -96,7 +96,7 @@ impl Backup {
         // The offset of the clock is in the snapshot, unless the chain has only one offset.
         let mut ahead_ms = match chain.corrections.is_empty() {
             true => chain.ahead_ms.unwrap_or(0),
-            false => read_ahead_ms(&self.open_snapshot(start)?, &self.path(&start.name()))?,
+            false => self.open_snapshot(start)?.ahead_ms(&self.path(&start.name()))?,
         };
         let (mut stamp_ms, mut flow) =
             (start.time_ms.saturating_add_signed(ahead_ms), ControlFlow::Continue(()));

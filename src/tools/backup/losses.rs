@@ -8,12 +8,12 @@ use std::collections::{BTreeSet, HashMap};
 use std::io;
 use std::ops::ControlFlow;
 
+use super::encryption::PrivateKeys;
 use super::error::{BackupError, at};
 use super::manifest::{Chain, IntactPart, Manifest, Segment, SnapshotFile};
 use super::reader::{Backup, length_of, read_file};
-use super::replay::Marks;
+use super::segment_reader::SegmentReader;
 use super::storage::Storage;
-use crate::node::backup::records::Records;
 use crate::paxos::Index;
 use crate::planted::{Bug, plants};
 
@@ -79,21 +79,20 @@ pub(super) fn read_intact_part(
     let mut part = None::<IntactPart>;
     let mut read = || {
         let Some(bytes) = length_of(storage, name)? else { return Ok(()) };
-        let mut records = Records::new(read_file(storage, name)?, bytes, first);
+        let (input, path) = (read_file(storage, name)?, storage.location().join(name));
+        let mut records =
+            SegmentReader::open(input, bytes, first, &PrivateKeys::default()).map_err(at(&path))?;
         loop {
-            let entry = match records.next_entry() {
-                Ok(Some(entry)) => entry,
+            let record = match records.next_record() {
+                Ok(Some(record)) => record,
                 Err(error) if error.kind() != io::ErrorKind::InvalidData => {
-                    return Err(at(&storage.location().join(name))(error));
+                    return Err(at(&path)(error));
                 }
                 Ok(None) | Err(_) => return Ok(()),
             };
-            part = Some(IntactPart {
-                last_index: entry.index.0,
-                bytes: records.offset,
-                checksum: records.checksum,
-                stamp_ms: Marks::of(&entry)?.stamp_ms.max(part.map_or(0, |it| it.stamp_ms)),
-            });
+            let (bytes, checksum) = records.progress();
+            let stamp_ms = record.marks()?.stamp_ms.max(part.map_or(0, |it| it.stamp_ms));
+            part = Some(IntactPart { last_index: record.index(), bytes, checksum, stamp_ms });
         }
     };
     match read() {
@@ -141,8 +140,8 @@ impl Audit<'_> {
             segment.lost = true;
         } else if segment.lost || is_last && segment.stamp_ms.is_none() {
             let mut stamp_ms = 0;
-            let read = self.reader.read_segment(segment, &mut |entry| {
-                stamp_ms = stamp_ms.max(Marks::of(&entry)?.stamp_ms);
+            let read = self.reader.read_segment(segment, &mut |record| {
+                stamp_ms = stamp_ms.max(record.marks()?.stamp_ms);
                 Ok(ControlFlow::Continue(()))
             });
             segment.lost = !self.passes(segment.name(), read.map(drop))?;
@@ -209,6 +208,7 @@ impl Manifest {
             cluster_id: self.cluster_id.clone(),
             cluster_identity: self.cluster_identity.clone(),
             writer: self.writer.clone(),
+            recipients: self.recipients.clone(),
             chains: self.chains.iter().flat_map(Chain::usable_parts).collect(),
         }
     }

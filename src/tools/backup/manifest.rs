@@ -3,6 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::encryption::Recipients;
 use super::moment::Moment;
 use super::replay::Marks;
 use crate::node::backup::protocol::{ballot_text, real_ms};
@@ -39,6 +40,9 @@ pub(super) struct Manifest {
     /// The writer that last took over the backup in an object store.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub writer: Option<String>,
+    /// The keys that all files are encrypted to.
+    #[serde(skip)]
+    pub recipients: Recipients,
     /// Oldest first. The entries between two chains are missing. A stored manifest has no chain only
     /// in an object store, until the first snapshot is complete.
     pub chains: Vec<Chain>,
@@ -302,6 +306,11 @@ impl Manifest {
         self.chains.iter().flat_map(Chain::files)
     }
 
+    /// Returns whether it lists a file whose content is known.
+    pub fn has_content(&self) -> bool {
+        self.files().any(|(_, bytes)| bytes > 0)
+    }
+
     /// Returns whether a manifest that was read keeps the invariants.
     pub fn is_consistent(&self) -> bool {
         (!self.chains.is_empty() || self.writer.is_some())
@@ -310,13 +319,15 @@ impl Manifest {
     }
 
     /// Returns the lowest version of the format that can hold this manifest in one file. Version 2
-    /// adds the writer and its tags, and version 3 lost files and segments that overlap.
+    /// adds the writer and its tags, version 3 lost files and segments that overlap, and version 4
+    /// encryption.
     pub fn version(&self) -> u32 {
         let overlaps = |chain: &Chain| {
             chain.segments.windows(2).any(|pair| pair[1].first_index <= pair[0].last_index)
         };
         let has_tags = || self.files().any(|(name, _)| name.contains('-'));
         match self.writer {
+            _ if !self.recipients.is_empty() => 4,
             _ if self.lost_files().next().is_some() || self.chains.iter().any(overlaps) => 3,
             Some(_) => 2,
             None if has_tags() => 3,

@@ -10,6 +10,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
+use super::encryption::Recipients;
 use super::error::{BackupError, at, damaged};
 use super::files::Files;
 use super::manifest::{
@@ -21,16 +22,20 @@ use super::storage::{MANIFEST, MANIFEST_BYTES_MAX, Revision, Storage};
 const MAGIC: &str = "arakoon-backup";
 /// The highest version of the format of all files in a backup. A backup has the lowest version that
 /// can describe it, so that earlier releases read it for as long as they can.
-const VERSION: u32 = 3;
+const VERSION: u32 = 4;
+/// The first version whose manifest is a [`Body`].
+const VERSION_WITH_LISTS: u32 = 3;
 /// How often a manifest is read while a running backup keeps replacing its lists.
 const READS_MAX: u32 = 5;
 
-/// The body of a manifest of version 3.
+/// The body of a manifest from version 3 on.
 #[derive(Serialize, Deserialize)]
 struct Body {
     cluster_id: String,
     cluster_identity: Option<String>,
     writer: Option<String>,
+    #[serde(default, skip_serializing_if = "Recipients::is_empty")]
+    recipients: Recipients,
     lists: Vec<ListFile>,
     /// The items after those of the lists.
     items: Vec<Item>,
@@ -134,12 +139,13 @@ impl Stored {
             }
             lists.push(List::write(files, items[listed(&lists)..settled].to_vec())?);
         }
-        let version = if lists.is_empty() { manifest.version() } else { VERSION };
+        let version = manifest.version().max(if lists.is_empty() { 1 } else { VERSION_WITH_LISTS });
         let body = match version {
-            VERSION => serde_json::to_string(&Body {
+            VERSION_WITH_LISTS.. => serde_json::to_string(&Body {
                 cluster_id: manifest.cluster_id.clone(),
                 cluster_identity: manifest.cluster_identity.clone(),
                 writer: manifest.writer.clone(),
+                recipients: manifest.recipients.clone(),
                 lists: lists.iter().map(|list| list.file.clone()).collect(),
                 items: items.split_off(listed(&lists)),
             }),
@@ -269,9 +275,12 @@ fn decode(
         return Err(damaged(path, "its checksum is wrong, so it was truncated or edited"));
     }
     let unfit = || damaged(path, "the files that it lists do not fit together");
-    let (manifest, lists) = if version == VERSION {
-        let Body { cluster_id, cluster_identity, writer, lists, items } =
+    let (manifest, lists) = if version >= VERSION_WITH_LISTS {
+        let Body { cluster_id, cluster_identity, writer, recipients, lists, items } =
             serde_json::from_str(body).map_err(|why| damaged(path, why))?;
+        if recipients.is_empty() != (version == VERSION_WITH_LISTS) {
+            return Err(damaged(path, "its version does not fit its content"));
+        }
         let lists = lists.into_iter().map(|file| {
             List::read(storage, file).map_err(|error| match &error {
                 BackupError::Io { path, error: cause } if error.is_loss(storage) => {
@@ -283,7 +292,7 @@ fn decode(
         let lists: Vec<List> = lists.collect::<Result<_, _>>()?;
         let listed = lists.iter().flat_map(|list| list.items.iter().cloned());
         let chains = chains_of(listed.chain(items)).ok_or_else(unfit)?;
-        (Manifest { cluster_id, cluster_identity, writer, chains }, lists)
+        (Manifest { cluster_id, cluster_identity, writer, recipients, chains }, lists)
     } else {
         let manifest: Manifest = serde_json::from_str(body).map_err(|why| damaged(path, why))?;
         if version != manifest.version() {

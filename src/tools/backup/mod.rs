@@ -5,19 +5,23 @@
 //! | Module | Job |
 //! |---|---|
 //! | `archiver` | Fetches snapshots and entries, commits them, and replaces lost ones. |
+//! | `encryption` | Encrypts and decrypts the files. |
 //! | `files`, `tail` | Name, write and remove the archiver's files. |
 //! | `history` | Lists the writes in the log. |
 //! | `losses` | Finds lost files, and the moments that remain. |
 //! | `manifest`, `manifest_file` | List the files and the moments that they cover, and store that. |
 //! | `periods` | Finds a time of day in a log whose clock was corrected. |
 //! | `reader` | Reads and verifies the files. |
+//! | `segment_reader`, `snapshot_file` | Hide from the other modules whether a file is encrypted. |
 //! | `replay` | Rebuilds the state at a moment. |
 //! | `salvage` | Rebuilds a lost manifest from the other files. |
 //!
 //! Those modules open no connection and read no clock, so the simulator runs them too. They reach
-//! the files through [`storage`]. [`mod@write`], [`restore`] and [`export`] drive them for the subcommands.
+//! the files through [`storage`]. [`mod@write`], [`restore`], [`restore_keys`] and [`export`] drive them
+//! for the subcommands.
 
 mod archiver;
+mod encryption;
 mod error;
 pub mod export;
 mod files;
@@ -30,7 +34,10 @@ mod periods;
 mod reader;
 mod replay;
 pub mod restore;
+pub mod restore_keys;
 mod salvage;
+mod segment_reader;
+mod snapshot_file;
 mod state;
 pub mod storage;
 mod tail;
@@ -41,6 +48,7 @@ use std::sync::Arc;
 use anyhow::bail;
 
 pub use self::archiver::{Archiver, ArchiverOptions, Call, Findings, Step};
+pub use self::encryption::{PrivateKeys, Recipients};
 pub use self::error::BackupError;
 pub use self::history::Filter;
 pub use self::manifest::Coverage;
@@ -65,6 +73,16 @@ pub fn open(storage: &Arc<dyn Storage>) -> anyhow::Result<Backup> {
     Ok(backup)
 }
 
+/// Like [`open`], for a tool that reads the data. It fails unless `keys` decrypt an encrypted backup.
+pub fn open_with(storage: &Arc<dyn Storage>, keys: &PrivateKeys) -> anyhow::Result<Backup> {
+    let mut backup = open(storage)?;
+    if backup.recipients().is_empty() && !keys.is_empty() {
+        print_line("WARNING: the backup is not encrypted, so --decrypt-with has no effect");
+    }
+    backup.decrypt_with(keys)?;
+    Ok(backup)
+}
+
 /// Tells the user if the time in `option` has no offset.
 pub fn explain_time(option: &str, time: Option<Until>) {
     if let Some(time @ Until::Time { assumes_utc: true, .. }) = time {
@@ -72,9 +90,10 @@ pub fn explain_time(option: &str, time: Option<Until>) {
     }
 }
 
-/// Opens a backup and reads all its files. It prints each damaged file, and then fails.
-pub fn verify(storage: &Arc<dyn Storage>) -> anyhow::Result<Backup> {
-    let (backup, errors) = find_damage(storage)?;
+/// Opens a backup and reads all its files. It prints each damaged file, and then fails. Without
+/// `keys`, it checks only the ciphertext of an encrypted backup.
+pub fn verify(storage: &Arc<dyn Storage>, keys: &PrivateKeys) -> anyhow::Result<Backup> {
+    let (backup, errors) = find_damage(storage, keys)?;
     errors.iter().for_each(|error| print_line(&error.to_string()));
     if !errors.is_empty() {
         let location = storage.location().display();
@@ -84,9 +103,12 @@ pub fn verify(storage: &Arc<dyn Storage>) -> anyhow::Result<Backup> {
 }
 
 /// Opens a backup and reads all its files. Returns an error for each one that is damaged.
-fn find_damage(storage: &Arc<dyn Storage>) -> anyhow::Result<(Backup, Vec<BackupError>)> {
+fn find_damage(
+    storage: &Arc<dyn Storage>,
+    keys: &PrivateKeys,
+) -> anyhow::Result<(Backup, Vec<BackupError>)> {
     loop {
-        let backup = open(storage)?;
+        let backup = if keys.is_empty() { open(storage)? } else { open_with(storage, keys)? };
         let bytes = backup.coverage().iter().map(|range| range.bytes).sum();
         let progress = Progress::start("verifying", Unit::Bytes, Some(bytes));
         let mut errors = backup.verify(&mut |bytes| progress.add(bytes));

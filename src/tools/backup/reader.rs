@@ -2,22 +2,22 @@
 //! is being extended. A file that retention removes meanwhile does not count as damaged.
 
 use std::collections::HashMap;
-use std::io::{self, BufReader, Read};
+use std::io::{self, BufRead, BufReader, Read};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use super::encryption::{self, PrivateKeys, Recipients};
 use super::error::{BackupError, at, damaged};
 use super::losses::Listing;
 use super::manifest::{Chain, Coverage, Manifest, Segment, SnapshotFile, describe, is_data_file};
 use super::manifest_file::{Found, Stored};
 use super::salvage;
+use super::segment_reader::{Record, SegmentReader};
+use super::snapshot_file::OpenSnapshot;
 use super::storage::{INCOMPLETE, Medium, Storage, StoredFile};
-use crate::keyspace::Meta;
-use crate::node::backup::protocol::hash_text;
-use crate::node::backup::records::Records;
 use crate::paxos::{Entry, Index};
-use crate::snapshot::{ReadAt, SnapshotError, SnapshotReader};
+use crate::snapshot::{ReadAt, SnapshotError};
 
 /// The size of the read buffer for entries.
 const BUFFER_BYTES: usize = 256 << 10;
@@ -27,7 +27,7 @@ const HELD_FILES_MAX: usize = 256;
 const NO_MANIFEST: &str = "it has no file `manifest`";
 
 /// Is called for each entry that is read, until it returns `Break`.
-type VisitEntry<'a> = &'a mut dyn FnMut(Entry) -> Result<ControlFlow<()>, BackupError>;
+type Visit<'a, T> = &'a mut dyn FnMut(T) -> Result<ControlFlow<()>, BackupError>;
 
 /// A backup as its manifest described it when it was opened.
 pub struct Backup {
@@ -41,6 +41,8 @@ pub struct Backup {
     rebuilt_because: Option<String>,
     /// The files that [`Backup::hold`] has opened, by name.
     held: HashMap<String, StoredFile>,
+    /// See [`Backup::decrypt_with`].
+    pub(super) keys: PrivateKeys,
 }
 
 impl Backup {
@@ -85,6 +87,7 @@ impl Backup {
             lost_files: manifest.lost_files().count(),
             rebuilt_because: None,
             held: HashMap::new(),
+            keys: PrivateKeys::default(),
         }
     }
 
@@ -94,6 +97,23 @@ impl Backup {
             (true, 0) => Err(no_backup(&*self.storage, "its first snapshot is unfinished")),
             (true, _) => Err(no_backup(&*self.storage, "each of its moments needs a lost file")),
         }
+    }
+
+    /// Returns the public keys that the backup is encrypted to.
+    pub fn recipients(&self) -> &Recipients {
+        &self.manifest.recipients
+    }
+
+    /// Makes the data readable. It fails if the backup is encrypted to none of `keys`.
+    pub fn decrypt_with(&mut self, keys: &PrivateKeys) -> Result<(), BackupError> {
+        if !self.recipients().is_empty() {
+            self.keys = keys.fitting(self.recipients(), self.location())?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn missing_key(&self) -> BackupError {
+        encryption::missing_key(self.recipients(), self.location())
     }
 
     /// Returns what is wrong with the stored manifest, if it had to be rebuilt. The backup may then
@@ -244,7 +264,9 @@ impl Backup {
     /// Opens a snapshot, and checks only its footer.
     pub(super) fn open_snapshot(&self, listed: &SnapshotFile) -> Result<OpenSnapshot, BackupError> {
         let name = listed.name();
-        open_snapshot(self.open_file(&name)?, &self.path(&name), listed.index, &listed.hash)
+        let path = self.path(&name);
+        open_snapshot(self.open_file(&name)?, &path, listed.index, &listed.hash)
+            .and_then(|snapshot| snapshot.decrypt(&self.keys).map_err(in_snapshot(&path)))
             .map_err(|error| self.unless_expired(&name, error))
     }
 
@@ -263,10 +285,14 @@ impl Backup {
         &self,
         chain: &Chain,
         mut after: u64,
-        visit: VisitEntry,
+        visit: Visit<Entry>,
     ) -> Result<(), BackupError> {
+        let mut visit = |record| match record {
+            Record::Readable(entry) => visit(entry),
+            Record::Encrypted(..) => Err(self.missing_key()),
+        };
         for segment in &chain.segments {
-            if self.read_after(segment, &mut after, visit)?.is_break() {
+            if self.read_after(segment, &mut after, &mut visit)?.is_break() {
                 break;
             }
         }
@@ -278,16 +304,16 @@ impl Backup {
         &self,
         listed: &Segment,
         reached: &mut u64,
-        visit: VisitEntry,
+        visit: Visit<Record>,
     ) -> Result<ControlFlow<()>, BackupError> {
         let mut segment = listed.clone();
         while segment.last_index > *reached {
-            let read = self.read_segment(&segment, &mut |entry| {
-                if entry.index.0 <= *reached {
+            let read = self.read_segment(&segment, &mut |record| {
+                if record.index() <= *reached {
                     return Ok(ControlFlow::Continue(()));
                 }
-                *reached = entry.index.0;
-                visit(entry)
+                *reached = record.index();
+                visit(record)
             });
             match read {
                 Err(BackupError::Expired(_)) => segment = self.successor(&segment)?,
@@ -300,25 +326,27 @@ impl Backup {
     pub(super) fn read_segment(
         &self,
         segment: &Segment,
-        visit: VisitEntry,
+        visit: Visit<Record>,
     ) -> Result<ControlFlow<()>, BackupError> {
         let path = self.path(&segment.name());
         let input = buffered(self.open_file(&segment.name())?);
-        let mut records = Records::new(input, segment.bytes, Index(segment.first_index));
         let explain = |error: io::Error| match error.kind() {
             io::ErrorKind::InvalidData => damaged(&path, error),
             // In an object store or a network file system, even an open file fails once it is removed.
             _ => self.unless_expired(&segment.name(), at(&path)(error)),
         };
-        let mut last = None;
-        while let Some(entry) = records.next_entry().map_err(explain)? {
-            last = Some(entry.index.0);
+        let records =
+            SegmentReader::open(input, segment.bytes, Index(segment.first_index), &self.keys);
+        let (mut records, mut last) = (records.map_err(explain)?, None);
+        while let Some(record) = records.next_record().map_err(explain)? {
+            last = Some(record.index());
+            let (offset, checksum) = records.progress();
             // Compare the file's checksum before the last entry is visited. A comparison after the
             // loop would be skipped if `visit` breaks at that entry.
-            if records.offset == segment.bytes && records.checksum != segment.checksum {
+            if offset == segment.bytes && checksum != segment.checksum {
                 return Err(damaged(&path, "its checksum differs from the manifest's"));
             }
-            if visit(entry)?.is_break() {
+            if visit(record)?.is_break() {
                 return Ok(ControlFlow::Break(()));
             }
         }
@@ -328,8 +356,6 @@ impl Backup {
         }
     }
 }
-
-pub(super) type OpenSnapshot = SnapshotReader<StoredFile>;
 
 /// Opens a snapshot file that was just saved, reads all of it, and checks that it has this index and hash.
 pub(super) fn verify_snapshot(
@@ -354,25 +380,19 @@ fn open_snapshot(
     index: u64,
     hash: &str,
 ) -> Result<OpenSnapshot, BackupError> {
-    let reader = SnapshotReader::open(file).map_err(in_snapshot(path))?;
-    if reader.footer().meta.index != index || hash_text(&reader.footer().hash) != hash {
+    let reader = OpenSnapshot::open(file).map_err(in_snapshot(path))?;
+    if reader.identify() != (index, hash.to_owned()) {
         return Err(damaged(path, "its index or hash differs from the expected one"));
     }
     Ok(reader)
 }
 
-/// Returns how far the replicated clock was ahead of the time of day in the snapshot at `path`.
-pub(super) fn read_ahead_ms(reader: &OpenSnapshot, path: &Path) -> Result<i64, BackupError> {
-    let first = reader.rows_from(Meta::ROW).and_then(|mut rows| rows.next().transpose());
-    Ok(match first.map_err(in_snapshot(path))? {
-        Some((row, value)) if row == Meta::ROW => Meta::ahead_ms_in(&value)?,
-        _ => 0,
-    })
-}
-
 /// Returns a function that adds `path` to an error of the snapshot format.
 pub(super) fn in_snapshot(path: &Path) -> impl Fn(SnapshotError) -> BackupError + '_ {
     move |error| match error {
+        SnapshotError::Io(error) if error.kind() == io::ErrorKind::InvalidData => {
+            damaged(path, error)
+        }
         SnapshotError::Io(error) => at(path)(error),
         SnapshotError::Damaged(reason) => damaged(path, reason),
         newer @ SnapshotError::Version(_) => damaged(path, newer),
@@ -399,7 +419,7 @@ pub(super) fn length_of(storage: &dyn Storage, name: &str) -> Result<Option<u64>
 pub(super) fn read_file(
     storage: &dyn Storage,
     name: &str,
-) -> Result<impl Read + use<>, BackupError> {
+) -> Result<impl BufRead + use<>, BackupError> {
     open(storage, name).map(buffered)
 }
 
@@ -415,9 +435,10 @@ pub(super) fn open(storage: &dyn Storage, name: &str) -> Result<StoredFile, Back
     })
 }
 
-struct FileReader {
-    file: StoredFile,
-    offset: u64,
+/// Reads a file from `offset` on.
+pub(super) struct FileReader {
+    pub file: StoredFile,
+    pub offset: u64,
 }
 
 impl Read for FileReader {

@@ -8,6 +8,7 @@ use super::error::BackupError;
 use super::manifest::Chain;
 use super::moment::{Moment, Until};
 use super::reader::{Backup, in_snapshot};
+use super::snapshot_file::OpenSnapshot;
 use crate::command::batch::{Batch, BatchError, Item};
 use crate::command::users::UserTable;
 use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, Identity, NewerVersion};
@@ -63,7 +64,7 @@ impl Replayed {
 }
 
 /// What a backup needs to know about an entry without applying it.
-#[derive(Default)]
+#[derive(Clone, Copy, Default)]
 pub(super) struct Marks {
     /// The entry's time on the replicated clock, or 0 if it has none.
     pub stamp_ms: u64,
@@ -226,6 +227,7 @@ impl Backup {
             }
             number -= 1;
         };
+        let OpenSnapshot::Readable(reader) = reader else { return Err(self.missing_key()) };
         let footer = reader.footer();
         let name = chain.snapshots[number].name();
         let path = self.path(&name);

@@ -7,18 +7,18 @@
 
 use std::collections::BTreeSet;
 use std::io;
+use std::path::Path;
 
+use super::encryption::{PrivateKeys, Recipients};
 use super::error::{BackupError, at};
 use super::manifest::{Chain, FileKind, Manifest, Segment, SnapshotFile, Tag, parse_name};
-use super::reader::{in_snapshot, length_of, open, read_ahead_ms, read_file};
-use super::replay::Marks;
+use super::reader::{in_snapshot, length_of, open, read_file};
+use super::segment_reader::SegmentReader;
+use super::snapshot_file::OpenSnapshot;
 use super::storage::Storage;
-use crate::keyspace::ClusterRecord;
-use crate::node::backup::protocol::{ballot_text, hash_text, real_ms};
-use crate::node::backup::records::Records;
-use crate::node::snapshot::position_of;
+use crate::node::backup::protocol::real_ms;
 use crate::paxos::Index;
-use crate::snapshot::{SnapshotError, SnapshotReader};
+use crate::snapshot::SnapshotError;
 use crate::terminal::progress::{Progress, Unit};
 
 /// A file's index, tag and name.
@@ -111,47 +111,61 @@ fn add_snapshot(
     (index, tag, name): File,
 ) -> Result<(), BackupError> {
     let (path, bytes) = (storage.location().join(name), listed_length(storage, name)?);
-    let opened = open(storage, name).and_then(|file| match SnapshotReader::open(file) {
+    let opened = open(storage, name).and_then(|file| match OpenSnapshot::open(file) {
         Err(newer @ SnapshotError::Version(_)) => {
             Err(BackupError::Refused(format!("{}: {newer}; use a newer release", path.display())))
         }
         reader => reader.and_then(|it| it.verify().map(|()| it)).map_err(in_snapshot(&path)),
     });
     let reader = match opened {
-        Ok(reader) if reader.footer().meta.index == index => reader,
+        Ok(reader) if reader.identify().0 == index => reader,
         Ok(_) | Err(BackupError::Damaged { .. }) => return Ok(()),
         Err(error) => return Err(error),
     };
-    let (footer, ahead_ms) = (reader.footer(), read_ahead_ms(&reader, &path)?);
-    let row = reader.rows_from(ClusterRecord::ROW).and_then(|mut rows| rows.next().transpose());
-    let row = row.map_err(in_snapshot(&path))?.filter(|(row, _)| *row == ClusterRecord::ROW);
-    if let Some(record) = row.and_then(|(_, value)| ClusterRecord::decode(&value)) {
-        let identity = record.identity.to_string();
-        if *manifest.cluster_identity.get_or_insert_with(|| identity.clone()) != identity {
-            return Err(BackupError::Refused(format!(
-                "{} belongs to another cluster than the files before it; move one cluster's files away",
-                path.display()
-            )));
-        }
+    let outline = reader.outline(&path)?;
+    if let Some(identity) = outline.cluster_identity
+        && *manifest.cluster_identity.get_or_insert_with(|| identity.clone()) != identity
+    {
+        return Err(BackupError::Refused(format!(
+            "{} belongs to another cluster than the files before it; move one cluster's files away",
+            path.display()
+        )));
     }
-    manifest.cluster_id.clone_from(&footer.meta.cluster_id);
+    adopt_recipients(manifest, outline.recipients, &path)?;
+    manifest.cluster_id = outline.cluster_id;
     if manifest.chains.last().is_none_or(|chain| chain.last_index < index) {
         manifest.chains.push(Chain {
             last_index: index,
-            last_ballot: ballot_text(position_of(&footer.meta).ballot),
-            stamp_ms: footer.meta.stamp_ms,
-            ahead_ms: Some(ahead_ms),
+            last_ballot: outline.ballot,
+            stamp_ms: outline.stamp_ms,
+            ahead_ms: Some(outline.ahead_ms),
             ..Chain::default()
         });
     }
     manifest.chains.last_mut().expect("was just added").snapshots.push(SnapshotFile {
         index,
-        time_ms: real_ms(footer.meta.stamp_ms, ahead_ms),
+        time_ms: real_ms(outline.stamp_ms, outline.ahead_ms),
         bytes,
-        hash: hash_text(&footer.hash),
+        hash: outline.hash,
         tag,
         lost: false,
     });
+    Ok(())
+}
+
+/// Fails if the file at `path` is encrypted otherwise than those that `manifest` has.
+fn adopt_recipients(
+    manifest: &mut Manifest,
+    found: Recipients,
+    path: &Path,
+) -> Result<(), BackupError> {
+    if manifest.recipients != found && manifest.has_content() {
+        return Err(BackupError::Refused(format!(
+            "{} is not encrypted to the same keys as the files before it; move one backup's files away",
+            path.display()
+        )));
+    }
+    manifest.recipients = found;
     Ok(())
 }
 
@@ -161,34 +175,41 @@ fn add_segment(
     manifest: &mut Manifest,
     (first, tag, name): File,
 ) -> Result<(), BackupError> {
+    let (path, bytes) = (storage.location().join(name), listed_length(storage, name)?);
+    let (input, keys) = (read_file(storage, name)?, PrivateKeys::default());
+    let mut records = SegmentReader::open(input, bytes, Index(first), &keys).map_err(at(&path))?;
+    let mut next = records.next_record();
+    if matches!(next, Ok(Some(_))) {
+        adopt_recipients(manifest, records.recipients(), &path)?;
+    }
     let chain = manifest.chains.last_mut().expect("a chain is being continued");
-    let bytes = listed_length(storage, name)?;
-    let mut records = Records::new(read_file(storage, name)?, bytes, Index(first));
     let (reached, mut failure) = (chain.last_index, Ok(()));
     loop {
-        match records.next_entry() {
-            Ok(Some(entry)) if entry.index.0 > chain.last_index => {
-                let marks = Marks::of(&entry)?;
+        match next {
+            Ok(Some(record)) if record.index() > chain.last_index => {
+                let marks = record.marks()?;
                 if let Some(identity) = marks.identity {
                     manifest.cluster_identity.get_or_insert(identity.to_string());
                 }
-                chain.add_entry(entry.position(), &marks);
+                chain.add_entry(record.position(), &marks);
             }
             Ok(Some(_)) => {}
             Err(error) if error.kind() != io::ErrorKind::InvalidData => {
-                failure = Err(at(&storage.location().join(name))(error));
+                failure = Err(at(&path)(error));
                 break;
             }
             Ok(None) | Err(_) => break,
         }
+        next = records.next_record();
     }
     if chain.last_index > reached {
         // This file may have absorbed the ones before it.
         while chain.segments.pop_if(|before| before.first_index >= first).is_some() {}
+        let (bytes, checksum) = records.progress();
         chain.segments.push(Segment {
             last_index: chain.last_index,
-            bytes: records.offset,
-            checksum: records.checksum,
+            bytes,
+            checksum,
             tag,
             ..Segment::beginning_at(Index(first))
         });

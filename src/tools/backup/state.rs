@@ -1,4 +1,5 @@
-//! The state at a moment of a backup, in a temporary store. `restore` and `export` read it.
+//! The state at a moment of a backup, in a temporary store. `restore`, `restore-keys` and `export`
+//! read it.
 
 use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt;
@@ -6,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 
-use crate::backup::{Backup, BackupError, Location, ReplayProgress, Replayed, Until};
+use crate::backup::{Backup, BackupError, Location, PrivateKeys, ReplayProgress, Replayed, Until};
 use crate::directory::open;
 use crate::terminal::progress::{Progress, Unit, print_line};
 
@@ -43,10 +44,14 @@ impl Drop for Scratch {
 }
 
 impl BackupState {
-    /// Opens the backup at `location`, and checks that it covers `until`.
-    pub fn open_backup(location: &Location, until: Option<Until>) -> anyhow::Result<Backup> {
+    /// Opens the backup at `location`, and checks that `keys` decrypt it and that it covers `until`.
+    pub fn open_backup(
+        location: &Location,
+        keys: &PrivateKeys,
+        until: Option<Until>,
+    ) -> anyhow::Result<Backup> {
         super::explain_time("--until", until);
-        let mut backup = super::open(&location.read()?)?;
+        let mut backup = super::open_with(&location.read()?, keys)?;
         backup.prepare_replay(until)?;
         Ok(backup)
     }
@@ -69,7 +74,7 @@ impl BackupState {
             }
             attempts += 1;
             print_line("A running backup has removed old files, so the replay starts again.");
-            *backup = super::open(&backup.storage)?;
+            *backup = super::open_with(&backup.storage, &backup.keys)?;
             backup.prepare_replay(replay.until)?;
         }
     }

@@ -4,7 +4,11 @@
 //! entries as a new segment, a *piece*. The new piece absorbs the ones before it unless they are
 //! larger, like the carry of a binary counter. A tail of N commits therefore has about log N pieces,
 //! and each entry is uploaded at most about log N times. A closed tail is one segment.
+//!
+//! Entries that are encrypted wait in memory until they are saved or fill an envelope, because each
+//! envelope has a header of several hundred bytes.
 
+use super::encryption::entries::{ENVELOPE_BYTES, encrypt};
 use super::error::{BackupError, at};
 use super::files::Files;
 use super::manifest::{Segment, segment_name};
@@ -17,6 +21,8 @@ pub(super) struct Tail {
     first: Index,
     bytes: u64,
     is_saved: bool,
+    /// The first index and the records of the entries that wait for their encryption.
+    waiting: Option<(Index, Vec<u8>)>,
 }
 
 enum Sink {
@@ -44,7 +50,7 @@ impl Tail {
             Medium::Objects { .. } => Sink::Buffer { records: Vec::new(), pieces: 1 },
         };
         segments.push(segment);
-        Ok(Tail { sink, first, bytes: 0, is_saved: false })
+        Ok(Tail { sink, first, bytes: 0, is_saved: false, waiting: None })
     }
 
     pub fn first(&self) -> Index {
@@ -67,15 +73,39 @@ impl Tail {
             segments.push(Segment::beginning_at(first));
             *pieces += 1;
         }
+        segments.last_mut().expect("a tail has a segment").last_index = last.0;
+        self.is_saved = false;
+        if files.recipients.is_empty() {
+            return self.write(files, segments, bytes);
+        }
+        let (_, waiting) = self.waiting.get_or_insert((first, Vec::new()));
+        waiting.extend_from_slice(bytes);
+        if waiting.len() < ENVELOPE_BYTES { Ok(()) } else { self.write_waiting(files, segments) }
+    }
+
+    fn write_waiting(
+        &mut self,
+        files: &Files,
+        segments: &mut [Segment],
+    ) -> Result<(), BackupError> {
+        let Some((first, records)) = self.waiting.take() else { return Ok(()) };
+        self.write(files, segments, &encrypt(&files.recipients, first, &records)?)
+    }
+
+    fn write(
+        &mut self,
+        files: &Files,
+        segments: &mut [Segment],
+        bytes: &[u8],
+    ) -> Result<(), BackupError> {
         let segment = segments.last_mut().expect("a tail has a segment");
         match &mut self.sink {
             Sink::File(file) => file.append(bytes).map_err(at(&files.path(&segment.name())))?,
             Sink::Buffer { records, .. } => records.extend_from_slice(bytes),
         }
-        segment.last_index = last.0;
         segment.bytes += bytes.len() as u64;
         segment.checksum = crc32c::crc32c_append(segment.checksum, bytes);
-        (self.bytes, self.is_saved) = (self.bytes + bytes.len() as u64, false);
+        self.bytes += bytes.len() as u64;
         Ok(())
     }
 
@@ -86,6 +116,7 @@ impl Tail {
         segments: &mut Vec<Segment>,
         is_final: bool,
     ) -> Result<(), BackupError> {
+        self.write_waiting(files, segments)?;
         match &mut self.sink {
             Sink::File(file) if !self.is_saved => {
                 file.save().map_err(at(files.storage.location()))?

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use anyhow::{anyhow, bail, ensure};
-use resp::Reply;
+use bytes::{Bytes, BytesMut};
+use resp::{Reply, encode_request};
 
 use super::Nodes;
 use super::nodes::CONNECT_TIMEOUT;
@@ -113,17 +114,53 @@ impl Master {
     /// Like [`Master::call`], but runs the command in `database`.
     pub fn call_in(&mut self, database: u32, arguments: &[&[u8]]) -> anyhow::Result<Reply> {
         loop {
-            if self.database != database {
-                if let Reply::Error(text) = self.repeat(&["SELECT", &database.to_string()])? {
-                    return Err(self.explain(&text));
-                }
-                self.database = database;
-            }
+            self.select(database)?;
             if let Some(reply) = self.attempt(|client| client.call(arguments))? {
                 self.note_progress();
                 return Ok(reply);
             }
         }
+    }
+
+    /// Sends a pipeline once, in `database`, and returns the final reply of each command. A command
+    /// without one has failed for a temporary reason, and may have taken effect.
+    pub fn attempt_all(
+        &mut self,
+        database: u32,
+        commands: &[Vec<Bytes>],
+    ) -> anyhow::Result<Vec<Option<Reply>>> {
+        self.select(database)?;
+        let (mut requests, mut replies) = (BytesMut::new(), vec![None; commands.len()]);
+        commands.iter().for_each(|command| encode_request(command, &mut requests));
+        let attempted = self.attempt(|client| {
+            client.send_encoded(&requests)?;
+            let mut temporary = None;
+            for reply in &mut replies {
+                match client.receive()? {
+                    Reply::Error(text)
+                        if has_code(&text, &REDIRECTS) || has_code(&text, &TEMPORARY) =>
+                    {
+                        temporary.get_or_insert(Reply::Error(text));
+                    }
+                    last => *reply = Some(last),
+                }
+            }
+            Ok(temporary.unwrap_or(Reply::OK))
+        })?;
+        if attempted.is_some() {
+            self.note_progress();
+        }
+        Ok(replies)
+    }
+
+    fn select(&mut self, database: u32) -> anyhow::Result<()> {
+        if self.database != database {
+            if let Reply::Error(text) = self.repeat(&["SELECT", &database.to_string()])? {
+                return Err(self.explain(&text));
+            }
+            self.database = database;
+        }
+        Ok(())
     }
 
     /// Like [`Master::call`], but does not call [`Master::note_progress`]. It is for a command that

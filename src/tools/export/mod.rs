@@ -16,6 +16,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bytes::Bytes;
 
+pub use self::values::FoundKey;
 use crate::keyspace::{
     ClusterRecord, Header, IndexState, KeyRange, Meta, ReadError, Rules, Type, View,
 };
@@ -145,7 +146,7 @@ pub fn write(
                 return Ok(());
             }
             control.keys_done.fetch_add(1, Ordering::Relaxed);
-            values::write(&mut file, view, name, header, content)
+            FoundKey { view, name, header, content, delay_ms: 0 }.write(&mut file)
         })?;
     }
     Ok(Summary {

@@ -1,29 +1,129 @@
 //! Writes one key with its value.
 
+use std::io::{self, Write};
+
 use bytes::Bytes;
 
-use super::{ExportError, Visits, streams};
+use super::{ExportError, Target, Visits, streams};
 use crate::keyspace::{Elements, Header, ReadError, Type, View};
 use crate::rdb::save::{FileWriter, Key};
 use crate::store::StoreError;
 
-pub(super) fn write(
-    file: &mut FileWriter,
-    view: &View,
-    name: &[u8],
-    header: &Header,
-    content: &Bytes,
-) -> Result<(), ExportError> {
-    let key = Key { name, deadline_ms: real_deadline_ms(view, header.deadline_ms) };
-    let write_collection = match header.kind {
-        Type::String => return Ok(file.string(key, &view.value_in(header, content.clone())?)?),
-        Type::Json => return Ok(file.json(key, content)?),
-        Type::List | Type::Set => list_or_set,
-        Type::SortedSet => sorted_set,
-        Type::Hash => hash,
-        Type::Stream => streams::write,
-    };
-    write_collection(file, key, &open(view, name)?)
+/// A key that a scan of `view` has found.
+#[derive(Clone, Copy)]
+pub struct FoundKey<'v, 'a> {
+    /// The database.
+    pub view: &'v View<'a>,
+    /// The key's name.
+    pub name: &'v [u8],
+    /// Its type and expiry time.
+    pub header: &'v Header,
+    /// The rest of its row.
+    pub content: &'v Bytes,
+    /// It is added to the expiry times of the key and of its fields.
+    pub delay_ms: u64,
+}
+
+impl FoundKey<'_, '_> {
+    /// Returns the key's expiry time in real time, or 0 for none.
+    pub fn deadline_ms(&self) -> u64 {
+        self.real_ms(self.header.deadline_ms)
+    }
+
+    /// Returns whether the key, or else each field of a hash, has expired at this real time.
+    pub fn has_expired(&self, now_ms: u64) -> Result<bool, ExportError> {
+        let is_over = |deadline_ms: u64| (1..=now_ms).contains(&self.real_ms(deadline_ms));
+        if is_over(self.header.deadline_ms) || self.header.kind != Type::Hash {
+            return Ok(is_over(self.header.deadline_ms));
+        }
+        let fields = open(self.view, self.name)?;
+        let mut are_over = fields.next_deadline_ms()?.is_some_and(is_over);
+        if are_over {
+            fields.page(0, u64::MAX, &mut |field| {
+                are_over &= is_over(fields.deadline_ms(&field.name)?);
+                Ok(are_over)
+            })?;
+        }
+        Ok(are_over)
+    }
+
+    /// Returns the value as a payload for RESTORE, unless that would exceed `bytes_max`.
+    pub fn dump(&self, bytes_max: usize) -> Result<Option<Bytes>, ExportError> {
+        let mut out = Bounded { bytes: Vec::new(), bytes_max };
+        match self.write_alone(FileWriter::of_dump(&mut out), self.name) {
+            Ok(()) => Ok(Some(out.bytes.into())),
+            Err(ExportError::Write(_)) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Writes an RDB file that has only this value, under `name` and without an expiry time.
+    pub fn write_as(&self, name: &[u8], out: &mut dyn Write) -> Result<(), ExportError> {
+        self.write_alone(FileWriter::new(out, Target::Redis8, 0), name)
+    }
+
+    fn write_alone(&self, mut file: FileWriter, name: &[u8]) -> Result<(), ExportError> {
+        self.write_value(&mut file, Key { name, deadline_ms: 0 })?;
+        Ok(file.finish().map(drop)?)
+    }
+
+    pub(super) fn write(&self, file: &mut FileWriter) -> Result<(), ExportError> {
+        self.write_value(file, Key { name: self.name, deadline_ms: self.deadline_ms() })
+    }
+
+    fn write_value(&self, file: &mut FileWriter, key: Key) -> Result<(), ExportError> {
+        let FoundKey { view, name, header, content, .. } = *self;
+        match header.kind {
+            Type::String => Ok(file.string(key, &view.value_in(header, content.clone())?)?),
+            Type::Json => Ok(file.json(key, content)?),
+            Type::List | Type::Set => list_or_set(file, key, &open(view, name)?),
+            Type::SortedSet => sorted_set(file, key, &open(view, name)?),
+            Type::Hash => self.hash(file, key, &open(view, name)?),
+            Type::Stream => streams::write(file, key, &open(view, name)?),
+        }
+    }
+
+    fn hash(&self, file: &mut FileWriter, key: Key, fields: &Elements) -> Result<(), ExportError> {
+        file.hash(key, fields.count(), fields.next_deadline_ms()?.map(|it| self.real_ms(it)));
+        // Use `page`, because `scan` would first load names of expired fields.
+        Visits::exactly(fields.count(), |visits| {
+            fields.page(0, u64::MAX, &mut |field| {
+                let deadline_ms = self.real_ms(fields.deadline_ms(&field.name)?);
+                Ok(visits.record(file.field(&field.name, &field.value, deadline_ms)))
+            })
+        })
+    }
+
+    /// Converts an expiry time on the replicated clock to real time. In both, 0 means none.
+    fn real_ms(&self, deadline_ms: u64) -> u64 {
+        if deadline_ms == 0 {
+            return 0;
+        }
+        self.view
+            .clock()
+            .real_ms(deadline_ms)
+            .saturating_add(self.delay_ms)
+            .clamp(1, i64::MAX as u64)
+    }
+}
+
+/// A buffer whose writes fail once it would exceed its size.
+struct Bounded {
+    bytes: Vec<u8>,
+    bytes_max: usize,
+}
+
+impl Write for Bounded {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.bytes.len() + bytes.len() > self.bytes_max {
+            return Err(io::ErrorKind::FileTooLarge.into());
+        }
+        self.bytes.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// Opens the collection at a key that a scan has found.
@@ -52,21 +152,4 @@ fn sorted_set(file: &mut FileWriter, key: Key, members: &Elements) -> Result<(),
             &mut |name, score| Ok(visits.record(file.scored(&name, score))),
         )
     })
-}
-
-fn hash(file: &mut FileWriter, key: Key, fields: &Elements) -> Result<(), ExportError> {
-    let real_ms = |deadline_ms| real_deadline_ms(fields.view(), deadline_ms);
-    file.hash(key, fields.count(), fields.next_deadline_ms()?.map(real_ms));
-    // Use `page`, because `scan` would first load names of expired fields.
-    Visits::exactly(fields.count(), |visits| {
-        fields.page(0, u64::MAX, &mut |field| {
-            let deadline_ms = real_ms(fields.deadline_ms(&field.name)?);
-            Ok(visits.record(file.field(&field.name, &field.value, deadline_ms)))
-        })
-    })
-}
-
-/// Converts an expiry time on the replicated clock to real time. In both, 0 means none.
-fn real_deadline_ms(view: &View, deadline_ms: u64) -> u64 {
-    if deadline_ms == 0 { 0 } else { view.clock().real_ms(deadline_ms).max(1) }
 }

@@ -15,7 +15,7 @@ pub mod live;
 pub mod queue;
 mod rights;
 mod sandbox;
-mod scratch;
+pub(crate) mod scratch;
 mod sender;
 mod translate;
 mod undetermined;

@@ -1,4 +1,4 @@
-//! A private directory for the temporary files of an import.
+//! A private directory for the temporary files of an import, or of a restore of keys.
 
 use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt;
@@ -16,7 +16,7 @@ static DIRECTORIES: Mutex<Option<Vec<PathBuf>>> = Mutex::new(None);
 
 /// A new directory that only this user can read. Dropping it removes its files, and so does Ctrl-C or
 /// SIGTERM, which then ends the process.
-pub(super) struct Scratch(PathBuf);
+pub(crate) struct Scratch(PathBuf);
 
 impl Scratch {
     pub fn create_in(parent: &Path) -> anyhow::Result<Scratch> {

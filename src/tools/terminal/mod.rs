@@ -5,7 +5,7 @@ pub mod progress;
 pub mod stop_signals;
 pub mod table;
 
-use std::io::Write;
+use std::io::{IsTerminal, Write};
 
 use anyhow::Context;
 
@@ -16,6 +16,19 @@ pub fn print(text: &str) -> anyhow::Result<()> {
         Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => Ok(()),
         written => written.context("cannot write the output"),
     }
+}
+
+/// Asks a question on stderr, and returns whether the answer is yes. Without an answer it fails, and
+/// says that --yes would do `action`.
+pub fn confirm(question: &str, action: &str) -> anyhow::Result<bool> {
+    eprint!("{question} [y/N] ");
+    let mut answer = String::new();
+    let read = std::io::stdin().read_line(&mut answer).context("cannot read the answer")?;
+    if !std::io::stdin().is_terminal() || read == 0 {
+        eprintln!();
+    }
+    anyhow::ensure!(read > 0, "there is nobody to ask; pass --yes to {action}");
+    Ok(["y", "yes"].contains(&answer.trim().to_lowercase().as_str()))
 }
 
 /// Returns `text` as one word of a command that the user pastes into a shell.

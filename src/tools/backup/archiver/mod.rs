@@ -19,9 +19,9 @@ use super::error::{BackupError, at};
 use super::files::Files;
 use super::manifest::{Chain, Coverage, Manifest, SnapshotFile, Tag, snapshot_name};
 use super::manifest_file::Stored;
-use super::reader::{read_ahead_ms, verify_snapshot};
+use super::reader::verify_snapshot;
 use super::replay::Marks;
-use super::storage::NewFile;
+use super::snapshot_file::NewSnapshot;
 use super::tail::Tail;
 use crate::node::backup::protocol::{
     self, CLOCK_TOLERANCE_MS, NO_SNAPSHOT, Offer, Request, SourceStatus, hash_text, real_ms,
@@ -119,7 +119,7 @@ struct Fetching {
 struct Transfer {
     offer: Offer,
     tag: Tag,
-    file: Box<dyn NewFile>,
+    file: NewSnapshot,
     offset_bytes: u64,
 }
 
@@ -401,14 +401,17 @@ impl Archiver {
             false => self.files.new_tag(),
         };
         let name = snapshot_name(offer.index.0, &tag);
-        let mut file = self.files.create(&name, offer.file_bytes)?;
-        let mut offset_bytes = 0;
+        // No node has a file of the empty state.
+        let mut fetched = Vec::new();
         if offer.index == Index(0) {
-            let (bytes, hash) = empty_snapshot(&self.manifest.cluster_id);
-            file.append(&bytes).map_err(at(&self.files.path(&name)))?;
-            offset_bytes = bytes.len() as u64;
-            (offer.file_bytes, offer.hash) = (offset_bytes, hash);
+            (fetched, offer.hash) = empty_snapshot(&self.manifest.cluster_id);
+            offer.file_bytes = fetched.len() as u64;
         }
+        let mut file = NewSnapshot::create(&mut self.files, &name, offer.file_bytes)?;
+        if !fetched.is_empty() {
+            file.append(&fetched).map_err(at(&self.files.path(&name)))?;
+        }
+        let offset_bytes = fetched.len() as u64;
         if self.fetching.has_gap || self.manifest.chains.is_empty() {
             self.close_tail()?;
             self.manifest.chains.push(Chain {
@@ -478,21 +481,23 @@ impl Archiver {
         let is_ready = |it: &mut Transfer| {
             it.offset_bytes == it.offer.file_bytes && it.offer.index.0 <= reached
         };
-        let Some(Transfer { offer, tag, mut file, .. }) = self.fetching.transfer.take_if(is_ready)
+        let Some(Transfer { offer, tag, file, .. }) = self.fetching.transfer.take_if(is_ready)
         else {
             return Ok(None);
         };
         let name = snapshot_name(offer.index.0, &tag);
         let path = self.files.path(&name);
-        file.save().map_err(at(&path))?;
-        let reader = match verify_snapshot(&*self.files.storage, &name, offer.index.0, &offer.hash)
-        {
+        let saved = file.save(&offer, &path).and_then(|(bytes, hash)| {
+            let reader = verify_snapshot(&*self.files.storage, &name, offer.index.0, &hash)?;
+            Ok((reader, bytes, hash))
+        });
+        let (reader, bytes, hash) = match saved {
             Err(BackupError::Damaged { reason, .. }) => {
                 return Err(self.reject_snapshot(offer.index, &reason));
             }
-            reader => reader?,
+            saved => saved?,
         };
-        let ahead_ms = read_ahead_ms(&reader, &path)?;
+        let ahead_ms = reader.ahead_ms(&path)?;
         // Begin a new file of entries, so that `keep_ms` can later remove the current one whole.
         self.close_tail()?;
         let chain = self.manifest.chains.last_mut().expect("a transfer belongs to a chain");
@@ -507,8 +512,8 @@ impl Archiver {
         let mut snapshot = SnapshotFile {
             index: offer.index.0,
             time_ms: real_ms(offer.stamp_ms, ahead_ms),
-            bytes: offer.file_bytes,
-            hash: offer.hash,
+            bytes,
+            hash,
             tag,
             lost: false,
         };

@@ -8,6 +8,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use super::{Archiver, ArchiverOptions, Fetching, strays};
+use crate::backup::encryption::{Recipients, is_encrypted};
 use crate::backup::error::{BackupError, at};
 use crate::backup::files::Files;
 use crate::backup::losses::{Audit, Listing, readable_length};
@@ -97,6 +98,12 @@ impl Archiver {
         }
     }
 
+    /// Makes a closed archiver encrypt its files. It then refuses a backup with other recipients.
+    pub fn encrypting_to(mut self, recipients: Recipients) -> Archiver {
+        self.files.recipients = recipients;
+        self
+    }
+
     /// Begins a backup in `storage`, or continues the one that it holds.
     pub fn open(
         storage: Arc<dyn Storage>,
@@ -148,6 +155,8 @@ impl Archiver {
         } else if !is_intact {
             stored.manifest = self.committed.manifest.clone();
         }
+        self.check_recipients(&stored.manifest, &names)?;
+        stored.manifest.recipients.clone_from(&self.files.recipients);
         let has_backup = is_intact || !stored.manifest.chains.is_empty();
         let before = stored.manifest.clone();
         let reader = Backup::with_manifest(storage.clone(), &Manifest::default());
@@ -187,6 +196,24 @@ impl Archiver {
         (self.is_stored, self.has_news) = (is_stored, !is_stored);
         self.remove_unlisted(usize::MAX)?;
         Ok(Findings { rebuilt_because: rebuilt_because.filter(|_| has_backup || salvages), lost })
+    }
+
+    /// Fails if this archiver would mix keys in a backup, or add plaintext to one that is encrypted.
+    /// `names` are the files in the storage, which an interrupted first run has left without a manifest.
+    fn check_recipients(&self, stored: &Manifest, names: &[String]) -> Result<(), BackupError> {
+        let (own, storage) = (&self.files.recipients, &*self.files.storage);
+        if stored.has_content() || own.is_empty() {
+            own.check_continue(&stored.recipients, storage.location())?;
+        }
+        let is_unknown = own.is_empty() && !stored.has_content();
+        match is_unknown && names.iter().any(|name| is_encrypted(storage, name)) {
+            false => Ok(()),
+            true => Err(BackupError::Refused(format!(
+                "{} holds files of an encrypted backup, but no public key was given; pass yours with \
+                 --encrypt-to. Nothing was changed",
+                storage.location().display()
+            ))),
+        }
     }
 
     /// Makes the next [`Archiver::reopen`] treat these files as lost.

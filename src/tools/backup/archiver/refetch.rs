@@ -1,7 +1,8 @@
 //! Fetches lost segments again, as far back as a node's log reaches. The manifest's checksum proves
-//! that the new file equals the lost one.
+//! that the new file equals the lost one, unless the backup is encrypted.
 
 use super::{Archiver, Call, ask, malformed};
+use crate::backup::encryption::entries::encrypt;
 use crate::backup::error::BackupError;
 use crate::backup::manifest::{Segment, segment_name};
 use crate::backup::replay::Marks;
@@ -67,12 +68,17 @@ impl Archiver {
             return Ok(fetched_bytes);
         }
         refetch.failures = 0;
-        let (first, content) =
-            (segment.first_index, (records.len() as u64, crc32c::crc32c(&records)));
-        let fills_hole =
-            segment.bytes == 0 && last.0 == segment.last_index && is_plain(&records, Index(first));
-        if fills_hole || segment.bytes > 0 && content == (segment.bytes, segment.checksum) {
-            (segment.bytes, segment.checksum) = content;
+        let (first, recipients) = (segment.first_index, &self.files.recipients);
+        let content = |bytes: &[u8]| (bytes.len() as u64, crc32c::crc32c(bytes));
+        let fits = match segment.bytes {
+            0 => is_plain(&records, Index(first)),
+            bytes => !recipients.is_empty() || content(&records) == (bytes, segment.checksum),
+        };
+        if fits && last.0 == segment.last_index {
+            if !recipients.is_empty() {
+                records = encrypt(recipients, Index(first), &records)?;
+            }
+            (segment.bytes, segment.checksum) = content(&records);
             segment.tag = self.files.unused_tag(|tag| segment_name(first, tag));
             (segment.lost, segment.intact) = (false, None);
             self.damaged_files.remove(&segment.name());

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use anyhow::{Context, bail};
 
 pub use self::node::{Destination, begin, finish, reached, write};
-use super::{BackupState, Location, Moment, Replay, Until};
+use super::{BackupState, Location, Moment, PrivateKeys, Replay, Until};
 use crate::directory::ServerOptions;
 use crate::directory::{data_directory, expect_users, open};
 use crate::disk::{Disk, RealDisk};
@@ -47,6 +47,7 @@ pub struct Restored {
 /// Restores the backup at `from` into the empty directory of the node that `options` selects.
 pub fn run(
     from: &Location,
+    keys: &PrivateKeys,
     options: &ServerOptions,
     until: Option<Until>,
     skips_failed_commands: bool,
@@ -58,7 +59,7 @@ pub fn run(
             options.node().name
         );
     }
-    let mut backup = BackupState::open_backup(from, until)?;
+    let mut backup = BackupState::open_backup(from, keys, until)?;
     let (disk, directory): (Arc<dyn Disk>, _) = (Arc::new(RealDisk), &options.node().dir);
     data_directory::create(&*disk, directory)?;
     check_empty(directory)?;

@@ -61,7 +61,7 @@ pub trait Storage: Send + Sync {
     fn list(&self) -> io::Result<Vec<(String, Option<u64>)>>;
     /// Opens a file for reading.
     fn open(&self, name: &str) -> io::Result<StoredFile>;
-    /// Begins a file that the manifest does not list. An object must get exactly `bytes` bytes.
+    /// Begins a file that the manifest does not list. An object must get at most `bytes` bytes.
     fn create(&self, name: &str, bytes: u64) -> io::Result<Box<dyn NewFile>>;
     /// Removes a file. An error of the kind [`io::ErrorKind::PermissionDenied`] concerns only that file.
     fn remove(&self, name: &str) -> io::Result<()>;

@@ -14,8 +14,8 @@ use anyhow::bail;
 
 use self::snapshot_retries::{SnapshotRetries, describe_failures};
 use self::upkeep::Upkeep;
-use super::Backup;
 use super::storage::{Medium, Storage, WriteLock};
+use super::{Backup, PrivateKeys, Recipients};
 use crate::backup::{Archiver, ArchiverOptions, BackupError, Location, Step, format_time};
 use crate::client::{ClientError, Connector, Nodes};
 use crate::node::backup::SourceStatus;
@@ -78,6 +78,7 @@ pub fn run(
     connector: Connector,
     addresses: Vec<String>,
     location: &Location,
+    recipients: Recipients,
     options: Options,
 ) -> anyhow::Result<Written> {
     let Options { follows, keep, snapshot_every, on_started, .. } = options;
@@ -97,7 +98,7 @@ pub fn run(
         },
     };
     let mut run = Run {
-        archiver: Archiver::closed(storage.clone(), archiver_options),
+        archiver: Archiver::closed(storage.clone(), archiver_options).encrypting_to(recipients),
         target_id: requests::target_id(&*storage),
         medium,
         lock,
@@ -212,7 +213,7 @@ impl Run {
             self.attempt(|archiver| archiver.finish_removal(wall_ms()))?;
             self.warn_of_refusal();
             self.progress = None;
-            let (backup, mut errors) = super::find_damage(storage)?;
+            let (backup, mut errors) = super::find_damage(storage, &PrivateKeys::default())?;
             // The connection may have ended while the files were verified.
             self.nodes.disconnect();
             self.archiver.distrust(errors.iter().filter_map(BackupError::file_name));

@@ -75,7 +75,17 @@ fn the_writes_of_the_released_format_are_listed() {
 
 #[test]
 fn every_flipped_byte_and_every_truncation_is_detected() {
-    let (_cluster, directory) = unpack("backup-1");
+    damage_bytes("backup-1", 1);
+}
+
+#[test]
+fn damage_is_detected_without_the_private_key() {
+    damage_bytes("backup-4", 7);
+}
+
+/// Flips every `step`th byte of each file in turn, and truncates the file there.
+fn damage_bytes(fixture: &str, step: usize) {
+    let (_cluster, directory) = unpack(fixture);
     let is_intact = || {
         Backup::open(Directory::at(Arc::new(RealDisk), &directory))
             .is_ok_and(|it| it.verify(&mut |_| ()).is_empty())
@@ -88,7 +98,7 @@ fn every_flipped_byte_and_every_truncation_is_detected() {
     for path in all.concat() {
         let original = std::fs::read(&path).expect("read");
         // The manifest does not need its final newline.
-        for offset in 0..original.len() - usize::from(path.ends_with("manifest")) {
+        for offset in (0..original.len() - usize::from(path.ends_with("manifest"))).step_by(step) {
             let mut flipped = original.clone();
             flipped[offset] ^= 0x10;
             for damaged in [&flipped[..], &original[..offset]] {
@@ -134,9 +144,9 @@ fn a_failed_restore_leaves_no_node_that_starts() {
 fn a_directory_with_other_files_or_a_newer_format_is_refused() {
     let (mut cluster, directory) = unpack("backup-1");
     let manifest = std::fs::read_to_string(directory.join("manifest")).expect("read");
-    std::fs::write(directory.join("manifest"), manifest.replacen(" 1 ", " 4 ", 1)).expect("write");
-    arakoon(&cluster, RESTORE).fails_with(&["format version 4", "newer release"]);
-    arakoon(&cluster, BACK_UP).fails_with(&["format version 4"]);
+    std::fs::write(directory.join("manifest"), manifest.replacen(" 1 ", " 5 ", 1)).expect("write");
+    arakoon(&cluster, RESTORE).fails_with(&["format version 5", "newer release"]);
+    arakoon(&cluster, BACK_UP).fails_with(&["format version 5"]);
     std::fs::create_dir(directory.with_file_name("other")).expect("create the directory");
     std::fs::write(directory.with_file_name("other/manifest"), "cargo").expect("write");
     arakoon(&cluster, "backup --config cluster.toml --to other").fails_with(&["holds other files"]);

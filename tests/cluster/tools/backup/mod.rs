@@ -3,6 +3,7 @@
 mod bucket;
 mod clock;
 mod documents;
+mod encrypted;
 mod files;
 mod history;
 mod limits;
@@ -10,6 +11,7 @@ mod losses;
 mod procedure;
 mod released;
 mod remains;
+mod restore_keys;
 mod scripted;
 mod unavailable;
 

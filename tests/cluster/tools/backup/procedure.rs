@@ -13,7 +13,8 @@ use super::{Follower, arakoon, ask, last_index, lose_all};
 
 const PAGE: &str = concat!(
     include_str!("../../../../docs/operate/backup.md"),
-    include_str!("../../../../docs/operate/restore.md")
+    include_str!("../../../../docs/operate/restore.md"),
+    include_str!("../../../../docs/operate/restore-keys.md")
 );
 /// The time in the page's example.
 const EXAMPLE_TIME: &str = "2031-05-17T14:02Z";

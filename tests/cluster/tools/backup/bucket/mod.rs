@@ -18,6 +18,7 @@ use test_support::{Cluster, TLS_REQUIRED, eventually};
 use self::gateway::Fate;
 use self::minio::{KEY_ID, Minio, SECRET};
 use super::super::Outcome;
+use super::encrypted::{KEYS, write_keys};
 use super::procedure::documented;
 use super::{Follower, ask, command, lose_all, released};
 
@@ -65,6 +66,32 @@ impl Tools<'_> {
 /// Starts one node and a store.
 fn node_and_store() -> Option<(Cluster, Minio)> {
     Some((Cluster::single_node(), Minio::started()?))
+}
+
+#[test]
+fn a_key_returns_from_an_encrypted_backup_that_used_no_local_file() {
+    let Some((cluster, minio)) = node_and_store() else { return };
+    let (tools, encrypt) = (Tools(&cluster, &minio.address), format!("--encrypt-to {}", KEYS[0].0));
+    write_keys(&cluster);
+    ask(&cluster, &["SET", "early", "1"]);
+    ask(&cluster, &["SAVE"]);
+    tools
+        .run_without_files(&format!("{BACK_UP} {encrypt}"))
+        .succeeds_with(&["complete and verified"]);
+    tools.run(FOLLOW).fails_with(&["no public key was given"]);
+    let follower = tools.spawn(&format!("{FOLLOW} --commit-every 10ms {encrypt}"), "backup.log");
+    follower.wait_for("following the log");
+    for key in ["a", "b", "c"] {
+        ask(&cluster, &["SET", key, "1"]);
+        let line = format!("history --from s3://bucket/demo --decrypt-with key0.txt --key {key}");
+        eventually(key, || tools.run(&line).has(&["Listed"]).then_some(()));
+    }
+    follower.stop();
+    tools.run(VERIFY).succeeds_with(&["All files are intact"]);
+    ask(&cluster, &["DEL", "early", "c"]);
+    let line = "restore-keys --from s3://bucket/demo --decrypt-with key0.txt --db 0 --yes";
+    tools.run(&format!("{line} --config cluster.toml")).succeeds_with(&["Restored 2 keys"]);
+    assert_eq!(ask(&cluster, &["DBSIZE"]), Reply::Integer(4));
 }
 
 #[test]

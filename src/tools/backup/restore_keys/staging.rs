@@ -1,0 +1,171 @@
+//! Copies a large collection: it is built in pieces under a temporary name, and then renamed.
+//!
+//! Each piece is a transaction that first checks whether the temporary key still exists, because
+//! eviction or FLUSHDB may have removed it. The piece ends by renewing that key's TTL, so that an
+//! interrupted run leaves nothing for long. A piece cannot be repeated, so after any doubt the key
+//! begins again under a new name.
+
+use std::io::{BufReader, Read};
+
+use anyhow::Context;
+use bytes::Bytes;
+use resp::Reply;
+
+use super::{Fate, Outcome, PIPELINE_BYTES, PIPELINE_COMMANDS};
+use crate::client::Master;
+use crate::export::{ExportError, FoundKey};
+use crate::rdb::load::{Item, Loader};
+use crate::terminal::progress::{Progress, Unit};
+
+const PREFIX: &str = "arakoon:restoring:";
+/// The TTL of a temporary key, in milliseconds.
+const TTL_MS: &str = "600000";
+const ATTEMPTS_MAX: u32 = 10;
+
+/// Why an attempt has ended early.
+enum Stop {
+    /// A reply is missing, or the temporary key has disappeared.
+    Doubt,
+    /// The key cannot be stored, for this reason.
+    Refused(String),
+    Failed(anyhow::Error),
+}
+
+impl From<anyhow::Error> for Stop {
+    fn from(error: anyhow::Error) -> Stop {
+        Stop::Failed(error)
+    }
+}
+
+/// Copies `key` into the database `db`.
+pub(super) fn copy(
+    master: &mut Master,
+    db: u8,
+    key: FoundKey,
+    replaces: bool,
+    progress: &Progress,
+) -> anyhow::Result<Outcome> {
+    for _ in 0..ATTEMPTS_MAX {
+        let name = Bytes::from(format!("{PREFIX}{:032x}", fastrand::u128(..)));
+        let mut staged = Staged { master: &mut *master, db, name: name.clone(), exists: false };
+        let built = staged.build(key, progress);
+        progress.set_detail("");
+        let may_be_renamed = built.is_ok();
+        let refusal = match built.and_then(|()| staged.publish(key, replaces)) {
+            Ok(fate) => return Ok(Ok(fate)),
+            Err(Stop::Failed(error)) => return Err(error),
+            Err(Stop::Refused(reason)) => Some(reason),
+            Err(Stop::Doubt) => None,
+        };
+        // If the cluster refuses this too, the TTL removes the key.
+        master.call_in(db.into(), &[b"DEL", &name])?;
+        if let Some(reason) = refusal {
+            return Ok(Err(reason));
+        }
+        if !replaces && master.call_in(db.into(), &[b"EXISTS", key.name])? == Reply::Integer(1) {
+            return Ok(Ok(if may_be_renamed { Fate::FoundOnRetry } else { Fate::Kept }));
+        }
+    }
+    Ok(Err(format!("failovers or evictions have interrupted its copy {ATTEMPTS_MAX} times")))
+}
+
+/// A temporary key.
+struct Staged<'a> {
+    master: &'a mut Master,
+    db: u8,
+    name: Bytes,
+    /// Whether the last piece has left the key. It has not if all fields so far have expired.
+    exists: bool,
+}
+
+impl Staged<'_> {
+    /// Exports the value through a pipe to the importer's loader, which turns it into commands.
+    fn build(&mut self, key: FoundKey, progress: &Progress) -> Result<(), Stop> {
+        let (reader, mut writer) = std::io::pipe().context("cannot create a pipe")?;
+        let name = self.name.clone();
+        let (written, sent) = std::thread::scope(|scope| {
+            let sender = scope.spawn(|| self.send_pieces(reader, progress));
+            let written = key.write_as(&name, &mut writer);
+            drop(writer);
+            (written, sender.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+        });
+        match written {
+            // The pipe breaks if the sender has stopped.
+            Ok(()) | Err(ExportError::Write(_)) => sent,
+            Err(error) => Err(Stop::Failed(error.into())),
+        }
+    }
+
+    fn send_pieces(&mut self, file: impl Read + Send, progress: &Progress) -> Result<(), Stop> {
+        let (mut piece, mut bytes, mut sent_bytes) = (Vec::new(), 0, 0);
+        for item in Loader::from_rdb(BufReader::new(file)) {
+            let command = match item.map_err(anyhow::Error::from)? {
+                Item::Command(command) => command,
+                Item::Finding(finding) => return Err(Stop::Refused(finding.reason.to_string())),
+                _ => continue,
+            };
+            bytes += command.arguments.iter().map(Bytes::len).sum::<usize>();
+            piece.push(command.arguments);
+            if command.is_last || bytes >= PIPELINE_BYTES || piece.len() >= PIPELINE_COMMANDS {
+                piece.push(self.command("PEXPIRE", [TTL_MS.into()]));
+                let replies = self.transaction(std::mem::take(&mut piece))?;
+                first_error(&replies)?;
+                self.exists = replies.last() == Some(&Reply::Integer(1));
+                sent_bytes += std::mem::take(&mut bytes) as u64;
+                progress.set_detail(format!("({} of a large key)", Unit::Bytes.amount(sent_bytes)));
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives the complete value its expiry time and its name.
+    fn publish(&mut self, key: FoundKey, replaces: bool) -> Result<Fate, Stop> {
+        let expiry = match key.deadline_ms() {
+            0 => self.command("PERSIST", []),
+            deadline_ms => self.command("PEXPIREAT", [deadline_ms.to_string().into()]),
+        };
+        let rename = if replaces { "RENAME" } else { "RENAMENX" };
+        let rename = self.command(rename, [Bytes::copy_from_slice(key.name)]);
+        let commands = vec![expiry, self.command("EXISTS", []), rename, self.command("DEL", [])];
+        match &self.transaction(commands)?[..] {
+            [_, Reply::Integer(0), ..] => Ok(Fate::Expired),
+            [_, _, Reply::Integer(0), _] => Ok(Fate::Kept),
+            replies => first_error(replies).map(|()| Fate::Restored),
+        }
+    }
+
+    fn command<const N: usize>(&self, name: &'static str, rest: [Bytes; N]) -> Vec<Bytes> {
+        [name.into(), self.name.clone()].into_iter().chain(rest).collect()
+    }
+
+    /// Runs `commands` atomically, and returns their replies if the key was as the last piece left it.
+    fn transaction(&mut self, mut commands: Vec<Vec<Bytes>>) -> Result<Vec<Reply>, Stop> {
+        commands.insert(0, self.command("EXISTS", []));
+        commands.push(vec!["EXEC".into()]);
+        // If MULTI were pipelined and refused, the commands would run one by one.
+        self.exchange(&[vec!["MULTI".into()]])?;
+        match self.exchange(&commands)? {
+            Reply::Array(mut replies)
+                if replies.first() == Some(&Reply::Integer(self.exists.into())) =>
+            {
+                Ok(replies.split_off(1))
+            }
+            _ => Err(Stop::Doubt),
+        }
+    }
+
+    /// Sends a pipeline, and returns its last reply.
+    fn exchange(&mut self, commands: &[Vec<Bytes>]) -> Result<Reply, Stop> {
+        let replies = self.master.attempt_all(self.db.into(), commands)?;
+        let mut replies = replies.into_iter().collect::<Option<Vec<Reply>>>().ok_or(Stop::Doubt)?;
+        first_error(&replies)?;
+        replies.pop().ok_or(Stop::Doubt)
+    }
+}
+
+fn first_error(replies: &[Reply]) -> Result<(), Stop> {
+    replies.iter().try_for_each(|reply| match reply {
+        Reply::Error(text) => Err(Stop::Refused(text.to_string())),
+        _ => Ok(()),
+    })
+}
