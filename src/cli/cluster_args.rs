@@ -26,6 +26,11 @@ pub struct ClusterArgs {
 }
 
 impl ClusterArgs {
+    /// Returns whether --config names a file that does not exist.
+    pub fn lacks_config(&self) -> bool {
+        self.config.as_ref().is_some_and(|file| matches!(file.try_exists(), Ok(false)))
+    }
+
     /// Returns the cluster that the arguments or the environment name. It contacts no node.
     pub fn find(&self) -> anyhow::Result<Cluster> {
         Cluster::find(&self.connect, self.config.as_deref(), &self.client.options())

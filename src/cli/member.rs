@@ -1,5 +1,7 @@
 //! `arakoon member`, which lists and changes the members of a running cluster.
 
+mod sync;
+
 use std::process::ExitCode;
 
 use anyhow::{Context, bail};
@@ -11,7 +13,7 @@ use crate::admin::members::instructions::Newcomer;
 use crate::admin::members::listing::Listed;
 use crate::admin::members::setup::Setup;
 use crate::admin::members::{self, change, listing, tolerance, wait_until};
-use crate::client::{ClientOptions, Cluster, Master};
+use crate::client::Master;
 use crate::config::{parse_listening_address, refuse_shell_expansion};
 use crate::paxos::MemberRole;
 use crate::terminal::{confirm, print, table};
@@ -81,6 +83,8 @@ pub enum MemberCommand {
         #[command(flatten)]
         cluster: ClusterArgs,
     },
+    /// Add or remove members until they are the nodes of a config file. New nodes then start with that file.
+    Sync(sync::SyncArgs),
 }
 
 /// The description of a member that is added.
@@ -115,36 +119,34 @@ pub struct NewMember {
 
 /// Runs a subcommand of `arakoon member`.
 pub fn run(command: &MemberCommand) -> anyhow::Result<ExitCode> {
-    use MemberCommand::{Add, List, Promote, Remove, Replace, Update};
-    let (List { cluster }
-    | Add { cluster, .. }
-    | Remove { cluster, .. }
-    | Promote { cluster, .. }
-    | Replace { cluster, .. }
-    | Update { cluster, .. }) = command;
-    let (client, cluster) = (&cluster.client.options(), &cluster.find()?);
-    let master = &mut members::connect(cluster, matches!(command, List { .. }))?;
+    use MemberCommand::{Add, List, Promote, Remove, Replace, Sync, Update};
+    let connect =
+        |args: &ClusterArgs| members::connect(&args.find()?, matches!(command, List { .. }));
     match command {
-        List { .. } => {
+        Sync(args) => return sync::run(args),
+        List { cluster } => {
+            let master = &mut connect(cluster)?;
             let mut members = listing::fetch(master)?;
             listing::add_problems_of_replicas(master, &mut members);
             print(&to_text(&members))?
         }
-        Add { name, new, role, .. } => {
-            add(master, (cluster, client), vec!["ADD", name, "ROLE", role], name, new, None)?
+        Add { name, new, role, cluster } => {
+            add(cluster, vec!["ADD", name, "ROLE", role], name, new, None)?
         }
-        Replace { old, name, new, .. } => {
-            add(master, (cluster, client), vec!["REPLACE", old, name], name, new, Some(old))?
+        Replace { old, name, new, cluster } => {
+            add(cluster, vec!["REPLACE", old, name], name, new, Some(old))?
         }
-        Remove { name, yes, .. } => return remove(master, name, *yes),
-        Promote { name, .. } => {
+        Remove { name, yes, cluster } => return remove(&mut connect(cluster)?, name, *yes),
+        Promote { name, cluster } => {
+            let master = &mut connect(cluster)?;
             change(master, &["PROMOTE", name])?;
             wait_until(master, name, |it| {
                 it.is_some_and(|it| it.role == "voter" && it.state != "joining")
             })?;
             print(&format!("{name} is a voter.\n"))?;
         }
-        Update { name, client_address, peer, zone, .. } => {
+        Update { name, client_address, peer, zone, cluster } => {
+            let master = &mut connect(cluster)?;
             let mut request = vec!["UPDATE", name];
             for (word, value) in [("CLIENT", client_address), ("PEER", peer), ("ZONE", zone)] {
                 request.extend(value.iter().flat_map(|value| [word, value]));
@@ -171,13 +173,14 @@ fn warn_of_addresses(master: &mut Master, name: &str) {
 }
 
 fn add<'a>(
-    master: &mut Master,
-    (cluster, client): (&Cluster, &ClientOptions),
+    args: &ClusterArgs,
     mut request: Vec<&'a str>,
     name: &str,
     new: &'a NewMember,
     old: Option<&str>,
 ) -> anyhow::Result<()> {
+    let (client, cluster) = (&args.client.options(), &args.find()?);
+    let master = &mut members::connect(cluster, false)?;
     request.extend(["CLIENT", &new.client_address, "PEER", &new.peer]);
     request.extend(new.zone.iter().flat_map(|zone| ["ZONE", zone]));
     change(master, &request)?;

@@ -172,6 +172,11 @@ pub struct ServeArgs {
     /// cluster's settings to DIR/node.toml.
     #[arg(long, value_name = "SERVER", requires = "node")]
     pub join: Option<String>,
+    /// For a supervisor that reuses names and volumes, such as Kubernetes. If this member was removed and
+    /// its name has been added again, delete its outdated data and join anew. Also start if the config
+    /// lists nodes that are not members yet.
+    #[arg(long, env = "ARAKOON_REJOIN", requires = "config", conflicts_with = "join")]
+    pub rejoin: bool,
     /// The directory with the TLS files of a node that joins without --config.
     #[arg(long, value_name = "DIR", requires = "join", conflicts_with = "config", value_parser = path_parser())]
     pub tls_dir: Option<PathBuf>,
@@ -335,6 +340,7 @@ mod tests {
         assert!(parse("arakoon serve --join h:1 --node n4 --dir d").is_ok());
         assert!(parse("arakoon serve --join h:1 --node n4 --port 4000").is_err());
         assert!(parse("arakoon serve --join h:1").is_err());
+        assert!(parse("arakoon serve --rejoin").is_err());
         assert!(parse("arakoon serve --join h:1 --node n4 --tls --pass x").is_ok());
         // These options would not protect the server, as their names might suggest.
         assert!(parse("arakoon serve --pass x").is_err());

@@ -8,7 +8,7 @@ use clap::Args;
 
 use super::backup::{KeyArgs, location_parser};
 use super::path_parser;
-use crate::admin::new_cluster;
+use crate::admin::{first_start, new_cluster};
 use crate::backup::restore::{self, Restored};
 use crate::backup::{Location, Until};
 use crate::config::{Config, parse_memory};
@@ -44,6 +44,10 @@ pub struct RestoreArgs {
     /// The node of the config whose directory is written. The other nodes copy the data from it.
     #[arg(long, value_name = "NAME", requires = "config")]
     node: Option<String>,
+    /// Do nothing unless all nodes are empty and --node is the config's first, so that a supervisor can run
+    /// this before every start of every node. The first node waits until the others run.
+    #[arg(long, requires = "config")]
+    first_start: bool,
     /// The data directory of a standalone node, as for `arakoon serve`.
     #[arg(long, default_value = "arakoon-data", conflicts_with = "config", value_parser = path_parser())]
     dir: PathBuf,
@@ -62,6 +66,12 @@ pub struct RestoreArgs {
 /// Restores the backup into an empty data directory, and says how to start the cluster.
 pub fn run(args: &RestoreArgs) -> anyhow::Result<ExitCode> {
     let options = options(args)?;
+    if args.first_start
+        && let Some(objection) = first_start::objection(&options)?
+    {
+        print(&format!("Nothing was restored, because {objection}.\n"))?;
+        return Ok(ExitCode::SUCCESS);
+    }
     let Restored { keys, moment, cluster_id, origin, has_users, is_importing } = restore::run(
         &args.from,
         &args.private_key.read()?,
@@ -109,6 +119,7 @@ fn options(args: &RestoreArgs) -> anyhow::Result<ServerOptions> {
 /// `cluster_id` is that of the cluster that was backed up.
 fn next_steps(args: &RestoreArgs, options: &ServerOptions, cluster_id: &str) -> String {
     let steps = match &args.config {
+        Some(_) if args.first_start => String::new(),
         Some(file) => {
             let stop = " that this config reaches, including witnesses and learners.";
             new_cluster::next_steps(file, &options.node().name, &options.membership.names(), stop)

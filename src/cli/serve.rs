@@ -14,6 +14,7 @@ use rustix::process::{Pid, Signal, getppid, set_parent_process_death_signal};
 use self::signals::{ExitWhileLoading, StopSignals};
 use super::{ServeArgs, logging};
 use crate::admin::join::{self, Join};
+use crate::admin::rejoin;
 use crate::config::Config;
 use crate::directory::ServerOptions;
 use crate::directory::open;
@@ -42,7 +43,10 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<ExitCode> {
             tls_dir: args.tls_dir.as_deref(),
         })?;
     }
-    let options = options(args)?;
+    let mut options = options(args)?;
+    if args.config.is_some() && args.join.is_none() {
+        options = rejoin::prepare(options, args.rejoin)?;
+    }
     for warning in options.config.warnings() {
         tracing::warn!("{warning}");
     }
@@ -204,6 +208,7 @@ mod tests {
             no_redis_cluster: false,
             exit_with_parent: None,
             join: None,
+            rejoin: false,
             tls_dir: None,
             client: Default::default(),
         }

@@ -71,7 +71,7 @@ pub(super) async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result
     let node = options.node();
     if options.membership.own().is_removed() {
         bail!(
-            "{} was removed from its cluster; to use this machine again, move {} away and run `arakoon member add`",
+            "{} was removed from its cluster; to use this machine again, move {} away and run `arakoon member add`. With --rejoin, it is enough to add the name again",
             node.name,
             node.dir.display()
         );

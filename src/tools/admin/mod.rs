@@ -1,11 +1,13 @@
 //! The tools that set up a cluster and operate it. Each module but `new_cluster` has the logic of one
-//! subcommand.
+//! subcommand or option.
 
 pub mod certificates;
 pub mod failover;
+pub mod first_start;
 pub mod init;
 pub mod join;
 pub mod members;
 pub mod new_cluster;
 pub mod recover;
+pub mod rejoin;
 pub mod status;

@@ -176,7 +176,7 @@ impl ClusterIdentity {
                 "{} belongs to a cluster of the nodes {}, but the config lists {}; the config cannot \
                  change the members of a cluster: list the same nodes (their addresses and order may differ), or \
                  use another directory for a new cluster. `arakoon member` changes the members; if it did so while this \
-                 node was down, start the node once with --join. After `arakoon recover` or `restore`, use the \
+                 node was down, start another member first, or this one once with --join. After `arakoon recover` or `restore`, use the \
                  config that was given to that command instead. If it was the wrong one, run `arakoon recover` \
                  on this node with the right one, or move the directory away and restore again with --config and --node",
                 options.node().dir.display(),

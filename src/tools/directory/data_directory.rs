@@ -74,6 +74,28 @@ pub fn make_private(directory: &Path) {
     }
 }
 
+/// Durably deletes the node's data. The file `cluster` and the operator's files stay. The caller must
+/// hold the lock.
+pub fn delete_data(disk: &dyn Disk, directory: &Path) -> anyhow::Result<()> {
+    let context = || format!("cannot delete the data in {}", directory.display());
+    for entry in fs::read_dir(directory).with_context(context)? {
+        let entry = entry.with_context(context)?;
+        let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
+        if !is_used(&name) || ["lock", CLUSTER_FILE].contains(&name.as_str()) {
+            continue;
+        }
+        let removed = if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
+        removed.with_context(context)?;
+    }
+    disk.sync_directory(directory).with_context(context)
+}
+
+/// Returns whether a node opens the entry `name` of its directory.
+fn is_used(name: &str) -> bool {
+    let stem = name.split('.').next().unwrap_or(name);
+    (DATA.contains(&stem) && stem != KEPT) || SMALL_FILES.contains(&name)
+}
+
 /// Returns `path` or something below it that belongs to another user, and that this one cannot use.
 /// `is_used` selects among the entries of `path` itself.
 fn find_foreign(path: &Path, is_used: &dyn Fn(&str) -> bool) -> Option<(PathBuf, u32)> {
@@ -90,10 +112,6 @@ fn find_foreign(path: &Path, is_used: &dyn Fn(&str) -> bool) -> Option<(PathBuf,
 /// Fails if another user has written files of the node, as root does with a restore or a recovery. The
 /// node would otherwise take an unreadable snapshot for a damaged one.
 fn check_owner(directory: &Path) -> anyhow::Result<()> {
-    let is_used = |name: &str| {
-        let stem = name.split('.').next().unwrap_or(name);
-        (DATA.contains(&stem) && stem != KEPT) || SMALL_FILES.contains(&name)
-    };
     // The directory itself may be a symbolic link.
     let real = fs::canonicalize(directory).unwrap_or_else(|_| directory.to_owned());
     let Some((path, owner)) = find_foreign(&real, &is_used) else { return Ok(()) };

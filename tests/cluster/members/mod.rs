@@ -5,6 +5,7 @@ mod disagreements;
 mod partial_failures;
 mod recover;
 mod replica_reads;
+mod supervised;
 mod zones;
 
 use std::process::{Command, Output};

@@ -1,9 +1,12 @@
 //! The reply to `AK.MEMBER LIST`.
 
-use anyhow::bail;
+use std::time::Instant;
+
+use anyhow::{bail, ensure};
 use resp::Reply;
 
 use super::setup::Setup;
+use super::{PATIENCE, POLL_INTERVAL};
 use crate::client::Master;
 
 /// A member that has been silent for this long is shown as not responding.
@@ -146,6 +149,24 @@ pub fn fetch(master: &mut Master) -> anyhow::Result<Vec<Listed>> {
             fetch_once(master)
         }
         None => Ok(members),
+    }
+}
+
+/// Like [`fetch`], but waits for a master, which alone knows which members work.
+pub fn fetch_from_master(master: &mut Master) -> anyhow::Result<Vec<Listed>> {
+    let began = Instant::now();
+    loop {
+        let members = fetch(master)?;
+        if members.iter().any(|member| member.is_master && member.lag.is_some()) {
+            return Ok(members);
+        }
+        ensure!(began.elapsed() < PATIENCE, "the cluster has no master; see `arakoon status`");
+        // The node that was asked may be the only one without a master.
+        let mut others = members.iter().filter(|member| member.role != "witness").cycle();
+        if let Some(next) = others.nth(began.elapsed().as_secs() as usize) {
+            master.redirect(next.client.clone());
+        }
+        std::thread::sleep(POLL_INTERVAL);
     }
 }
 

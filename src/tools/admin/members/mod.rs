@@ -5,6 +5,7 @@
 pub mod instructions;
 pub mod listing;
 pub mod setup;
+pub mod sync;
 pub mod tolerance;
 
 use std::time::Duration;

@@ -1,0 +1,211 @@
+//! `arakoon member sync`: adds or removes members until they are the nodes of a config file.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use anyhow::{bail, ensure};
+
+use super::listing::{self, Listed};
+use super::{POLL_INTERVAL, change, remove};
+use crate::client::Master;
+use crate::paxos::Member;
+use crate::terminal::print;
+
+/// How long a member may take to return before an update is refused.
+const RETURN_WITHIN: Duration = Duration::from_secs(30);
+
+/// The changes that turn the present members into the wanted ones.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Plan {
+    /// The members to remove, in this order.
+    pub removed: Vec<String>,
+    /// The wanted members that are leaving.
+    kept: Vec<String>,
+    added: Vec<Member>,
+}
+
+impl Plan {
+    /// Compares the members. Learners stay, because a config need not list them.
+    ///
+    /// # Errors
+    /// The changes would lower the number of copies below both the present and the wanted one, or a
+    /// member has another role or zone than is wanted.
+    pub fn new(wanted: &[Member], members: &[Listed]) -> anyhow::Result<Plan> {
+        let mut plan = Plan::default();
+        for member in wanted {
+            let name = &member.name;
+            let Some(present) = members.iter().find(|it| it.name == *name) else {
+                plan.added.push(member.clone());
+                continue;
+            };
+            ensure!(
+                (present.role == "witness") == member.is_witness(),
+                "{name} is a {}, and cannot change its role; give the new node another name",
+                present.role
+            );
+            ensure!(
+                present.zone == member.zone,
+                "{name} has another zone in the cluster than in the file; correct the file, or run \
+                 `arakoon member update {name} --zone ZONE`"
+            );
+            plan.kept.extend((present.state == "leaving").then(|| name.clone()));
+        }
+        let is_surplus =
+            |it: &&Listed| it.role != "learner" && wanted.iter().all(|one| one.name != it.name);
+        let mut surplus: Vec<&Listed> = members.iter().filter(is_surplus).collect();
+        if let (Some(new), Some(old)) = (plan.added.first(), surplus.iter().find(|it| it.votes())) {
+            bail!(
+                "the file adds {0} and removes {1}, which would leave before {0} has the data; first add \
+                 the new nodes and start them, and then remove the old ones",
+                new.name,
+                old.name
+            );
+        }
+        // A member that is down goes first, so that the rest keep a quorum. The master goes last, so
+        // that there is one handover at most.
+        surplus.sort_by_key(|it| (it.counts(), it.is_master));
+        plan.removed = surplus.into_iter().map(|it| it.name.clone()).collect();
+        Ok(plan)
+    }
+
+    /// Makes the changes. It does not wait for the new members, which may not run yet.
+    pub fn apply(&self, master: &mut Master) -> anyhow::Result<()> {
+        for name in &self.kept {
+            change(master, &["PROMOTE", name])?;
+            print(&format!("{name} stays a member.\n"))?;
+        }
+        for name in &self.removed {
+            remove(master, name)?;
+            print(&format!("{name} is removed.\n"))?;
+        }
+        for Member { name, role, client_address, peer_address, zone, .. } in &self.added {
+            let mut request = vec![
+                "ADD",
+                name,
+                "ROLE",
+                role.name(),
+                "CLIENT",
+                client_address,
+                "PEER",
+                peer_address,
+            ];
+            request.extend(zone.iter().flat_map(|zone| ["ZONE", zone]));
+            change(master, &request)?;
+            print(&format!(
+                "{name} is added, and gets its vote once it runs and has caught up.\n"
+            ))?;
+        }
+        Ok(())
+    }
+}
+
+/// Waits until a rolling restart of the `wanted` nodes would keep the quorum.
+pub fn await_spare_votes(master: &mut Master, wanted: &[Member]) -> anyhow::Result<()> {
+    let began = Instant::now();
+    loop {
+        let down = obstacles_to_restart(wanted, &listing::fetch_from_master(master)?).join(", ");
+        if down.is_empty() {
+            return Ok(());
+        }
+        ensure!(
+            began.elapsed() < RETURN_WITHIN,
+            "the cluster works without {down}, and would stop while another node restarts; nothing was \
+             changed. Repair that first, or accept the outage with --allow-outage"
+        );
+        std::thread::sleep(POLL_INTERVAL);
+    }
+}
+
+/// Returns the members that are down, if a restart would then cost the quorum.
+///
+/// The zones restart at the same time, each from its last node to its first, and wait for each node. So
+/// a zone whose last node is down restarts no other until that one is back.
+fn obstacles_to_restart(wanted: &[Member], members: &[Listed]) -> Vec<String> {
+    let present = wanted.iter().filter_map(|one| members.iter().find(|it| it.name == one.name));
+    let voters: Vec<&Listed> = present.filter(|it| it.votes()).collect();
+    let with_data = voters.iter().filter(|it| it.role != "witness");
+    let last_works: BTreeMap<_, _> = with_data.map(|it| (&it.zone, it.counts())).collect();
+    let restarting = last_works.values().filter(|works| **works).count();
+    let down: Vec<String> =
+        voters.iter().filter(|it| !it.counts()).map(|it| it.name.clone()).collect();
+    let keeps_quorum = voters.len() - down.len() - restarting > voters.len() / 2;
+    if restarting == 0 || keeps_quorum { Vec::new() } else { down }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::paxos::MemberRole;
+
+    /// Each word is a name. `w` is a witness, and a name of two characters begins with its zone.
+    fn wanted(names: &str) -> Vec<Member> {
+        let member = |name: &str| Member {
+            name: name.into(),
+            role: if name == "w" { MemberRole::Witness } else { MemberRole::Voter },
+            zone: (name.len() == 2).then(|| name[..1].into()),
+            ..Member::default()
+        };
+        names.split(' ').map(member).collect()
+    }
+
+    fn members(names: &str, down: &str) -> Vec<Listed> {
+        let listed = |it: Member| Listed {
+            role: it.role.name().into(),
+            state: "active".into(),
+            silent_ms: down.split(' ').any(|name| name == it.name).then_some(60_000),
+            name: it.name,
+            zone: it.zone,
+            ..Listed::default()
+        };
+        wanted(names).into_iter().map(listed).collect()
+    }
+
+    #[test]
+    fn a_dead_member_is_removed_first_and_the_master_last() {
+        let mut members = members("a b c d e l", "e");
+        (members[2].is_master, members[5].role) = (true, "learner".into());
+        let plan = Plan::new(&wanted("a b"), &members).expect("only removals");
+        assert_eq!(plan.removed, ["e", "d", "c"]);
+    }
+
+    #[test]
+    fn a_voter_is_not_removed_while_another_is_added() {
+        let mut members = members("a b c", "");
+        let error = Plan::new(&wanted("a b d"), &members).expect_err("c would leave too early");
+        assert!(error.to_string().contains("adds d and removes c"), "{error}");
+        (members[2].state, members[1].state) = ("joining".into(), "leaving".into());
+        let plan = Plan::new(&wanted("a b d"), &members).expect("c has no vote");
+        assert_eq!(
+            plan,
+            Plan { removed: vec!["c".into()], kept: vec!["b".into()], added: wanted("d") }
+        );
+    }
+
+    #[test]
+    fn a_member_keeps_its_role_and_zone() {
+        let zoned = [Member { zone: Some("z".into()), ..wanted("a").remove(0) }];
+        assert!(Plan::new(&zoned, &members("a", "")).is_err());
+        let voter = [Member { role: MemberRole::Voter, ..wanted("w").remove(0) }];
+        assert!(Plan::new(&voter, &members("w", "")).is_err());
+    }
+
+    #[test]
+    fn a_restart_is_refused_only_if_a_missing_member_makes_it_an_outage() {
+        for (names, down, is_refused) in [
+            ("a", "", false),
+            ("a b c", "", false),
+            ("a b c", "a", true),
+            ("a b c", "c", false),
+            ("a b c d e", "a", false),
+            ("a b c d e", "a b", true),
+            ("a b w", "w", true),
+            ("a0 a1 b0 b1 w", "", false),
+            ("a0 a1 b0 b1 w", "a0", true),
+            ("a0 a1 b0 b1 w", "a1 b1", false),
+            ("a0 a1 b0 b1 w", "w", true),
+        ] {
+            let obstacles = obstacles_to_restart(&wanted(names), &members(names, down));
+            assert_eq!(obstacles.join(" "), if is_refused { down } else { "" }, "{names}: {down}");
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! Brings a node's directory up to date with changes of the members that the node has missed, before
+//! the node starts from it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use resp::Reply;
+
+use crate::client::{ClientOptions, Connector, Report};
+use crate::directory::{ClusterIdentity, ServerOptions, data_directory};
+use crate::disk::RealDisk;
+use crate::paxos::{MemberList, NodeId};
+
+/// How long each of the other nodes may take to reply.
+const TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Returns the options with which the node starts. It contacts the other nodes of the config only if
+/// the start would otherwise be refused, and leaves that refusal to the start if they cannot help.
+///
+/// - If the directory has no member list and the config names other nodes, it stores the cluster's list.
+/// - With `rejoins`, it empties the directory of a removed member whose name has been added again.
+/// - With `rejoins`, it leaves out the config's nodes that are not members yet.
+pub fn prepare(options: ServerOptions, rejoins: bool) -> anyhow::Result<ServerOptions> {
+    let node = options.node();
+    // The start explains why a directory cannot be read.
+    let Ok(Some(stored)) = ClusterIdentity::read(&node.dir) else { return Ok(options) };
+    let Some(id) = stored.id_of(&node.name) else { return Ok(options) };
+    let would_be_refused = match &stored.list {
+        Some((list, _)) => rejoins && is_removed(list, id),
+        None => options.membership.reordered(&stored.members).is_none(),
+    };
+    if !would_be_refused {
+        return Ok(options);
+    }
+    let is_own = |list: &MemberList| list.get(id).is_some_and(|it| it.name == node.name);
+    let Some(list) = fetch_list(&options, &stored).filter(is_own) else {
+        let awaits_members = rejoins && stored.list.is_none();
+        return Ok(if awaits_members { with_only(options, &stored.members) } else { options });
+    };
+    let _lock = data_directory::lock(&node.dir)?;
+    ensure!(
+        ClusterIdentity::read(&node.dir)?.as_ref() == Some(&stored),
+        "another process has changed {}; start the node again",
+        node.dir.display()
+    );
+    let store = |id| {
+        let written = ClusterIdentity::of_list(list.clone(), id).write(&node.dir);
+        written
+            .with_context(|| format!("cannot write the file `cluster` in {}", node.dir.display()))
+    };
+    // The file names the removed id until all of its data is gone, so no crash lets the new member use
+    // the old one's promises.
+    if stored.list.is_none() {
+        store(id)?;
+    }
+    if let Some(new_id) = list.find(&node.name).filter(|_| rejoins && is_removed(&list, id)) {
+        tracing::warn!(
+            "{} was removed and has been added again; deleting its outdated data in {}",
+            node.name,
+            node.dir.display()
+        );
+        data_directory::delete_data(&RealDisk, &node.dir)?;
+        store(new_id)?;
+    }
+    Ok(options)
+}
+
+fn is_removed(list: &MemberList, id: NodeId) -> bool {
+    list.get(id).is_some_and(|member| member.is_removed())
+}
+
+/// Returns the newest member list that names this node, among those of the other nodes.
+fn fetch_list(options: &ServerOptions, stored: &ClusterIdentity) -> Option<MemberList> {
+    let name = &options.node().name;
+    let connector = ClientOptions::default().for_config(&options.config).ok()?;
+    let others = options.config.members().into_iter().filter(|it| it.name != *name);
+    let ask = |address: &str| {
+        let list = ask_for_list(&connector, address, name);
+        list.inspect_err(|error| tracing::info!("{address} has not named the members: {error}"))
+            .ok()
+    };
+    let lists = others.filter(|it| !it.is_witness()).filter_map(|it| ask(&it.client_address));
+    lists.filter(|list| list.identity == stored.identity.0).max_by_key(|list| list.epoch)
+}
+
+fn ask_for_list(connector: &Connector, address: &str, name: &str) -> anyhow::Result<MemberList> {
+    // AK.MEMBER JOIN would write a first list, and a wrong config must not change the cluster.
+    let status = Report::fetch(connector, address, TIMEOUT)?.status;
+    ensure!(status.list_epoch > 0, "it knows of no change of the members");
+    let mut client = connector.open(address, TIMEOUT)?;
+    connector.log_in(&mut client)?;
+    let list = match client.call(&["AK.MEMBER", "JOIN", name])? {
+        Reply::Error(text) => return Err(connector.explain(&text).into()),
+        Reply::Array(parts) => match &parts[..] {
+            [_, Reply::Bulk(list)] => MemberList::decode(list),
+            _ => None,
+        },
+        _ => None,
+    };
+    list.context("its reply to AK.MEMBER JOIN needs a newer release")
+}
+
+/// Leaves out the nodes that are not among `members`, if the config lists all of those.
+fn with_only(mut options: ServerOptions, members: &[String]) -> ServerOptions {
+    let mut config = options.config.clone();
+    config.nodes.retain(|node| members.contains(&node.name));
+    let membership = config.membership(&options.node().name);
+    if let Some(membership) = membership.filter(|it| it.count() == members.len()) {
+        tracing::warn!(
+            "the config lists further nodes than the members {}; add them with `arakoon member sync`",
+            members.join(", ")
+        );
+        (options.config, options.membership) = (config, Arc::new(membership));
+    }
+    options
+}
