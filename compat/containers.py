@@ -41,10 +41,10 @@ class Spec:
 
 @dataclass
 class Deployment:
-    """Three nodes, and the proxy that follows their master on `port`. Without `proxy`, each node has one."""
+    """Three nodes, and the proxy that follows their master on `port`."""
 
     nodes: list[Spec]
-    proxy: Spec | None
+    proxy: Spec
     port: int
 
 
@@ -56,9 +56,13 @@ def python_with_yaml() -> str | None:
     return None
 
 
-def read_yaml(name: str) -> Any:
+def parse_yaml(text: str) -> Any:
     convert = "import json, sys, yaml; print(json.dumps(list(yaml.safe_load_all(sys.stdin))))"
-    return json.loads(run(python_with_yaml() or sys.executable, "-c", convert, stdin=(DEPLOY / name).read_text()))
+    return json.loads(run(python_with_yaml() or sys.executable, "-c", convert, stdin=text))
+
+
+def read_yaml(name: str) -> Any:
+    return parse_yaml((DEPLOY / name).read_text())
 
 
 def image(instruction: str) -> list[str]:
@@ -71,9 +75,9 @@ def image_command(arguments: list[str] | None = None) -> list[str]:
     return [*json.loads(image("ENTRYPOINT")[0]), *(arguments or json.loads(image("CMD")[0]))]
 
 
-def http_probe(port: int, path: str) -> Callable[[Machine], bool]:
+def http_probe(port: int, path: str, seconds: float = STEP_SECONDS_MAX) -> Callable[[Machine], bool]:
     def passes(machine: Machine) -> bool:
-        connection = http.client.HTTPConnection(machine.address, port, timeout=STEP_SECONDS_MAX)
+        connection = http.client.HTTPConnection(machine.address, port, timeout=seconds)
         try:
             connection.request("GET", path)
             return connection.getresponse().status == 200
@@ -118,36 +122,43 @@ def kubernetes() -> Deployment:
     # The test starts all pods at once and publishes their names, which Kubernetes does only with these settings.
     expect(stateful["podManagementPolicy"] == "Parallel", "the pods wait for each other")
     expect(headless["publishNotReadyAddresses"] and headless["clusterIP"] == "None", "the pods get no names")
-    template = stateful["template"]
-    for service in [headless, proxies]:
-        expect(service["selector"] == template["metadata"]["labels"], "a Service selects other pods")
-    (container,) = template["spec"]["containers"]
-    ports = {port["name"]: port["containerPort"] for port in container["ports"]}
-    proxy_port = ports[proxies["ports"][0]["targetPort"]]
-    rules = objects["NetworkPolicy", "arakoon"]["spec"]["ingress"]
+    deployment = objects["Deployment", "arakoon-proxy"]["spec"]
+    for service, workload in [(headless, stateful), (proxies, deployment)]:
+        labels = workload["template"]["metadata"]["labels"]
+        expect(service["selector"].items() <= labels.items(), "a Service selects other pods")
+
+    def ports_of(workload: Any) -> dict[str, int]:
+        return {port["name"]: port["containerPort"] for port in workload["template"]["spec"]["containers"][0]["ports"]}
+
+    proxy_port = ports_of(deployment)[proxies["ports"][0]["targetPort"]]
+    rules = objects["NetworkPolicy", "arakoon-proxy"]["spec"]["ingress"]
     expect(any({"port": proxy_port} in it["ports"] and "from" not in it for it in rules), "the proxies are closed")
 
-    def pod(name: str) -> Spec:
-        context = template["spec"]["securityContext"]
+    def pod(workload: Any, name: str) -> Spec:
+        template = workload["template"]["spec"]
+        (container,), context = template["containers"], template["securityContext"]
         host_name = f"{name}.{stateful['serviceName']}.{KUBERNETES_NAMESPACE}.svc.cluster.local"
-        command = image_command(container["args"])
+        command = image_command([it.replace("$(POD_NAMESPACE)", KUBERNETES_NAMESPACE) for it in container["args"]])
         spec = Spec(host_name, command, (str(context["runAsUser"]), str(context["runAsGroup"])))
         fields = {"metadata.name": name, "metadata.namespace": KUBERNETES_NAMESPACE}
         for variable in container["env"]:
-            reference = variable["valueFrom"].get("fieldRef")
-            spec.environment[variable["name"]] = fields[reference["fieldPath"]] if reference else PASSWORD
-        config_maps = {volume["name"]: volume["configMap"]["name"] for volume in template["spec"]["volumes"]}
-        for mount in container["volumeMounts"]:
+            reference = variable.get("valueFrom", {}).get("fieldRef")
+            value = fields[reference["fieldPath"]] if reference else variable.get("value", PASSWORD)
+            spec.environment[variable["name"]] = value
+        config_maps = {volume["name"]: volume["configMap"]["name"] for volume in template.get("volumes", [])}
+        spec.volume = image("VOLUME")[0]
+        for mount in container.get("volumeMounts", []):
             if mount["name"] in config_maps:
                 data = objects["ConfigMap", config_maps[mount["name"]]]["data"]
                 spec.files |= {f"{mount['mountPath']}/{file}": text for file, text in data.items()}
             else:
                 spec.volume = mount["mountPath"]
         probes = [container[kind]["httpGet"] for kind in ["readinessProbe", "livenessProbe"]]
-        spec.is_ready, spec.is_live = (http_probe(ports[it["port"]], it["path"]) for it in probes)
+        spec.is_ready, spec.is_live = (http_probe(ports_of(workload)[it["port"]], it["path"]) for it in probes)
         return spec
 
-    return Deployment([pod(f"arakoon-{number}") for number in range(stateful["replicas"])], None, proxy_port)
+    nodes = [pod(stateful, f"arakoon-{number}") for number in range(stateful["replicas"])]
+    return Deployment(nodes, pod(deployment, "arakoon-proxy"), proxy_port)
 
 
 class Engine:

@@ -1,16 +1,86 @@
-# Three nodes, and a Service that follows the master. docs/operate/containers.md explains this file.
+# Three nodes, and a Service with two proxies that follow the master. docs/operate/containers.md explains this file.
+# `compat/chart generate` writes it from the chart.
 #
-# It needs the image of the Dockerfile, and a Secret `arakoon` with the key `password`. It works in any namespace,
-# and assumes IPv4 and the cluster domain cluster.local.
+# It needs a Secret `arakoon` with the key `password`. Replace each `image` by the name under which you have pushed the
+# image of the Dockerfile. It works in any namespace, and assumes IPv4 and the cluster domain cluster.local.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: arakoon
+  labels:
+    app.kubernetes.io/name: arakoon
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: arakoon
+  policyTypes: [Ingress]
+  ingress:
+    - ports:
+        - port: 4000
+        - port: 6379
+    - ports:
+        - port: 8000
+    # The password does not protect the peer port, so only the nodes may reach it.
+    - ports:
+        - port: 4500
+      from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: arakoon
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: arakoon-proxy
+  labels:
+    app.kubernetes.io/name: arakoon-proxy
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: arakoon-proxy
+  policyTypes: [Ingress]
+  ingress:
+    - ports:
+        - port: 6379
+    - ports:
+        - port: 8000
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: arakoon
+  labels:
+    app.kubernetes.io/name: arakoon
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: arakoon
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: arakoon-proxy
+  labels:
+    app.kubernetes.io/name: arakoon-proxy
+spec:
+  maxUnavailable: 1
+  # A proxy without a master is not ready, and must not block a drain.
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: arakoon-proxy
+---
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: arakoon
+  labels:
+    app.kubernetes.io/name: arakoon
 data:
   cluster.toml: |
     [cluster]
     id = "arakoon"
-    # Pods share their machines, and can stall for longer than the default lease.
     lease = "2s"
 
     [auth]
@@ -23,8 +93,9 @@ data:
     peer = "arakoon-0.arakoon-nodes.${POD_NAMESPACE}.svc.cluster.local:4500"
     peer_listen = "0.0.0.0:4500"
     http = "0.0.0.0:8000"
-    proxy = "0.0.0.0:6379"
     dir = "/var/lib/arakoon/arakoon-0"
+    engine = "sled"
+    proxy = "0.0.0.0:6379"
 
     [[node]]
     name = "arakoon-1"
@@ -33,8 +104,9 @@ data:
     peer = "arakoon-1.arakoon-nodes.${POD_NAMESPACE}.svc.cluster.local:4500"
     peer_listen = "0.0.0.0:4500"
     http = "0.0.0.0:8000"
-    proxy = "0.0.0.0:6379"
     dir = "/var/lib/arakoon/arakoon-1"
+    engine = "sled"
+    proxy = "0.0.0.0:6379"
 
     [[node]]
     name = "arakoon-2"
@@ -43,8 +115,9 @@ data:
     peer = "arakoon-2.arakoon-nodes.${POD_NAMESPACE}.svc.cluster.local:4500"
     peer_listen = "0.0.0.0:4500"
     http = "0.0.0.0:8000"
-    proxy = "0.0.0.0:6379"
     dir = "/var/lib/arakoon/arakoon-2"
+    engine = "sled"
+    proxy = "0.0.0.0:6379"
 ---
 # Gives each pod its host name. A node becomes ready only after it has reached the others, so the names must
 # resolve before that.
@@ -52,6 +125,9 @@ apiVersion: v1
 kind: Service
 metadata:
   name: arakoon-nodes
+  labels:
+    app.kubernetes.io/name: arakoon
+    app.kubernetes.io/component: nodes
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -62,10 +138,122 @@ spec:
     - { name: peer, port: 4500 }
     - { name: http, port: 8000 }
 ---
+# The one address for applications.
+apiVersion: v1
+kind: Service
+metadata:
+  name: arakoon
+  labels:
+    app.kubernetes.io/name: arakoon
+spec:
+  type: ClusterIP
+  selector:
+    app.kubernetes.io/name: arakoon-proxy
+  ports:
+    - { name: proxy, port: 6379, targetPort: proxy }
+---
+# The proxies run apart from the nodes, so their clients keep their connections whichever node stops.
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: arakoon-proxy
+  labels:
+    app.kubernetes.io/name: arakoon-proxy
+spec:
+  replicas: 2
+  strategy:
+    rollingUpdate: { maxUnavailable: 0, maxSurge: 1 }
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: arakoon-proxy
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: arakoon-proxy
+        app.kubernetes.io/part-of: arakoon
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      terminationGracePeriodSeconds: 65
+      affinity:
+        # The drain of a node's machine should stop no proxy, and no drain should stop two.
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/name: arakoon
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/name: arakoon-proxy
+      containers:
+        - name: proxy
+          image: localhost/arakoon:0.4.0
+          imagePullPolicy: IfNotPresent
+          terminationMessagePolicy: FallbackToLogsOnError
+          resources:
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: 250m
+              memory: 256Mi
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
+          args:
+            - proxy
+            - --listen=0.0.0.0:6379
+            - --http=0.0.0.0:8000
+            - --connect=arakoon-0.arakoon-nodes.$(POD_NAMESPACE).svc.cluster.local:4000,arakoon-1.arakoon-nodes.$(POD_NAMESPACE).svc.cluster.local:4000,arakoon-2.arakoon-nodes.$(POD_NAMESPACE).svc.cluster.local:4000
+            - --timeout=10s
+            - --memory=256MiB
+          env:
+            - name: POD_NAMESPACE
+              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+            # The proxy logs in only to ask for the members. Clients need their own password.
+            - name: REDISCLI_AUTH
+              valueFrom: { secretKeyRef: { name: arakoon, key: password } }
+          ports:
+            - { name: proxy, containerPort: 6379 }
+            - { name: http, containerPort: 8000 }
+          lifecycle:
+            # Connections still arrive until every machine has removed the pod from the Service.
+            preStop:
+              exec: { command: [sleep, "5"] }
+          livenessProbe:
+            httpGet: { path: /livez, port: http }
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: { path: /readyz, port: http }
+            periodSeconds: 2
+            timeoutSeconds: 2
+            # All proxies lack a master during a failover, and must stay in the Service meanwhile.
+            failureThreshold: 15
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: arakoon
+  labels:
+    app.kubernetes.io/name: arakoon
 spec:
   # This number does not change the members. Only `arakoon member` does.
   replicas: 3
@@ -79,37 +267,67 @@ spec:
     metadata:
       labels:
         app.kubernetes.io/name: arakoon
+        app.kubernetes.io/part-of: arakoon
+        app.kubernetes.io/component: node
+      annotations:
+        checksum/config: 2ed364a496899fadbdc45c5e7b3c8d1ada8bd50b9223670aa5d9d756a6e00ece
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
+      securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
       terminationGracePeriodSeconds: 120
       affinity:
-        # Each node needs a machine of its own. Remove this to try the cluster on fewer than three.
         podAntiAffinity:
+          # Each node needs a machine of its own. Remove this to try the cluster on fewer machines.
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels:
                   app.kubernetes.io/name: arakoon
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: { type: RuntimeDefault }
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: arakoon
       containers:
         - name: arakoon
-          # Replace this by the name under which you have pushed the image.
           image: localhost/arakoon:0.4.0
+          imagePullPolicy: IfNotPresent
+          terminationMessagePolicy: FallbackToLogsOnError
+          resources:
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: "1"
+              memory: 2Gi
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
           args: [serve, --config, /etc/arakoon/cluster.toml]
           env:
             - name: ARAKOON_NODE
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            # A pod may find the volume of a removed member of its name. Unlike a flag, this suits every release.
+            - name: ARAKOON_REJOIN
+              value: "true"
             - name: POD_NAMESPACE
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
             - name: ARAKOON_PASSWORD
               valueFrom: { secretKeyRef: { name: arakoon, key: password } }
+            - name: ARAKOON_CONFIG
+              value: /etc/arakoon/cluster.toml
           ports:
             - { name: client, containerPort: 4000 }
             - { name: peer, containerPort: 4500 }
@@ -122,22 +340,12 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            # Pods with full disks stay in the Service, so that clients can still read and delete.
+            # A full disk must not hold up the update that makes room.
             httpGet: { path: "/readyz?exclude=disk", port: http }
-            # DNS may return a pod's previous address for 30 s. Updates and drains wait until all nodes and
-            # proxies can know the new one.
+            # DNS may return a pod's previous address for a while, which updates and drains must wait out.
             initialDelaySeconds: 30
             periodSeconds: 2
             timeoutSeconds: 2
-          # A node sizes its caches for the memory limit. There is no CPU limit, because a throttled master
-          # loses its lease.
-          resources:
-            requests: { cpu: "1", memory: 2Gi }
-            limits: { memory: 2Gi }
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: config, mountPath: /etc/arakoon, readOnly: true }
             - { name: data, mountPath: /var/lib/arakoon }
@@ -151,42 +359,3 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: { storage: 20Gi }
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: arakoon
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: arakoon
----
-# The password does not protect the peer port, so only the nodes may reach it.
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  name: arakoon
-spec:
-  podSelector:
-    matchLabels:
-      app.kubernetes.io/name: arakoon
-  policyTypes: [Ingress]
-  ingress:
-    - ports: [{ port: 4000 }, { port: 6379 }, { port: 8000 }]
-    - ports: [{ port: 4500 }]
-      from:
-        - podSelector:
-            matchLabels:
-              app.kubernetes.io/name: arakoon
----
-# The one address for applications. Every ready node runs a proxy that leads to the master.
-apiVersion: v1
-kind: Service
-metadata:
-  name: arakoon
-spec:
-  selector:
-    app.kubernetes.io/name: arakoon
-  ports:
-    - { name: proxy, port: 6379, targetPort: proxy }

@@ -1,0 +1,157 @@
+# `compat/chart generate` copies this file from docs/deploy/monitoring.
+groups:
+  - name: arakoon
+    rules:
+      - alert: ArakoonNodeDown
+        expr: up{job=~"arakoon.*"} == 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} does not deliver metrics."
+          description: Check that the node runs and has loaded its data.
+      - alert: ArakoonNoMaster
+        expr: count by (job) (up{job=~"arakoon.*"}) unless on (job) arakoon_master == 1
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.job }} has no master with a quorum."
+          description: Run arakoon status, and start the nodes that are down.
+      - alert: ArakoonNodeNotReady
+        expr: arakoon_ready == 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is not ready."
+          description: Its /readyz gives the reason.
+      - alert: ArakoonMemberUnreachable
+        expr: max by (job, peer) (arakoon_peer_connected) == 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "No node reaches {{ $labels.peer }}."
+          description: Start it or replace it, because the cluster tolerates one failure fewer.
+      - alert: ArakoonFrequentElections
+        expr: max by (job) (increase(arakoon_elections_total[15m])) > 5
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }} keeps changing its master."
+          description: Check the network, the disks and the processor load, or raise lease.
+      - alert: ArakoonZoneLost
+        expr: max by (job) (arakoon_suspended_zones) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.job }} acknowledges writes without one of its zones."
+          description: Restore the nodes of that zone.
+      - alert: ArakoonDataDiffers
+        expr: arakoon_snapshot_mismatch + arakoon_history_conflict > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} reports that the data of two nodes differs."
+          description: Run arakoon status, and keep the data directories.
+      - alert: ArakoonDataRepaired
+        expr: increase(arakoon_divergences_total[1d]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "The data of {{ $labels.instance }} differed from the majority's."
+          description: The node repairs itself. Check its disk and memory, and keep its directory diverged.
+      - alert: ArakoonDiskFull
+        expr: arakoon_disk_full == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has less than disk_reserve free."
+          description: Free or add space, or delete data. The node stops when its disk is full.
+      - alert: ArakoonWritesRefused
+        expr: arakoon_writes_refused == 1 and arakoon_lease_remaining_seconds > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The master {{ $labels.instance }} refuses writes."
+          description: Free disk space, or start the nodes that are down.
+      - alert: ArakoonDiskLow
+        expr: arakoon_disk_free_bytes < 2 * arakoon_disk_reserve_bytes + arakoon_disk_used_bytes / 4
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is running out of disk space."
+          description: Free or add space before the master refuses writes.
+      - alert: ArakoonSlowDisk
+        expr: histogram_quantile(0.99, rate(arakoon_log_sync_duration_seconds_bucket[5m])) > 0.1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Syncs on {{ $labels.instance }} take more than 100 ms."
+          description: Check the disk and its other users.
+      - alert: ArakoonSnapshotsFail
+        expr: increase(arakoon_snapshot_failures_total[1h]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} could not write a snapshot."
+          description: Check its log and its free disk space.
+      - alert: ArakoonMemoryExceeded
+        expr: arakoon_memory_used_bytes > arakoon_memory_limit_bytes
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} uses more than its configured memory."
+          description: Look for large clients, or raise memory.
+      - alert: ArakoonEngineOutgrown
+        expr: arakoon_engine_outgrown > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has too many keys for the engine sled."
+          description: Set engine = "fjall" in the config and restart one node at a time, or raise memory.
+      - alert: ArakoonClientsNearLimit
+        expr: arakoon_clients > 0.9 * arakoon_clients_limit
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} will soon refuse clients."
+          description: Look for leaked connections in CLIENT LIST.
+      - alert: ArakoonClockOff
+        expr: abs(arakoon_clock_offset_seconds) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The clock of {{ $labels.instance }} differs from the cluster time."
+          description: Check time synchronization on all nodes.
+      - alert: ArakoonCertificateExpires
+        expr: arakoon_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels:
+          severity: warning
+        annotations:
+          summary: "The {{ $labels.port }} certificate of {{ $labels.instance }} expires within 14 days."
+          description: Renew it, for example with arakoon tls init --renew.
+      # A cluster that has never had a backup does not raise this alert. With --follow, lower the age.
+      - alert: ArakoonBackupOld
+        expr: time() - (max by (job) (max_over_time(arakoon_backup_timestamp_seconds[7d])) > 0) > 26 * 3600
+        labels:
+          severity: warning
+        annotations:
+          summary: "The newest backup of {{ $labels.job }} is more than 26 hours old."
+          description: Check the output of arakoon backup.
+      - alert: ArakoonBackupDamaged
+        expr: max by (job) (arakoon_backup_damaged) == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: "The backup of {{ $labels.job }} has lost files, so the latest writes cannot be restored."
+          description: The backup is repairing itself. Check its output, and find out what removes its files.

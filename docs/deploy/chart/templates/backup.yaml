@@ -1,0 +1,46 @@
+{{- if .Values.backup.to }}
+{{- $backup := list . "backup" }}
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ include "arakoon.fullname" . }}-backup
+  labels:
+    {{- include "arakoon.labels" $backup | nindent 4 }}
+spec:
+  replicas: 1
+  # A backup has one writer.
+  strategy: { type: Recreate }
+  selector:
+    matchLabels:
+      {{- include "arakoon.selector" $backup | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "arakoon.podLabels" $backup | nindent 8 }}
+      annotations:
+        checksum/config: {{ include "arakoon.config" . | sha256sum }}
+        {{- with .Values.proxy.podAnnotations }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+    spec:
+      {{- include "arakoon.podSpec" $backup | nindent 6 }}
+      containers:
+        - name: backup
+          {{- include "arakoon.container" (list . .Values.backup.resources) | nindent 10 }}
+          args:
+            - backup
+            - --follow
+            - {{ printf "--to=%s" .Values.backup.to | quote }}
+            - --keep={{ .Values.backup.keep }}
+            {{- with .Values.backup.encryptTo }}
+            - --encrypt-to={{ . }}
+            {{- end }}
+            {{- range .Values.backup.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          {{- include "arakoon.storeEnv" . | nindent 10 }}
+          volumeMounts:
+            {{- include "arakoon.toolMounts" . | nindent 12 }}
+      volumes:
+        {{- include "arakoon.toolVolumes" . | nindent 8 }}
+{{- end }}

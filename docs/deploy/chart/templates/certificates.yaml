@@ -1,0 +1,84 @@
+{{- if .Values.tls.certManager.enabled }}
+{{- $fullname := include "arakoon.fullname" . }}
+{{- $labels := include "arakoon.labels" (list . "node") }}
+{{- $issuer := .Values.tls.certManager.issuerRef }}
+{{- $namespace := .Release.Namespace }}
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata:
+  name: {{ $fullname }}-self-signed
+  labels:
+    {{- $labels | nindent 4 }}
+spec:
+  selfSigned: {}
+{{- range empty $issuer | ternary (list "peer-ca" "ca") (list "peer-ca") }}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: {{ $fullname }}-{{ . }}
+  labels:
+    {{- $labels | nindent 4 }}
+spec:
+  isCA: true
+  commonName: {{ $fullname }}-{{ . }}
+  secretName: {{ $fullname }}-{{ . }}
+  duration: 87600h
+  # A renewal keeps the key, so the certificates that it has signed stay valid.
+  privateKey: { algorithm: ECDSA, size: 256, rotationPolicy: Never }
+  issuerRef: { kind: Issuer, name: {{ $fullname }}-self-signed }
+---
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata:
+  name: {{ $fullname }}-{{ . }}
+  labels:
+    {{- $labels | nindent 4 }}
+spec:
+  ca: { secretName: {{ $fullname }}-{{ . }} }
+{{- end }}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: {{ $fullname }}
+  labels:
+    {{- $labels | nindent 4 }}
+spec:
+  secretName: {{ include "arakoon.tlsSecret" . }}
+  commonName: {{ $fullname }}
+  usages: [digital signature, server auth]
+  privateKey: { algorithm: ECDSA, size: 256 }
+  issuerRef: {{ $issuer | default (dict "kind" "Issuer" "name" (printf "%s-ca" $fullname)) | toJson }}
+  dnsNames:
+    - {{ $fullname }}
+    {{- range list $fullname (printf "*.%s-nodes" $fullname) }}
+    - "{{ . }}.{{ $namespace }}"
+    - "{{ . }}.{{ $namespace }}.svc"
+    - "{{ . }}.{{ $namespace }}.svc.{{ $.Values.clusterDomain }}"
+    {{- end }}
+    {{- range .Values.tls.certManager.extraDnsNames }}
+    - {{ quote . }}
+    {{- end }}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: {{ $fullname }}-peer
+  labels:
+    {{- $labels | nindent 4 }}
+spec:
+  secretName: {{ include "arakoon.peerSecret" . }}
+  commonName: {{ $fullname }}-witness-0
+  usages: [digital signature, server auth, client auth]
+  privateKey: { algorithm: ECDSA, size: 256 }
+  issuerRef: { kind: Issuer, name: {{ $fullname }}-peer-ca }
+  # These are all names that a member can get, so a new one does not wait for a new certificate.
+  dnsNames:
+    - {{ $fullname }}-witness-0
+    {{- range $group := include "arakoon.groups" . | fromJsonArray }}
+    {{- range until (ternary 0 7 $group.isWitness) }}
+    - {{ $group.name }}-{{ . }}
+    {{- end }}
+    {{- end }}
+{{- end }}

@@ -1,0 +1,51 @@
+{{- if .Values.networkPolicy.enabled }}
+{{- range $component := list "node" "proxy" }}
+{{- $part := list $ $component }}
+{{- $isNode := eq $component "node" }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "arakoon.fullname" $ }}{{ if not $isNode }}-proxy{{ end }}
+  labels:
+    {{- include "arakoon.labels" $part | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "arakoon.selector" $part | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    - ports:
+        {{- if $isNode }}
+        - port: 4000
+        {{- end }}
+        {{- if or (not $isNode) $.Values.manifestCompatible }}
+        - port: 6379
+        {{- end }}
+      {{- with $.Values.networkPolicy.clients }}
+      from:
+        {{- toYaml . | nindent 8 }}
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/part-of: arakoon
+              {{- if not $.Values.manifestCompatible }}
+              app.kubernetes.io/instance: {{ quote $.Release.Name }}
+              {{- end }}
+      {{- end }}
+    - ports:
+        - port: 8000
+      {{- with $.Values.networkPolicy.monitoring }}
+      from:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+    {{- if $isNode }}
+    # The password does not protect the peer port, so only the nodes may reach it.
+    - ports:
+        - port: 4500
+      from:
+        - podSelector:
+            matchLabels:
+              {{- include "arakoon.selector" $part | nindent 14 }}
+    {{- end }}
+{{- end }}
+{{- end }}
