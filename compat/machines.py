@@ -84,8 +84,9 @@ class Network:
         # Maps host names to addresses.
         self.names: dict[str, str] = {}
         run("mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", scratch)
-        commands = f"link set lo up\nlink add lan type bridge\naddress add {GATEWAY}/16 dev lan\nlink set lan up\n"
-        run("ip", "-batch", "-", stdin=commands)
+        # Without a hardware address of its own, a bridge changes it as machines come and go.
+        bridge = f"link add lan address 02:00:00:00:00:01 type bridge\naddress add {GATEWAY}/16 dev lan\n"
+        run("ip", "-batch", "-", stdin=f"link set lo up\n{bridge}link set lan up\n")
         self.dns = socket.socket(type=socket.SOCK_DGRAM)
         self.dns.bind((GATEWAY, 53))
         threading.Thread(target=self.serve_names, daemon=True).start()
