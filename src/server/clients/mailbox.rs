@@ -219,6 +219,10 @@ impl Mailbox {
         }
     }
 
+    pub fn count_pending(&self) -> usize {
+        self.waiting.lock().pushes.len()
+    }
+
     /// Removes and returns the pending messages, oldest first. Also returns the position that a
     /// resumable subscriber reaches with them, or `None` if it has missed a message.
     pub fn take(&self) -> (VecDeque<Arc<Reply>>, Option<Position>) {

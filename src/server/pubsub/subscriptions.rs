@@ -158,6 +158,16 @@ impl Subscriptions {
         (by_name + by_pattern) as u64
     }
 
+    /// Returns whether a message would reach a resumable subscriber.
+    pub fn reaches_resumable(&self, message: &ChannelMessage) -> bool {
+        let kind = if message.sharded { Kind::ShardChannel } else { Kind::Channel };
+        let index = self.index.lock();
+        let by_name = index.names[kind as usize].get(&message.channel);
+        let by_pattern = matching(&index, message).map(|(_, subscribers)| subscribers);
+        let mut mailboxes = by_name.into_iter().chain(by_pattern).flat_map(BTreeMap::values);
+        !index.resumable.is_empty() && mailboxes.any(|mailbox| mailbox.is_resumable())
+    }
+
     /// Returns the number of subscribers to one channel or pattern.
     pub fn subscribers(&self, kind: Kind, name: &[u8]) -> usize {
         self.index.lock().names[kind as usize].get(name).map_or(0, BTreeMap::len)

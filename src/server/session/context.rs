@@ -13,7 +13,7 @@ use crate::command::admission::{Admitted, NodePolicy, Origin, admit};
 use crate::command::spec::{Behaviour, Group, Spec};
 use crate::command::users::{Caller, DeniedIn};
 use crate::config::Allowed;
-use crate::keyspace::V3;
+use crate::keyspace::{ChannelMessage, V3};
 use crate::node::ReplySlot;
 use crate::server::backend::refusal;
 use crate::server::blocking::waiters::Awaited;
@@ -44,6 +44,12 @@ pub enum Response {
     /// Send the pending pub/sub messages before these replies, because a message must not arrive
     /// after the reply to its UNSUBSCRIBE.
     MessagesThenReplies(Vec<Reply>),
+    /// Send these replies after the `earlier` pending messages and before the others, because a message
+    /// must not arrive before the reply to its SUBSCRIBE.
+    RepliesAmongMessages {
+        earlier: usize,
+        replies: Vec<Reply>,
+    },
     /// The command was added to the open transaction.
     Queued,
     /// The command was added to the next batch of writes for the log. If `is_last` is set, no
@@ -118,6 +124,12 @@ impl Context<'_> {
     /// Returns whether this node may serve the client's reads although it is not the master.
     pub fn may_read_on_replica(&self) -> bool {
         self.is_read_only() || self.backend.offers_replica_reads()
+    }
+
+    /// Returns whether a script or transaction that publishes `message` must go through the log. Only the
+    /// log can tell a proxy whether a message has been sent, and keep it for a proxy's subscriber.
+    pub fn must_log(&self, message: &ChannelMessage) -> bool {
+        self.client.is_proxied() || self.shared.pubsub.subscriptions().reaches_resumable(message)
     }
 
     /// Returns a slot for a reply of the consensus loop, which wakes the client's connection.

@@ -53,6 +53,10 @@ impl Responder<'_> {
                 self.deliver();
                 replies.into_iter().for_each(|reply| self.reply(reply));
             }
+            Response::RepliesAmongMessages { earlier, mut replies } => {
+                self.deliver_around(earlier, &mut replies);
+                replies.into_iter().for_each(|reply| self.reply(reply));
+            }
             Response::Queued => {
                 self.state.accounting.mark_queued();
                 self.reply(Reply::QUEUED);
@@ -97,6 +101,12 @@ impl Responder<'_> {
     /// Encodes pending pub/sub messages and MONITOR lines. Call this only when no earlier reply is
     /// still waiting for a write to be applied.
     pub fn deliver(&mut self) {
+        self.deliver_around(0, &mut Vec::new());
+    }
+
+    /// Like [`Responder::deliver`], but sends `replies` after the first `earlier` messages. It leaves them
+    /// to the caller if it delivers nothing.
+    fn deliver_around(&mut self, earlier: usize, replies: &mut Vec<Reply>) {
         let SessionState { publisher, parking, applied, .. } = &*self.state;
         if applied.is_some() || self.is_restoring() {
             return;
@@ -111,7 +121,10 @@ impl Responder<'_> {
         // revocation is sent.
         self.rights.renew(self.shared, self.client, None);
         if !self.client.is_killed() {
-            messages.into_iter().flatten().for_each(|message| self.send(&message));
+            let mut messages = messages.into_iter().flatten();
+            messages.by_ref().take(earlier).for_each(|message| self.send(&message));
+            replies.drain(..).for_each(|reply| self.reply(reply));
+            messages.for_each(|message| self.send(&message));
             lines.into_iter().flatten().for_each(|line| self.send(&line));
             if let (Some(attachment), Some(delivered), Some(position)) =
                 (&mut self.state.attachment, delivered, position)

@@ -137,6 +137,7 @@ impl Cluster {
         self.route.master = self.route.master.map(|number| number + 1);
         self.route.changed_at_us = self.now_us.load(Ordering::SeqCst);
         self.store.0.lock().lease = None;
+        self.store.0.lock().lacks_read_lease = false;
         self.store.propose_clock();
         self.route_events();
     }

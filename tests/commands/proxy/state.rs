@@ -151,6 +151,34 @@ fn a_range_deletion_that_loses_its_master_is_known_to_be_applied() {
 }
 
 #[test]
+fn whatever_describes_the_data_waits_for_the_read_lease() {
+    for line in [
+        "GET a",
+        "DBSIZE",
+        "WATCH a",
+        "MULTI; GET a; EXEC",
+        "EVAL return(1) 0",
+        "SET a 1 XX",
+        "BLPOP a 0.1",
+        "XREAD BLOCK 100 STREAMS a $",
+        "AK.TXID",
+        "SAVE",
+        "BGSAVE",
+        "PSUBSCRIBE a*",
+    ] {
+        let mut cluster = Cluster::new();
+        let client = cluster.connect("PING");
+        cluster.store.0.lock().lacks_read_lease = true;
+        let early = cluster.ask(client, line).replace("+OK +QUEUED", "");
+        let is_logged = cluster.store.0.lock().submissions > 0;
+        assert!(early.is_empty() || is_logged, "{line}: {early}");
+        cluster.store.0.lock().lacks_read_lease = false;
+        let reply = early + &cluster.take(client);
+        assert!(!reply.is_empty() && !reply.starts_with('-'), "{line}: {reply}");
+    }
+}
+
+#[test]
 fn only_the_proxy_presents_a_standalone_server() {
     let (mut cluster, line) = (Cluster::new(), "CONFIG GET cluster-enabled");
     let client = cluster.connect("PING");

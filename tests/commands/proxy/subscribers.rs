@@ -1,6 +1,11 @@
 //! A subscriber gets every message once and in order, or its connection is closed.
 
-use arakoon::keyspace::EventClasses;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use arakoon::keyspace::{ChannelMessage, EventClasses, Published};
+use arakoon::node::{NodeEvent, Publication};
+use arakoon::server::events;
 
 use super::cluster::Cluster;
 
@@ -34,6 +39,64 @@ fn logged_messages_and_those_of_the_new_masters_own_port_arrive_once_and_in_orde
         cluster.fail_over();
         assert_eq!(cluster.take(subscriber), "");
     }
+}
+
+#[test]
+fn scripts_and_transactions_of_the_own_port_are_logged_only_for_a_subscriber_of_the_proxy() {
+    let script = "EVAL return(redis.call('publish','news','a')) 0";
+    let in_transaction = format!("MULTI; {script}; EXEC");
+    for (publishes, subscribes) in [
+        ("MULTI; PUBLISH news a; EXEC", "SUBSCRIBE news"),
+        ("MULTI; SPUBLISH news a; EXEC", "SSUBSCRIBE news"),
+        (script, "PSUBSCRIBE n*"),
+        (&in_transaction, "SUBSCRIBE news"),
+    ] {
+        let mut cluster = Cluster::new();
+        cluster.connect("SUBSCRIBE other");
+        cluster.direct(publishes);
+        assert_eq!(cluster.store.0.lock().submissions, 0, "{publishes}");
+        let subscriber = cluster.connect(subscribes);
+        cluster.direct(publishes);
+        cluster.fail_over();
+        let received = cluster.take(subscriber);
+        assert_eq!(received.matches("\"news\", \"a\"]").count(), 1, "{publishes}: {received}");
+    }
+}
+
+#[test]
+fn a_master_without_its_read_lease_begins_no_subscription() {
+    let mut cluster = Cluster::new();
+    let subscriber = cluster.connect("PING");
+    // The next master acknowledges a message before the client subscribes on the former one.
+    cluster.lagging = Some(0);
+    cluster.direct(&logged("news", "old"));
+    cluster.store.0.lock().lacks_read_lease = true;
+    assert_eq!(cluster.ask(subscriber, "SUBSCRIBE news"), "");
+    cluster.fail_over();
+    assert_eq!(cluster.take(subscriber), "[\"subscribe\", \"news\", :1]");
+}
+
+#[test]
+fn the_reply_to_subscribe_precedes_the_first_message_of_a_busy_channel() {
+    let mut cluster = Cluster::new();
+    let subscriber = cluster.connect("PING");
+    let (master, is_done) = (cluster.nodes[0].clone(), AtomicBool::new(false));
+    // The other names keep the command running while messages for the first arrive.
+    let others: String = (0..5_000).map(|number| format!(" other:{number}")).collect();
+    let received = std::thread::scope(|scope| {
+        scope.spawn(|| {
+            for index in (1..50_000).take_while(|_| !is_done.load(Ordering::SeqCst)) {
+                let items = vec![Published::Message(ChannelMessage::new(false, b"news", b"a"))];
+                let entry = Publication { index, items, is_proposer: true, is_replayed: false };
+                events::route(&master, NodeEvent::Published(entry));
+                std::thread::sleep(Duration::from_micros(200));
+            }
+        });
+        let received = cluster.ask(subscriber, &format!("SUBSCRIBE news{others}"));
+        is_done.store(true, Ordering::SeqCst);
+        received
+    });
+    assert!(received.starts_with("[\"subscribe\", \"news\", :1]"), "{received:.80}");
 }
 
 #[test]

@@ -37,6 +37,8 @@ pub struct Node {
     pub stamp_ms: u64,
     /// If set, lease checks fail with this error.
     pub lease: Option<ClientRefusal>,
+    /// Whether the read lease has expired, although the lease has not.
+    pub lacks_read_lease: bool,
     /// If set, writes fail with this error before they are proposed.
     pub write: Option<ClientRefusal>,
     /// If set, writes fail with this error after they are proposed.
@@ -119,6 +121,10 @@ impl Backend for OneNode {
 
     fn lease(&self, _view_index: u64) -> Result<(), ClientRefusal> {
         self.0.lock().lease.clone().map_or(Ok(()), Err)
+    }
+
+    fn confirms_read(&self, view_index: u64) -> Result<bool, ClientRefusal> {
+        self.lease(view_index).map(|()| !self.0.lock().lacks_read_lease)
     }
 
     fn follows(&self) -> Result<(), ClientRefusal> {

@@ -67,8 +67,7 @@ pub fn reply(data: &mut DataContext, call: Admitted) -> Result<Option<Reply>, No
             let (write, needs_log) = (scripts.tried_write(), reply.is_none());
             Ok((reply, Observed { write, needs_log, ..Observed::of(&view) }))
         })?;
-    // Only the log can tell a proxy whether a message has been sent.
-    let reply = reply.filter(|_| published.is_empty() || !cx.client.is_proxied());
+    let reply = reply.filter(|_| !published.iter().any(|message| cx.must_log(message)));
     // If the dry run produced no reply, the script runs again as a log entry, and its pub/sub
     // messages are published and its denials are logged then.
     if reply.is_some() {

@@ -39,6 +39,12 @@ pub fn run(
     if reads && !cx.is_read_only() {
         cx.await_read_lease()?;
     }
+    // A snapshot must include every write that was acknowledged before the request.
+    let saves =
+        matches!(command, Connection::Server(Server::Save | Server::BgSave | Server::BgRewriteAof));
+    if saves && !state.parking.is_parked() {
+        cx.await_read_lease()?;
+    }
     Ok(match command {
         Multi => state.transaction.begin().into(),
         Discard => state.transaction.discard().into(),
@@ -70,6 +76,11 @@ pub fn run(
         }
         Connection::Publish | Connection::SPublish => {
             state.publisher.publish(cx, call, lookahead)?
+        }
+        Connection::Subscribe | Connection::PSubscribe | Connection::SSubscribe => {
+            let earlier = cx.client.mailbox().count_pending();
+            let replies = subscribe::change(&cx.shared.pubsub, cx.client, call);
+            Response::RepliesAmongMessages { earlier, replies }
         }
         _ if call.spec().changes_subscriptions() => {
             Response::MessagesThenReplies(subscribe::change(&cx.shared.pubsub, cx.client, call))

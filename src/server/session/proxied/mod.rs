@@ -94,13 +94,17 @@ pub fn before_request(
         return Ok(Next::Continue);
     }
     let change = spec.map_or(Change::None, |spec| Change::of(spec, args, transaction));
-    // A former master would begin a subscription at an old position.
-    if matches!(change, Change::Subscriptions(_))
-        && let Err(refusal) = cx.check_master()
-    {
+    if matches!(change, Change::Subscriptions(_)) {
         pipeline.require_empty()?;
-        attachment.refuse(refusal);
-        return Ok(Next::Continue);
+        // A former master would begin a subscription at an old position. A restored one has its own.
+        let serves = match attachment.phase {
+            Phase::Restoring => cx.check_master(),
+            _ => cx.confirm_read(u64::MAX)?,
+        };
+        if let Err(refusal) = serves {
+            attachment.refuse(refusal);
+            return Ok(Next::Continue);
+        }
     }
     // RESET drops the messages that have not been sent.
     if change == Change::Anything && pipeline.is_empty() {

@@ -83,7 +83,7 @@ pub fn publish_through_log(data: &mut DataContext, call: Admitted) -> Response {
 
 /// Returns whether a transaction can run on a view, because no command is expected to write.
 fn may_only_read(cx: Context, transaction: &Transaction) -> bool {
-    if cx.client.is_proxied() && transaction.any(Spec::publishes) {
+    if transaction.calls().filter_map(|call| call.message()).any(|it| cx.must_log(&it)) {
         return false;
     }
     let mut writes = transaction.calls().filter(|call| call.spec().is_write());

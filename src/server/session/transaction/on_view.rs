@@ -205,10 +205,9 @@ impl<'a> Job<'a> {
                 published_bytes +=
                     size_of_val(message) + message.channel.len() + message.payload.len();
             }
-            // Only the log can tell a proxy whether a message has been sent.
-            let published_bytes_max =
-                if self.cx.client.is_proxied() { 0 } else { PUBLISHED_BYTES_MAX };
-            if is_write && (part.reply.is_none() || published_bytes > published_bytes_max) {
+            let logs_messages = published_bytes > PUBLISHED_BYTES_MAX
+                || part.published.iter().any(|message| self.cx.must_log(message));
+            if is_write && (part.reply.is_none() || logs_messages) {
                 return Ok(Viewed::Writes(call));
             }
             parts.push(part);
