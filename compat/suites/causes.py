@@ -6,7 +6,7 @@ import re
 CAUSES: dict[str, str] = {
     "suggestions, dictionaries, synonyms and spell checks are missing": r"unknown command 'FT\.(SUG|DICT|SYN|SPELL)",
     "FT.PROFILE, FT.EXPLAIN and _FT.DEBUG are missing": r"unknown command '_?FT\.(PROFILE|EXPLAIN|DEBUG)",
-    "FT.MGET is missing": r"unknown command 'FT\.MGET'",
+    "FT.MGET and FT.DEL are missing": r"unknown command 'FT\.(MGET|DEL)'",
     "search has no settings and no section in INFO": (
         r"unknown command 'FT\.CONFIG'|CONFIG SET - 'search-"
         r"|\.test_(config_with_removed_ftconfig|info_exposes_search_info)"
@@ -16,9 +16,12 @@ CAUSES: dict[str, str] = {
         r"is not supported; docs/develop/search\.md|\.test_index_definition: .*Unknown index name"
     ),
     "the test needs the library's default protocol": r"_resp3_bytes_keys\[default-resp3\]: .*'dict' object",
-    "SLOP does not reach from one field into the next": r"\.test_client\b.*assert 167 == 94",
     "FIRST_VALUE follows the order of keys, not of writes": r"\.test_aggregations_groupby\b.*RedisAI",
-    "the query * gives every document the score 1": r"\.test_aggregations_add_scores\b.*'0\.2'",
+    "FT.HYBRID reports an execution time of 0": r"\.test_\w*hybrid_search.*assert 0(\.0)? > 0",
+    "equal results of FT.HYBRID follow the order of keys, not of writes": (
+        r"(?s)\.test_hybrid_search_query_with_(vsim_knn|load|load_and_apply)\b.*(item:12|not found in actual list)"
+    ),
+    "a query without a word scores every match with 1": r"(?s)\.test_hybrid_search_query_with_combine\b.*0\.6666",
 }
 
 
