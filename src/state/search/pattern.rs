@@ -67,6 +67,11 @@ impl Pattern {
         }
     }
 
+    /// Returns whether the pattern finds a term of the dictionary. An empty text is similar to no word.
+    pub fn finds(&self, term: &[u8]) -> bool {
+        !(term.is_empty() && matches!(self, Pattern::Fuzzy(..))) && self.matches(term, None)
+    }
+
     /// Returns the word or the text of the pattern.
     pub fn text(&self) -> &[u8] {
         match self {

@@ -110,7 +110,7 @@ impl Candidate {
                 documents.spend(SEARCH_WORK)?;
                 for posting in self.postings(documents, *family)?.starting_with(&prefix) {
                     documents.spend(pattern.work(posting.text) + SEARCH_WORK / 4)?;
-                    if pattern.matches(posting.text, None) {
+                    if pattern.finds(posting.text) {
                         visit(*family, posting)?;
                     }
                 }

@@ -244,7 +244,7 @@ impl Planner<'_> {
             if let Wanted::Expansion(family, pattern) = leaf.wanted {
                 let text = family.text_of(rest);
                 self.documents.spend(text.map_or(0, |text| pattern.work(text)))?;
-                if text.is_none_or(|text| pattern.matches(text, None)) {
+                if text.is_none_or(|text| pattern.finds(text)) {
                     self.add_list(opening, rest, Head::decode(value)?, text.is_some())?;
                 }
             } else {

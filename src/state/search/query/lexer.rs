@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use super::{Dialect, QueryError, TOKENS_MAX};
+use super::{Dialect, QueryError, TOKENS_MAX, shown};
 
 /// A value in a query, with its escapes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,6 +64,27 @@ pub(super) fn tokens(query: &[u8], dialect: Dialect) -> Result<Vec<Token<'_>>, Q
     let last = tokens.last().map_or((0, &query[..0]), |last| (last.offset, last.text));
     tokens.push(Token { kind: Kind::End, offset: last.0, text: last.1 });
     Ok(tokens)
+}
+
+/// Refuses an operator such as `<>` or `=<`. A part of it is a valid operator and the rest separates
+/// tokens, so it would be taken for another comparison.
+pub(super) fn check_comparisons(query: &[u8], tokens: &[Token]) -> Result<(), QueryError> {
+    let is_sign = |byte: &&u8| b"<>=!".contains(byte);
+    for (field, token) in tokens.iter().zip(&tokens[1..]) {
+        let Kind::Comparison(operator) = token.kind else { continue };
+        // The field's name may end with an escaped sign.
+        let before = &query[field.offset + field.text.len()..token.offset];
+        let after = &query[token.offset..];
+        let start = token.offset - before.iter().rev().take_while(is_sign).count();
+        let signs = &query[start..token.offset + after.iter().take_while(is_sign).count()];
+        if signs != operator.as_bytes() && !matches!(signs, b"===" | b"!==") {
+            return Err(QueryError::Invalid(format!(
+                "Syntax error at offset {start} near {}",
+                shown(signs)
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// Returns the token at the front of `rest` and its length, or `None` for a separator.

@@ -165,11 +165,13 @@ pub fn parse(
     options: &Options,
     budget: &mut json::Budget,
 ) -> Result<Query, QueryError> {
-    charged(parser::Parser::new(lexer::tokens(text, options.dialect)?, schema, options), budget)
+    let tokens = lexer::tokens(text, options.dialect)?;
+    lexer::check_comparisons(text, &tokens)?;
+    charged(parser::Parser::new(tokens, schema, options), budget)
 }
 
 /// Like [`parse`], as cluster version 3 does it: weights and optional parts are not in the filter but
-/// in [`Query::terms`], and short words have no stems.
+/// in [`Query::terms`], short words have no stems, and `<>` means `<`.
 pub fn parse_version_3(
     text: &[u8],
     schema: &Schema,
