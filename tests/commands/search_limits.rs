@@ -191,3 +191,52 @@ fn a_long_argument_is_not_read_again_without_a_charge() {
     assert!(matches!(&reply, Reply::Array(rows) if rows.len() == 2), "{reply:?}");
     assert!(started.elapsed() < Duration::from_secs(10));
 }
+
+#[test]
+fn a_write_can_delete_one_document_however_little_memory_it_has_left() {
+    for (version, refused) in [(3, "command 512 "), (4, "command 513 ")] {
+        let mut client = Client::new();
+        client.node.set_version(version);
+        client.run("FT.CREATE i PREFIX 1 d: SCHEMA t TAG");
+        client.run("FT.CREATE j PREFIX 1 d: SCHEMA t TAG");
+        for name in ["a", "b"] {
+            let tags: Vec<String> = (0..4000).map(|tag| format!("{name}{tag:080}")).collect();
+            client.run_with(&format!("HSET d:{name} t"), &[tags.join(",")]);
+        }
+        client.run_with("HSET large field", &["x".repeat(1 << 20)]);
+        // These replies leave less than 1 MiB, and the rows of each document take more.
+        client.run("MULTI");
+        for _ in 0..511 {
+            client.run("HGET large field");
+        }
+        client.run("DEL d:a");
+        client.run("DEL d:b");
+        let reply = client.run("EXEC");
+        assert!(matches!(reply, Reply::Error(_)), "version {version}");
+        assert!(is_error(&reply, refused), "version {version}: {reply:?}");
+        assert_eq!(count(&mut client, "*", ""), total(2));
+    }
+}
+
+#[test]
+fn a_misspelled_comparison_is_not_taken_for_another() {
+    let mut client = with_index();
+    for query in ["@n==1", "@n===1", "@n!==2", "@n <= 1", "@n>-1", "@n>=+1"] {
+        assert_eq!(count(&mut client, query, ""), total(1), "{query}");
+    }
+    for query in ["@n<>2", "@n=<1", "@n!<2", "@n >< 0", "@n<=>1", "@n!>=1"] {
+        assert!(is_error(&count(&mut client, query, ""), "Syntax error"), "{query}");
+    }
+}
+
+#[test]
+fn an_empty_text_is_similar_to_no_word() {
+    let mut client = Client::new();
+    client.run("FT.CREATE i SCHEMA w TEXT INDEXEMPTY");
+    client.run_with("HSET empty w", &[""]);
+    client.run("HSET letter w x");
+    assert_eq!(count(&mut client, "@w:\"\"", ""), total(1));
+    assert_eq!(count(&mut client, "%s%", ""), total(1));
+    // INKEYS tests the documents instead of reading the dictionary.
+    assert_eq!(client.run("FT.SEARCH i %s% INKEYS 2 empty letter LIMIT 0 0"), total(1));
+}

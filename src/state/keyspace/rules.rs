@@ -120,6 +120,8 @@ rules! {
     /// Indexes have posting lists, and are rebuilt beside their old rows. Queries match and rank as
     /// Redis does, and have all its scorers.
     has_posting_lists: V4,
+    /// The index rows of the first document that an item deletes do not count towards its limits.
+    exempts_first_deleted_document: V4,
 
     // Streams.
     /// XREAD accepts the id `+`.

@@ -2,6 +2,9 @@
 //!
 //! Every change of a key's row passes through here. The command that causes it is charged for the
 //! changed rows, and its savepoint undoes them.
+//!
+//! The blocks that a deletion rewrites grow with the other documents, and can exceed the quota of a
+//! write. The first document that an item deletes is therefore exempt, so every key can be deleted.
 
 use bytes::Bytes;
 
@@ -50,12 +53,15 @@ impl Indexer<'_, '_> {
         new: Option<&Bytes>,
     ) -> Result<(), StoreError> {
         let new_kind = new.map(|row| Header::decode(row)).transpose()?.map(|header| header.kind);
-        if ![old_kind, new_kind].iter().any(|kind| matches!(kind, Some(Type::Hash | Type::Json))) {
+        let is_document = |kind: Option<Type>| matches!(kind, Some(Type::Hash | Type::Json));
+        if !is_document(old_kind) && !is_document(new_kind) {
             return Ok(());
         }
         let (directory, space) =
             (self.indexes.directory.clone(), self.meta.databases[database].space);
         self.rows.meter.spend((directory.all().len() / INDEXES_PER_STEP) as u64);
+        let (may_be_exempt, mut left) =
+            (self.rules.exempts_first_deleted_document && !is_document(new_kind), None);
         for listed in directory.all().iter().filter(|listed| listed.database_space == space) {
             let kind = Some(kind_of(listed.source));
             if old_kind != kind && new_kind != kind || !has_prefix_of(&listed.prefixes, key) {
@@ -64,9 +70,15 @@ impl Indexer<'_, '_> {
             if listed.is_replaced && plants(Bug::ConvertedIndexMissesWrites) && !listed.has_lists {
                 continue;
             }
+            if may_be_exempt && left.is_none() {
+                left = self.rows.meter.begin_exemption();
+            }
             let index = listed.open(&*self.rows.unmetered)?;
             let new = new.filter(|_| new_kind == kind).cloned().map(Stored::decode).transpose()?;
             self.update_index(&index, space, key, old_kind == kind, new.as_ref())?;
+        }
+        if let Some(left) = left {
+            self.rows.meter.end_exemption(left);
         }
         Ok(())
     }

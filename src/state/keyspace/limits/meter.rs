@@ -108,6 +108,8 @@ pub struct Meter<'a> {
     exceeded: Cell<Option<Limit>>,
     /// Whether the quota is that of a tentative item, which nothing may raise.
     is_tentative: Cell<bool>,
+    /// Whether the item can still use [`Meter::begin_exemption`].
+    has_exemption: Cell<bool>,
     /// The meter of the log entry that a read is part of. It counts the read's work too.
     pub(in crate::keyspace) outer: Option<&'a Meter<'a>>,
     /// A cancellation flag. Once it is true, no further work is allowed.
@@ -127,6 +129,7 @@ pub struct Checkpoint {
     first_step: u64,
     query_steps: u64,
     bytes: u64,
+    has_exemption: bool,
 }
 
 impl Meter<'_> {
@@ -139,6 +142,7 @@ impl Meter<'_> {
             bytes: Cell::new(0),
             exceeded: Cell::new(None),
             is_tentative: Cell::new(false),
+            has_exemption: Cell::new(false),
             outer: None,
             stop: None,
             pace: None,
@@ -164,6 +168,7 @@ impl Meter<'_> {
     pub(in crate::keyspace) fn begin_item(&self, tentative: Option<Quota>) {
         self.allow(tentative.unwrap_or(Quota::ITEM));
         self.is_tentative.set(tentative.is_some());
+        self.has_exemption.set(tentative.is_none());
         self.first_query_step.set(self.query_steps());
     }
 
@@ -171,6 +176,7 @@ impl Meter<'_> {
     pub(in crate::keyspace) fn end_item(&self) -> u64 {
         self.quota.set(Quota::UNLIMITED);
         self.is_tentative.set(false);
+        self.has_exemption.set(false);
         self.exceeded.set(None);
         self.bytes.take()
     }
@@ -181,6 +187,23 @@ impl Meter<'_> {
             let Quota { steps, bytes } = self.quota();
             self.quota.set(Quota { steps: steps.max(quota.steps), bytes: bytes.max(quota.bytes) });
         }
+    }
+
+    /// Lifts the quota for work that must not be refused, once in each item that is not tentative. The
+    /// work still counts towards the log entry. Returns the argument for [`Meter::end_exemption`].
+    pub(in crate::keyspace) fn begin_exemption(&self) -> Option<Quota> {
+        (self.has_exemption.take() && self.is_enforced()).then(|| {
+            let left = self.left();
+            // An unlimited quota would mark the work as background work, whose rows are not charged.
+            self.quota.set(Quota::of_bytes(u64::MAX - 1));
+            left
+        })
+    }
+
+    /// Allows what was `left` before the exemption.
+    pub(in crate::keyspace) fn end_exemption(&self, left: Quota) {
+        let steps = (self.steps() - self.first_step.get()).saturating_add(left.steps);
+        self.quota.set(Quota { steps, bytes: self.bytes().saturating_add(left.bytes) });
     }
 
     /// Returns the whole quota.
@@ -346,7 +369,8 @@ impl Meter<'_> {
     pub fn checkpoint(&self) -> Checkpoint {
         let (quota, first_step) = (self.quota(), self.first_step.get());
         let (steps, query_steps) = (self.steps(), self.query_steps());
-        Checkpoint { quota, steps, first_step, query_steps, bytes: self.bytes() }
+        let (bytes, has_exemption) = (self.bytes(), self.has_exemption.get());
+        Checkpoint { quota, steps, first_step, query_steps, bytes, has_exemption }
     }
 
     /// Resets the counts to their saved values. A limit that was exceeded stays exceeded.
@@ -356,6 +380,7 @@ impl Meter<'_> {
         self.first_step.set(checkpoint.first_step);
         self.query_steps.set(checkpoint.query_steps);
         self.bytes.set(checkpoint.bytes);
+        self.has_exemption.set(checkpoint.has_exemption);
     }
 }
 
