@@ -26,10 +26,11 @@ pub fn objection(options: &ServerOptions) -> anyhow::Result<Option<String>> {
         return Ok(Some(format!("{} has started before", node.name)));
     }
     let mut waiting = options.config.members();
-    waiting.retain(|member| !member.is_witness());
-    if let Some(first) = waiting.first().filter(|first| first.name != node.name) {
+    let first = waiting.iter().find(|member| !member.is_witness());
+    if let Some(first) = first.filter(|first| first.name != node.name) {
         return Ok(Some(format!("{} copies the data from {}", node.name, first.name)));
     }
+    // A witness is asked too. If only it remembers the cluster, a restore would roll that back unnoticed.
     waiting.retain(|member| member.name != node.name);
     let connector = ClientOptions::default().for_config(&options.config)?;
     let (began, mut reported) = (Instant::now(), String::new());
@@ -38,6 +39,9 @@ pub fn objection(options: &ServerOptions) -> anyhow::Result<Option<String>> {
         let mut unknown = Vec::new();
         for member in &waiting {
             match has_data(&connector, member) {
+                Ok(true) if member.is_witness() => {
+                    return Ok(Some(format!("the witness {} belongs to a cluster", member.name)));
+                }
                 Ok(true) => return Ok(Some(format!("{} has the data of a cluster", member.name))),
                 Ok(false) => {}
                 Err(error) => unknown.push(format!("{}: {error}", member.name)),

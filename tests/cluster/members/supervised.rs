@@ -146,3 +146,48 @@ fn only_the_first_start_of_a_cluster_restores_the_backup() {
     cluster.wait_until_caught_up(0);
     has_value(&cluster, "new");
 }
+
+#[test]
+fn a_witness_that_outlives_all_data_prevents_a_second_restore() {
+    let source = Cluster::single_node();
+    let backup = source.file().with_file_name("backup");
+    let backup = backup.to_str().expect("a plain path");
+    assert_eq!(source.call(0, &["SET", "key", "old"]).expect("a reply"), Reply::OK);
+    printed(arakoon(&["backup", "--to", backup], source.file()));
+
+    let mut cluster = Cluster::stopped(3, "");
+    cluster.set_each_node_settings(&["", "", "role = \"witness\""]);
+    let restore = |cluster: &Cluster| {
+        let arguments = ["restore", "--from", backup, "--node", "n1", "--first-start"];
+        printed(arakoon(&arguments, cluster.file()))
+    };
+    (1..3).for_each(|node| cluster.start_node(node));
+    assert!(restore(&cluster).contains("Restored 1 "));
+    cluster.start_node(0);
+    eventually("the witness knows the cluster", || {
+        cluster.dir(2).join("cluster").exists().then_some(())
+    });
+
+    for node in 0..2 {
+        cluster.kill(node);
+        std::fs::remove_dir_all(cluster.dir(node)).expect("delete the directory");
+    }
+    let text = restore(&cluster);
+    assert!(text.contains("Nothing was restored, because the witness n3"), "{text}");
+}
+
+#[test]
+fn a_voter_stays_until_its_successor_has_a_vote() {
+    let mut cluster = Cluster::start();
+    let new = cluster.reserve_node();
+    let (four, swapped) = (config_of(&cluster, &[0, 1, 2, new]), config_of(&cluster, &[0, 1, new]));
+    member(&cluster, &["sync", &four]);
+    let error = refusal(&cluster, &["sync", &swapped, "--yes"]);
+    assert!(error.contains("removes n3, but n4 has no vote yet"), "{error}");
+
+    use_config(&mut cluster, new, &four, &[]);
+    cluster.start_node(new);
+    wait_for_members(&cluster, &FOUR);
+    member(&cluster, &["sync", &swapped, "--yes"]);
+    assert!(cluster.wait_for_exit(2).success());
+}

@@ -8,7 +8,7 @@ use anyhow::{bail, ensure};
 use super::listing::{self, Listed};
 use super::{POLL_INTERVAL, change, remove};
 use crate::client::Master;
-use crate::paxos::Member;
+use crate::paxos::{Member, MemberRole};
 use crate::terminal::print;
 
 /// How long a member may take to return before an update is refused.
@@ -53,10 +53,23 @@ impl Plan {
         let is_surplus =
             |it: &&Listed| it.role != "learner" && wanted.iter().all(|one| one.name != it.name);
         let mut surplus: Vec<&Listed> = members.iter().filter(is_surplus).collect();
-        if let (Some(new), Some(old)) = (plan.added.first(), surplus.iter().find(|it| it.votes())) {
+        let leaving_voter = surplus.iter().find(|it| it.votes());
+        if let (Some(new), Some(old)) = (plan.added.first(), leaving_voter) {
             bail!(
                 "the file adds {0} and removes {1}, which would leave before {0} has the data; first add \
                  the new nodes and start them, and then remove the old ones",
+                new.name,
+                old.name
+            );
+        }
+        let lacks_vote = |it: &&Listed| {
+            let is_wanted = |one: &Member| one.name == it.name && one.role != MemberRole::Learner;
+            !it.votes() && wanted.iter().any(is_wanted)
+        };
+        if let (Some(new), Some(old)) = (members.iter().find(lacks_vote), leaving_voter) {
+            bail!(
+                "the file removes {1}, but {0} has no vote yet; start {0}, promote it if it is a learner, \
+                 and wait until `arakoon member list` shows it as active",
                 new.name,
                 old.name
             );
@@ -135,7 +148,6 @@ fn obstacles_to_restart(wanted: &[Member], members: &[Listed]) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::paxos::MemberRole;
 
     /// Each word is a name. `w` is a witness, and a name of two characters begins with its zone.
     fn wanted(names: &str) -> Vec<Member> {
