@@ -111,11 +111,16 @@ pub fn run(args: &HistoryArgs) -> anyhow::Result<ExitCode> {
             first.index.0 - 1
         ),
     });
+    let selects_other_keys = undo.selects_other_keys();
     if let (Some(first), selections @ [_, ..]) = (first, &undo.selections()[..]) {
-        print_line(
+        print_line(if selects_other_keys {
+            "To copy their keys back into the running cluster, run the following with your --connect \
+             or --config. WARNING: it may also select keys that these writes have not changed, and \
+             --replace would undo later writes to those. Check it with --dry-run --all-keys."
+        } else {
             "To copy only their keys back into the running cluster, run the following with your \
-             --connect or --config. Add --replace for keys that were changed and not deleted.",
-        );
+             --connect or --config. Add --replace for keys that were changed and not deleted."
+        });
         for selection in selections {
             print_line(&restore_command(args, &backup, first.index.0 - 1, selection));
         }

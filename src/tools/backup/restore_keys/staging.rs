@@ -12,7 +12,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::{Fate, Outcome, PIPELINE_BYTES, PIPELINE_COMMANDS};
-use crate::client::Master;
+use crate::client::{Master, has_code};
 use crate::export::{ExportError, FoundKey};
 use crate::rdb::load::{Item, Loader};
 use crate::terminal::progress::{Progress, Unit};
@@ -59,7 +59,11 @@ pub(super) fn copy(
         };
         // If the cluster refuses this too, the TTL removes the key.
         master.call_in(db.into(), &[b"DEL", &name])?;
-        if let Some(reason) = refusal {
+        if let Some(mut reason) = refusal {
+            if has_code(&reason, &["NOPERM"]) {
+                reason +=
+                    &format!("; a large key also needs the rights +@transaction and ~{PREFIX}*");
+            }
             return Ok(Err(reason));
         }
         if !replaces && master.call_in(db.into(), &[b"EXISTS", key.name])? == Reply::Integer(1) {

@@ -15,6 +15,8 @@ pub struct Undo<'a> {
     filter: &'a Filter,
     /// `None` stands for all databases.
     databases: BTreeMap<Option<u8>, Keys>,
+    /// Whether a write has changed only a part of the keys that stand for it.
+    has_partial_write: bool,
 }
 
 #[derive(Default)]
@@ -24,6 +26,8 @@ struct Keys {
     common: Option<Vec<u8>>,
     /// Whether one wide pattern stands in for `patterns`.
     is_wide: bool,
+    /// Whether a name is selected by its first bytes.
+    has_long_name: bool,
 }
 
 impl Keys {
@@ -32,6 +36,7 @@ impl Keys {
         let common = self.common.get_or_insert_with(|| start.to_vec());
         let shared = common.iter().zip(start).take_while(|(one, other)| one == other).count();
         common.truncate(shared);
+        self.has_long_name |= start != name;
         if !self.is_wide {
             let is_exact = !is_prefix && start == name;
             self.patterns.insert(if is_exact {
@@ -47,7 +52,7 @@ impl Keys {
 impl<'a> Undo<'a> {
     /// Begins without any write.
     pub fn new(filter: &'a Filter) -> Undo<'a> {
-        Undo { filter, databases: BTreeMap::new() }
+        Undo { filter, databases: BTreeMap::new(), has_partial_write: false }
     }
 
     /// Adds the keys of a write, as far as they match the filter.
@@ -61,7 +66,15 @@ impl<'a> Undo<'a> {
             let keys = self.databases.entry(db).or_default();
             keys.add(prefix, true);
             keys.is_wide |= self.filter.key.is_some();
+            self.has_partial_write |=
+                parent == "ak.delrange" || self.filter.key.is_some() && !prefix.is_empty();
         }
+    }
+
+    /// Returns whether the selections may match keys that none of the writes has changed.
+    pub fn selects_other_keys(&self) -> bool {
+        let is_inexact = |keys: &Keys| keys.has_long_name || keys.patterns.len() > PATTERNS_MAX;
+        self.has_partial_write || self.databases.values().any(is_inexact)
     }
 
     /// Returns one selection for each database, or one for all.

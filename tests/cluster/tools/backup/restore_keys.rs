@@ -173,6 +173,35 @@ fn the_command_that_history_prints_restores_exactly_the_deleted_keys() {
 }
 
 #[test]
+fn history_warns_if_its_command_selects_more_than_the_listed_keys() {
+    let cluster = Cluster::single_node();
+    let many: Vec<String> = (0..=100).map(|number| format!("k{number}")).collect();
+    let long = "k".repeat(300);
+    run(
+        &cluster,
+        &format!(
+            "DEL {}; UNLINK {}; GETDEL {long}; AK.DELRANGE [ka (kc; AK.DELPREFIX kd; FLUSHDB",
+            many.join(" "),
+            many[1..].join(" ")
+        ),
+    );
+    arakoon(&cluster, BACK_UP).succeeds_with(&[]);
+    for (filter, is_wider) in [
+        ("del", true),
+        ("unlink", false),
+        ("getdel", true),
+        ("ak.delrange", true),
+        ("ak.delprefix", false),
+        ("ak.delprefix --key k*", true),
+        ("flushdb --key k*", false),
+    ] {
+        let advice = if is_wider { "may also select keys" } else { "To copy only their keys" };
+        arakoon(&cluster, &format!("history --from backup --command {filter}"))
+            .succeeds_with(&[advice]);
+    }
+}
+
+#[test]
 fn only_the_announced_keys_are_written_and_none_that_was_created_meanwhile() {
     let cluster = Cluster::single_node();
     fill(&cluster, LARGE / 4, |_, it| format!("RPUSH large {it}"));
@@ -261,8 +290,11 @@ fn a_large_key_appears_whole_after_an_interruption_an_eviction_and_a_failover() 
             let line = format!(
                 "restore-keys --from backup --db 0 --yes --connect {address} --pass sesame --user"
             );
-            arakoon(&cluster, &format!("{line} reader"))
-                .fails_with(&["NOPERM", "again with --until"]);
+            arakoon(&cluster, &format!("{line} reader")).fails_with(&[
+                "NOPERM",
+                "~arakoon:restoring:*",
+                "again with --until",
+            ]);
             arakoon(&cluster, &format!("{line} restorer")).succeeds_with(&["Restored 2 keys"]);
         } else {
             drop(resume);
