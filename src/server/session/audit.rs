@@ -54,6 +54,11 @@ impl<'a> Reporter<'a> {
         }
     }
 
+    /// Reports a call whose client has left before its outcome was known.
+    pub fn abandoned(self, call: &AuditedCall) {
+        self.report(DeniedIn::TopLevel, call, UNCERTAIN);
+    }
+
     /// Reports the calls that the client has sent in a submission.
     pub fn completed(
         self,

@@ -56,6 +56,7 @@ use std::sync::Arc;
 use bytes::BytesMut;
 use resp::{Protocol, Request};
 
+use self::audit::Reporter;
 use self::context::Context;
 use self::respond::Responder;
 use self::rights::Rights;
@@ -239,12 +240,15 @@ impl Session {
         self.state.pipeline.needs_outcome()
     }
 
-    /// Runs the deferred commands of an applied transaction whose reply has not been sent. Call it
-    /// when the connection ends.
+    /// Reports an unfinished change of the members, and runs the deferred commands of an applied
+    /// transaction whose reply has not been sent. Call it when the connection ends.
     pub fn close(&mut self, backend: &dyn Backend) {
         let (shared, client, rights) = (&*self.shared, &*self.client, &self.rights);
         let cx = Context { shared, client, rights, backend, is_long_step: false };
-        let SessionState { applied, parking, tracking, .. } = &mut self.state;
+        let SessionState { applied, parking, tracking, member_change, .. } = &mut self.state;
+        if let Some(call) = member_change.take() {
+            Reporter::of(cx).abandoned(&call);
+        }
         let layout = applied.take().map(|(layout, _)| layout);
         if let Some(mut layout) = layout.or_else(|| parking.take_incomplete()?.into_layout()) {
             layout.run_deferred(cx, tracking);

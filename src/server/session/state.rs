@@ -13,6 +13,7 @@ use super::pipeline::Pipeline;
 use super::reply_mode::ReplyMode;
 use super::transaction::TransactionState;
 use super::transaction::layout::Layout;
+use crate::command::audit::AuditedCall;
 use crate::server::statistics::monitors::Monitor;
 
 /// The components of a client session's state. Only the modules `turn`, `dispatch`, `respond` and `proxied`
@@ -27,6 +28,8 @@ pub struct SessionState {
     /// The cluster version that the queued commands need and did not find, or 0.
     pub queued_version: u16,
     pub parking: Parking,
+    /// The change of the members that the session awaits. It goes on if the client leaves.
+    pub member_change: Option<Box<AuditedCall>>,
     pub deletion_slots: DeletionSlots,
     pub publisher: Publisher,
     pub exporting: Exporting,
@@ -48,6 +51,7 @@ impl SessionState {
             applied: None,
             queued_version: 0,
             parking: Parking::default(),
+            member_change: None,
             deletion_slots: DeletionSlots::default(),
             publisher: Publisher::default(),
             exporting: Exporting::default(),

@@ -4,7 +4,8 @@ use std::io::Write;
 use std::net::TcpStream;
 
 use resp::Reply;
-use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually, free_ports};
+use rustix::process::Signal;
+use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually, free_ports, text};
 
 use super::{expect, log_in};
 use crate::http;
@@ -161,4 +162,21 @@ fn failures_are_logged_from_every_port_and_cannot_forge_a_line() {
         |line: &String| line.split_once("omitted=").map_or(Ok(1), |(_, it)| it.parse::<usize>());
     assert_eq!(flood.iter().map(count).sum::<Result<usize, _>>(), Ok(500));
     assert!(flood.len() < 100 && !cluster.log(0).contains("-secret"), "{flood:?}");
+}
+
+#[test]
+fn a_change_of_the_members_has_a_line_if_its_connection_ends_first() {
+    let mut cluster = Cluster::start();
+    let (new, master) = (cluster.reserve_node(), cluster.master());
+    let (mut changer, mut other) = (Wire::to_master(&cluster), Wire::to_master(&cluster));
+    let address = address_of(&mut changer);
+    (0..3).filter(|node| *node != master).for_each(|node| cluster.signal(node, Signal::STOP));
+    let (client, peer) = (cluster.address(new), cluster.peer_address(new));
+    changer.send(&format!("AK.MEMBER ADD n4 CLIENT {client} PEER {peer}"));
+    eventually("the change has begun", || {
+        text::of(&other.ask("CLIENT LIST")).contains("cmd=ak.member").then_some(())
+    });
+    expect(&mut other, &format!("CLIENT KILL ADDR {address}"), ":1");
+    let line = format!("address={address} user=default action=ak.member");
+    eventually("the change has a line", || cluster.log(master).contains(&line).then_some(()));
 }

@@ -29,6 +29,7 @@ use super::raising::Raised;
 use super::state::SessionState;
 use super::transaction;
 use crate::command::admission::{Action, Admitted};
+use crate::command::audit::AuditedCall;
 use crate::command::connection::Connection;
 use crate::planted::{Bug, plants};
 
@@ -73,8 +74,16 @@ pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Reque
         Ok(run(cx, state, call, once_id, Lookahead::new(requests, origin)))
     };
     let handled = stages().unwrap_or_else(|Stop(handled)| handled);
-    if let (Some(call), Ok(response)) = (audited, &handled) {
-        Reporter::of(cx).responded(call, response);
+    match (audited, &handled) {
+        (Some(call), Ok(response)) => {
+            state.member_change = None;
+            Reporter::of(cx).responded(call, response);
+        }
+        (Some(call), Err(_)) if state.parking.awaits_members() => {
+            let change = AuditedCall::of(call.spec(), cx.client.db(), call.args());
+            state.member_change = change.map(Box::new);
+        }
+        _ => {}
     }
     handled
 }

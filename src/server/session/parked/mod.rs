@@ -80,6 +80,11 @@ impl Parking {
         matches!(self.parked, Some(Parked::Counts(_)))
     }
 
+    /// Returns whether a change of the members has been started, and has no reply yet.
+    pub fn awaits_members(&self) -> bool {
+        matches!(self.parked, Some(Parked::Members(_)))
+    }
+
     /// Returns the status of the command that is blocked on keys; `None` if there is none.
     pub fn blocked_status(&self, blocked: &Blocked) -> Option<Found> {
         match &self.parked {
