@@ -203,7 +203,8 @@ impl Router {
 
     /// Records that the node at `address` has closed the connection for probes.
     pub fn note_closed(&mut self, address: &str) {
-        self.watches.entry(address.to_owned()).or_default().is_urgent = true;
+        let watch = self.watches.entry(address.to_owned()).or_default();
+        (watch.is_urgent, watch.withheld_list) = (true, None);
     }
 
     /// Records that a connection to `target` has reached another node. The master gets another of its
@@ -289,7 +290,9 @@ impl Router {
         watch.can_wait =
             !is_full && answer.is_some_and(|it| it.details.is_some() && !it.probe.is_master);
         watch.node = checked.as_ref().ok().and_then(|it| it.node());
-        watch.withheld_list = withheld_list.filter(|_| !is_full);
+        // Both end the connection, and a new one gets no login. It would count as failed without a try.
+        watch.withheld_list = withheld_list.filter(|_| !is_full && question.login.is_none());
+        watch.is_urgent |= question.login.is_some();
         if let Some(problem) = problem.filter(|it| watch.problem.as_deref() != Some(it)) {
             tracing::warn!("the proxy cannot use {address}: {problem}");
             watch.problem = Some(problem.to_owned());

@@ -142,3 +142,22 @@ fn the_login_of_a_connected_client_outlasts_any_number_of_deleted_users() {
     }
     assert_eq!(router.addresses(), ["a", "b"].into());
 }
+
+#[test]
+fn a_login_is_tried_although_an_earlier_one_has_ended_the_connection() {
+    let (router, current) = (&mut router(&["a"]), Bytes::from("z current password"));
+    for login in [Bytes::from("former password"), current.clone()] {
+        router.logins.add(&Login::Accepted(login));
+    }
+    let mut is_open = false;
+    for now_us in (SECOND_US..10 * SECOND_US).step_by(1000) {
+        let Step::Ask(question) = router.step("a", now_us) else { continue };
+        // A new connection gets no login, and one that was meant for a login is closed.
+        let is_accepted = is_open && question.login == Some(current.clone());
+        is_open = question.login.is_none();
+        let mut answer = answer(1, Some(1));
+        answer.probe.addresses.extend(is_accepted.then(|| "b".into()));
+        router.report("a", &question, &Outcome::Answered(answer), now_us);
+    }
+    assert_eq!(router.addresses(), ["a", "b"].into());
+}
