@@ -19,6 +19,9 @@ const QUEUED_MAX: usize = 2 * ROUND_REQUESTS_MAX as usize;
 const QUEUED_BYTES_MAX: usize = 2 << 20;
 /// How much input is read while it cannot be decoded yet.
 const READ_AHEAD_BYTES: usize = 16 << 10;
+/// The largest login that is offered to the router, whose copy no limit on memory covers. A node accepts no
+/// password of more than a quarter of this.
+const LOGIN_BYTES_MAX: usize = 64 << 10;
 /// What a client's request with the name of the proxy's messages becomes. No command has this name.
 const UNKNOWN_COMMAND: &[u8] = b"*1\r\n$8\r\nak.proxy\r\n";
 
@@ -159,6 +162,7 @@ impl Requests {
         let first = self
             .first()
             .filter(|it| matches!(it.command, Some(Connection::Auth | Connection::Hello)));
+        let first = first.filter(|it| it.bytes.len() <= LOGIN_BYTES_MAX);
         first.map(|it| Bytes::copy_from_slice(&it.bytes))
     }
 
@@ -214,5 +218,20 @@ fn class_of(spec: &Spec, argument: &[u8]) -> Class {
             _ if spec.does(Behaviour::RunsOnce) => Class::MayWrite,
             _ => Class::Harmless,
         },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_oversized_login_is_not_offered() {
+        for (length, is_offered) in [(16 << 10, true), (LOGIN_BYTES_MAX, false)] {
+            let (mut requests, password) = (Requests::default(), "x".repeat(length));
+            requests.receive(format!("*2\r\n$4\r\nAUTH\r\n${length}\r\n{password}\r\n").as_bytes());
+            assert_eq!(requests.decode(true), 1);
+            assert_eq!(requests.first_login().is_some(), is_offered);
+        }
     }
 }
