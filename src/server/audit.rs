@@ -42,6 +42,8 @@ pub struct Event<'a> {
     pub outcome: &'a str,
     /// The client's host and port.
     pub address: &'a str,
+    /// The address of the connection, if `address` rests only on the word of a user.
+    pub via: Option<&'a str>,
     pub user: &'a [u8],
     /// `toplevel`, `multi` or `lua`, as in ACL LOG.
     pub context: &'static str,
@@ -148,6 +150,7 @@ fn fields(event: &Event, address: &str) -> String {
 
 fn line(event: &Event) -> String {
     let mut line = format!("{} context={}", fields(event, event.address), event.context);
+    line.extend(event.via.map(|via| format!(" via={}", Word(via.as_bytes()))));
     line.extend(event.db.map(|db| format!(" db={db}")));
     for (number, subject) in event.subjects.iter().take(SUBJECTS_MAX).enumerate() {
         let _ = write!(line, "{}{}", if number == 0 { " subjects=" } else { "," }, Word(subject));
@@ -182,8 +185,9 @@ mod tests {
         let mut window = Window::default();
         let mut admits = |kind, address: &str| {
             let (outcome, user, context, action) = (OK, b"u", "toplevel", "a");
+            let (via, db) = (None, None);
             let event =
-                Event { kind, outcome, address, user, context, action, db: None, subjects: &[] };
+                Event { kind, outcome, address, via, user, context, action, db, subjects: &[] };
             window.admits(&event, 0)
         };
         let repeated = (0..25).filter(|port| admits(Kind::Login, &format!("[::1]:{port}"))).count();

@@ -191,6 +191,12 @@ impl ClientState {
         self.origin().map_or(&self.address, |origin| &origin.address)
     }
 
+    /// Returns the address of the connection, if a user and not a node has vouched for another one.
+    pub fn vouching_address(&self) -> Option<&str> {
+        let is_from_node = self.connection().is_some_and(|it| it.is_from_node());
+        (self.origin().is_some() && !is_from_node).then_some(self.address.as_str())
+    }
+
     /// Returns the address that the client connected to.
     pub fn local_address(&self) -> &str {
         self.origin().map_or(&self.local_address, |origin| &origin.local_address)

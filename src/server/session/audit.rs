@@ -131,6 +131,7 @@ impl<'a> Reporter<'a> {
             kind: Kind::Change,
             outcome,
             address: self.client.address(),
+            via: self.client.vouching_address(),
             user: user.as_ref().map_or(&b"(deleted)"[..], |user| user.name()),
             context: place.name(),
             action: call.command,

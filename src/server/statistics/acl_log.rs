@@ -67,6 +67,7 @@ impl Denied {
             kind,
             outcome,
             address,
+            via: None,
             user,
             context: self.place.name(),
             action,

@@ -71,6 +71,17 @@ fn a_clients_address_is_believed_only_if_a_trusted_user_vouches_for_it() {
 }
 
 #[test]
+fn the_audit_trail_names_the_connection_that_has_claimed_an_address() {
+    let (cluster, _admin) = node_with_users();
+    let proxy = Proxy::start_with(&["--connect", cluster.address(0), "--timeout", "1m"]);
+    let mut client = connect(&proxy.address);
+    assert_eq!(ask(&mut client, "AUTH secret; FLUSHDB"), "+OK +OK");
+    let (address, via) = (own_address(&client), field(&mut client, "via"));
+    let line = format!("address={address} user=default action=flushdb context=toplevel via={via} ");
+    eventually(&line, || cluster.log(0).contains(&line).then_some(()));
+}
+
+#[test]
 fn short_lived_clients_share_connections_but_no_state() {
     let (cluster, mut admin) = node_with_users();
     let proxy = Proxy::start_with(&["--connect", cluster.address(0), "--timeout", "1m"]);
