@@ -45,6 +45,12 @@ fn the_pages_are_the_result_at_the_time_of_the_query() {
 }
 
 #[test]
+fn without_a_count_the_first_page_has_all_rows_that_fit() {
+    let (rows, id) = page(with_documents(1100).run("FT.AGGREGATE i * WITHCURSOR"));
+    assert_eq!((rows.len(), id), (1100, 0));
+}
+
+#[test]
 fn a_cursor_pages_through_a_result_that_no_reply_can_hold() {
     let mut client = with_documents(130);
     let value = vec![b'x'; 4 << 20];

@@ -14,8 +14,7 @@ use crate::command::spec::access::READ;
 use crate::keyspace::Index;
 use crate::search::aggregate::Value;
 
-/// The default of COUNT, and the default and limit of MAXIDLE, as in Redis.
-const PAGE_ROWS: usize = 1000;
+/// The default and limit of MAXIDLE, as in Redis.
 const IDLE_MS_MAX: usize = 300_000;
 
 /// The access of one read to the cursors of a node.
@@ -90,7 +89,8 @@ impl CursorOptions {
     }
 
     pub(super) fn open(self, pager: &dyn Pager, index: &Index, total: usize) -> Outcome {
-        let count = if self.count == 0 { PAGE_ROWS } else { self.count };
+        // Programs written for release 0.3.0 may ignore the cursor, so only the size of a reply ends a page.
+        let count = if self.count == 0 { usize::MAX } else { self.count };
         let idle_ms = if self.idle_ms == 0 { IDLE_MS_MAX } else { self.idle_ms.min(IDLE_MS_MAX) };
         ask(pager, index, CursorAction::Open { total, count, idle_ms: idle_ms as u64 })
     }
