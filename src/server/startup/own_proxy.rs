@@ -22,7 +22,7 @@ use crate::server::tls;
 
 /// The most handshakes for clients that are in progress with one member. They take the same slots as those
 /// of the peers, and a little of that member's consensus thread.
-const HANDSHAKES_MAX: usize = 32;
+const HANDSHAKES_MAX: usize = 8;
 /// The name for which another node's certificate for clients is requested. Any name in it is accepted.
 const ANY_NODE: &str = "node";
 
