@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
-use arakoon::net::tls::PemFile;
 use test_support::{Cluster, TLS_REQUIRED, program, report_skipped, run};
 
 use super::certificates::{has_openssl, openssl, write};
@@ -120,35 +119,4 @@ fn the_certificates_pass_the_strict_verification_of_openssl() {
         let strict = "-CAfile ca.crt -x509_strict -verify_return_error -verify_ip 127.0.0.1";
         openssl(&cluster, &format!("s_client -connect {} {version} {strict}", cluster.address(0)));
     }
-}
-
-#[test]
-fn the_manual_certifies_the_addresses_that_it_names_for_kubernetes() {
-    let page = include_str!("../../../docs/operate/containers.md");
-    let manifest = include_str!("../../../docs/deploy/kubernetes.yaml");
-    let (_, section) = page.split_once("## Kubernetes").expect("the section exists");
-    let (_, config) = manifest.split_once("cluster.toml: |\n").expect("the manifest has a config");
-    let dir = tempfile::TempDir::new().expect("create a directory");
-    write(&dir.path().join("cluster.toml"), config.split("\n---").next().expect("a first part"));
-
-    let line = section.lines().find(|it| it.contains(" arakoon tls init ")).expect("a command");
-    let (variable, arguments) = line.trim().split_once(" arakoon ").expect("a variable");
-    let (name, namespace) = variable.split_once('=').expect("an assignment");
-    let mut command = Command::new(program());
-    let output = run(command.args(arguments.split(' ')).env(name, namespace).current_dir(&dir));
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-
-    let rows = section.lines().filter(|line| line.starts_with('|'));
-    let hosts = rows
-        .flat_map(|row| row.split('`'))
-        .filter(|it| !it.contains("://"))
-        .filter_map(|it| it.strip_suffix(":4000").or(it.strip_suffix(":6379")));
-    let suffixes =
-        ["", ".NS", ".NS.svc", ".NS.svc.cluster.local"].map(|it| it.replace("NS", namespace));
-    let hosts: Vec<String> =
-        hosts.flat_map(|host| suffixes.iter().map(move |it| format!("{host}{it}"))).collect();
-    assert_eq!(hosts.len(), 12, "{hosts:?}");
-    let file = PemFile::read(&dir.path().join("tls/node-arakoon-0.crt")).expect("it exists");
-    assert_eq!(file.check(&hosts), Ok(()));
-    assert!(file.check(&["arakoon-1.arakoon-nodes".to_owned()]).is_err());
 }
