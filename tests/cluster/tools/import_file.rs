@@ -265,11 +265,12 @@ fn json_commands_are_imported_and_indexes_are_left_out_with_a_note() {
         "JSON.MSET a $ [1] b $ 2",
         "JSON.ARRAPPEND a $ 2.0",
         "FT.ALIASUPDATE b i",
-        "_FT._DROPINDEXIFX i _FORCEKEEPDOCS",
+        "_FT._CREATEIFNX gone ON JSON SCHEMA $.a TAG",
+        "_FT._DROPINDEXIFX gone _FORCEKEEPDOCS",
     ];
     let aof = write_commands(&cluster, lines.map(str::to_owned));
     import(&cluster, &aof, "--dry-run").succeeds_with(&["Everything fits", "FT.CREATE"]);
-    import(&cluster, &aof, "--replace").succeeds_with(&["indexes are not imported"]);
+    import(&cluster, &aof, "--replace").succeeds_with(&[r#"indexes are not imported: "i"."#]);
     let documents = ["[1,2.0]", "2"].map(Reply::bulk).to_vec();
     assert_eq!(call(&cluster, "JSON.MGET a b ."), Reply::Array(documents));
     let aof = write_commands(&cluster, ["FT.DROPINDEX i DD".to_owned()]);
