@@ -93,7 +93,19 @@ pub fn plan(seed: u64) -> Plan {
     let mut plan = Plan::new(seed);
     plan.features.remove(&Feature::Disaster);
     plan.features.insert(Feature::Backup);
+    if falls_behind(&plan) {
+        (plan.kept_entries_max, plan.segment_bytes) = (0, 16 << 10);
+        (plan.snapshot_every_bytes, plan.snapshot_us_max) = (8 << 10, 10_000);
+        // Faults could leave the clients too few writes.
+        (plan.think_us, plan.write_stall_us_max, plan.lease_us) = (3_000, 0, 200_000);
+        plan = plan.only(&[]);
+    }
     Plan { faults_us: plan.faults_us.min(8_000_000), ..plan }
+}
+
+/// Returns whether the backup is stopped for so long that the nodes compact entries that it needs.
+fn falls_behind(plan: &Plan) -> bool {
+    plan.seed % 8 == 2
 }
 
 /// Runs the backup while the faults last.
@@ -355,6 +367,9 @@ impl BackupTest {
             1 => self.disk.fail_from_change(self.disk.changes() + rng.u64(..12)),
             4..8 if world.plan.seed % 4 < 2 => self.lose_files(rng),
             _ => {}
+        }
+        if falls_behind(&world.plan) && world.now_us > 3_000_000 {
+            pause_us = world.plan.faults_us;
         }
         Next::At(world.plan.faults_us.min(world.now_us + pause_us))
     }
