@@ -4,7 +4,7 @@
 //! the entry, and never from another node. So a log index describes what it has got, whichever node it is on.
 //!
 //! Invariant: a resumable mailbox has its messages up to a position, or is interrupted, before
-//! [`Sequence::position`] returns that position.
+//! `Sequence::position` returns that position.
 
 use std::sync::Arc;
 
