@@ -208,7 +208,12 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
             plan.clients = 12;
             plan.think_us = 3_000;
             plan.lease_us = 2_000_000;
-            plan.only(&[(Fault::HandOver, 4.0), (Fault::Partition, 1.0)])
+            // The successor must serve within the read lease, before the old master hears of it.
+            (plan.network.delay_us_max, plan.sync_us_max, plan.apply_us_max) = (500, 500, 50);
+            plan.member_count = plan.member_count.max(3);
+            plan = plan.only(&[(Fault::HandOver, 4.0), (Fault::Partition, 1.0)]);
+            (plan.network.loss, plan.faults_us) = (0.2, 6_000_000);
+            plan
         }
         Bug::RefusedWritesProposedLater => {
             plan.clients = 7;
