@@ -173,7 +173,7 @@ pub struct ServeArgs {
     #[arg(long, value_name = "SERVER", requires = "node")]
     pub join: Option<String>,
     /// For a supervisor that reuses names and volumes, such as Kubernetes. If this member was removed and
-    /// its name has been added again, delete its outdated data and join anew. Also start if the config
+    /// its name has been added again, delete its outdated data and join again. Also start if the config
     /// lists nodes that are not members yet.
     #[arg(long, env = "ARAKOON_REJOIN", requires = "config", conflicts_with = "join")]
     pub rejoin: bool,

@@ -153,7 +153,7 @@ fn add_snapshot(
     Ok(())
 }
 
-/// Fails if the file at `path` is encrypted otherwise than those that `manifest` has.
+/// Fails if the encryption of the file at `path` differs from that of the files in `manifest`.
 fn adopt_recipients(
     manifest: &mut Manifest,
     found: Recipients,
