@@ -66,8 +66,8 @@ pub struct Options {
 enum Event {
     /// A node wrote a line.
     Line { index: usize, line: String },
-    /// The status of each node. It is sent once, when all nodes reply and one of them is the
-    /// master, when all refuse the query, or when the wait for a master times out.
+    /// The status of each node. It is sent once, when the cluster [`is_ready`], when all nodes refuse
+    /// the query, or when the wait for a master times out.
     Roles(Vec<Result<Report, ClientError>>),
     /// Ctrl-C, SIGTERM or SIGHUP.
     Stop,
@@ -336,6 +336,18 @@ fn is_refused(role: &Result<Report, ClientError>) -> bool {
     matches!(role, Err(ClientError::Refused(_)))
 }
 
+/// Returns whether there is a master, and every other node redirects to it. The commands that are printed
+/// with the table then work at once.
+fn is_ready(roles: &[Result<Report, ClientError>]) -> bool {
+    use NodeState::{Learner, Master, Replica, Witness};
+
+    let serves = |Report { status, .. }: &Report| {
+        !status.loading && matches!(status.state, Some(Master | Replica | Witness | Learner))
+    };
+    roles.iter().flatten().any(|role| role.status.is_master())
+        && roles.iter().all(|role| role.as_ref().is_ok_and(serves))
+}
+
 fn port_of(address: &str) -> &str {
     address.rsplit_once(':').map_or(address, |(_, port)| port)
 }
@@ -360,12 +372,7 @@ fn watch_roles(connector: Connector, members: Vec<MemberInfo>, events: Sender<Ev
         let deadline = Instant::now() + MASTER_WITHIN;
         loop {
             let roles = query::fetch_all(&connector, &members, query::REPLY_TIMEOUT);
-            let has_master = roles.iter().flatten().any(|role| role.status.is_master());
-            let all_reply = roles.iter().all(Result::is_ok);
-            if (has_master && all_reply)
-                || roles.iter().all(is_refused)
-                || Instant::now() >= deadline
-            {
+            if is_ready(&roles) || roles.iter().all(is_refused) || Instant::now() >= deadline {
                 // The receiver is gone if the cluster was stopped meanwhile.
                 let _ = events.send(Event::Roles(roles));
                 return;
@@ -430,4 +437,16 @@ fn watch_signals(events: Sender<Event>) -> anyhow::Result<()> {
         });
     });
     Ok(())
+}
+
+#[test]
+fn the_table_waits_for_every_node() {
+    let beside_master = |third: &str| {
+        is_ready(&["part:master\n", "part:replica\n", third].map(|it| Ok(Report::parse(it))))
+    };
+    assert!(beside_master("part:replica\n"));
+    for third in ["loading:1\npart:loading\n", "loading:1\npart:replica\n", "part:leaderless\n"] {
+        assert!(!beside_master(third), "{third}");
+    }
+    assert!(!is_ready(&[Ok(Report::parse("part:master\n")), Err(ClientError::Closed)]));
 }
