@@ -9,6 +9,7 @@
 //! | load | 16 threads that read rows from a slow disk for clients and the apply thread | the store's queue | |
 //! | snapshot | writes snapshots at a throttled pace | `FrozenState` | `SnapshotWritten`, `SnapshotFailed` |
 //! | flush | flushes memtables to the engine | a timer | |
+//! | writeback | syncs the engine's files while they grow | a timer | |
 //! | housekeeping | prepares log segments and monitors free space | a timer | `DiskSpace`, `LogFull` |
 //! | engine watch | checks the health of the store's engine | a timer | |
 //!
@@ -29,9 +30,12 @@ mod report;
 mod shared;
 mod snapshot_thread;
 mod thread_environment;
+mod writeback;
 
 use std::cell::Cell;
+use std::future::poll_fn;
 use std::path::PathBuf;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::{self, JoinHandle};
@@ -195,12 +199,15 @@ impl Node {
         let snapshot_every_bytes = start.snapshot_every_bytes;
         let NodeDependencies { directory, disk, disk_reserve_bytes: reserve_bytes, .. } =
             dependencies;
+        let (engine_directory, engine_context) = (directory.join("store"), context.clone());
         let data_directory = DataDirectory { disk, directory, reserve_bytes };
         let flush_directory = data_directory.clone();
         let flush =
             move || flush::run(&flush_reader, snapshot_every_bytes, &flush_directory, &shared);
         if has_store {
             spawn("flush", Box::new(flush))?;
+            let writeback = move || writeback::run(&engine_directory, &engine_context);
+            spawn("writeback", Box::new(writeback))?;
         }
         let shared = context.clone();
         spawn(
@@ -267,6 +274,7 @@ impl Node {
         self.context.frozen.close();
         self.context.store.stop_loading();
         for worker in self.workers {
+            worker.thread().unpark();
             worker.join().expect("a panic ends the process");
         }
         // The log thread has finished all its jobs, so every applied entry is durable in the log.
@@ -318,14 +326,41 @@ async fn drive(
         if driver.stopped() {
             return Ended::Stopped;
         }
-        // Yield, so that the peer connections, which share this thread, can run.
-        tokio::task::yield_now().await;
-        tokio::select! {
-            biased;
-            () = inbox.wait() => {}
-            _ = tick.tick() => {}
-            _ = soon.tick(), if driver.is_waiting() => {}
-        }
+        let is_waiting = driver.is_waiting();
+        after_other_tasks(async {
+            tokio::select! {
+                biased;
+                () = inbox.wait() => {}
+                _ = tick.tick() => {}
+                _ = soon.tick(), if is_waiting => {}
+            }
+        })
+        .await;
         inbox.take(inputs);
     }
+}
+
+/// Waits for `event`, and lets the peer connections, which share this thread, run at least once meanwhile.
+/// A yield polls all sockets, so it is skipped if the task sleeps anyway.
+async fn after_other_tasks(event: impl Future<Output = ()>) {
+    let (mut event, mut has_slept) = (pin!(event), false);
+    poll_fn(|context| {
+        let poll = event.as_mut().poll(context);
+        has_slept |= poll.is_pending();
+        poll
+    })
+    .await;
+    if !has_slept {
+        tokio::task::yield_now().await;
+    }
+}
+
+#[cfg(test)]
+#[tokio::test]
+async fn a_loop_whose_events_are_always_ready_lets_other_tasks_run() {
+    let other = tokio::spawn(async {});
+    for _ in 0..3 {
+        after_other_tasks(async {}).await;
+    }
+    assert!(other.is_finished());
 }

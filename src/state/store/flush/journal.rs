@@ -2,7 +2,7 @@
 //!
 //! Engine batches are atomic, but a flush of many batches is not, and a state between two log
 //! entries must never be read or used as the base of a replay. All changes are therefore written to
-//! the journal first, and are applied again if the process is killed. The journal is not synced.
+//! the journal first, and are applied again if the process is killed. The journal is not durable.
 //! If a power failure loses it in the middle of a flush, the engine is rebuilt.
 //!
 //! Layout, with little-endian integers: magic `ARKDRAIN`, version u8, from u64, end u64, the

@@ -15,6 +15,7 @@ use bytes::Bytes;
 use super::changes::{ChangeRef, Changes, HashedKey};
 use crate::store::change::{Change, decode_changes, encode_change};
 use crate::store::rows::StoreError;
+use crate::store::small_file::UNSYNCED_BYTES_MAX;
 
 const BLOCK_BYTES: usize = 32 << 10;
 
@@ -68,7 +69,7 @@ impl SpilledMemtable {
         let rows = changes.sorted();
         let mut row_hashes: Vec<u32> = rows.iter().map(|it| short_hash(it.key())).collect();
         row_hashes.sort_unstable();
-        let mut offset = 0;
+        let (mut offset, mut unsynced_bytes) = (0, 0);
         let mut block = Vec::with_capacity(BLOCK_BYTES * 2);
         let mut first = None;
         let mut rows = rows.into_iter().peekable();
@@ -79,6 +80,11 @@ impl SpilledMemtable {
                 continue;
             }
             file.write_all(&block)?;
+            unsynced_bytes += block.len();
+            if unsynced_bytes >= UNSYNCED_BYTES_MAX {
+                file.sync_data()?;
+                unsynced_bytes = 0;
+            }
             blocks.push(Block {
                 first: Bytes::copy_from_slice(first.take().unwrap_or(row)),
                 offset,

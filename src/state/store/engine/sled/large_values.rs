@@ -26,6 +26,7 @@ use crate::store::change::Change;
 use crate::store::engine::guard;
 use crate::store::local_rows::LOCAL_FIRST;
 use crate::store::rows::StoreError;
+use crate::store::small_file::UNSYNCED_BYTES_MAX;
 
 /// The size of the largest value that is stored in sled itself.
 pub(super) const INLINE_BYTES_MAX: usize = 512;
@@ -34,9 +35,6 @@ pub(super) const INLINE_BYTES_MAX: usize = 512;
 pub(super) const LIVE_BYTES_PREFIX: &[u8] = &[u8::MAX; 5];
 /// The size at which the next file is begun.
 pub(super) const FILE_BYTES: u64 = 64 << 20;
-/// The newest file is synced after this many bytes, because a larger sync would delay the syncs of
-/// the transaction log.
-const UNSYNCED_BYTES_MAX: u64 = 4 << 20;
 /// One step of garbage collection examines at most this many records, or about this many bytes.
 const STEP_RECORDS: usize = 256;
 const STEP_BYTES: u64 = 1 << 20;
@@ -210,7 +208,7 @@ impl LargeValues {
         for (file, _) in changed.into_iter().filter(|(_, usage)| usage.live_bytes == 0) {
             self.remove(writer, file)?;
         }
-        if writer.unsynced_bytes >= UNSYNCED_BYTES_MAX {
+        if writer.unsynced_bytes >= UNSYNCED_BYTES_MAX as u64 {
             writer.sync()?;
         }
         Ok(records.bytes())
