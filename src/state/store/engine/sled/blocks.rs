@@ -4,7 +4,8 @@
 //! either replaces one block, or splits and merges blocks in one atomic batch. The invariant
 //! therefore holds for concurrent readers and after a kill, and a missing block is detected.
 //!
-//! A read looks up each block anew, so it keeps no position in sled's tree.
+//! A forward scan follows sled's iterator only while each block begins where the previous one ended.
+//! It may thus see a block as it was at any moment since the scan began.
 //!
 //! A writer must not get far ahead of sled's disk writes, or sled deadlocks. sled queues the
 //! truncation of its file behind those writes. To extend the file again, it waits for the truncation
@@ -88,6 +89,11 @@ fn batch_of(writes: Vec<Write>) -> sled::Batch {
     batch
 }
 
+/// Returns `None` at the end, and for a damaged block.
+fn next_block(blocks: &mut sled::Iter) -> Result<Option<Block>, StoreError> {
+    Ok(guarded(|| blocks.next().transpose())?.and_then(|(key, value)| Block::decode(key, value)))
+}
+
 /// Returns the shortest bound with `left < bound <= right`.
 fn separator<'a>(left: &[u8], right: &'a [u8]) -> &'a [u8] {
     let shared = left.iter().zip(right).take_while(|(left, right)| left == right).count();
@@ -137,16 +143,37 @@ impl Blocks {
 
     /// Returns the block with the highest rows below `end`, which must not be empty.
     fn block_before(&self, end: Option<&[u8]>) -> Result<Block, StoreError> {
-        let found = guarded(|| self.db.range(block_key(end)..).next().transpose())?;
-        found
-            .and_then(|(key, value)| Block::decode(key, value))
+        self.blocks_from(end).map(|(block, _)| block)
+    }
+
+    /// Like [`Blocks::block_before`], and also returns the blocks that follow.
+    fn blocks_from(&self, end: Option<&[u8]>) -> Result<(Block, sled::Iter), StoreError> {
+        let mut following = self.db.range(block_key(end)..);
+        let block = next_block(&mut following)?
             .filter(|block| end.is_none_or(|end| block.low() < end))
-            .ok_or_else(|| StoreError::Damaged("sled: a block is missing or damaged".into()))
+            .ok_or_else(|| StoreError::Damaged("sled: a block is missing or damaged".into()))?;
+        Ok((block, following))
     }
 
     /// Returns the block whose range contains `row`.
     fn block_of(&self, row: &[u8]) -> Result<Block, StoreError> {
         self.block_before(Some(&[row, &[0]].concat()))
+    }
+
+    /// Like [`Blocks::block_of`], for a scan. A lookup copies a whole page of sled, so the next of the
+    /// `following` blocks is tried first.
+    fn advance_to(
+        &self,
+        row: &[u8],
+        following: &mut Option<sled::Iter>,
+    ) -> Result<Block, StoreError> {
+        let next = following.as_mut().map(next_block).transpose()?.flatten();
+        if let Some(block) = next.filter(|block| block.low() == row) {
+            return Ok(block);
+        }
+        let (block, rest) = self.blocks_from(Some(&[row, &[0]].concat()))?;
+        *following = Some(rest);
+        Ok(block)
     }
 
     pub fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
@@ -170,9 +197,12 @@ impl Blocks {
         // The stubs of long bounds may stand for rows within the range.
         let mut first = stub_of(first).to_vec();
         let mut end = end.map(|end| end[..end.len().min(STUB_BYTES + 1)].to_vec());
+        let mut following = None;
         while end.as_ref().is_none_or(|end| first < *end) {
-            let block =
-                if reverse { self.block_before(end.as_deref()) } else { self.block_of(&first) }?;
+            let block = match reverse {
+                true => self.block_before(end.as_deref())?,
+                false => self.advance_to(&first, &mut following)?,
+            };
             let is_left = |row: &[u8]| *row >= *first && end.as_deref().is_none_or(|end| row < end);
             let mut rows: Vec<_> = block.rows().filter(|(row, _)| is_left(row)).collect();
             if reverse {
