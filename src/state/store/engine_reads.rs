@@ -78,8 +78,8 @@ impl EngineReads {
     }
 }
 
-/// The reads that a larger row cache could have served. Reads of absent rows and of values that are
-/// too large for the cache are not among them.
+/// The reads that a larger row cache could have served. Reads of absent rows and of large values are
+/// not among them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Misses {
     pub count: u64,

@@ -63,7 +63,7 @@ fn is_before(written: &Option<Written>, savepoint: u32) -> bool {
 /// add to the memtables while this entry is being applied.
 #[derive(Default)]
 struct Fetched {
-    /// The values that are too large for the row cache. Without them, each command that only reads
+    /// The large values, which the row cache may not hold. Without them, each command that only reads
     /// such a row would load it again.
     values: HashMap<Bytes, Bytes>,
     bytes: usize,

@@ -230,8 +230,8 @@ impl Shared {
         self.engine_reads.are_slow() && self.loader.has_threads.load(Relaxed)
     }
 
-    /// Returns whether rows should be loaded before a command asks for them. A value that is too large
-    /// for the row cache would be dropped meanwhile, and read again.
+    /// Returns whether rows should be loaded before a command asks for them. A large value could
+    /// be dropped meanwhile, and read again.
     pub fn loads_ahead(&self) -> bool {
         self.engine_reads.recent_value_bytes() <= CACHED_VALUE_BYTES_MAX
     }

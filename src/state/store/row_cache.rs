@@ -7,17 +7,24 @@
 //!
 //! Eviction uses the CLOCK algorithm: a hand cycles through the rows, decrements each use count,
 //! and evicts the first row whose count is zero.
+//!
+//! A *large* row would displace most of its shard. Large rows therefore share one budget, which they
+//! take from all shards evenly, and leave the cache in the order in which they were read.
 
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicU8, AtomicUsize, Ordering};
 
 use bytes::Bytes;
 use hashbrown::HashTable;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 
 use super::memtable::changes::{COPIED_BYTES_MAX, HashedKey, prefetch_value};
 
-/// The size of the largest value that the row cache stores.
+/// A row with a longer value is large.
 pub(super) const CACHED_VALUE_BYTES_MAX: usize = 64 << 10;
+/// All large rows may take the cache's size divided by this number, and one of them that share
+/// divided by it again.
+const LARGE_DIVISOR: usize = 4;
 /// The maximum length of a row key that the cache stores.
 const CACHED_ROW_BYTES_MAX: usize = u16::MAX as usize;
 /// The approximate memory overhead per cached row: its slot, spare capacity, its hash table bucket
@@ -78,10 +85,17 @@ impl Slot {
         })
     }
 
-    /// Returns the slot's memory use.
+    /// Returns the memory that counts against the slot's shard.
     fn bytes(&self) -> usize {
-        self.data.len() + OVERHEAD_BYTES
+        let row_bytes = usize::from(self.row_bytes);
+        let is_large = self.data.len() - row_bytes > CACHED_VALUE_BYTES_MAX;
+        OVERHEAD_BYTES + if is_large { row_bytes } else { self.data.len() }
     }
+}
+
+/// Returns whether a key is short enough for a [`Slot`].
+fn is_short(key: HashedKey) -> bool {
+    key.row().len() <= CACHED_ROW_BYTES_MAX
 }
 
 /// Expands a 32-bit hash to 64 bits, because the hash table uses both the highest and the lowest
@@ -144,6 +158,12 @@ impl Shard {
         (slot.data, slot.exists) = (new.data, new.exists);
     }
 
+    fn shrink_to(&mut self, bytes_max: usize) {
+        while self.bytes > bytes_max {
+            self.evict();
+        }
+    }
+
     /// Evicts a row that was not used recently. The shard must not be empty.
     fn evict(&mut self) {
         for _ in 0..SKIPPED_MAX {
@@ -167,7 +187,11 @@ impl Shard {
 pub(super) struct RowCache {
     /// The number of shards is a power of two.
     shards: Vec<RwLock<Shard>>,
-    shard_bytes_max: usize,
+    bytes_max: usize,
+    /// The keys and sizes of the large rows, oldest first. Some may have left their shards.
+    large_rows: Mutex<VecDeque<(Vec<u8>, usize)>>,
+    /// The sum of those sizes.
+    large_bytes: AtomicUsize,
 }
 
 impl RowCache {
@@ -175,9 +199,13 @@ impl RowCache {
     pub fn new(bytes_max: u64) -> RowCache {
         let bytes_max = usize::try_from(bytes_max).unwrap_or(usize::MAX);
         let shards = 1 << (bytes_max / SHARD_BYTES).max(1).ilog2();
-        let shard_bytes_max = bytes_max / shards;
         let shards = std::iter::repeat_with(RwLock::default).take(shards).collect();
-        RowCache { shards, shard_bytes_max }
+        let (large_rows, large_bytes) = Default::default();
+        RowCache { shards, bytes_max, large_rows, large_bytes }
+    }
+
+    fn shard_bytes_max(&self) -> usize {
+        (self.bytes_max - self.large_bytes.load(Ordering::Relaxed)) >> self.shards.len().ilog2()
     }
 
     /// Returns the shard for a hash, chosen by hash bits that the shard's own table does not use.
@@ -227,41 +255,64 @@ impl RowCache {
         wanted.into_iter().for_each(prefetch_value);
     }
 
-    /// Caches a row's value or absence. If the row is too large, removes any cached version
-    /// instead.
+    /// Caches the value or the absence of a row that has been written. If the row is large, removes
+    /// any cached version instead.
     pub fn insert(&self, key: HashedKey, value: Option<&Bytes>) {
-        let value_bytes = value.map_or(0, Bytes::len);
-        let bytes = key.row().len() + value_bytes + OVERHEAD_BYTES;
+        let fits = value.is_none_or(|value| value.len() <= CACHED_VALUE_BYTES_MAX);
+        self.replace(key, (fits && is_short(key)).then(|| Slot::new(key, value)));
+    }
+
+    /// Like [`RowCache::insert`], for a row that has been read. It may be large.
+    pub fn insert_read(&self, key: HashedKey, value: Option<&Bytes>) {
+        let budget = self.bytes_max / LARGE_DIVISOR;
+        let bytes = key.row().len() + value.map_or(0, Bytes::len);
+        let is_large = value.is_some_and(|value| value.len() > CACHED_VALUE_BYTES_MAX);
+        if !is_large || !is_short(key) || bytes > budget / LARGE_DIVISOR {
+            return self.insert(key, value);
+        }
+        let (slot, mut rows) = (Slot::new(key, value), self.large_rows.lock());
+        let mut total = self.large_bytes.load(Ordering::Relaxed);
+        while let Some((row, freed)) = rows.pop_front_if(|_| total + bytes > budget) {
+            self.replace(HashedKey::new(&row), None);
+            total -= freed;
+        }
+        rows.push_back((key.row().to_vec(), bytes));
+        if self.large_bytes.swap(total + bytes, Ordering::Relaxed) < total + bytes {
+            // The shards give up their share now, because they may not get another row for long.
+            self.shards.iter().for_each(|shard| shard.write().shrink_to(self.shard_bytes_max()));
+        }
+        self.replace(key, Some(slot));
+    }
+
+    /// Replaces the cached version of a row with `slot`, or removes it.
+    fn replace(&self, key: HashedKey, slot: Option<Slot>) {
+        let bytes_max = self.shard_bytes_max();
         let mut shard = self.shard(key.known_hash()).write();
-        let position = shard.position(key);
-        if value_bytes > CACHED_VALUE_BYTES_MAX
-            || key.row().len() > CACHED_ROW_BYTES_MAX
-            || bytes > self.shard_bytes_max
-        {
-            return position.into_iter().for_each(|position| shard.remove(position));
-        }
-        let slot = Slot::new(key, value);
-        if let Some(position) = position {
-            shard.set(position, slot);
-            while shard.bytes > self.shard_bytes_max {
-                shard.evict();
+        match (shard.position(key), slot.filter(|slot| slot.bytes() <= bytes_max)) {
+            (None, None) => {}
+            (Some(position), None) => shard.remove(position),
+            (Some(position), Some(slot)) => {
+                shard.set(position, slot);
+                shard.shrink_to(bytes_max);
             }
-            return;
+            (None, Some(slot)) => {
+                shard.shrink_to(bytes_max - slot.bytes());
+                shard.add(slot);
+            }
         }
-        while shard.bytes + slot.bytes() > self.shard_bytes_max {
-            shard.evict();
-        }
-        shard.add(slot);
     }
 
     /// Returns whether the cache is at least nine tenths full.
     pub fn is_full(&self) -> bool {
         let bytes: usize = self.shards.iter().map(|shard| shard.read().bytes).sum();
-        bytes >= self.shard_bytes_max * self.shards.len() / 10 * 9
+        bytes + self.large_bytes.load(Ordering::Relaxed) >= self.bytes_max / 10 * 9
     }
 
     /// Removes all rows.
     pub fn clear(&self) {
+        let mut large_rows = self.large_rows.lock();
+        large_rows.clear();
+        self.large_bytes.store(0, Ordering::Relaxed);
         self.shards.iter().for_each(|shard| *shard.write() = Shard::default());
     }
 }
@@ -298,6 +349,30 @@ mod tests {
         assert_eq!(cache.get(HashedKey::new(&row(1))), None);
         cache.clear();
         assert_eq!(cache.get(HashedKey::new(&row(300))), None);
+    }
+
+    #[test]
+    fn large_rows_that_were_read_share_a_part_of_the_cache() {
+        let (cache, large) = (RowCache::new(16 << 20), Bytes::from(vec![7; 1_000_000]));
+        let get = |n: u32| cache.get(HashedKey::new(&n.to_be_bytes())).flatten();
+        let small = Bytes::from(vec![0; 4000]);
+        for n in 100..5000_u32 {
+            cache.insert(HashedKey::new(&n.to_be_bytes()), Some(&small));
+        }
+        for n in 0..6_u32 {
+            cache.insert_read(HashedKey::new(&n.to_be_bytes()), Some(&large));
+        }
+        assert_eq!(
+            (0..6).filter(|n| get(*n).as_ref() == Some(&large)).collect::<Vec<_>>(),
+            [2, 3, 4, 5]
+        );
+        let bytes: usize = (0..5000).filter_map(get).map(|value| value.len()).sum();
+        assert!((15 << 20..16 << 20).contains(&bytes), "{bytes}");
+
+        // A flush never leaves an outdated version behind, and neither does a row above the limit.
+        cache.insert(HashedKey::new(&4_u32.to_be_bytes()), Some(&large));
+        cache.insert_read(HashedKey::new(&5_u32.to_be_bytes()), Some(&vec![0; 1 << 20].into()));
+        assert_eq!([3, 4, 5].map(|n| get(n).is_some()), [true, false, false]);
     }
 
     #[test]

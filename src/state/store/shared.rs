@@ -172,10 +172,10 @@ impl Shared {
         Ok(value)
     }
 
-    /// Caches a row's current value. The caller must hold the `memtables` lock.
+    /// Caches the current value of a row that has been read. The caller must hold the `memtables` lock.
     pub fn cache_row(&self, row: &[u8], value: Option<&Bytes>) {
         if let Some(cache) = &self.cache {
-            cache.insert(HashedKey::new(row), value);
+            cache.insert_read(HashedKey::new(row), value);
         }
     }
 
