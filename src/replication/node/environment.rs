@@ -272,6 +272,10 @@ pub trait Environment {
     /// the memtables are full, or during the delay that a write stall puts between entries. Must
     /// not wait for the store.
     fn admits_writes(&self) -> bool;
+    /// Returns whether the memtables are so full that client writes would be delayed.
+    fn stalls_writes(&self) -> bool {
+        self.is_memory_full()
+    }
     /// Returns whether the store is known to be making progress in flushing its memtables. If so,
     /// writes that are waiting for the store should not time out.
     fn store_makes_progress(&mut self) -> bool {

@@ -5,6 +5,9 @@
 //! One entry is in flight at a time, followed by a pause of twice its duration. The bottleneck,
 //! whether disk or applier, thus keeps two thirds of its time for clients. Client writes wait while
 //! a clock entry is applied, so after a slow clock entry the next one deletes fewer keys.
+//!
+//! While no client writes and the store keeps up, only key expiry pauses. It goes on beside reads all
+//! day, whereas a client may be waiting for a new index or for a range deletion.
 
 use crate::command::batch::EXPIRED_PER_CLOCK_MAX;
 use crate::node::environment::Applied;
@@ -16,6 +19,8 @@ const PAUSE_FACTOR: u64 = 2;
 /// The longest pause between two entries that delete expired keys. A single disk stall should not
 /// delay expiry for long.
 const PAUSE_US_MAX: u64 = 100_000;
+/// The cluster counts as busy for this long after a client's write.
+const BUSY_US: u64 = 1_000_000;
 /// The target time for applying one entry that deletes expired keys.
 const APPLY_US: u64 = 4_000;
 /// Each time key expiry falls behind by this many more milliseconds, a log entry may spend another
@@ -34,6 +39,7 @@ pub(super) struct ClockEntries {
     /// The entry that is proposed and not applied yet.
     in_flight: Option<InFlight>,
     paused_until_us: u64,
+    busy_until_us: u64,
     expired_keys_max: u16,
 }
 
@@ -50,7 +56,7 @@ struct InFlight {
 impl Default for ClockEntries {
     fn default() -> Self {
         let expired_keys_max = EXPIRED_PER_CLOCK_MAX;
-        ClockEntries { in_flight: None, paused_until_us: 0, expired_keys_max }
+        ClockEntries { in_flight: None, paused_until_us: 0, busy_until_us: 0, expired_keys_max }
     }
 }
 
@@ -58,6 +64,11 @@ impl ClockEntries {
     /// Returns whether the next entry that deletes expired keys may be proposed now.
     pub fn may_propose(&self, now_us: u64) -> bool {
         self.in_flight.is_none() && now_us >= self.paused_until_us
+    }
+
+    /// Records that a client writes, or that the store has fallen behind.
+    pub fn note_load(&mut self, now_us: u64) {
+        self.busy_until_us = now_us + BUSY_US;
     }
 
     /// Returns the most expired keys that the next entry may delete.
@@ -81,7 +92,9 @@ impl ClockEntries {
             return;
         };
         let took_us = now_us.saturating_sub(in_flight.since_us);
-        self.paused_until_us = now_us + (PAUSE_FACTOR * took_us).min(PAUSE_US_MAX);
+        if now_us < self.busy_until_us || applied.expiry_us > in_flight.expiry_us {
+            self.paused_until_us = now_us + (PAUSE_FACTOR * took_us).min(PAUSE_US_MAX);
+        }
         let may_take_us = APPLY_US * (1 + in_flight.late_ms / LATE_MS).min(LATE_FACTOR_MAX);
         let keys = self.expired_keys_max;
         // Only the time spent applying the entry counts. Deleting fewer keys would not shorten the
@@ -125,6 +138,7 @@ mod tests {
     fn a_slow_entry_is_followed_by_a_longer_pause() {
         let mut entries = ClockEntries::default();
         assert!(entries.may_propose(0));
+        entries.note_load(0);
         entries.proposed(Index(7), 0, &applied(6, 0), 1000);
         assert!(!entries.may_propose(2_000_000));
         entries.applied(&applied(6, 0), 3000);
@@ -134,10 +148,22 @@ mod tests {
         assert!(entries.may_propose(10_000));
 
         entries.proposed(Index(9), 0, &applied(8, 0), 10_000);
+        entries.note_load(5_000_000);
         entries.applied(&applied(9, 0), 5_010_000);
         assert!(entries.may_propose(5_010_000 + PAUSE_US_MAX));
         entries.leadership_ended();
         assert!(entries.may_propose(0));
+    }
+
+    #[test]
+    fn without_writes_only_expiry_pauses() {
+        for (expiry_us, pauses) in [(0, false), (500, true)] {
+            let mut entries = ClockEntries::default();
+            entries.note_load(0);
+            entries.proposed(Index(1), 0, &applied(0, 0), BUSY_US);
+            entries.applied(&applied(1, expiry_us), BUSY_US + 1000);
+            assert_eq!(entries.is_paused(BUSY_US + 1000), pauses);
+        }
     }
 
     /// Simulates a log entry that takes `apply_us` to apply. Returns how many expired keys the next

@@ -562,6 +562,7 @@ impl Driver {
     /// Queues a batch of client writes to be proposed, or refuses it. Commands that only delete
     /// data are accepted even if the disk is nearly full.
     fn on_submission(&mut self, submission: Submission) {
+        self.clock_entries.note_load(self.now_us);
         let only_deletes = || {
             !self.log_full && delete_only::only_deletes(submission.items.clone(), submission.count)
         };

@@ -122,6 +122,9 @@ impl Driver {
         if let Some(ahead_ms) = self.correction_ms(environment) {
             batch::encode_real_time(&mut items, ahead_ms);
         } else if let Some(late_ms) = late_ms.filter(|_| self.may_propose_clock()) {
+            if environment.stalls_writes() {
+                self.clock_entries.note_load(self.now_us);
+            }
             batch::encode_clock(&mut items, self.clock_entries.expired_keys_max());
             evicted_keys_max = self.clock_entries.expired_keys_max().into();
             let index = self.replica.last().index.next();

@@ -138,6 +138,11 @@ impl Environment for ThreadEnvironment {
         !unflushed.is_full() && (delay_us == 0 || !is_early())
     }
 
+    fn stalls_writes(&self) -> bool {
+        let unflushed = self.context.store.unflushed();
+        unflushed.is_full() || !write_delay(&unflushed).is_zero()
+    }
+
     fn store_makes_progress(&mut self) -> bool {
         let (unflushed, now_us) = (self.context.store.unflushed(), clock::boot_us());
         if unflushed != self.backlog.0 {
