@@ -116,7 +116,7 @@ impl<'x, E: Evidence> Evaluator<'x, E> {
             Node::Optional(_) if formula.is_none() => Some(Score::default()),
             Node::Optional(part) => Some(self.node(part, formula)?.unwrap_or_default()),
             Node::Weighted(part, weight) => self.node(part, formula)?.map(|it| it.times(*weight)),
-            Node::Terms(leaves) => self.terms(leaves.clone(), formula, None)?,
+            Node::Terms(leaves) => self.terms(leaves.clone(), formula)?,
             Node::Phrase { words, slop, in_order } => {
                 self.phrase(words, *slop, *in_order, formula)?
             }
@@ -133,13 +133,8 @@ impl<'x, E: Evidence> Evaluator<'x, E> {
         Ok(self.evidence.holds(leaf, filter)?.then_some(score))
     }
 
-    /// Evaluates the union of some leaves, and appends the occurrences of their words if asked to.
-    fn terms(
-        &mut self,
-        leaves: Range<usize>,
-        formula: Option<&Formula>,
-        mut occurrences: Option<&mut Vec<Occurrence>>,
-    ) -> Outcome<E> {
+    /// Evaluates the union of some leaves.
+    fn terms(&mut self, leaves: Range<usize>, formula: Option<&Formula>) -> Outcome<E> {
         let (schema, takes_higher, mut total) = (self.schema, self.unions_take_higher(), None);
         for number in leaves {
             let (leaf, norms) = (&self.tree.leaves[number], &mut self.norms);
@@ -156,14 +151,10 @@ impl<'x, E: Evidence> Evaluator<'x, E> {
                 } else {
                     let payload = Payload::decode(bytes);
                     *norms = Some(payload.norms);
-                    if leaf.is_restricted() || occurrences.is_some() {
+                    if leaf.is_restricted() {
                         work += OCCURRENCE_WORK * bytes.len();
-                        let mut inside =
-                            payload.occurrences().filter(|it| leaf.covers(schema, it.field.into()));
-                        let Some(first) = inside.next() else { return };
-                        if let Some(occurrences) = &mut occurrences {
-                            occurrences.push(first);
-                            occurrences.extend(inside);
+                        if !payload.occurrences().any(|it| leaf.covers(schema, it.field.into())) {
+                            return;
                         }
                     }
                     formula.map(|it| it.of_word(rarity, payload.frequency, payload.norms.length))
@@ -172,13 +163,43 @@ impl<'x, E: Evidence> Evaluator<'x, E> {
             })?;
             self.evidence.spend(work)?;
             total = unite(total, found, takes_higher);
-            if total.is_some() && formula.is_none() && occurrences.is_none() {
+            if total.is_some() && formula.is_none() {
                 break;
             }
         }
         Ok(total)
     }
 
+    /// Returns the occurrences of the words of some leaves in order. It reuses the memory of `found`.
+    #[inline(always)]
+    fn locate(
+        &mut self,
+        leaves: Range<usize>,
+        mut found: Vec<Occurrence>,
+    ) -> Result<Vec<Occurrence>, E::Error> {
+        let (schema, mut payloads, mut work) = (self.schema, 0, 0);
+        found.clear();
+        for number in leaves {
+            let leaf = &self.tree.leaves[number];
+            work += NODE_WORK;
+            self.evidence.postings(number, false, |_, bytes| {
+                (payloads, work) = (payloads + 1, work + OCCURRENCE_WORK * bytes.len());
+                let is_anywhere = !leaf.is_restricted();
+                for occurrence in Payload::decode(bytes).occurrences() {
+                    if is_anywhere || leaf.covers(schema, occurrence.field.into()) {
+                        found.push(occurrence);
+                    }
+                }
+            })?;
+        }
+        self.evidence.spend(work)?;
+        if payloads > 1 {
+            found.sort_unstable();
+        }
+        Ok(found)
+    }
+
+    /// Most documents with the words of a phrase lack the phrase, so it is scored only once it is found.
     fn phrase(
         &mut self,
         words: &[(Range<usize>, f64)],
@@ -186,18 +207,15 @@ impl<'x, E: Evidence> Evaluator<'x, E> {
         in_order: bool,
         formula: Option<&Formula>,
     ) -> Outcome<E> {
-        let mut sum = Score::default();
-        for (at, (leaves, weight)) in words.iter().enumerate() {
+        for (at, (leaves, _)) in words.iter().enumerate() {
             if self.buffers.words.len() == at {
                 self.buffers.words.push(Vec::new());
             }
-            let mut occurrences = std::mem::take(&mut self.buffers.words[at]);
-            occurrences.clear();
-            let score = self.terms(leaves.clone(), formula, Some(&mut occurrences))?;
-            occurrences.sort_unstable();
-            self.buffers.words[at] = occurrences;
-            let Some(score) = score else { return Ok(None) };
-            sum = sum.plus(score.times(*weight));
+            let memory = std::mem::take(&mut self.buffers.words[at]);
+            self.buffers.words[at] = self.locate(leaves.clone(), memory)?;
+            if self.buffers.words[at].is_empty() {
+                return Ok(None);
+            }
         }
         let Buffers { words: lists, passed } = &mut *self.buffers;
         let lists = &lists[..words.len()];
@@ -206,7 +224,14 @@ impl<'x, E: Evidence> Evaluator<'x, E> {
         passed.clear();
         passed.resize(lists.len(), 0);
         let is_near = if in_order { is_near_in_order } else { is_near_in_any_order };
-        Ok(is_near(lists, passed, slop).unwrap_or(false).then_some(sum))
+        if is_near(lists, passed, slop) != Some(true) {
+            return Ok(None);
+        }
+        let mut sum = Score::default();
+        for (leaves, weight) in words.iter().filter(|_| formula.is_some()) {
+            sum = sum.plus(self.terms(leaves.clone(), formula)?.unwrap_or_default().times(*weight));
+        }
+        Ok(Some(sum))
     }
 
     /// Returns Redis' measure of how far apart the matching parts of the query are in the document.
@@ -223,9 +248,8 @@ impl<'x, E: Evidence> Evaluator<'x, E> {
             }
             Node::Phrase { words, .. } => {
                 for (leaves, _) in words {
-                    let mut occurrences = Vec::new();
-                    let found = self.terms(leaves.clone(), None, Some(&mut occurrences))?;
-                    lists.extend(found.map(|_| occurrences));
+                    let found = self.locate(leaves.clone(), Vec::new())?;
+                    lists.extend((!found.is_empty()).then_some(found));
                 }
             }
             _ => {}
@@ -248,7 +272,7 @@ impl<'x, E: Evidence> Evaluator<'x, E> {
                 parts.iter().try_for_each(|part| self.collect(part, out).map(drop))?;
             }
             Node::Optional(part) | Node::Weighted(part, _) => _ = self.collect(part, out)?,
-            Node::Terms(leaves) => _ = self.terms(leaves.clone(), None, Some(out))?,
+            Node::Terms(leaves) => out.extend(self.locate(leaves.clone(), Vec::new())?),
             Node::Phrase { words, .. } => out.extend(self.buffers.words[..words.len()].concat()),
             _ => {}
         }

@@ -61,7 +61,7 @@ impl Family {
     /// Returns the term for a text.
     pub fn term(self, text: &[u8]) -> Vec<u8> {
         let mut term = self.prefix(text);
-        push_end(&mut term, hash_if_cut(text));
+        push_end(&mut term, hash_if_cut(text, kept(text).len()));
         term
     }
 
@@ -73,8 +73,9 @@ impl Family {
     }
 }
 
-fn hash_if_cut(text: &[u8]) -> Option<blake3::Hash> {
-    (kept(text).len() < text.len()).then(|| blake3::hash(text))
+/// Returns the hash of a text of which a term keeps only `kept_bytes`.
+fn hash_if_cut(text: &[u8], kept_bytes: usize) -> Option<blake3::Hash> {
+    (kept_bytes < text.len()).then(|| blake3::hash(text))
 }
 
 fn push_end(term: &mut Vec<u8>, hash: Option<blake3::Hash>) {
@@ -109,7 +110,7 @@ pub(super) struct Payload<'p> {
 }
 
 impl<'p> Payload<'p> {
-    #[inline]
+    #[inline(always)]
     pub fn decode(mut bytes: &'p [u8]) -> Payload<'p> {
         let mut next = || varint::take(&mut bytes).unwrap_or(0) as u32;
         let (frequency, length, highest) = (next(), next(), next());
@@ -117,10 +118,11 @@ impl<'p> Payload<'p> {
     }
 
     /// Returns the occurrences in ascending order.
+    #[inline(always)]
     pub fn occurrences(&self) -> impl Iterator<Item = Occurrence> + use<'p> {
         let (mut rest, mut last) = (self.occurrences, Occurrence { position: 0, field: 0 });
         std::iter::from_fn(move || {
-            let step = varint::take(&mut rest)?;
+            let step = varint::take_irregular(&mut rest)?;
             last.position = last.position.saturating_add((step >> 1) as u32);
             if step & 1 == 1 {
                 last.field = varint::take(&mut rest)? as u16;
@@ -231,7 +233,8 @@ impl Postings {
 
     fn add(&mut self, family: Family, text: Span, payload: Span) {
         let (start, first) = (self.bytes.len() as u32, text.0 as usize);
-        let (length, hash) = (kept(text.of(&self.bytes)).len(), hash_if_cut(text.of(&self.bytes)));
+        let length = kept(text.of(&self.bytes)).len();
+        let hash = hash_if_cut(text.of(&self.bytes), length);
         family.push_start(&mut self.bytes);
         self.bytes.extend_from_within(first..first + length);
         push_end(&mut self.bytes, hash);
@@ -261,14 +264,20 @@ impl Postings {
             }
         }
         self.group(&mut stems);
-        let all = || {
-            let stems = runs(&stems).map(|run| (Family::Stem, run));
-            stems.chain(runs(&words).map(|run| (Family::Word, run)))
-        };
-        let highest = all().map(|(family, run)| frequency(schema, family, run)).max().unwrap_or(0);
-        self.norms = Norms { length: frequency(schema, Family::Word, &words), highest };
-        for (family, run) in all() {
-            let payload = self.push_payload(frequency(schema, family, run), run);
+        let stems = runs(&stems).map(|run| (Family::Stem, run));
+        let (mut all, mut norms) = (Vec::with_capacity(words.len()), Norms::default());
+        for (family, run) in stems.chain(runs(&words).map(|run| (Family::Word, run))) {
+            let frequency = frequency(schema, family, run);
+            norms.highest = norms.highest.max(frequency);
+            if family == Family::Word {
+                norms.length = norms.length.saturating_add(frequency);
+            }
+            all.push((family, frequency, run));
+        }
+        self.norms = norms;
+        self.entries.reserve(all.len());
+        for (family, frequency, run) in all {
+            let payload = self.push_payload(frequency, run);
             self.add(family, run[0].text, payload);
         }
     }

@@ -25,6 +25,8 @@ const STOP_WORDS: [&str; 33] = [
     "no", "not", "of", "on", "or", "such", "that", "the", "their", "then", "there", "these",
     "they", "this", "to", "was", "will", "with",
 ];
+/// The length of the longest of them.
+const STOP_WORD_BYTES_MAX: usize = "their".len();
 
 /// What an index covers, and which values of a document it holds.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -235,6 +237,7 @@ impl Schema {
     pub fn is_stop_word(&self, word: &[u8]) -> bool {
         match &self.stop_words {
             Some(words) => words.contains(word),
+            None if word.len() > STOP_WORD_BYTES_MAX => false,
             None => STOP_WORDS.binary_search_by(|stop| stop.as_bytes().cmp(word)).is_ok(),
         }
     }

@@ -131,6 +131,9 @@ impl Best<'_> {
             }
             (None, _) => (evaluation.matches(false)?, None),
         };
+        if self.by_score && self.end > 0 {
+            matches.expect_all()?;
+        }
         let needs_document = sort_by.is_some() || !search.query.distances.is_empty();
         while !self.is_complete() {
             if !matches.advance()? {

@@ -131,6 +131,23 @@ pub(super) struct Examination<'x> {
     pub candidate: &'x mut Candidate,
 }
 
+impl Examination<'_> {
+    /// Works like [`Evidence::postings`] on the document's own values.
+    fn own_postings(
+        &mut self,
+        leaf: usize,
+        scores: bool,
+        visit: &mut dyn FnMut(f64, &[u8]),
+    ) -> Result<(), ReadError> {
+        let (documents, statistics) = (self.documents, self.statistics.filter(|_| scores));
+        self.candidate.visit_postings(documents, &self.tree.leaves[leaf], &mut |family, posting| {
+            let rarity = statistics.map(|it| it.rarity(documents, family, posting)).transpose()?;
+            visit(rarity.unwrap_or(0.0), posting.payload);
+            Ok(())
+        })
+    }
+}
+
 impl Evidence for Examination<'_> {
     type Error = ReadError;
 
@@ -139,16 +156,15 @@ impl Evidence for Examination<'_> {
         self.documents.spend(work)
     }
 
-    #[inline]
+    #[inline(always)]
     fn postings(
         &mut self,
         leaf: usize,
         scores: bool,
         mut visit: impl FnMut(f64, &[u8]),
     ) -> Result<(), ReadError> {
-        let (documents, statistics) = (self.documents, self.statistics.filter(|_| scores));
         if let Some(source) = self.plan.as_mut().and_then(|plan| plan.sources[leaf].as_mut()) {
-            if source.seek(documents, &self.candidate.key)? != Some(Equal) {
+            if source.seek(self.documents, &self.candidate.key)? != Some(Equal) {
                 return Ok(());
             }
             if let Source::List(list) = source {
@@ -163,11 +179,7 @@ impl Evidence for Examination<'_> {
                 }
             }
         }
-        self.candidate.visit_postings(documents, &self.tree.leaves[leaf], &mut |family, posting| {
-            let rarity = statistics.map(|it| it.rarity(documents, family, posting)).transpose()?;
-            visit(rarity.unwrap_or(0.0), posting.payload);
-            Ok(())
-        })
+        self.own_postings(leaf, scores, &mut visit)
     }
 
     fn holds(&mut self, leaf: usize, filter: &Filter) -> Result<bool, ReadError> {

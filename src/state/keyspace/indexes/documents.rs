@@ -131,11 +131,16 @@ impl<'e> Documents<'e> {
     }
 
     /// See [`Probe::spend`].
-    #[inline]
+    #[inline(always)]
     pub fn spend(&self, work: usize) -> Result<(), ReadError> {
-        let work = self.work.get().saturating_add(work);
-        self.work.set(work % STEP_WORK);
-        if work < STEP_WORK { Ok(()) } else { self.view.spend((work / STEP_WORK) as u64) }
+        self.work.set(self.work.get().saturating_add(work));
+        if self.work.get() < STEP_WORK { Ok(()) } else { self.spend_whole_steps() }
+    }
+
+    #[cold]
+    fn spend_whole_steps(&self) -> Result<(), ReadError> {
+        let work = self.work.replace(self.work.get() % STEP_WORK);
+        self.view.spend((work / STEP_WORK) as u64)
     }
 
     /// Records that a cursor's memory has changed, and fails unless all of them fit in the quota.

@@ -21,7 +21,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::directory::decode;
 use super::{Index, damaged};
-use crate::keyspace::row_keys::{TAG_KEY, prefix};
+use crate::keyspace::row_keys::{PREFIX_BYTES, TAG_KEY, prefix};
 use crate::keyspace::{KeyRange, ReadError, View};
 use crate::store::{Rows, StoreError};
 
@@ -34,7 +34,17 @@ pub(super) struct IndexSpace(pub u32);
 
 impl IndexSpace {
     fn row(self, tag: u8, rest: &[u8]) -> Vec<u8> {
-        [&prefix(self.0, tag), rest].concat()
+        self.row_of(tag, [rest])
+    }
+
+    /// Unlike `concat`, this copies the parts of constant length without a call.
+    #[inline(always)]
+    fn row_of<const N: usize>(self, tag: u8, parts: [&[u8]; N]) -> Vec<u8> {
+        let bytes: usize = parts.iter().map(|part| part.len()).sum();
+        let mut row = Vec::with_capacity(PREFIX_BYTES + bytes);
+        row.extend_from_slice(&prefix(self.0, tag));
+        parts.into_iter().for_each(|part| row.extend_from_slice(part));
+        row
     }
 
     pub fn cursor_row(self) -> [u8; 5] {
@@ -66,7 +76,7 @@ impl IndexSpace {
     }
 
     pub fn term_row(self, term: &[u8], key: &[u8]) -> Vec<u8> {
-        [&prefix(self.0, b'T'), term, key].concat()
+        self.row_of(b'T', [term, key])
     }
 
     pub fn head_row(self, term: &[u8]) -> Vec<u8> {
@@ -75,12 +85,12 @@ impl IndexSpace {
 
     /// Returns the prefix of the rows of all nodes on one level of a term's list.
     pub fn nodes(self, term: &[u8], level: u8) -> Vec<u8> {
-        [&prefix(self.0, b'P'), term, &[level]].concat()
+        self.row_of(b'P', [term, &[level]])
     }
 
     pub fn node_row(self, term: &[u8], level: u8, bound: Option<&[u8]>) -> Vec<u8> {
         let kind = [level, u8::from(bound.is_none())];
-        [&prefix(self.0, b'P'), term, &kind, bound.unwrap_or_default()].concat()
+        self.row_of(b'P', [term, &kind, bound.unwrap_or_default()])
     }
 
     /// Returns the prefix of the rows of all buckets of a field.

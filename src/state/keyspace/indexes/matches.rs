@@ -298,6 +298,12 @@ impl Matches<'_> {
         }
     }
 
+    /// Announces that all matches will be read. A brief read gives up if that would take too long.
+    pub fn expect_all(&self) -> Result<(), ReadError> {
+        let steps = self.plan.as_ref().map_or(0, |plan| plan.steps);
+        self.evaluation.documents.view.meter().try_expect(steps)
+    }
+
     /// Returns the number of all matches, of which `passed` have been read.
     pub fn count(mut self, mut passed: usize) -> Result<usize, ReadError> {
         if !matches!(self.walk, Walk::Listed(_))
@@ -305,6 +311,7 @@ impl Matches<'_> {
         {
             return Ok(count);
         }
+        self.expect_all()?;
         while self.advance()? {
             passed += 1;
         }

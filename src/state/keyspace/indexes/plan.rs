@@ -30,6 +30,10 @@ const SCANNED_BYTES_MAX: usize = 64 << 20;
 const CURSOR_BYTES: usize = 256;
 /// The work of asking a leaf for its key, in the unit of [`Documents::spend`].
 const LEAF_WORK: usize = 24;
+/// For [`Plan::steps`]: a cursor skips whole blocks if it has more postings than this for each candidate,
+/// and about this many postings take one step.
+const POSTINGS_PER_CANDIDATE: u64 = 16;
+const POSTINGS_PER_STEP: u64 = 7;
 
 /// The cursor of one leaf, while it is being opened.
 struct Opening {
@@ -139,6 +143,8 @@ impl Planner<'_> {
             leaves.iter().zip(&mut all).try_for_each(|(leaf, it)| self.search_vectors(leaf, it))?;
         }
         let mut merge = merge_of(&self.tree.root, &all);
+        let passed_max = self.candidates(&all)?.saturating_mul(POSTINGS_PER_CANDIDATE);
+        let postings: u64 = all.iter().map(|opening| opening.keys.min(passed_max)).sum();
         let mut sources = Vec::with_capacity(all.len() + 1);
         for Opening { source, unread, bytes, .. } in all {
             self.documents.hold(if unread.is_some() { bytes } else { 0 }, 0)?;
@@ -152,7 +158,8 @@ impl Planner<'_> {
             merge = unite([merge, Some(extra)].into_iter());
         }
         let candidates = merge.as_ref().map(|(_, keys)| *keys);
-        Ok(Plan { sources, merge: merge.map(|(merge, _)| merge), candidates, is_started: false })
+        let (merge, steps) = (merge.map(|(merge, _)| merge), postings / POSTINGS_PER_STEP);
+        Ok(Plan { sources, merge, candidates, steps, is_started: false })
     }
 
     fn candidates(&self, all: &[Opening]) -> Result<u64, ReadError> {
@@ -284,6 +291,8 @@ pub(super) struct Plan {
     merge: Option<Merge>,
     /// An upper bound on the keys that [`Plan::advance`] returns, or `None` if it cannot be used.
     pub candidates: Option<u64>,
+    /// An estimate of the work of examining all of those keys.
+    pub steps: u64,
     is_started: bool,
 }
 
@@ -326,6 +335,8 @@ fn key_of(sources: &[Option<Source>], source: usize) -> &[u8] {
     sources[source].as_ref().map_or(&[], Source::key)
 }
 
+/// Moves a merge to `target`. A query does little else, so a leaf costs no call.
+#[inline(always)]
 fn seek(
     merge: &Merge,
     sources: &mut [Option<Source>],
@@ -342,28 +353,42 @@ fn seek(
                 None => Reach::End,
             })
         }
-        Merge::Intersection(parts) => {
-            for part in parts {
-                match seek(part, sources, documents, target)? {
-                    Reach::Target => {}
-                    Reach::Beyond(source, _) => return Ok(Reach::Beyond(source, false)),
-                    Reach::End => return Ok(Reach::End),
-                }
-            }
-            Ok(Reach::Target)
-        }
-        Merge::Union(parts) => {
-            let mut lowest = Reach::End;
-            for part in parts {
-                match (seek(part, sources, documents, target)?, lowest) {
-                    (Reach::Target, _) => return Ok(Reach::Target),
-                    (Reach::End, _) => {}
-                    (Reach::Beyond(new, _), Reach::Beyond(old, _))
-                        if key_of(sources, old) <= key_of(sources, new) => {}
-                    (reach, _) => lowest = reach,
-                }
-            }
-            Ok(lowest)
+        Merge::Intersection(parts) => seek_in_all(parts, sources, documents, target),
+        Merge::Union(parts) => seek_in_any(parts, sources, documents, target),
+    }
+}
+
+fn seek_in_all(
+    parts: &[Merge],
+    sources: &mut [Option<Source>],
+    documents: &Documents,
+    target: &[u8],
+) -> Result<Reach, ReadError> {
+    for part in parts {
+        match seek(part, sources, documents, target)? {
+            Reach::Target => {}
+            Reach::Beyond(source, _) => return Ok(Reach::Beyond(source, false)),
+            Reach::End => return Ok(Reach::End),
         }
     }
+    Ok(Reach::Target)
+}
+
+fn seek_in_any(
+    parts: &[Merge],
+    sources: &mut [Option<Source>],
+    documents: &Documents,
+    target: &[u8],
+) -> Result<Reach, ReadError> {
+    let mut lowest = Reach::End;
+    for part in parts {
+        match (seek(part, sources, documents, target)?, lowest) {
+            (Reach::Target, _) => return Ok(Reach::Target),
+            (Reach::End, _) => {}
+            (Reach::Beyond(new, _), Reach::Beyond(old, _))
+                if key_of(sources, old) <= key_of(sources, new) => {}
+            (reach, _) => lowest = reach,
+        }
+    }
+    Ok(lowest)
 }

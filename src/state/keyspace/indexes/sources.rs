@@ -177,7 +177,7 @@ impl Source {
 
     /// Moves to the first key that is not below `target`, and compares it with `target`. Returns `None`
     /// if there is no such key. The targets of successive calls must not descend.
-    #[inline]
+    #[inline(always)]
     pub fn seek(
         &mut self,
         documents: &Documents,

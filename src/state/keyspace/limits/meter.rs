@@ -295,6 +295,16 @@ impl Meter<'_> {
         Ok(())
     }
 
+    /// Fails if a brief read is not going to finish, by an estimate of its remaining work. It is then
+    /// repeated as a long read without first using up its quota. Long reads and writes cannot be
+    /// repeated, so no estimate stops them.
+    pub fn try_expect(&self, steps: u64) -> Result<(), ReadError> {
+        match self.outer.is_none() && self.pace.is_none() && steps > self.left().steps {
+            true => Err(self.refuse(Limit::Steps)),
+            false => Ok(()),
+        }
+    }
+
     /// Charges memory that a read is about to keep, or fails.
     #[inline]
     pub fn try_hold(&self, bytes: u64) -> Result<(), ReadError> {

@@ -32,20 +32,26 @@ pub(super) struct Place<'b> {
     pub is_equal: bool,
 }
 
-#[inline]
+/// Returns the length of the common start of two strings.
+#[inline(always)]
 pub(super) fn shared_bytes(one: &[u8], other: &[u8]) -> usize {
-    let mut shared = 0;
-    for (one, other) in one.as_chunks::<8>().0.iter().zip(other.as_chunks::<8>().0) {
-        match u64::from_le_bytes(*one) ^ u64::from_le_bytes(*other) {
-            0 => shared += 8,
-            different => return shared + different.trailing_zeros() as usize / 8,
+    let length = one.len().min(other.len());
+    let (one, other) = (&one[..length], &other[..length]);
+    let (Some(one_end), Some(other_end)) = (one.last_chunk(), other.last_chunk()) else {
+        return one.iter().zip(other).take_while(|(one, other)| one == other).count();
+    };
+    let equal_bytes = |one: &[u8; 8], other: &[u8; 8]| {
+        (u64::from_le_bytes(*one) ^ u64::from_le_bytes(*other)).trailing_zeros() as usize / 8
+    };
+    for (at, (one, other)) in one.as_chunks().0.iter().zip(other.as_chunks().0).enumerate() {
+        if one != other {
+            return 8 * at + equal_bytes(one, other);
         }
     }
-    shared
-        + one[shared..].iter().zip(&other[shared..]).take_while(|(one, other)| one == other).count()
+    length - 8 + equal_bytes(one_end, other_end)
 }
 
-#[inline]
+#[inline(always)]
 fn take_string<'b>(rest: &mut &'b [u8]) -> Option<&'b [u8]> {
     let length = varint::take(rest)? as usize;
     let (string, after) = rest.split_at_checked(length)?;
@@ -53,7 +59,7 @@ fn take_string<'b>(rest: &mut &'b [u8]) -> Option<&'b [u8]> {
     Some(string)
 }
 
-#[inline]
+#[inline(always)]
 fn entry_at(block: &[u8], at: usize) -> Option<Entry<'_>> {
     let mut rest = block.get(at..)?;
     let shared = varint::take(&mut rest)? as usize;
@@ -73,7 +79,7 @@ fn push_entry(out: &mut Vec<u8>, shared: usize, suffix: [&[u8]; 2], payload: &[u
 
 /// Finds the place of `key` from the offset `at` on. The entry before that offset must be below the
 /// key, and share `matched` bytes with it. The entry that is found shares no more than `key` has.
-#[inline]
+#[inline(always)]
 pub(super) fn find<'b>(
     block: &'b [u8],
     (mut at, mut matched): (usize, usize),

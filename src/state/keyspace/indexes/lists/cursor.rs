@@ -63,7 +63,7 @@ impl ListCursor {
 
     /// Moves forward to the first posting that is not below `target`, and compares its key with `target`.
     /// Returns `None` if there is no such posting.
-    #[inline]
+    #[inline(always)]
     pub fn seek(
         &mut self,
         documents: &Documents,
@@ -91,17 +91,26 @@ impl ListCursor {
             if let Some(entry) = place.entry {
                 let kept = shared.min(entry.shared);
                 self.key.truncate(kept);
-                self.key.extend(target[kept..entry.shared].iter().chain(entry.suffix));
+                // These are a few bytes, for which a call of `memcpy` would cost more.
+                for byte in target[kept..entry.shared].iter().chain(entry.suffix) {
+                    self.key.push(*byte);
+                }
                 self.payload = entry.payload;
                 return Ok(Some(if place.is_equal { Ordering::Equal } else { Ordering::Greater }));
             }
-            let next = self.leaves.as_mut().map(|leaves| leaves.next(documents, target));
-            (self.block, self.payload, from) =
-                (next.transpose()?.flatten().unwrap_or_default(), 0..0, (0, 0));
-            if self.block.is_empty() {
+            if !self.enter_next_leaf(documents, target)? {
                 return Ok(None);
             }
+            from = (0, 0);
         }
+    }
+
+    /// Moves before the first posting of the next leaf that may have `target`, if there is one.
+    #[inline(never)]
+    fn enter_next_leaf(&mut self, documents: &Documents, target: &[u8]) -> Result<bool, ReadError> {
+        let next = self.leaves.as_mut().map(|leaves| leaves.next(documents, target));
+        (self.block, self.payload) = (next.transpose()?.flatten().unwrap_or_default(), 0..0);
+        Ok(!self.block.is_empty())
     }
 }
 
