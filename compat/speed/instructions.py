@@ -32,6 +32,8 @@ JOBS = 100
 # Valgrind on a busy machine can stall a node for longer than its lease. The node then replies with these errors.
 LEASE_LOST = re.compile("CLUSTERDOWN|TRYAGAIN|UNCERTAIN")
 ATTEMPTS_MAX = 3
+# Debian's Redis has no indexes, so it does not run this load.
+INDEXED = "HSET of three indexed fields"
 SCRIPT_NAME = hashlib.sha1(TWO_CALLS.encode()).hexdigest()
 
 
@@ -131,7 +133,7 @@ LOADS: dict[str, Pipelines | Jobs] = {
         small_hashes,
         lambda element, number: ["HSET", f"hash:{element % SMALL_HASHES}", field(number % SMALL_HASH_FIELDS), number],
     ),
-    "HSET of three indexed fields": Pipelines(indexed_hashes, set_indexed_fields),
+    INDEXED: Pipelines(indexed_hashes, set_indexed_fields),
     "Script with two writes": Pipelines(
         large_hash,
         lambda element, number: ["EVALSHA", SCRIPT_NAME, 2, "counter", "hash", field(element), value(number)],
@@ -201,13 +203,14 @@ def measure(
         if check and has_grown(counts["Arakoon"], before):
             # On a busy machine, a flush can start by its timer and add to one count.
             counts["Arakoon"] = min(counts["Arakoon"], of_node(load, "Arakoon"))
-        if not check:
+        if not check and load != INDEXED:
             counts["Redis"] = count(load, Redis(setting.directory), profiles)
         ours = counts["Arakoon"]
         if check and has_grown(ours, before):
             failures.append(f"{load} takes {ours} instructions, and the recorded count is {before or 'missing'}.")
         change = [f"{before / 1000:,.1f}", f"{ours / before - 1:+.1%}"] if before else ["", ""]
-        rows.append([load, *(f"{it / 1000:,.1f}" for it in counts.values()), *change])
+        absent = [""] if not check and "Redis" not in counts else []
+        rows.append([load, *(f"{it / 1000:,.1f}" for it in counts.values()), *absent, *change])
         if record:
             write_recorded(read_recorded() | {load: ours})
     if failures:

@@ -38,7 +38,7 @@ PROGRAMS = {
     "Sessions: a request": (Program("site_sessions.mjs", pinned("connect-redis")), 2000),
     "Leaderboard: a score, its rank, the top ten": (Program("leaderboard.py", REDIS_PY), 2000),
     "Consumer group: a message": (Program("consumer_group.py", REDIS_PY), 2000),
-    "bitmapist: an event": (Program("bitmapist_events.py", BITMAPIST), 100),
+    "bitmapist: an event": (Program("bitmapist_events.py", BITMAPIST), 1000),
     "WATCH: a transfer": (Program("watched_transfers.py", REDIS_PY), 1000),
 }
 
