@@ -368,6 +368,20 @@ impl Cluster {
         (0..self.nodes.len()).for_each(|member| self.kill(member));
     }
 
+    /// Returns all nodes but `survivor`, with the master last. If they fail in this order, no other
+    /// master is elected in between.
+    pub fn all_but(&self, survivor: usize) -> Vec<usize> {
+        let master = self.master();
+        let mut others: Vec<usize> = (0..self.nodes.len()).filter(|it| *it != survivor).collect();
+        others.sort_by_key(|it| *it == master);
+        others
+    }
+
+    /// Kills all nodes but `survivor`, without an election in between.
+    pub fn kill_all_but(&mut self, survivor: usize) {
+        self.all_but(survivor).into_iter().for_each(|member| self.kill(member));
+    }
+
     /// Stops a node gracefully with SIGTERM, and waits until it exits.
     pub fn stop(&mut self, member: usize) -> ExitStatus {
         self.signal(member, Signal::TERM);

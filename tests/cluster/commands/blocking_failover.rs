@@ -29,10 +29,6 @@ fn xread_on_a_replica_returns_entries_times_out_and_fails_without_a_master() {
         assert_eq!(cluster.redis_cli(master, &["xadd", "events", "7-1", "a", "b"]), "7-1");
     });
     assert!(format!("{entries:?}").contains("7-1"), "{entries:?}");
-    let alone = read_during(&|cluster| {
-        (0..3)
-            .filter(|member_id| *member_id != replica)
-            .for_each(|member_id| cluster.kill(member_id));
-    });
+    let alone = read_during(&|cluster| cluster.kill_all_but(replica));
     assert!(matches!(&alone, Reply::Error(text) if text.starts_with("LOADING")), "{alone:?}");
 }

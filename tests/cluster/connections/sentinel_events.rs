@@ -119,7 +119,7 @@ fn the_last_master_is_reported_while_there_is_no_master() {
     let last = cluster.replica();
     let port = cluster.port(master).to_owned();
     let mut listener = Listener::at(&cluster, last);
-    (0..3).filter(|member_id| *member_id != last).for_each(|member_id| cluster.kill(member_id));
+    cluster.kill_all_but(last);
     listener.wait_for("+odown", &port);
     let ask = |name: &str| {
         let asked = Instant::now();

@@ -18,8 +18,7 @@ fn a_replica_without_a_master_refuses_to_read_unless_stale_reads_are_asked_for()
     let (master, replica) = (cluster.master(), cluster.replica());
     assert_eq!(cluster.call(master, &["SET", "key", "value"]).ok(), Some(Reply::OK));
     assert_eq!(cluster.call(replica, &["GET", "key"]).ok(), Some(Reply::bulk("value")));
-    cluster.kill(master);
-    cluster.kill(3 - master - replica);
+    cluster.kill_all_but(replica);
     let code = error_code(cluster.call(replica, &["GET", "key"]));
     assert!(["CLUSTERDOWN", "TRYAGAIN", "MOVED"].contains(&code.as_str()), "{code}");
     let mut client = cluster.connect(replica).expect("connect");

@@ -8,6 +8,7 @@ use resp::Reply;
 use test_support::{Cluster, ClusterConfig, NodeConfig, eventually, program, run};
 
 use super::{member, refusal, wait_for_members};
+use crate::operations::membership::wait_until_known;
 
 const THREE: [&str; 3] = ["n1 voter active", "n2 voter active", "n3 voter active"];
 const FOUR: [&str; 4] = [THREE[0], THREE[1], THREE[2], "n4 voter active"];
@@ -43,6 +44,7 @@ fn printed(output: Output) -> String {
 #[test]
 fn a_node_that_has_missed_the_first_addition_starts_with_the_larger_config() {
     let mut cluster = Cluster::start();
+    wait_until_known(&cluster);
     let new = cluster.reserve_node();
     let (larger, absent) = (config_of(&cluster, &[0, 1, 2, new]), cluster.replica());
     cluster.stop(absent);
@@ -62,6 +64,7 @@ fn a_node_that_has_missed_the_first_addition_starts_with_the_larger_config() {
 #[test]
 fn a_name_that_returns_replaces_the_data_of_the_removed_member() {
     let mut cluster = Cluster::start();
+    wait_until_known(&cluster);
     let new = cluster.reserve_node();
     let (three, four) = (config_of(&cluster, &[0, 1, 2]), config_of(&cluster, &[0, 1, 2, new]));
     // The larger config arrives before the change.

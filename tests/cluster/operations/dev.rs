@@ -103,12 +103,28 @@ fn runs(pid: u32) -> bool {
     !state.starts_with(['Z', 'X'])
 }
 
+/// Writes a config that `dev --port PORT` accepts, with these lines in its `[cluster]` table.
+fn write_config(dir: &Path, port: u16, settings: &str) {
+    let node = |n: u16| {
+        let (name, client, peer) = (n + 1, port + n, port + n + 500);
+        format!(
+            "[[node]]\nname = 'n{name}'\nclient = '127.0.0.1:{client}'\n\
+             peer = '127.0.0.1:{peer}'\ndir = 'n{name}'\n"
+        )
+    };
+    let config = format!("[cluster]\n{settings}\n{}", [0, 1, 2].map(node).concat());
+    std::fs::create_dir_all(dir).expect("create a directory");
+    std::fs::write(dir.join("cluster.toml"), config).expect("write the config");
+}
+
 #[test]
 fn dev_leaves_no_process_after_sigkill_and_keeps_its_data() {
     share_machine();
     let dir = TempDir::new().expect("create a directory");
     let port = free_ports(3);
     let any = port.to_string();
+    // In the first election n1 has a head start of half a lease, which must outlast a pause.
+    write_config(dir.path(), port, "id = 'dev'\nlease = '2s'");
 
     let mut dev = Dev::start(port, dir.path());
     let first = dev.table.lines().find(|line| line.starts_with("n1 ")).unwrap_or_default();
@@ -183,15 +199,7 @@ fn only_a_cluster_named_dev_is_changed_at_the_default_address() {
     }
     share_machine();
     let dir = TempDir::new().expect("create a directory");
-    let node = |n| {
-        format!(
-            "[[node]]\nname = 'n{}'\nclient = '127.0.0.1:400{n}'\npeer = '127.0.0.1:450{n}'\ndir = 'n{0}'\n",
-            n + 1
-        )
-    };
-    let config = format!("[cluster]\nid = 'shop'\n{}", [0, 1, 2].map(node).concat());
-    std::fs::create_dir(dir.path().join("arakoon-dev")).expect("create a directory");
-    std::fs::write(dir.path().join("arakoon-dev/cluster.toml"), config).expect("write the config");
+    write_config(&dir.path().join("arakoon-dev"), 4000, "id = 'shop'");
     let dev = Dev::start_isolated(dir.path());
     for line in ["import --file /dev/null --replace", "member remove n3 --yes", "failover"] {
         let (succeeded, text) = dev.shell(dir.path(), &format!("arakoon {line}"));

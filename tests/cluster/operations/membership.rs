@@ -28,7 +28,7 @@ fn copy(from: &Path, to: &Path) {
 }
 
 /// Waits until every data directory has the file that identifies its cluster.
-fn wait_until_known(cluster: &Cluster) {
+pub fn wait_until_known(cluster: &Cluster) {
     for member_id in 0..cluster.addresses().len() {
         eventually("the data directory has a cluster record", || {
             cluster.dir(member_id).join("cluster").exists().then_some(())

@@ -5,7 +5,7 @@ mod bind_address;
 mod dev;
 mod health;
 mod logging;
-mod membership;
+pub mod membership;
 mod monitoring;
 mod raising;
 pub mod recover;

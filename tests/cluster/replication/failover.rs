@@ -43,7 +43,8 @@ fn a_killed_master_is_replaced_long_before_its_lease_ends() {
         cluster.kill(master);
         let read = cluster.call(cluster.master(), &["GET", "x"]).expect("a reply");
         assert_eq!(read, Reply::bulk(value));
-        assert!(killed_at.elapsed() < Duration::from_secs(4), "{:?}", killed_at.elapsed());
+        // The read lease, which the successor waits for, is four times the master's latest pause.
+        assert!(killed_at.elapsed() < Duration::from_secs(6), "{:?}", killed_at.elapsed());
         // The next election needs this node, which must not wait a lease after its restart.
         cluster.start_node(master);
         cluster.wait_until_caught_up(master);

@@ -94,9 +94,7 @@ fn a_replica_without_a_majority_does_not_become_master_by_force() {
     run_alone();
     let mut cluster = Cluster::start();
     let last = cluster.replica();
-    for member_id in (0..3).filter(|member_id| *member_id != last) {
-        cluster.kill(member_id);
-    }
+    cluster.kill_all_but(last);
     eventually("the node reports no master", || {
         cluster.redis_cli(last, &["ak.master"]).is_empty().then_some(())
     });

@@ -45,7 +45,7 @@ fn query_last_node(master_is_left: bool, fault: fn(&mut Cluster, usize)) {
     let last = if master_is_left { master } else { cluster.replica() };
     cluster.wait_until_caught_up(last);
     let (port, master_port) = (cluster.port(last).to_owned(), cluster.port(master).to_owned());
-    for member_id in (0..3).filter(|member_id| *member_id != last) {
+    for member_id in cluster.all_but(last) {
         fault(&mut cluster, member_id);
     }
 

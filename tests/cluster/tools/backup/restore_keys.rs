@@ -229,7 +229,7 @@ fn only_the_announced_keys_are_written_and_none_that_was_created_meanwhile() {
 }
 
 /// Relays connections to `server`. The first to send 1.5 MB reports that, and pauses until the
-/// returned sender is dropped.
+/// returned sender sends. If that is dropped instead, the rest never reaches the server.
 fn pausing_relay(server: &str) -> (String, mpsc::Receiver<()>, mpsc::Sender<()>) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("bind");
     let (address, server) =
@@ -244,8 +244,10 @@ fn pausing_relay(server: &str) -> (String, mpsc::Receiver<()>, mpsc::Sender<()>)
                 to_client.shutdown(Shutdown::Both)
             });
             if std::io::copy(&mut (&client).take(1_500_000), &mut node).ok() == Some(1_500_000) {
-                let _ = (report.send(()), resumed.recv(), std::io::copy(&mut client, &mut node));
-                return Ok(());
+                if report.send(()).is_ok() && resumed.recv().is_ok() {
+                    let _ = std::io::copy(&mut client, &mut node);
+                }
+                return node.shutdown(Shutdown::Both);
             }
         }
     });
@@ -297,7 +299,7 @@ fn a_large_key_appears_whole_after_an_interruption_an_eviction_and_a_failover() 
             ]);
             arakoon(&cluster, &format!("{line} restorer")).succeeds_with(&["Restored 2 keys"]);
         } else {
-            drop(resume);
+            resume.send(()).expect("the relay waits");
             finish(running).succeeds_with(&["Restored"]);
         }
         assert!(run(&cluster, "LRANGE large 0 -1; GET next") == before, "{fault}");
