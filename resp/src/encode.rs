@@ -17,6 +17,13 @@ impl Reply {
             Reply::Error(text) => put_line(out, b'-', text.as_bytes()),
             Reply::Integer(value) => put_number(out, b':', *value),
             Reply::Bulk(bytes) => put_bulk(out, b'$', bytes),
+            Reply::Pieces(pieces) => {
+                let length = pieces.iter().map(|piece| piece.len()).sum();
+                out.reserve(length + 25);
+                put_length(out, b'$', length);
+                pieces.iter().for_each(|piece| out.extend_from_slice(piece));
+                out.extend_from_slice(b"\r\n");
+            }
             Reply::Null if resp3 => out.extend_from_slice(b"_\r\n"),
             Reply::Null => out.extend_from_slice(b"$-1\r\n"),
             Reply::NullArray if resp3 => out.extend_from_slice(b"_\r\n"),

@@ -24,6 +24,8 @@ pub enum Reply {
     Integer(i64),
     /// A bulk string of arbitrary bytes.
     Bulk(Bytes),
+    /// One bulk string in several pieces, which spares a long one a copy. No decoder returns this.
+    Pieces(Vec<Bytes>),
     /// A missing value: `$-1` in RESP2, `_` in RESP3.
     Null,
     /// A missing array, as from EXEC after a watched key changed: `*-1` in RESP2, `_` in RESP3.
@@ -90,6 +92,7 @@ impl Reply {
         let all = |replies: &[Reply]| replies.iter().map(Reply::memory_bytes).sum();
         let content: usize = match self {
             Reply::Bulk(bytes) | Reply::Verbatim(_, bytes) => bytes.len(),
+            Reply::Pieces(pieces) => pieces.iter().map(Bytes::len).sum(),
             Reply::Simple(text) | Reply::Error(text) => text.len(),
             Reply::BigNumber(digits) => digits.len(),
             Reply::Array(replies) | Reply::Set(replies) | Reply::Push(replies) => all(replies),

@@ -49,6 +49,7 @@ fn as_decoded(reply: &Reply, protocol: Protocol) -> Reply {
         Reply::Double(value) => Reply::bulk(resp::format_double(*value)),
         Reply::Boolean(value) => Reply::Integer(i64::from(*value)),
         Reply::Verbatim(_, bytes) => Reply::Bulk(bytes.clone()),
+        Reply::Pieces(pieces) => Reply::bulk(pieces.concat()),
         other => other.clone(),
     }
 }
@@ -64,6 +65,7 @@ fn any_reply() -> impl Strategy<Value = Reply> {
         Just(Reply::NullArray),
         any::<f64>().prop_filter("equal to itself", |v| !v.is_nan()).prop_map(Reply::Double),
         any::<bool>().prop_map(Reply::Boolean),
+        prop::collection::vec(bytes(), 0..4).prop_map(Reply::Pieces),
         bytes().prop_map(|text| Reply::Verbatim(*b"txt", text)),
     ];
     leaf.prop_recursive(4, 30, 5, |inner| {

@@ -10,6 +10,7 @@ pub fn of(reply: &Reply) -> String {
         Reply::Error(text) => format!("-{text}"),
         Reply::Integer(number) => format!(":{number}"),
         Reply::Bulk(bytes) => format!("\"{}\"", bytes.escape_ascii()),
+        Reply::Pieces(pieces) => of(&Reply::bulk(pieces.concat())),
         Reply::Null => "null".to_owned(),
         Reply::NullArray => "null array".to_owned(),
         Reply::Array(replies) => format!("[{}]", list(replies)),

@@ -51,6 +51,7 @@ pub fn put_reply(out: &mut Vec<u8>, reply: &Reply) {
         Reply::Decimal(text) => put_string(out, b'd', text.as_bytes()),
         Reply::BigNumber(text) => put_string(out, b'(', text.as_bytes()),
         Reply::Bulk(bytes) => put_string(out, b'$', bytes),
+        Reply::Pieces(pieces) => put_string(out, b'$', &pieces.concat()),
         Reply::Verbatim(format, text) => put_string(out, b'=', &[format, &text[..]].concat()),
         Reply::ByProtocol(both) => {
             out.put_u8(b'2');

@@ -40,6 +40,7 @@ pub fn to_lua(lua: &Lua, reply: Reply, resp3: bool) -> Result<Value> {
     match reply {
         Reply::Integer(number) => Ok(Value::Number(number as f64)),
         Reply::Bulk(bytes) => string(&bytes),
+        Reply::Pieces(pieces) => string(&pieces.concat()),
         Reply::Simple(text) => field("ok", string(text.as_bytes())?),
         Reply::Error(text) => field("err", string(text.as_bytes())?),
         // In RESP2, a null reply becomes `false`, because nil would terminate a Lua array.

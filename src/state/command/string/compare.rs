@@ -7,13 +7,13 @@ use resp::Reply;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::values::{into_string, string_of};
-use crate::command::outcome::Outcome;
+use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{is, wrong_arity};
 use crate::command::spec::access::{READ, REMOVE, TAKE};
 use crate::command::spec::{
     Cost, Flag, Group, KeyFlags, KeySpec, More, Spec, read_kind, write_kind,
 };
-use crate::keyspace::{Keyspace, Type, View};
+use crate::keyspace::{Keyspace, Stored, Type, View};
 
 /// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
@@ -95,14 +95,20 @@ pub(super) struct Comparison<'a> {
 impl Comparison<'_> {
     /// Returns whether the condition holds for a string. As in Redis, a digest of the wrong length
     /// is rejected only here, when there is a string to compare it with.
-    pub fn holds(&self, value: &[u8]) -> Result<bool, Reply> {
+    pub fn holds(&self, keyspace: &Keyspace, stored: &Stored) -> Result<bool, Failure> {
+        let is_digest = matches!(self.kind, CompareKind::DigestEqual | CompareKind::DigestNotEqual);
+        if !is_digest && stored.header.is_paged && stored.header.size != self.operand.len() as u64 {
+            return Ok(matches!(self.kind, CompareKind::NotEqual));
+        }
+        let value = &string_of(keyspace, stored)?;
         let equal = match self.kind {
-            CompareKind::Equal | CompareKind::NotEqual => value == &self.operand[..],
+            CompareKind::Equal | CompareKind::NotEqual => value == self.operand,
             CompareKind::DigestEqual | CompareKind::DigestNotEqual => {
                 if self.operand.len() != DIGEST_DIGITS {
                     return Err(Reply::error(format!(
                         "ERR must be exactly {DIGEST_DIGITS} hexadecimal characters"
-                    )));
+                    ))
+                    .into());
                 }
                 digest_of(value).as_bytes().eq_ignore_ascii_case(self.operand)
             }
@@ -132,8 +138,9 @@ fn key_and_value(args: &[Bytes]) -> Result<(&Bytes, &Bytes), Reply> {
 }
 
 fn delifeq(keyspace: &mut Keyspace, (key, value): (&Bytes, &Bytes)) -> Outcome {
+    let comparison = Comparison { kind: CompareKind::Equal, operand: value };
     match keyspace.find(key)? {
-        Some(stored) if string_of(keyspace, &stored)? == value => {
+        Some(stored) if comparison.holds(keyspace, &stored)? => {
             keyspace.delete(key, &stored.header)?;
             Ok(Reply::Integer(1))
         }
@@ -177,7 +184,7 @@ fn delex(keyspace: &mut Keyspace, call: DelexCall) -> Outcome {
         }
         let invalid = "ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE";
         let kind = kind.ok_or_else(|| Reply::error(invalid))?;
-        if !(Comparison { kind, operand }).holds(&keyspace.string(&stored)?)? {
+        if !(Comparison { kind, operand }).holds(keyspace, &stored)? {
             return Ok(Reply::Integer(0));
         }
     }

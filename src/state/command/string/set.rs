@@ -242,9 +242,7 @@ impl<'a> SetCall<'a> {
             (None, _) => true,
             (Some(Condition::Absent), old) => old.is_none(),
             (Some(Condition::Present), old) => old.is_some(),
-            (Some(Condition::If(comparison)), Some(old)) => {
-                comparison.holds(&string_of(keyspace, old)?)?
-            }
+            (Some(Condition::If(comparison)), Some(old)) => comparison.holds(keyspace, old)?,
             (Some(Condition::If(comparison)), None) => comparison.holds_for_none(),
         };
         if allowed {

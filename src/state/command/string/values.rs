@@ -174,9 +174,19 @@ pub(in crate::command) fn into_string(view: &View, stored: Stored) -> Result<Byt
     Ok(view.string(stored)?)
 }
 
+/// Works like [`into_string`] for a value that is only sent to the client.
+#[inline]
+fn into_reply(view: &View, stored: Stored) -> Outcome {
+    length_of(&stored)?;
+    Ok(match stored.header.is_paged {
+        true => Reply::Pieces(view.string_in_pieces(&stored)?),
+        false => Reply::Bulk(view.string(stored)?),
+    })
+}
+
 fn get(view: &View, args: &[Bytes]) -> Outcome {
     match view.find(&args[1])? {
-        Some(stored) => Ok(Reply::Bulk(into_string(view, stored)?)),
+        Some(stored) => into_reply(view, stored),
         None => Ok(Reply::Null),
     }
 }
@@ -185,8 +195,8 @@ fn mget(view: &View, args: &[Bytes]) -> Outcome {
     let mut values = ReplyBuilder::with_capacity(view, args.len() - 1);
     for key in &args[1..] {
         let stored = view.find(key)?.filter(|stored| stored.header.kind == Type::String);
-        let value = stored.map(|stored| view.string(stored)).transpose()?;
-        values.push(view, value.map_or(Reply::Null, Reply::Bulk))?;
+        let value = stored.map(|stored| into_reply(view, stored)).transpose()?;
+        values.push(view, value.unwrap_or(Reply::Null))?;
     }
     Ok(values.into_array())
 }

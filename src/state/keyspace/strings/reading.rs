@@ -11,6 +11,12 @@ use crate::store::{RowList, StoreError};
 /// A callback that receives some bytes of a string with their offset, and returns whether to continue.
 type VisitBytes<'a> = dyn FnMut(usize, &[u8]) -> bool + 'a;
 
+/// Like [`VisitBytes`], with a whole page and the range of the bytes in it.
+type VisitPage<'a> = dyn FnMut(usize, &Bytes, Range<usize>) -> bool + 'a;
+
+/// Stands for the pages that have no row.
+static ZEROS: [u8; 8 << 10] = [0; _];
+
 impl View<'_> {
     /// Loads a string that [`View::find`] has returned.
     #[inline]
@@ -27,6 +33,24 @@ impl View<'_> {
         } else {
             Ok(content)
         }
+    }
+
+    /// Like [`View::string`] for a string with pages, but does not copy them into one buffer.
+    pub fn string_in_pieces(&self, stored: &Stored) -> Result<Vec<Bytes>, ReadError> {
+        let (length, mut pieces, mut end) = (stored.header.size as usize, Vec::new(), 0);
+        let zeros = |gap: Range<usize>| {
+            let piece = move |at| Bytes::from_static(&ZEROS[..ZEROS.len().min(gap.end - at)]);
+            (gap.start..gap.end).step_by(ZEROS.len()).map(piece)
+        };
+        self.charge_load(length)?;
+        self.visit_pages(&stored.raw_content(), 0..length, &mut |at, page, part| {
+            pieces.extend(zeros(end..at));
+            end = at + part.len();
+            pieces.push(page.slice(part));
+            true
+        })?;
+        pieces.extend(zeros(end..length));
+        Ok(pieces)
     }
 
     /// Loads a range of a string, which must lie within it.
@@ -62,6 +86,7 @@ impl View<'_> {
         visit: &mut VisitBytes,
     ) -> Result<(), ReadError> {
         if stored.header.is_paged {
+            let visit: &mut VisitPage = &mut |at, page, part| visit(at, &page[part]);
             return self.visit_pages(&stored.raw_content(), range, visit);
         }
         if !range.is_empty() {
@@ -78,9 +103,9 @@ impl View<'_> {
         self.charge_load(range.len())?;
         let (first, length) = (range.start, range.len());
         let mut value = Vec::with_capacity(length);
-        self.visit_pages(table, range, &mut |at, bytes| {
+        self.visit_pages(table, range, &mut |at, page, part| {
             value.resize(at - first, 0);
-            value.extend_from_slice(bytes);
+            value.extend_from_slice(&page[part]);
             true
         })?;
         value.resize(length, 0);
@@ -91,7 +116,7 @@ impl View<'_> {
         &self,
         table: &[u8],
         range: Range<usize>,
-        visit: &mut VisitBytes,
+        visit: &mut VisitPage,
     ) -> Result<(), ReadError> {
         let table = PageTable::decode(table)?;
         let (pages, page_bytes) = (table.pages_of(&range), table.page_bytes());
@@ -109,7 +134,7 @@ impl View<'_> {
             let start = page * page_bytes;
             let wanted = range.start.max(start)..range.end.min(start + bytes.len());
             if !wanted.is_empty()
-                && !visit(wanted.start, &bytes[wanted.start - start..wanted.end - start])
+                && !visit(wanted.start, &bytes, wanted.start - start..wanted.end - start)
             {
                 break;
             }
