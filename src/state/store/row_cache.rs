@@ -12,6 +12,7 @@
 //! take from all shards evenly, and leave the cache in the order in which they were read.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, AtomicUsize, Ordering};
 
 use bytes::Bytes;
@@ -90,6 +91,24 @@ impl Slot {
         let row_bytes = usize::from(self.row_bytes);
         let is_large = self.data.len() - row_bytes > CACHED_VALUE_BYTES_MAX;
         OVERHEAD_BYTES + if is_large { row_bytes } else { self.data.len() }
+    }
+}
+
+/// The data of a large row's slot, which counts in `total` until its last reader has dropped it.
+struct LargeData {
+    data: Bytes,
+    total: Arc<AtomicUsize>,
+}
+
+impl AsRef<[u8]> for LargeData {
+    fn as_ref(&self) -> &[u8] {
+        &self.data
+    }
+}
+
+impl Drop for LargeData {
+    fn drop(&mut self) {
+        self.total.fetch_sub(self.data.len(), Ordering::Relaxed);
     }
 }
 
@@ -188,10 +207,10 @@ pub(super) struct RowCache {
     /// The number of shards is a power of two.
     shards: Vec<RwLock<Shard>>,
     bytes_max: usize,
-    /// The keys and sizes of the large rows, oldest first. Some may have left their shards.
-    large_rows: Mutex<VecDeque<(Vec<u8>, usize)>>,
-    /// The sum of those sizes.
-    large_bytes: AtomicUsize,
+    /// The keys of the large rows, oldest first. Some may have left their shards.
+    large_rows: Mutex<VecDeque<Vec<u8>>>,
+    /// The size of all [`LargeData`]. It grows only under the lock of `large_rows`.
+    large_bytes: Arc<AtomicUsize>,
 }
 
 impl RowCache {
@@ -271,17 +290,22 @@ impl RowCache {
             return self.insert(key, value);
         }
         let (slot, mut rows) = (Slot::new(key, value), self.large_rows.lock());
-        let mut total = self.large_bytes.load(Ordering::Relaxed);
-        while let Some((row, freed)) = rows.pop_front_if(|_| total + bytes > budget) {
+        let lacks_room = || self.large_bytes.load(Ordering::Relaxed) + bytes > budget;
+        let mut is_crowded = rows.len() > budget / CACHED_VALUE_BYTES_MAX;
+        while let Some(row) = rows.pop_front_if(|_| std::mem::take(&mut is_crowded) || lacks_room())
+        {
             self.replace(HashedKey::new(&row), None);
-            total -= freed;
         }
-        rows.push_back((key.row().to_vec(), bytes));
-        if self.large_bytes.swap(total + bytes, Ordering::Relaxed) < total + bytes {
-            // The shards give up their share now, because they may not get another row for long.
-            self.shards.iter().for_each(|shard| shard.write().shrink_to(self.shard_bytes_max()));
+        if lacks_room() {
+            return self.replace(key, None);
         }
-        self.replace(key, Some(slot));
+        rows.push_back(key.row().to_vec());
+        self.large_bytes.fetch_add(bytes, Ordering::Relaxed);
+        let data =
+            Bytes::from_owner(LargeData { data: slot.data, total: self.large_bytes.clone() });
+        // The shards give up their share now, because they may not get another row for long.
+        self.shards.iter().for_each(|shard| shard.write().shrink_to(self.shard_bytes_max()));
+        self.replace(key, Some(Slot { data, ..slot }));
     }
 
     /// Replaces the cached version of a row with `slot`, or removes it.
@@ -310,9 +334,6 @@ impl RowCache {
 
     /// Removes all rows.
     pub fn clear(&self) {
-        let mut large_rows = self.large_rows.lock();
-        large_rows.clear();
-        self.large_bytes.store(0, Ordering::Relaxed);
         self.shards.iter().for_each(|shard| *shard.write() = Shard::default());
     }
 }
@@ -373,6 +394,7 @@ mod tests {
         cache.insert(HashedKey::new(&4_u32.to_be_bytes()), Some(&large));
         cache.insert_read(HashedKey::new(&5_u32.to_be_bytes()), Some(&vec![0; 1 << 20].into()));
         assert_eq!([3, 4, 5].map(|n| get(n).is_some()), [true, false, false]);
+        assert_eq!(cache.large_bytes.load(Ordering::Relaxed), 2 * (4 + large.len()));
     }
 
     #[test]

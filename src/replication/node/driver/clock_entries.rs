@@ -7,7 +7,7 @@
 //! a clock entry is applied, so after a slow clock entry the next one deletes fewer keys.
 //!
 //! While no client writes and the store keeps up, only key expiry pauses. It goes on beside reads all
-//! day, whereas a client may be waiting for a new index or for a range deletion.
+//! day, whereas other jobs end, and a client may be waiting for a new index.
 
 use crate::command::batch::EXPIRED_PER_CLOCK_MAX;
 use crate::node::environment::Applied;
