@@ -128,6 +128,10 @@ impl Output {
     /// Records the search indexes that a shard has now, which are left out.
     pub fn list_indexes(&mut self, shard: &mut Shard) -> anyhow::Result<()> {
         let reply = shard.server.call(0, &["FT._LIST"])?;
+        // A server without the search module does not know the command, whatever the user may do.
+        if matches!(&reply, Reply::Error(text) if text.starts_with("NOPERM")) {
+            self.translator.indexes.note_refusal();
+        }
         let name = |item: &Reply| match item {
             Reply::Simple(name) => Some(Bytes::copy_from_slice(name.as_bytes())),
             other => bulk(other).cloned(),

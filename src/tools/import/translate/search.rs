@@ -20,6 +20,8 @@ pub(in crate::import) struct Indexes {
     names: BTreeSet<Bytes>,
     /// Whether the input has something of the search module whose name is not known.
     has_unnamed: bool,
+    /// Whether a server has refused to list its indexes.
+    is_refused: bool,
 }
 
 impl Indexes {
@@ -27,6 +29,11 @@ impl Indexes {
     pub fn add(&mut self, names: Vec<Bytes>) {
         self.has_unnamed |= names.is_empty();
         self.names.extend(names);
+    }
+
+    /// Records that a server has refused to list its indexes.
+    pub fn note_refusal(&mut self) {
+        self.is_refused = true;
     }
 
     /// Follows a command for which [`changes_only_indexes`] is true.
@@ -51,6 +58,9 @@ impl Indexes {
             listed.push(format!("and {} more", self.names.len() - LISTED_MAX));
         }
         let which = match &listed[..] {
+            [] if self.is_refused => {
+                ", if it has any; this user may not run FT._LIST, which names them".to_owned()
+            }
             [] if !self.has_unnamed => return None,
             [] => "; FT._LIST on the source names them".to_owned(),
             names => format!(": {}", names.join(", ")),
@@ -89,6 +99,8 @@ pub(super) fn changes_only_indexes(name: &str, args: &[Bytes]) -> anyhow::Result
 fn the_note_names_the_indexes_that_exist_at_the_end_of_the_input() {
     let mut indexes = Indexes::default();
     assert_eq!(indexes.note(), None);
+    indexes.note_refusal();
+    assert!(indexes.note().is_some_and(|note| note.contains("may not run FT._LIST")));
     indexes.add(vec!["old".into(), "two\nlines".into()]);
     indexes.follow("_FT._CREATEIFNX", &["".into(), "new".into()]);
     indexes.follow("FT._DROPINDEXIFX", &["".into(), "old".into()]);
