@@ -150,7 +150,8 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         // version, and is still down when the wait ends.
         Bug::GateTrustsClosedLink => {
             plan.features.insert(Feature::Upgrade);
-            Plan { raise_after_us: 700_000, restart_us_max: 5_000_000, ..plan }.only(&[])
+            (plan.clients, plan.think_us, plan.faults_us) = (1, 200_000, 40_000_000);
+            Plan { raise_after_us: 3_000_000, restart_us_max: 5_000_000, ..plan }.only(&[])
         }
         Bug::GateIgnoresLearner | Bug::ScriptBypassesVersionGate | Bug::OldNodeLoadsNewSnapshot => {
             plan.features.insert(Feature::Upgrade);
@@ -264,8 +265,8 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
             plan.snapshot_chunk_bytes = 1 << 20;
             plan.snapshot_every_bytes = 8 << 10;
             plan.kept_entries_max = 0;
-            plan.restart_us_max = 20_000;
-            plan.only(&[(Fault::Wipe, 0.5), (Fault::PowerOne, 6.0)])
+            (plan.restart_us_max, plan.clients, plan.think_us) = (20_000, 2, 20_000);
+            plan.only(&[(Fault::Wipe, 2.0), (Fault::PowerOne, 6.0)])
         }
         Bug::FailedSyncRetried => {
             plan.at_least(Fault::SyncError, 2.0).at_least(Fault::PowerOne, 1.0)
@@ -317,11 +318,16 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::ScriptUsesLocalOrder
         | Bug::ScriptUsesLocalSeed
         | Bug::ScriptUsesLocalRounding => plan,
-        Bug::RecoveredNodeJoinsOldCluster
-        | Bug::RecoveryPrefersLongestLog
+        // These need one moment of the recovery, so many short runs are better than a few long ones.
+        Bug::RecoveredNodeJoinsOldCluster | Bug::RecoveryDropsTail => {
+            plan.features.insert(Feature::Disaster);
+            (plan.clients, plan.think_us) =
+                if bug == Bug::RecoveryDropsTail { (11, 3_000) } else { (2, 60_000) };
+            Plan { faults_us: 6_000_000, lease_us: 200_000, ..plan }.only(&[])
+        }
+        Bug::RecoveryPrefersLongestLog
         | Bug::RecoveryContinuesIndexes
-        | Bug::RecoveryKeepsUnconfirmedVersions
-        | Bug::RecoveryDropsTail => {
+        | Bug::RecoveryKeepsUnconfirmedVersions => {
             plan.features.insert(Feature::Disaster);
             plan.clients = 11;
             plan.think_us = 3_000;
@@ -346,10 +352,13 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         Bug::ResumedSubscriberMissesMessage | Bug::ResumedSubscriberGetsMessageTwice => {
             crate::proxy::subscribers::plan(2 * seed)
         }
-        Bug::OnceIdExpiresEarly
-        | Bug::OnceIndexNotRebuilt
-        | Bug::FeedMissesExpiry
-        | Bug::AtomicScriptKeepsWrites => crate::exactly_once::plan(seed),
+        Bug::OnceIndexNotRebuilt => {
+            let plan = Plan { restart_us_max: 20_000, ..crate::exactly_once::plan(seed) };
+            plan.only(&[(Fault::Kill, 3.0), (Fault::HandOver, 2.0)])
+        }
+        Bug::OnceIdExpiresEarly | Bug::FeedMissesExpiry | Bug::AtomicScriptKeepsWrites => {
+            crate::exactly_once::plan(seed)
+        }
         Bug::VictimNotChecked
         | Bug::OldCollectionStaysCounted
         | Bug::UnnamedKeyEvicted
@@ -374,7 +383,11 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
             let plan = Plan { clients: 2, think_us: 100_000, ..plan };
             plan.only(&[(Fault::Pause, 2.0), (Fault::Partition, 1.0)])
         }
-        Bug::BackupReusesNames => Plan { member_count: 3, ..crate::backup::plan(2 * seed + 1) },
+        // These seeds displace the writer, and lose no files.
+        Bug::BackupReusesNames => {
+            let plan = Plan { member_count: 3, ..crate::backup::plan(4 * seed + 3) };
+            Plan { clients: 2, think_us: 20_000, ..plan }.only(&[])
+        }
         Bug::BackupOverlooksLostLog => Plan { member_count: 3, ..crate::backup::plan(4 * seed) },
         Bug::BackupTakesUnchosen | Bug::RestoreKeepsIdentity => {
             Plan { member_count: 3, ..crate::backup::plan(seed) }
