@@ -240,3 +240,15 @@ fn an_empty_text_is_similar_to_no_word() {
     // INKEYS tests the documents instead of reading the dictionary.
     assert_eq!(client.run("FT.SEARCH i %s% INKEYS 2 empty letter LIMIT 0 0"), total(1));
 }
+
+#[test]
+fn the_postings_of_other_documents_do_not_count_as_written_by_a_script() {
+    let mut client = with_index();
+    let text: String = (0..5000).map(|word| format!("w{word} ")).collect();
+    // This key takes 300 bytes in the block of every word.
+    client.run_with(&format!("HSET {} w", "a".repeat(300)), &[&text]);
+    assert_eq!(client.run("CONFIG SET script-max-written-bytes 1mb"), Reply::OK);
+    let script = "return redis.call('HSET', 'b', 'w', ARGV[1])";
+    assert_eq!(client.run_with("EVAL", &[script, "0", &text]), Reply::Integer(1));
+    client.verify();
+}

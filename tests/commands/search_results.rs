@@ -161,21 +161,35 @@ fn below_version_4_only_reads_outside_of_the_log_know_the_new_commands() {
 
 #[test]
 fn the_queries_of_a_write_share_a_limit_from_version_4_on() {
-    // Each query is charged about 40,000 steps for its text, which it hardly looks at.
-    let query = format!("FT.SEARCH h *{} LIMIT 0 0", "\t".repeat(1_280_000));
+    // Each query is charged about 80,000 steps for its text, which it hardly looks at.
+    let query = format!("FT.SEARCH h *{} LIMIT 0 0", "\t".repeat(2_560_000));
     for (version, queries, is_refused) in [(V4, 2, false), (V4, 3, true), (V3, 3, false)] {
         let mut client = with_data(version);
         let lines =
             [&["MULTI", "SET written 1"][..], &vec![&query[..]; queries], &["EXEC"]].concat();
         let reply = client.send(lines.into_iter().map(request).collect()).1.pop().expect("a reply");
-        assert_eq!(is_error(&reply, "may take 100000 steps"), is_refused, "{version}: {queries}");
+        assert_eq!(is_error(&reply, "may take 200000 steps"), is_refused, "{version}: {queries}");
         assert_eq!(client.run("EXISTS written"), Reply::Integer((!is_refused).into()));
     }
     let mut client = with_data(V4);
     for (first, is_refused) in [("redis.call('SET', 'written', 1)", true), ("", false)] {
         let script = format!("{first} for _ = 1, 3 do redis.pcall(unpack(ARGV)) end return 1");
         let words: Vec<&str> = [&script, "0"].into_iter().chain(query.split(' ')).collect();
-        assert_eq!(is_error(&client.run_with("EVAL", &words), "may take 100000 steps"), is_refused);
+        assert_eq!(is_error(&client.run_with("EVAL", &words), "may take 200000 steps"), is_refused);
         assert_eq!(client.run("EXISTS written"), Reply::Integer(0));
+    }
+}
+
+#[test]
+fn that_limit_waits_until_the_indexes_are_converted() {
+    let query = format!("FT.SEARCH h *{} LIMIT 0 0", "\t".repeat(7_000_000));
+    let mut client = with_data(V3);
+    client.node.set_version(V4);
+    for is_converted in [false, true] {
+        let lines = ["MULTI", "SET written 1", &query, "EXEC"];
+        let reply = client.send(lines.map(request).into()).1.pop().expect("a reply");
+        assert_eq!(matches!(reply, Reply::Array(_)), !is_converted, "{reply:?}");
+        assert_eq!(is_error(&reply, "may take 200000 steps"), is_converted, "{reply:?}");
+        (0..6).for_each(|_| client.node.propose_clock());
     }
 }

@@ -19,8 +19,10 @@ pub const ENTRY_BYTES_MAX: u64 = 64 << 20;
 /// same value.
 pub const ENTRY_STEPS_MAX: u64 = 1_000_000;
 /// The steps that the search queries of one logged command or transaction may take, during which all
-/// other writes wait. An entry whose queries have taken half as many defers its remaining commands.
-pub const QUERY_STEPS_MAX: u64 = 100_000;
+/// other writes wait. The slowest steps take about 3 µs.
+pub const QUERY_STEPS_MAX: u64 = 200_000;
+/// An entry whose queries have taken this many steps defers its remaining commands.
+pub const ENTRY_QUERY_STEPS_MAX: u64 = 50_000;
 
 /// Returns the reply to a request that exceeds the limit that `cause` names.
 pub fn limit_reply(cause: impl std::fmt::Display) -> Reply {

@@ -27,7 +27,7 @@ const STEM_SHARE: f64 = 0.2;
 /// Returns the start of a text that a term keeps.
 pub(super) fn kept(text: &[u8]) -> &[u8] {
     let start = &text[..text.len().min(KEPT_BYTES)];
-    &start[..memchr::memchr(0, start).unwrap_or(start.len())]
+    &start[..start.iter().position(|byte| *byte == 0).unwrap_or(start.len())]
 }
 
 /// The terms of one kind, which are neighbours in the dictionary.
@@ -119,16 +119,28 @@ impl<'p> Payload<'p> {
 
     /// Returns the occurrences in ascending order.
     #[inline(always)]
-    pub fn occurrences(&self) -> impl Iterator<Item = Occurrence> + use<'p> {
-        let (mut rest, mut last) = (self.occurrences, Occurrence { position: 0, field: 0 });
-        std::iter::from_fn(move || {
-            let step = varint::take_irregular(&mut rest)?;
-            last.position = last.position.saturating_add((step >> 1) as u32);
-            if step & 1 == 1 {
-                last.field = varint::take(&mut rest)? as u16;
-            }
-            Some(last)
-        })
+    pub fn occurrences(&self) -> Occurrences<'p> {
+        Occurrences { rest: self.occurrences, last: Occurrence { position: 0, field: 0 } }
+    }
+}
+
+/// Decodes the occurrences of a payload.
+pub(super) struct Occurrences<'p> {
+    rest: &'p [u8],
+    last: Occurrence,
+}
+
+impl Iterator for Occurrences<'_> {
+    type Item = Occurrence;
+
+    #[inline(always)]
+    fn next(&mut self) -> Option<Occurrence> {
+        let step = varint::take_irregular(&mut self.rest)?;
+        self.last.position = self.last.position.saturating_add((step >> 1) as u32);
+        if step & 1 == 1 {
+            self.last.field = varint::take(&mut self.rest)? as u16;
+        }
+        Some(self.last)
     }
 }
 

@@ -41,7 +41,7 @@ use super::acl::{Metered, Reading};
 use super::admission::{Admitted, Origin, Reason, Rejection, Resolved, admit};
 use super::arakoon::feeds::may_reach_stream;
 use super::batch::{Batch, BatchError, Call, Item};
-use super::limits::{ENTRY_BYTES_MAX, ENTRY_STEPS_MAX, QUERY_STEPS_MAX};
+use super::limits::{ENTRY_BYTES_MAX, ENTRY_QUERY_STEPS_MAX, ENTRY_STEPS_MAX};
 use super::scripting::LuaCall;
 use super::spec::Spec;
 use super::users::{Seed, UserTable};
@@ -427,7 +427,7 @@ impl<'a> Applying<'a> {
     fn is_entry_full(&mut self) -> bool {
         self.held_bytes >= ENTRY_BYTES_MAX
             || self.keyspace.meter().steps() >= ENTRY_STEPS_MAX
-            || self.keyspace.meter().query_steps() >= QUERY_STEPS_MAX / 2
+            || self.keyspace.meter().query_steps() >= ENTRY_QUERY_STEPS_MAX
             || self.keyspace.effects().has_opened_import
     }
 

@@ -26,13 +26,14 @@ pub(super) fn bounded(
         meter.take_exceeded();
         return Err(invalid("SEARCH_TIMEOUT Timeout limit was reached"));
     }
-    if !view.rules().bounds_queries {
+    // An index without posting lists needs far more steps, and the cluster converts it unasked.
+    if !view.rules().bounds_queries || view.item_meter().is_none() || view.has_old_indexes()? {
         return run();
     }
     meter.run_query(QUERY_STEPS_MAX, run).unwrap_or_else(|| {
         Err(limit_error(format!(
             "the queries of a transaction or script that writes may take {QUERY_STEPS_MAX} steps \
-             (narrow the query, or run it before the write)"
+             (narrow the query, run it before the write, or wait while FT.INFO shows indexing)"
         )))
     })
 }

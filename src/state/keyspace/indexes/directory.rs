@@ -272,6 +272,11 @@ impl View<'_> {
             .transpose()
     }
 
+    /// Returns whether the database has an index that has not been converted to posting lists yet.
+    pub fn has_old_indexes(&self) -> Result<bool, ReadError> {
+        Ok(self.listed_indexes()?.iter().any(|listed| !listed.has_lists))
+    }
+
     fn listed_indexes(&self) -> Result<Vec<Listed>, ReadError> {
         let Some(row) = self.rows.get(&ROW)? else { return Ok(Vec::new()) };
         self.spend((1 + row.len() / DECODED_BYTES_PER_STEP) as u64)?;

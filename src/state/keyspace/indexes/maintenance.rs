@@ -125,7 +125,7 @@ impl Indexer<'_, '_> {
         self.rows.meter.spend(steps_of(key) + new.as_ref().map_or(0, |(_, steps)| *steps));
         let new = new.map(|(record, _)| record);
         let stored = old_row.as_deref().map(Summary::of).unwrap_or_default();
-        if new.as_ref().map(|new| new.encode(stored)) == old_row {
+        if new.as_ref().map(|new| new.encode(stored)).as_deref() == old_row.as_deref() {
             self.update_vectors(index, key, new.as_ref(), new.as_ref())?;
         } else {
             let old = old_row.map(Record::decode).transpose()?;
@@ -133,7 +133,7 @@ impl Indexer<'_, '_> {
             self.rows.meter.spend(old.steps + new.steps);
             self.replace_rows(index, key, &old, &new)?;
             match &new.record {
-                Some(record) => self.rows.put(&row, record.encode(new.summary)),
+                Some(record) => self.rows.put(&row, record.encode(new.summary).into()),
                 None => self.rows.delete(&row),
             }
         }
@@ -162,9 +162,13 @@ impl Indexer<'_, '_> {
         for term in new.terms.without(&old.terms).filter(|_| adds) {
             self.rows.put(&space.term_row(term, key), Bytes::new());
         }
-        for (term, payload) in old.postings.changes_to(&new.postings) {
-            set_posting(&mut *self.rows, (space, term), key, payload.filter(|_| adds))?;
-        }
+        // A block is mostly other documents' postings, so it is not among the bytes that a script writes.
+        let script_rows = self.rows.script_rows.take();
+        let changed = old.postings.changes_to(&new.postings).try_for_each(|(term, payload)| {
+            set_posting(&mut *self.rows, (space, term), key, payload.filter(|_| adds))
+        });
+        self.rows.script_rows = script_rows;
+        changed?;
         match (old.counts.oversized, new.counts.oversized) {
             (0, 1) => self.rows.put(&space.oversized_row(key), Bytes::new()),
             (1, 0) => self.rows.delete(&space.oversized_row(key)),

@@ -308,7 +308,7 @@ enum Reach {
 
 impl Plan {
     /// Replaces `key`, which must be empty at first, by the next key that may match. Returns whether
-    /// there is one. No cursor has then passed that key.
+    /// there is one. A cursor has then passed that key only within an intersection that lacks it.
     pub fn advance(&mut self, documents: &Documents, key: &mut Vec<u8>) -> Result<bool, ReadError> {
         let Some(merge) = &self.merge else { return Ok(false) };
         if std::mem::replace(&mut self.is_started, true) {
@@ -359,11 +359,23 @@ fn seek(
 }
 
 fn seek_in_all(
-    parts: &[Merge],
+    mut parts: &[Merge],
     sources: &mut [Option<Source>],
     documents: &Documents,
     target: &[u8],
 ) -> Result<Reach, ReadError> {
+    if let [Merge::Leaf(one), Merge::Leaf(other), rest @ ..] = parts
+        && let Ok([Some(Source::List(first)), Some(Source::List(second))]) =
+            sources.get_disjoint_mut([*one, *other])
+    {
+        if !ListCursor::meet([&mut second.cursor, &mut first.cursor], documents, target)? {
+            return Ok(Reach::End);
+        }
+        if first.cursor.key() != target {
+            return Ok(Reach::Beyond(*one, rest.is_empty()));
+        }
+        parts = rest;
+    }
     for part in parts {
         match seek(part, sources, documents, target)? {
             Reach::Target => {}

@@ -113,11 +113,11 @@ impl Record {
         Ok((record, meter.0.get() + index.schema.fields.len() as u64 / 4))
     }
 
-    pub fn encode(&self, Summary { rows_bytes, norms }: Summary) -> Bytes {
+    pub fn encode(&self, Summary { rows_bytes, norms }: Summary) -> Vec<u8> {
         let document = match self {
             Record::Indexed(document) => document,
-            Record::Invalid(_) => return Bytes::from_static(&[INVALID]),
-            Record::Oversized => return Bytes::from_static(&[OVERSIZED]),
+            Record::Invalid(_) => return vec![INVALID],
+            Record::Oversized => return vec![OVERSIZED],
         };
         let mut row = Vec::with_capacity(128);
         row.push(if norms.is_some() { INDEXED_WITH_NORMS } else { INDEXED });
@@ -142,7 +142,7 @@ impl Record {
                 Values::Vectors(_) => row.push(3),
             }
         }
-        row.into()
+        row
     }
 
     pub fn decode(mut row: Bytes) -> Result<Record, StoreError> {
@@ -255,8 +255,10 @@ impl Footprint {
         new: Option<Record>,
     ) -> [Footprint; 2] {
         if let (Some(Record::Indexed(before)), Some(Record::Indexed(after))) = (&old, &new) {
-            let differs = |field| before.values(field) != after.values(field);
             let fields = &index.schema.fields;
+            let differences: Vec<bool> =
+                (0..fields.len()).map(|at| before.values(at) != after.values(at)).collect();
+            let differs = |field: usize| differences.get(field) == Some(&true);
             let is_text = |at: usize| {
                 fields[at].is_indexed && matches!(fields[at].kind, FieldKind::Text { .. })
             };

@@ -106,7 +106,7 @@ fn expected_rows(
         }
         expected.extend((own.oversized > 0).then(|| (space.oversized_row(key), Bytes::new())));
         let Some(record) = record else { continue };
-        expected.insert(space.record_row(key), record.encode(summary));
+        expected.insert(space.record_row(key), record.encode(summary).into());
         for field in 0..index.schema.fields.len() {
             if let Values::Vectors(Some(vectors)) = record.values(field) {
                 expected.insert(space.vector_row(field, key), vectors.clone());

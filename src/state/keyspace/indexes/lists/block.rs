@@ -27,7 +27,7 @@ pub(super) struct Place<'b> {
     at: usize,
     /// The number of bytes that the key shares with the entry before that, and with that entry.
     shared_before: usize,
-    shared_after: usize,
+    pub shared_after: usize,
     pub entry: Option<Entry<'b>>,
     pub is_equal: bool,
 }

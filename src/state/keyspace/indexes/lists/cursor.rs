@@ -74,16 +74,52 @@ impl ListCursor {
         if self.payload.end > 0 && order.is_ge() {
             return Ok(Some(order));
         }
-        self.advance(documents, target, shared)
+        self.seek_from_below(documents, target, shared)
     }
 
-    /// Continues [`ListCursor::seek`] from a lower key, which has `shared` bytes of `target`.
-    fn advance(
+    #[inline(never)]
+    fn seek_from_below(
         &mut self,
         documents: &Documents,
         target: &[u8],
         shared: usize,
     ) -> Result<Option<Ordering>, ReadError> {
+        Ok(self.advance(documents, target, shared)?.map(|(order, _)| order))
+    }
+
+    /// Moves two cursors to the first key that both lists have from `target` on, and returns whether
+    /// there is one. Each step knows how many bytes the two keys share, so it compares only the rest.
+    pub fn meet(
+        cursors: [&mut ListCursor; 2],
+        documents: &Documents,
+        target: &[u8],
+    ) -> Result<bool, ReadError> {
+        let [mut lower, mut upper] = cursors;
+        if upper.seek(documents, target)?.is_none() || lower.seek(documents, &upper.key)?.is_none()
+        {
+            return Ok(false);
+        }
+        let mut shared = block::shared_bytes(&lower.key, &upper.key);
+        let mut order = lower.key.get(shared).cmp(&upper.key.get(shared));
+        while order.is_ne() {
+            (lower, upper) = (upper, lower);
+            let Some(reached) = lower.advance(documents, &upper.key, shared)? else {
+                return Ok(false);
+            };
+            (order, shared) = reached;
+        }
+        Ok(true)
+    }
+
+    /// Continues [`ListCursor::seek`] from a lower key, which has `shared` bytes of `target`. It also
+    /// returns that number for the new key.
+    #[inline(always)]
+    fn advance(
+        &mut self,
+        documents: &Documents,
+        target: &[u8],
+        shared: usize,
+    ) -> Result<Option<(Ordering, usize)>, ReadError> {
         documents.spend(SEEK_WORK + target.len() / 8)?;
         let mut from = (self.payload.end, shared);
         loop {
@@ -96,7 +132,8 @@ impl ListCursor {
                     self.key.push(*byte);
                 }
                 self.payload = entry.payload;
-                return Ok(Some(if place.is_equal { Ordering::Equal } else { Ordering::Greater }));
+                let order = if place.is_equal { Ordering::Equal } else { Ordering::Greater };
+                return Ok(Some((order, place.shared_after)));
             }
             if !self.enter_next_leaf(documents, target)? {
                 return Ok(None);

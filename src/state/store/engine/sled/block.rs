@@ -25,6 +25,11 @@ pub(super) fn block_key(high: Option<&[u8]>) -> Vec<u8> {
     high.map_or(vec![1], |high| [&[0], high].concat())
 }
 
+/// Returns the [`block_key`] of the lowest bound that is above `row`.
+pub(super) fn key_above(row: &[u8]) -> Vec<u8> {
+    [&[0], row, &[0]].concat()
+}
+
 fn checksum(key: &[u8], contents: &[u8]) -> [u8; CHECKSUM_BYTES] {
     crc32c::crc32c_append(crc32c::crc32c(key), contents).to_le_bytes()
 }

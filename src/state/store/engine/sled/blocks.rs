@@ -21,7 +21,7 @@ use bytes::Bytes;
 use sled::transaction::TransactionError;
 use sled::{IVec, Transactional};
 
-use super::block::{Block, block_key, encode, push_row, take_row};
+use super::block::{Block, block_key, encode, key_above, push_row, take_row};
 use super::digest::{DigestRecord, share_of};
 use super::guarded;
 use super::long_rows::{self, LONG_ROW, STUB_BYTES, is_long, stub_of};
@@ -143,12 +143,12 @@ impl Blocks {
 
     /// Returns the block with the highest rows below `end`, which must not be empty.
     fn block_before(&self, end: Option<&[u8]>) -> Result<Block, StoreError> {
-        self.blocks_from(end).map(|(block, _)| block)
+        self.blocks_from(&block_key(end)).map(|(block, _)| block)
     }
 
-    /// Like [`Blocks::block_before`], and also returns the blocks that follow.
-    fn blocks_from(&self, end: Option<&[u8]>) -> Result<(Block, sled::Iter), StoreError> {
-        let mut following = self.db.range(block_key(end)..);
+    /// Like [`Blocks::block_before`] for the [`block_key`] of a bound. It also returns the blocks that follow.
+    fn blocks_from(&self, key: &[u8]) -> Result<(Block, sled::Iter), StoreError> {
+        let (end, mut following) = (key.strip_prefix(&[0]), self.db.range(key..));
         let block = next_block(&mut following)?
             .filter(|block| end.is_none_or(|end| block.low() < end))
             .ok_or_else(|| StoreError::Damaged("sled: a block is missing or damaged".into()))?;
@@ -157,7 +157,7 @@ impl Blocks {
 
     /// Returns the block whose range contains `row`.
     fn block_of(&self, row: &[u8]) -> Result<Block, StoreError> {
-        self.block_before(Some(&[row, &[0]].concat()))
+        self.blocks_from(&key_above(row)).map(|(block, _)| block)
     }
 
     /// Like [`Blocks::block_of`], for a scan. A lookup copies a whole page of sled, so the next of the
@@ -171,7 +171,7 @@ impl Blocks {
         if let Some(block) = next.filter(|block| block.low() == row) {
             return Ok(block);
         }
-        let (block, rest) = self.blocks_from(Some(&[row, &[0]].concat()))?;
+        let (block, rest) = self.blocks_from(&key_above(row))?;
         *following = Some(rest);
         Ok(block)
     }
