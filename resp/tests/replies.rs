@@ -23,6 +23,9 @@ fn decode_pieces<'a>(
 fn as_decoded(reply: &Reply, protocol: Protocol) -> Reply {
     let all =
         |items: &[Reply]| items.iter().map(|item| as_decoded(item, protocol)).collect::<Vec<_>>();
+    if let Reply::Pieces(pieces) = reply {
+        return Reply::bulk(pieces.concat());
+    }
     if protocol == Protocol::Resp3 {
         return match reply {
             Reply::NullArray => Reply::Null,
@@ -49,7 +52,6 @@ fn as_decoded(reply: &Reply, protocol: Protocol) -> Reply {
         Reply::Double(value) => Reply::bulk(resp::format_double(*value)),
         Reply::Boolean(value) => Reply::Integer(i64::from(*value)),
         Reply::Verbatim(_, bytes) => Reply::Bulk(bytes.clone()),
-        Reply::Pieces(pieces) => Reply::bulk(pieces.concat()),
         other => other.clone(),
     }
 }

@@ -451,10 +451,14 @@ impl Cluster {
         Some(report.number("applied_index")? >= target)
     }
 
-    /// Waits until all nodes vote and have caught up.
+    /// Waits until all nodes vote, have caught up and know the master.
     pub fn wait_until_healthy(&self) {
         for member in 0..self.nodes.len() {
             self.wait_until_caught_up(member);
+            // A replica gets entries at once, but names the master only after its next heartbeat.
+            eventually("the node knows the master", || {
+                (!self.report(member)?.text("master_address").is_empty()).then_some(())
+            });
         }
     }
 
