@@ -21,7 +21,7 @@ use parking_lot::{Mutex, RwLock};
 
 use super::memtable::changes::{COPIED_BYTES_MAX, HashedKey, prefetch_value};
 
-/// A row with a longer value is large.
+/// A row whose value exceeds this size is cached only after a read, within the budget for large rows.
 pub(super) const CACHED_VALUE_BYTES_MAX: usize = 64 << 10;
 /// All large rows may take the cache's size divided by this number, and one of them that share
 /// divided by it again.

@@ -26,7 +26,8 @@ pub(super) fn bounded(
         meter.take_exceeded();
         return Err(invalid("SEARCH_TIMEOUT Timeout limit was reached"));
     }
-    // An index without posting lists needs far more steps, and the cluster converts it unasked.
+    // Queries on an index without posting lists take far more steps. The upgrade is automatic, so they
+    // keep their old limit until the index is converted.
     if !view.rules().bounds_queries || view.item_meter().is_none() || view.has_old_indexes()? {
         return run();
     }
