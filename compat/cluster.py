@@ -10,6 +10,8 @@ from pathlib import Path
 
 PROJECT = Path(__file__).resolve().parent.parent
 CLUSTER_ID = "compat"
+# The system may offer a port again until the process that it is meant for has bound it.
+PICKED_PORTS: set[int] = set()
 
 
 def build(profile="release"):
@@ -26,13 +28,15 @@ def target_directory():
 
 
 def free_ports(count):
-    """Picked by the system, all at once so that none comes twice."""
-    probes = [socket.socket() for _ in range(count)]
-    for probe in probes:
-        probe.bind(("127.0.0.1", 0))
-    ports = [probe.getsockname()[1] for probe in probes]
-    for probe in probes:
-        probe.close()
+    """Picked by the system. None is returned twice."""
+    ports = []
+    while len(ports) < count:
+        with socket.socket() as probe:
+            probe.bind(("127.0.0.1", 0))
+            port = probe.getsockname()[1]
+        if port not in PICKED_PORTS:
+            PICKED_PORTS.add(port)
+            ports.append(port)
     return ports
 
 
@@ -141,15 +145,24 @@ class Cluster:
         raise SystemExit(f"no master within {seconds_max} s")
 
     def wait_until_whole(self, seconds_max=60):
-        """All nodes run and vote, and the master reaches them."""
+        """All nodes run and vote, and know the master and the cluster's identity."""
         deadline = time.monotonic() + seconds_max
         while time.monotonic() < deadline:
             info = self.ask(self.nodes[self.master(seconds_max)], "INFO", "arakoon") or ""
             followers = [line for line in info.splitlines() if line.startswith("follower_")]
-            if len(followers) == 2 and all("votes=1" in it and "behind=0" in it for it in followers):
+            all_vote = len(followers) == 2 and all("votes=1" in it and "behind=0" in it for it in followers)
+            if all_vote and all(self.is_ready(seat) for seat in range(3)):
                 return
             time.sleep(0.02)
         raise SystemExit(f"the cluster is not whole within {seconds_max} s")
+
+    def is_ready(self, seat: int) -> bool:
+        """The master counts a node's vote even while that node restarts, so the node itself must be asked."""
+        lines = (self.ask(self.nodes[seat], "INFO", "arakoon") or "").splitlines()
+        fields = dict(line.split(":", 1) for line in lines if ":" in line)
+        # The first release reports no identity.
+        knows_cluster = bool(fields.get("master_address")) and fields.get("cluster_identity") != ""
+        return knows_cluster and (not self.sentinels or ask(self.sentinels[seat], "PING") is not None)
 
     def logs(self):
         for seat in range(3):
