@@ -49,8 +49,6 @@ impl Redis {
             .spawn()
             .expect("redis-server is needed for this test: install it");
         let address = format!("127.0.0.1:{port}");
-        // A connection alone proves nothing: a process that another test has just forked may still hold
-        // the socket with which `free_ports` tried this port.
         eventually("redis-server replies", || {
             Client::connect(&address, PIPELINE_TIMEOUT).ok()?.call(&["PING"]).ok()
         });

@@ -333,6 +333,13 @@ impl Cluster {
         std::fs::read_to_string(self.nodes[member].process.log_path()).expect("read the log file")
     }
 
+    /// Waits until a node has logged `text`. A node writes its lines a little after their events.
+    #[track_caller]
+    pub fn wait_for_log(&self, member: usize, text: &str) {
+        let condition = format!("the log has {text:?}");
+        eventually(&condition, || self.log(member).contains(text).then_some(()));
+    }
+
     /// Freezes a node with SIGSTOP, as when its machine stalls.
     pub fn stall(&self, member: usize) {
         self.signal(member, Signal::STOP);
@@ -428,6 +435,13 @@ impl Cluster {
             .expect("a second node is running")
     }
 
+    /// Waits until a node has loaded its data. It accepts connections before that, but closes them.
+    pub fn wait_until_loaded(&self, member: usize) {
+        eventually("the node has loaded its data", || {
+            self.report(member).filter(|report| report.text("part") != "loading")
+        });
+    }
+
     /// Waits until a node votes and has applied every entry that was chosen before the wait.
     pub fn wait_until_caught_up(&self, member: usize) {
         let name = self.nodes[member].process.name();
@@ -451,14 +465,23 @@ impl Cluster {
         Some(report.number("applied_index")? >= target)
     }
 
-    /// Waits until all nodes vote, have caught up and know the master.
+    /// Waits until all nodes vote, have caught up, and know the master and the cluster's identity.
     pub fn wait_until_healthy(&self) {
+        // A node of the first release keeps the cluster from getting an identity.
+        let under_test = program();
+        let gets_identity = self.nodes.iter().all(|node| node.process.program == under_test);
         for member in 0..self.nodes.len() {
             self.wait_until_caught_up(member);
             // A replica gets entries at once, but names the master only after its next heartbeat.
             eventually("the node knows the master", || {
                 (!self.report(member)?.text("master_address").is_empty()).then_some(())
             });
+            // A new master serves before it has logged the identity and the cluster version.
+            if gets_identity {
+                eventually("the cluster has an identity", || {
+                    (!self.report(member)?.text("cluster_identity").is_empty()).then_some(())
+                });
+            }
         }
     }
 

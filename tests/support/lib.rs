@@ -25,7 +25,7 @@ pub use access::Access;
 pub use client::{Client, Report};
 pub use cluster::{Cluster, TLS_REQUIRED};
 pub use config::{ClusterConfig, NodeConfig};
-pub use machine::{free_ports, run_alone, share_machine};
+pub use machine::{claim_ports, free_ports, run_alone, share_machine};
 pub use process::{NodeProcess, peak_memory_mib, program, redis_cli, released_program, run};
 pub use redis::Redis;
 pub use variables::{check_variables, env_number, selected_seeds};

@@ -5,8 +5,11 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
-use std::net::TcpListener;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+
+use rustix::net::sockopt::set_socket_reuseaddr;
+use rustix::net::{AddressFamily, SocketFlags, SocketType, bind, socket_with};
 
 use crate::PORT_OFFSETS;
 
@@ -40,17 +43,31 @@ pub fn share_machine() {
 /// No port is returned twice, and all are below the ephemeral range. So neither another test nor an
 /// outgoing connection takes the port of a node while that node is down.
 pub fn free_ports(count: u16) -> u16 {
-    static TAKEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
-    let mut taken = TAKEN.lock().unwrap_or_else(PoisonError::into_inner);
     for _ in 0..1000 {
         let first = fastrand::u16(10_000..31_000);
         let ports = (first..first + count).flat_map(|port| PORT_OFFSETS.map(|it| port + it));
-        let is_free =
-            |port| !taken.contains(&port) && TcpListener::bind(("127.0.0.1", port)).is_ok();
-        if ports.clone().all(is_free) {
-            taken.extend(ports);
+        if claim_ports(&ports.collect::<Vec<u16>>()) {
             return first;
         }
     }
     panic!("cannot find {count} consecutive free ports");
+}
+
+/// Keeps `ports` from all other tests. Returns false, and keeps none, if one of them is not free.
+pub fn claim_ports(ports: &[u16]) -> bool {
+    static TAKEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
+    let mut taken = TAKEN.lock().unwrap_or_else(PoisonError::into_inner);
+    let are_free = ports.iter().all(|port| !taken.contains(port) && try_bind(*port).is_ok());
+    if are_free {
+        taken.extend(ports);
+    }
+    are_free
+}
+
+/// The socket must not listen. A process that another test has just forked keeps a copy until its
+/// `exec`, and that copy would accept connections and keep the real server from binding.
+fn try_bind(port: u16) -> rustix::io::Result<()> {
+    let socket = socket_with(AddressFamily::INET, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
+    set_socket_reuseaddr(&socket, true)?;
+    bind(&socket, &SocketAddr::from((Ipv4Addr::LOCALHOST, port)))
 }

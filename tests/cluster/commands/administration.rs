@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use resp::Reply;
-use test_support::{Client, Cluster, eventually, run_alone};
+use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually, run_alone};
 
 use crate::wire::Wire;
 
@@ -35,9 +35,8 @@ fn save_makes_every_node_write_a_snapshot() {
 #[test]
 fn info_counts_a_write_as_soon_as_it_is_acknowledged() {
     let cluster = Cluster::start();
-    let timeout = Duration::from_secs(10);
-    let mut client =
-        Client::connect(cluster.address(cluster.master()), timeout).expect("connect to the node");
+    let mut client = Client::connect(cluster.address(cluster.master()), WAIT_TIMEOUT)
+        .expect("connect to the node");
     let mut changes = || {
         let Ok(Reply::Bulk(text)) = client.call(&["INFO", "persistence"]) else {
             panic!("no text")

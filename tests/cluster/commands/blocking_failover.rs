@@ -11,6 +11,7 @@ fn xread_on_a_replica_returns_entries_times_out_and_fails_without_a_master() {
         Client::connect(cluster.address(replica), REPLY_TIMEOUT).expect("connect to the node");
     assert_eq!(reader.call(&["READONLY"]).expect("a reply"), Reply::OK);
     let mut read = |timeout_ms| {
+        reader.set_timeout(REPLY_TIMEOUT);
         reader.call(&["XREAD", "BLOCK", timeout_ms, "STREAMS", "events", "$"]).expect("a reply")
     };
     eventually("XREAD times out with nil", || (read("10") == Reply::NullArray).then_some(()));

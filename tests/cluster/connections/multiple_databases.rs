@@ -3,7 +3,9 @@
 
 use std::process::{Child, Command, Stdio};
 
-use test_support::{Cluster, eventually, free_ports, program, redis_cli, share_machine};
+use test_support::{Cluster, eventually, program, redis_cli, share_machine};
+
+use crate::operations::dev::dev_ports;
 
 #[test]
 fn without_a_redis_cluster_every_client_sees_all_databases() {
@@ -29,7 +31,7 @@ fn a_flag_of_serve_and_dev_switches_the_redis_cluster_off() {
     share_machine();
     for command in ["serve", "dev"] {
         let (dir, port) =
-            (tempfile::tempdir().expect("create a directory"), free_ports(3).to_string());
+            (tempfile::tempdir().expect("create a directory"), dev_ports().to_string());
         let process = Command::new(program())
             .args([command, "--no-redis-cluster", "--port", &port, "--dir"])
             .arg(dir.path())

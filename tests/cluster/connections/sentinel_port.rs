@@ -9,7 +9,9 @@ fn sentinel_address(cluster: &Cluster, node: usize) -> String {
 }
 
 fn connect(cluster: &Cluster, node: usize, access: &Access) -> Client {
-    Client::connect_with(&sentinel_address(cluster, node), WAIT_TIMEOUT, access).expect("connect")
+    // This port opens after the client port.
+    let address = sentinel_address(cluster, node);
+    eventually("the port is open", || Client::connect_with(&address, WAIT_TIMEOUT, access).ok())
 }
 
 /// Returns the texts and numbers of a reply, separated by spaces.

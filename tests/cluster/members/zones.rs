@@ -49,7 +49,7 @@ fn either_zone_is_destroyed_and_rebuilt_without_a_lost_write() {
         wait_for_suspended(&cluster, zone);
         load.wait_for(100);
         losses.push((lost_at, Instant::now()));
-        assert!(cluster.log(cluster.master()).contains(&format!("zone {zone} is lost")));
+        cluster.wait_for_log(cluster.master(), &format!("zone {zone} is lost"));
         for node in nodes {
             std::fs::remove_dir_all(cluster.dir(node)).expect("remove the directory");
             cluster.start_node(node);

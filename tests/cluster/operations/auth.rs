@@ -66,8 +66,9 @@ fn the_config_seeds_the_users_once_and_acl_load_replaces_them() {
     let master = cluster.master();
     expect(&cluster, master, &admin, "ACL USERS", "[\"ann\", \"default\"]");
     expect(&cluster, master, &login("default", "second-secret"), "PING", "WRONGPASS");
+    cluster.wait_for_log(master, "[auth] differs");
     let log = cluster.log(master);
-    assert!(log.contains("[auth] differs") && !log.contains("-secret"), "{log}");
+    assert!(!log.contains("-secret"), "{log}");
 
     expect(&cluster, cluster.replica(), &admin, "ACL LOAD", "-MOVED");
     for (wrong, error) in [

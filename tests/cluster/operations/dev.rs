@@ -8,7 +8,7 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use rustix::process::{Pid, Signal, geteuid, kill_process};
 use tempfile::TempDir;
 use test_support::{
-    eventually, free_ports, program, redis_cli, report_skipped, run, share_machine,
+    claim_ports, eventually, free_ports, program, redis_cli, report_skipped, run, share_machine,
 };
 
 struct Dev {
@@ -96,6 +96,11 @@ impl Drop for Dev {
     }
 }
 
+/// Returns a value for `dev --port`. The proxy listens 100 ports above it.
+pub fn dev_ports() -> u16 {
+    eventually("the ports are free", || Some(free_ports(3)).filter(|it| claim_ports(&[it + 100])))
+}
+
 /// Returns whether the process is running. A zombie counts as exited.
 fn runs(pid: u32) -> bool {
     let Ok(stat) = std::fs::read_to_string(format!("/proc/{pid}/stat")) else { return false };
@@ -121,7 +126,7 @@ fn write_config(dir: &Path, port: u16, settings: &str) {
 fn dev_leaves_no_process_after_sigkill_and_keeps_its_data() {
     share_machine();
     let dir = TempDir::new().expect("create a directory");
-    let port = free_ports(3);
+    let port = dev_ports();
     let any = port.to_string();
     // In the first election n1 has a head start of half a lease, which must outlast a pause.
     write_config(dir.path(), port, "id = 'dev'\nlease = '2s'");
@@ -132,7 +137,9 @@ fn dev_leaves_no_process_after_sigkill_and_keeps_its_data() {
     assert!(dev.pids.iter().all(|pid| runs(*pid)));
     let page = first.split_whitespace().last().and_then(|url| url.strip_prefix("http://"));
     let page = page.expect("the table has the URL of the page").trim_end_matches('/');
-    assert_eq!(crate::http::get(page, "/master").map(|it| it.status), Some(200));
+    eventually("/master passes", || {
+        crate::http::get(page, "/master").filter(|it| it.status == 200)
+    });
     // These are the commands from the README.
     let second = (port + 1).to_string();
     assert_eq!(redis_cli(&any, &["set", "greeting", "hello"]), "OK");
@@ -216,7 +223,7 @@ fn only_a_cluster_named_dev_is_changed_at_the_default_address() {
 fn dev_stops_its_nodes_while_its_output_is_blocked() {
     share_machine();
     let dir = TempDir::new().expect("create a directory");
-    let port = free_ports(3);
+    let port = dev_ports();
     let mut dev = Dev::start(port, dir.path());
     let nodes: Vec<Pid> =
         dev.pids.iter().map(|pid| Pid::from_raw(*pid as i32).expect("a pid is not 0")).collect();
@@ -236,7 +243,7 @@ fn dev_stops_its_nodes_while_its_output_is_blocked() {
 fn dev_requires_tls_and_keeps_its_authority() {
     share_machine();
     let dir = TempDir::new().expect("create a directory");
-    let (port, ca) = (free_ports(3), dir.path().join("tls/ca.crt"));
+    let (port, ca) = (dev_ports(), dir.path().join("tls/ca.crt"));
     let options = ["--tls", "--cacert", ca.to_str().expect("UTF-8"), "-c"];
     let call = |words: &[&str]| redis_cli(&port.to_string(), &[&options, words].concat());
     let dev = Dev::start_with(port, dir.path(), &["--tls"]);
@@ -258,7 +265,7 @@ fn dev_requires_tls_and_keeps_its_authority() {
 #[test]
 fn a_low_limit_on_open_files_causes_no_warning() {
     share_machine();
-    let (dir, port) = (TempDir::new().expect("create a directory"), free_ports(4));
+    let (dir, port) = (TempDir::new().expect("create a directory"), dev_ports());
     let mut command = Command::new("sh");
     command.args(["-c", "ulimit -n 1024 && exec \"$@\"", "sh"]).arg(program());
     command.args(["dev", "--port", &port.to_string(), "--dir"]).arg(dir.path());

@@ -2,7 +2,7 @@
 
 mod auth;
 mod bind_address;
-mod dev;
+pub mod dev;
 mod health;
 mod logging;
 pub mod membership;

@@ -156,7 +156,7 @@ fn a_damaged_first_snapshot_is_replaced_before_bootstrap() {
     cluster.start_node(0);
     cluster.start_node(1);
     assert_has(&cluster, "paid");
-    assert!(cluster.log(2).contains("a snapshot is damaged"));
+    cluster.wait_for_log(2, "a snapshot is damaged");
 }
 
 #[cfg(feature = "planted-bugs")]

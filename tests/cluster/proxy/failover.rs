@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
-use test_support::{Client, Cluster, NodeConfig, NodeProcess, eventually, free_ports, text};
+use test_support::{Client, Cluster, NodeConfig, eventually, free_ports, text};
 
 use super::{Proxy, ask, connect};
 use crate::members::{join, remove};
@@ -151,32 +151,31 @@ fn a_master_that_takes_no_more_clients_keeps_serving_those_of_the_proxy() {
 
 #[test]
 fn a_proxy_that_is_given_two_clusters_writes_to_neither() {
-    let cluster = Cluster::single_node();
-    let (dir, ports) = (tempfile::TempDir::new().expect("create a directory"), free_ports(2));
-    let (file, address) = (dir.path().join("other.toml"), format!("127.0.0.1:{ports}"));
-    let config = format!(
-        "[cluster]\nid = 'other'\n[[node]]\nname = 'n'\nclient = '{address}'\n\
-         peer = '127.0.0.1:{}'\ndir = 'n'\n",
-        ports + 1
-    );
-    std::fs::write(&file, config).expect("write the config");
-    let mut other = NodeProcess::new("n", &file);
-    other.start(&mut other.command(&[]).expect("a command")).expect("start the node");
-    eventually("it serves", || (ask(&mut connect(&address), "SET n 1") == "+OK").then_some(()));
-    let both = format!("{address},{}", cluster.address(0));
-    let proxy = Proxy::start_with(&["--connect", &both, "--timeout", "1s"]);
+    let mut clusters = [(); 2].map(|()| Cluster::stopped(2, ""));
+    let config = std::fs::read_to_string(clusters[1].file()).expect("read the config");
+    std::fs::write(clusters[1].file(), config.replace("id = \"test\"", "id = \"other\""))
+        .expect("write the config");
+    // The proxy waits only briefly for a slow seed, so there is no master until it has heard both.
+    for cluster in &mut clusters {
+        cluster.start_node(0);
+        cluster.wait_until_loaded(0);
+    }
+    let both = format!("{},{}", clusters[0].address(0), clusters[1].address(0));
+    let log = clusters[0].file().with_file_name("proxy.log");
+    let output = std::fs::File::create(&log).expect("create the log");
+    let proxy = Proxy::start_logging(&["--connect", &both, "--timeout", "1s"], output.into());
+    eventually("the proxy names the mistake", || {
+        std::fs::read_to_string(&log).ok()?.contains("several clusters").then_some(())
+    });
+    clusters.iter_mut().for_each(|cluster| cluster.start_node(1));
+    clusters.iter().for_each(Cluster::wait_until_healthy);
     let reply = ask(&mut connect(&proxy.address), "INCR n");
-    other.kill();
     assert!(reply.starts_with("-CLUSTERDOWN"), "{reply}");
 }
 
 #[test]
 fn the_clients_of_a_cluster_that_was_replaced_are_closed() {
     let mut cluster = Cluster::single_node();
-    // A new master serves before it has logged the identity by which the proxy knows the cluster.
-    eventually("the cluster has an identity", || {
-        (!cluster.report(0)?.text("cluster_identity").is_empty()).then_some(())
-    });
     let proxy = Proxy::start_with(&["--connect", cluster.address(0), "--timeout", "1m"]);
     let mut client = connect(&proxy.address);
     assert_eq!(ask(&mut client, "SET w old; WATCH w; MULTI; SET w mine"), "+OK +OK +OK +QUEUED");
@@ -203,7 +202,7 @@ fn a_nodes_own_proxy_has_the_configured_timeout() {
 #[test]
 fn a_standalone_node_runs_a_proxy_of_its_own() {
     let (mut cluster, address) = (Cluster::stopped(1, ""), format!("127.0.0.1:{}", free_ports(1)));
-    cluster.set_node_settings(&format!("proxy = \"{address}\""));
+    cluster.set_node_settings(&format!("proxy = \"{address}\"\nproxy_timeout = \"1m\""));
     cluster.start_all();
     let mut client = connect(&address);
     assert_eq!(ask(&mut client, "SELECT 1; SET a b; GET a"), "+OK +OK \"b\"");

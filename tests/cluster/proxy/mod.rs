@@ -25,9 +25,13 @@ impl Proxy {
     }
 
     fn start_with(arguments: &[&str]) -> Proxy {
+        Proxy::start_logging(arguments, Stdio::null())
+    }
+
+    fn start_logging(arguments: &[&str], log: Stdio) -> Proxy {
         let address = format!("127.0.0.1:{}", free_ports(1));
         let mut command = Command::new(program());
-        command.args(["proxy", "--listen", &address]).args(arguments).stderr(Stdio::null());
+        command.args(["proxy", "--listen", &address]).args(arguments).stderr(log);
         Proxy { process: command.spawn().expect("start the proxy"), address }
     }
 }

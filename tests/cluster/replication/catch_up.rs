@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use resp::Reply;
-use test_support::{Cluster, eventually};
+use test_support::{Cluster, eventually, run_alone};
 
 use crate::load::{Load, Written};
 
@@ -47,6 +47,7 @@ fn assert_clients_undisturbed(
 
 #[test]
 fn a_wiped_node_comes_back_under_load_as_a_new_incarnation() {
+    run_alone();
     let mut cluster = Cluster::start();
     let load = Load::start(&cluster);
     load.wait_for(500);
@@ -108,8 +109,7 @@ fn threads_return_to_normal_priority_after_a_snapshot_catch_up() {
         std::fs::remove_dir_all(cluster.dir(member_id)).expect("remove the directory");
         cluster.start_node(member_id);
         cluster.wait_until_caught_up(member_id);
-        let log = cluster.log(member_id);
-        assert!(log.contains("caught up from a snapshot"), "{log}");
+        cluster.wait_for_log(member_id, "caught up from a snapshot");
         const SCHED_OTHER: &str = "0";
         eventually("no thread has idle priority", || {
             let threads = threads(cluster.pid(member_id));
@@ -123,6 +123,7 @@ fn threads_return_to_normal_priority_after_a_snapshot_catch_up() {
 
 #[test]
 fn a_node_behind_the_compacted_log_receives_a_snapshot() {
+    run_alone();
     let mut cluster =
         Cluster::start_with("head_every = \"256KiB\"\nlog_segment = \"256KiB\"\nlog_keep = \"0B\"");
     let load = Load::start(&cluster);

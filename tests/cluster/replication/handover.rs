@@ -239,6 +239,8 @@ fn a_former_master_closes_a_late_connection_that_ignores_moved() {
             if restarts {
                 cluster.kill(old);
                 cluster.start_node(old);
+                // The end of loading would close the connection too.
+                cluster.wait_until_loaded(old);
             } else {
                 cluster.redis_cli(old, &["failover"]);
                 eventually("the master has stepped down", || {

@@ -102,7 +102,7 @@ fn a_store_rebuild_resumes_after_a_stop() {
     });
     cluster.start_node(0);
     cluster.wait_until_healthy();
-    assert!(cluster.log(0).contains("resuming the interrupted rebuild"));
+    cluster.wait_for_log(0, "resuming the interrupted rebuild");
     assert_eq!(cluster.call(0, &["DBSIZE"]).expect("a reply"), Reply::Integer(100_000));
     for key in ["0:0", "50:500", "99:999"] {
         assert_eq!(cluster.call(0, &["GET", key]).expect("a reply"), Reply::bulk(value.clone()));

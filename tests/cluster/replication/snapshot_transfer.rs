@@ -66,7 +66,7 @@ fn a_damaged_snapshot_is_replaced_by_its_sender() {
     damage_newest_snapshot(&cluster, master);
     cluster.start_node(replica);
     cluster.wait_until_caught_up(replica);
-    assert!(cluster.log(master).contains("a snapshot is damaged"));
+    cluster.wait_for_log(master, "a snapshot is damaged");
 }
 
 #[test]
@@ -88,6 +88,7 @@ fn a_slow_transfer_survives_newer_snapshots() {
     }
     cluster.resume(replica);
     cluster.wait_until_caught_up(replica);
+    cluster.wait_for_log(replica, "caught up from a snapshot");
     let log = cluster.log(replica);
     let installed: Vec<&str> =
         log.lines().filter(|line| line.contains("caught up from a snapshot")).collect();

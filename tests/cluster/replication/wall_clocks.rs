@@ -25,11 +25,6 @@ fn a_clock_that_was_wrong_at_boot_is_corrected_within_seconds() {
         return;
     };
     let mut cluster = Cluster::start();
-    eventually("all nodes understand corrections", || {
-        let known =
-            |member_id| Some(!cluster.report(member_id)?.text("cluster_identity").is_empty());
-        (0..3).all(|member_id| known(member_id) == Some(true)).then_some(())
-    });
     cluster.kill_all();
     let offset = cluster.file().with_file_name("offset");
     std::fs::write(&offset, format!("+{AHEAD_SECONDS}\n")).expect("write the file");

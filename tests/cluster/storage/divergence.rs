@@ -42,7 +42,9 @@ fn lead(cluster: &Cluster) {
 fn assert_is_repaired(cluster: &mut Cluster) {
     wait_for(cluster, DAMAGED, "/metrics", 200, "arakoon_divergences_total 1");
     (0..3).for_each(|node| drop(wait_for(cluster, node, "/metrics", 200, "snapshot_mismatch 0")));
-    assert!(cluster.log(DAMAGED).contains("its data differs from the majority's"));
+    cluster.wait_for_log(DAMAGED, "its data differs from the majority's");
+    // This line follows the last file of the evidence.
+    cluster.wait_for_log(DAMAGED, "has been replaced by the majority's");
     let evidence = std::fs::read_dir(cluster.dir(DAMAGED).join("diverged")).expect("list");
     let mut names: Vec<_> = evidence.map(|it| it.expect("list").file_name()).collect();
     names.sort();
@@ -120,6 +122,7 @@ fn the_store_of_another_cluster_is_rebuilt() {
     let stopped_with = |name: &str| {
         let mut cluster = http::stopped("", &[""]);
         cluster.start_all();
+        cluster.wait_until_healthy();
         assert_eq!(cluster.redis_cli(cluster.master(), &["SET", "name", name]), "OK");
         cluster.stop_all();
         cluster

@@ -29,7 +29,7 @@ fn the_engine_is_changed_one_node_at_a_time_while_clients_write() {
         assert!(cluster.stop(member).success());
         cluster.start_node(member);
         cluster.wait_until_caught_up(member);
-        assert!(cluster.log(member).contains("the previous run used the engine sled"));
+        cluster.wait_for_log(member, "the previous run used the engine sled");
         let store = cluster.dir(member).join("store");
         assert!(store.join("keyspaces").exists() && !store.join("db").exists());
         load.wait_for(100);
@@ -75,8 +75,8 @@ fn a_node_with_too_many_keys_for_sled_names_the_remedy() {
     cluster.set_node_settings(&format!("memory = \"256MiB\"\nhttp = \"{http}\""));
     cluster.start_all();
     let has_metric = |value: u8| {
-        let metrics = crate::http::get(&http, "/metrics").expect("a response");
-        metrics.body.contains(&format!("\narakoon_engine_outgrown {value}"))
+        let metrics = crate::http::wait_for(&cluster, 0, "/metrics", 200, "");
+        metrics.contains(&format!("\narakoon_engine_outgrown {value}"))
     };
     let warns = || Some(!cluster.report(0)?.text("engine_warning").is_empty());
     cluster.master();

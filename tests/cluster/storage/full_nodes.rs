@@ -48,7 +48,9 @@ impl Nodes {
             let is_idle =
                 ["head_index", "drained_index"].iter().all(|it| report.number(it) == applied());
             settled = if excess == 0 && is_idle { settled + 1 } else { 0 };
-            (settled > 20).then_some(())
+            // The node may have last measured the disk between freeing space and its refill.
+            let metrics = || http::get(&self.cluster.http_address(node), "/metrics");
+            (settled > 20 && metrics()?.body.contains("\narakoon_disk_full 1")).then_some(())
         });
     }
 

@@ -74,7 +74,7 @@ fn a_replica_that_panics_alone_replaces_its_state() {
     make_master(&cluster, 0);
     assert_eq!(send_poison(&cluster, 0), "OK");
     assert_recovered(&cluster, true);
-    assert!(cluster.log(2).contains("replacing it by a snapshot"));
+    cluster.wait_for_log(2, "replacing it by a snapshot");
 }
 
 #[test]

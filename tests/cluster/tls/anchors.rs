@@ -10,7 +10,7 @@ use rustls_pki_types::pem::PemObject;
 use test_support::{Cluster, TLS_REQUIRED, program, run};
 
 use super::certificates::{Pair, VALID, params, write};
-use super::{is_served, wait_for_log};
+use super::is_served;
 
 const AUTHORITY: IsCa = IsCa::Ca(BasicConstraints::Unconstrained);
 
@@ -69,7 +69,7 @@ fn only_a_valid_authority_vouches_for_other_clients() {
     for (_, issued, cause) in &unfit {
         assert!(!admits(issued), "{cause}");
     }
-    wait_for_log(&cluster, 0, "is signed by \"CN=leaf\", which is not an authority");
+    cluster.wait_for_log(0, "is signed by \"CN=leaf\", which is not an authority");
 }
 
 #[test]

@@ -4,7 +4,7 @@ use resp::Reply;
 use test_support::{Access, Client, Cluster, TLS_REQUIRED, WAIT_TIMEOUT, eventually};
 
 use super::certificates::{Pair, VALID};
-use super::{is_served, ping, random_bytes, until_closed, wait_for_field, wait_for_log};
+use super::{is_served, ping, random_bytes, until_closed, wait_for_field};
 
 const ACCEPT: &str = "[tls]\nclients = \"accept\"\n";
 
@@ -94,7 +94,7 @@ fn only_certificates_for_clients_pass_as_such() {
         let error = ping(&cluster, &presenting(&cluster, stem)).expect_err(stem);
         assert!(error.to_string().contains("received fatal alert"), "{stem}: {error}");
     }
-    wait_for_log(&cluster, 0, "certificate is not signed by a trusted authority");
+    cluster.wait_for_log(0, "certificate is not signed by a trusted authority");
 
     cluster.stop(0);
     cluster.set_settings(&settings("required"));

@@ -6,7 +6,6 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use test_support::{Cluster, TLS_REQUIRED, report_skipped};
 
 use super::certificates::{Pair, VALID, has_openssl, openssl, params, write};
-use super::wait_for_log;
 
 fn prepared() -> Cluster {
     let mut cluster = Cluster::stopped(1, TLS_REQUIRED);
@@ -92,8 +91,8 @@ fn a_wrong_name_is_an_error_for_peers_and_a_warning_for_clients() {
     cluster.start_node(0);
     let warning =
         "node-n1.crt: the certificate is not valid for 127.0.0.1, but only for db.example";
-    wait_for_log(&cluster, 0, warning);
-    wait_for_log(&cluster, 0, "ready for clients");
+    cluster.wait_for_log(0, warning);
+    cluster.wait_for_log(0, "ready for clients");
 }
 
 #[test]

@@ -38,12 +38,6 @@ fn until_closed(address: &str, bytes: &[u8]) -> Vec<u8> {
 }
 
 #[track_caller]
-fn wait_for_log(cluster: &Cluster, member: usize, text: &str) {
-    let condition = format!("the log has {text:?}");
-    eventually(&condition, || cluster.log(member).contains(text).then_some(()));
-}
-
-#[track_caller]
 fn wait_for_field(cluster: &Cluster, member: usize, field: &str, value: &str) {
     let condition = format!("{field} is {value:?}");
     eventually(&condition, || (cluster.report(member)?.text(field) == value).then_some(()));

@@ -14,7 +14,7 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use test_support::{Access, Cluster, TLS_REQUIRED, WAIT_TIMEOUT, eventually};
 
 use super::certificates::{Pair, VALID};
-use super::{random_bytes, until_closed, wait_for_field, wait_for_log};
+use super::{random_bytes, until_closed, wait_for_field};
 
 const LONG_LEASE: &str = "lease = \"2s\"\n";
 
@@ -97,10 +97,10 @@ fn only_the_member_that_a_certificate_names_gets_a_reply() {
     Pair::read(&cluster, "ca-peer").issue("n9", VALID).write(&cluster, "removed");
     cluster.set_settings(&peers("require"));
     cluster.start_node(0);
-    wait_for_log(&cluster, 0, "ready for clients");
+    cluster.wait_for_log(0, "ready for clients");
 
     assert_eq!(dial(&cluster, "n1", Some("peer-n3"), &hello), (true, false));
-    wait_for_log(&cluster, 0, "it claims to be n2, but its certificate is not valid for n2");
+    cluster.wait_for_log(0, "it claims to be n2, but its certificate is not valid for n2");
     // A wrong protocol version is the one thing that is refused before the name is read.
     let wrong_version = b"ARAKOON\n\xff\xff";
     for bytes in [&hello[..], wrong_version] {
@@ -138,7 +138,7 @@ fn a_dialer_sends_nothing_to_a_node_with_another_name() {
         let error = tls.complete_io(&mut socket).expect_err("the dialer gives up");
         assert!(error.to_string().contains("BadCertificate"), "{error}");
     }
-    wait_for_log(&cluster, 0, "certificate is not valid for n2, but only for n3");
+    cluster.wait_for_log(0, "certificate is not valid for n2, but only for n3");
 }
 
 #[test]
@@ -158,8 +158,8 @@ fn a_killed_peer_is_not_mistaken_for_one_without_tls() {
     // Both nodes say what is wrong if the peer really has TLS off.
     cluster.set_settings("");
     cluster.start_node(1);
-    wait_for_log(&cluster, 1, "it uses TLS, which is off for this node's peers");
-    wait_for_log(&cluster, 0, "n2 closes every connection during the handshake");
+    cluster.wait_for_log(1, "it uses TLS, which is off for this node's peers");
+    cluster.wait_for_log(0, "n2 closes every connection during the handshake");
 }
 
 #[test]
@@ -216,5 +216,5 @@ fn a_member_joins_during_a_flood_of_stalled_connections() {
     is_over.store(true, Ordering::Relaxed);
     flood.join().expect("the flood does not fail");
     assert_eq!(cluster.report(master).expect("a report").text("ballot"), ballot);
-    wait_for_log(&cluster, master, "too many handshakes are in progress");
+    cluster.wait_for_log(master, "too many handshakes are in progress");
 }

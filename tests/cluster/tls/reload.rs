@@ -6,7 +6,7 @@ use resp::Reply;
 use test_support::{Access, Cluster, TLS_REQUIRED, WAIT_TIMEOUT, eventually};
 
 use super::certificates::{Pair, VALID, write};
-use super::{is_served, wait_for_field, wait_for_log};
+use super::{is_served, wait_for_field};
 
 const FAILURE: &str = "cannot reload the TLS files, so the previous ones stay in use";
 
@@ -35,7 +35,7 @@ fn a_certificate_is_reloaded_however_its_files_are_replaced() {
     // The certificate is overwritten long before its key.
     let (pair, first) = next_certificate(&cluster, "first");
     write(&cluster.tls_file("node-n1.crt"), &pair.cert);
-    wait_for_log(&cluster, 0, FAILURE);
+    cluster.wait_for_log(0, FAILURE);
     let warning = cluster.report(0).expect("a report").text("tls_cert_warning").to_owned();
     assert!(warning.contains("node-n1.key: the key does not belong"), "{warning}");
     assert!(!is_served(&cluster, &first));
@@ -76,7 +76,7 @@ fn the_peer_authority_is_replaced_without_restarting_all_nodes() {
     // The new certificates are close to their end, which also shows that they are in use.
     for (member, name) in ["n1", "n2", "n3"].into_iter().enumerate() {
         let warning = format!("peer-{name}.crt: the certificate or one of its issuers expires at");
-        wait_for_log(&cluster, member, &warning);
+        cluster.wait_for_log(member, &warning);
         assert!(
             cluster
                 .report(member)

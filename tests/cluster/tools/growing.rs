@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use tempfile::TempDir;
-use test_support::{Client, Cluster, REPLY_TIMEOUT, eventually, program, text};
+use test_support::{Client, Cluster, REPLY_TIMEOUT, claim_ports, eventually, program, text};
 
 use super::{Outcome, PASSWORD, arakoon, secured_settings, write};
 
@@ -32,8 +32,12 @@ fn shell(dir: &Path, line: &str) -> Command {
     command
 }
 
+fn port(cluster: &Cluster, node: usize, offset: u16) -> u16 {
+    cluster.port(node).parse::<u16>().expect("a port") + offset
+}
+
 fn address(cluster: &Cluster, node: usize, offset: u16) -> String {
-    format!("127.0.0.1:{}", cluster.port(node).parse::<u16>().expect("a port") + offset)
+    format!("127.0.0.1:{}", port(cluster, node, offset))
 }
 
 /// Adds `node` with the connection `options`, and follows the printed steps. `exports` precedes each
@@ -76,9 +80,14 @@ fn grow(
 
 #[test]
 fn a_secured_cluster_grows_by_the_printed_commands() {
-    let mut cluster = Cluster::stopped(1, &secured_settings("it's a password.txt"));
+    let (mut cluster, second, third) = eventually("the further ports are free too", || {
+        let mut cluster = Cluster::stopped(1, &secured_settings("it's a password.txt"));
+        let (second, third) = (cluster.reserve_node(), cluster.reserve_node());
+        let further = |node: usize| [PROXY, SENTINEL].map(|offset| port(&cluster, node, offset));
+        let ports = [0, second, third].map(further).concat();
+        claim_ports(&ports).then_some((cluster, second, third))
+    });
     write(&cluster, "it's a password.txt", PASSWORD);
-    let (second, third) = (cluster.reserve_node(), cluster.reserve_node());
     let (proxy, sentinel) = (address(&cluster, 0, PROXY), address(&cluster, 0, SENTINEL));
     let http = cluster.http_address(0);
     cluster

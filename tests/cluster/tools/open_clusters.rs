@@ -56,7 +56,7 @@ fn a_later_password_closes_a_restricted_default_once() {
     assert_eq!(cluster.redis_cli(0, &["get", "a"]), "1");
     let warning = "needs no password although [auth] gives it one";
     arakoon(&cluster, "status --config cluster.toml").succeeds_with(&[warning]);
-    assert!(cluster.log(0).contains(warning));
+    cluster.wait_for_log(0, warning);
 }
 
 #[test]
@@ -91,7 +91,7 @@ fn the_certificate_of_a_deleted_or_disabled_user_is_not_default() {
     let status = "status --config cluster.toml --cert tls/user-admin.crt --key tls/user-admin.key";
     arakoon(&cluster, status).succeeds_with(&[warning]);
     arakoon(&cluster, "check --config cluster.toml").succeeds_with(&[warning]);
-    assert!(cluster.log(0).contains(warning));
+    cluster.wait_for_log(0, warning);
     assert_eq!(change("acl setuser default off"), "OK");
     assert!(!arakoon(&cluster, status).has(&["Warning"]));
 }

@@ -4,7 +4,6 @@ use std::io::Write;
 use std::net::TcpStream;
 
 use resp::Reply;
-use rustix::process::Signal;
 use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually, free_ports, text};
 
 use super::{expect, log_in};
@@ -166,11 +165,12 @@ fn failures_are_logged_from_every_port_and_cannot_forge_a_line() {
 
 #[test]
 fn a_change_of_the_members_has_a_line_if_its_connection_ends_first() {
-    let mut cluster = Cluster::start();
+    // The master must not step down, which closes its clients, before the test has ended one.
+    let mut cluster = Cluster::start_with("lease = \"2s\"");
     let (new, master) = (cluster.reserve_node(), cluster.master());
     let (mut changer, mut other) = (Wire::to_master(&cluster), Wire::to_master(&cluster));
     let address = address_of(&mut changer);
-    (0..3).filter(|node| *node != master).for_each(|node| cluster.signal(node, Signal::STOP));
+    (0..3).filter(|node| *node != master).for_each(|node| cluster.stall(node));
     let (client, peer) = (cluster.address(new), cluster.peer_address(new));
     changer.send(&format!("AK.MEMBER ADD n4 CLIENT {client} PEER {peer}"));
     eventually("the change has begun", || {

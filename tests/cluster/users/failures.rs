@@ -1,15 +1,13 @@
 //! Users survive failovers, restarts and lost disks, and a node that is behind admits no stranger.
 
-use test_support::{Cluster, eventually};
+use test_support::Cluster;
 
 use super::{assert_closed, await_reply, expect, log_in, receive, start};
 use crate::wire::Wire;
 
 /// Connects to a node that has just been started, once it has opened its data.
 fn connect_after_start(cluster: &Cluster, member: usize) -> Wire {
-    eventually("the node has opened its data", || {
-        cluster.report(member).filter(|report| report.text("part") != "loading")
-    });
+    cluster.wait_until_loaded(member);
     Wire::connect(cluster, member)
 }
 

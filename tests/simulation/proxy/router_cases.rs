@@ -90,6 +90,19 @@ fn two_running_clusters_of_one_name_are_refused_but_a_leftover_node_is_ignored()
 }
 
 #[test]
+fn a_starting_proxy_waits_for_all_seeds_and_refuses_the_masters_of_two_clusters() {
+    let (router, mut other) = (&mut router(&["a", "b"]), answer(2, Some(1)));
+    other.probe.name = 1;
+    let first = answer(1, Some(1));
+    for (address, heard, at_us) in
+        [("a", &first, 1), ("b", &other, 499_000), ("a", &first, SECOND_US)]
+    {
+        router.report(address, &Question::default(), &Outcome::Answered(heard.clone()), at_us);
+        assert_eq!(router.route().master, None, "{address} at {at_us} us");
+    }
+}
+
+#[test]
 fn a_new_identity_is_accepted_only_after_the_old_one_has_been_silent() {
     let (router, mut restored) = (&mut router(&["a"]), answer(1, Some(1)));
     restored.probe.identity = Some(2);

@@ -88,6 +88,7 @@ fn an_export_needs_a_snapshot_only_from_the_master() {
     let cluster = Cluster::start_with(LONG_LEASE);
     let export = format!("export --connect {} --file dump.rdb", cluster.address(0));
     arakoon(&cluster, &export).succeeds_with(&[]);
+    cluster.wait_for_log(cluster.master(), "snapshot written");
     let has_snapshot = |member: &usize| cluster.log(*member).contains("snapshot written");
     assert_eq!((0..3).filter(has_snapshot).count(), 1);
 }
