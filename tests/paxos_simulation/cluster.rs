@@ -305,7 +305,10 @@ impl Cluster {
         self.note(|| format!("n{}/{incarnation} -> n{} {message:?}", from + 1, to + 1));
         let now_us = self.nodes[to].clocks.now_us(self.now_us);
         if let Some(replica) = &mut self.nodes[to].replica {
+            let is_idle = matches!(message, Message::Accepted { .. }) && replica.idle_votes() > 0;
+            let chosen = replica.chosen();
             replica.receive(now_us, NodeId(from as u8), incarnation, message);
+            assert!(!is_idle || replica.chosen() == chosen, "an idle vote has chosen an entry");
             self.flush(to);
         }
     }
@@ -398,7 +401,9 @@ impl Cluster {
         }
         let clock_us = member_id.clocks.now_us(now_us);
         if let (Some(last), Some(replica)) = (last, &mut member_id.replica) {
+            let (is_idle, chosen) = (replica.idle_votes() > 0, replica.chosen());
             replica.saved(clock_us, last);
+            assert!(!is_idle || replica.chosen() == chosen, "an idle save has chosen an entry");
             self.flush(node);
         }
     }

@@ -17,7 +17,7 @@ use super::submission::{Submission, Waiter};
 use crate::command::users::UserTable;
 use crate::keyspace::{ClusterRecord, Identity, Meta, Seeded, Skipped};
 use crate::paxos::{
-    Entry, Incarnation, Index, MemberList, NodeId, Position, ReadRequest, Save, SaveId,
+    Entry, Incarnation, Index, MemberList, Message, NodeId, Position, ReadRequest, Save, SaveId,
 };
 use crate::peers::Profile;
 use crate::store::{Rows, StoreError};
@@ -190,6 +190,19 @@ pub enum Input {
     AwaitReadIndex(ReadIndexUser),
     /// Clients read from this master, so it must keep renewing its read lease.
     WantReadLease,
+    /// A client waits for more copies than a quorum, so every vote must be published at once.
+    WantVotes,
+}
+
+impl Input {
+    /// Returns whether the input only reports that a node has entries on its disk.
+    pub fn is_vote(&self) -> bool {
+        matches!(
+            self,
+            Input::Saved(_)
+                | Input::Message { message: NodeMessage::Paxos(Message::Accepted { .. }), .. }
+        )
+    }
 }
 
 /// How far the store has applied the log, and the parts of its state that the consensus loop needs.

@@ -234,6 +234,11 @@ impl Handle {
         self.inbox.wake();
     }
 
+    /// See [`Input::WantVotes`].
+    pub fn want_votes(&self) {
+        self.inbox.push(Input::WantVotes);
+    }
+
     /// Requests a snapshot; see [`Input::WriteSnapshot`].
     pub fn write_snapshot(&self) {
         self.inbox.push(Input::WriteSnapshot);

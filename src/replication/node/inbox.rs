@@ -18,18 +18,26 @@ struct State {
     queue: Vec<Input>,
     /// The driver has been woken and has not taken the queue yet.
     is_woken: bool,
+    /// The number of queued [votes](Input::is_vote).
+    votes: usize,
+    /// Up to this many votes do not wake the driver.
+    idle_votes: usize,
     closed: bool,
 }
 
 impl Inbox {
-    /// Queues an input and wakes the driver. After [`Inbox::close`] the input is dropped.
+    /// Queues an input and wakes the driver, unless it is an idle vote. After [`Inbox::close`] the input
+    /// is dropped.
     pub fn push(&self, input: Input) {
         let mut state = self.state.lock();
         if state.closed {
             return;
         }
+        let is_vote = input.is_vote();
         state.queue.push(input);
-        let is_first = !std::mem::replace(&mut state.is_woken, true);
+        state.votes += usize::from(is_vote);
+        let wakes = !is_vote || state.votes > state.idle_votes;
+        let is_first = wakes && !std::mem::replace(&mut state.is_woken, true);
         drop(state);
         if is_first {
             self.arrived.notify_one();
@@ -53,8 +61,14 @@ impl Inbox {
         }
     }
 
-    /// Waits until the driver has been woken since the last [`Inbox::take`]. Cancel safe.
-    pub async fn wait(&self) {
+    /// Waits until the driver has been woken since the last [`Inbox::take`], or more than `idle_votes`
+    /// votes are queued. Cancel safe.
+    pub async fn wait(&self, idle_votes: usize) {
+        {
+            let mut state = self.state.lock();
+            state.idle_votes = idle_votes;
+            state.is_woken |= state.votes > idle_votes;
+        }
         while !self.state.lock().is_woken {
             self.arrived.notified().await;
         }
@@ -64,7 +78,8 @@ impl Inbox {
     pub fn take(&self, into: &mut Vec<Input>) {
         assert!(into.is_empty(), "{} inputs were not processed", into.len());
         let mut state = self.state.lock();
-        state.is_woken = false;
+        // Only the next wait knows which of the votes that arrive during the step are idle.
+        (state.is_woken, state.votes, state.idle_votes) = (false, 0, usize::MAX);
         std::mem::swap(&mut state.queue, into);
     }
 
@@ -76,7 +91,27 @@ impl Inbox {
 
 #[cfg(test)]
 mod tests {
+    use std::pin::pin;
+    use std::task::{Context, Waker};
+
     use super::*;
+    use crate::paxos::SaveId;
+
+    #[test]
+    fn idle_votes_do_not_wake_the_driver_whenever_they_arrive() {
+        let (inbox, mut context) = (Inbox::default(), Context::from_waker(Waker::noop()));
+        let vote = || inbox.push(Input::Saved(SaveId(1)));
+        for during_step in 0..=3 {
+            inbox.take(&mut Vec::new());
+            (0..during_step).for_each(|_| vote());
+            let mut wait = pin!(inbox.wait(2));
+            for _ in during_step..3 {
+                assert!(wait.as_mut().poll(&mut context).is_pending());
+                vote();
+            }
+            assert!(wait.poll(&mut context).is_ready());
+        }
+    }
 
     #[tokio::test]
     async fn a_waiting_driver_is_woken_and_takes_all_inputs() {
@@ -91,7 +126,7 @@ mod tests {
         });
         let (mut inputs, mut count) = (Vec::new(), 0);
         while count < 200 {
-            inbox.wait().await;
+            inbox.wait(0).await;
             inbox.take(&mut inputs);
             assert!(!inputs.is_empty());
             count += inputs.drain(..).count();

@@ -463,6 +463,22 @@ impl Replica {
         }
     }
 
+    /// Returns how many further votes cannot choose an entry or allow one to be sent. A vote is a
+    /// [`Message::Accepted`] or a call of [`Replica::saved`].
+    pub fn idle_votes(&self) -> usize {
+        let Role::Leader(leading) = &self.role else { return 0 };
+        let last = self.log.last().index;
+        if leading.progress.iter().any(|it| it.flow != Flow::Stream || it.next <= last) {
+            return 0;
+        }
+        if self.chosen == last {
+            return usize::MAX;
+        }
+        let ends = leading.progress.iter().map(|it| it.matched).chain([leading.own]);
+        let holders = ends.filter(|end| *end > self.chosen).count();
+        (self.members.list.voters().len() / 2).saturating_sub(holders)
+    }
+
     /// Sends each follower the entries that it lacks, up to its limit on bytes in flight.
     pub(super) fn replicate(&mut self) {
         if !self.is_leader() {

@@ -295,6 +295,7 @@ impl Backend for NodeBackend {
     }
 
     fn synced(&self) -> Synced {
+        self.handle.want_votes();
         let Some(status) = self.handle.status() else { return Synced::default() };
         let votes =
             |it: &&FollowerStatus| status.membership.get(it.node).is_some_and(Member::votes);

@@ -76,6 +76,8 @@ const SOON_US: u64 = 2_000;
 /// The maximum number of log entries that are proposed but not yet applied. Further writes wait in
 /// the queue.
 const UNAPPLIED_ENTRIES_MAX: u64 = 1024;
+/// How long [`Input::WantVotes`] lasts.
+const VOTES_WANTED_US: u64 = 1_000_000;
 
 /// The settings that decide which nodes serve clients.
 #[derive(Clone, Debug, Default)]
@@ -220,6 +222,8 @@ pub struct Driver {
     /// The time, on the monotonic boot clock, at which this node last led or knew a leader; see
     /// [`Status::followed_until_us`].
     followed_until_us: u64,
+    /// See [`Input::WantVotes`].
+    votes_wanted_until_us: u64,
     status: Arc<Status>,
     outlived: Option<Incarnation>,
 }
@@ -339,6 +343,7 @@ impl Driver {
             stalled: NodeSet::EMPTY,
             announced_version: 0,
             followed_until_us: 0,
+            votes_wanted_until_us: 0,
             status,
             outlived: None,
         }
@@ -440,6 +445,18 @@ impl Driver {
             || self.stopping()
             || self.hand_over.is_some()
             || self.replica_reads.awaits_applied()
+    }
+
+    /// Returns how many [votes](Input::is_vote) may wait for the next tick or input, because they decide
+    /// nothing. A master of three nodes thus runs twice for an entry instead of four times.
+    pub fn idle_votes(&self) -> usize {
+        let needs_each = !self.established()
+            || self.proposals.queued() > 0
+            || self.dispatched < self.replica.chosen()
+            || self.now_us < self.votes_wanted_until_us
+            || self.stopping()
+            || self.hand_over.is_some();
+        if needs_each { 0 } else { self.replica.idle_votes() }
     }
 
     /// Returns whether this node has been removed from the cluster, so that the driver must end.
@@ -553,6 +570,7 @@ impl Driver {
             Input::MembersHeard(list) => self.on_members_heard(&list),
             Input::AwaitReadIndex(waiter) => self.on_read(waiter),
             Input::WantReadLease => self.replica.want_read_lease(now_us),
+            Input::WantVotes => self.votes_wanted_until_us = now_us + VOTES_WANTED_US,
             Input::HandOver(order) => self.begin_hand_over(order),
             Input::AbortHandOver => self.abort_hand_over(),
             Input::AskForMastership { force } => self.ask_for_mastership(force, environment),

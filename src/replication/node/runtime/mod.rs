@@ -9,7 +9,7 @@
 //! | load | 16 threads that read rows from a slow disk for clients and the apply thread | the store's queue | |
 //! | snapshot | writes snapshots at a throttled pace | `FrozenState` | `SnapshotWritten`, `SnapshotFailed` |
 //! | flush | flushes memtables to the engine | a timer | |
-//! | writeback | syncs the engine's files while they grow | a timer | |
+//! | writeback | syncs the engine's files while they grow, and frees deleted ones | a timer | |
 //! | housekeeping | prepares log segments and monitors free space | a timer | `DiskSpace`, `LogFull` |
 //! | engine watch | checks the health of the store's engine | a timer | |
 //!
@@ -326,11 +326,11 @@ async fn drive(
         if driver.stopped() {
             return Ended::Stopped;
         }
-        let is_waiting = driver.is_waiting();
+        let (is_waiting, idle_votes) = (driver.is_waiting(), driver.idle_votes());
         after_other_tasks(async {
             tokio::select! {
                 biased;
-                () = inbox.wait() => {}
+                () = inbox.wait(idle_votes) => {}
                 _ = tick.tick() => {}
                 _ = soon.tick(), if is_waiting => {}
             }
