@@ -1,6 +1,6 @@
-//! Decides what a session does about the outcomes of its submission.
+//! Sums up the outcomes of a submission for its session.
 
-use crate::command::apply::{Ending, ItemOutcome, NotRun};
+use crate::command::apply::{Ending, ItemOutcome, NotRun, Retry};
 use crate::command::scripting::questions::Question;
 
 /// What follows from the outcomes of a submission.
@@ -25,16 +25,18 @@ pub enum RoundState {
 pub fn resolve(outcomes: &[ItemOutcome]) -> Resolution {
     let mut round = RoundState::Recorded;
     for (position, outcome) in outcomes.iter().enumerate() {
-        round = round.max(match &outcome.ending {
-            Ending::Applied(_) | Ending::RolledBack(_) => continue,
-            Ending::NotRun(NotRun::LacksAnswers(questions)) => {
-                return Resolution::ProposeAgain(questions.clone());
-            }
-            Ending::NotRun(NotRun::Returned | NotRun::EntryFull) => {
+        match outcome.ending.retry() {
+            Some(Retry::WithAnswers(asked)) => return Resolution::ProposeAgain(asked.to_vec()),
+            // The node returns an item that it does not propose again.
+            Some(Retry::SameItem | Retry::FromRequest) => {
                 return Resolution::Reply { settled: position, round };
             }
+            None => {}
+        }
+        round = round.max(match &outcome.ending {
+            Ending::Applied(_) | Ending::RolledBack(_) => RoundState::Recorded,
             Ending::NotRun(NotRun::OverLimit(_)) => RoundState::Unrecorded,
-            Ending::NotRun(NotRun::RoundClosed) | Ending::Interrupted(_) => RoundState::Unknown,
+            Ending::NotRun(_) | Ending::Interrupted(_) => RoundState::Unknown,
         });
     }
     Resolution::Reply { settled: outcomes.len(), round }

@@ -17,7 +17,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use resp::Reply;
 
-use crate::command::apply::{Ending, ItemOutcome, NotRun};
+use crate::command::apply::{Ending, ItemOutcome, NotRun, Retry};
 use crate::command::batch::Items;
 use crate::command::limits::held_replies_too_large;
 use crate::command::script_slots::find_scripts;
@@ -39,11 +39,10 @@ pub(super) enum Settled {
     Deferred(Option<Submission>),
 }
 
-/// Decides whether some of a waiter's items are proposed again. `done` has the outcome of each.
+/// Splits a waiter's items into those that are proposed again and the others. `done` has the outcome of each.
 pub(super) fn settle(mut waiter: Waiter, mut done: SubmissionReplies) -> Settled {
-    let is_left = |it: &ItemOutcome| {
-        matches!(it.ending, Ending::NotRun(NotRun::EntryFull | NotRun::Returned))
-    };
+    let is_left =
+        |it: &ItemOutcome| matches!(it.ending.retry(), Some(Retry::SameItem | Retry::FromRequest));
     let (all, left_from) = (waiter.count, done.outcomes.iter().position(is_left));
     if let Some(ran) = left_from {
         done.outcomes.truncate(ran);

@@ -37,16 +37,27 @@ pub enum Ending {
 /// Why an item has not run.
 #[derive(Clone, Debug, PartialEq)]
 pub enum NotRun {
-    /// Earlier items used up what the entry may do. The node proposes the item again.
+    /// Earlier items used up what the entry may do.
     EntryFull,
-    /// It is a tentative item that was not short, or follows one. Its session handles the request again.
+    /// It is a tentative item that was not short, or follows one.
     Returned,
-    /// Its scripts need answers to these calls of INFO or PUBSUB. Its session proposes it again with them.
+    /// Its scripts need answers to these calls of INFO or PUBSUB.
     LacksAnswers(Vec<Question>),
     /// Its proxy's round is closed or unknown.
     RoundClosed,
     /// Another attempt would exceed the limit that this error names.
     OverLimit(Reply),
+}
+
+/// How an item gets another attempt.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Retry<'a> {
+    /// The node proposes the same item, unless it is tentative or follows such an item.
+    SameItem,
+    /// Its session proposes it with the answers to these questions.
+    WithAnswers(&'a [Question]),
+    /// Its session handles the request again.
+    FromRequest,
 }
 
 /// What an item reports besides its reply.
@@ -82,6 +93,17 @@ impl Details {
 }
 
 impl Ending {
+    /// Decides whether the item gets another attempt. The node and the session only carry that out.
+    pub fn retry(&self) -> Option<Retry<'_>> {
+        let Ending::NotRun(reason) = self else { return None };
+        match reason {
+            NotRun::EntryFull => Some(Retry::SameItem),
+            NotRun::LacksAnswers(questions) => Some(Retry::WithAnswers(questions)),
+            NotRun::Returned => Some(Retry::FromRequest),
+            NotRun::RoundClosed | NotRun::OverLimit(_) => None,
+        }
+    }
+
     /// Returns the reply for the client, unless the item gets another attempt.
     pub fn reply(&self) -> Option<&Reply> {
         match self {

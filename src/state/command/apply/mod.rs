@@ -30,7 +30,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use self::decoding::Next;
-pub use self::item_outcome::{Details, Ending, ItemOutcome, NotRun, PendingCount};
+pub use self::item_outcome::{Details, Ending, ItemOutcome, NotRun, PendingCount, Retry};
 use self::legacy::version_1::SharedLimits;
 use self::once::Attempt;
 use self::rights::Rights;
