@@ -9,7 +9,7 @@ use crate::proxy::protocol::Probe;
 /// A cluster that was restored or recovered has a new identity. It is accepted once no node with the old
 /// one has answered for this long.
 const NEW_IDENTITY_AFTER_US: u64 = 10_000_000;
-/// How long a starting proxy waits for all seeds before it chooses a cluster.
+/// How long after the first seed's answer a starting proxy waits for the others before it chooses a cluster.
 const SEEDS_TIMEOUT_US: u64 = 500_000;
 
 /// The hashes of a cluster's name and identity. A new cluster serves before it has an identity.
@@ -31,9 +31,11 @@ pub struct ClusterChoice {
     chosen: Option<Cluster>,
     /// When a node of the chosen cluster last answered.
     seen_at_us: u64,
-    /// The cluster of each seed until one is chosen, and `None` for a seed that has failed. It has an
-    /// identity only if the seed knows a master, so that a leftover of a recovered cluster does not count.
-    seeds: BTreeMap<String, Option<Cluster>>,
+    /// Until one is chosen, the cluster of each seed and the time of that answer, or `None` for a seed that
+    /// has failed. It has an identity only if the seed knows a master, so that a leftover of a
+    /// recovered cluster does not count.
+    seeds: BTreeMap<String, Option<(Cluster, u64)>>,
+    first_answer_us: Option<u64>,
     replacements: u64,
 }
 
@@ -77,11 +79,7 @@ impl ClusterChoice {
         now_us: u64,
     ) -> Result<&'a Answer, Problem> {
         if self.chosen.is_none() && seeds.iter().any(|seed| seed == address) {
-            let claim = |it: &Answer| {
-                let is_live = it.probe.is_master || it.details.is_some_and(|it| it.knows_master);
-                Cluster { name: it.probe.name, identity: it.probe.identity.filter(|_| is_live) }
-            };
-            self.seeds.insert(address.to_owned(), outcome.answer().map(claim));
+            self.note_seed(address, outcome.answer(), now_us);
         }
         let answer = match outcome {
             Outcome::Answered(answer) | Outcome::Full(Some(answer)) => answer,
@@ -100,12 +98,26 @@ impl ClusterChoice {
         Ok(answer)
     }
 
+    fn note_seed(&mut self, address: &str, answer: Option<&Answer>, now_us: u64) {
+        let known = self.seeds.entry(address.to_owned()).or_default();
+        let Some(Answer { probe, details }) = answer else {
+            // A seed that restarts or stalls still belongs to its cluster.
+            known.take_if(|(_, at_us)| now_us >= *at_us + NEW_IDENTITY_AFTER_US);
+            return;
+        };
+        let is_live = probe.is_master || details.is_some_and(|it| it.knows_master);
+        let identity = probe.identity.filter(|_| is_live);
+        *known = Some((Cluster { name: probe.name, identity }, now_us));
+        self.first_answer_us.get_or_insert(now_us);
+    }
+
     /// Keeps the proxy from choosing one of several clusters by chance.
     fn check_seeds(&self, seeds: &[String], probe: &Probe, now_us: u64) -> Result<(), Problem> {
-        if self.seeds.values().flatten().any(|it| it.contradicts(&Cluster::of(probe))) {
+        if self.seeds.values().flatten().any(|(it, _)| it.contradicts(&Cluster::of(probe))) {
             return Err(Problem::mistake("--connect names nodes of several clusters; correct it"));
         }
-        match now_us < SEEDS_TIMEOUT_US && seeds.iter().any(|it| !self.seeds.contains_key(it)) {
+        let is_early = self.first_answer_us.is_none_or(|it| now_us < it + SEEDS_TIMEOUT_US);
+        match is_early && seeds.iter().any(|it| !self.seeds.contains_key(it)) {
             true => Err(Problem::passing("other nodes have not answered yet")),
             false => Ok(()),
         }

@@ -11,9 +11,18 @@ use bytes::Bytes;
 
 const SECOND_US: u64 = 1_000_000;
 
-fn router(seeds: &[&str]) -> Router {
+fn starting_router(seeds: &[&str]) -> Router {
     let mut router = Router::new(Duration::from_secs(5), None);
     router.set_seeds(seeds.iter().map(|it| (*it).to_owned()).collect(), false);
+    router
+}
+
+/// Returns a router that has tried all its seeds, so that it waits for none.
+fn router(seeds: &[&str]) -> Router {
+    let mut router = starting_router(seeds);
+    for seed in seeds {
+        router.report(seed, &Question::default(), &Outcome::Failed("refused".into()), 0);
+    }
     router
 }
 
@@ -26,7 +35,7 @@ fn answer(node: u64, index: Option<u64>) -> Answer {
     }
 }
 
-/// Reports an outcome at a time after the wait for the seeds, and returns the number of the master.
+/// Reports an outcome, and returns the number of the master.
 fn tell(router: &mut Router, address: &str, outcome: Outcome, at_ms: u64) -> Option<u64> {
     router.report(address, &Question::default(), &outcome, SECOND_US + at_ms * 1000);
     router.route().master
@@ -91,14 +100,22 @@ fn two_running_clusters_of_one_name_are_refused_but_a_leftover_node_is_ignored()
 
 #[test]
 fn a_starting_proxy_waits_for_all_seeds_and_refuses_the_masters_of_two_clusters() {
-    let (router, mut other) = (&mut router(&["a", "b"]), answer(2, Some(1)));
+    let (router, mut other) = (&mut starting_router(&["a", "b"]), answer(2, Some(1)));
     other.probe.name = 1;
-    let first = answer(1, Some(1));
-    for (address, heard, at_us) in
-        [("a", &first, 1), ("b", &other, 499_000), ("a", &first, SECOND_US)]
-    {
-        router.report(address, &Question::default(), &Outcome::Answered(heard.clone()), at_us);
-        assert_eq!(router.route().master, None, "{address} at {at_us} us");
+    assert_eq!(hear(router, "a", answer(1, Some(1)), 0), None);
+    assert_eq!(hear(router, "b", other, 499), None);
+    // The conflict outlasts a restart of one of the nodes, but not its end.
+    for (at_ms, master) in [(1_000, None), (10_499, Some(1))] {
+        tell(router, "b", Outcome::Failed("refused".into()), at_ms);
+        assert_eq!(hear(router, "a", answer(1, Some(1)), at_ms), master);
+    }
+}
+
+#[test]
+fn a_starting_proxy_waits_half_a_second_for_a_silent_seed() {
+    let router = &mut starting_router(&["a", "b"]);
+    for (at_ms, master) in [(0, None), (499, None), (500, Some(1))] {
+        assert_eq!(hear(router, "a", answer(1, Some(1)), at_ms), master);
     }
 }
 
