@@ -6,7 +6,7 @@ use rustix::io::fcntl_dupfd_cloexec;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// File descriptors reserved for everything but clients: the log, snapshots, peers and the store.
-/// The store keeps up to 256 files open, and more during a compaction.
+/// The store keeps up to 320 files open, and more during a compaction.
 const OTHER_FILES: u64 = 600;
 
 /// Raises the soft limit on open files as far as needed and allowed. Returns how many of the
