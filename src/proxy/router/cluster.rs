@@ -113,8 +113,12 @@ impl ClusterChoice {
 
     /// Keeps the proxy from choosing one of several clusters by chance.
     fn check_seeds(&self, seeds: &[String], probe: &Probe, now_us: u64) -> Result<(), Problem> {
-        if self.seeds.values().flatten().any(|(it, _)| it.contradicts(&Cluster::of(probe))) {
-            return Err(Problem::mistake("--connect names nodes of several clusters; correct it"));
+        let contradicts = |(it, _): (Cluster, u64)| it.contradicts(&Cluster::of(probe));
+        if let Some((other, _)) = self.seeds.iter().find(|(_, it)| it.is_some_and(contradicts)) {
+            return Err(Problem::mistake(&format!(
+                "--connect names nodes of several clusters, this one and that of {other}; correct it, or stop the wrong node and wait {} s",
+                NEW_IDENTITY_AFTER_US / 1_000_000
+            )));
         }
         let is_early = self.first_answer_us.is_none_or(|it| now_us < it + SEEDS_TIMEOUT_US);
         match is_early && seeds.iter().any(|it| !self.seeds.contains_key(it)) {
