@@ -589,7 +589,11 @@ impl World {
             ended_peers,
             effects: Vec::new(),
         };
+        // A real driver would have slept through these inputs.
+        let are_idle = (1..=process.driver.idle_votes()).contains(&inputs.len())
+            && inputs.iter().all(Input::is_vote);
         process.driver.step(clock_us, inputs, &mut recorder);
+        assert!(!(are_idle && recorder.proposed.get()), "writes have waited for an idle vote");
         if write_stall_us_max > 0 && recorder.proposed.get() {
             process.write_stall_until_us = now_us + self.rng.u64(..=write_stall_us_max);
         }

@@ -115,7 +115,8 @@ pub fn run(
 }
 
 /// Builds the reply of WAIT or WAITAOF inside a transaction, where they do not block. The reply
-/// counts the nodes that already have the client's writes on disk.
+/// counts the nodes that are known to have the client's writes on disk. Beyond a majority, that knowledge
+/// can be one tick of the driver old.
 pub fn without_waiting(cx: Context, args: &[Bytes], with_local: bool) -> Result<Reply, Reply> {
     let (_, index) = prepare(cx, args, with_local)?;
     Ok(reply(with_local, synced(index, cx.backend)))
