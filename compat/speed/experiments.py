@@ -321,7 +321,8 @@ def many_keys(setting, keys):
         measure_at = time.monotonic() + AFTER_FILL_S
         # Some virtual machines evict idle files from the page cache, although memory is free.
         stores = [clusters[1].data(seat) / "store" for seat in range(3)]
-        subprocess.run(["find", *stores, "-type", "f", "-exec", "cat", "{}", "+"], stdout=subprocess.DEVNULL)
+        subprocess.run(["find", *stores, "-type", "f", "-exec", "cat", "{}", "+"], stdout=subprocess.DEVNULL,
+                       stderr=subprocess.DEVNULL)
         time.sleep(max(0, measure_at - time.monotonic()))
         du = subprocess.run(["du", "-sB1", *map(clusters[1].data, range(3))], capture_output=True, text=True)
         disk_bytes = [int(line.split()[0]) for line in du.stdout.splitlines()]
