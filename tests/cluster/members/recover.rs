@@ -158,6 +158,8 @@ fn a_suspended_zone_that_cannot_be_elected_is_recovered_with_a_warning() {
     let best = if output.contains("recover n4 instead") {
         cluster.stop(3);
         cluster.start_node(2);
+        // `recover` locks the directory of a node that does not answer, which would end its start.
+        cluster.wait_until_loaded(2);
         3
     } else {
         2

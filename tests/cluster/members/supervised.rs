@@ -54,6 +54,10 @@ fn a_node_that_has_missed_the_first_addition_starts_with_the_larger_config() {
     assert!(!cluster.report(cluster.master()).expect("the master runs").has("list_epoch"));
 
     member(&cluster, &["sync", &larger]);
+    // The starting node asks for the list only once, and INFO can lag behind the reply to a change.
+    eventually("the master reports the list", || {
+        cluster.report(cluster.master_now()?)?.has("list_epoch").then_some(())
+    });
     cluster.start_node(absent);
     use_config(&mut cluster, new, &larger, &[]);
     cluster.start_node(new);

@@ -113,10 +113,10 @@ impl Operator {
             self.stop(nodes_in(rest)[0]);
             let line = rest.split_once("arakoon ").expect("there is a command").1;
             let line = line.replace("FILE", "cluster.toml");
-            // The command changes nothing while a node that was just started is loading.
+            // The command changes nothing while a node that was just started does not answer yet.
             let steps = eventually("recover asks for --yes, and succeeds with it", || {
                 self.run(&line).has(&["Add --yes"]).then_some(())?;
-                Some(self.run(&format!("{line} --yes"))).filter(|it| !it.has(&["still loading"]))
+                Some(self.run(&format!("{line} --yes"))).filter(|it| it.succeeded)
             });
             self.follow(&steps.text);
         } else {
