@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 const LINES_MAX: usize = 900;
 
 /// The folders below `src` that are crates of their own. Their modules follow the same rules.
-const INNER_CRATES: [&str; 3] = ["state", "replication", "tools"];
+const INNER_CRATES: [&str; 5] = ["state", "replication", "tools", "service", "subcommands"];
 
 /// The modules that each module may import.
 const IMPORTS: &[(&str, &[&str])] = &[
@@ -45,7 +45,6 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "command",
             "export",
             "peers",
-            "transaction_log",
             "keyspace",
             "store",
             "paxos",
@@ -298,7 +297,7 @@ fn expand<'a>(text: &'a str, parent: &str, found: &mut Vec<String>) -> &'a str {
     }
 }
 
-/// Returns the imports that break [`SERVER_ORDER`] in `text`, the source of `file` below `src/server`.
+/// Returns the imports that break [`SERVER_ORDER`] in `text`, the source of `file` below `src/service/server`.
 fn server_violations(file: &str, text: &str) -> Vec<String> {
     let path: Vec<&str> =
         file.trim_end_matches(".rs").split('/').filter(|it| *it != "mod").collect();
@@ -306,7 +305,7 @@ fn server_violations(file: &str, text: &str) -> Vec<String> {
     let Some(rank) = SERVER_ORDER.iter().position(|name| name == own) else {
         return vec![format!("{own} is not in SERVER_ORDER")];
     };
-    let exported = paths(&code(include_str!("../src/server/mod.rs")), "pub use ");
+    let exported = paths(&code(include_str!("../src/service/server/mod.rs")), "pub use ");
     let code = code(text);
     let absolute =
         paths(&code, "crate::").into_iter().map(|it| Some(it.strip_prefix("server::")?.to_owned()));
@@ -400,7 +399,7 @@ fn sources_are_tidy() {
         };
         let text = std::fs::read_to_string(&path).expect("a readable source");
         let mut wrong = violations(&module.unwrap_or_default(), &text);
-        if let Ok(file) = relative.strip_prefix("src/server") {
+        if let Ok(file) = relative.strip_prefix("src/service/server") {
             wrong.extend(server_violations(&file.to_string_lossy(), &text));
         }
         found.extend(

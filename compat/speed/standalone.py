@@ -16,7 +16,7 @@ from speed.processes import install, wait_for
 START_SECONDS_MAX = 180
 # The sizes of caches and memtables follow from this, so it must not depend on the machine.
 NODE_MEMORY = "4GiB"
-# The node sets these itself by re-executing, which would escape valgrind. See src/cli/allocator.rs.
+# The node sets these itself by re-executing, which would escape valgrind. See src/subcommands/cli/allocator.rs.
 ALLOCATOR = {"MIMALLOC_PURGE_DELAY": "10000", "MIMALLOC_ALLOW_THP": "1"}
 
 

@@ -4,7 +4,6 @@
 use arakoon_replication::{disk, net, node, paxos, peers, snapshot, transaction_log};
 use arakoon_state::{command, json, keyspace, planted, rdb, store};
 
-pub mod admin;
 pub mod backup;
 pub mod bench;
 pub mod client;

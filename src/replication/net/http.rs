@@ -18,6 +18,7 @@ use tokio::task::{JoinHandle, yield_now};
 use tokio::time::{sleep, timeout};
 
 use super::Stream;
+use crate::net::tasks;
 
 /// The most open connections. Further ones wait in the kernel's backlog, where they take no file
 /// descriptor.
@@ -99,7 +100,7 @@ pub async fn accept<F>(
         }
         let has_request = HasRequest::default();
         let serving = timeout(CONNECTION_TIMEOUT, serve(socket, address, has_request.clone()));
-        let task = tokio::spawn(async move {
+        let task = tasks::spawn(async move {
             if let Err(error) = serving.await.unwrap_or_else(|elapsed| Err(elapsed.into())) {
                 tracing::debug!("closed the HTTP connection from {address}: {error}");
             }

@@ -17,6 +17,7 @@ mod keepalive;
 mod log_limit;
 mod pipe;
 mod stream;
+pub mod tasks;
 pub mod tls;
 
 pub use any_stream::AnyStream;

@@ -21,6 +21,7 @@ use super::handshake::{Channel, Hello, Reply, Verdict, receive_hello, reply};
 use super::handshake_slots::{HandshakeSlots, Slot};
 use super::handshake_state::{HandshakeState, REPEAT_HANDSHAKE_AFTER, introduction, version_of};
 use super::tls::no_member;
+use crate::net::tasks;
 use crate::net::{LogLimit, Stream, is_closed};
 use crate::paxos::Incarnation;
 
@@ -113,7 +114,7 @@ impl Inbound {
             let is_member = self.handshake_state.addresses.contains(address.ip());
             let slot = slots.take(address.ip(), is_member);
             let inbound = Arc::clone(&self);
-            tokio::spawn(async move {
+            tasks::spawn(async move {
                 let mut stopping = inbound.stopping.clone();
                 let result = tokio::select! {
                     result = inbound.serve(socket, address, slot) => result,

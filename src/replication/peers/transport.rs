@@ -21,6 +21,7 @@ use super::profile::Profile;
 use super::proxy_links;
 use super::queue::Queue;
 use super::versions::PeerVersions;
+use crate::net::tasks;
 use crate::net::{LogLimit, Stream};
 use crate::paxos::{IDS_MAX, Incarnation, Membership, NodeId, NodeSet};
 
@@ -86,7 +87,7 @@ impl Peers {
         });
         let peers = Peers {
             queues: (0..IDS_MAX).map(|_| Channel::ALL.map(|_| queue())).collect(),
-            tasks: Mutex::new(vec![tokio::spawn(Arc::clone(&inbound).run(listener))]),
+            tasks: Mutex::new(vec![tasks::spawn(Arc::clone(&inbound).run(listener))]),
             incarnation,
             dialed: Mutex::default(),
             runtime: Handle::current(),
@@ -118,7 +119,7 @@ impl Peers {
                     handshake_state: self.handshake_state.clone(),
                     on_other_members: self.inbound.on_other_members.clone(),
                 };
-                self.tasks.lock().push(self.runtime.spawn(outbound.run()));
+                self.tasks.lock().push(tasks::spawn_on(&self.runtime, outbound.run()));
             }
         }
     }

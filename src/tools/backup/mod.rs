@@ -7,7 +7,7 @@
 //! | `archiver` | Fetches snapshots and entries, commits them, and replaces lost ones. |
 //! | `encryption` | Encrypts and decrypts the files. |
 //! | `files`, `tail` | Name, write and remove the archiver's files. |
-//! | `history` | Lists the writes in the log. |
+//! | `history`, `listing` | Find the writes in the log, and describe them. |
 //! | `losses` | Finds lost files, and the moments that remain. |
 //! | `manifest`, `manifest_file` | List the files and the moments that they cover, and store that. |
 //! | `periods` | Finds a time of day in a log whose clock was corrected. |
@@ -26,6 +26,7 @@ mod error;
 pub mod export;
 mod files;
 mod history;
+pub mod listing;
 mod losses;
 mod manifest;
 mod manifest_file;

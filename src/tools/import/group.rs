@@ -43,7 +43,8 @@ impl Group {
         match self.commands.last_mut().filter(|last| may_merge && last.0 == database) {
             Some((_, last)) if last[0] == "MSET" || is_plain_set(last) => {
                 last[0] = "MSET".into();
-                last.extend(args.drain(1..));
+                args.remove(0);
+                last.append(&mut args);
             }
             _ => self.commands.push((database, args)),
         }

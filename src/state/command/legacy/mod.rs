@@ -6,3 +6,4 @@
 
 pub(super) mod v1_commands;
 pub(super) mod v1_texts;
+pub(super) mod v3_search;

@@ -1,15 +1,14 @@
 //! Visits and scores the documents that match a query.
 
 use super::request::{Hit, Search};
+use crate::command::legacy::v3_search;
 use crate::command::outcome::Failure;
 use crate::json::Budget;
 use crate::keyspace::Evaluation;
+use crate::search::legacy;
 use crate::search::query::Distance;
 use crate::search::scoring::Scorer;
-use crate::search::{Pattern, legacy};
 
-/// In cluster version 3, a word that more documents have counts as if this many had it.
-const VERSION_3_HOLDERS_MAX: u64 = 1000;
 /// A command that wants more documents than this gets them from a scan, if most of the index matches.
 const LOOKED_UP_MAX: usize = 1024;
 
@@ -67,7 +66,9 @@ impl Search<'_, '_> {
     /// Reads the statistics that scores need.
     pub(super) fn scoring(&self) -> Result<Scores<'_>, Failure> {
         if !self.view.rules().has_posting_lists {
-            return self.scoring_of_version_3().map(Scores::Version3);
+            let scorer = self.scorer.unwrap_or_default();
+            return v3_search::scoring(self.view, &self.index, &self.query, scorer)
+                .map(Scores::Version3);
         }
         let (evaluation, mut highest) = (self.evaluation(true)?, 0.0_f64);
         if self.scorer == Some(Scorer::Bm25Normalized) && self.has_cursor() {
@@ -82,27 +83,6 @@ impl Search<'_, '_> {
             })?;
         }
         Ok(Scores::Current(evaluation, if highest.is_normal() { highest } else { 1.0 }))
-    }
-
-    fn scoring_of_version_3(&self) -> Result<legacy::Scoring<'_>, Failure> {
-        let (scorer, schema) = (self.scorer.unwrap_or_default(), &self.index.schema);
-        let mut scoring =
-            legacy::Scoring { scorer, schema, terms: Vec::new(), documents: 0, words: 0 };
-        if self.query.terms.is_empty() || scorer == Scorer::Document {
-            return Ok(scoring);
-        }
-        let statistics = self.view.index_statistics(&self.index)?;
-        (scoring.documents, scoring.words) = (statistics.documents, statistics.words);
-        for term in &self.query.terms {
-            let holders = match &term.pattern {
-                Pattern::Exact(word) | Pattern::Stemmed { word, .. } => {
-                    self.view.count_word(&self.index, &term.fields, word, VERSION_3_HOLDERS_MAX)?
-                }
-                _ => 1,
-            };
-            scoring.terms.push((term, holders));
-        }
-        Ok(scoring)
     }
 
     /// Visits the matching documents: by distance if the query has a `KNN` clause, or else by key.

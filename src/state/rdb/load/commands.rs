@@ -103,7 +103,11 @@ impl Key {
             return;
         }
         let words = words.iter().copied().map(Bytes::from);
-        let arguments: Vec<Bytes> = words.chain(self.name.clone()).chain(rest).collect();
+        let rest = rest.into_iter();
+        let mut arguments = Vec::with_capacity(words.len() + 1 + rest.size_hint().0);
+        arguments.extend(words);
+        arguments.extend(self.name.clone());
+        arguments.extend(rest);
         let sizes = || arguments.iter().map(|argument| argument.len() as u64);
         let (longest, total) = (sizes().max().unwrap_or(0), sizes().sum::<u64>());
         let total = total + ARGUMENT_OVERHEAD_BYTES * arguments.len() as u64;

@@ -20,6 +20,9 @@ pub(super) const STRING_BYTES_MAX: u64 = (16 << 20) - 1;
 /// stream entry that a node stores.
 const PACKED_BYTES_MAX: u64 = 24 << 20;
 
+/// The initial room for held bytes. Most keys fit, and would otherwise grow their buffer several times.
+const HELD_BYTES_MIN: usize = 64;
+
 /// Bytes that were read, or the reason why they were skipped instead.
 pub(super) type Held = Result<Bytes, Reason>;
 
@@ -126,7 +129,7 @@ impl<'a> Input<'a> {
 
     /// Starts to hold the bytes that are read.
     pub fn hold(&mut self) {
-        (self.held, self.held_text_bytes) = (Some(Ok(Vec::new())), 0);
+        (self.held, self.held_text_bytes) = (Some(Ok(Vec::with_capacity(HELD_BYTES_MIN))), 0);
     }
 
     /// Returns the decompressed size of the strings that were read since [`Input::hold`].

@@ -16,7 +16,7 @@ use super::server::{KeyCounts, PATIENCE};
 use super::shards::Shard;
 use super::spool::SpoolReader;
 use super::verify::{Imported, Watch};
-use crate::import::translate::{IGNORED, Incoming, database_number, name_of};
+use crate::import::translate::{Incoming, database_number, is_ignored, name_of};
 use crate::keyspace::{ImportPosition, ImportRecord};
 use crate::rdb::load::{Cause, Item, Loader, Request, Requests};
 use crate::terminal::progress::{Progress, Unit, print_line};
@@ -353,7 +353,7 @@ impl<'a> Replica<'a> {
                         let error = || failed(anyhow!("the database is not a number"), shard);
                         feed.database = selected.ok_or_else(error)?;
                     }
-                    name if IGNORED.contains(&name) => {}
+                    name if is_ignored(name) => {}
                     name => {
                         self.watch.observe(name, &args);
                         let command =

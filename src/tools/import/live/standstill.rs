@@ -12,7 +12,7 @@ use super::shards::Shard;
 use super::upstream::{Origin, find_origin, wait_until_current};
 use crate::command::spec::{Category, Spec};
 use crate::command::table::{find, find_full};
-use crate::import::translate::IGNORED;
+use crate::import::translate::is_ignored;
 
 const CHANGES: &str = "rdb_changes_since_last_save";
 const LAST_SAVE: &str = "rdb_last_save_time";
@@ -127,7 +127,7 @@ fn full_info(server: &mut Server) -> anyhow::Result<Info> {
 /// commands that scripts call.
 fn may_write(server: &mut Server, name: &str) -> anyhow::Result<bool> {
     let parent = name.split('|').next().unwrap_or(name);
-    if IGNORED.iter().any(|it| it.eq_ignore_ascii_case(parent)) {
+    if is_ignored(&parent.to_ascii_uppercase()) {
         return Ok(false);
     }
     if let Some(spec) = find_full(name.as_bytes()).or_else(|| find(parent.as_bytes())) {

@@ -37,10 +37,22 @@ use crate::command::spec::Spec;
 use crate::keyspace::Rules;
 use crate::rdb::load::{ARGUMENTS_MAX, Command, Finding, Item, Loader, Reason, describe_key};
 
-/// The commands that change nothing that is imported. Messages are not data, PFCOUNT and PFDEBUG
-/// change only the encoding of a value, and the last two serve the detection of duplicates in XADD.
-pub(super) const IGNORED: [&str; 8] =
-    ["PING", "REPLCONF", "PUBLISH", "SPUBLISH", "PFCOUNT", "PFDEBUG", "XCFGSET", "XIDMPRECORD"];
+/// Returns whether the command with this name in upper case changes nothing that is imported. Messages are
+/// not data, PFCOUNT and PFDEBUG change only the encoding of a value, and the last two serve the detection
+/// of duplicates in XADD.
+pub(super) fn is_ignored(name: &str) -> bool {
+    matches!(
+        name,
+        "PING"
+            | "REPLCONF"
+            | "PUBLISH"
+            | "SPUBLISH"
+            | "PFCOUNT"
+            | "PFDEBUG"
+            | "XCFGSET"
+            | "XIDMPRECORD"
+    )
+}
 
 /// The end of every error about a command that --skip-unsupported cannot leave out.
 pub(super) const NEEDS_SNAPSHOT: &str = "import a newer snapshot of the source, which has the \
@@ -178,7 +190,7 @@ impl Translator {
         find_keys: FindKeys,
     ) -> anyhow::Result<()> {
         match (name, command.oversized_at) {
-            _ if IGNORED.contains(&name) => return Ok(()),
+            _ if is_ignored(name) => return Ok(()),
             _ if changes_only_indexes(name, &command.args)? => {
                 self.indexes.follow(name, &command.args);
                 return Ok(());
@@ -450,7 +462,10 @@ pub(super) fn database_number(text: &Bytes) -> Option<u32> {
 
 /// Returns the name of a command in upper case, in a form that is safe to print.
 pub(super) fn name_of(args: &[Bytes]) -> String {
-    let mut name = shown(&args[0]);
-    name.make_ascii_uppercase();
-    if name.contains(char::is_control) { name.replace(char::is_control, " ") } else { name }
+    // This runs for each key, and nearly all names are plain.
+    let is_plain = args[0].len() <= 32 && args[0].iter().all(u8::is_ascii_graphic);
+    match str::from_utf8(&args[0]) {
+        Ok(name) if is_plain => name.to_ascii_uppercase(),
+        _ => shown(&args[0]).to_ascii_uppercase().replace(char::is_control, " "),
+    }
 }

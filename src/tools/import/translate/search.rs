@@ -74,7 +74,8 @@ impl Indexes {
 
 /// Returns the name of a search command without its prefix and underscores.
 fn stem(name: &str) -> Option<&str> {
-    Some(name.trim_start_matches('_').strip_prefix("FT.")?.trim_start_matches('_'))
+    let start = name.bytes().position(|byte| byte != b'_')?;
+    Some(name[start..].strip_prefix("FT.")?.trim_start_matches('_'))
 }
 
 /// The starts of the commands' names. Redis logs FT.CREATE as `_FT._CREATEIFNX`, for example.

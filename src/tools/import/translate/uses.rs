@@ -41,8 +41,9 @@ pub fn uses<'a>(spec: &Spec, name: &str, database: u32, args: &'a [Bytes]) -> Ve
             flags if (flags == OVERWRITE || flags == REMOVE) && !keeps_state => Effect::Replaces,
             _ => Effect::Changes,
         };
-        let used = |position| Use { database, key: &args[position], position, effect };
-        uses.extend(keys.positions(args).map(used));
+        for position in keys.positions(args) {
+            uses.push(Use { database, key: &args[position], position, effect });
+        }
     }
     // Redis logs these commands only if they succeed, so they always replace their destination.
     match (name, args) {

@@ -13,11 +13,12 @@ use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 
 use super::metrics::{Counters, Metrics};
+use crate::net::tasks;
 use crate::net::{Stream, http};
 
 /// Starts serving `socket` on the current runtime.
 pub fn start(socket: std::net::TcpListener, counters: Arc<Counters>) -> io::Result<JoinHandle<()>> {
-    Ok(tokio::spawn(http::accept(TcpListener::from_std(socket)?, move |socket, _, has_request| {
+    Ok(tasks::spawn(http::accept(TcpListener::from_std(socket)?, move |socket, _, has_request| {
         let counters = counters.clone();
         let service = service_fn(move |request: Request<_>| {
             std::future::ready(Ok::<_, Infallible>(respond(

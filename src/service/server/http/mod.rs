@@ -24,6 +24,7 @@ use tokio::sync::Semaphore;
 
 use self::history::History;
 use crate::config::{ClientTlsMode, NodeConfig, is_unspecified};
+use crate::net::tasks;
 use crate::paxos::MemberRole;
 use crate::server::connection::opening::ClientPortTls;
 use crate::server::http::reports::{NodeReport, Reporter};
@@ -78,14 +79,14 @@ impl HttpServer {
         });
         let server = HttpServer { site: site.clone(), threads: Some(threads) };
         let _entered = runtime.enter();
-        runtime.spawn(listener::run(TcpListener::from_std(listener)?, site));
+        tasks::spawn_on(&runtime, listener::run(TcpListener::from_std(listener)?, site));
         Ok(server)
     }
 
     /// Serves the state of the running node from now on.
     pub fn attach(&self, node: Arc<Reporter>) {
         if let (Ok(()), Some(threads)) = (self.site.node.set(node.clone()), &self.threads) {
-            threads.spawn(history::record(self.site.clone(), node));
+            tasks::spawn_on(threads.handle(), history::record(self.site.clone(), node));
         }
     }
 }

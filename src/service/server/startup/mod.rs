@@ -27,6 +27,7 @@ use self::peer_links::PeerLinks;
 use crate::config::Config;
 use crate::directory::ServerOptions;
 use crate::directory::cluster_identity::ClusterFile;
+use crate::net::tasks;
 use crate::node::backup::Source;
 use crate::node::runtime::Fatal;
 use crate::node::snapshot::SnapshotDirectory;
@@ -63,6 +64,10 @@ const PROXY_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 /// The most connections of other nodes' proxies that wait between the peer port and an I/O thread.
 const PROXY_LINKS_QUEUED_MAX: usize = 1024;
 
+/// A step of the start. The box makes this crate compile it, and the tasks that it spawns. The caller's
+/// crate is not optimized.
+type Starting<'a, T> = std::pin::Pin<Box<dyn Future<Output = anyhow::Result<T>> + 'a>>;
+
 /// What the surrounding process provides to a server.
 pub struct Host {
     /// The limits for clients, adjusted to the process's limit on open files.
@@ -94,13 +99,17 @@ pub struct Server {
 
 impl Server {
     /// Locks the data directory and recovers the node's state. Clients get LOADING meanwhile.
-    pub async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result<LoadOutcome> {
-        load::load(options, host).await
+    pub fn load<'a>(options: &'a ServerOptions, host: &'a Host) -> Starting<'a, LoadOutcome> {
+        Box::pin(load::load(options, host))
     }
 
     /// Starts the node's threads, connects to its peers and accepts clients. Periodic tasks are
     /// spawned on the caller's runtime.
-    pub async fn start(loaded: LoadedNode, host: &Host) -> anyhow::Result<Server> {
+    pub fn start(loaded: LoadedNode, host: &Host) -> Starting<'_, Server> {
+        Box::pin(Server::start_parts(loaded, host))
+    }
+
+    async fn start_parts(loaded: LoadedNode, host: &Host) -> anyhow::Result<Server> {
         let LoadedNode { options, opened, user_seed, threads, .. } = loaded;
         let (incarnation, snapshots) =
             (opened.start.settings.incarnation, opened.snapshots.clone());
@@ -153,8 +162,8 @@ impl Server {
             runtime: threads.driver().clone(),
         };
         links.connect(&options.membership).await?;
-        tokio::spawn(links.clone().follow(members.subscribe()));
-        tokio::spawn(health_log::join_progress(node.handle().clone()));
+        tasks::spawn(links.clone().follow(members.subscribe()));
+        tasks::spawn(health_log::join_progress(node.handle().clone()));
         if options.skip_failed_commands {
             node.handle().skip_failed_commands();
         }
@@ -182,7 +191,7 @@ impl Server {
             tracing::info!(address, "ready for Sentinel clients");
         }
         let node_links = listener.node_links().clone();
-        threads.clients()[0].spawn(node_links.clone().accept(from_proxies));
+        tasks::spawn_on(&threads.clients()[0], node_links.clone().accept(from_proxies));
         let proxy =
             own_proxy::start(&options, host, node_links, peers.clone(), members.subscribe())
                 .await?;
@@ -193,19 +202,19 @@ impl Server {
         let reports = links.reports.clone();
         let reporter =
             Arc::new(Reporter::new(backend.clone(), shared.clone(), peers, reports, page_url));
-        tokio::spawn(reporter.clone().answer_requests());
+        tasks::spawn(reporter.clone().answer_requests());
         if let Some(http) = &loaded.http {
             http.attach(reporter);
         }
-        tokio::spawn(health_log::open_ports(shared.clone()));
+        tasks::spawn(health_log::open_ports(shared.clone()));
         let ticked = backend.clone();
-        tokio::spawn(ticker::run(shared.clone(), move || {
+        tasks::spawn(ticker::run(shared.clone(), move || {
             master_events.poll();
             ticked.backup_source().into_iter().for_each(Source::close_idle_files);
         }));
         tracing::info!(address = options.node().client, "ready for clients");
-        tokio::spawn(health_log::disagreements(backend.clone()));
-        tokio::spawn(health_log::trouble(backend.clone()));
+        tasks::spawn(health_log::disagreements(backend.clone()));
+        tasks::spawn(health_log::trouble(backend.clone()));
 
         let (_http, _threads, _lock) = (loaded.http, threads, loaded.lock);
         Ok(Server {
@@ -293,8 +302,10 @@ fn start_services(
     let outcomes = Arc::new(Outcomes::new(threads.clients().len()));
     for (number, thread) in threads.clients().iter().enumerate() {
         let (delivered, submitted, handle) = (outcomes.clone(), outcomes.clone(), handle.clone());
-        thread.spawn(async move { delivered.deliver(number).await });
-        thread.spawn(async move { submitted.wake_driver(number, || handle.wake_driver()).await });
+        tasks::spawn_on(thread, async move { delivered.deliver(number).await });
+        tasks::spawn_on(thread, async move {
+            submitted.wake_driver(number, || handle.wake_driver()).await
+        });
     }
     NodeServices {
         snapshots: Some(snapshots),
@@ -360,6 +371,6 @@ fn accept_clients(
     let backend = backend.clone();
     listener.answer_probes_when_full(move || probe::reply(&*backend, false));
     let shared = shared.clone();
-    threads.clients()[0].spawn(async move { shared.pubsub.wake_subscribers().await });
+    tasks::spawn_on(&threads.clients()[0], async move { shared.pubsub.wake_subscribers().await });
     Ok(listener)
 }

@@ -14,6 +14,7 @@ use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
 use super::opening::ClientPortTls;
+use crate::net::tasks;
 use crate::net::{AnyStream, Detached, Pipe, Stream};
 
 /// How long another node may take for its first byte, and again for a TLS handshake.
@@ -41,7 +42,7 @@ impl NodeLinks {
     pub fn connect(&self, thread: usize) -> io::Result<Pipe> {
         let serve = self.serve.upgrade().ok_or_else(|| io::Error::other("it is shutting down"))?;
         let ((near, far), address) = (Pipe::pair(), (Ipv4Addr::LOCALHOST, 0).into());
-        self.threads[thread].spawn(serve(AnyStream::Memory(far), address, thread));
+        tasks::spawn_on(&self.threads[thread], serve(AnyStream::Memory(far), address, thread));
         Ok(near)
     }
 
@@ -59,7 +60,7 @@ impl NodeLinks {
         for (thread, runtime) in self.threads.iter().enumerate().cycle() {
             let Some((stream, address)) = from_peers.recv().await else { return };
             let (serve, tls) = (self.serve.clone(), self.tls.clone());
-            runtime.spawn(async move {
+            tasks::spawn_on(runtime, async move {
                 let serving = match Box::pin(open(stream, tls)).await {
                     Ok(stream) => {
                         serve.upgrade().map(|it| it(AnyStream::Socket(stream), address, thread))

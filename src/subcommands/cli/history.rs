@@ -1,6 +1,5 @@
 //! `arakoon history`, which lists the writes in a backup.
 
-use std::fmt::Write as _;
 use std::io::{self, Write as _};
 use std::ops::ControlFlow;
 use std::os::unix::ffi::OsStringExt;
@@ -12,7 +11,7 @@ use clap::Args;
 
 use super::backup::{KeyArgs, location_parser};
 use crate::backup::restore_keys::{Selection, Undo};
-use crate::backup::{self, Backup, Filter, Location, LoggedWrite, Moment, Until, format_time};
+use crate::backup::{self, Backup, Filter, Location, Until, listing};
 use crate::terminal::progress::{Progress, Unit, print_line};
 use crate::terminal::shell_word;
 
@@ -24,7 +23,6 @@ Examples:
   Which writes may have changed these keys in the last hour?
     arakoon history --from s3://bucket/demo --since '1h ago' --key 'order:*'";
 
-const HEADINGS: [&str; 7] = ["time", "index", "user", "db", "command", "via", "keys"];
 /// The most keys that a line shows, unless `--all-keys` is given.
 const KEYS_MAX: usize = 10;
 /// Lines are printed once they have this size, or have waited for [`PRINT_EVERY`].
@@ -84,10 +82,10 @@ pub fn run(args: &HistoryArgs) -> anyhow::Result<ExitCode> {
         progress.add(1);
         if first.is_none() && !writes.is_empty() {
             first = Some(moment);
-            push_line(&mut text, HEADINGS.map(str::to_owned));
+            listing::push_headings(&mut text);
         }
         for write in writes {
-            push_line(&mut text, columns(moment, write, &filter, keys_max));
+            listing::push_write(&mut text, moment, write, &filter, keys_max);
             undo.add(write);
             count += 1;
         }
@@ -146,51 +144,4 @@ fn restore_command(
     options.extend(selection.patterns.iter().map(|pattern| ("--match", pattern.to_string())));
     let words = options.iter().map(|(name, value)| format!(" {name} {}", shell_word(value)));
     format!("    arakoon restore-keys{}", words.collect::<String>())
-}
-
-fn push_line(text: &mut String, [time, index, user, db, command, via, keys]: [String; 7]) {
-    let line = format!("{time:24}  {index:>8}  {user:10}  {db:>2}  {command:12}  {via:6}  {keys}");
-    let _ = writeln!(text, "{}", line.trim_end());
-}
-
-fn columns(moment: Moment, write: &LoggedWrite, filter: &Filter, keys_max: usize) -> [String; 7] {
-    let mut command = write.command.to_ascii_uppercase();
-    command.extend(write.script.iter().map(|name| format!(":{}", word(name))));
-    let marks = [
-        (write.is_from_proxy, "proxy"),
-        (write.runs_once, "once"),
-        (write.is_in_transaction, "multi"),
-    ];
-    let via: Vec<&str> =
-        marks.iter().filter(|(is_set, _)| *is_set).map(|(_, name)| *name).collect();
-    // The keys that match the pattern come first, so that the limit does not hide them.
-    let (matching, others): (Vec<_>, Vec<_>) =
-        write.keys.iter().partition(|it| filter.matches_key(it));
-    let mut keys: Vec<String> =
-        matching.into_iter().chain(others).take(keys_max).map(|key| word(key)).collect();
-    if write.keys.len() > keys_max {
-        keys.push(format!("({} more)", write.keys.len() - keys_max));
-    }
-    keys.extend(write.settings.iter().map(|name| word(&name.to_ascii_lowercase())));
-    keys.extend(
-        write.prefix.iter().map(|it| if it.is_empty() { "*".into() } else { word(it) + "*" }),
-    );
-    [
-        format_time(moment.time_ms),
-        moment.index.to_string(),
-        word(&write.user),
-        write.db.to_string(),
-        command,
-        if via.is_empty() { "-".to_owned() } else { via.join(",") },
-        keys.join(" "),
-    ]
-}
-
-/// Returns a name as it is if it is plain, and otherwise in quotes, as redis-cli reads it.
-pub fn word(name: &[u8]) -> String {
-    let is_plain = |byte: &u8| byte.is_ascii_graphic() && !b"\"'\\*(".contains(byte);
-    match !name.is_empty() && name.iter().all(is_plain) {
-        true => String::from_utf8_lossy(name).into_owned(),
-        false => format!("\"{}\"", name.escape_ascii()),
-    }
 }

@@ -13,6 +13,7 @@ use tokio::time::{sleep, timeout};
 use super::clients::Registration;
 use super::connection::{self, Services};
 use super::control::{ORIGIN_TEXT_BYTES_MAX, Origin};
+use crate::net::tasks;
 use crate::net::tls::Endpoint;
 use crate::net::{LogLimit, Stream, enable_keepalive, is_closed};
 
@@ -54,10 +55,10 @@ impl Listener {
     ) -> io::Result<JoinHandle<()>> {
         Ok(match self {
             Listener::Tcp(socket) => {
-                tokio::spawn(accept_tcp(TcpListener::from_std(socket)?, services, tls))
+                tasks::spawn(accept_tcp(TcpListener::from_std(socket)?, services, tls))
             }
             Listener::Unix(socket) => {
-                tokio::spawn(accept_unix(UnixListener::from_std(socket)?, services))
+                tasks::spawn(accept_unix(UnixListener::from_std(socket)?, services))
             }
         })
     }
@@ -85,7 +86,7 @@ async fn accept_tcp(
         let Ok(socket) = socket.into_std() else { continue };
         let runtime = &services.threads[thread];
         let (services, tls, log_limit) = (services.clone(), tls.clone(), log_limit.clone());
-        runtime.spawn(async move {
+        tasks::spawn_on(runtime, async move {
             // The future is boxed, so that it does not enlarge every connection's task for good.
             match Box::pin(open(socket, address, tls.as_deref())).await {
                 Ok((stream, mut origin)) => {
@@ -107,7 +108,7 @@ async fn accept_unix(listener: UnixListener, services: Arc<Services>) {
         match listener.accept().await.map(|(socket, _)| (socket, services.clients.register())) {
             Ok((socket, Some(registration))) => {
                 let (services, origin) = (services.clone(), origin.clone());
-                tokio::spawn(async move {
+                tasks::spawn(async move {
                     connection::serve(socket, origin, &services, registration, 0).await
                 });
             }

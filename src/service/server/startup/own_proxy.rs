@@ -13,6 +13,7 @@ use super::{Host, addresses};
 use crate::config::{ClientCertificates, ClientTlsMode, PROXY_TIMEOUT_DEFAULT};
 use crate::directory::ServerOptions;
 use crate::keyspace::V4;
+use crate::net::tasks;
 use crate::net::{AnyStream, ClientTls, ClientTlsOptions};
 use crate::node::PeerOutbox;
 use crate::paxos::{Membership, NodeId};
@@ -79,7 +80,7 @@ pub(super) async fn start(
     let proxy = Proxy::start(options, vec![Listener::Tcp(socket)], None)
         .context("cannot start the proxy")?;
     let set_nodes = proxy.node_setter();
-    tokio::spawn(async move {
+    tasks::spawn(async move {
         while members.changed().await.is_ok() {
             let nodes = names(&members.borrow_and_update());
             set_nodes(nodes);

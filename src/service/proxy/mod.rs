@@ -38,6 +38,7 @@ use self::nodes::Nodes;
 use self::relay::Context;
 use crate::command::acl::DEFAULT_USER;
 use crate::net::ClientTls;
+use crate::net::tasks;
 
 /// The longest login that the proxy sends with a client's address. Nodes limit requests before a login.
 const OWN_LOGIN_BYTES_MAX: usize = 8 << 10;
@@ -119,8 +120,10 @@ impl Proxy {
         });
         let mut proxy = Proxy { services, accepting: Vec::new(), tasks: Vec::new(), own_threads };
         let (_entered, tls) = (runtime.enter(), options.client_tls.map(Arc::new));
-        proxy.tasks.push(runtime.spawn(nodes.clone().run()));
-        proxy.tasks.push(runtime.spawn(async move { nodes.dialer.follow_tls_files().await }));
+        proxy.tasks.push(tasks::spawn_on(&runtime, nodes.clone().run()));
+        proxy
+            .tasks
+            .push(tasks::spawn_on(&runtime, async move { nodes.dialer.follow_tls_files().await }));
         for listener in listeners {
             proxy.accepting.push(listener.start(proxy.services.clone(), tls.clone())?);
         }

@@ -13,6 +13,7 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::opening::{ClientPortTls, REFUSED_LINGER};
+use crate::net::tasks;
 use crate::net::{AnyStream, Stream};
 use crate::proxy::protocol::Message;
 
@@ -45,7 +46,7 @@ impl Refusals {
             return;
         };
         let (Ok(stream), refusals) = (Stream::accept(socket), self.clone()) else { return };
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             let stream = match &tls {
                 Some(tls) => tls.open_refused(stream).await,
                 None => Some(stream),

@@ -15,6 +15,7 @@ use super::node_links::{NodeLinks, Serve};
 use super::opening::ClientPortTls;
 use super::port::{Admission, Port};
 use super::refusal::Refusals;
+use crate::net::tasks;
 use crate::net::{Stream, enable_keepalive};
 use crate::server::limits::ConnectionLimits;
 use crate::server::registry::{Client, ClientRegistry};
@@ -124,7 +125,7 @@ fn accept<H: ConnectionHandler>(
     let runtime = &threads.clients()[threads.next_for_client()];
     let _entered = runtime.enter();
     let (listener, threads) = (TcpListener::from_std(listener)?, threads.clone());
-    Ok(runtime.spawn(async move {
+    Ok(tasks::spawn_on(runtime, async move {
         let mut failing = false;
         loop {
             match accept_one(&listener, &port, &threads).await {
@@ -162,7 +163,7 @@ async fn accept_one<H: ConnectionHandler>(
         let _ = enable_keepalive(&socket, idle);
     }
     let (socket, port) = (socket.into_std()?, port.clone());
-    threads.clients()[thread].spawn(async move {
+    tasks::spawn_on(&threads.clients()[thread], async move {
         // A socket's readiness events go to the runtime that registers it, so register it on
         // the I/O thread.
         match TcpStream::from_std(socket).map(Stream::accept) {

@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use super::control::{Control, RELEASED};
 use crate::net::AnyStream;
+use crate::net::tasks;
 
 /// The most spare connections.
 const SPARES_MAX: usize = 256;
@@ -58,7 +59,7 @@ impl Spares {
         if state.spares.len() + state.releasing < SPARES_MAX {
             state.releasing += 1;
             drop(state);
-            tokio::spawn(self.clone().keep(stream, master));
+            tasks::spawn(self.clone().keep(stream, master));
         }
     }
 

@@ -10,9 +10,9 @@ use clap::{ArgGroup, Args};
 
 use super::backup::{KeyArgs, location_parser};
 use super::cluster_args::ClusterArgs;
-use super::history::word;
 use super::import::spool_dir;
 use super::path_parser;
+use crate::backup::listing::word;
 use crate::backup::restore_keys::{
     Change, Counts, Fate, KeyRestore, Options, Pattern, Selection, Survey,
 };

@@ -58,8 +58,9 @@ pub fn start(level: Option<&str>) -> anyhow::Result<()> {
 /// Extends a filter so that `arakoon::MODULE` names that module in any crate of the program.
 fn for_all_crates(filter: &str) -> String {
     let modules = filter.split(',').filter_map(|directive| directive.strip_prefix("arakoon::"));
-    let further = modules.map(|rest| {
-        format!(",arakoon_state::{rest},arakoon_replication::{rest},arakoon_tools::{rest}")
+    let further = modules.flat_map(|rest| {
+        ["state", "replication", "tools", "service", "subcommands"]
+            .map(|name| format!(",arakoon_{name}::{rest}"))
     });
     filter.to_owned() + &further.collect::<String>()
 }
