@@ -21,6 +21,8 @@ pub enum Bug {
     BlockedPopUnmarked,
     /// A proxy does not select its client's database on a new connection.
     DatabaseNotRestored,
+    /// A proxy puts a client's first login into one round with the writes behind it.
+    RoundBeginsBeforeLogin,
     /// A proxy's subscriber does not get the first entry's messages that follow its position.
     ResumedSubscriberMissesMessage,
     /// A proxy's subscriber gets the messages of the entry at its position again.

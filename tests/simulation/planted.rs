@@ -15,6 +15,7 @@ pub const BUGS: &[Bug] = &[
     Bug::ExpiredSessionTakenForNew,
     Bug::BlockedPopUnmarked,
     Bug::DatabaseNotRestored,
+    Bug::RoundBeginsBeforeLogin,
     Bug::ResumedSubscriberMissesMessage,
     Bug::ResumedSubscriberGetsMessageTwice,
     Bug::MasterKnownByAddress,
@@ -349,6 +350,10 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::BlockedPopUnmarked
         | Bug::MasterKnownByAddress
         | Bug::DatabaseNotRestored => crate::proxy::plan(4 * seed),
+        Bug::RoundBeginsBeforeLogin => Plan {
+            users: Some(crate::users::FirstUsers::Config),
+            ..crate::mixed::plan_with(seed, &[Feature::Proxy, Feature::Users, Feature::Json])
+        },
         Bug::ResumedSubscriberMissesMessage | Bug::ResumedSubscriberGetsMessageTwice => {
             crate::proxy::subscribers::plan(2 * seed)
         }

@@ -119,11 +119,7 @@ impl World {
 
     pub fn begin_proxy(&mut self) {
         for number in 0..4 {
-            let client = SteadyClient::new(
-                number,
-                self.plan.expires_sessions,
-                self.plan.has(Feature::Eviction),
-            );
+            let client = SteadyClient::new(number, &self.plan);
             let link = Link::new(self.connect_to_proxy(None));
             self.proxy.steady.push((client, link));
         }

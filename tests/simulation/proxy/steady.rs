@@ -6,6 +6,10 @@
 use fastrand::Rng;
 use resp::Reply;
 
+use crate::features::Feature;
+use crate::plan::Plan;
+use crate::users::default_login;
+
 const INCREMENT: &str = "\"return redis.call('incr', KEYS[1])\"";
 
 /// Returns the texts and numbers of a reply, separated by spaces.
@@ -26,6 +30,7 @@ pub struct SteadyClient {
     may_fail: bool,
     /// Whether writes may get OOM.
     may_lack_memory: bool,
+    logs_in: bool,
     /// The number of pipelines that have failed. Each failure starts a new counter.
     pub failures: u64,
     count: u64,
@@ -39,8 +44,14 @@ pub struct SteadyClient {
 }
 
 impl SteadyClient {
-    pub fn new(number: usize, may_fail: bool, may_lack_memory: bool) -> SteadyClient {
-        SteadyClient { number, may_fail, may_lack_memory, ..SteadyClient::default() }
+    pub fn new(number: usize, plan: &Plan) -> SteadyClient {
+        SteadyClient {
+            number,
+            may_fail: plan.expires_sessions,
+            may_lack_memory: plan.has(Feature::Eviction),
+            logs_in: plan.has(Feature::Users),
+            ..SteadyClient::default()
+        }
     }
 
     /// Returns whether pushing a job may fail.
@@ -67,8 +78,14 @@ impl SteadyClient {
         self.expected.iter().map(|(request, _)| format!("{request}\r\n")).collect()
     }
 
+    /// Returns the requests that a new or reset connection needs.
+    fn handshake(&self) -> Vec<String> {
+        let login = self.logs_in.then(|| default_login().join(" "));
+        login.into_iter().chain(["SELECT 4".to_owned()]).collect()
+    }
+
     fn set_up(&self) -> Vec<(String, String)> {
-        let mut requests = vec!["SELECT 4".to_owned()];
+        let mut requests = self.handshake();
         if self.may_fail {
             requests.push("CONFIG SET once-ttl-seconds 1".to_owned());
         }
@@ -150,7 +167,8 @@ impl SteadyClient {
         {
             (self.failures, self.count) = (self.failures + 1, 0);
             self.sequel = vec![("RESET".to_owned(), "RESET".to_owned())];
-            self.sequel.push(("SELECT 4".to_owned(), "OK".to_owned()));
+            let handshake = self.handshake();
+            self.sequel.extend(handshake.into_iter().map(|request| (request, "OK".to_owned())));
             return Ok(());
         }
         for ((request, expected), reply) in expected.iter().zip(replies) {

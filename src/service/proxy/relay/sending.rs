@@ -91,8 +91,10 @@ impl Relay {
     /// Announces and sends the requests up to the last one that may write.
     fn begin(&mut self, now_us: u64, since: u64, first: Class) {
         let unanswered = self.requests.unanswered();
-        let (mut count, mut bytes) = (0, 0);
-        for (position, request) in unanswered.iter().take(self.window).enumerate() {
+        // A round belongs to a user, so no node could close one that begins before its client's login.
+        let has_user = self.is_logged_in() || plants(Bug::RoundBeginsBeforeLogin);
+        let (mut count, mut bytes, window) = (0, 0, if has_user { self.window } else { 1 });
+        for (position, request) in unanswered.iter().take(window).enumerate() {
             if request.class == Class::Unrepeatable || bytes >= ROUND_BYTES_MAX {
                 break;
             }
