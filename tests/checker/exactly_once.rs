@@ -14,7 +14,7 @@ use resp::Reply;
 use super::{Checked, violation};
 
 /// The first words of the errors after which a request is sent again.
-const RETRIED: [&str; 10] = [
+const RETRIED: [&str; 11] = [
     "MOVED",
     "READONLY",
     "CLUSTERDOWN",
@@ -25,9 +25,12 @@ const RETRIED: [&str; 10] = [
     "UNCERTAIN",
     "EXECABORT",
     "OOM",
+    "IMPORTING",
 ];
 /// The keys that can expire. The feed reports an expiry a moment after reads see it.
 const EXPIRING: &str = "fed:ttl:";
+/// After a recovery, the numbers of a feed's changes have 16 digits.
+const RECOVERED_SEQ_MIN: u64 = 10u64.pow(15);
 
 /// Without a shebang line, a script starts even when memory is full, and gets OOM from its write.
 const INCREMENTS: [&str; 2] = [
@@ -72,6 +75,8 @@ pub struct RetryingClient {
     replayed: BTreeMap<String, Option<String>>,
     last_id: String,
     seq: u64,
+    /// Whether the cluster may be recovered once, without a loss of data.
+    pub may_be_recovered: bool,
     is_finishing: bool,
     /// Whether the counter and the replay were found exact after [`RetryingClient::finish`].
     is_done: bool,
@@ -95,6 +100,7 @@ impl RetryingClient {
             replayed: BTreeMap::new(),
             last_id: "0-0".to_owned(),
             seq: 0,
+            may_be_recovered: false,
             is_finishing: false,
             is_done: false,
             unreported: Vec::new(),
@@ -131,7 +137,12 @@ impl RetryingClient {
     /// Checks the replies. Returns false if the node has not served the pipeline.
     pub fn handle(&mut self, replies: &[Reply]) -> Checked<bool> {
         let is_retried = |reply: &Reply| matches!(reply, Reply::Error(text) if RETRIED.iter().any(|it| text.starts_with(it)));
-        if replies.iter().any(is_retried) {
+        // Changes that fill the memory themselves would get OOM in every attempt.
+        let lacks_memory =
+            |reply: &Reply| matches!(reply, Reply::Error(text) if text.starts_with("OOM"));
+        let gives_up =
+            self.is_finishing && self.task == Task::ChangeKeys && replies.iter().any(lacks_memory);
+        if replies.iter().any(is_retried) && !gives_up {
             return Ok(false);
         }
         let last = replies.last().expect("a pipeline is not empty");
@@ -258,8 +269,16 @@ impl RetryingClient {
         };
         let [key, event, seq] =
             ["key", "event", "seq"].map(|it| fields.remove(it).unwrap_or_default());
-        // A flush or swap takes the stream with it, and makes its unread entries unnecessary.
         match seq.parse() {
+            Ok(seq)
+                if self.may_be_recovered
+                    && self.seq < RECOVERED_SEQ_MIN
+                    && seq >= RECOVERED_SEQ_MIN =>
+            {
+                self.seq = seq;
+                self.count("recovery replayed");
+            }
+            // A flush or swap takes the stream with it, and makes its unread entries unnecessary.
             Ok(seq) if seq == self.seq + 1 || seq > self.seq && event == "flush" => self.seq = seq,
             _ => return violation("feed", format!("{entry:?} follows number {}", self.seq)),
         }

@@ -182,7 +182,7 @@ pub enum Response {
 }
 
 /// The error codes which guarantee that nothing was applied.
-const REFUSALS: [&str; 9] = [
+const REFUSALS: [&str; 10] = [
     "MOVED",
     "CLUSTERDOWN",
     "TRYAGAIN",
@@ -192,6 +192,7 @@ const REFUSALS: [&str; 9] = [
     "UNBLOCKED",
     "BUSY",
     "OOM",
+    "IMPORTING",
 ];
 /// The errors that a proxy must hide.
 pub const HIDDEN_BY_PROXY: [&str; 8] = [

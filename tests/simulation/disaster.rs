@@ -67,6 +67,7 @@ impl World {
             return self.violate("recovery", "recover refuses every survivor".to_owned());
         };
         self.recover(best);
+        self.tally("cluster recovered");
         let origin = self.applied.last().map_or(Ballot::ZERO, |(ballot, _)| *ballot);
         survivors.retain(|node| *node != best);
         // The nodes start in any order. The survivor that was not used for recovery is wiped only

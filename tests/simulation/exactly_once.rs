@@ -52,6 +52,9 @@ impl FeatureTest for RetriesTest {
             until_us: 0,
         };
         self.0 = (0..CLIENTS).map(actor).collect();
+        for actor in &mut self.0 {
+            actor.client.may_be_recovered = world.plan.has(Feature::Disaster);
+        }
         world.poll_after(POLL_US)
     }
 

@@ -3,6 +3,7 @@
 
 use arakoon::paxos::{Ballot, NodeId, NodeSet};
 use resp::Reply;
+use test_support::selected_seeds;
 
 use crate::link::{Link, Received, words};
 use crate::panics::Panics;
@@ -124,9 +125,10 @@ fn clients_pause_for_under_100_ms_when_the_masters_process_ends() {
         |plan| plan.has_witness = true,
         |plan| plan.lease_us = 2 * LEASE_US,
     ];
-    for (seed, layout) in (0..).zip(layouts) {
+    for seed in selected_seeds(layouts.len() as u64) {
+        let layout = layouts[seed as usize % layouts.len()];
         let pause_us = Scene::start(seed, layout).pause_after_crash(false);
-        assert!(pause_us < 100_000, "layout {seed}: {pause_us} µs");
+        assert!(pause_us < 100_000, "seed {seed}: {pause_us} µs");
     }
 }
 

@@ -82,18 +82,25 @@ impl Feature {
     fn excludes(self, other: Feature) -> bool {
         let is_data = Feature::DATA.contains(&other);
         match self {
-            // The usual clients, the proxy and the tools do not log in.
-            Feature::Users => !is_data && other != Feature::Upgrade,
-            // An open import refuses all other writes.
-            Feature::Import => true,
+            // The usual clients, the backup and the operator of the members do not log in.
+            Feature::Users => {
+                matches!(other, Feature::Clients | Feature::Backup | Feature::Members)
+            }
+            // An open import refuses other writes, and keeps keys that have expired.
+            Feature::Import => {
+                !is_data && !matches!(other, Feature::Users | Feature::Upgrade | Feature::Disaster)
+            }
             // It sets the keyspace notifications, and expects its writes to succeed.
             Feature::Subscribers => other != Feature::Proxy,
-            // The simulated connections between versions know only the first members, and no proxy.
-            Feature::Upgrade => matches!(other, Feature::Members | Feature::Proxy),
-            // The simulated backup knows only the first members.
-            Feature::Backup => other == Feature::Members,
-            // A recovery may lose acknowledged writes, and a divergence is damage on purpose.
-            Feature::Disaster | Feature::Divergence => other != Feature::Clients,
+            // The simulated connections between versions, and the simulated backup, know only the first
+            // members.
+            Feature::Upgrade | Feature::Backup => other == Feature::Members,
+            // The simulated recovery keeps the members and the program, and ends what follows one cluster.
+            Feature::Disaster => {
+                !is_data && !matches!(other, Feature::Clients | Feature::Users | Feature::Import)
+            }
+            // A divergence is damage on purpose.
+            Feature::Divergence => other != Feature::Clients,
             // These scripts choose all faults themselves.
             Feature::RollingRestart | Feature::PartialFailures | Feature::FullDisks => {
                 !is_data && other != Feature::Clients
@@ -117,7 +124,7 @@ impl Feature {
             Feature::Search => Box::<search::SearchTest>::default(),
             Feature::Eviction => Box::<eviction::EvictionTest>::default(),
             Feature::Users => Box::<users::UsersTest>::default(),
-            Feature::Import => Box::new(import::ImportTest),
+            Feature::Import => Box::<import::ImportTest>::default(),
             Feature::Backup => Box::new(backup::BackupTest::new(world)),
             Feature::Disaster => Box::new(Script(World::run_with_disaster)),
             Feature::RollingRestart => Box::new(Script(World::run_rolling_restart)),

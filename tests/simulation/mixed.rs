@@ -9,6 +9,9 @@ use crate::panics::Panics;
 use crate::plan::Plan;
 use crate::runner::run_seeds;
 
+/// The bound on the time to recover assumes that a snapshot has few chunks.
+pub const SNAPSHOT_CHUNK_BYTES_MIN: usize = 16 << 10;
+
 /// The features that go with more than the usual clients.
 const MIXED: [Feature; 11] = [
     Feature::Proxy,
@@ -51,8 +54,7 @@ pub fn plan_with(seed: u64, features: &[Feature]) -> Plan {
     (plan.lease_us, plan.restart_us_max) = (plan.lease_us.min(500_000), 500_000);
     (plan.clients, plan.think_us) = (plan.clients.min(3), plan.think_us.max(20_000));
     plan.replica_readers = [0, 0, 2][rng.usize(..3)];
-    // The bound on the time to recover assumes that a snapshot has few chunks.
-    plan.snapshot_chunk_bytes = plan.snapshot_chunk_bytes.max(16 << 10);
+    plan.snapshot_chunk_bytes = plan.snapshot_chunk_bytes.max(SNAPSHOT_CHUNK_BYTES_MIN);
     plan.flush_batch_rows = [1, 7, 1000][rng.usize(..3)];
     plan.ingest_rows_min = [1, 5, 100][rng.usize(..3)];
     plan = plan.with_features(features);

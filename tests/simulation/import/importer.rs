@@ -80,7 +80,7 @@ impl World {
             if self.now_us >= importer.until_us {
                 let any = self.rng.usize(..self.plan.member_count);
                 let node = self.master().filter(|_| self.rng.u8(..8) > 0).unwrap_or(any);
-                self.import.importer.link = Some(Link::new(self.connect(None, node)));
+                self.import.importer.link = Some(self.link_to(node));
             }
             return;
         };
@@ -107,6 +107,7 @@ impl World {
 
     fn next_import_request(&mut self) -> Option<Bytes> {
         self.queue_groups();
+        let option = if self.import.merges { " MERGE" } else { "" };
         let Importer { phase, in_flight, .. } = &mut self.import.importer;
         let line = match phase {
             Phase::Copy(copying) => {
@@ -116,7 +117,7 @@ impl World {
             _ if *in_flight > 0 => return None,
             Phase::Status | Phase::Resume(_) => "AK.IMPORT STATUS".to_owned(),
             Phase::Prepare => "SET early 1 PX 1".to_owned(),
-            Phase::Begin(run) => format!("AK.IMPORT BEGIN {run} simulated"),
+            Phase::Begin(run) => format!("AK.IMPORT BEGIN {run} simulated{option}"),
             Phase::Intrude(_) => "DEL journal:intruder".to_owned(),
             Phase::Finish(run, groups) => format!("AK.IMPORT FINISH {run} {groups}"),
             Phase::Done => return None,

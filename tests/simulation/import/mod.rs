@@ -1,10 +1,11 @@
-//! A scenario of its own, in which an importer copies two sources under faults, and is itself killed
-//! and restarted.
+//! An importer copies two sources under faults, and is itself killed and restarted. Beside other features,
+//! it merges its keys with theirs, and the import begins and ends while the faults last.
 //!
 //! Each group of a source appends its number to the source's *journal*, and counts itself in a
 //! second database, in a key that is past its expiry time, and in a hash field that is too. The last
 //! group removes those expiry times. So a group that is lost, repeated or split, and a key or field
-//! that expires, each leave the counts unequal.
+//! that expires, each leave the counts unequal. Beside other features the groups also change an indexed
+//! document, which the audit checks.
 
 mod importer;
 
@@ -20,6 +21,8 @@ use crate::users::read_list;
 use crate::world::World;
 
 const SOURCES: [&str; 2] = ["a", "b"];
+/// The databases of the journals and of the second counts. Other features leave them alone.
+const DATABASES: [u8; 2] = [11, 12];
 /// How often the importer looks for replies.
 const POLL_US: u64 = 2_000;
 
@@ -31,26 +34,35 @@ pub struct Scenario {
     produced: [u64; 2],
     /// Whether the sources have produced their last groups.
     is_cut_over: bool,
+    /// Whether the run has other features.
+    merges: bool,
 }
 
 impl Scenario {
     /// Returns the commands of a source's group, each with its database.
     fn group(&self, source: usize, number: u64) -> Vec<(u32, String)> {
-        let name = SOURCES[source];
+        let (name, [first, second]) = (SOURCES[source], DATABASES.map(u32::from));
         let mut commands = vec![
-            (0, format!("RPUSH journal:{name} {number}")),
-            (1, format!("INCR count:{name}")),
-            (0, format!("INCR key:{name}")),
-            (0, format!("HINCRBY hash:{name} field 1")),
+            (first, format!("RPUSH journal:{name} {number}")),
+            (second, format!("INCR count:{name}")),
+            (first, format!("INCR key:{name}")),
+            (first, format!("HINCRBY hash:{name} field 1")),
         ];
         if number == 0 {
-            commands.push((0, format!("PEXPIREAT key:{name} 1000")));
-            commands.push((0, format!("HPEXPIREAT hash:{name} 1000 FIELDS 1 field")));
-            commands.push((0, format!("SET overdue:{name} 1 PXAT 1000")));
+            commands.push((first, format!("PEXPIREAT key:{name} 1000")));
+            commands.push((first, format!("HPEXPIREAT hash:{name} 1000 FIELDS 1 field")));
+            commands.push((first, format!("SET overdue:{name} 1 PXAT 1000")));
         }
         if self.is_cut_over && number + 1 == self.produced[source] {
-            commands.push((0, format!("PERSIST key:{name}")));
-            commands.push((0, format!("HPERSIST hash:{name} FIELDS 1 field")));
+            commands.push((first, format!("PERSIST key:{name}")));
+            commands.push((first, format!("HPERSIST hash:{name} FIELDS 1 field")));
+        }
+        if self.merges && number == 0 {
+            let schema = format!("ON JSON PREFIX 1 document:{name} SCHEMA $.n AS n NUMERIC");
+            commands.push((second, format!("JSON.SET document:{name} $ {{\"n\":0}}")));
+            commands.push((second, format!("FT.CREATE imported:{name} {schema}")));
+        } else if self.merges {
+            commands.push((second, format!("JSON.NUMINCRBY document:{name} $.n 1")));
         }
         commands
     }
@@ -77,7 +89,8 @@ fn read_copied(rows: &dyn Rows, name: &str) -> Result<Copied, ReadError> {
     let number = |text: &[u8]| String::from_utf8_lossy(text).parse().expect("a counter");
     let find = |view: &View, kind: &str| view.find(format!("{kind}:{name}").as_bytes());
     let counter = |view, kind| find(view, kind).map(|it| it.map_or(0, |it| number(&it.content())));
-    let (first, second) = (View::open(rows, 0, 0, 0)?, View::open(rows, 1, 0, 0)?);
+    let (first, second) =
+        (View::open(rows, DATABASES[0], 0, 0)?, View::open(rows, DATABASES[1], 0, 0)?);
     let mut field = 0;
     if let Some(hash) = find(&first, "hash")? {
         first.elements(&hash)?.scan(0, false, &mut |found| {
@@ -93,26 +106,35 @@ fn read_copied(rows: &dyn Rows, name: &str) -> Result<Copied, ReadError> {
     })
 }
 
-/// Runs the importer while the faults last, and then until it has finished the import.
-pub struct ImportTest;
+/// Runs the importer until it has finished the import.
+#[derive(Default)]
+pub struct ImportTest {
+    /// When the sources produce their last groups.
+    cutover_us: u64,
+}
 
 impl FeatureTest for ImportTest {
     fn set_up(&mut self, world: &mut World) -> Next {
+        let faults_us = world.plan.faults_us;
+        world.import.merges = world.plan.features.len() > 1;
+        self.cutover_us = if world.import.merges { faults_us * 5 / 8 } else { faults_us };
         world.advance_sources();
-        world.poll_after(POLL_US)
+        world.poll_after(if world.import.merges { faults_us / 4 } else { POLL_US })
     }
 
     fn poll(&mut self, world: &mut World) -> Next {
-        if world.healed && !std::mem::replace(&mut world.import.is_cut_over, true) {
+        let is_over = world.now_us >= self.cutover_us;
+        if is_over && !std::mem::replace(&mut world.import.is_cut_over, true) {
             world.import.produced.iter_mut().for_each(|produced| *produced += 1);
         }
         world.poll_importer();
         if world.rng.u8(..4) == 0 {
             SOURCES.iter().for_each(|name| world.check_counts(name));
         }
-        if world.now_us < world.plan.faults_us {
+        if !is_over {
             world.advance_sources();
         } else if world.has_deleted_overdue_keys() {
+            world.tally(if world.healed { "import ended" } else { "import ended under faults" });
             return Next::Done;
         }
         world.require_progress(4, "the import has not ended");
@@ -142,10 +164,11 @@ impl World {
     }
 
     /// Returns whether the import has finished, and only the three counting keys of each source are
-    /// left in database 0.
+    /// left in the first database.
     fn has_deleted_overdue_keys(&self) -> bool {
         let state = self.read_master(|rows| ImportRecord::read(rows)).map(|record| record.state);
-        let keys = self.read_master(|rows| View::open(rows, 0, 0, 0).map(|view| view.keys()));
+        let keys =
+            self.read_master(|rows| View::open(rows, DATABASES[0], 0, 0).map(|view| view.keys()));
         self.import.importer.is_done() && state == Some(ImportState::Finished) && keys == Some(6)
     }
 
@@ -162,7 +185,7 @@ impl World {
         let name = SOURCES[source];
         let journal = {
             let rows = self.machines[0].process.as_ref().expect("all nodes run").store.read();
-            let view = View::open(&rows, 0, 0, 0).expect("the store has been verified");
+            let view = View::open(&rows, DATABASES[0], 0, 0).expect("the store has been verified");
             read_list(&view, &format!("journal:{name}")).expect("the store has been verified")
         };
         let expected: Vec<_> = (0..self.import.produced[source]).map(|it| it.to_string()).collect();
