@@ -64,19 +64,47 @@ struct Scripts {
 struct Modes {
     /// The database that each client has selected last.
     databases: BTreeMap<String, Bytes>,
+    /// The requests of each client's open transaction.
+    transactions: BTreeMap<String, Vec<Request>>,
     runs: usize,
+    /// The runs of whole transactions and pipelines.
+    sequence_runs: usize,
     differences: Vec<String>,
 }
 
 impl Modes {
     fn compare(&mut self, node: &OneNode, client: &str, words: &[String]) {
         let args: Vec<Bytes> = words.iter().cloned().map(bytes_of).collect();
+        self.follow_transaction(node, client, &args);
         let db = self.databases.entry(client.to_owned()).or_insert("0".into());
         match words {
             [name, _] if name.eq_ignore_ascii_case("select") => *db = args[1].clone(),
             _ => self.runs += modes::compare(node, db, &args, &mut self.differences),
         }
     }
+
+    /// Collects the requests of a transaction, and compares its modes before it runs.
+    fn follow_transaction(&mut self, node: &OneNode, client: &str, args: &[Bytes]) {
+        let name = args[0].to_ascii_lowercase();
+        if name != b"multi" && !self.transactions.contains_key(client) {
+            return;
+        }
+        let requests = self.transactions.entry(client.to_owned()).or_default();
+        requests.push(Request { arguments: args.to_vec() });
+        if [&b"exec"[..], b"discard", b"reset"].contains(&&name[..]) {
+            let requests = self.transactions.remove(client).unwrap_or_default();
+            self.compare_sequence(node, client, &requests);
+        }
+    }
+
+    fn compare_sequence(&mut self, node: &OneNode, client: &str, requests: &[Request]) {
+        let db = self.databases.entry(client.to_owned()).or_insert("0".into());
+        self.sequence_runs += modes::compare_sequence(node, db, requests, &mut self.differences);
+    }
+}
+
+fn request_of(words: Vec<String>) -> Request {
+    Request { arguments: words.into_iter().map(bytes_of).collect() }
 }
 
 impl Scripts {
@@ -111,10 +139,8 @@ impl Scripts {
             let address = format!("192.168.0.1:{connected}");
             Session::new(Arc::clone(shared), *connected, address, "10.0.0.1:4000".to_owned())
         });
-        let request =
-            |words: Vec<String>| Request { arguments: words.into_iter().map(bytes_of).collect() };
         let mut all = self.waiting.remove(client).unwrap_or_default();
-        all.extend(requests.into_iter().map(request));
+        all.extend(requests.into_iter().map(request_of));
         let mut requests = all;
         let mut out = BytesMut::new();
         let mut closed = false;
@@ -263,7 +289,12 @@ impl Runner for Scripts {
             }
             "_pipe" => {
                 let words = |line: &String| line.split(' ').map(str::to_owned).collect();
-                return self.send(client, args.iter().map(words).collect());
+                let lines: Vec<Vec<String>> = args.iter().map(words).collect();
+                if let Some(modes) = &mut self.modes {
+                    let requests: Vec<Request> = lines.iter().cloned().map(request_of).collect();
+                    modes.compare_sequence(&self.node, client, &requests);
+                }
+                return self.send(client, lines);
             }
             name => {
                 let mut words = vec![name.to_owned()];
@@ -307,16 +338,17 @@ fn compare_modes(path: &Path) -> std::io::Result<Modes> {
 
 #[test]
 fn every_mode_gives_the_result_of_the_command_alone() -> std::io::Result<()> {
-    let (mut runs, mut differences) = (0, Vec::new());
+    let (mut runs, mut sequence_runs, mut differences) = (0, 0, Vec::new());
     for path in scripts() {
         let modes = compare_modes(&path)?;
         let name = path.file_stem().expect("a name").display();
         differences.extend(modes.differences.iter().map(|it| format!("{name}: {it}")));
         runs += modes.runs;
+        sequence_runs += modes.sequence_runs;
     }
-    println!("{runs} runs");
+    println!("{runs} runs of commands, {sequence_runs} of transactions and pipelines");
     assert!(differences.is_empty(), "{}", differences.join("\n"));
-    assert!(runs > 10_000, "only {runs} runs");
+    assert!(runs > 10_000 && sequence_runs > 500, "only {runs} and {sequence_runs} runs");
     Ok(())
 }
 

@@ -2,7 +2,8 @@
 //!
 //! The golden scripts supply the commands and the data. Each mode runs on a copy of the node, and must give
 //! the reply and the keys that the command gives alone. If the reply depends on the connection, on the
-//! place in the log or on chance, it must be of the same type.
+//! place in the log or on chance, it must be of the same type. The scripts' own transactions and pipelines
+//! run whole.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -47,6 +48,8 @@ const FRAMING: [&str; 12] = [
     "client pause",
     "ak.export",
 ];
+/// Those of [`FRAMING`] that may be part of a sequence.
+const OF_TRANSACTIONS: [&str; 5] = ["multi", "exec", "discard", "watch", "ak.once"];
 /// The commands that the proxy never sends again. They get UNCERTAIN if their reply is lost.
 const SENT_ONCE: [&str; 8] = [
     "shutdown",
@@ -143,6 +146,21 @@ impl Fork {
             (self.session(), with("SELECT", std::slice::from_ref(&self.db)));
         self.handle(&mut session, [select].into(), &mut || true)?;
         self.handle(&mut session, requests.into(), &mut || true).map(decode)
+    }
+
+    /// Sends each request once the one before it has had its reply.
+    fn send_singly(&mut self, requests: &[Request]) -> Option<Vec<Reply>> {
+        let (mut session, select) =
+            (self.session(), with("SELECT", std::slice::from_ref(&self.db)));
+        let mut replies = Vec::new();
+        for request in [&select].into_iter().chain(requests) {
+            replies.extend(decode(self.handle(
+                &mut session,
+                [request.clone()].into(),
+                &mut || true,
+            )?));
+        }
+        Some(replies.split_off(1))
     }
 
     /// Sends a pipeline through a relay. Returns its replies, and whether there was a step `cut_at`.
@@ -244,10 +262,97 @@ fn type_of(reply: &Reply, mode: Mode) -> String {
     }
 }
 
+fn line_of(args: &[Bytes]) -> String {
+    String::from_utf8_lossy(&args.join(&b' ')).to_lowercase()
+}
+
+/// Returns whether a command has the same result in every run.
+fn is_repeatable(spec: &Spec, line: &str) -> bool {
+    // Each call of a scan gets another cursor.
+    !matches!(spec.kind, Kind::Connection(_))
+        && !spec.does(Behaviour::HasCursor)
+        && !UNREPEATABLE.iter().any(|word| line.contains(word))
+}
+
+/// Returns whether an error is the one that a command gives alone, or the wording that `mode` has for it.
+fn is_same_error(found: &str, alone: &str, mode: Mode) -> bool {
+    let cause = alone.split_once(' ').map_or(alone, |(_, cause)| cause);
+    match mode {
+        Mode::Transaction => found.starts_with("EXECABORT") || found.contains(cause),
+        Mode::Script => found.contains(cause),
+        _ => true,
+    }
+}
+
+/// Runs a transaction or a pipeline on copies of `node`: request by request, as one pipeline, and through a
+/// proxy that is cut at each step. Returns the number of runs, and adds each difference to `differences`.
+pub fn compare_sequence(
+    node: &OneNode,
+    db: &Bytes,
+    requests: &[Request],
+    differences: &mut Vec<String>,
+) -> usize {
+    let lines: Vec<String> = requests.iter().map(|it| line_of(&it.arguments)).collect();
+    let calls: Vec<(&Spec, &[Bytes], &String)> = (requests.iter().zip(&lines))
+        .filter_map(|(it, line)| Some((table::find_call(&it.arguments)?, &it.arguments[..], line)))
+        .filter(|(spec, args, line)| {
+            spec.check_arity(args).is_ok() && !begins_with(line, &OF_TRANSACTIONS)
+        })
+        .collect();
+    let is_unfit = |(spec, _, line): &(&Spec, &[Bytes], &String)| {
+        spec.changes_subscriptions()
+            || [&FRAMING[..], &SENT_ONCE, &["cluster", "sentinel"]]
+                .iter()
+                .any(|it| begins_with(line, it))
+    };
+    if calls.iter().any(is_unfit) || node.0.lock().rows.count() > ROWS_MAX {
+        return 0;
+    }
+    let are_repeatable = calls.iter().all(|(spec, _, line)| is_repeatable(spec, line));
+    let summary = |fork: &mut Fork, replies: &[Reply]| {
+        let shown = if are_repeatable { essence } else { type_of };
+        let replies: Vec<String> = replies.iter().map(|it| shown(it, Mode::Pipelined)).collect();
+        let keys =
+            calls.iter().filter(|_| are_repeatable).map(|(spec, args, _)| fork.keys(spec, args));
+        (replies, keys.collect::<Vec<_>>())
+    };
+    let mut alone = Fork::of(node, db);
+    let Some(replies) = alone.send_singly(requests) else { return 0 };
+    let expected = summary(&mut alone, &replies);
+    let mut runs = 0;
+    for mode in [Mode::Pipelined].into_iter().chain((1..).map(Mode::Proxy)) {
+        let mut fork = Fork::of(node, db);
+        let replies = match mode {
+            Mode::Proxy(cut_at) => match fork.send_by_proxy(requests.to_vec(), cut_at) {
+                (replies, true) => replies,
+                (_, false) => break,
+            },
+            _ => fork.send(requests.to_vec()).unwrap_or_default(),
+        };
+        // The nodes do not keep the reply of a transaction with commands of the connection or the node.
+        let is_of_session = |(spec, ..): &(&Spec, _, _)| {
+            matches!(spec.kind, Kind::Connection(_)) || spec.has(Flag::Admin)
+        };
+        let is_lost = replies.last().is_some_and(|it| text::of(it).starts_with("-APPLIED"));
+        if is_lost && mode != Mode::Pipelined && calls.iter().any(is_of_session) {
+            continue;
+        }
+        let found = summary(&mut fork, &replies);
+        if found != expected {
+            let [lines, found, expected] = [&lines, &found.0, &expected.0].map(|it| it.join(", "));
+            differences.push(format!(
+                "{mode:?}: {lines:.300}\n  gives {found:.300}\n  alone {expected:.300}"
+            ));
+        }
+        runs += 1;
+    }
+    runs
+}
+
 /// Runs a command in all modes on copies of `node`. Returns the number of runs, and adds each
 /// difference to `differences`.
 pub fn compare(node: &OneNode, db: &Bytes, args: &[Bytes], differences: &mut Vec<String>) -> usize {
-    let line = String::from_utf8_lossy(&args.join(&b' ')).to_lowercase();
+    let line = line_of(args);
     let Some(spec) = table::find_call(args).filter(|spec| spec.check_arity(args).is_ok()) else {
         return 0;
     };
@@ -255,10 +360,7 @@ pub fn compare(node: &OneNode, db: &Bytes, args: &[Bytes], differences: &mut Vec
     if is_framing || node.0.lock().rows.count() > ROWS_MAX {
         return 0;
     }
-    // Each call of a scan gets another cursor.
-    let is_repeatable = !matches!(spec.kind, Kind::Connection(_))
-        && !spec.does(Behaviour::HasCursor)
-        && !UNREPEATABLE.iter().any(|word| line.contains(word));
+    let is_repeatable = is_repeatable(spec, &line);
     let mut alone = Fork::of(node, db);
     let replies = alone.send(vec![Request { arguments: args.to_vec() }]);
     // A command that waits or ends the node has no reply.
@@ -285,7 +387,9 @@ pub fn compare(node: &OneNode, db: &Bytes, args: &[Bytes], differences: &mut Vec
         }
         let summary = if is_repeatable { essence } else { type_of };
         let [found, wanted] = [&reply, &expected].map(|reply| summary(reply, mode));
-        if found != wanted {
+        let is_other_error = matches!((&reply, &expected), (Reply::Error(found), Reply::Error(alone))
+            if is_repeatable && !is_same_error(found, alone, mode));
+        if found != wanted || is_other_error {
             let [found, wanted] = [&reply, &expected].map(text::of);
             differences.push(format!(
                 "{mode:?}: {line:.150}\n  gives {found:.200}\n  alone {wanted:.200}"
