@@ -7,7 +7,7 @@ use arakoon::server::ClientSubmission;
 use bytes::{Bytes, BytesMut};
 use fastrand::Rng;
 use resp::Reply;
-use test_support::env_number;
+use test_support::selected_seeds;
 
 use super::{OOM, at_version_3, expect, meta, reply, settle};
 use crate::support::client::{Client, is_error};
@@ -158,10 +158,9 @@ fn assert_sizes_are_real(client: &mut Client, kind: usize, context: &str) {
     assert_eq!(meta(client).used_bytes(), total, "{context}");
 }
 
-/// `ARAKOON_SIZE_SEEDS` sets the number of runs.
 #[test]
 fn every_type_counts_what_it_holds_after_every_command() {
-    for seed in 0..env_number("ARAKOON_SIZE_SEEDS", 1) as u64 {
+    for seed in selected_seeds(1) {
         for (kind, commands) in COMMANDS.iter().enumerate() {
             let (client, random) = (&mut Client::new(), &mut Rng::with_seed(seed));
             expect(client, "CONFIG SET maxmemory 1gb", "+OK");
