@@ -1,6 +1,6 @@
 //! Runs the [`Router`] on real connections, and provides the clients with connections to its master.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -145,7 +145,7 @@ impl Nodes {
 
     /// Keeps one task running for each of the router's addresses. It never returns.
     pub async fn run(self: Arc<Self>) {
-        let (mut tasks, mut by_address) = (JoinSet::new(), BTreeMap::new());
+        let (mut tasks, mut by_address) = (JoinSet::new(), HashMap::new());
         loop {
             self.assign_tasks(&mut tasks, &mut by_address);
             self.addresses_changed.notified().await;
@@ -155,11 +155,11 @@ impl Nodes {
     fn assign_tasks(
         self: &Arc<Self>,
         tasks: &mut JoinSet<()>,
-        by_address: &mut BTreeMap<String, AbortHandle>,
+        by_address: &mut HashMap<String, AbortHandle>,
     ) {
         let mut router = self.router.lock();
         let wanted = owned_addresses(&router);
-        for (address, task) in by_address.extract_if(.., |address, _| !wanted.contains(address)) {
+        for (address, task) in by_address.extract_if(|address, _| !wanted.contains(address)) {
             task.abort();
             router.forget(&address);
         }

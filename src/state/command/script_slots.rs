@@ -9,7 +9,7 @@
 //! A reference always finds its script: an entry is applied only after all earlier entries of its
 //! leader, and a new leader assumes nothing about the slots.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeSet, HashMap};
 use std::ops::{Range, RangeInclusive};
 
 use bytes::{Bytes, BytesMut};
@@ -67,7 +67,7 @@ pub fn find_scripts(items: &Bytes, count: u32) -> Vec<ScriptUse> {
 #[derive(Default)]
 pub struct ScriptSlots {
     slots: Vec<Slot>,
-    by_hash: BTreeMap<u64, u8>,
+    by_hash: HashMap<u64, u8>,
     seen: BTreeSet<u64>,
     /// The number of the entry that is being built.
     entry: u64,

@@ -31,7 +31,7 @@
 //! The state for idempotent XADD is dropped. Pending entries without an owner are assigned to a
 //! consumer with an empty name, which is how Redis displays them.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 use bytes::{BufMut, Bytes, BytesMut};
 
@@ -262,7 +262,7 @@ fn group(rest: &mut Reader, form: Form, stream: &Stream) -> Result<Group, Decode
             read => Some(checked_range(read)?),
         },
     };
-    let mut pending = BTreeMap::new();
+    let mut pending = HashMap::new();
     for _ in 0..rest.length()? {
         let id = raw_id(rest)?;
         let (delivered_ms, deliveries) = (time_ms(rest)?.ok_or(Format)?, number(rest)?);

@@ -3,7 +3,7 @@
 //! Definitions are stored in postcard's encoding, so the order of fields and variants is part of
 //! the format.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -268,7 +268,7 @@ impl Schema {
                 return Err(SchemaError::TooMany(count_max, what));
             }
         }
-        let mut names = BTreeSet::new();
+        let mut names = HashSet::new();
         for field in &self.fields {
             if !names.insert(&field.name) {
                 return Err(SchemaError::DuplicateField(field.name.clone()));

@@ -4,7 +4,7 @@
 //! of its own. Any user can be deleted, so the router knows the logins of all connected clients, and tries one
 //! after another.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use bytes::Bytes;
 
@@ -32,7 +32,7 @@ struct Known {
     /// Whether a node has accepted it.
     is_accepted: bool,
     /// The time of the next attempt at each address where it has been tried, and the pause before that.
-    retries: BTreeMap<String, (u64, u64)>,
+    retries: HashMap<String, (u64, u64)>,
 }
 
 impl Logins {

@@ -3,7 +3,7 @@
 //! A node asks its peers only while its page is open, so the exchange costs nothing otherwise. A
 //! report travels as JSON, so that releases can add fields.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -63,9 +63,9 @@ pub struct NodeReport {
 /// The requests and reports that have arrived. The consensus thread adds them without waiting.
 #[derive(Default)]
 pub struct ReportInbox {
-    requests: Mutex<BTreeSet<NodeId>>,
+    requests: Mutex<HashSet<NodeId>>,
     has_requests: Notify,
-    reports: watch::Sender<BTreeMap<NodeId, (Instant, Bytes)>>,
+    reports: watch::Sender<HashMap<NodeId, (Instant, Bytes)>>,
 }
 
 impl ReportInbox {
@@ -168,7 +168,7 @@ impl Reporter {
     }
 
     /// Returns the recent reports of the connected peers.
-    pub async fn peer_reports(&self, membership: &Membership) -> BTreeMap<NodeId, NodeReport> {
+    pub async fn peer_reports(&self, membership: &Membership) -> HashMap<NodeId, NodeReport> {
         // Older releases would log a warning for each request.
         let can_report = |node: &NodeId| {
             self.peers.is_connected(*node) && self.peers.peer_version(*node) >= Some(V2)

@@ -3,7 +3,7 @@
 //! A frozen view keeps its memtables in memory after the store has flushed them. Views of about the
 //! same time share those, but slow reads that began far apart would each hold their own.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
@@ -14,7 +14,7 @@ type Memtable = (usize, usize);
 /// The memtables that the views of long reads hold, each with the number of those views.
 #[derive(Default)]
 pub(super) struct FrozenViews {
-    held: Mutex<BTreeMap<Memtable, usize>>,
+    held: Mutex<HashMap<Memtable, usize>>,
     released: Condvar,
 }
 

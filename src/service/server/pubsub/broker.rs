@@ -18,7 +18,7 @@
 //! Delivery between nodes is at most once. Messages are sent under one lock, so every node receives
 //! them in the master's order. The subscribers of proxies do not depend on it; see `sequence.rs`.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
@@ -63,9 +63,9 @@ pub struct Broker {
 #[derive(Default)]
 struct Sent {
     next: u64,
-    receipts: BTreeMap<u64, Receipt>,
+    receipts: HashMap<u64, Receipt>,
     /// The nodes whose last acknowledgement did not arrive in time.
-    silent: BTreeSet<NodeId>,
+    silent: HashSet<NodeId>,
     /// The sent messages, starting with the oldest that is unacknowledged.
     window: VecDeque<InFlight>,
     window_bytes: usize,
@@ -111,7 +111,7 @@ struct Receipt {
 }
 
 impl Receipt {
-    fn is_complete(&self, majority: usize, silent: &BTreeSet<NodeId>) -> bool {
+    fn is_complete(&self, majority: usize, silent: &HashSet<NodeId>) -> bool {
         self.nodes >= majority && self.unanswered.iter().all(|node| silent.contains(node))
     }
 }

@@ -6,7 +6,7 @@
 
 pub mod spool;
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -37,7 +37,7 @@ impl Cursor {
 }
 
 pub struct QueryCursors {
-    open: Mutex<BTreeMap<u64, Cursor>>,
+    open: Mutex<HashMap<u64, Cursor>>,
     random: Mutex<fastrand::Rng>,
     usage: Arc<Mutex<DiskUsage>>,
 }
@@ -77,6 +77,6 @@ impl QueryCursors {
 
     /// Removes the cursors that have been idle for too long. Dropping them may wait for the disk.
     pub fn take_expired(&self, now_us: u64) -> Vec<(u64, Cursor)> {
-        self.open.lock().extract_if(.., |_, cursor| cursor.has_expired(now_us)).collect()
+        self.open.lock().extract_if(|_, cursor| cursor.has_expired(now_us)).collect()
     }
 }

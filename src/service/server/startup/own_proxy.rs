@@ -1,6 +1,6 @@
 //! Starts the proxy that a node's `proxy` key asks for, and connects it to the members.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::io;
 use std::sync::Arc;
 
@@ -32,7 +32,7 @@ struct ThisNode {
     links: NodeLinks,
     members: watch::Receiver<Arc<Membership>>,
     peers: Arc<PeerOutbox>,
-    others: Mutex<BTreeMap<NodeId, Other>>,
+    others: Mutex<HashMap<NodeId, Other>>,
 }
 
 #[derive(Clone)]

@@ -1,7 +1,7 @@
 //! Reads the `users.acl` files of Redis 6 to 8, which have one line `user NAME RULE...` for each
 //! user.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 use bytes::Bytes;
 
@@ -30,7 +30,7 @@ pub fn parse_file(bytes: &[u8]) -> Result<Vec<User>, FileError> {
         return Err(FileError { line: 1, cause });
     }
     let mut users = Vec::new();
-    let mut lines_by_name = BTreeMap::new();
+    let mut lines_by_name = HashMap::new();
     for (line, text) in (1..).zip(lines(bytes)) {
         let parsed = parse_line(text).map_err(|cause| FileError { line, cause })?;
         let Some(user) = parsed else { continue };

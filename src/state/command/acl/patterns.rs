@@ -1,6 +1,6 @@
 //! The key or channel patterns of a selector.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 use bytes::Bytes;
 
@@ -101,7 +101,7 @@ pub(super) struct Patterns {
     /// The patterns in the order in which they were first added.
     list: Vec<Pattern>,
     /// The position in `list` of each pattern's text.
-    positions: BTreeMap<Bytes, usize>,
+    positions: HashMap<Bytes, usize>,
 }
 
 impl Patterns {

@@ -2,6 +2,7 @@
 
 mod docs;
 mod keys;
+#[cfg(any(test, feature = "test-tools"))]
 pub mod markdown;
 pub mod syntax;
 

@@ -1,6 +1,6 @@
 //! JSON.GET, JSON.MGET and JSON.RESP, which return values.
 
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 
 use bytes::Bytes;
 use resp::Reply;
@@ -161,7 +161,7 @@ fn push_matches(
 /// Returns an object with one member for each path. One JSONPath among them makes all results arrays.
 fn paths_text(document: &[u8], paths: &[&[u8]], budget: &mut Budget) -> Result<Bytes, Failure> {
     let is_legacy = paths.iter().all(|path| Path::is_legacy(path));
-    let (mut out, mut seen) = (vec![b'{'], BTreeSet::new());
+    let (mut out, mut seen) = (vec![b'{'], HashSet::new());
     for text in paths {
         let parsed = parse_path_if_valid(text, budget)?;
         let Some(path) = parsed.filter(|_| seen.insert(text)) else { continue };

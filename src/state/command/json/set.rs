@@ -1,6 +1,6 @@
 //! JSON.SET, JSON.MSET and JSON.MERGE, which create documents and replace or add values.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{HashMap, HashSet};
 
 use bytes::Bytes;
 use resp::Reply;
@@ -232,9 +232,9 @@ fn triples(args: &[Bytes]) -> Result<&[Bytes], Failure> {
 
 /// Each triple sees the results of those before it. Nothing is stored until all have succeeded.
 fn mset(keyspace: &mut Keyspace, triples: &[Bytes]) -> Outcome {
-    let mut texts = BTreeMap::<&[u8], Vec<u8>>::new();
+    let mut texts = HashMap::<&[u8], Vec<u8>>::new();
     let mut changed_keys = Vec::new();
-    let (mut credit, mut seen_keys) = (PathCredit::default(), BTreeSet::new());
+    let (mut credit, mut seen_keys) = (PathCredit::default(), HashSet::new());
     for triple in triples.chunks_exact(3) {
         let call = SetCall::new(triple, Mode::Always);
         let (key, loaded_bytes) = (call.target.key, keyspace.loaded_bytes());

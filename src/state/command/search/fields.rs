@@ -1,6 +1,6 @@
 //! Fills the row of a document for FT.AGGREGATE and FT.HYBRID, and names the values of a result.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 use bytes::Bytes;
 
@@ -55,7 +55,7 @@ pub(super) fn row(
 pub(super) struct Naming<'p> {
     names: &'p [Option<Bytes>],
     /// The position of each column by its name.
-    columns: BTreeMap<&'p Bytes, usize>,
+    columns: HashMap<&'p Bytes, usize>,
     edition: Edition,
 }
 

@@ -2,7 +2,7 @@
 //!
 //! The two are separate passes, because PARAMS and DIALECT may follow the clauses that use them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use bytes::Bytes;
 
@@ -142,7 +142,7 @@ struct Planner<'s, 'v, 'a, 'm> {
     search: &'s Search<'v, 'a>,
     budget: &'s mut Budget<'m>,
     plan: Plan,
-    columns: BTreeMap<Bytes, usize>,
+    columns: HashMap<Bytes, usize>,
     /// Whether the rows are groups, which have no document to load from.
     is_grouped: bool,
     loads_all: bool,
@@ -224,7 +224,7 @@ impl<'s, 'v, 'a, 'm> Planner<'s, 'v, 'a, 'm> {
             search,
             budget,
             plan: Plan::default(),
-            columns: BTreeMap::new(),
+            columns: HashMap::new(),
             is_grouped: false,
             loads_all: false,
             paths: BTreeMap::new(),
@@ -376,7 +376,7 @@ impl<'s, 'v, 'a, 'm> Planner<'s, 'v, 'a, 'm> {
     }
 
     fn sort(&mut self, list: &[Bytes], most: Option<usize>) -> Result<(), Failure> {
-        let (mut list, mut keys, mut columns) = (Arguments(list), Vec::new(), BTreeSet::new());
+        let (mut list, mut keys, mut columns) = (Arguments(list), Vec::new(), HashSet::new());
         while let Some(name) = list.take() {
             if !name.starts_with(b"@") {
                 let text = format!("MISSING ASC or DESC after sort field ({})", shown(name));

@@ -1,6 +1,6 @@
 //! Applies the logged commands that change users; see [`super::logged_form`] for their arguments.
 
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 
 use bytes::Bytes;
 use resp::Reply;
@@ -167,7 +167,7 @@ fn load(keyspace: &mut Keyspace, rows: &[Bytes]) -> Outcome {
             "ERR the users file leaves no enabled user that can log in and run ACL SETUSER; add one. No user was changed",
         ));
     }
-    let names: BTreeSet<&Bytes> = users.iter().map(User::name).collect();
+    let names: HashSet<&Bytes> = users.iter().map(User::name).collect();
     for (name, _) in keyspace.users()?.iter().filter(|(name, _)| !names.contains(name)) {
         keyspace.put_user(name, None)?;
     }

@@ -4,7 +4,7 @@
 //! and the syntax tree of an expression, never from a cache or from sizes in memory, so they are the
 //! same on all nodes. The Pike VM runs it, whose time depends only on those and on the text's length.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 use regex_automata::nfa::thompson::pikevm::{Cache, PikeVM};
 use regex_automata::nfa::thompson::{self, WhichCaptures};
@@ -31,7 +31,7 @@ const POSITION_WORK: usize = 8;
 /// The expressions that one evaluation of a path has compiled, by their canonical text. An invalid
 /// one is `None`, and matches nothing.
 #[derive(Default)]
-pub(super) struct Patterns(BTreeMap<Vec<u8>, Option<Box<Pattern>>>);
+pub(super) struct Patterns(HashMap<Vec<u8>, Option<Box<Pattern>>>);
 
 struct Pattern {
     machine: PikeVM,

@@ -9,6 +9,7 @@
 //!         or space u32, 12 zero bytes, key: a sorted set to purge (`stale_members.rs`)
 //! ```
 
+#[cfg(any(test, feature = "test-tools"))]
 use std::collections::BTreeSet;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -85,6 +86,7 @@ impl GarbageQueue {
     }
 
     /// Returns the row keys of all tree nodes that await deletion.
+    #[cfg(any(test, feature = "test-tools"))]
     pub(in crate::keyspace) fn nodes(
         &self,
         rows: &dyn Rows,
@@ -109,6 +111,7 @@ impl GarbageQueue {
 
     /// Returns whether task `number` purges stale entries from the member-to-score index of the
     /// sorted set at `key`.
+    #[cfg(any(test, feature = "test-tools"))]
     pub(in crate::keyspace) fn purges(
         &self,
         rows: &dyn Rows,

@@ -1,7 +1,7 @@
 //! The numbers of documents and words that scores need.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeSet, HashMap};
 
 use super::candidate::Candidate;
 use super::documents::{Documents, KeyScan};
@@ -20,7 +20,7 @@ pub(super) struct Statistics {
     /// Whether any document has a word.
     pub has_words: bool,
     /// The numbers of documents with the terms that have been looked up.
-    holders: RefCell<BTreeMap<Vec<u8>, u64>>,
+    holders: RefCell<HashMap<Vec<u8>, u64>>,
     /// Whether `holders` has all terms of the query.
     is_complete: bool,
 }
@@ -38,7 +38,7 @@ impl Statistics {
         let mut with_terms = tree.leaves.iter().filter(|it| !matches!(it.wanted, Wanted::Value(_)));
         let is_complete =
             rows.is_filling || with_terms.any(|it| it.last_field >= rows.schema.fields.len());
-        let mut holders = BTreeMap::new();
+        let mut holders = HashMap::new();
         let (size, length) = match is_complete {
             true => count_all(documents, tree, &mut holders)?,
             false => (counts.documents, counts.words),
@@ -82,7 +82,7 @@ impl Statistics {
 fn count_all(
     documents: &Documents,
     tree: &Tree,
-    holders: &mut BTreeMap<Vec<u8>, u64>,
+    holders: &mut HashMap<Vec<u8>, u64>,
 ) -> Result<(u64, u64), ReadError> {
     let (mut keys, mut size, mut length) = (KeyScan::default(), 0, 0);
     while let Some(key) = keys.next(documents.view, documents.index)? {

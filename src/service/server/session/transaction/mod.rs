@@ -17,7 +17,7 @@ mod on_view;
 
 mod watches;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 use bytes::Bytes;
 use resp::Reply;
@@ -50,7 +50,7 @@ struct Transaction {
     /// The commands that will run.
     queue: Vec<OwnedCall>,
     /// The errors of the commands that will not run, by their position in EXEC's reply.
-    failed: BTreeMap<usize, Reply>,
+    failed: HashMap<usize, Reply>,
     /// The settings of this node that a CONFIG SET changes together with `requirepass`, by its
     /// position in EXEC's reply.
     settings: BTreeMap<usize, NewSettings>,
