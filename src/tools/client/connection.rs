@@ -24,6 +24,8 @@ const READ_BYTES: usize = 16 * 1024;
 pub struct Client {
     stream: BlockingStream,
     replies: Replies,
+    /// The buffer for reads from `stream`.
+    chunk: Vec<u8>,
     timeout: Duration,
     deadline: Instant,
 }
@@ -43,7 +45,13 @@ impl Client {
             let secured = stream.start_tls(tls, address, deadline);
             stream = secured.map_err(|error| ClientError::from_io(&error, timeout))?;
         }
-        Ok(Client { stream, replies: Replies::new(), timeout, deadline })
+        Ok(Client {
+            stream,
+            replies: Replies::new(),
+            chunk: vec![0; READ_BYTES],
+            timeout,
+            deadline,
+        })
     }
 
     /// Moves the deadline to `timeout` from now.
@@ -69,14 +77,13 @@ impl Client {
 
     /// Waits for the next reply, which may be an error reply.
     pub fn receive(&mut self) -> Result<Reply, ClientError> {
-        let mut bytes = [0; READ_BYTES];
         loop {
             if let Some(reply) = self.replies.take()? {
                 return Ok(reply);
             }
-            match self.stream.read(&mut bytes, self.deadline) {
+            match self.stream.read(&mut self.chunk, self.deadline) {
                 Ok(0) => return Err(self.explain(&io::ErrorKind::UnexpectedEof.into())),
-                Ok(length) => self.replies.push(&bytes[..length]),
+                Ok(length) => self.replies.push(&self.chunk[..length]),
                 Err(error) => return Err(self.explain(&error)),
             }
         }

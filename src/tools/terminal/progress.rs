@@ -85,7 +85,10 @@ impl Progress {
 
     /// Sets the amount that is done.
     pub fn set(&self, done: u64) {
-        self.bar.set_position(done);
+        // Each update reads the clock, and callers repeat an amount for many keys.
+        if done != self.bar.position() {
+            self.bar.set_position(done);
+        }
     }
 
     /// Sets the total, once it is known or when it changes.
