@@ -106,7 +106,8 @@ def undisturbed(setting, measured):
     for left in reversed(range(ATTEMPTS_MAX if setting.repetitions > 1 else 1)):
         figures = measured()
         disturbances = []
-        if figures["idle_cpu"] > IDLE_CPU_MAX:
+        # The baseline is one more idle cluster.
+        if figures["idle_cpu"] > IDLE_CPU_MAX * (2 if setting.baseline else 1):
             disturbances.append(f"servers without a load took {figures['idle_cpu']:.2f} of a core")
         if figures["stolen"] > STOLEN_MAX:
             disturbances.append(f"the host kept {figures['stolen']:.0%} of the processors")
