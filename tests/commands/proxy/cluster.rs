@@ -43,6 +43,8 @@ pub struct Cluster {
     pub is_released: bool,
     /// The frames for this client are lost.
     pub deaf: Option<usize>,
+    /// How many more requests reach the master. The later ones are lost.
+    pub arrivals_left: usize,
     route: Route,
     context: Arc<Context>,
     registry: Arc<ClientRegistry>,
@@ -77,6 +79,7 @@ impl Cluster {
             lagging: None,
             is_released: false,
             deaf: None,
+            arrivals_left: usize::MAX,
             route: Route { master: Some(3), ..Route::default() },
             context: Arc::new(Context::new([7; 32], Duration::from_secs(60))),
             registry: Arc::new(ClientRegistry::new(usize::MAX)),
@@ -150,7 +153,7 @@ impl Cluster {
 
     /// Ends all connections between the proxy and the master.
     pub fn cut(&mut self) {
-        self.deaf = None;
+        (self.deaf, self.arrivals_left) = (None, usize::MAX);
         for client in &mut self.clients {
             client.end = None;
             client.relay.lose_node(self.now_us.load(Ordering::SeqCst), "cut");
@@ -191,7 +194,10 @@ impl Cluster {
                 assert!(action == Action::Connect || !matches!(message, Message::CacheScript(_)));
                 request.arguments[1] = arakoon::proxy::protocol::encode(&message).into();
             }
-            end.requests.push_back(request);
+            if self.arrivals_left > 0 {
+                self.arrivals_left -= 1;
+                end.requests.push_back(request);
+            }
         }
         let frames = self.serve(&mut end);
         if self.deaf != Some(number) {

@@ -64,6 +64,20 @@ fn a_client_whose_login_cannot_be_repeated_is_closed() {
 }
 
 #[test]
+fn a_pipeline_that_logs_in_again_survives_a_cut_after_any_request() {
+    for arrivals in 0..7 {
+        let mut cluster = Cluster::new();
+        cluster.direct("ACL SETUSER default resetpass >secret");
+        let client = cluster.connect("AUTH secret");
+        cluster.arrivals_left = arrivals;
+        let before = cluster.ask(client, "RESET; AUTH secret; SELECT 2; INCR n");
+        cluster.cut();
+        let replies = format!("{before} {}", cluster.take(client));
+        assert_eq!(replies.trim(), "+RESET +OK +OK :1", "after {arrivals} requests");
+    }
+}
+
+#[test]
 fn a_cache_is_invalidated_again_once_the_new_master_tracks_it() {
     let mut cluster = Cluster::new();
     let cache =

@@ -7,6 +7,7 @@ use bytes::BytesMut;
 use super::requests::{Class, Queued};
 use super::scripts::{Holder, Scripts};
 use super::{OUTPUT_BYTES_MAX, OpenRound, Relay, Upstream};
+use crate::command::connection::Connection;
 use crate::command::scripting::Name;
 use crate::planted::{Bug, plants};
 use crate::proxy::protocol::Message;
@@ -91,11 +92,13 @@ impl Relay {
     /// Announces and sends the requests up to the last one that may write.
     fn begin(&mut self, now_us: u64, since: u64, first: Class) {
         let unanswered = self.requests.unanswered();
-        // A round belongs to a user, so no node could close one that begins before its client's login.
+        // Only the user that began a round can close it. So a first login and RESET stay out of the round
+        // of the writes behind them.
         let has_user = self.is_logged_in() || plants(Bug::RoundBeginsBeforeLogin);
         let (mut count, mut bytes, window) = (0, 0, if has_user { self.window } else { 1 });
         for (position, request) in unanswered.iter().take(window).enumerate() {
-            if request.class == Class::Unrepeatable || bytes >= ROUND_BYTES_MAX {
+            let resets = request.command == Some(Connection::Reset);
+            if resets || request.class == Class::Unrepeatable || bytes >= ROUND_BYTES_MAX {
                 break;
             }
             bytes += request.bytes.len();
