@@ -309,11 +309,15 @@ pub fn compare_sequence(
         return 0;
     }
     let are_repeatable = calls.iter().all(|(spec, _, line)| is_repeatable(spec, line));
+    let is_of_session =
+        |spec: &Spec| matches!(spec.kind, Kind::Connection(_)) || spec.has(Flag::Admin);
+    let repeats_keys =
+        calls.iter().all(|(spec, _, line)| is_of_session(spec) || is_repeatable(spec, line));
     let summary = |fork: &mut Fork, replies: &[Reply]| {
         let shown = if are_repeatable { essence } else { type_of };
         let replies: Vec<String> = replies.iter().map(|it| shown(it, Mode::Pipelined)).collect();
         let keys =
-            calls.iter().filter(|_| are_repeatable).map(|(spec, args, _)| fork.keys(spec, args));
+            calls.iter().filter(|_| repeats_keys).map(|(spec, args, _)| fork.keys(spec, args));
         (replies, keys.collect::<Vec<_>>())
     };
     let mut alone = Fork::of(node, db);
@@ -329,15 +333,15 @@ pub fn compare_sequence(
             },
             _ => fork.send(requests.to_vec()).unwrap_or_default(),
         };
+        let found = summary(&mut fork, &replies);
         // The nodes do not keep the reply of a transaction with commands of the connection or the node.
-        let is_of_session = |(spec, ..): &(&Spec, _, _)| {
-            matches!(spec.kind, Kind::Connection(_)) || spec.has(Flag::Admin)
-        };
-        let is_lost = replies.last().is_some_and(|it| text::of(it).starts_with("-APPLIED"));
-        if is_lost && mode != Mode::Pipelined && calls.iter().any(is_of_session) {
+        // The proxy then closes the connection, so later requests do not run.
+        let is_lost = replies.last().is_some_and(|it| text::of(it).starts_with("-APPLIED"))
+            && mode != Mode::Pipelined
+            && calls.iter().any(|(spec, ..)| is_of_session(spec));
+        if is_lost && (replies.len() < requests.len() || found.1 == expected.1) {
             continue;
         }
-        let found = summary(&mut fork, &replies);
         if found != expected {
             let [lines, found, expected] = [&lines, &found.0, &expected.0].map(|it| it.join(", "));
             differences.push(format!(
