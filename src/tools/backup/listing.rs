@@ -62,7 +62,8 @@ fn columns(moment: Moment, write: &LoggedWrite, filter: &Filter, keys_max: usize
 
 /// Returns a name as it is if it is plain, and otherwise in quotes, as redis-cli reads it.
 pub fn word(name: &[u8]) -> String {
-    let is_plain = |byte: &u8| byte.is_ascii_graphic() && !b"\"'\\*(".contains(byte);
+    let is_plain =
+        |byte: &u8| byte.is_ascii_graphic() && !matches!(byte, b'"' | b'\'' | b'\\' | b'*' | b'(');
     match !name.is_empty() && name.iter().all(is_plain) {
         true => String::from_utf8_lossy(name).into_owned(),
         false => format!("\"{}\"", name.escape_ascii()),

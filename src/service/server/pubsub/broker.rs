@@ -18,7 +18,7 @@
 //! Delivery between nodes is at most once. Messages are sent under one lock, so every node receives
 //! them in the master's order. The subscribers of proxies do not depend on it; see `sequence.rs`.
 
-use std::collections::{HashMap, HashSet, VecDeque};
+use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
@@ -63,7 +63,7 @@ pub struct Broker {
 #[derive(Default)]
 struct Sent {
     next: u64,
-    receipts: HashMap<u64, Receipt>,
+    receipts: BTreeMap<u64, Receipt>,
     /// The nodes whose last acknowledgement did not arrive in time.
     silent: HashSet<NodeId>,
     /// The sent messages, starting with the oldest that is unacknowledged.

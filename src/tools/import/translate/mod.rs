@@ -231,7 +231,13 @@ impl Translator {
         if name == "MSET" && refusal.is_some() && !command.args.len().is_multiple_of(2) {
             return self.set_each(&command);
         }
-        let uses = uses(spec, name, command.database, &command.args);
+        // A snapshot's command stays in its database, so its keys matter only if some may be skipped.
+        let fits = command.is_of_snapshot
+            && refusal.is_none()
+            && command.database < self.databases
+            && self.skipped.count_in(command.database) == 0;
+        let uses =
+            if fits { Vec::new() } else { uses(spec, name, command.database, &command.args) };
         if let Some(at) = command.oversized_at {
             if at == 1 && matches!(uses[..], [Use { position: 1, .. }]) {
                 self.report(format!(
