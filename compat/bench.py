@@ -99,7 +99,7 @@ def parse():
     add("--programs", action="store_true", help="the master's processor time and log bytes for real programs' work")
     add("--cliffs", action="store_true", help="commands that take over ten times Redis' processor time")
     add("--baseline", type=Path, metavar="PROGRAM",
-        help="an earlier program, for --redis, --types, --failover, --instructions and --programs; "
+        help="an earlier program, for --redis, --types, --failover, --transfer, --instructions and --programs; "
              "for --security, that of the open cluster")
     add("--user-only", action="store_true", help="for --security: compare only the restricted user without TLS")
     add("--load", choices=[ArakoonBench.name, RedisBenchmark.name], default=ArakoonBench.name,

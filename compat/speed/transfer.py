@@ -3,6 +3,7 @@
 import contextlib
 import statistics
 import time
+from collections import defaultdict
 from pathlib import Path
 from typing import Any
 
@@ -44,38 +45,52 @@ def seconds_of(program: Path, *arguments: str) -> float:
     return time.monotonic() - started
 
 
-def row(name: str, times: list[float], keys: int) -> list[str]:
+def row(name: str, times: list[float], baseline_times: list[float], keys: int) -> list[str]:
     median, target = statistics.median(times), EXPORT_TARGET if name == "export" else IMPORT_TARGET
     verdict = f"{target} s: {'met' if median < target else 'MISSED'}" if keys == KEYS else ""
-    return [name, f"{median:.1f}", f"{min(times):.1f} to {max(times):.1f}", f"{keys / median:,.0f}", verdict]
+    cells = [name, f"{median:.1f}", f"{min(times):.1f} to {max(times):.1f}", f"{keys / median:,.0f}", verdict]
+    if baseline_times:
+        cells.append(f"{statistics.median(own / other for own, other in zip(times, baseline_times, strict=True)):.2f}")
+    return cells
+
+
+def import_and_export(setting: Setting, program: Path, source: tuple[str, str], keys: int) -> tuple[float, float]:
+    """Imports into a new cluster of `program` and exports it. Returns the seconds of both."""
+    exported = setting.directory / "export.rdb"
+    cluster = setting.arakoon(program=program)
+    try:
+        connect = ("--connect", cluster.address())
+        import_seconds = seconds_of(program, "import", *source, *connect)
+        expect_keys(cluster.address(), keys)
+        settle([process.pid for process in cluster.processes], setting.settle_s)
+        export_seconds = seconds_of(program, "export", "--file", str(exported), *connect)
+    finally:
+        cluster.stop()
+    if f"{keys} keys read" not in execute(["redis-check-rdb", str(exported)]):
+        raise SystemExit(f"the export does not have {keys} keys")
+    exported.unlink()
+    return import_seconds, export_seconds
 
 
 def measure(setting: Setting, keys: int) -> dict[str, Any]:
-    """Returns a table for `report.py`. Every import goes into a new cluster, which is then exported."""
-    times: dict[str, list[float]] = {"import --file": [], "import --from": [], "export": []}
-    exported = setting.directory / "export.rdb"
+    """Returns a table for `report.py`. The program and its baseline take turns, in changing order."""
+    programs = {"Arakoon": setting.program, **({"Baseline": setting.baseline.resolve()} if setting.baseline else {})}
+    times: dict[tuple[str, str], list[float]] = defaultdict(list)
     with contextlib.ExitStack() as cleanup:
         source = start_source(setting, keys, cleanup)
         inputs = {"--file": str(setting.directory / "source" / "dump.rdb"), "--from": source.address()}
         for repetition in range(setting.repetitions):
             for option, value in inputs.items():
-                cluster = setting.arakoon()
-                try:
-                    connect = ("--connect", cluster.address())
-                    imported = seconds_of(setting.program, "import", option, value, *connect)
-                    expect_keys(cluster.address(), keys)
-                    settle([process.pid for process in cluster.processes], setting.settle_s)
-                    times["export"].append(seconds_of(setting.program, "export", "--file", str(exported), *connect))
-                finally:
-                    cluster.stop()
-                if f"{keys} keys read" not in execute(["redis-check-rdb", str(exported)]):
-                    raise SystemExit(f"the export does not have {keys} keys")
-                exported.unlink()
-                times[f"import {option}"].append(imported)
-                say(f"{repetition + 1}: import {option} {imported:.1f} s, export {times['export'][-1]:.1f} s")
+                for name in sorted(programs, reverse=repetition % 2 == 1):
+                    imported, exported = import_and_export(setting, programs[name], (option, value), keys)
+                    times[name, f"import {option}"].append(imported)
+                    times[name, "export"].append(exported)
+                    say(f"{repetition + 1}: {name}: import {option} {imported:.1f} s, export {exported:.1f} s")
+    commands = ["import --file", "import --from", "export"]
     return {
         "title": f"Importing and exporting {keys:,} keys of {VALUE_BYTES} bytes",
-        "headings": ["Command", "Seconds", "Single runs", "Keys /s", "Target"],
-        "rows": [row(name, its, keys) for name, its in times.items()],
+        "headings": ["Command", "Seconds", "Single runs", "Keys /s", "Target"]
+        + (["Share of the baseline's time"] if setting.baseline else []),
+        "rows": [row(it, times["Arakoon", it], times["Baseline", it], keys) for it in commands],
         "notes": "Medians with three nodes. The time for --from includes the source's snapshot and the comparison.",
     }
