@@ -114,7 +114,7 @@ impl<F: ReadAt> SnapshotLookup<F> {
 
     fn read_block(&self, number: usize) -> Result<Block, SnapshotError> {
         let Indexed { offset, rows, .. } = self.index[number];
-        let rows = self.reader.rows_at(offset, Some(rows.into())).take(rows as usize);
+        let rows = self.reader.rows_at(offset, rows.into()).take(rows as usize);
         let rows: Vec<Row> = rows.collect::<Result<_, _>>()?;
         let bytes = rows.iter().map(|(key, value)| key.len() + value.len() + size_of::<Row>());
         Ok(Block { number, bytes: bytes.sum(), rows })

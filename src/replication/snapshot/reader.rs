@@ -2,9 +2,10 @@
 
 use std::fs::File;
 use std::io;
+use std::ops::Range;
 use std::os::unix::fs::FileExt;
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 
 use super::format::{
     BLOCK_BYTES, BLOCK_HEADER_BYTES, Fields, HEADER_BYTES, TAIL_BYTES, block_checksum,
@@ -12,8 +13,10 @@ use super::format::{
 };
 use super::{ROW_BYTES_MAX, SnapshotError, SnapshotFooter};
 
+/// The size of the two lengths that precede a row and its value.
+const LENGTHS_BYTES: usize = 8;
 /// The largest uncompressed size of a block.
-const RAW_BYTES_MAX: usize = BLOCK_BYTES + ROW_BYTES_MAX + 8;
+const RAW_BYTES_MAX: usize = BLOCK_BYTES + ROW_BYTES_MAX + LENGTHS_BYTES;
 
 /// An immutable file.
 pub trait ReadAt {
@@ -101,7 +104,7 @@ impl<F: ReadAt> SnapshotReader<F> {
 
     /// Returns all rows in ascending order. The iterator ends after an error.
     pub fn rows(&self) -> SnapshotRows<'_, F> {
-        self.rows_at(HEADER_BYTES as u64, Some(self.footer.rows))
+        self.rows_at(HEADER_BYTES as u64, self.footer.rows)
     }
 
     /// Returns the rows from `first` on, in ascending order. It reads the block index to find them.
@@ -122,20 +125,19 @@ impl<F: ReadAt> SnapshotReader<F> {
         let Some(left) = self.footer.rows.checked_sub(start.1) else {
             return damaged("the index counts more rows than the footer");
         };
-        let mut found = self.rows_at(start.0, Some(left));
+        let mut found = self.rows_at(start.0, left);
         found.skip_before = Some(Bytes::copy_from_slice(first));
         Ok(found)
     }
 
-    pub(super) fn rows_at(&self, offset: u64, left: Option<u64>) -> SnapshotRows<'_, F> {
+    pub(super) fn rows_at(&self, offset: u64, left: u64) -> SnapshotRows<'_, F> {
         SnapshotRows {
             snapshot: self,
             offset,
             block: Bytes::new(),
             last: None,
-            rows_left: left,
+            rows_left: Some(left),
             skip_before: None,
-            checks: None,
         }
     }
 
@@ -156,15 +158,18 @@ impl<F: ReadAt> SnapshotReader<F> {
     /// the hash.
     pub fn verify(&self) -> Result<(), SnapshotError> {
         let index = self.read_index()?;
-        let mut bytes = 0;
+        let (mut entries, mut hasher, mut bytes) = (Fields(&index), blake3::Hasher::new(), 0);
         let mut rows = self.rows();
-        rows.checks = Some(Checks { index: &index, hasher: blake3::Hasher::new() });
-        for row in &mut rows {
-            let (row, value) = row?;
-            bytes += (row.len() + value.len()) as u64;
+        while let Some(block) = rows.next_block()? {
+            let (offset, count, first) = index_entry(&mut entries)?;
+            if (offset, count, first) != (block.offset, block.count, &block.raw[block.first]) {
+                return damaged("the index does not match the blocks");
+            }
+            // A block contains nothing but rows.
+            hasher.update(&block.raw);
+            bytes += (block.raw.len() - count as usize * LENGTHS_BYTES) as u64;
         }
-        let Checks { index, hasher } = rows.checks.expect("the checks were set above");
-        if !index.is_empty() {
+        if !entries.0.is_empty() {
             return damaged("the index lists blocks that do not exist");
         }
         if bytes != self.footer.bytes {
@@ -193,57 +198,65 @@ pub struct SnapshotRows<'a, F> {
     snapshot: &'a SnapshotReader<F>,
     /// The offset of the next block.
     offset: u64,
-    /// The unread part of the current block, uncompressed.
+    /// The unread part of the current block, whose rows have been checked.
     block: Bytes,
-    last: Option<Bytes>,
-    /// The number of rows still expected; `None` once the iterator has ended.
+    /// The last row of the blocks so far.
+    last: Option<Vec<u8>>,
+    /// The number of rows that the further blocks must have; `None` once the iterator has ended.
     rows_left: Option<u64>,
     skip_before: Option<Bytes>,
-    checks: Option<Checks<'a>>,
 }
 
-/// The state for verifying a whole snapshot.
-struct Checks<'a> {
-    /// The unread part of the snapshot's block index, which has one entry per block.
-    index: &'a [u8],
-    /// Computes the hash of the snapshot's rows. It is fed whole uncompressed blocks, which contain
-    /// nothing but rows.
-    hasher: blake3::Hasher,
+/// An uncompressed block whose rows are complete and ascending.
+struct CheckedBlock {
+    offset: u64,
+    raw: Vec<u8>,
+    count: u32,
+    /// The place of the first row in `raw`.
+    first: Range<usize>,
 }
 
 impl<F: ReadAt> SnapshotRows<'_, F> {
     fn next_row(&mut self) -> Result<Option<(Bytes, Bytes)>, SnapshotError> {
-        if self.block.is_empty() && !self.next_block()? {
-            return match self.rows_left {
-                Some(0) | None => Ok(None),
-                Some(left) => damaged(format!("{left} rows are missing")),
-            };
+        if self.block.is_empty() {
+            let Some(block) = self.next_block()? else { return Ok(None) };
+            self.block = block.raw.into();
         }
-        let mut fields = Fields(&self.block);
-        let (row_bytes, value_bytes) = (fields.u32()? as usize, fields.u32()? as usize);
-        fields.take(row_bytes)?;
-        fields.take(value_bytes)?;
-        let row = self.block.slice(8..8 + row_bytes);
-        let value = self.block.slice(8 + row_bytes..8 + row_bytes + value_bytes);
-        self.block = self.block.slice(8 + row_bytes + value_bytes..);
-        if self.last.as_ref().is_some_and(|last| *last >= row) {
-            return damaged("the rows are not in ascending order");
-        }
-        self.last = Some(row.clone());
-        self.rows_left = match self.rows_left.map(|left| left.checked_sub(1)) {
-            Some(None) => return damaged("the file has more rows than the footer counts"),
-            Some(left) => left,
-            None => None,
-        };
-        Ok(Some((row, value)))
+        let (row_bytes, value_bytes) = (self.block.get_u32_le(), self.block.get_u32_le());
+        let row = self.block.split_to(row_bytes as usize);
+        Ok(Some((row, self.block.split_to(value_bytes as usize))))
     }
 
-    /// Reads the next block. Returns false after the last one.
-    fn next_block(&mut self) -> Result<bool, SnapshotError> {
-        let end = self.snapshot.footer.index_offset;
-        if self.offset == end {
-            return Ok(false);
+    /// Reads and checks the next block. Returns `None` after the last one.
+    fn next_block(&mut self) -> Result<Option<CheckedBlock>, SnapshotError> {
+        let (offset, left) = (self.offset, self.rows_left.unwrap_or(0));
+        if offset == self.snapshot.footer.index_offset {
+            return if left == 0 { Ok(None) } else { damaged(format!("{left} rows are missing")) };
         }
+        let raw = self.read_block()?;
+        let (mut fields, mut last) = (Fields(&raw), self.last.as_deref());
+        let (mut count, mut first) = (0, None);
+        while !fields.0.is_empty() {
+            let (row_bytes, value_bytes) = (fields.u32()? as usize, fields.u32()? as usize);
+            let row = fields.take(row_bytes)?;
+            fields.take(value_bytes)?;
+            if last.replace(row).is_some_and(|last| last >= row) {
+                return damaged("the rows are not in ascending order");
+            }
+            first.get_or_insert(LENGTHS_BYTES..LENGTHS_BYTES + row_bytes);
+            count += 1;
+        }
+        self.last = last.map(<[u8]>::to_vec);
+        let Some(left) = left.checked_sub(u64::from(count)) else {
+            return damaged("the file has more rows than the footer counts");
+        };
+        self.rows_left = Some(left);
+        Ok(Some(CheckedBlock { offset, raw, count, first: first.unwrap_or_default() }))
+    }
+
+    /// Reads and uncompresses the next block, which is never empty.
+    fn read_block(&mut self) -> Result<Vec<u8>, SnapshotError> {
+        let end = self.snapshot.footer.index_offset;
         let stored_max = end
             .checked_sub(self.offset)
             .and_then(|left| left.checked_sub(BLOCK_HEADER_BYTES as u64));
@@ -255,16 +268,8 @@ impl<F: ReadAt> SnapshotRows<'_, F> {
         let mut stored = vec![0; stored_size(&header, stored_max, self.offset)?];
         read_exact(&self.snapshot.file, &mut stored, self.offset + BLOCK_HEADER_BYTES as u64)?;
         let raw = unpack_block(&header, &stored, self.offset)?;
-        if let Some(Checks { index, hasher }) = &mut self.checks {
-            hasher.update(&raw);
-            let mut entries = Fields(index);
-            let (offset, rows, first) = index_entry(&mut entries)?;
-            *index = entries.0;
-            check_indexed(&raw, offset == self.offset, rows, first)?;
-        }
-        self.block = raw.into();
         self.offset += (BLOCK_HEADER_BYTES + stored.len()) as u64;
-        Ok(true)
+        Ok(raw)
     }
 }
 
@@ -306,29 +311,6 @@ pub(super) fn unpack_block(
         }
         Err(error) => damaged(format!("the block at offset {offset}: {error}")),
     }
-}
-
-/// Checks that a block of the snapshot matches its entry in the snapshot's block index.
-fn check_indexed(
-    raw: &[u8],
-    offset_fits: bool,
-    rows: u32,
-    first: &[u8],
-) -> Result<(), SnapshotError> {
-    let mut fields = Fields(raw);
-    let mut count = 0;
-    let mut first_found = None;
-    while !fields.0.is_empty() {
-        let (row_bytes, value_bytes) = (fields.u32()? as usize, fields.u32()? as usize);
-        let row = fields.take(row_bytes)?;
-        fields.take(value_bytes)?;
-        first_found.get_or_insert(row);
-        count += 1;
-    }
-    if !offset_fits || count != rows || first_found != Some(first) {
-        return damaged("the index does not match the blocks");
-    }
-    Ok(())
 }
 
 impl<F: ReadAt> Iterator for SnapshotRows<'_, F> {

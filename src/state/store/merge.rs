@@ -1,5 +1,7 @@
 //! A merging scan over the memtables and the engine. The newest version of each row wins.
 
+use std::mem;
+
 use bytes::Bytes;
 
 use super::change::Change;
@@ -11,6 +13,12 @@ use super::rows::StoreError;
 struct Source<'a> {
     next: Option<Change>,
     rest: ChangeIterator<'a>,
+}
+
+impl Source<'_> {
+    fn advance(&mut self) -> Result<Option<Change>, StoreError> {
+        Ok(mem::replace(&mut self.next, self.rest.next().transpose()?))
+    }
 }
 
 /// Merges the scans of several memtables.
@@ -37,23 +45,25 @@ impl<'a> Merged<'a> {
         Ok(Merged { sources, reverse })
     }
 
-    /// Returns the next row key without consuming it.
-    fn peek(&self) -> Option<Bytes> {
-        let rows = self.sources.iter().filter_map(|source| Some(&source.next.as_ref()?.0));
-        if self.reverse { rows.max() } else { rows.min() }.cloned()
+    /// Returns the next row without consuming it, and the newest source that has it.
+    fn peek(&self) -> Option<(usize, &[u8])> {
+        let sources = self.sources.iter().enumerate();
+        let rows = sources.filter_map(|(at, source)| Some((at, &source.next.as_ref()?.0[..])));
+        // Of equal rows, `min_by` returns the first.
+        rows.min_by(
+            |(_, one), (_, other)| if self.reverse { other.cmp(one) } else { one.cmp(other) },
+        )
     }
 
-    /// Consumes `row`, which [`Merged::peek`] returned, from every memtable and returns its newest
-    /// value.
-    fn take(&mut self, row: &Bytes) -> Result<Option<Bytes>, StoreError> {
-        let mut newest = None;
-        for source in &mut self.sources {
-            if let Some((_, value)) = source.next.take_if(|(next, _)| next == row) {
-                newest = newest.or(Some(value));
-                source.next = source.rest.next().transpose()?;
+    /// Consumes the next row of the source that [`Merged::peek`] returned, and its older versions.
+    fn take(&mut self, newest: usize) -> Result<Change, StoreError> {
+        let change = self.sources[newest].advance()?.expect("the source has a next row");
+        for older in &mut self.sources[newest + 1..] {
+            if older.next.as_ref().is_some_and(|(row, _)| *row == change.0) {
+                older.advance()?;
             }
         }
-        Ok(newest.flatten())
+        Ok(change)
     }
 }
 
@@ -91,9 +101,9 @@ pub(super) fn scan_merged<'a>(
     })?;
     result?;
     while !visitor.stopped
-        && let Some(next) = merged.peek()
+        && let Some((source, _)) = merged.peek()
     {
-        let value = merged.take(&next)?;
+        let (next, value) = merged.take(source)?;
         visitor.call(&next, value.as_ref());
     }
     Ok(())
@@ -107,14 +117,14 @@ fn visit_through(
     checksummed: &Bytes,
     visitor: &mut Visitor<'_>,
 ) -> Result<(), StoreError> {
-    while let Some(next) = merged.peek() {
-        let same = next[..] == *row;
-        if !same && (next[..] < *row) == merged.reverse {
+    while let Some((source, next)) = merged.peek() {
+        let order = next.cmp(row);
+        if order.is_ne() && order.is_lt() == merged.reverse {
             break;
         }
-        let value = merged.take(&next)?;
+        let (next, value) = merged.take(source)?;
         visitor.call(&next, value.as_ref());
-        if same || visitor.stopped {
+        if order.is_eq() || visitor.stopped {
             return Ok(());
         }
     }
