@@ -5,8 +5,8 @@ use bytes::Bytes;
 /// Key ranges that are known to stay empty, at most one per four-byte key prefix.
 #[derive(Default)]
 pub(in crate::store) struct EmptyRanges {
-    /// Inclusive bounds of each range.
-    ranges: Vec<(Bytes, Bytes)>,
+    /// The prefix and the inclusive bounds of each range.
+    ranges: Vec<([u8; 4], Bytes, Bytes)>,
 }
 
 impl EmptyRanges {
@@ -15,31 +15,38 @@ impl EmptyRanges {
     /// any earlier one.
     pub fn note(&mut self, first: Bytes, last: Bytes) {
         assert!(
-            first <= last,
-            "inverted range: {} to {}",
+            first <= last && space_of(&first) == space_of(&last),
+            "invalid range: {} to {}",
             first.escape_ascii(),
             last.escape_ascii()
         );
         self.forget(space_of(&first));
-        self.ranges.push((first, last));
+        self.ranges.push((space_of(&first), first, last));
     }
 
     /// Returns the key at which a scan from `first` can start: the end of the empty range that
     /// contains `first`, or else `first` itself.
     pub fn first<'a>(&'a self, first: &'a [u8]) -> &'a [u8] {
-        let range = self.ranges.iter().find(|(from, to)| *from <= *first && *first < *to);
+        let range = self.range_beside(first).filter(|&(from, to)| from <= first && first < to);
         range.map_or(first, |(_, to)| to)
     }
 
     /// Asserts that a row being written is outside every empty range.
     pub fn check(&self, row: &[u8]) {
-        let within = self.ranges.iter().any(|(from, to)| *from <= *row && *row <= *to);
+        let within = self.range_beside(row).is_some_and(|(from, to)| from <= row && row <= to);
         assert!(!within, "row {} was written into a range declared empty", row.escape_ascii());
+    }
+
+    /// Returns the bounds of the range that has the same prefix as `row`.
+    fn range_beside(&self, row: &[u8]) -> Option<(&[u8], &[u8])> {
+        let wanted = row.first_chunk()?;
+        let (_, from, to) = self.ranges.iter().find(|(space, ..)| space == wanted)?;
+        Some((from, to))
     }
 
     /// Forgets which range of row keys was known to be empty under the key prefix `space`.
     pub fn forget(&mut self, space: [u8; 4]) {
-        self.ranges.retain(|(from, _)| space_of(from) != space);
+        self.ranges.retain(|(other, ..)| *other != space);
     }
 
     /// Removes all ranges.
@@ -49,7 +56,7 @@ impl EmptyRanges {
 
     /// Adds the empty ranges that were declared while a log entry was applied.
     pub fn extend(&mut self, of_entry: EmptyRanges) {
-        of_entry.ranges.into_iter().for_each(|(first, last)| self.note(first, last));
+        of_entry.ranges.into_iter().for_each(|(_, first, last)| self.note(first, last));
     }
 }
 
