@@ -17,8 +17,8 @@ use crate::reply::Reply;
 
 /// The longest inline command or header line in bytes, as in Redis.
 const LINE_BYTES_MAX: usize = 64 * 1024;
-/// The length of a header such as `$1024`, with its carriage return.
-const SHORT_HEADER_BYTES: usize = 6;
+/// The most digits of a header that [`plain_number`] reads.
+const PLAIN_DIGITS_MAX: usize = 7;
 /// The most arguments in a request of a client that has not logged in, as in Redis.
 const UNAUTHENTICATED_ARGUMENTS_MAX: usize = 10;
 /// The longest argument of a client that has not logged in, in bytes, as in Redis.
@@ -159,6 +159,24 @@ fn printable(byte: u8) -> char {
     if byte.is_ascii_graphic() || byte == b' ' { char::from(byte) } else { '?' }
 }
 
+/// Returns the number at the start of `bytes` and the count of its digits, if it is short, positive and
+/// followed by a line break. Nearly all headers are.
+#[inline]
+fn plain_number(bytes: &[u8]) -> Option<(i64, usize)> {
+    let [first @ b'1'..=b'9', rest @ ..] = bytes else { return None };
+    let (mut number, mut rest) = (i64::from(first - b'0'), rest);
+    for digits in 1..=PLAIN_DIGITS_MAX {
+        match rest {
+            [b'\r', b'\n', ..] => return Some((number, digits)),
+            [digit @ b'0'..=b'9', later @ ..] => {
+                (number, rest) = (number * 10 + i64::from(digit - b'0'), later);
+            }
+            _ => break,
+        }
+    }
+    None
+}
+
 /// The part of a request that the decoder expects next.
 #[derive(Debug)]
 enum Expect {
@@ -295,10 +313,9 @@ impl RequestDecoder {
     /// Decodes an argument count such as `*3\r\n`. Returns false if more bytes are needed.
     fn decode_count(&mut self, buffer: &mut BytesMut) -> Result<bool, DecodeError> {
         let too_big = DecodeError::CountLineTooBig;
-        let Some(end) = self.find_header_end(buffer, too_big, DecodeError::InvalidCount)? else {
+        let Some((count, end)) = self.header(buffer, too_big, DecodeError::InvalidCount)? else {
             return Ok(false);
         };
-        let count = parse_integer(&buffer[1..end]).ok_or(DecodeError::InvalidCount)?;
         match usize::try_from(count) {
             // As in Redis, a request without arguments is ignored.
             Err(_) | Ok(0) => {
@@ -327,12 +344,10 @@ impl RequestDecoder {
             Some(other) => return Err(DecodeError::ExpectedDollar(*other)),
         }
         let too_big = DecodeError::LengthLineTooBig;
-        let Some(end) = self.find_header_end(buffer, too_big, DecodeError::InvalidLength)? else {
+        let Some((length, end)) = self.header(buffer, too_big, DecodeError::InvalidLength)? else {
             return Ok(false);
         };
-        let length = parse_integer(&buffer[self.position + 1..end])
-            .and_then(|length| u64::try_from(length).ok())
-            .ok_or(DecodeError::InvalidLength)?;
+        let length = u64::try_from(length).map_err(|_| DecodeError::InvalidLength)?;
         let max = self.limits.argument_bytes_max;
         let length = usize::try_from(length)
             .ok()
@@ -364,18 +379,37 @@ impl RequestDecoder {
         Ok(Some(words))
     }
 
-    /// Returns the offset of the `\r\n` that ends the header at `position`.
-    fn find_header_end(
+    /// Returns the number in the header at `position`, and the offset of the `\r\n` that ends it.
+    #[inline]
+    fn header(
         &mut self,
         buffer: &BytesMut,
         too_big: DecodeError,
         malformed: DecodeError,
-    ) -> Result<Option<usize>, DecodeError> {
+    ) -> Result<Option<(i64, usize)>, DecodeError> {
+        let start = self.position + 1;
+        match plain_number(&buffer[start..]) {
+            Some((number, digits)) => Ok(Some((number, start + digits))),
+            None => self.unusual_header(buffer, too_big, malformed),
+        }
+    }
+
+    /// Works like [`RequestDecoder::header`] for any header, including an incomplete or invalid one.
+    #[cold]
+    fn unusual_header(
+        &mut self,
+        buffer: &BytesMut,
+        too_big: DecodeError,
+        malformed: DecodeError,
+    ) -> Result<Option<(i64, usize)>, DecodeError> {
         match self.find(b'\r', buffer) {
             Some(end) if end - self.position > LINE_BYTES_MAX => Err(too_big),
             Some(end) => match buffer.get(end + 1) {
                 None => Ok(None),
-                Some(b'\n') => Ok(Some(end)),
+                Some(b'\n') => {
+                    let number = parse_integer(&buffer[self.position + 1..end]).ok_or(malformed)?;
+                    Ok(Some((number, end)))
+                }
                 Some(_) => Err(malformed),
             },
             None if buffer.len() - self.position > LINE_BYTES_MAX => Err(too_big),
@@ -384,10 +418,7 @@ impl RequestDecoder {
     }
 
     fn find(&mut self, byte: u8, buffer: &BytesMut) -> Option<usize> {
-        let rest = &buffer[self.scanned..];
-        // A header is usually so short that a plain loop finds its end faster than `memchr`.
-        let near = rest.iter().take(SHORT_HEADER_BYTES).position(|it| *it == byte);
-        let found = near.or_else(|| memchr::memchr(byte, rest));
+        let found = memchr::memchr(byte, &buffer[self.scanned..]);
         self.scanned = found.map_or(buffer.len(), |offset| self.scanned + offset);
         found.map(|_| self.scanned)
     }

@@ -121,6 +121,23 @@ fn a_large_value_in_small_pieces_takes_linear_time() {
     assert_eq!(requests[0].arguments[2], value);
 }
 
+#[test]
+fn a_header_is_read_alike_whole_and_byte_by_byte() {
+    let limits = RequestLimits { argument_bytes_max: 0, ..RequestLimits::default() };
+    let too_big = |length| Some(DecodeError::ArgumentTooBig { length, max: 0 });
+    let mut cases: Vec<_> = (1..=18).map(|digits| 10u64.pow(digits)).collect();
+    cases.extend(cases.clone().iter().map(|length| length - 1));
+    let valid = cases.iter().map(|length| (length.to_string(), too_big(*length)));
+    let invalid = ["", "01", "-1", "+1", "1x", "1 ", "1\n", "1\r", "99999999999999999999"];
+    let invalid = invalid.map(|text| (text.to_owned(), Some(DecodeError::InvalidLength)));
+    for (text, expected) in valid.chain(invalid) {
+        let bytes = format!("*1\r\n${text}\r\n").into_bytes();
+        for piece in [1, bytes.len()] {
+            assert_eq!(decode_pieces(limits, bytes.chunks(piece)).1, expected, "{text:?}");
+        }
+    }
+}
+
 /// Generates almost valid input: protocol fragments mixed with random bytes.
 fn nearly_valid() -> impl Strategy<Value = Vec<u8>> {
     let fragment = prop_oneof![
