@@ -190,6 +190,11 @@ impl Translator {
         find_keys: FindKeys,
     ) -> anyhow::Result<()> {
         match (name, command.oversized_at) {
+            // Most keys of a snapshot are plain strings, to which none of the rules below applies.
+            ("SET", None) if command.args.len() == 3 && self.has_no_obstacle(&command) => {
+                self.send(command.database, command.args);
+                return Ok(());
+            }
             _ if is_ignored(name) => return Ok(()),
             _ if changes_only_indexes(name, &command.args)? => {
                 self.indexes.follow(name, &command.args);
@@ -226,16 +231,20 @@ impl Translator {
         }
     }
 
+    /// Returns whether the keys of a command need not be known. A snapshot's command stays in its
+    /// database, so they matter only if some may be skipped.
+    fn has_no_obstacle(&self, command: &Incoming) -> bool {
+        command.is_of_snapshot
+            && command.database < self.databases
+            && self.skipped.count_in(command.database) == 0
+    }
+
     fn add_known(&mut self, spec: &Spec, name: &str, command: Incoming) -> anyhow::Result<()> {
         let refusal = self.refusal(spec, name, &command)?;
         if name == "MSET" && refusal.is_some() && !command.args.len().is_multiple_of(2) {
             return self.set_each(&command);
         }
-        // A snapshot's command stays in its database, so its keys matter only if some may be skipped.
-        let fits = command.is_of_snapshot
-            && refusal.is_none()
-            && command.database < self.databases
-            && self.skipped.count_in(command.database) == 0;
+        let fits = refusal.is_none() && self.has_no_obstacle(&command);
         let uses =
             if fits { Vec::new() } else { uses(spec, name, command.database, &command.args) };
         if let Some(at) = command.oversized_at {
