@@ -3,29 +3,27 @@
 //! It cannot check a login, so it accepts any AUTH, and shows only what a stranger may see: that it
 //! runs, and how far its log has got.
 
-use std::collections::VecDeque;
-use std::future::Ready;
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
-use resp::{DecodeError, Protocol, Reply, Request};
+use bytes::Bytes;
+use resp::Reply;
 
-use super::connection::{ConnectionHandler, Step};
+use super::connection::ImmediateReplies;
 use crate::command::parse::is;
 use crate::server::info;
 use crate::server::{Backend, ClientRefusal, Shared};
 use crate::status::NodeInfo;
 
-/// Handles one connection to a witness.
-pub struct WitnessHandler {
+/// Answers the clients of a witness.
+pub struct Witness {
     shared: Arc<Shared>,
     backend: Arc<dyn Backend>,
 }
 
-impl WitnessHandler {
-    /// Creates the handler for one client.
-    pub fn new(shared: Arc<Shared>, backend: Arc<dyn Backend>) -> WitnessHandler {
-        WitnessHandler { shared, backend }
+impl Witness {
+    /// Creates the replies of the witness that `backend` runs.
+    pub fn new(shared: Arc<Shared>, backend: Arc<dyn Backend>) -> Witness {
+        Witness { shared, backend }
     }
 
     fn info(&self) -> String {
@@ -39,34 +37,20 @@ impl WitnessHandler {
     }
 }
 
-impl ConnectionHandler for WitnessHandler {
-    type Ticket = Ready<()>;
-
-    fn handle(&mut self, requests: &mut VecDeque<Request>, out: &mut BytesMut) -> Step<Ready<()>> {
-        for request in requests.drain(..) {
-            let reply = match request.arguments.first() {
-                None => continue,
-                Some(name) if is(name, "PING") => Reply::Simple("PONG".into()),
-                Some(name) if is(name, "INFO") => Reply::bulk(self.info()),
-                Some(name) if is(name, "AUTH") => Reply::OK,
-                Some(_) => {
-                    let reason =
-                        "this node is a witness, which has no data; connect to another member";
-                    ClientRefusal::ClusterDown(reason.into()).reply(None)
-                }
-            };
-            reply.encode(Protocol::Resp2, out);
+impl ImmediateReplies for Witness {
+    fn reply(&self, args: &[Bytes]) -> Reply {
+        match &args[0] {
+            name if is(name, "PING") => Reply::Simple("PONG".into()),
+            name if is(name, "INFO") => Reply::bulk(self.info()),
+            name if is(name, "AUTH") => Reply::OK,
+            _ => {
+                let reason = "this node is a witness, which has no data; connect to another member";
+                ClientRefusal::ClusterDown(reason.into()).reply(None)
+            }
         }
-        Step::Idle
     }
 
-    fn resume(&mut self, (): (), _out: &mut BytesMut) {}
-
-    fn is_authenticated(&self) -> bool {
+    fn admits_all(&self) -> bool {
         false
-    }
-
-    fn on_decode_error(&mut self, error: DecodeError, out: &mut BytesMut) {
-        error.reply().encode(Protocol::Resp2, out);
     }
 }

@@ -21,6 +21,7 @@
 
 mod backlog;
 mod handler;
+mod immediate;
 mod input;
 pub mod listener;
 pub mod node_links;
@@ -48,6 +49,7 @@ use tokio::time::{Instant, sleep_until};
 
 use self::backlog::Backlog;
 pub use self::handler::{ConnectionHandler, Step};
+pub use self::immediate::{ImmediateHandler, ImmediateReplies};
 use self::input::{Input, READ_AHEAD_BYTES, Undecodable};
 use super::limits::{ConnectionLimits, OutputWatch};
 use super::registry::Registration;

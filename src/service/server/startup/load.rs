@@ -19,9 +19,10 @@ use crate::directory::{data_directory, open};
 use crate::disk::RealDisk;
 use crate::node::startup::{OpenedNode, StartError, finish_switch};
 use crate::paxos::{Incarnation, NodeId};
+use crate::server::connection::ImmediateHandler;
 use crate::server::connection::listener::ClientListener;
 use crate::server::http::HttpServer;
-use crate::server::startup::loading::{Loading, LoadingHandler};
+use crate::server::startup::loading::Loading;
 use crate::server::threads::io_threads::{self, IoThreads};
 use crate::server::tls::NodeTls;
 use crate::server::users::read_seed;
@@ -207,7 +208,7 @@ async fn open_while_loading(
         host.limits,
         tls.clients.clone(),
         threads.clone(),
-        move |_, _| LoadingHandler::new(loading.clone()),
+        move |_, _| ImmediateHandler(loading.clone()),
     );
     let listener = listener.context("cannot listen for clients")?;
     let (options, early_stop) = (options.clone(), host.early_stop.clone());

@@ -1,13 +1,12 @@
 //! Serves clients while the node opens its log and rebuilds its store. Commands fail immediately
 //! with LOADING instead of hanging. `INFO` works, so that `arakoon status` can show the node,
 //! unless the cluster has users: the node cannot check a login yet.
+//!
+//! A connection is closed when loading ends, so that the client reconnects and resends any refused setup
+//! commands, such as SELECT.
 
-use std::collections::VecDeque;
-use std::future::Ready;
-use std::sync::Arc;
-
-use bytes::{Bytes, BytesMut};
-use resp::{DecodeError, Protocol, Reply, Request};
+use bytes::Bytes;
+use resp::{DecodeError, Reply};
 
 use crate::command::admission::{Action, ClientMode, NodePolicy, Origin, admit};
 use crate::command::connection::Connection;
@@ -16,7 +15,7 @@ use crate::node::clock;
 use crate::paxos::Membership;
 use crate::server::Shared;
 use crate::server::backend::refusal::ClientRefusal;
-use crate::server::connection::{ConnectionHandler, Step};
+use crate::server::connection::ImmediateReplies;
 use crate::server::info;
 use crate::server::tls::NodeTls;
 use crate::status::NodeInfo;
@@ -66,65 +65,51 @@ impl NodePolicy for Loading {
     }
 }
 
-/// Handles a connection while the node is still loading its data. The connection is closed when
-/// loading ends, so that the client reconnects and resends any refused setup commands, such as
-/// SELECT.
-pub struct LoadingHandler(Arc<Loading>);
-
-impl LoadingHandler {
-    /// Creates the handler for one client.
-    pub fn new(loading: Arc<Loading>) -> LoadingHandler {
-        LoadingHandler(loading)
-    }
-}
-
-impl ConnectionHandler for LoadingHandler {
-    type Ticket = Ready<()>;
-
-    fn handle(&mut self, requests: &mut VecDeque<Request>, out: &mut BytesMut) -> Step<Ready<()>> {
-        for request in requests.drain(..) {
-            let users = self.0.shared.users.current();
-            let user = Some(&**users.table.default_user());
-            let origin = Origin::Client(ClientMode::default(), &*self.0, user);
-            let reply = match admit(&request.arguments, origin).map(|call| call.action()) {
-                Ok(Action::Connection(Connection::Info)) if !self.0.has_users => {
-                    Reply::bulk(self.0.info(&request.arguments[1..]))
-                }
-                _ => ClientRefusal::Loading.reply(None),
-            };
-            reply.encode(Protocol::Resp2, out);
+impl ImmediateReplies for Loading {
+    fn reply(&self, args: &[Bytes]) -> Reply {
+        let users = self.shared.users.current();
+        let origin = Origin::Client(ClientMode::default(), self, Some(users.table.default_user()));
+        match admit(args, origin).map(|call| call.action()) {
+            Ok(Action::Connection(Connection::Info)) if !self.has_users => {
+                Reply::bulk(self.info(&args[1..]))
+            }
+            _ => ClientRefusal::Loading.reply(None),
         }
-        Step::Idle
     }
 
-    fn resume(&mut self, (): (), _out: &mut BytesMut) {}
-
-    fn is_authenticated(&self) -> bool {
-        !self.0.has_users
+    fn admits_all(&self) -> bool {
+        !self.has_users
     }
 
-    fn on_decode_error(&mut self, error: DecodeError, out: &mut BytesMut) {
+    fn reply_to_error(&self, error: DecodeError) -> Reply {
         match error {
             // The client may have sent a valid AUTH, which this node cannot check yet. It must
             // retry, as after any other request.
             DecodeError::UnauthenticatedCount | DecodeError::UnauthenticatedLength => {
-                ClientRefusal::Loading.reply(None).encode(Protocol::Resp2, out);
+                ClientRefusal::Loading.reply(None)
             }
-            error => error.reply().encode(Protocol::Resp2, out),
+            error => error.reply(),
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::VecDeque;
+    use std::sync::Arc;
+
+    use bytes::BytesMut;
+    use resp::Request;
+
     use super::*;
     use crate::config::Config;
+    use crate::server::connection::{ConnectionHandler, ImmediateHandler, Step};
 
     #[test]
     fn all_commands_except_info_fail_with_loading() {
         let config = Config::single("127.0.0.1".parse().expect("an address"), 4000, "d".as_ref());
         let membership = config.membership("n1").expect("n1 is listed");
-        let mut handler = LoadingHandler::new(Arc::new(Loading::new(
+        let mut handler = ImmediateHandler(Arc::new(Loading::new(
             &config.cluster,
             &membership,
             NodeTls::default(),

@@ -37,6 +37,7 @@ use crate::peers::Profile;
 use crate::proxy::Proxy;
 use crate::server::Backend;
 use crate::server::Shared;
+use crate::server::connection::ImmediateHandler;
 use crate::server::connection::listener::ClientListener;
 use crate::server::discovery::probe;
 use crate::server::health_log;
@@ -51,7 +52,7 @@ use crate::server::threads::io_threads::IoThreads;
 use crate::server::ticker;
 use crate::server::tls::NodeTls;
 use crate::server::users::Users;
-use crate::server::witness::WitnessHandler;
+use crate::server::witness::Witness;
 use crate::status::disagreements::profile_of;
 use crate::status::exposure::UnauthenticatedPorts;
 
@@ -322,8 +323,9 @@ fn accept_as_witness(
     shared: &Arc<Shared>,
     backend: &Arc<NodeBackend>,
 ) -> anyhow::Result<ClientListener> {
-    let (tls, shared, backend) = (shared.tls.clients.clone(), shared.clone(), backend.clone());
-    let handler = move |_, _| WitnessHandler::new(shared.clone(), backend.clone());
+    let witness = Arc::new(Witness::new(shared.clone(), backend.clone()));
+    let (tls, handler) =
+        (shared.tls.clients.clone(), move |_, _| ImmediateHandler(witness.clone()));
     ClientListener::start(socket, host.limits, tls, threads.clone(), handler)
         .context("cannot listen for clients")
 }
@@ -338,8 +340,8 @@ fn accept_as_sentinel(
 ) -> std::io::Result<()> {
     let (shared, backend) = (shared.clone(), backend.clone());
     if options.membership.own().is_witness() {
-        return listener
-            .add_port(socket, move |_, _| WitnessHandler::new(shared.clone(), backend.clone()));
+        let witness = Arc::new(Witness::new(shared, backend));
+        return listener.add_port(socket, move |_, _| ImmediateHandler(witness.clone()));
     }
     listener.add_port(socket, move |client, thread| {
         SessionHandler::new(shared.clone(), client, backend.clone(), thread).on_sentinel_port()
