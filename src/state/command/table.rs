@@ -124,10 +124,10 @@ pub fn find_with_index(name: &[u8]) -> Option<(usize, &'static Spec)> {
     if name.len() > NAME_BYTES_MAX {
         return None;
     }
-    let lower = || name.iter().map(u8::to_ascii_lowercase);
-    let mut index = hash(lower());
+    let mut index = hash(name);
     while let Some(spec) = slots[index % SLOTS] {
-        if spec.name.len() == name.len() && spec.name.bytes().zip(lower()).all(|(a, b)| a == b) {
+        let is_same = |(own, given): (u8, &u8)| own == given.to_ascii_lowercase();
+        if spec.name.len() == name.len() && spec.name.bytes().zip(name).all(is_same) {
             return Some((index % SLOTS, spec));
         }
         index += 1;
@@ -181,7 +181,7 @@ fn build_lookup() -> Lookup {
     let mut slots = vec![None; SLOTS].into_boxed_slice();
     for spec in all() {
         assert!(spec.name.len() <= NAME_BYTES_MAX, "the command name {} is too long", spec.name);
-        let mut index = hash(spec.name.bytes());
+        let mut index = hash(spec.name.as_bytes());
         while slots[index % SLOTS].is_some() {
             index += 1;
         }
@@ -190,10 +190,11 @@ fn build_lookup() -> Lookup {
     Lookup { slots, subcommands: all().flat_map(|spec| spec.more.subcommands).collect() }
 }
 
-/// Hashes a name with FNV-1a, and XORs the high 16 bits into the low ones.
-fn hash(name: impl Iterator<Item = u8>) -> usize {
-    let hash =
-        name.fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
+/// Hashes a name with FNV-1a, and XORs the high 16 bits into the low ones. It ignores the bit in which
+/// the two cases of a letter differ.
+fn hash(name: &[u8]) -> usize {
+    let add = |hash: u32, byte: &u8| (hash ^ u32::from(byte | 0x20)).wrapping_mul(0x0100_0193);
+    let hash = name.iter().fold(0x811c_9dc5, add);
     (hash ^ (hash >> 16)) as usize
 }
 

@@ -43,6 +43,7 @@ impl Pause {
 
     /// Returns how many milliseconds a command must still wait because of CLIENT PAUSE, or `None`
     /// if it may run now.
+    #[inline]
     pub(in crate::server) fn left_ms(
         &self,
         is_write: bool,

@@ -29,8 +29,8 @@ impl WrongProtocol {
     pub(super) fn from_request(request: &Request) -> Option<WrongProtocol> {
         let name = request.name();
         let named = |it: &str| name.eq_ignore_ascii_case(it.as_bytes());
-        let first_line = METHODS.iter().any(|it| named(it))
-            && matches!(&request.arguments[1..], [_, version] if version.starts_with(b"HTTP/"));
+        let first_line = matches!(&request.arguments[1..], [_, version] if version.starts_with(b"HTTP/"))
+            && METHODS.iter().any(|it| named(it));
         let http = first_line || named("post") || named("host:");
         http.then_some(WrongProtocol::Http)
     }

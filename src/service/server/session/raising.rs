@@ -58,6 +58,7 @@ pub fn is_up_to_request(cx: Context, version: u16) -> bool {
 
 /// Returns the version to which `call` must raise the cluster, if it is the EXEC of a transaction whose
 /// commands were queued without that version.
+#[inline]
 pub fn needed_by_exec(cx: Context, state: &SessionState, call: Admitted) -> Option<u16> {
     let version = state.queued_version;
     // Below version 2, a transaction that only reads never enters the log.

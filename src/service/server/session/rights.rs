@@ -29,6 +29,7 @@ impl Rights {
     }
 
     /// Returns the session's user; `None` if the client must log in first.
+    #[inline]
     pub fn user(&self) -> Ref<'_, Option<Arc<User>>> {
         Ref::map(self.copy.borrow(), |copy| &copy.user)
     }
@@ -63,19 +64,25 @@ impl Rights {
 
     /// Renews the copy if it is outdated, which may close the connection. Returns whether it was.
     /// Otherwise the cost is one atomic load.
+    #[inline]
     pub fn renew(
         &self,
         shared: &Shared,
         client: &ClientState,
         backend: Option<&dyn Backend>,
     ) -> bool {
-        if self.generation.get() == Some(shared.users.generation()) {
-            return false;
+        let is_outdated = self.generation.get() != Some(shared.users.generation());
+        if is_outdated {
+            self.update(shared, client, backend);
         }
+        is_outdated
+    }
+
+    #[cold]
+    fn update(&self, shared: &Shared, client: &ClientState, backend: Option<&dyn Backend>) {
         let copy = logins::update(shared, client, backend);
         self.generation.set(Some(copy.users.generation));
         self.copy.replace(copy);
-        true
     }
 
     /// Decides the login of a new client. `certified` is the name in its verified certificate, if it has one.

@@ -59,20 +59,23 @@ pub(super) fn check(
         return Err((Reason::Subscribed, Reply::error(text)));
     }
     check_allowed(spec, args, mode, node).map_err(|reply| (Reason::Forbidden, reply))?;
+    // A read inside MULTI may also run on other nodes, because a transaction that writes is
+    // replicated with all its commands. Other reads run only on this node.
+    let affects_other_nodes = spec.is_write() || spec.publishes() || mode.in_transaction;
+    // A read between pipelined writes enters the log only if the cluster has its version.
+    if !affects_other_nodes && matches!(spec.kind, Kind::Read(_)) {
+        return Ok(());
+    }
     // The version check is last, because failing it triggers a cluster version upgrade. A command
     // that is refused for another reason must not cause one.
     let mut needed = spec.min_version(args);
     if spec.is_write() || spec.publishes() {
         needed = needed.max(node.version_for_writes());
     }
-    // A read inside MULTI may also run on other nodes, because a transaction that writes is
-    // replicated with all its commands. Other reads run only on this node.
-    let affects_other_nodes = spec.is_write() || spec.publishes() || mode.in_transaction;
     if affects_other_nodes && user.is_some_and(|user| must_be_logged(user, spec, node)) {
         return require_version(spec, V2, node);
     }
-    // A read between pipelined writes enters the log only if the cluster has its version.
-    let is_local = !affects_other_nodes && (matches!(spec.kind, Kind::Read(_)) || needed <= V1);
+    let is_local = !affects_other_nodes && needed <= V1;
     if is_local { Ok(()) } else { require_version(spec, needed, node) }
 }
 

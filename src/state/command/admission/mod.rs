@@ -135,6 +135,7 @@ pub fn admit_logged_form<'a>(
 }
 
 /// Refuses a PUBLISH to one of Sentinel's channels. The arity must be valid.
+#[inline]
 fn check_channel(spec: &Spec, args: &[Bytes]) -> Result<(), Reply> {
     let is_publish = matches!(spec.kind, Kind::Connection(Connection::Publish));
     if is_publish && ChannelMessage::is_reserved(&args[1]) {
@@ -209,6 +210,7 @@ impl<'a> Resolved<'a> {
         }
     }
 
+    #[cold]
     fn rejected(self, reason: Reason, reply: Reply) -> Rejection<'a> {
         Rejection { call: Some(self), reason, reply, denial: None }
     }
@@ -235,6 +237,7 @@ impl<'a> Resolved<'a> {
     }
 
     /// Returns the index of this call in the command statistics. Each subcommand has its own index.
+    #[inline]
     pub fn stats_index(&self) -> usize {
         let index = self.table_index;
         table::at(index).map_or(index, |command| table::index_of_call(index, command, self.args))

@@ -277,16 +277,19 @@ impl Spec {
     }
 
     /// Returns whether the spec lists this flag. Flags derived from `kind` and `keys` do not count.
+    #[inline]
     pub fn has(&self, flag: Flag) -> bool {
         self.flags.contains(&flag)
     }
 
     /// Returns whether the spec lists this behaviour.
+    #[inline]
     pub fn does(&self, behaviour: Behaviour) -> bool {
         self.more.behaviours.contains(&behaviour)
     }
 
     /// Returns whether the command runs a script or a function.
+    #[inline]
     pub fn runs_lua(&self) -> bool {
         use Behaviour::{RunsFunction, RunsNamedScript, RunsScript};
         self.more
@@ -315,6 +318,7 @@ impl Spec {
     }
 
     /// Returns what this call blocks on, or `None` if it does not block.
+    #[inline]
     pub fn waits<'a>(&self, args: &'a [Bytes]) -> Option<Waits<'a>> {
         self.more.waits.and_then(|waits| waits(args))
     }
@@ -365,13 +369,17 @@ impl Spec {
     }
 
     /// Returns an error for a wrong number of arguments or an unknown subcommand.
+    #[inline]
     pub fn check_arity(&self, args: &[Bytes]) -> Result<(), Reply> {
-        if !self.takes(args.len()) {
-            return Err(parse::wrong_arity(self.name));
+        let has_subcommand = !self.more.subcommands.is_empty() && args.len() != 1;
+        match self.takes(args.len()) {
+            true if has_subcommand => self.check_subcommand(args),
+            true => Ok(()),
+            false => Err(parse::wrong_arity(self.name)),
         }
-        if self.more.subcommands.is_empty() || args.len() == 1 {
-            return Ok(());
-        }
+    }
+
+    fn check_subcommand(&self, args: &[Bytes]) -> Result<(), Reply> {
         match self.subcommand(&args[1]) {
             Some(subcommand) => subcommand.check_arity(args),
             None => Err(parse::unknown_subcommand(&self.name.to_ascii_uppercase(), args)),
@@ -385,13 +393,15 @@ impl Spec {
 
     /// Returns the spec that applies to a call: the spec of its subcommand, the alternative spec
     /// that [`More::variant`] selects, or `self`.
+    #[inline]
     pub fn of_call<'a>(&'a self, args: &[Bytes]) -> &'a Spec {
         if let Some(variant) = self.more.variant.filter(|_| self.takes(args.len())) {
             return variant(args).unwrap_or(self);
         }
-        if self.more.subcommands.is_empty() {
-            return self;
-        }
+        if self.more.subcommands.is_empty() { self } else { self.of_subcommand_call(args) }
+    }
+
+    fn of_subcommand_call<'a>(&'a self, args: &[Bytes]) -> &'a Spec {
         let subcommand = args.get(1).and_then(|name| self.subcommand(name));
         subcommand.map_or(self, |subcommand| subcommand.of_call(args))
     }

@@ -43,6 +43,7 @@ pub enum Change {
 
 impl Change {
     /// Returns the change that a call asks for, if any. It costs almost nothing for other calls.
+    #[inline]
     pub fn of(call: &Resolved) -> Option<Change> {
         let [command, subcommand, rest @ ..] = call.args() else { return None };
         if !call.spec().has(Flag::Admin) {

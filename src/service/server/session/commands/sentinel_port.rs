@@ -41,6 +41,7 @@ fn exists(name: &str) -> bool {
 }
 
 /// Returns the error for a request on the `sentinel` port that a Sentinel would not run.
+#[inline]
 pub fn refusal(cx: Context, args: &[Bytes]) -> Option<Reply> {
     if !cx.client.is_on_sentinel_port() {
         return None;

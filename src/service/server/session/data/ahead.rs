@@ -148,6 +148,7 @@ impl<'a> Run<'a> {
 /// Returns whether a read is cheap enough to be executed ahead of time: it has few, small arguments
 /// and Redis' `fast` flag. A subcommand's flag does not count, because the session may have to add
 /// node-local data to the reply.
+#[inline]
 fn is_short(call: Admitted) -> bool {
     let args = call.args();
     args.len() <= ARGUMENTS_MAX

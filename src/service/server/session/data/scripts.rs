@@ -53,6 +53,7 @@ pub fn remember_writer(cx: Context, call: Admitted) {
 }
 
 /// Returns whether compiling a call's Lua code could delay the other connections of this thread.
+#[inline]
 pub fn is_slow_to_compile(cx: Context, call: Admitted) -> bool {
     let (spec, args) = (call.spec(), call.args());
     let is_long = |text: &Bytes| text.len() > SHORT_TEXT_BYTES_MAX;
@@ -84,6 +85,7 @@ pub fn add_local_state(cx: Context, call: Admitted, mut reply: Reply) -> Reply {
 
 /// Returns whether a command is SCRIPT LOAD, EXISTS or FLUSH on a replica. Clients send these to
 /// every node, and fail if one refuses.
+#[inline]
 pub fn is_for_replica_cache(cx: Context, spec: &Spec) -> bool {
     let is_about_cache = spec.does(Behaviour::LoadsScript)
         || spec.does(Behaviour::FlushesScripts)

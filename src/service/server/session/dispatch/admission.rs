@@ -27,6 +27,7 @@ pub struct AdmittedRequest<'a> {
 }
 
 /// Admits a request of `user`. `raised` stands for the node once its cluster version is raised.
+#[inline]
 pub fn admit<'a>(
     cx: &'a Context,
     raised: &'a Raised,
@@ -61,6 +62,7 @@ pub fn admit<'a>(
     Ok(request)
 }
 
+#[inline]
 fn admit_from<'a>(
     origin: Origin<'a>,
     mode: ClientMode,

@@ -21,6 +21,7 @@ use crate::server::session::transaction::TransactionState;
 use crate::server::session::{commands, maxmemory};
 
 /// Refuses a request with LOADING while this node cannot know the client's rights.
+#[inline]
 pub fn users_are_known(cx: Context, state: &mut SessionState, call: Admitted) -> Stage {
     if cx.rights.must_wait(&call, || cx.may_read_on_replica()) {
         return Err(Stop(deny(cx, state, *call, cx.refuse(&ClientRefusal::Loading, None))));
@@ -30,6 +31,7 @@ pub fn users_are_known(cx: Context, state: &mut SessionState, call: Admitted) ->
 
 /// Makes a command wait while CLIENT PAUSE applies to it. A command that has already started is not
 /// paused.
+#[inline]
 pub fn wait_while_paused(cx: Context, state: &SessionState, spec: &Spec) -> Result<(), Wait> {
     if state.parking.is_parked() || state.reader.is_retrying() {
         return Ok(());
@@ -45,6 +47,7 @@ pub fn wait_while_paused(cx: Context, state: &SessionState, spec: &Spec) -> Resu
 }
 
 /// Makes EXEC wait for the cluster version that its commands need.
+#[inline]
 pub fn raise_version_for_exec(cx: Context, state: &mut SessionState, call: Admitted) -> Stage {
     let Some(version) = raising::needed_by_exec(cx, state, call) else { return Ok(()) };
     let not_raised = raising::raise(cx, state, *call, version)?;
@@ -59,6 +62,7 @@ pub fn raise_version_for_exec(cx: Context, state: &mut SessionState, call: Admit
 }
 
 /// Continues a command that is blocked. It has passed the later stages before.
+#[inline]
 pub fn resume_blocked(cx: Context, state: &mut SessionState, call: Admitted) -> Stage {
     if !state.parking.is_blocked() {
         return Ok(());
@@ -69,6 +73,7 @@ pub fn resume_blocked(cx: Context, state: &mut SessionState, call: Admitted) -> 
 }
 
 /// Refuses a write while a script holds up the log.
+#[inline]
 pub fn log_is_not_busy(cx: Context, state: &mut SessionState, call: Admitted) -> Stage {
     let Some(busy) = busy_error(cx, &state.transaction, call.spec()) else { return Ok(()) };
     state.accounting.begin_command(cx, *call);
@@ -77,6 +82,7 @@ pub fn log_is_not_busy(cx: Context, state: &mut SessionState, call: Admitted) ->
 
 /// Returns a BUSY error if the command is certain to write and a long-running script is holding up
 /// the log. Scripts are not refused here, because they may turn out to be read-only.
+#[inline]
 pub fn busy_error(cx: Context, transaction: &TransactionState, spec: &Spec) -> Option<Reply> {
     let writes = |spec: &Spec| spec.is_write() && !spec.runs_lua();
     let needs_log = match spec.kind {
@@ -92,6 +98,7 @@ pub fn busy_error(cx: Context, transaction: &TransactionState, spec: &Spec) -> O
 }
 
 /// Refuses a command that needs memory if none is left, and otherwise records the use of its keys.
+#[inline]
 pub fn memory_suffices(
     cx: Context,
     state: &mut SessionState,
@@ -112,6 +119,7 @@ pub fn memory_suffices(
 }
 
 /// Makes SELECT wait for earlier writes that may add its database, and a range deletion for a free slot.
+#[inline]
 pub fn wait_for_resources(
     cx: Context,
     state: &mut SessionState,
@@ -124,6 +132,7 @@ pub fn wait_for_resources(
 }
 
 /// Returns the error of a SELECT whose database could be added, but does not exist.
+#[inline]
 pub fn missing_database(cx: Context, call: Admitted) -> Option<Reply> {
     let is_select = matches!(call.spec().kind, Kind::Connection(Connection::Select));
     let db = is_select.then(|| &call.args()[1]).filter(|db| commands::is_further_db(db))?;

@@ -8,6 +8,9 @@
 //! known yet, not logged in, no permission, not allowed for a subscriber, forbidden, BUSY, cluster version
 //! too low. During CLIENT PAUSE, the last three are returned only after the pause ends. A client that has
 //! not logged in therefore gets no redirect, and learns no address.
+//!
+//! The stages are `#[inline]`, because most requests leave them after one comparison, and a release build
+//! does not inline across modules by itself.
 
 mod admission;
 mod connection;

@@ -27,6 +27,7 @@ use crate::server::users::NotLogged;
 
 /// Marks the next submission if the request may add a call to it that the audit trail records. Returns
 /// `call` if it is such a call itself.
+#[inline]
 pub fn mark_for_audit<'a>(state: &mut SessionState, call: Admitted<'a>) -> Option<Admitted<'a>> {
     let is_audited = |spec: &Spec| spec.more.audit.is_some();
     let is_exec = matches!(call.spec().kind, Kind::Connection(Connection::Exec));
@@ -38,8 +39,12 @@ pub fn mark_for_audit<'a>(state: &mut SessionState, call: Admitted<'a>) -> Optio
 
 /// Batches or queues the logged form of a request that changes users. A request that would change
 /// nothing passes.
+#[inline]
 pub fn change_users(cx: Context, state: &mut SessionState, call: Admitted) -> Stage {
-    let Some(change) = Change::of(&call) else { return Ok(()) };
+    Change::of(&call).map_or(Ok(()), |change| log_change(cx, state, call, change))
+}
+
+fn log_change(cx: Context, state: &mut SessionState, call: Admitted, change: Change) -> Stage {
     // The read lease confirms the logins so far, which must outlast a change of their password.
     cx.await_read_lease().or_else(|wait| state.pipeline.require_empty().and(Err(wait)))?;
     if user_changes::is_slow(change, call) {
@@ -87,6 +92,7 @@ pub fn change_users(cx: Context, state: &mut SessionState, call: Admitted) -> St
 }
 
 /// Returns the command that runs in place of `call`, such as the EVAL for an EVALSHA.
+#[inline]
 pub fn logged_form(cx: Context, call: Admitted) -> Result<Option<Vec<Bytes>>, Wait> {
     if !cx.is_long_step && scripts::is_slow_to_compile(cx, call) {
         return Err(Wait::LongStep);
@@ -95,6 +101,7 @@ pub fn logged_form(cx: Context, call: Admitted) -> Result<Option<Vec<Bytes>>, Wa
 }
 
 /// Admits the result of [`logged_form`], and returns the call that runs.
+#[inline]
 pub fn substitute<'a>(
     state: &mut SessionState,
     call: Admitted<'a>,
@@ -110,6 +117,7 @@ pub fn substitute<'a>(
 }
 
 /// Adds a command to the open transaction, if there is one.
+#[inline]
 pub fn queue_in_transaction(cx: Context, state: &mut SessionState, call: Admitted) -> Stage {
     if !state.transaction.is_open() || transaction::runs_at_once(call.spec()) {
         return Ok(());
@@ -121,6 +129,7 @@ pub fn queue_in_transaction(cx: Context, state: &mut SessionState, call: Admitte
 }
 
 /// Answers the commands that a replica serves from its own cache of scripts.
+#[inline]
 pub fn use_replica_cache(
     cx: Context,
     state: &mut SessionState,
@@ -136,6 +145,7 @@ pub fn use_replica_cache(
 
 /// Makes a request wait unless it may join the submission that is being collected. `is_last` says that
 /// no request is queued behind it.
+#[inline]
 pub fn join_submission(
     cx: Context,
     state: &mut SessionState,
