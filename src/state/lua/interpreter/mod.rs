@@ -211,8 +211,10 @@ pub fn function<R: IntoLuaMulti>(
     lua: &Lua,
     body: impl Fn(&Lua, MultiValue) -> Result<R> + 'static,
 ) -> Result<Function> {
-    let inner = lua.create_function(move |lua, values| to_lua_result(lua, body(lua, values)))?;
-    Interpreter::of(lua).wrap(inner)
+    type Body = Box<dyn Fn(&Lua, MultiValue) -> Result<(bool, MultiValue)>>;
+    // With one type for all bodies, mlua's large callback is compiled once.
+    let body: Body = Box::new(move |lua, values| to_lua_result(lua, body(lua, values)));
+    Interpreter::of(lua).wrap(lua.create_function(body)?)
 }
 
 /// Converts a result to the form that `call_rust` in `calls.c` expects.
