@@ -57,6 +57,22 @@ fn the_master_hands_over_to_the_requested_replica() {
 }
 
 #[test]
+fn the_log_calls_the_successor_by_its_name() {
+    let mut cluster = Cluster::stopped(3, "");
+    // No node's position in the file matches its name after this rotation.
+    let text = std::fs::read_to_string(cluster.file()).expect("read the config");
+    let mut tables: Vec<&str> = text.split("[[node]]").collect();
+    tables[1..].rotate_left(1);
+    std::fs::write(cluster.file(), tables.join("[[node]]")).expect("write the config");
+    cluster.start_all();
+    let (master, target) = (cluster.master(), cluster.replica());
+    cluster.wait_until_caught_up(target);
+    let order = ["failover", "to", "127.0.0.1", cluster.port(target)];
+    assert_eq!(cluster.redis_cli(master, &order), "OK");
+    cluster.wait_for_log(master, &format!("transferring leadership successor=n{}", target + 1));
+}
+
+#[test]
 fn a_handover_to_a_stalled_replica_is_aborted() {
     run_alone();
     let cluster = Cluster::start();

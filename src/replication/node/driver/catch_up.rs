@@ -62,7 +62,7 @@ impl Driver {
                     true => "this node's data must be replaced",
                     false => "too far behind to catch up from the log",
                 };
-                tracing::info!(%from, "{reason}; fetching a snapshot");
+                tracing::info!(from = %self.membership.name(from), "{reason}; fetching a snapshot");
                 self.catch_up.fetch = Some(Fetch::new(from, now_us));
             }
         }

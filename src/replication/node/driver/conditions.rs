@@ -113,7 +113,7 @@ impl Driver {
         }
         if self.now_us >= since_us + REPORTS_WAIT_US && self.hand_over.is_none() && !self.stopping()
         {
-            tracing::warn!(%successor, "the disk is nearly full; handing over to a node with space");
+            tracing::warn!(successor = %self.membership.name(successor), "the disk is nearly full; handing over to a node with space");
             let timeout_us = Some(HANDOVER_TIMEOUT_US);
             self.begin_hand_over(HandOverRequest { target: None, force: false, timeout_us });
             self.conditions.hands_over = true;

@@ -46,7 +46,8 @@ impl Driver {
             return;
         }
         let deadline_us = order.timeout_us.map_or(u64::MAX, |us| self.now_us().saturating_add(us));
-        tracing::info!(target = ?order.target, force = order.force, "handover requested; waiting for the successor to catch up");
+        let target = order.target.map_or("any", |it| self.membership.name(it));
+        tracing::info!(%target, force = order.force, "handover requested; waiting for the successor to catch up");
         self.hand_over = Some(HandOver {
             order,
             began_us: self.now_us,
@@ -183,7 +184,7 @@ impl Driver {
     }
 
     fn hand_over_now(&mut self, successor: NodeId, last: Index, environment: &mut dyn Environment) {
-        tracing::info!(%successor, %last, "transferring leadership");
+        tracing::info!(successor = %self.membership.name(successor), %last, "transferring leadership");
         self.hand_over = None;
         self.expect_successor();
         self.replica.hand_over_to(successor, "planned handover");

@@ -174,7 +174,7 @@ impl Driver {
             }
             let too_slow = pin.logged_bytes > logged_bytes_max;
             if too_slow {
-                tracing::warn!(%node, "a replica catches up more slowly than the log grows; it will fetch a newer snapshot");
+                tracing::warn!(node = %self.membership.name(*node), "a replica catches up more slowly than the log grows; it will fetch a newer snapshot");
             }
             let caught_up = installed && matched >= newest;
             // Entries retained for a follower cost extra disk space only if they are older than the

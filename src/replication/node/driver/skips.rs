@@ -177,7 +177,7 @@ impl Driver {
             return;
         }
         if !self.awaits_replacement() {
-            tracing::warn!(leader = %from, "this node's state differs from the leader's after a panic; replacing it by a snapshot");
+            tracing::warn!(leader = %self.membership.name(from), "this node's state differs from the leader's after a panic; replacing it by a snapshot");
         }
         self.skips.halted_until_us = self.now_us + HALT_LEASES * self.settings.lease_us;
         if snapshot.is_some_and(|name| name.index > self.dispatched) {

@@ -3,7 +3,8 @@
 //!
 //! A command that does not fit is left out, and so is a command that needs a skipped key. The keys
 //! that it writes are then skipped too: they are reported, and their outdated values are deleted.
-//! Every key in the cluster therefore has the value that it has in the input.
+//! Every imported key therefore has the value that it has in the input. A merge keeps the cluster's own
+//! value of a key that the snapshot's reader has left out.
 
 mod json;
 mod late_checks;
