@@ -202,7 +202,7 @@ pub struct SnapshotRows<'a, F> {
     block: Bytes,
     /// The last row of the blocks so far.
     last: Option<Vec<u8>>,
-    /// The number of rows that the further blocks must have; `None` once the iterator has ended.
+    /// The number of rows that the unread blocks must have; `None` once the iterator has ended.
     rows_left: Option<u64>,
     skip_before: Option<Bytes>,
 }
@@ -212,7 +212,7 @@ struct CheckedBlock {
     offset: u64,
     raw: Vec<u8>,
     count: u32,
-    /// The place of the first row in `raw`.
+    /// The byte range of the first row's key in `raw`.
     first: Range<usize>,
 }
 
@@ -254,7 +254,7 @@ impl<F: ReadAt> SnapshotRows<'_, F> {
         Ok(Some(CheckedBlock { offset, raw, count, first: first.unwrap_or_default() }))
     }
 
-    /// Reads and uncompresses the next block, which is never empty.
+    /// Reads and decompresses the next block, which is never empty.
     fn read_block(&mut self) -> Result<Vec<u8>, SnapshotError> {
         let end = self.snapshot.footer.index_offset;
         let stored_max = end

@@ -21,7 +21,7 @@ pub struct Witness {
 }
 
 impl Witness {
-    /// Creates the replies of the witness that `backend` runs.
+    /// Creates the state that all connections of a port share.
     pub fn new(shared: Arc<Shared>, backend: Arc<dyn Backend>) -> Witness {
         Witness { shared, backend }
     }

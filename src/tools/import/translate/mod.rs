@@ -232,8 +232,8 @@ impl Translator {
         }
     }
 
-    /// Returns whether the keys of a command need not be known. A snapshot's command stays in its
-    /// database, so they matter only if some may be skipped.
+    /// Returns whether a command comes from a snapshot, for an existing database without skipped keys.
+    /// Such a command uses no other database, so its keys need no check.
     fn has_no_obstacle(&self, command: &Incoming) -> bool {
         command.is_of_snapshot
             && command.database < self.databases
