@@ -28,6 +28,7 @@
     compat/bench --instructions [--check]   instructions for each command, by callgrind; not part of --all
     compat/bench --programs                 processor time and log bytes of real programs; not part of --all
     compat/bench --cliffs                   every data command on small and large keys; not part of --all
+    compat/bench --compare --baseline OLD   the loads above in turns with an earlier program; not part of --all
     compat/bench --short                    a quick look, never a verdict
 
 Prints medians, ratios and whether the targets are met. Servers that are compared run at the same
@@ -47,8 +48,9 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 from cluster import build, target_directory
-from speed import (by_size, by_type, cliffs, documents, experiments, failover, features, held_up, instructions, large,
-                   memory, pipelines, plot, real_programs, report, resources, security, sustained, through_proxy, transfer)
+from speed import (by_size, by_type, cliffs, compared_calls, compared_loads, comparison, documents, experiments,
+                   failover, features, held_up, instructions, large, memory, pipelines, plot, real_programs, report,
+                   resources, security, sustained, through_proxy, transfer)
 from speed.load import WORKLOADS, ArakoonBench, RedisBenchmark, syncs_per_second
 
 MANY_KEYS = 10_000_000
@@ -98,22 +100,23 @@ def parse():
     add("--profiles", type=Path, metavar="DIRECTORY", help="for --instructions: keep callgrind's output of each load")
     add("--programs", action="store_true", help="the master's processor time and log bytes for real programs' work")
     add("--cliffs", action="store_true", help="commands that take over ten times Redis' processor time")
+    add("--compare", action="store_true", help="the loads that are slower than with --baseline, found in short turns")
     add("--baseline", type=Path, metavar="PROGRAM",
-        help="an earlier program, for --redis, --types, --failover, --transfer, --instructions and --programs; "
-             "for --security, that of the open cluster")
+        help="an earlier program, for --compare, --redis, --types, --failover, --transfer, --instructions, "
+             "--programs and --cliffs; for --security, that of the open cluster")
     add("--user-only", action="store_true", help="for --security: compare only the restricted user without TLS")
     add("--load", choices=[ArakoonBench.name, RedisBenchmark.name], default=ArakoonBench.name,
         help="load generator beside Redis")
     add("--only", default="", metavar="TEXT",
-        help='for --redis, --sustained, --instructions and --programs, only loads with this in their names, such as '
+        help='for --compare, --redis, --sustained, --instructions and --programs, only loads with this in their names, such as '
              '"400 clients"; for --cliffs, a command or a shape, as in "GETBIT on string of 4 MiB"; '
              f'for --failover, one of {", ".join(failover.PARTS)}; '
              f'for --documents, one of {", ".join(documents.PARTS)}')
     add("--engine", choices=["sled", "fjall"], default="sled")
     add("--cache", default="64MiB", help="each node's cache, or default [64MiB]")
     add("--node-memory", metavar="SIZE", help="each node's memory, such as 1GiB [a third of the machine's]")
-    add("--repetitions", type=int, help="[5; with --failover 11; with --security 8; with --transfer, --features or --documents 3]")
-    add("--seconds", type=int, help="of each measurement [5; with --features 3; with --documents 2]")
+    add("--repetitions", type=int, help="[5; with --failover 11; with --compare 9; with --security 8; with --transfer, --features or --documents 3]")
+    add("--seconds", type=int, help="of each measurement [5; with --features 3; with --documents 2; with --compare 1]")
     add("--short", action="store_true", help="one repetition of 2 s each; with --programs, a tenth of the work")
     add("--program", type=Path, help="instead of a build of this tree as packages have it")
     add("--directory", type=Path, help="for data, on a real disk [Cargo's target directory]")
@@ -130,6 +133,11 @@ def parse():
         parser.error("--record cannot be combined with --check")
     if (arguments.record or arguments.check) and arguments.engine != "sled":
         parser.error("the recorded counts are those of sled")
+    if arguments.compare:
+        if not arguments.baseline:
+            parser.error("--compare needs --baseline")
+        arguments.repetitions = arguments.repetitions or comparison.REPETITIONS
+        arguments.seconds = arguments.seconds or comparison.SECONDS
     if arguments.features:
         arguments.repetitions = arguments.repetitions or features.REPETITIONS
         arguments.seconds = arguments.seconds or features.SECONDS
@@ -155,7 +163,7 @@ def parse():
               or arguments.delay or arguments.types or arguments.sizes or arguments.memory or arguments.waiting
               or arguments.proxy or arguments.features or arguments.sustained or arguments.pipelines or arguments.confined or arguments.flushall
               or arguments.large or arguments.documents or arguments.instructions or arguments.programs
-              or arguments.cliffs or arguments.failover)
+              or arguments.cliffs or arguments.failover or arguments.compare)
     if arguments.security and (arguments.redis or arguments.etcd or others):
         parser.error("--security cannot be combined with other measurements")
     if not (arguments.etcd or others or arguments.security):
@@ -258,8 +266,13 @@ def measure(arguments):
             results["tables"] += [table]
         if arguments.programs:
             results["tables"] += real_programs.measure(setting, arguments.only, arguments.short)
-        if arguments.cliffs:
+        if arguments.cliffs and arguments.baseline:
+            results["tables"] += compared_calls.measure(setting, arguments.baseline, arguments.only)
+        elif arguments.cliffs:
             results["tables"] += cliffs.measure(setting, arguments.only)
+        if arguments.compare:
+            results["tables"] += [comparison.measure(setting, arguments.baseline, compared_loads.groups(),
+                                                     arguments.only)]
         if arguments.types:
             results["types"] = by_type.beside_redis(setting, experiments.in_turns)
         if arguments.sizes:

@@ -119,12 +119,17 @@ def measure_once(setting: Setting, sides: list[Side], repetition: int) -> None:
                 say(f"{repetition + 1}: {workload.name}: {side.name} {rate:.0f}/s")
 
 
-def median_interval(values: list[float]) -> str:
+def median_bounds(values: list[float]) -> tuple[float, float] | None:
     """Returns the range that holds the true median with a confidence of 95%, whatever the distribution is."""
     count, ordered = len(values), sorted(values)
     # The median is below the value at `rank` only if at most `rank` of the values fell below it.
     ranks = [rank for rank in range(count) if sum(math.comb(count, it) for it in range(rank + 1)) <= 0.025 * 2**count]
-    return f"{ordered[ranks[-1]]:.2f} to {ordered[-1 - ranks[-1]]:.2f}" if ranks else "too few runs"
+    return (ordered[ranks[-1]], ordered[-1 - ranks[-1]]) if ranks else None
+
+
+def median_interval(values: list[float]) -> str:
+    bounds = median_bounds(values)
+    return f"{bounds[0]:.2f} to {bounds[1]:.2f}" if bounds else "too few runs"
 
 
 def row(workload: Workload, side: Side, baseline: Side) -> list[str]:
