@@ -28,12 +28,14 @@ FILL_SECONDS_MAX = 120
 ROUND_TRIP_US = 1000
 # redis-benchmark draws from a range that fits into a signed integer of 32 bits.
 NEW_KEYS = 2**31 - 1
-# With fewer requests, a client would spend most of its time in the handshake.
-TLS_REQUESTS = 200
+# With fewer requests, a client would spend most of its time connecting, or in the handshake of TLS.
+REQUESTS_MIN, TLS_REQUESTS = 30, 200
+# A turn must outlast several rounds of requests, because a server goes on with those in flight when it has ended.
+TURN_SECONDS_PER_CLIENT = 0.0005
 WORDS = texts.make_vocabulary()
 
 
-def benchmark(workload: Workload, suffix: str = "", keys: int = KEYS, requests_min: int = 10) -> Load:
+def benchmark(workload: Workload, suffix: str = "", keys: int = KEYS, requests_min: int = REQUESTS_MIN) -> Load:
     """Returns a load of redis-benchmark, whose unit is one command. Each client sends at least `requests_min` times."""
 
     def work(side: Side, count: int) -> Work:
@@ -42,7 +44,8 @@ def benchmark(workload: Workload, suffix: str = "", keys: int = KEYS, requests_m
         options |= {"c": workload.clients, "P": workload.pipeline}
         words = workload.words or ["-t", RedisBenchmark.tests[workload.command]]
         flags = [word for name, value in options.items() for word in (f"-{name}", str(value))]
-        return process_work(["redis-benchmark", "--csv", *flags, *side.options, *words])
+        turn_seconds = max(security.TURN_SECONDS, workload.clients * TURN_SECONDS_PER_CLIENT)
+        return process_work(["redis-benchmark", "--csv", *flags, *side.options, *words], turn_seconds)
 
     return Load(workload.name + suffix, work, max(200, requests_min * workload.clients * workload.pipeline))
 

@@ -62,12 +62,12 @@ class Cost:
     processor: float
 
 
-def process_work(command: Sequence[str]) -> Work:
+def process_work(command: Sequence[str], turn_seconds: float) -> Work:
     """Runs a program, which is stopped between its turns."""
     with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as process:
         ended = os.pidfd_open(process.pid)
         try:
-            while not select.select([ended], [], [], TURN_SECONDS)[0]:
+            while not select.select([ended], [], [], turn_seconds)[0]:
                 process.send_signal(signal.SIGSTOP)
                 yield
                 process.send_signal(signal.SIGCONT)
@@ -130,21 +130,19 @@ def measure_group(setting: Setting, baseline: Path, group: Group) -> dict[str, l
 
 
 def ratio_cells(ratios: list[float]) -> list[str]:
-    bounds = median_bounds(ratios)
-    return [f"{statistics.median(ratios):.2f}", f"{bounds[0]:.2f} to {bounds[1]:.2f}" if bounds else ""]
-
-
-def verdict(ratios: list[float]) -> str:
-    if not (bounds := median_bounds(ratios)):
-        return "too few runs"
-    return "SLOWER" if bounds[0] > 1 else "faster" if bounds[1] < 1 else ""
+    """Returns the median, its interval, and whether all of that lies on one side of 1."""
+    median, bounds = f"{statistics.median(ratios):.2f}", median_bounds(ratios)
+    if not bounds:
+        return [median, "too few runs", ""]
+    low, high = bounds
+    return [median, f"{low:.2f} to {high:.2f}", "MORE" if low > 1 else "less" if high < 1 else ""]
 
 
 def row(name: str, runs: list[list[Cost]]) -> list[str]:
     elapsed = [new.elapsed / old.elapsed for old, new in runs]
     processor = [new.processor / old.processor for old, new in runs]
     microseconds = statistics.median(new.elapsed for _, new in runs)
-    return [name, f"{microseconds:,.1f}", *ratio_cells(elapsed), *ratio_cells(processor), verdict(elapsed)]
+    return [name, f"{microseconds:,.1f}", *ratio_cells(elapsed), *ratio_cells(processor)]
 
 
 def measure(setting: Setting, baseline: Path, groups: Sequence[Group], only: str) -> dict[str, Any]:
@@ -156,9 +154,9 @@ def measure(setting: Setting, baseline: Path, groups: Sequence[Group], only: str
     costs = [measure_group(setting, baseline, group) for group in chosen if group.loads]
     return {
         "title": "Time for the same work, as a ratio to the baseline's",
-        "headings": ["Load", "µs", "Elapsed", "95% interval", "Processor", "95% interval", ""],
+        "headings": ["Load", "µs", "Elapsed", "95% interval", "", "Processor", "95% interval", ""],
         "rows": [row(name, runs) for of_group in costs for name, runs in of_group.items()],
         "notes": f"Medians of {setting.repetitions} runs of about {setting.seconds} s, each on new clusters, which "
-        f"take turns of {TURN_SECONDS * 1000:.0f} ms. Processor time is that of all servers, also while they wait. "
-        "About one load in fifty is called slower by chance, so repeat such a load with --only.",
+        f"take turns of {TURN_SECONDS * 1000:.0f} ms or more. Processor time is that of all servers, also while they "
+        "wait. About one ratio in fifty is marked MORE by chance, so repeat such a load with --only.",
     }
