@@ -20,8 +20,9 @@ use crate::planted::{Bug, plants};
 const READ_LEASE_US_MIN: u64 = 50_000;
 /// A read lease lasts this many times the recent delay of heartbeats, so that its renewal is in time.
 const DELAYS_PER_READ_LEASE: u64 = 4;
-/// How often a read lease is renewed within its length, while there are reads.
-const RENEWALS_PER_READ_LEASE: u64 = 5;
+/// How often a read lease is renewed within its length, while there are reads. Each renewal wakes every
+/// node. The rest of the length must cover one delay before the heartbeat is sent, and one after.
+const RENEWALS_PER_READ_LEASE: u64 = 3;
 /// How long the leader keeps renewing the read lease after a request for it.
 const RENEWAL_US: u64 = 1_000_000;
 /// How far the leader's own grant of the read lease reaches. It bounds how long a member change waits
