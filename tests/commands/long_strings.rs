@@ -4,6 +4,7 @@ use arakoon::keyspace::{EntryEffects, Keyspace, V3, V4, View};
 use bytes::Bytes;
 use fastrand::Rng;
 use resp::Reply;
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::differential::Redis;
 use crate::support::client::Client;
@@ -190,6 +191,22 @@ fn every_reader_of_a_whole_value_gets_all_its_pages() {
     client.run("SWAPDB 0 1");
     assert!(has_value(client.run("XREVRANGE feed + - COUNT 1")));
     client.verify();
+}
+
+#[test]
+fn the_digest_of_pages_is_that_of_the_whole_value() {
+    let (mut client, mut rng) = (Client::new(), Rng::with_seed(3));
+    for _ in 0..20 {
+        // The pages of the gap have no rows.
+        let gap = offset(&mut rng);
+        let end = value((64 << 10) + offset(&mut rng) + 1, &mut rng);
+        let digest = format!("{:016x}", xxh3_64(&[&vec![0; gap], &end[..]].concat()));
+        client.run_with(&format!("SETRANGE key {gap}"), &[&end]);
+        assert!(is_paged(&client, "key"));
+        assert_eq!(client.run("DIGEST key"), Reply::bulk(digest.clone()));
+        assert_eq!(client.run(&format!("DELEX key IFDNE {digest}")), Reply::Integer(0));
+        assert_eq!(client.run(&format!("DELEX key IFDEQ {digest}")), Reply::Integer(1));
+    }
 }
 
 #[test]

@@ -4,7 +4,7 @@
 
 use bytes::Bytes;
 use resp::Reply;
-use xxhash_rust::xxh3::xxh3_64;
+use xxhash_rust::xxh3::{Xxh3Default, xxh3_64};
 
 use super::values::{into_string, string_of};
 use crate::command::outcome::{Failure, Outcome};
@@ -100,17 +100,22 @@ impl Comparison<'_> {
         if !is_digest && stored.header.is_paged && stored.header.size != self.operand.len() as u64 {
             return Ok(matches!(self.kind, CompareKind::NotEqual));
         }
-        let value = &string_of(keyspace, stored)?;
         let equal = match self.kind {
-            CompareKind::Equal | CompareKind::NotEqual => value == self.operand,
+            CompareKind::Equal | CompareKind::NotEqual => {
+                string_of(keyspace, stored)? == self.operand
+            }
             CompareKind::DigestEqual | CompareKind::DigestNotEqual => {
+                let digest = match stored.header.is_paged {
+                    true => digest_of_pieces(&keyspace.string_in_pieces(stored)?),
+                    false => xxh3_64(&string_of(keyspace, stored)?),
+                };
                 if self.operand.len() != DIGEST_DIGITS {
                     return Err(Reply::error(format!(
                         "ERR must be exactly {DIGEST_DIGITS} hexadecimal characters"
                     ))
                     .into());
                 }
-                digest_of(value).as_bytes().eq_ignore_ascii_case(self.operand)
+                in_digits(digest).as_bytes().eq_ignore_ascii_case(self.operand)
             }
         };
         Ok(equal == matches!(self.kind, CompareKind::Equal | CompareKind::DigestEqual))
@@ -122,15 +127,23 @@ impl Comparison<'_> {
     }
 }
 
-fn digest_of(value: &[u8]) -> String {
-    format!("{:0DIGEST_DIGITS$x}", xxh3_64(value))
+fn digest_of_pieces(pieces: &[Bytes]) -> u64 {
+    let mut hasher = Xxh3Default::new();
+    pieces.iter().for_each(|piece| hasher.update(piece));
+    hasher.digest()
+}
+
+fn in_digits(digest: u64) -> String {
+    format!("{digest:0DIGEST_DIGITS$x}")
 }
 
 fn digest(view: &View, args: &[Bytes]) -> Outcome {
-    Ok(match view.find(&args[1])? {
-        Some(stored) => Reply::bulk(digest_of(&into_string(view, stored)?)),
-        None => Reply::Null,
-    })
+    let Some(stored) = view.find(&args[1])? else { return Ok(Reply::Null) };
+    let digest = match stored.header.is_paged {
+        true => digest_of_pieces(&view.string_in_pieces(&stored)?),
+        false => xxh3_64(&into_string(view, stored)?),
+    };
+    Ok(Reply::bulk(in_digits(digest)))
 }
 
 fn key_and_value(args: &[Bytes]) -> Result<(&Bytes, &Bytes), Reply> {

@@ -114,11 +114,10 @@ impl Table {
         for (row, byte) in a.iter().enumerate() {
             view.spend(0)?;
             let (above, below) = lengths[row * width..(row + 2) * width].split_at_mut(width);
-            for (column, other) in b.iter().enumerate() {
-                below[column + 1] = match byte == other {
-                    true => above[column] + 1,
-                    false => above[column + 1].max(below[column]),
-                };
+            let mut left = 0;
+            for ((other, above), length) in b.iter().zip(above.windows(2)).zip(&mut below[1..]) {
+                left = if byte == other { above[0] + 1 } else { above[1].max(left) };
+                *length = left;
             }
         }
         Ok(Table { lengths, width })

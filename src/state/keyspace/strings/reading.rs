@@ -162,4 +162,10 @@ impl Keyspace<'_> {
         self.charge_load(stored.header.size as usize)?;
         self.view().string(stored.clone()).map_err(ReadError::into_store_error)
     }
+
+    /// Like [`Keyspace::string`] for a string with pages, but does not copy them into one buffer.
+    pub fn string_in_pieces(&self, stored: &Stored) -> Result<Vec<Bytes>, StoreError> {
+        self.charge_load(stored.header.size as usize)?;
+        self.view().string_in_pieces(stored).map_err(ReadError::into_store_error)
+    }
 }
