@@ -234,7 +234,9 @@ impl Commands {
 
     /// Returns whether no rule excludes a command of this server.
     pub(super) fn allows_all(&self) -> bool {
-        self.starts_with_all && self.allowed.0.iter().all(|word| *word == u64::MAX)
+        // Every request asks this, and the usual user has no rule after `+@all`.
+        self.starts_with_all
+            && (self.rules.is_empty() || self.allowed.0.iter().all(|word| *word == u64::MAX))
     }
 
     /// Returns the rules that produce this set of commands from any other.

@@ -39,6 +39,7 @@ impl<'a> Next<'a> {
         payload: &'a [u8],
         keyspace: &mut Keyspace,
     ) -> Result<bool, ApplyError> {
+        self.items.clear();
         self.rows.clear();
         while self.rows.len() < PREFETCH_ROWS && self.items.len() < PREFETCH_ROWS {
             let Some(mut item) = batch.next_item()? else { break };

@@ -13,9 +13,11 @@ impl Applying<'_> {
         run: impl FnOnce(&mut Self) -> Result<Ending, ApplyError>,
     ) -> Result<Ending, ApplyError> {
         let used_bytes = self.keyspace.used_bytes();
-        let ending = run(self)?;
-        self.keyspace.eviction().evict_after_item(used_bytes)?;
-        Ok(ending)
+        let ending = run(self);
+        if ending.is_ok() {
+            self.keyspace.eviction().evict_after_item(used_bytes)?;
+        }
+        ending
     }
 
     /// Runs a command, unless it needs memory and none is left.

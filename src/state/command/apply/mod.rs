@@ -355,7 +355,7 @@ impl<'a> Applying<'a> {
         let mut outcomes = Vec::with_capacity(count.min(4096));
         let (mut next, bytes_at_start) = (Next::default(), self.keyspace.used_bytes());
         'items: while next.read(batch, payload, &mut self.keyspace)? {
-            for item in next.items.drain(..) {
+            for item in &next.items {
                 if !outcomes.is_empty() {
                     if self.keyspace.rules().has_budgets && self.is_entry_full()
                         || self.keyspace.eviction().has_outgrown_victims(bytes_at_start)
@@ -366,7 +366,7 @@ impl<'a> Applying<'a> {
                     self.keyspace.next_item();
                 }
                 self.position = outcomes.len();
-                outcomes.push(self.apply_item(&item)?);
+                outcomes.push(self.apply_item(item)?);
             }
         }
         #[cfg(feature = "planted-bugs")]

@@ -37,7 +37,7 @@ const PRESORTED_MEMTABLES: usize = 64;
 
 /// If a log entry changes more rows than this, the first rows have left the CPU cache by the time
 /// it commits, so the commit uses prefetching.
-const CACHED_ROWS_MAX: usize = 1024;
+const CACHED_ROWS_MAX: usize = 128;
 
 /// The approximate memory overhead per row.
 const ROW_OVERHEAD_BYTES: usize = 200;

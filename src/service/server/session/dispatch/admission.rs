@@ -50,19 +50,37 @@ pub fn admit<'a>(
     if !mode.in_transaction {
         state.queued_version = 0;
     }
-    let mut admitted = admit_from(Origin::Client(mode, cx, user), mode, args);
-    if let Err(Rejection { reason: Reason::NeedsVersion(version), .. }) = admitted {
-        match admit_from(Origin::Client(mode, raised, user), mode, args) {
-            Ok(request) if !defers_raise(*cx, state, request.call, version) => {}
-            result => admitted = result,
+    let request = match admit_from(Origin::Client(mode, cx, user), mode, args) {
+        Ok(request) => request,
+        Err(rejection) => {
+            let raised = || admit_from(Origin::Client(mode, raised, user), mode, args);
+            reconsider(*cx, state, rejection, raised)?
         }
-    }
-    let request = admitted.map_err(|it| Stop(refusal::handle_rejection(*cx, state, it)))?;
+    };
     cx.client.set_last_command(request.call.table_index());
     Ok(request)
 }
 
-#[inline]
+/// Ends a rejected request, unless it lacks only a cluster version that EXEC will raise. `admit_raised`
+/// admits it as if that had happened.
+#[cold]
+fn reconsider<'a>(
+    cx: Context,
+    state: &mut SessionState,
+    mut rejection: Rejection<'a>,
+    admit_raised: impl FnOnce() -> Result<AdmittedRequest<'a>, Rejection<'a>>,
+) -> Stage<AdmittedRequest<'a>> {
+    if let Reason::NeedsVersion(version) = rejection.reason {
+        match admit_raised() {
+            Ok(request) if defers_raise(cx, state, request.call, version) => return Ok(request),
+            Ok(_) => {}
+            Err(other) => rejection = other,
+        }
+    }
+    Err(Stop(refusal::handle_rejection(cx, state, rejection)))
+}
+
+#[inline(always)]
 fn admit_from<'a>(
     origin: Origin<'a>,
     mode: ClientMode,

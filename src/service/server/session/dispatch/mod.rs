@@ -19,6 +19,7 @@ mod preparation;
 mod refusal;
 
 use std::collections::VecDeque;
+use std::convert::Infallible;
 
 use resp::Request;
 
@@ -56,7 +57,7 @@ fn answer<T>(response: impl Into<Response>) -> Stage<T> {
 /// Handles the first of `requests`. Its handler may look at those behind it.
 pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Request>) -> Handled {
     let (user, raised, mut audited) = (cx.rights.user(), Raised(cx), None);
-    let mut stages = || -> Stage<Handled> {
+    let mut stages = || -> Stage<Infallible> {
         let AdmittedRequest { call, origin, once_id } =
             admission::admit(&cx, &raised, user.as_deref(), state, &requests[0].arguments)?;
         audited = preparation::mark_for_audit(state, call);
@@ -70,13 +71,16 @@ pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Reque
         state.accounting.begin_command(cx, *call);
         preparation::change_users(cx, state, call)?;
         let logged_form = preparation::logged_form(cx, call)?;
-        let call = preparation::substitute(state, call, logged_form.as_deref(), origin)?;
+        let call = match &logged_form {
+            Some(logged_form) => preparation::substitute(state, call, logged_form, origin)?,
+            None => call,
+        };
         preparation::queue_in_transaction(cx, state, call)?;
         preparation::use_replica_cache(cx, state, call, once_id.is_some())?;
         preparation::join_submission(cx, state, call, requests.len() == 1)?;
-        Ok(run(cx, state, call, once_id, Lookahead::new(requests, origin)))
+        Err(Stop(run(cx, state, call, once_id, Lookahead::new(requests, origin))))
     };
-    let handled = stages().unwrap_or_else(|Stop(handled)| handled);
+    let Err(Stop(handled)) = stages();
     match (audited, &handled) {
         (Some(call), Ok(response)) => {
             state.member_change = None;

@@ -101,18 +101,17 @@ pub fn logged_form(cx: Context, call: Admitted) -> Result<Option<Vec<Bytes>>, Wa
 }
 
 /// Admits the result of [`logged_form`], and returns the call that runs.
-#[inline]
 pub fn substitute<'a>(
     state: &mut SessionState,
     call: Admitted<'a>,
-    logged_form: Option<&'a [Bytes]>,
+    logged_form: &'a [Bytes],
     origin: Origin,
 ) -> Stage<Admitted<'a>> {
-    match logged_form.map(|args| admit(args, origin)) {
+    match admit(logged_form, origin) {
         // The log would deny EVAL too, so this user can run only scripts that were loaded.
-        None | Some(Err(Rejection { reason: Reason::Denied, .. })) => Ok(call),
-        Some(Ok(logged)) => Ok(logged.counted_as(call)),
-        Some(Err(rejection)) => answer(reject(state, *call, rejection.reply)),
+        Err(Rejection { reason: Reason::Denied, .. }) => Ok(call),
+        Ok(logged) => Ok(logged.counted_as(call)),
+        Err(rejection) => answer(reject(state, *call, rejection.reply)),
     }
 }
 
