@@ -83,6 +83,7 @@ def measure(setting: Setting, baseline: Path, only: str) -> list[dict[str, Any]]
             "title": f"Calls that take over {RATIO_MAX} times the processor time of the baseline",
             "headings": ["Call", "Data", "Baseline µs", "Arakoon µs", "Ratio"],
             "rows": slower,
-            "notes": f"The lowest times of {RUNS_MAX} runs in turns.",
+            "notes": f"The lowest times of {RUNS_MAX} runs in turns. Chance lists a few calls, so trust those that a "
+            "second sweep lists too.",
         },
     ]
