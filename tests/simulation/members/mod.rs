@@ -197,8 +197,22 @@ fn members_change_under_faults() {
         "master asked to leave",
         "member restarted empty",
         "list of seven members",
-        "zone suspended",
     ] {
         assert!(counts.get(what).is_some_and(|count| *count >= 3), "too rare: {what}");
     }
+}
+
+#[test]
+fn members_change_while_zones_are_lost() {
+    let with_lost_zones = |seed: u64| {
+        // This seed has one node in each zone. A zone counts as lost only after some seconds.
+        let mut plan = plan(8 * seed + 2);
+        (plan.restart_us_max, plan.member_change_us_max) = (6_000_000, Some(4_000_000));
+        plan.at_least(Fault::Kill, 0.3)
+    };
+    let Some(counts) = run_seeds(24, with_lost_zones) else { return };
+    assert!(
+        counts.get("zone suspended").is_some_and(|count| *count >= 3),
+        "too few zones were lost"
+    );
 }
