@@ -13,9 +13,9 @@ from speed.threads import wait_until_quiet
 
 # A call is repeated as long as the ratio of its lowest times is above this. It is listed if that lasts for all runs.
 RATIO_MAX = 1.2
-# The first run finds the caches cold, and any one can be disturbed.
+# One run is not enough: the first has cold caches, and other work can slow down any of them.
 RUNS_MIN, RUNS_MAX = 3, 15
-# Before so many runs, background work may end, such as the deletion of an earlier call's result.
+# Every fifth run first waits for background work, such as the deletion of an earlier call's result.
 QUIET_EVERY = 5
 
 

@@ -30,7 +30,7 @@ ROUND_TRIP_US = 1000
 NEW_KEYS = 2**31 - 1
 # With fewer requests, a client would spend most of its time connecting, or in the handshake of TLS.
 REQUESTS_MIN, TLS_REQUESTS = 30, 200
-# A turn must outlast several rounds of requests, because a server goes on with those in flight when it has ended.
+# A turn must last much longer than a request, because the work on requests in flight at its end is not timed.
 TURN_SECONDS_PER_CLIENT = 0.0005
 WORDS = texts.make_vocabulary()
 

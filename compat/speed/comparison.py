@@ -113,7 +113,7 @@ def measure_group(setting: Setting, baseline: Path, group: Group) -> dict[str, l
     units: dict[str, int] = {}
     costs: dict[str, list[list[Cost]]] = {}
     for repetition in range(setting.repetitions):
-        # The servers are new each time, because two clusters of one program can differ by a tenth all their life.
+        # The servers are new each time, because the speed of two identical clusters can differ by a tenth.
         with contextlib.ExitStack() as cleanup:
             order = -1 if repetition % 2 else 1
             programs = [baseline.resolve(), setting.program][::order]
