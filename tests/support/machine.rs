@@ -1,11 +1,11 @@
-//! Shares the machine between the tests of one process.
+//! Shares the machine between tests.
 //!
 //! Tests with clusters run beside each other, and one that depends on timing runs alone. Each test has a
 //! thread of its own, and keeps its claim until that thread ends.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::sync::{Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use rustix::net::sockopt::set_socket_reuseaddr;
@@ -18,6 +18,9 @@ static MACHINE: RwLock<()> = RwLock::new(());
 thread_local! {
     static SHARED: RefCell<Option<RwLockReadGuard<'static, ()>>> = const { RefCell::new(None) };
     static ALONE: RefCell<Option<RwLockWriteGuard<'static, ()>>> = const { RefCell::new(None) };
+    /// A test holds the UDP port with the number of each of its TCP ports. That keeps the tests of
+    /// other processes from choosing the port while no server is bound to it.
+    static PORTS: RefCell<Vec<UdpSocket>> = const { RefCell::new(Vec::new()) };
 }
 
 /// Waits until no other test runs a cluster, and keeps the others waiting. It is for a test that measures
@@ -57,11 +60,14 @@ pub fn free_ports(count: u16) -> u16 {
 pub fn claim_ports(ports: &[u16]) -> bool {
     static TAKEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
     let mut taken = TAKEN.lock().unwrap_or_else(PoisonError::into_inner);
-    let are_free = ports.iter().all(|port| !taken.contains(port) && try_bind(*port).is_ok());
-    if are_free {
-        taken.extend(ports);
-    }
-    are_free
+    let claim = |port: &u16| {
+        let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, *port)).ok()?;
+        (!taken.contains(port) && try_bind(*port).is_ok()).then_some(socket)
+    };
+    let Some(sockets) = ports.iter().map(claim).collect::<Option<Vec<_>>>() else { return false };
+    PORTS.with_borrow_mut(|held| held.extend(sockets));
+    taken.extend(ports);
+    true
 }
 
 /// The socket must not listen. A process that another test has just forked keeps a copy until its

@@ -7,11 +7,14 @@ use crate::wire::Wire;
 
 #[test]
 fn a_password_holds_on_every_node_and_spares_open_connections() {
-    let cluster = Cluster::start();
+    let cluster = Cluster::start_with("replica_reads = \"consistent\"");
     let mut admin = Wire::to_master(&cluster);
+    cluster.wait_until_healthy();
     // These connections are accepted before the password is set, but send nothing until then.
     let mut silent: Vec<Wire> = (0..3).map(|member| Wire::connect(&cluster, member)).collect();
-    (0..3).for_each(|member| expect(&mut Wire::connect(&cluster, member), "PING", "+PONG"));
+    // A login outlasts the change only once it is confirmed. That takes a replica a round trip to
+    // the master, which ends before that of a read on a later connection.
+    (0..3).for_each(|member| await_reply(&mut Wire::connect(&cluster, member), "LLEN ready", ":1"));
     expect(&mut admin, "CONFIG SET requirepass default-secret; SET k v", "+OK; +OK");
 
     for (member, silent) in silent.iter_mut().enumerate() {

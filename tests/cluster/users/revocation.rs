@@ -57,6 +57,8 @@ fn a_replica_confirms_a_login_only_after_a_round_trip_to_the_master() {
     let mut early = log_in(&cluster, replica, "app");
     expect(&mut admin, "SET app:a 1", "+OK");
     cluster.wait_until_caught_up(replica);
+    // The master answers the replica once it holds the read lease, which this read waits for.
+    expect(&mut admin, "GET app:a", "\"1\"");
 
     // The logins wait in the sockets, and race with the change when the replica continues.
     let mut late: Vec<_> = (0..8).map(|_| log_in(&cluster, replica, "admin")).collect();
