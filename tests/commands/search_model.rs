@@ -431,3 +431,37 @@ fn queries_agree_with_a_scan_while_the_index_is_converted() {
         }
     });
 }
+
+/// A query with few candidates finds the leaves of a long list from its root, and not by a scan.
+#[test]
+fn a_rare_tag_agrees_with_a_scan_beside_a_long_list_with_gaps() {
+    const DOCUMENTS: usize = 4000;
+    const RARE_TAGS: usize = 1000;
+    for Run { mut client, mut rng, .. } in seeds(2).map(start) {
+        client.run("FT.CREATE i SCHEMA common TAG rare TAG");
+        // Long keys give the list several levels.
+        let key = |number: usize| format!("{number:04}").repeat(10);
+        for number in 0..DOCUMENTS {
+            client.run(&format!("HSET {} common yes rare r{}", key(number), number % RARE_TAGS));
+        }
+        // Whole leaves become empty, among them the first and the last.
+        let mut has_common = vec![true; DOCUMENTS];
+        for first in [0, DOCUMENTS - 300, rng.usize(..3000), rng.usize(..3000)] {
+            for (number, has) in has_common.iter_mut().enumerate().skip(first).take(300) {
+                client.run(&format!("HDEL {} common", key(number)));
+                *has = false;
+            }
+        }
+        for tag in 0..RARE_TAGS {
+            for (sign, wanted) in [("", true), ("-", false)] {
+                let query = format!("{sign}@common:{{yes}} @rare:{{r{tag}}}");
+                let reply = client.run_with("FT.SEARCH i", &[&query, "NOCONTENT", "DIALECT", "2"]);
+                let mut found: Vec<String> = array(reply)[1..].iter().map(string).collect();
+                found.sort();
+                let numbers = (tag..DOCUMENTS).step_by(RARE_TAGS);
+                let expected = numbers.filter(|it| has_common[*it] == wanted).map(key);
+                assert_eq!(found, expected.collect::<Vec<_>>(), "{query}");
+            }
+        }
+    }
+}

@@ -129,6 +129,8 @@ impl Planner<'_> {
                     Wanted::Expansion(Family::Word, _) => ROWS_PER_DOCUMENT + self.mean_length,
                     // Each row is a candidate, so a longer range would be of no use.
                     Wanted::Value(_) if candidates > keys_max => 1,
+                    // Testing so few costs little, so a range gets only its first turn.
+                    Wanted::Value(_) if candidates <= FIRST_ROWS && turn_rows > FIRST_ROWS => 0,
                     _ => ROWS_PER_DOCUMENT,
                 };
                 let rows_max = candidates.min(keys_max).saturating_mul(per_document).min(turn_rows);
@@ -143,12 +145,13 @@ impl Planner<'_> {
             leaves.iter().zip(&mut all).try_for_each(|(leaf, it)| self.search_vectors(leaf, it))?;
         }
         let mut merge = merge_of(&self.tree.root, &all);
-        let passed_max = self.candidates(&all)?.saturating_mul(POSTINGS_PER_CANDIDATE);
+        let candidates = self.candidates(&all)?;
+        let passed_max = candidates.saturating_mul(POSTINGS_PER_CANDIDATE);
         let postings: u64 = all.iter().map(|opening| opening.keys.min(passed_max)).sum();
         let mut sources = Vec::with_capacity(all.len() + 1);
         for Opening { source, unread, bytes, .. } in all {
             self.documents.hold(if unread.is_some() { bytes } else { 0 }, 0)?;
-            sources.push(source.filter(|_| unread.is_none()).map(Source::simplified));
+            sources.push(source.filter(|_| unread.is_none()).map(|it| it.prepared(candidates)));
         }
         if !exceptions.is_empty() {
             let mut list = KeyList::default();

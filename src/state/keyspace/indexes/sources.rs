@@ -164,15 +164,13 @@ pub(super) enum Source {
 }
 
 impl Source {
-    /// Returns the fastest source with the same documents. No seek may have moved it.
-    pub fn simplified(mut self) -> Source {
-        if let Source::Lists(Union { lists, .. }) = &mut self
-            && lists.len() == 1
-            && let Some(list) = lists.pop_if(|list| list.is_certain)
-        {
-            return Source::List(list);
-        }
-        self
+    /// Returns the fastest source with the same documents, for a query with this many candidates. No
+    /// seek may have moved it.
+    pub fn prepared(mut self, candidates: u64) -> Source {
+        let Source::Lists(Union { lists, .. }) = &mut self else { return self };
+        lists.iter_mut().for_each(|list| list.cursor.expect_seeks(candidates));
+        let is_single = lists.len() == 1;
+        lists.pop_if(|list| is_single && list.is_certain).map_or(self, Source::List)
     }
 
     /// Moves to the first key that is not below `target`, and compares it with `target`. Returns `None`

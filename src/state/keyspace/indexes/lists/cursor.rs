@@ -16,6 +16,11 @@ const PAGE_BYTES_MAX: usize = 32 << 10;
 /// The work of moving a cursor, and of starting a scan, in the unit of [`Documents::spend`].
 const SEEK_WORK: usize = 64;
 const SCAN_WORK: usize = 4096;
+/// The work of reading and searching one node.
+const NODE_WORK: usize = 2048;
+/// With more postings than this for each seek, most leaves are skipped. A path from the root then costs
+/// less than a scan, because the row cache serves it.
+const POSTINGS_PER_SEEK_MAX: u64 = 256;
 
 /// A position in a list. It starts before the first posting.
 pub(in crate::keyspace::indexes) struct ListCursor {
@@ -28,8 +33,11 @@ pub(in crate::keyspace::indexes) struct ListCursor {
 }
 
 struct Leaves {
-    /// The start of their rows.
-    prefix: Vec<u8>,
+    space: IndexSpace,
+    term: Vec<u8>,
+    head: Head,
+    /// Whether each leaf is found from the root instead of by a scan.
+    descends: bool,
     /// The loaded ones, each with its bound.
     waiting: VecDeque<(Option<Vec<u8>>, Bytes)>,
     /// The size of the latest page.
@@ -43,12 +51,27 @@ struct Leaves {
 
 impl ListCursor {
     pub fn new(space: IndexSpace, term: &[u8], head: Head) -> ListCursor {
-        let leaves = (head.height > 0).then(|| {
-            let (prefix, unread) = (space.nodes(term, 0), Some(Vec::new()));
-            Box::new(Leaves { prefix, waiting: VecDeque::new(), bytes: 0, searched: 0, unread })
+        if head.height == 0 {
+            return ListCursor { leaves: None, block: head.root, key: Vec::new(), payload: 0..0 };
+        }
+        let leaves = Box::new(Leaves {
+            space,
+            term: term.to_vec(),
+            head,
+            descends: false,
+            waiting: VecDeque::new(),
+            bytes: 0,
+            searched: 0,
+            unread: Some(Vec::new()),
         });
-        let block = if leaves.is_some() { Bytes::new() } else { head.root };
-        ListCursor { leaves, block, key: Vec::new(), payload: 0..0 }
+        ListCursor { leaves: Some(leaves), block: Bytes::new(), key: Vec::new(), payload: 0..0 }
+    }
+
+    /// Announces that the cursor will seek about this many keys.
+    pub fn expect_seeks(&mut self, seeks: u64) {
+        if let Some(leaves) = &mut self.leaves {
+            leaves.descends = leaves.head.count / POSTINGS_PER_SEEK_MAX > seeks;
+        }
     }
 
     #[inline]
@@ -162,13 +185,30 @@ impl Leaves {
                 }
             }
             let Some(unread) = self.unread.take() else { return Ok(None) };
-            self.load(documents, target.max(&unread[..]))?;
+            let key = target.max(&unread[..]);
+            if self.descends { self.descend(documents, key) } else { self.scan(documents, key) }?;
         }
     }
 
+    /// Loads the leaf to which `key` belongs, unless that is empty.
+    fn descend(&mut self, documents: &Documents, key: &[u8]) -> Result<(), ReadError> {
+        let (mut node, mut bound) = (self.head.root.clone(), None);
+        for level in (0..self.head.height).rev() {
+            bound = block::first_above(&node, key)?.or(bound);
+            let row = self.space.node_row(&self.term, level, bound.as_deref());
+            node = documents.view.rows.get(&row)?.unwrap_or_default();
+            documents.spend(NODE_WORK + row.len() + node.len())?;
+        }
+        let bytes = node.len() + bound.as_ref().map_or(0, Vec::len);
+        self.unread.clone_from(&bound);
+        self.waiting.extend((!node.is_empty()).then_some((bound, node)));
+        documents.hold(std::mem::replace(&mut self.bytes, bytes), bytes)
+    }
+
     /// Loads the first leaves whose bounds are above `key`.
-    fn load(&mut self, documents: &Documents, key: &[u8]) -> Result<(), ReadError> {
-        let Leaves { prefix, waiting, unread, searched, .. } = self;
+    fn scan(&mut self, documents: &Documents, key: &[u8]) -> Result<(), ReadError> {
+        let Leaves { space, term, waiting, unread, searched, .. } = self;
+        let prefix = &space.nodes(term, 0);
         let (count, mut bytes) = ((2 * std::mem::take(searched)).max(2), 0);
         let first = [&prefix[..], &[0], key, &[0]].concat();
         let end = after_prefix(prefix).unwrap_or_default();

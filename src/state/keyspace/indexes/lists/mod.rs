@@ -6,9 +6,10 @@
 //! the next node. The last node of a level has no bound. An inner node lists the bounds of all its
 //! children but the last, which has the node's own bound. An empty node has no row.
 //!
-//! A write therefore needs only lookups of single rows, which the row cache serves, and a query scans
-//! the leaves in the order of their keys without reading an inner node. A scan costs some hundred
-//! nanoseconds for each row, which is why a row holds dozens of postings.
+//! A write therefore needs only lookups of single rows, which the row cache serves, and so does a query
+//! that needs few leaves. Any other query scans the leaves in the order of their keys without reading an
+//! inner node. A scan costs some hundred nanoseconds for each row, which is why a row holds dozens of
+//! postings.
 //!
 //! Invariant: every child that an inner node lists has a posting below it.
 
