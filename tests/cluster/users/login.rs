@@ -14,7 +14,9 @@ fn a_password_holds_on_every_node_and_spares_open_connections() {
     let mut silent: Vec<Wire> = (0..3).map(|member| Wire::connect(&cluster, member)).collect();
     // A login outlasts the change only once it is confirmed. That takes a replica a round trip to
     // the master, which ends before that of a read on a later connection.
-    (0..3).for_each(|member| await_reply(&mut Wire::connect(&cluster, member), "LLEN ready", ":1"));
+    for member in 0..3 {
+        await_reply(&mut Wire::connect(&cluster, member), "EXISTS ready", ":1");
+    }
     expect(&mut admin, "CONFIG SET requirepass default-secret; SET k v", "+OK; +OK");
 
     for (member, silent) in silent.iter_mut().enumerate() {
