@@ -252,3 +252,57 @@ fn the_postings_of_other_documents_do_not_count_as_written_by_a_script() {
     assert_eq!(client.run_with("EVAL", &[script, "0", &text]), Reply::Integer(1));
     client.verify();
 }
+
+/// Repeats a query in a script that writes, whose queries share 200,000 steps, and returns its count.
+fn count_in_a_write(client: &mut Client, query: &str, times: usize) -> Reply {
+    let script = "redis.call('INCR', 'written') local found for _ = 1, tonumber(ARGV[2]) do
+        found = redis.call('FT.SEARCH', 'i', ARGV[1], 'NOCONTENT', 'DIALECT', 2) end return found[1]";
+    client.run_with("EVAL", &[script, "0", query, &times.to_string()])
+}
+
+#[test]
+fn a_rare_tag_bounds_the_work_however_the_other_conditions_are_nested() {
+    let mut client = Client::new();
+    client.run("FT.CREATE i SCHEMA rare TAG side TAG w TEXT n NUMERIC");
+    // The lists of the two sides alternate, so a search for a common key reads all of both.
+    for n in 0..10_000 {
+        let (side, word) = [("even", "red"), ("odd", "car")][n % 2];
+        client.run(&format!("HSET {n:05} side {side} w {word} n {n}"));
+    }
+    client.run("HSET 00000 rare one");
+    for (others, expected) in [
+        ("@side:{even} @side:{odd}", 0),
+        ("(@side:{even} @side:{odd})", 0),
+        ("((@side:{even} @side:{odd}) @w:red)", 0),
+        ("((@side:{even} @side:{odd}) | @w:red)", 1),
+        ("((@side:{even} @w:car) | (@side:{odd} @w:red))", 0),
+        ("(@side:{even} @side:{odd}) => {$weight: 2}", 0),
+        ("-(@side:{even} @side:{odd})", 1),
+        ("~(@side:{even} @side:{odd})", 1),
+        ("@w:(red car)", 0),
+        ("\"red car\"", 0),
+        ("(@side:{odd} @n:[0 +inf])", 0),
+        ("(re* ca*)", 0),
+    ] {
+        for query in [format!("@rare:{{one}} {others}"), format!("{others} @rare:{{one}}")] {
+            let reply = count_in_a_write(&mut client, &query, 800);
+            assert_eq!(reply, Reply::Integer(expected), "{query}");
+        }
+    }
+}
+
+#[test]
+fn a_short_range_is_read_instead_of_a_few_long_documents() {
+    let mut client = Client::new();
+    client.run("FT.CREATE i SCHEMA rare TAG w TEXT n NUMERIC");
+    for n in 0..32 {
+        client.run_with(&format!("HSET long:{n} rare yes n {n} w"), &["word ".repeat(20_000)]);
+    }
+    for n in 100..200 {
+        client.run(&format!("HSET short:{n} n {n}"));
+    }
+    for (range, expected) in [("100 200", 0), ("31 200", 1)] {
+        let query = format!("@rare:{{yes}} @n:[{range}]");
+        assert_eq!(count_in_a_write(&mut client, &query, 300), Reply::Integer(expected), "{query}");
+    }
+}

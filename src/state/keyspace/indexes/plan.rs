@@ -24,6 +24,8 @@ const FIRST_ROWS: u64 = 32;
 const GROWTH: u64 = 4;
 /// Loading a document takes as long as scanning this many rows. Splitting a text adds one per word.
 const ROWS_PER_DOCUMENT: u64 = 8;
+/// Up to this mean number of words, the length of a document hardly adds to the time of loading it.
+const SHORT_DOCUMENT_WORDS: u64 = 256;
 /// No scan continues once the cursors of a query take this much memory.
 const SCANNED_BYTES_MAX: usize = 64 << 20;
 /// The memory of a list's cursor in addition to its term and blocks.
@@ -124,13 +126,15 @@ impl Planner<'_> {
         let (mut turn_rows, mut has_scanned) = (FIRST_ROWS, true);
         while std::mem::take(&mut has_scanned) {
             let candidates = self.candidates(&all)?;
+            let tests_cheaply =
+                candidates <= FIRST_ROWS && self.mean_length <= SHORT_DOCUMENT_WORDS;
             for (leaf, opening) in leaves.iter().zip(&mut all) {
                 let per_document = match leaf.wanted {
                     Wanted::Expansion(Family::Word, _) => ROWS_PER_DOCUMENT + self.mean_length,
                     // Each row is a candidate, so a longer range would be of no use.
                     Wanted::Value(_) if candidates > keys_max => 1,
-                    // Testing so few costs little, so a range gets only its first turn.
-                    Wanted::Value(_) if candidates <= FIRST_ROWS && turn_rows > FIRST_ROWS => 0,
+                    // A range then gets only its first turn.
+                    Wanted::Value(_) if tests_cheaply && turn_rows > FIRST_ROWS => 0,
                     _ => ROWS_PER_DOCUMENT,
                 };
                 let rows_max = candidates.min(keys_max).saturating_mul(per_document).min(turn_rows);
@@ -318,7 +322,7 @@ impl Plan {
             key.push(0);
         }
         loop {
-            match seek(merge, &mut self.sources, documents, key)? {
+            match seek(merge, true, &mut self.sources, documents, key)? {
                 Reach::Target => return Ok(true),
                 Reach::End => return Ok(false),
                 Reach::Beyond(source, is_certain) => {
@@ -339,9 +343,13 @@ fn key_of(sources: &[Option<Source>], source: usize) -> &[u8] {
 }
 
 /// Moves a merge to `target`. A query does little else, so a leaf costs no call.
+///
+/// A merge `leads` if the query's candidates come from it. Only then may it search beyond `target` for
+/// its next key, because that can take much longer than a rarer part needs for all of its keys.
 #[inline(always)]
 fn seek(
     merge: &Merge,
+    leads: bool,
     sources: &mut [Option<Source>],
     documents: &Documents,
     target: &[u8],
@@ -356,18 +364,20 @@ fn seek(
                 None => Reach::End,
             })
         }
-        Merge::Intersection(parts) => seek_in_all(parts, sources, documents, target),
-        Merge::Union(parts) => seek_in_any(parts, sources, documents, target),
+        Merge::Intersection(parts) => seek_in_all(parts, leads, sources, documents, target),
+        Merge::Union(parts) => seek_in_any(parts, leads, sources, documents, target),
     }
 }
 
 fn seek_in_all(
     mut parts: &[Merge],
+    mut leads: bool,
     sources: &mut [Option<Source>],
     documents: &Documents,
     target: &[u8],
 ) -> Result<Reach, ReadError> {
-    if let [Merge::Leaf(one), Merge::Leaf(other), rest @ ..] = parts
+    if leads
+        && let [Merge::Leaf(one), Merge::Leaf(other), rest @ ..] = parts
         && let Ok([Some(Source::List(first)), Some(Source::List(second))]) =
             sources.get_disjoint_mut([*one, *other])
     {
@@ -377,10 +387,11 @@ fn seek_in_all(
         if first.cursor.key() != target {
             return Ok(Reach::Beyond(*one, rest.is_empty()));
         }
-        parts = rest;
+        (parts, leads) = (rest, false);
     }
     for part in parts {
-        match seek(part, sources, documents, target)? {
+        // Only the first part, which is the rarest, leads.
+        match seek(part, std::mem::take(&mut leads), sources, documents, target)? {
             Reach::Target => {}
             Reach::Beyond(source, _) => return Ok(Reach::Beyond(source, false)),
             Reach::End => return Ok(Reach::End),
@@ -391,13 +402,14 @@ fn seek_in_all(
 
 fn seek_in_any(
     parts: &[Merge],
+    leads: bool,
     sources: &mut [Option<Source>],
     documents: &Documents,
     target: &[u8],
 ) -> Result<Reach, ReadError> {
     let mut lowest = Reach::End;
     for part in parts {
-        match (seek(part, sources, documents, target)?, lowest) {
+        match (seek(part, leads, sources, documents, target)?, lowest) {
             (Reach::Target, _) => return Ok(Reach::Target),
             (Reach::End, _) => {}
             (Reach::Beyond(new, _), Reach::Beyond(old, _))
