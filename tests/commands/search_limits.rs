@@ -306,3 +306,21 @@ fn a_short_range_is_read_instead_of_a_few_long_documents() {
         assert_eq!(count_in_a_write(&mut client, &query, 300), Reply::Integer(expected), "{query}");
     }
 }
+
+#[test]
+fn a_word_that_is_common_only_in_other_fields_does_not_read_a_whole_range() {
+    let mut client = Client::new();
+    client.run("FT.CREATE i SCHEMA title TEXT body TEXT n NUMERIC");
+    for n in 0..10_000 {
+        let title = if n % 2500 == 2499 { "apples" } else { "pear" };
+        client.run_with(&format!("HSET {n:05} n {n} title {title} body"), &["apples pear"]);
+    }
+    for (query, expected) in [
+        ("@title:apples @n:[0 +inf]", 4),
+        ("@n:[2500 9998] @title:apple", 2),
+        ("@title:(apples | plum) @n:[0 7499]", 3),
+    ] {
+        assert_eq!(count_in_a_write(&mut client, query, 30), Reply::Integer(expected), "{query}");
+    }
+    assert_eq!(count_in_a_write(&mut client, "@title:pear @n:[0 +inf]", 1), Reply::Integer(9996));
+}

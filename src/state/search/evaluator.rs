@@ -153,7 +153,7 @@ impl<'x, E: Evidence> Evaluator<'x, E> {
                     *norms = Some(payload.norms);
                     if leaf.is_restricted() {
                         work += OCCURRENCE_WORK * bytes.len();
-                        if !payload.occurrences().any(|it| leaf.covers(schema, it.field.into())) {
+                        if !leaf.accepts(schema, bytes) {
                             return;
                         }
                     }

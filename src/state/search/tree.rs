@@ -3,6 +3,7 @@
 
 use std::ops::Range;
 
+use super::postings::Payload;
 use super::{Family, Filter, Pattern, Schema};
 
 /// What a leaf looks for.
@@ -33,6 +34,12 @@ impl Leaf<'_> {
     /// Returns whether a document can have a wanted word, but only in the wrong fields.
     pub fn is_restricted(&self) -> bool {
         self.fields.is_some() || self.needs_stemming
+    }
+
+    /// Returns whether the posting of a word or stem has an occurrence in the right fields.
+    #[inline]
+    pub fn accepts(&self, schema: &Schema, payload: &[u8]) -> bool {
+        Payload::decode(payload).occurrences().any(|it| self.covers(schema, it.field.into()))
     }
 
     pub(super) fn covers(&self, schema: &Schema, field: usize) -> bool {

@@ -4,6 +4,9 @@
 //! dictionary, and a range must collect its keys. Those scans advance in turns, and stop once testing
 //! the remaining candidates one by one is cheaper. The work of an AND is therefore proportional to its
 //! most selective part. A leaf without a cursor is tested on each candidate's own values.
+//!
+//! The list of a word covers all text fields, so its length overstates a search in some of them. Before
+//! a scan grows longer than such a list, the planner filters the list.
 
 use std::cmp::Ordering::Equal;
 use std::ops::Range;
@@ -24,6 +27,10 @@ const FIRST_ROWS: u64 = 32;
 const GROWTH: u64 = 4;
 /// Loading a document takes as long as scanning this many rows. Splitting a text adds one per word.
 const ROWS_PER_DOCUMENT: u64 = 8;
+/// Scanning a row is charged about as much as reading this many postings.
+const POSTINGS_PER_ROW: u64 = 16;
+/// Filtering a list stops if it keeps more than one of this many postings.
+const POSTINGS_PER_KEPT: u64 = 4;
 /// Up to this mean number of words, the length of a document hardly adds to the time of loading it.
 const SHORT_DOCUMENT_WORDS: u64 = 256;
 /// No scan continues once the cursors of a query take this much memory.
@@ -47,11 +54,14 @@ struct Opening {
     /// An upper bound on the number of keys.
     keys: u64,
     bytes: usize,
+    /// The cursor that supplies the candidates, once the list has been filtered. It is the leaf's own
+    /// one if the filter kept too much.
+    filtered: Option<usize>,
 }
 
 impl Opening {
     fn of(source: Option<Source>, unread: Option<Range<Vec<u8>>>) -> Opening {
-        Opening { source, unread, rows_read: 0, keys: 0, bytes: 0 }
+        Opening { source, unread, rows_read: 0, keys: 0, bytes: 0, filtered: None }
     }
 
     fn is_open(&self) -> bool {
@@ -69,7 +79,10 @@ enum Merge {
 
 /// Returns the merge for a node and an upper bound on its keys, unless any document may match.
 fn merge_of(node: &Node, leaves: &[Opening]) -> Option<(Merge, u64)> {
-    let leaf = |at: usize| leaves[at].is_open().then(|| (Merge::Leaf(at), leaves[at].keys));
+    let leaf = |at: usize| {
+        let at = leaves[at].filtered.unwrap_or(at);
+        leaves[at].is_open().then(|| (Merge::Leaf(at), leaves[at].keys))
+    };
     match node {
         Node::All | Node::Not(_) | Node::Optional(_) => None,
         Node::None => unite(std::iter::empty()),
@@ -142,6 +155,10 @@ impl Planner<'_> {
                     self.scan(leaf, opening, rows_max)?;
                     has_scanned = true;
                 }
+            }
+            let unfinished = all.iter().filter(|it| it.unread.is_some()).map(|it| it.rows_read);
+            if has_scanned && let Some(rows) = unfinished.max() {
+                self.filter_lists(&mut all, candidates.min(rows * POSTINGS_PER_ROW))?;
             }
             turn_rows = turn_rows.saturating_mul(GROWTH);
         }
@@ -270,6 +287,49 @@ impl Planner<'_> {
             Ok(!stops)
         })?;
         self.finish(opening)
+    }
+
+    /// Filters the lists of up to `postings_max` postings whose words count only in some fields. Each
+    /// result is a further cursor, because the leaf's own one must still supply the scores.
+    fn filter_lists(&self, all: &mut Vec<Opening>, postings_max: u64) -> Result<(), ReadError> {
+        for (at, leaf) in self.tree.leaves.iter().enumerate() {
+            if leaf.is_restricted()
+                && all[at].filtered.is_none()
+                && (FIRST_ROWS..=postings_max).contains(&all[at].keys)
+                && let Wanted::Terms(_, terms) = &leaf.wanted
+                && let [term] = &terms[..]
+            {
+                let held = self.documents.held.get();
+                let kept = self.filter_list(leaf, term)?;
+                self.documents.held.set(held + kept.as_ref().map_or(0, |it| it.bytes));
+                all[at].filtered = Some(if kept.is_some() { all.len() } else { at });
+                all.extend(kept);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the keys that have a word in the fields of a leaf, unless they are too many.
+    fn filter_list(&self, leaf: &Leaf, term: &[u8]) -> Result<Option<Opening>, ReadError> {
+        let (documents, space) = (self.documents, self.rows.space);
+        documents.view.spend(1)?;
+        let Some(head) = Head::read(documents.view.rows, space, term)? else { return Ok(None) };
+        let mut cursor = ListCursor::new(space, term, head);
+        let mut kept = Opening::of(Some(Source::Keys(KeyList::default(), false)), None);
+        let (mut target, mut postings) = (Vec::new(), 0);
+        while cursor.seek(documents, &target)?.is_some() {
+            documents.spend(LEAF_WORK + cursor.payload().len())?;
+            if leaf.accepts(&documents.index.schema, cursor.payload()) {
+                self.add_key(&mut kept, cursor.key())?;
+            }
+            postings += 1;
+            if kept.keys > FIRST_ROWS + postings / POSTINGS_PER_KEPT || self.is_full() {
+                return Ok(None);
+            }
+            cursor.key().clone_into(&mut target);
+            target.push(0);
+        }
+        Ok(Some(kept))
     }
 
     /// Opens the cursor of a range of vectors, which examines all of them.
