@@ -5,8 +5,8 @@
 //! the remaining candidates one by one is cheaper. The work of an AND is therefore proportional to its
 //! most selective part. A leaf without a cursor is tested on each candidate's own values.
 //!
-//! The list of a word covers all text fields, so its length overstates a search in some of them. Before
-//! a scan grows longer than such a list, the planner filters the list.
+//! A word has one posting list for all text fields, so its length overestimates the matches of
+//! `@field:word`. Once a scan has cost as much as reading that list, the planner filters it by field.
 
 use std::cmp::Ordering::Equal;
 use std::ops::Range;
@@ -29,7 +29,7 @@ const GROWTH: u64 = 4;
 const ROWS_PER_DOCUMENT: u64 = 8;
 /// Scanning a row is charged about as much as reading this many postings.
 const POSTINGS_PER_ROW: u64 = 16;
-/// Filtering a list stops if it keeps more than one of this many postings.
+/// The planner gives up filtering a list if more than one posting in this many passes the filter.
 const POSTINGS_PER_KEPT: u64 = 4;
 /// Up to this mean number of words, the length of a document hardly adds to the time of loading it.
 const SHORT_DOCUMENT_WORDS: u64 = 256;
@@ -54,8 +54,8 @@ struct Opening {
     /// An upper bound on the number of keys.
     keys: u64,
     bytes: usize,
-    /// The cursor that supplies the candidates, once the list has been filtered. It is the leaf's own
-    /// one if the filter kept too much.
+    /// The position of the cursor with the result of [`Planner::filter_list`]. It is the leaf's own
+    /// position if filtering was given up, and `None` if it has not been tried.
     filtered: Option<usize>,
 }
 
@@ -146,7 +146,7 @@ impl Planner<'_> {
                     Wanted::Expansion(Family::Word, _) => ROWS_PER_DOCUMENT + self.mean_length,
                     // Each row is a candidate, so a longer range would be of no use.
                     Wanted::Value(_) if candidates > keys_max => 1,
-                    // A range then gets only its first turn.
+                    // Testing a few short documents is cheaper than reading more of the range.
                     Wanted::Value(_) if tests_cheaply && turn_rows > FIRST_ROWS => 0,
                     _ => ROWS_PER_DOCUMENT,
                 };
