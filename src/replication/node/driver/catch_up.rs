@@ -125,7 +125,7 @@ impl Driver {
         self.reclaim.store_replaced(installed.size);
         self.applied.index = installed.position.index;
         self.applied.stamp_ms = installed.stamp_ms;
-        self.dispatched = installed.position.index;
+        self.apply_queue.continue_after(installed.position.index);
         self.catch_up.installed = Some(installed);
         self.install_snapshot_in_log();
     }

@@ -98,7 +98,7 @@ impl Driver {
     pub(super) fn make_way_for_space(&mut self) {
         let is_full = self.conditions.disk.is_short() && !plants(Bug::FullMasterStays);
         let successor = (is_full && self.serves()).then(|| self.successor_with_space()).flatten();
-        self.conditions.hands_over &= self.hand_over.is_some();
+        self.conditions.hands_over &= self.succession.is_handing_over();
         let Some(successor) = successor else {
             self.conditions.successor_since_us = None;
             if self.conditions.hands_over {
@@ -111,7 +111,9 @@ impl Driver {
             // A FAILOVER without a timeout could otherwise wait forever.
             self.abort_hand_over_without_successor();
         }
-        if self.now_us >= since_us + REPORTS_WAIT_US && self.hand_over.is_none() && !self.stopping()
+        if self.now_us >= since_us + REPORTS_WAIT_US
+            && !self.succession.is_handing_over()
+            && !self.stopping()
         {
             tracing::warn!(successor = %self.membership.name(successor), "the disk is nearly full; handing over to a node with space");
             let timeout_us = Some(HANDOVER_TIMEOUT_US);

@@ -105,7 +105,9 @@ impl Driver {
     /// Returns the highest index of this node's store and snapshots. A replacement must be newer, so
     /// that no restart prefers them to it.
     fn last_own_state(&self) -> Index {
-        self.snapshots.newest().map_or(self.dispatched, |name| name.index.max(self.dispatched))
+        self.snapshots.newest().map_or(self.apply_queue.dispatched(), |name| {
+            name.index.max(self.apply_queue.dispatched())
+        })
     }
 
     fn announce_snapshots(&mut self, environment: &mut dyn Environment) {

@@ -6,6 +6,8 @@
 //! releases its lease and nominates the successor, which campaigns immediately (`paxos::handover`).
 //! The queued writes are refused with TRYAGAIN: they were not proposed and never will be.
 //!
+//! A graceful stop does not wait for a successor. It releases the lease once its entries are applied.
+//!
 //! Safety does not depend on any of this, because every new leader adopts the chosen entries. A
 //! handover only makes the election fast.
 
@@ -24,10 +26,13 @@ const PAUSE_US_MAX: u64 = 200_000;
 /// After a replica asks for leadership, the master waits at most this long for the replica to catch
 /// up.
 const REQUEST_TIMEOUT_US: u64 = 10_000_000;
+/// How long a graceful stop waits for proposed entries, at most. It also waits no longer than a
+/// lease.
+const STOP_WAIT_US: u64 = 1_000_000;
 
 /// A handover in progress.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct HandOver {
+struct HandOver {
     order: HandOverRequest,
     began_us: u64,
     deadline_us: u64,
@@ -40,15 +45,51 @@ pub(super) struct HandOver {
     next_pause_at_us: u64,
 }
 
+/// The planned ends of a leadership: a handover and a graceful stop.
+#[derive(Debug, Default)]
+pub(super) struct Succession {
+    handover: Option<HandOver>,
+    /// Until this time, the node assumes that a missing leader is due to a handover.
+    successor_expected_until_us: u64,
+    /// When a graceful stop was first requested.
+    stopping_since_us: Option<u64>,
+    /// Whether the graceful stop is complete.
+    has_stopped: bool,
+}
+
+impl Succession {
+    pub(super) fn is_handing_over(&self) -> bool {
+        self.handover.is_some()
+    }
+
+    pub(super) fn leadership_ended(&mut self) {
+        self.handover = None;
+    }
+
+    /// Returns whether a leader has just made way, so that another is about to be elected.
+    pub(super) fn expects_successor(&self, now_us: u64) -> bool {
+        now_us < self.successor_expected_until_us
+    }
+
+    /// Begins a graceful stop. A repeated request does not prolong it.
+    pub(super) fn request_stop(&mut self, now_us: u64) {
+        self.stopping_since_us.get_or_insert(now_us);
+    }
+
+    pub(super) fn has_stopped(&self) -> bool {
+        self.has_stopped
+    }
+}
+
 impl Driver {
     pub(super) fn begin_hand_over(&mut self, order: HandOverRequest) {
-        if !self.serves() || self.hand_over.is_some() || self.stopping() {
+        if !self.serves() || self.succession.handover.is_some() || self.stopping() {
             return;
         }
         let deadline_us = order.timeout_us.map_or(u64::MAX, |us| self.now_us().saturating_add(us));
         let target = order.target.map_or("any", |it| self.membership.name(it));
         tracing::info!(%target, force = order.force, "handover requested; waiting for the successor to catch up");
-        self.hand_over = Some(HandOver {
+        self.succession.handover = Some(HandOver {
             order,
             began_us: self.now_us,
             deadline_us,
@@ -59,14 +100,14 @@ impl Driver {
     }
 
     pub(super) fn abort_hand_over(&mut self) {
-        if self.hand_over.take().is_some() {
+        if self.succession.handover.take().is_some() {
             tracing::info!("handover aborted");
         }
     }
 
     /// Aborts a handover whose target does not respond or cannot lead.
     pub(super) fn abort_hand_over_without_successor(&mut self) {
-        if self.hand_over.is_some_and(|it| self.successor(it.order.target).is_none()) {
+        if self.succession.handover.is_some_and(|it| self.successor(it.order.target).is_none()) {
             self.abort_hand_over();
         }
     }
@@ -96,12 +137,12 @@ impl Driver {
 
     /// Returns whether a handover has paused writes.
     pub(super) fn pauses_writes(&self) -> bool {
-        self.hand_over.is_some_and(|it| it.paused_since_us.is_some())
+        self.succession.handover.is_some_and(|it| it.paused_since_us.is_some())
             || self.holds_writes_for_successor()
     }
 
     pub(super) fn hand_over_state(&self) -> HandOverState {
-        match self.hand_over {
+        match self.succession.handover {
             None => HandOverState::None,
             Some(HandOver { paused_since_us: None, .. }) => HandOverState::Waiting,
             Some(_) => HandOverState::Holding,
@@ -109,16 +150,16 @@ impl Driver {
     }
 
     pub(super) fn advance_handover(&mut self, environment: &mut dyn Environment) {
-        let Some(mut handover) = self.hand_over else { return };
+        let Some(mut handover) = self.succession.handover else { return };
         if !self.serves() {
-            self.hand_over = None;
+            self.succession.handover = None;
             return;
         }
         if handover.order.target.is_some_and(|node| self.conditions.unfit.contains(node)) {
             tracing::warn!(
                 "handover cancelled, because the successor's disk is nearly full or its data is being replaced; this node remains the master"
             );
-            self.hand_over = None;
+            self.succession.handover = None;
             return;
         }
         let now_us = self.now_us();
@@ -139,7 +180,7 @@ impl Driver {
             tracing::warn!(
                 "handover cancelled, because the successor does not reach a working majority and every zone; this node remains the master"
             );
-            self.hand_over = None;
+            self.succession.handover = None;
             return;
         }
         // A forced handover accepts a successor that is behind, but not one that is unresponsive,
@@ -148,7 +189,7 @@ impl Driver {
             tracing::warn!(
                 "handover timed out before the successor caught up; this node remains the master"
             );
-            self.hand_over = None;
+            self.succession.handover = None;
             return;
         }
         let last = self.replica.last().index;
@@ -180,12 +221,12 @@ impl Driver {
                 }
             }
         }
-        self.hand_over = Some(handover);
+        self.succession.handover = Some(handover);
     }
 
     fn hand_over_now(&mut self, successor: NodeId, last: Index, environment: &mut dyn Environment) {
         tracing::info!(successor = %self.membership.name(successor), %last, "transferring leadership");
-        self.hand_over = None;
+        self.succession.handover = None;
         self.expect_successor();
         self.replica.hand_over_to(successor, "planned handover");
         self.flush(environment);
@@ -213,5 +254,30 @@ impl Driver {
         let lease_us = self.lease_us();
         let followers = self.replica.followers().into_iter();
         followers.filter(move |it| it.may_lead && it.silent_us < lease_us && !it.is_stalled)
+    }
+
+    /// Advances a graceful stop: waits briefly for proposed entries, then releases the lease.
+    pub(super) fn stop_if_asked(&mut self, environment: &mut dyn Environment) {
+        let Some(since_us) = self.succession.stopping_since_us else { return };
+        if self.succession.has_stopped {
+            return;
+        }
+        let waited = self.now_us >= since_us + self.settings.lease_us.min(STOP_WAIT_US);
+        let settled = self.proposals.is_empty() && self.applied.index >= self.replica.last().index;
+        if self.lead.is_none() || settled || waited {
+            self.replica.hand_over("the node is shutting down");
+            self.succession.has_stopped = true;
+            self.flush(environment);
+        }
+    }
+
+    pub(super) fn stopping(&self) -> bool {
+        self.succession.stopping_since_us.is_some()
+    }
+
+    /// For the next lease period, clients get TRYAGAIN instead of CLUSTERDOWN while there is no
+    /// leader.
+    pub(super) fn expect_successor(&mut self) {
+        self.succession.successor_expected_until_us = self.now_us + self.settings.lease_us;
     }
 }

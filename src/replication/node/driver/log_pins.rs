@@ -122,13 +122,13 @@ impl Driver {
         environment: &mut dyn Environment,
     ) {
         let newest = self.snapshots.newest().map(|name| name.index).max(self.log_pins.requested);
-        if newest < Some(oldest) && self.dispatched >= oldest {
+        if newest < Some(oldest) && self.apply_queue.dispatched() >= oldest {
             let write_at_us = self.log_pins.write_at_us;
             self.write_own_snapshot(environment);
             let has_begun = self.log_pins.write_at_us != write_at_us;
             if has_begun {
-                self.log_pins.requested = Some(self.dispatched);
-                self.snapshots.writes_alone(self.dispatched);
+                self.log_pins.requested = Some(self.apply_queue.dispatched());
+                self.snapshots.writes_alone(self.apply_queue.dispatched());
             }
         }
     }
@@ -137,7 +137,7 @@ impl Driver {
     /// proposal might never be chosen: there may be no quorum, or no cluster yet, until the node
     /// that needs the snapshot has caught up.
     fn write_own_snapshot(&mut self, environment: &mut dyn Environment) {
-        let position = self.replica.position_at(self.dispatched);
+        let position = self.replica.position_at(self.apply_queue.dispatched());
         if let Some(position) = position.filter(|position| position.index > Index(0))
             && self.now_us() >= self.log_pins.write_at_us
             && !self.catch_up.installing()

@@ -267,7 +267,7 @@ impl Driver {
         // The raise cannot be undone, so it comes after the checks that can refuse the change.
         if !self.require_version(V2, environment) {
             let names = self.membership.iter().map(|(_, member)| member.name.as_str());
-            return Err(match self.version_gate.members().obstacles(V2, names) {
+            return Err(match self.versions.gate.members().obstacles(V2, names) {
                 Some(obstacles) => Obstacle::Lasting(ChangeError::NeedsVersion(obstacles)),
                 None => busy(),
             });

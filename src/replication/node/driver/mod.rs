@@ -26,6 +26,7 @@ mod propose;
 mod publish_status;
 mod reclaim;
 mod replica_reads;
+mod replicated_clock;
 mod skips;
 mod users;
 mod versions;
@@ -35,18 +36,21 @@ use std::sync::Arc;
 use self::catch_up::CatchUpState;
 use self::clock_entries::ClockEntries;
 use self::conditions::Conditions;
+use self::dispatch::ApplyQueue;
 use self::divergence::Divergence;
-use self::handover::HandOver;
+use self::handover::Succession;
 use self::log_pins::LogPins;
 use self::members::MemberChanges;
 use self::proposals::Proposals;
 use self::reclaim::Reclaim;
 use self::replica_reads::ReplicaReads;
 use self::skips::SkipState;
+use self::users::UserSeeding;
+use self::versions::Versions;
 use crate::command::delete_only;
 use crate::command::users::Seed;
-use crate::keyspace::{Seeded, V2, V3};
-use crate::node::clock::{SLEW_OFFSET_MS_MAX, StampClock, WallClockReports};
+use crate::keyspace::{V2, V3};
+use crate::node::clock::{StampClock, WallClockReports};
 use crate::node::condition::DiskSpace;
 use crate::node::environment::{Applied, Environment, Input, ReadPurpose};
 use crate::node::eviction::Eviction;
@@ -55,7 +59,7 @@ use crate::node::refusal::Refusal;
 use crate::node::snapshot::{SnapshotSchedule, SnapshotSize};
 use crate::node::status::{HandOverState, Role, Status};
 use crate::node::submission::Submission;
-use crate::node::version_gate::{MemberVersions, VersionGate, VersionSettings};
+use crate::node::version_gate::{MemberVersions, VersionSettings};
 use crate::paxos::{
     Ballot, Event, Incarnation, Index, Member, Membership, Message, NodeId, NodeSet, Rank,
     Recovered, Replica, Settings,
@@ -67,9 +71,6 @@ pub use self::proposals::write_timeout_us;
 /// A node with more than this many chosen entries left to apply does not stand for election. This
 /// is about 100 ms of work.
 const CANDIDATE_BACKLOG_MAX: u64 = 256;
-/// How long a graceful stop waits for proposed entries, at most. It also waits no longer than a
-/// lease.
-const STOP_WAIT_US: u64 = 1_000_000;
 /// The interval between iterations of the driver's loop while work is due before the next regular
 /// tick; see [`Driver::is_waiting`].
 const SOON_US: u64 = 2_000;
@@ -161,33 +162,11 @@ pub struct Driver {
 
     lead: Option<Leadership>,
     applied: Applied,
-    /// The last index that was handed to the applier.
-    dispatched: Index,
-    /// For each batch of entries that the apply thread has not finished: its last log index and its
-    /// size in bytes.
-    dispatched_bytes: std::collections::VecDeque<(Index, usize)>,
-    reading_for_apply: bool,
-    /// See [`Driver::collects_entries`].
-    collect_until_us: u64,
-    store_wait: dispatch::StoreWait,
+    apply_queue: ApplyQueue,
     clock_entries: ClockEntries,
     eviction: Arc<Eviction>,
-    /// No further upgrade of the cluster version is proposed before this time, since an upgrade is
-    /// already in flight.
-    cluster_proposed_until_us: u64,
-    version_gate: VersionGate,
-    /// The cluster version last recorded in the transaction log. Recording it keeps older releases
-    /// from opening the log.
-    log_marked: u16,
-    user_seed: Arc<Seed>,
-    /// Whether the server has been told that the cluster has no users.
-    has_reported_no_users: bool,
-    /// The parts that `user_seed` fills, which are compared in every step.
-    seed_parts: Seeded,
-    /// The cluster version that seeding `user_seed` needs.
-    seed_version: u16,
-    /// Whether the log has said that writes wait for `seed_version`.
-    has_reported_seed_wait: bool,
+    versions: Versions,
+    users: UserSeeding,
 
     snapshots: SnapshotSchedule,
     catch_up: CatchUpState,
@@ -197,13 +176,9 @@ pub struct Driver {
     divergence: Divergence,
     skips: SkipState,
     log_full: bool,
-    stopping_since_us: Option<u64>,
-    handed_over: bool,
+    succession: Succession,
     /// When this leader noticed that it has no lease; `None` while it has one or does not lead.
     lease_lost_at_us: Option<u64>,
-    hand_over: Option<HandOver>,
-    /// Until this time, the node assumes that a missing leader is due to a leadership handover.
-    successor_expected_until_us: u64,
     /// The ballot of the latest leader that has sent its replicated clock time to this node. A
     /// leader sends that time only once it is ready to serve clients.
     master_ballot: Ballot,
@@ -217,8 +192,6 @@ pub struct Driver {
     responsive_voters: NodeSet,
     /// See [`Status::stalled`].
     stalled: NodeSet,
-    /// The highest cluster version that a master has announced to this node.
-    announced_version: u16,
     /// The time, on the monotonic boot clock, at which this node last led or knew a leader; see
     /// [`Status::followed_until_us`].
     followed_until_us: u64,
@@ -300,21 +273,11 @@ impl Driver {
             now_us,
             lead: None,
             applied,
-            dispatched: applied.index,
-            dispatched_bytes: Default::default(),
-            reading_for_apply: false,
-            collect_until_us: 0,
-            store_wait: Default::default(),
+            apply_queue: ApplyQueue::new(applied.index),
             clock_entries: ClockEntries::default(),
             eviction: start.eviction,
-            cluster_proposed_until_us: 0,
-            version_gate: VersionGate::new(start.versions),
-            log_marked: 0,
-            has_reported_no_users: false,
-            seed_version: start.user_seed.min_version(),
-            has_reported_seed_wait: false,
-            seed_parts: start.user_seed.parts(),
-            user_seed: start.user_seed,
+            versions: Versions::new(start.versions),
+            users: UserSeeding::new(start.user_seed),
             reclaim: Reclaim::new(
                 start.snapshots.iter().map(|(_, size)| *size),
                 start.log_bytes_since_snapshot,
@@ -330,18 +293,14 @@ impl Driver {
             conditions: Conditions::default(),
             divergence: Divergence::new(start.has_diverged, start.copied_at),
             log_full: false,
-            stopping_since_us: None,
-            handed_over: false,
+            succession: Succession::default(),
             lease_lost_at_us: None,
-            hand_over: None,
-            successor_expected_until_us: 0,
             master_ballot: Ballot::ZERO,
             stamp_sent_at_us: 0,
             clock_is_off: false,
             missing_voters: Vec::new(),
             responsive_voters: NodeSet::EMPTY,
             stalled: NodeSet::EMPTY,
-            announced_version: 0,
             followed_until_us: 0,
             votes_wanted_until_us: 0,
             status,
@@ -381,7 +340,7 @@ impl Driver {
         self.exchange_conditions(environment);
         self.watch_leader(environment);
         self.replica.tick(self.now_us);
-        let waits_for_store = self.dispatched < self.replica.chosen()
+        let waits_for_store = self.apply_queue.dispatched() < self.replica.chosen()
             || to_apply >= UNAPPLIED_ENTRIES_MAX
             || !environment.admits_writes()
             || self.eviction.holds_writes();
@@ -434,7 +393,8 @@ impl Driver {
     pub fn awaits_applied(&self) -> bool {
         // A store that was just loaded from a snapshot may briefly be ahead of the log.
         let unapplied = self.replica.last().index.0.saturating_sub(self.applied.index.0);
-        let is_held_up = self.dispatched < self.replica.chosen() && !self.collects_entries();
+        let is_held_up =
+            self.apply_queue.dispatched() < self.replica.chosen() && !self.collects_entries();
         let behind = is_held_up || unapplied >= UNAPPLIED_ENTRIES_MAX / 2;
         let becomes_master = self.lead.is_some() && !self.established();
         let awaits_clock_entry = self.clock_entries.is_in_flight();
@@ -443,7 +403,7 @@ impl Driver {
             || self.eviction.is_on() && self.proposals.queued() > 0 && unapplied > 0
             || becomes_master
             || self.stopping()
-            || self.hand_over.is_some()
+            || self.succession.is_handing_over()
             || self.replica_reads.awaits_applied()
     }
 
@@ -452,10 +412,10 @@ impl Driver {
     pub fn idle_votes(&self) -> usize {
         let needs_each = !self.established()
             || self.proposals.queued() > 0
-            || self.dispatched < self.replica.chosen()
+            || self.apply_queue.dispatched() < self.replica.chosen()
             || self.now_us < self.votes_wanted_until_us
             || self.stopping()
-            || self.hand_over.is_some();
+            || self.succession.is_handing_over();
         if needs_each { 0 } else { self.replica.idle_votes() }
     }
 
@@ -466,7 +426,7 @@ impl Driver {
 
     /// Returns whether a graceful stop is complete, so that the driver may end.
     pub fn stopped(&self) -> bool {
-        self.handed_over
+        self.succession.has_stopped()
     }
 
     /// An incarnation numbers one lifetime of a node's data. If the cluster knows a later
@@ -479,27 +439,6 @@ impl Driver {
     /// Returns the status that was last published.
     pub fn status(&self) -> &Arc<Status> {
         &self.status
-    }
-
-    /// Returns whether this node has synchronized its replicated clock with a leader since the node
-    /// started.
-    pub fn keeps_time(&self) -> bool {
-        self.settled_clock().kept_ms(self.now_us).is_some()
-    }
-
-    /// Returns the latest time on the replicated clock among the nodes that elected this leader; 0
-    /// if none of them had synchronized its clock, or if this node does not lead.
-    pub fn electors_time_ms(&self) -> u64 {
-        self.lead.map_or(0, |lead| lead.electors_time_ms)
-    }
-
-    /// Returns the replicated clock. Until a new leader's first entry is applied, this is the clock
-    /// as it was before the election, which cannot have jumped to a wrong wall clock time.
-    fn settled_clock(&self) -> StampClock {
-        match self.lead {
-            Some(lead) if self.applied.index < lead.establish => lead.clock_before,
-            _ => self.clock,
-        }
     }
 
     /// Returns the Paxos state, for the simulator's checks.
@@ -522,15 +461,7 @@ impl Driver {
                 self.replica.entries_read(now_us, request, entries);
             }
             Input::Read(ReadPurpose::Apply { from, .. }, entries) => {
-                self.reading_for_apply = false;
-                if from == self.dispatched.next() && !entries.is_empty() && !self.replaces_store() {
-                    for entry in &entries {
-                        let (read, known) =
-                            (entry.position(), self.replica.position_at(entry.index));
-                        assert!(known == Some(read), "read {read:?} from the log, not {known:?}");
-                    }
-                    self.dispatch_entries(entries, environment);
-                }
+                self.on_entries_read(from, entries, environment);
             }
             Input::Applied(applied) => self.on_applied(applied),
             Input::SnapshotWritten { name, size } => {
@@ -562,10 +493,10 @@ impl Driver {
             Input::StoreReloaded => self.on_store_reloaded(environment),
             Input::LogFull(full) => self.log_full = full,
             Input::SkipFailedCommands => self.skips.confirms_any = true,
-            Input::Stop => self.stopping_since_us = self.stopping_since_us.or(Some(now_us)),
+            Input::Stop => self.succession.request_stop(now_us),
             Input::WriteSnapshot => self.snapshots.want(self.replica.is_leader()),
             Input::WriteOwnSnapshot(oldest) => self.on_own_snapshot_request(oldest, environment),
-            Input::RaiseVersion(version) => self.version_gate.request(version),
+            Input::RaiseVersion(version) => self.versions.gate.request(version),
             Input::ChangeMembers(request) => self.on_member_request(*request),
             Input::MembersHeard(list) => self.on_members_heard(&list),
             Input::AwaitReadIndex(waiter) => self.on_read(waiter),
@@ -637,8 +568,7 @@ impl Driver {
                     self.responsive_voters =
                         voters.iter().filter(|it| named.contains(it)).collect();
                     self.stalled = stalled.into_iter().flatten().collect();
-                    self.announced_version =
-                        self.announced_version.max(cluster_version.unwrap_or(0));
+                    self.versions.note_announced(cluster_version.unwrap_or(0));
                     self.clock.observe(stamp_ms, self.now_us);
                     self.master_ballot = self.replica.state().promised;
                     self.report_wall_clock(from, environment);
@@ -690,7 +620,7 @@ impl Driver {
         );
         self.applied = applied;
         self.clock.at_least(applied.stamp_ms, self.now_us);
-        while self.dispatched_bytes.pop_front_if(|(last, _)| *last <= applied.index).is_some() {}
+        self.apply_queue.applied(applied.index);
         self.clock_entries.applied(&applied, self.now_us);
     }
 
@@ -746,7 +676,7 @@ impl Driver {
                     self.proposals.script_slots = None;
                 }
                 self.snapshots.leadership_ended();
-                self.hand_over = None;
+                self.succession.leadership_ended();
                 self.clock_entries.leadership_ended();
                 self.eviction.set_leading(false);
                 self.publish(environment);
@@ -771,87 +701,8 @@ impl Driver {
         }
     }
 
-    fn stamp_ms(&self) -> u64 {
-        self.clock.stamp_ms(self.now_us).max(self.applied.stamp_ms)
-    }
-
-    /// Returns the time that the replicated clock should show: this node's wall clock plus the
-    /// known offsets from it.
-    fn replicated_clock_target_ms(&self, environment: &dyn Environment) -> u64 {
-        let ahead_ms = self.applied.ahead_ms.saturating_add(self.wall_clocks.own_behind_ms);
-        environment.wall_ms().saturating_add_signed(ahead_ms)
-    }
-
-    /// Returns how far the replicated clock, by which keys expire, is ahead of this node's wall
-    /// clock.
-    fn ahead_of_wall_ms(&self, environment: &dyn Environment) -> i64 {
-        self.stamp_ms() as i64 - environment.wall_ms() as i64
-    }
-
-    fn report_wall_clock(&mut self, master: NodeId, environment: &mut dyn Environment) {
-        let ahead_ms = self.ahead_of_wall_ms(environment);
-        let off_ms = ahead_ms.abs_diff(self.applied.ahead_ms);
-        if self.applied.cluster.is_some() && off_ms > SLEW_OFFSET_MS_MAX.unsigned_abs() {
-            environment.send(master, NodeMessage::WallClock { ahead_ms });
-        }
-    }
-
-    fn advance_replicated_clock(&mut self, environment: &mut dyn Environment) {
-        if self.lead.is_none() {
-            return;
-        }
-        self.clock.slew(self.replicated_clock_target_ms(environment), self.now_us);
-        if self.established() && self.now_us >= self.stamp_sent_at_us + self.settings.heartbeat_us()
-        {
-            self.stamp_sent_at_us = self.now_us;
-            let (ballot, stamp_ms) = (self.replica.state().promised, self.stamp_ms());
-            let responsive = self.replica.followers().into_iter().filter(|it| {
-                it.votes
-                    && it.silent_us < self.lease_us()
-                    && environment.peer_version(it.node).is_some()
-            });
-            let stamp = NodeMessage::Stamp {
-                ballot,
-                stamp_ms,
-                missing_voters: Some(self.missing_voters.clone()),
-                responsive_voters: Some(responsive.map(|it| it.node).collect()),
-                stalled: Some(self.stalled.iter().collect()),
-                cluster_version: self.applied.cluster.map(|(_, version)| version),
-            };
-            for node in self.others() {
-                environment.send(node, stamp.clone());
-            }
-            self.announce_users_to_learners(environment);
-        }
-    }
-
-    /// Advances a graceful stop: waits briefly for proposed entries, then releases the lease.
-    fn stop_if_asked(&mut self, environment: &mut dyn Environment) {
-        let Some(since_us) = self.stopping_since_us else { return };
-        if self.handed_over {
-            return;
-        }
-        let waited = self.now_us >= since_us + self.settings.lease_us.min(STOP_WAIT_US);
-        let settled = self.proposals.is_empty() && self.applied.index >= self.replica.last().index;
-        if self.lead.is_none() || settled || waited {
-            self.replica.hand_over("the node is shutting down");
-            self.handed_over = true;
-            self.flush(environment);
-        }
-    }
-
-    fn stopping(&self) -> bool {
-        self.stopping_since_us.is_some()
-    }
-
     fn lease_us(&self) -> u64 {
         self.settings.lease_us
-    }
-
-    /// For the next lease period, clients get TRYAGAIN instead of CLUSTERDOWN while there is no
-    /// leader.
-    fn expect_successor(&mut self) {
-        self.successor_expected_until_us = self.now_us + self.settings.lease_us;
     }
 
     /// Returns this node's member id.

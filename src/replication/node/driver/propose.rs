@@ -69,7 +69,7 @@ impl Driver {
         }
         // A graceful stop waits until all entries are applied, so the master proposes no expiry,
         // clock or snapshot entries meanwhile.
-        if self.stopping_since_us.is_none() {
+        if !self.stopping() {
             self.propose_own(environment);
         }
     }
@@ -97,19 +97,6 @@ impl Driver {
     fn may_propose_clock(&self) -> bool {
         self.clock_entries.may_propose(self.now_us)
             || self.eviction.holds_writes() && !self.clock_entries.is_in_flight()
-    }
-
-    /// Returns a new offset of the replicated clock from real time, once a majority agrees on one.
-    fn correction_ms(&mut self, environment: &dyn Environment) -> Option<i64> {
-        self.applied.cluster?;
-        let (own_ms, known_ms) = (self.ahead_of_wall_ms(environment), self.applied.ahead_ms);
-        let (member_count, now_us) = (self.data_voter_count(), self.now_us);
-        let ahead_ms = self.wall_clocks.look(own_ms, known_ms, member_count, now_us)?;
-        tracing::warn!(
-            "the cluster's time of day (used by TIME and absolute expiry times) was {} ms off real time according to the system clocks of most nodes, and is being corrected",
-            ahead_ms.abs_diff(known_ms)
-        );
-        Some(ahead_ms)
     }
 
     /// Proposes at most one maintenance entry: a correction of the replicated clock's offset, an

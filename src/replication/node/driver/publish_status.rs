@@ -58,7 +58,7 @@ impl Driver {
             None if self.replica.state().members.is_empty() => {
                 Refusal::Loading("the node is waiting for its cluster")
             }
-            None if self.now_us < self.successor_expected_until_us => {
+            None if self.succession.expects_successor(self.now_us) => {
                 Refusal::TryAgain("leadership is being transferred")
             }
             None => Refusal::ClusterDown("no master is known"),
@@ -69,7 +69,7 @@ impl Driver {
         if !(self.serves() || self.established() && self.status.holds_writes(self.now_us)) {
             return Some(self.refusal());
         }
-        if self.stopping_since_us.is_some() {
+        if self.stopping() {
             return Some(Refusal::TryAgain("the master is shutting down"));
         }
         self.write_refusal()
@@ -217,10 +217,10 @@ impl Driver {
                 true => self
                     .membership
                     .list()
-                    .map(|list| (Identity(list.identity), self.announced_version.max(V2))),
+                    .map(|list| (Identity(list.identity), self.versions.announced().max(V2))),
                 false => self.applied.cluster,
             },
-            versions: self.version_gate.report(self.cluster_version()),
+            versions: self.versions.gate.report(self.cluster_version()),
             bootstrap_missing: self.replica.bootstrap_missing(),
             missing_voters: self.missing_voters.clone(),
             responsive_voters: self.responsive_voters,

@@ -123,13 +123,14 @@ impl Driver {
         let (newest, attempted) =
             (self.snapshots.newest().map(|name| name.index), self.reclaim.attempted);
         let has_failed = attempted > newest.unwrap_or_default();
-        let is_recent = !has_failed && (attempted > Index(0) || newest == Some(self.dispatched));
+        let is_recent =
+            !has_failed && (attempted > Index(0) || newest == Some(self.apply_queue.dispatched()));
         let has_shrunk = self.reclaim.has_shrunk_to(self.snapshots.newest_size().state_bytes);
-        let hurries = self.dispatched > attempted && self.do_writes_wait_for_space();
+        let hurries = self.apply_queue.dispatched() > attempted && self.do_writes_wait_for_space();
         if is_recent && has_shrunk && self.may_halt() {
             self.reclaim.waits_since_us = None;
             self.write_to_reclaim(true, environment);
-        } else if newest < Some(self.dispatched)
+        } else if newest < Some(self.apply_queue.dispatched())
             && (hurries || self.now_us >= self.reclaim.unhurried_due_us)
         {
             self.write_to_reclaim(false, environment);
@@ -168,7 +169,7 @@ impl Driver {
     }
 
     fn write_to_reclaim(&mut self, halts: bool, environment: &mut dyn Environment) {
-        let index = self.dispatched;
+        let index = self.apply_queue.dispatched();
         let Some(position) = self.replica.position_at(index) else { return };
         self.reclaim.attempted = index;
         self.reclaim.step = Step::Writing { index, began_us: self.now_us, halts };
@@ -192,7 +193,8 @@ impl Driver {
         self.reclaim.due_us = self.now_us + PAUSE_US.max(took_us);
         self.reclaim.unhurried_due_us =
             self.now_us + LONG_PAUSE_US.max(LONG_PAUSE_FACTOR * took_us);
-        let current = self.snapshots.newest().filter(|name| name.index == self.dispatched);
+        let current =
+            self.snapshots.newest().filter(|name| name.index == self.apply_queue.dispatched());
         let reloads = halts && self.reclaim.has_shrunk_to(state_bytes);
         if let Some(name) = current.filter(|_| reloads) {
             tracing::warn!(

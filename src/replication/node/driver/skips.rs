@@ -91,7 +91,10 @@ impl Driver {
         let is_due = self.now_us >= self.skips.reported_at_us + self.settings.heartbeat_us();
         if let Some(leader) = self.replica.leader().filter(|_| is_due) {
             self.skips.reported_at_us = self.now_us;
-            let report = NodeMessage::Skipped { digest: skipped.digest, index: self.dispatched };
+            let report = NodeMessage::Skipped {
+                digest: skipped.digest,
+                index: self.apply_queue.dispatched(),
+            };
             environment.send(leader, report);
         }
     }
@@ -180,7 +183,7 @@ impl Driver {
             tracing::warn!(leader = %self.membership.name(from), "this node's state differs from the leader's after a panic; replacing it by a snapshot");
         }
         self.skips.halted_until_us = self.now_us + HALT_LEASES * self.settings.lease_us;
-        if snapshot.is_some_and(|name| name.index > self.dispatched) {
+        if snapshot.is_some_and(|name| name.index > self.apply_queue.dispatched()) {
             self.begin_catch_up(from, environment);
         }
     }

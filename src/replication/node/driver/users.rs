@@ -1,14 +1,42 @@
 //! The consensus loop's part in users: it seeds them from the config, and tells empty nodes
 //! whether the cluster has any.
 
+use std::sync::Arc;
+
 use bytes::BytesMut;
 
 use super::Driver;
 use crate::command::batch;
-use crate::keyspace::{V2, V3};
+use crate::command::users::Seed;
+use crate::keyspace::{Seeded, V2, V3};
 use crate::node::environment::Environment;
 use crate::node::message::NodeMessage;
 use crate::paxos::{Incarnation, Message, NodeId, Value};
+
+/// The users of this node's config, and what has been reported about them.
+pub(super) struct UserSeeding {
+    seed: Arc<Seed>,
+    /// The parts that `seed` fills, which are compared in every step.
+    parts: Seeded,
+    /// The cluster version that `seed` needs.
+    min_version: u16,
+    /// Whether the log has said that writes wait for `min_version`.
+    has_reported_wait: bool,
+    /// Whether the server has been told that the cluster has no users.
+    has_reported_none: bool,
+}
+
+impl UserSeeding {
+    pub(super) fn new(seed: Arc<Seed>) -> UserSeeding {
+        UserSeeding {
+            parts: seed.parts(),
+            min_version: seed.min_version(),
+            seed,
+            has_reported_wait: false,
+            has_reported_none: false,
+        }
+    }
+}
 
 impl Driver {
     /// Proposes the config's users unless they are seeded, after the upgrade that they need. The
@@ -19,7 +47,7 @@ impl Driver {
     /// came between the upgrade and the seed would run with the rights of an open `default`.
     pub(super) fn propose_seed(&mut self, environment: &mut dyn Environment) -> bool {
         let is_at_v3 = self.applied.cluster.is_some_and(|(_, version)| version >= V3);
-        let parts = if is_at_v3 { self.seed_parts } else { self.seed_parts.before_v3() };
+        let parts = if is_at_v3 { self.users.parts } else { self.users.parts.before_v3() };
         if self.applied.seeded.covers(parts) {
             // An upgrade to version 3 can leave more to seed.
             self.lead.iter_mut().for_each(|lead| lead.has_seeded = false);
@@ -30,10 +58,10 @@ impl Driver {
         }
         // The raise cannot be undone, so the `[auth]` table of only some nodes does not cause it.
         let may_raise = self.cluster_version() >= V2 || self.others_have_auth(environment);
-        if !(may_raise && self.require_version(self.seed_version, environment)) {
+        if !(may_raise && self.require_version(self.users.min_version, environment)) {
             // From version 2 on, the log checks rights against the stored users, who are missing.
             if self.cluster_version() >= V2 {
-                if !std::mem::replace(&mut self.has_reported_seed_wait, true) {
+                if !std::mem::replace(&mut self.users.has_reported_wait, true) {
                     tracing::warn!(
                         "writes wait for cluster version 3, because the users of [auth] have rules \
                          for JSON or search; upgrade all members, or remove those rules"
@@ -42,11 +70,11 @@ impl Driver {
                 return false;
             }
             let is_raising = self.lead.is_some_and(|lead| self.applied.index < lead.raise);
-            return !is_raising && self.now_us >= self.cluster_proposed_until_us;
+            return !is_raising && !self.versions.is_raising(self.now_us);
         }
-        tracing::info!(users = self.user_seed.users().len(), "seeding the users from [auth]");
+        tracing::info!(users = self.users.seed.users().len(), "seeding the users from [auth]");
         let mut items = BytesMut::new();
-        batch::encode_seed_users(&mut items, &self.user_seed.rows());
+        batch::encode_seed_users(&mut items, &self.users.seed.rows());
         let payload = batch::seal(self.stamp_ms(), self.random.u64(..), 1, &[items]);
         self.replica.propose(Value::Batch(payload)).expect("the caller has checked leadership");
         self.lead.iter_mut().for_each(|lead| lead.has_seeded = true);
@@ -87,7 +115,7 @@ impl Driver {
 
     /// Tells the server, once, that the cluster has no users.
     pub(super) fn note_no_users(&mut self, environment: &mut dyn Environment) {
-        if !std::mem::replace(&mut self.has_reported_no_users, true) {
+        if !std::mem::replace(&mut self.users.has_reported_none, true) {
             environment.report_no_users();
         }
     }

@@ -7,11 +7,45 @@ use super::Driver;
 use crate::command::batch;
 use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, Identity};
 use crate::node::environment::Environment;
+use crate::node::version_gate::{VersionGate, VersionSettings};
 use crate::paxos::Value;
 use crate::planted::{Bug, plants};
 use crate::transaction_log::CLUSTER_VERSION_MAX;
 
 const _: () = assert!(CLUSTER_VERSION == CLUSTER_VERSION_MAX, "each version has a segment format");
+
+/// What this node knows of the cluster version, apart from the one that its store has applied.
+pub(super) struct Versions {
+    /// The versions that the members support, and the upgrade that is due.
+    pub(super) gate: VersionGate,
+    /// The highest cluster version that a master has announced to this node.
+    announced: u16,
+    /// The cluster version last recorded in the transaction log. Recording it keeps older releases
+    /// from opening the log.
+    in_log: u16,
+    /// An upgrade counts as in flight until this time, so that no further one is proposed.
+    raising_until_us: u64,
+}
+
+impl Versions {
+    pub(super) fn new(settings: VersionSettings) -> Versions {
+        Versions { gate: VersionGate::new(settings), announced: 0, in_log: 0, raising_until_us: 0 }
+    }
+
+    /// Returns the highest cluster version that a master has announced to this node.
+    pub(super) fn announced(&self) -> u16 {
+        self.announced
+    }
+
+    pub(super) fn note_announced(&mut self, version: u16) {
+        self.announced = self.announced.max(version);
+    }
+
+    /// Returns whether this node has proposed an upgrade that may still be in flight.
+    pub(super) fn is_raising(&self, now_us: u64) -> bool {
+        now_us < self.raising_until_us
+    }
+}
 
 impl Driver {
     pub(super) fn cluster_version(&self) -> u16 {
@@ -24,15 +58,15 @@ impl Driver {
     pub(super) fn track_versions(&mut self, environment: &mut dyn Environment) {
         // Only an applied upgrade counts. An upgrade that is merely in the log may still be
         // truncated, and the previous release must then be able to open the log.
-        if self.cluster_version() > self.log_marked {
-            self.log_marked = self.cluster_version();
-            environment.mark_log(self.log_marked);
+        if self.cluster_version() > self.versions.in_log {
+            self.versions.in_log = self.cluster_version();
+            environment.mark_log(self.versions.in_log);
         }
         let is_ignored = |node| {
             plants(Bug::GateIgnoresLearner)
                 && self.replica.followers().iter().any(|it| it.node == node && !it.votes)
         };
-        let own = self.version_gate.highest();
+        let own = self.versions.gate.highest();
         let highest = self.membership.ids().map(|node| {
             match node == self.settings.node || is_ignored(node) {
                 true => Some(own),
@@ -43,9 +77,9 @@ impl Driver {
         // entry was applied.
         let leads_empty_cluster = self.established() && self.applied.stamp_ms == 0;
         if self.cluster_version() < own {
-            self.version_gate.set_others_delay(self.others_raise_after_us(environment));
+            self.versions.gate.set_others_delay(self.others_raise_after_us(environment));
         }
-        self.version_gate.observe(highest, leads_empty_cluster, self.now_us);
+        self.versions.gate.observe(highest, leads_empty_cluster, self.now_us);
     }
 
     /// Returns whether the cluster version is at least `version`. If not, the leader proposes the
@@ -56,7 +90,7 @@ impl Driver {
         environment: &mut dyn Environment,
     ) -> bool {
         if self.cluster_version() < version {
-            self.version_gate.request(version);
+            self.versions.gate.request(version);
             self.propose_raise(environment);
         }
         self.cluster_version() >= version
@@ -65,8 +99,8 @@ impl Driver {
     /// Proposes the entry that upgrades the cluster version, if one is due. The first such entry
     /// also gives the cluster its identity. The caller has checked that this node leads.
     pub(super) fn propose_raise(&mut self, environment: &mut dyn Environment) {
-        let due = self.version_gate.due(self.cluster_version());
-        let Some(version) = due.filter(|_| self.now_us >= self.cluster_proposed_until_us) else {
+        let due = self.versions.gate.due(self.cluster_version());
+        let Some(version) = due.filter(|_| !self.versions.is_raising(self.now_us)) else {
             return;
         };
         tracing::info!(
@@ -82,7 +116,7 @@ impl Driver {
         let position =
             self.replica.propose(Value::Batch(payload)).expect("the caller has checked leadership");
         self.lead.iter_mut().for_each(|lead| lead.raise = position.index);
-        self.cluster_proposed_until_us = self.now_us + 2 * self.settings.lease_us;
+        self.versions.raising_until_us = self.now_us + 2 * self.settings.lease_us;
         self.flush(environment);
     }
 }
