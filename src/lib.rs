@@ -1,10 +1,74 @@
 //! Arakoon is a replicated, strictly serializable key-value store that speaks the Redis protocol.
+//!
+//! Most users run the program `arakoon`, and connect to it with any Redis client. This library is for a
+//! program that runs a node in its own process, or that builds on the tools.
+//!
+//! # Start a node inside a program
+//!
+//! The example runs a cluster of one node, writes a key, and stops the node. For a node of a larger cluster,
+//! read the config with [`config::Config::load`], and call [`directory::ServerOptions::for_node`].
+//!
+//! ```
+//! use std::net::Ipv4Addr;
+//! use std::sync::Arc;
+//! use std::time::Duration;
+//!
+//! use arakoon::client::Client;
+//! use arakoon::config::Config;
+//! use arakoon::directory::ServerOptions;
+//! use arakoon::node::Ended;
+//! use arakoon::server::startup::{Host, LoadOutcome, Server};
+//! use resp::Reply; // The package is arakoon-resp.
+//!
+//! #[tokio::main]
+//! async fn main() -> anyhow::Result<()> {
+//!     let (dir, port) = (tempfile::tempdir()?, 4000);
+//! #   let _ = port;
+//! #   let port = test_support::free_ports(1);
+//!     let config = Config::single(Ipv4Addr::LOCALHOST.into(), port, dir.path());
+//!     let options = ServerOptions::standalone(config);
+//!     let host = Host {
+//!         limits: Default::default(),
+//!         // After a storage failure, the node must not go on.
+//!         fatal: Arc::new(|reason| {
+//!             eprintln!("{reason}");
+//!             std::process::exit(3)
+//!         }),
+//!         early_stop: Default::default(),
+//!         unwritten_log: Default::default,
+//!     };
+//!     let LoadOutcome::Ready(loaded) = Server::load(&options, &host).await? else {
+//!         anyhow::bail!("the node was stopped while it loaded its data");
+//!     };
+//!     let server = Server::start(*loaded, &host).await?;
+//!
+//!     // The node serves once it has elected itself.
+//!     let info = server.info_source();
+//!     while info().role != arakoon::status::NodeRole::Master {
+//!         tokio::time::sleep(Duration::from_millis(10)).await;
+//!     }
+//!     let address = options.node().client.clone();
+//!     let reply = tokio::task::spawn_blocking(move || {
+//!         Client::open(&address, None, Duration::from_secs(60))?.call(&["INCR", "starts"])
+//!     });
+//!     assert_eq!(reply.await??, Reply::Integer(1));
+//!
+//!     // `run` stops the node gracefully each time that this function returns. A real program would wait
+//!     // for a signal in it.
+//!     let stop_requested = async || tokio::time::sleep(Duration::from_millis(100)).await;
+//!     assert!(matches!(server.run(stop_requested).await, Ended::Stopped));
+//!     Ok(())
+//! }
+//! ```
+//!
 //! `docs/internals/architecture.md` describes the modules below and follows one command through them.
 
-pub use arakoon_replication::{disk, net, node, paxos, peers, snapshot, transaction_log};
-pub use arakoon_service::{proxy, server};
-pub use arakoon_state::{command, json, keyspace, lua, planted, rdb, search, store};
-pub use arakoon_subcommands::{admin, check, cli, dev};
-pub use arakoon_tools::{
-    backup, bench, client, config, directory, export, import, status, terminal,
+mod forwarding;
+
+pub use arakoon_replication::{
+    config, directory, disk, net, node, paxos, peers, snapshot, status, transaction_log,
 };
+pub use arakoon_state::{json, keyspace, lua, planted, rdb, store};
+pub use arakoon_subcommands::{check, cli, dev};
+pub use arakoon_tools::{bench, client, export, import, terminal};
+pub use forwarding::{admin, backup, command, proxy, search, server};

@@ -7,12 +7,23 @@ use std::path::{Path, PathBuf};
 
 const LINES_MAX: usize = 900;
 
-/// The folders below `src` that are crates of their own. Their modules follow the same rules.
-const INNER_CRATES: [&str; 5] = ["state", "replication", "tools", "service", "subcommands"];
+/// The folders below `src` that are crates of several modules. `paxos` and `planted` are crates too, and each
+/// counts as one module.
+const INNER_CRATES: [&str; 5] = ["state", "replication", "service", "tools", "subcommands"];
+
+/// The crates of the workspace that each crate may depend on, besides `resp`.
+const CRATE_DEPENDENCIES: [(&str, &[&str]); 7] = [
+    ("planted", &[]),
+    ("paxos", &["planted"]),
+    ("state", &["planted"]),
+    ("replication", &["paxos", "state"]),
+    ("service", &["state", "replication"]),
+    ("tools", &["state", "replication"]),
+    ("subcommands", &["state", "replication", "service", "tools"]),
+];
 
 /// The modules that each module may import.
 const IMPORTS: &[(&str, &[&str])] = &[
-    ("paxos", &[]),
     ("snapshot", &[]),
     ("store", &[]),
     ("disk", &[]),
@@ -356,8 +367,16 @@ fn violations(module: &str, text: &str) -> Vec<String> {
                 violations.push(format!("{module} imports {}", first_word(&path)));
             }
         }
-    } else if !["", "lib", "main", "planted"].contains(&module) {
+    } else if !["", "lib", "main", "forwarding", "planted", "paxos"].contains(&module) {
         violations.push(format!("{module} is not in IMPORTS"));
+    }
+    // Tests are built with every feature, so `tests/library` would miss a path that users lack.
+    let lines: Vec<&str> = code.lines().map(str::trim).collect();
+    let hides_export = |it: &[&str]| {
+        it[0].starts_with("#[cfg(") && it[0].contains("feature") && it[1].starts_with("pub ")
+    };
+    if module != "planted" && lines.windows(2).any(hides_export) {
+        violations.push("exports an item only with a feature".into());
     }
     if module != "cli" && names(&code, "clap") {
         violations.push("names clap outside of cli".into());
@@ -388,7 +407,7 @@ fn sources_are_tidy() {
     for path in sources {
         let relative = path.strip_prefix(root).expect("the file is in the repository");
         let stem = path.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default();
-        if stem == "tests" || stem.ends_with("_tests") {
+        if stem == "tests" || stem.ends_with("_tests") || relative.starts_with("src/paxos/tests") {
             continue;
         }
         let parts = relative.components().map(|part| part.as_os_str().to_string_lossy());
@@ -409,6 +428,39 @@ fn sources_are_tidy() {
     assert!(found.is_empty(), "\n{}", found.join("\n"));
 }
 
+/// Returns the lines of a manifest, each with the header of its table.
+fn manifest_lines(file: &str) -> Vec<(String, String)> {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(file);
+    let text = std::fs::read_to_string(path).expect("a readable manifest");
+    let with_table = text.lines().scan("", |table, line| {
+        if line.starts_with('[') {
+            *table = line;
+        }
+        Some((table.to_string(), line.to_owned()))
+    });
+    with_table.collect()
+}
+
+#[test]
+fn crates_depend_on_each_other_by_subject() {
+    for (name, expected) in CRATE_DEPENDENCIES {
+        let lines = manifest_lines(&format!("src/{name}/Cargo.toml"));
+        let lines = lines.iter().filter(|(table, _)| table == "[dependencies]");
+        let found: Vec<String> =
+            lines.filter_map(|(_, line)| line.strip_prefix("arakoon-").map(first_word)).collect();
+        assert_eq!(found, expected, "{name}");
+    }
+}
+
+#[test]
+fn a_release_optimizes_all_packages_alike() {
+    for (table, _) in manifest_lines("Cargo.toml") {
+        let is_release =
+            table.starts_with("[profile.release") || table.starts_with("[profile.dist");
+        assert!(!(is_release && table.contains(".package")), "{table}");
+    }
+}
+
 #[test]
 fn the_checks_detect_violations() {
     for (module, text, violation) in [
@@ -416,7 +468,6 @@ fn the_checks_detect_violations() {
         ("paxos", "let now = std::time::Instant::now();", "names std::time"),
         ("paxos", "let x = fastrand::u64(..);", "draws from the global generator"),
         ("paxos", "let x = rand::random();", "names rand::"),
-        ("paxos", "use crate::disk::Disk;", "paxos imports disk"),
         ("snapshot", "use crate::paxos::Index;", "snapshot imports paxos"),
         ("store", "fn f(x: crate::node::Driver) {}", "store imports node"),
         ("node", "use crate::{store::Store, server::Node};", "node imports server"),
@@ -425,6 +476,7 @@ fn the_checks_detect_violations() {
         ("config", "use crate::server::Shared;", "config imports server"),
         ("client", "use crate::{status::NodeInfo, server::Shared};", "client imports server"),
         ("import", "use clap::Args;", "names clap outside of cli"),
+        ("disk", "#[cfg(feature = \"x\")]\npub use a::B;", "exports an item only with a feature"),
         ("unlisted", "", "unlisted is not in IMPORTS"),
         ("store", "fn f() { todo!() }", "names todo!"),
         ("", "unsafe { f() }", "names unsafe "),
@@ -468,7 +520,7 @@ fn the_checks_accept_valid_code() {
     for (module, text) in [
         ("paxos", "//! Knows no tokio.\nlet x = fastrand::Rng::with_seed(1);"),
         ("paxos", "pub(super) random: fastrand::Rng,"),
-        ("paxos", "use crate::paxos::Index;"),
+        ("paxos", "use crate::Index;"),
         ("store", "pub(crate) fn f() {}\n#[cfg(test)]\nmod tests {\n    use crate::node::X;\n}"),
         ("command", "use crate::store::{Row, keyspace::Meta};"),
         ("node", "let strand::x = brand::new();"),

@@ -15,9 +15,11 @@ use bytes::Bytes;
 use fastrand::Rng;
 use resp::Reply;
 use test_support::differential::acl as random;
-use test_support::{Client, Cluster, WAIT_TIMEOUT, env_number, report_skipped, text};
+use test_support::{
+    Access, Client, Cluster, Redis, WAIT_TIMEOUT, env_number, report_skipped, text,
+};
 
-use crate::{Redis, words};
+use crate::words;
 
 type Call = Vec<Bytes>;
 
@@ -40,8 +42,8 @@ impl Reference {
             report_skipped("set ARAKOON_REDIS_7_2 to the redis-server of Redis 7.2");
             return None;
         };
-        let redis = Redis::start(&program);
-        let client = Client::connect(&redis.address, WAIT_TIMEOUT).expect("connect to Redis");
+        let redis = Redis::start_program(program, "", Access::default());
+        let client = Client::connect(&redis.address(), WAIT_TIMEOUT).expect("connect to Redis");
         let mut reference = Reference { client, commands: Vec::new(), _redis: redis };
         let hello = reference.call("hello 3");
         let version = text::of(field(&hello, "version"));

@@ -11,15 +11,13 @@
 
 mod acl;
 
-use std::ffi::OsStr;
 use std::io;
-use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use resp::Reply;
 use test_support::differential::{comparison::Comparison, random};
-use test_support::{Client, Cluster, eventually, free_ports, text};
+use test_support::{Access, Client, Cluster, Redis, text};
 
 /// The number of commands in one round, which starts on empty servers with its own seed.
 const ROUND: u64 = 1000;
@@ -30,39 +28,6 @@ const ATTEMPTS: usize = 5;
 /// The number of recent commands that are printed when replies differ.
 const SHOWN: usize = 60;
 const PIPELINE_TIMEOUT: Duration = Duration::from_secs(20);
-
-/// A real Redis on a free port.
-struct Redis {
-    child: Child,
-    address: String,
-    _directory: tempfile::TempDir,
-}
-
-impl Redis {
-    fn start(program: &OsStr) -> Redis {
-        let directory = tempfile::tempdir().expect("create a directory");
-        let port = free_ports(1);
-        let child = Command::new(program)
-            .args(["--bind", "127.0.0.1", "--save", "", "--port", &port.to_string()])
-            .current_dir(directory.path())
-            .stdout(Stdio::null())
-            .spawn()
-            .expect("redis-server is needed for this test: install it");
-        let address = format!("127.0.0.1:{port}");
-        eventually("redis-server replies", || {
-            Client::connect(&address, PIPELINE_TIMEOUT).ok()?.call(&["PING"]).ok()
-        });
-        Redis { child, address, _directory: directory }
-    }
-}
-
-impl Drop for Redis {
-    fn drop(&mut self) {
-        // The server may have exited already, so errors are ignored.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
 
 fn words(line: &str) -> Vec<Bytes> {
     line.split(' ').map(|word| Bytes::copy_from_slice(word.as_bytes())).collect()
@@ -214,7 +179,7 @@ fn replies_of_a_cluster_match_redis() {
     };
     let commands = number("DIFFERENTIAL_COMMANDS", 10_000);
     let first_seed = number("DIFFERENTIAL_SEED", 0);
-    let redis = Redis::start("redis-server".as_ref());
+    let redis = Redis::start_program("redis-server", "", Access::default());
     let cluster = Cluster::start();
     let (started, mut sent, mut seed) = (Instant::now(), 0, first_seed);
     while sent < commands {
@@ -222,7 +187,7 @@ fn replies_of_a_cluster_match_redis() {
         sent += loop {
             let master = cluster.master();
             let count = ROUND.min(commands - sent);
-            match round(seed, count, &redis.address, cluster.address(master)) {
+            match round(seed, count, &redis.address(), cluster.address(master)) {
                 Ok(sent) => break sent,
                 Err(error) => {
                     lost += 1;

@@ -201,7 +201,7 @@ spec:
                     app.kubernetes.io/name: arakoon-proxy
       containers:
         - name: proxy
-          image: localhost/arakoon:0.4.0
+          image: localhost/arakoon:0.5.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           resources:
@@ -300,7 +300,7 @@ spec:
               app.kubernetes.io/name: arakoon
       containers:
         - name: arakoon
-          image: localhost/arakoon:0.4.0
+          image: localhost/arakoon:0.5.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           resources:

@@ -1,12 +1,16 @@
-//! How the nodes of Arakoon agree on a log, keep it on disk and apply it. Nothing here knows of
-//! clients. The crate `arakoon` exports these modules as its own.
+//! A node of Arakoon without its clients: its config, its data directory, and how it agrees with the other
+//! nodes on a log, keeps that log on disk and applies it. The crate `arakoon` exports these modules as its
+//! own.
 
+pub use arakoon_paxos as paxos;
 use arakoon_state::{command, keyspace, planted, store};
 
+pub mod config;
+pub mod directory;
 pub mod disk;
 pub mod net;
 pub mod node;
-pub mod paxos;
 pub mod peers;
 pub mod snapshot;
+pub mod status;
 pub mod transaction_log;

@@ -1,9 +1,8 @@
 //! The parts of Arakoon that serve clients: a node's server and the proxy. The crate `arakoon` exports
 //! these modules as its own.
 
-use arakoon_replication::{disk, net, node, paxos, peers};
-use arakoon_state::{command, keyspace, lua, planted, store};
-use arakoon_tools::{config, directory, export, status};
+use arakoon_replication::{config, directory, disk, net, node, paxos, peers, status};
+use arakoon_state::{command, export, keyspace, lua, planted, store};
 
 pub mod proxy;
 pub mod server;

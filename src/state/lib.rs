@@ -1,11 +1,13 @@
 //! The replicated state of Arakoon, and the commands that read and change it. Nothing here knows of
 //! other nodes or of connections. The crate `arakoon` exports these modules as its own.
 
+pub use arakoon_planted as planted;
+
 pub mod command;
+pub mod export;
 pub mod json;
 pub mod keyspace;
 pub mod lua;
-pub mod planted;
 pub mod rdb;
 pub mod search;
 pub mod store;

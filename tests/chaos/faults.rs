@@ -93,7 +93,7 @@ impl Kind {
     /// Returns whether the program under test supports the fault.
     pub fn is_available(self) -> bool {
         let hangs = matches!(self, Kind::HungDisk | Kind::HungDiskMaster | Kind::HungZone);
-        !hangs || cfg!(feature = "planted-bugs")
+        !hangs || test_support::program() == test_support::planted_program()
     }
 
     /// Returns whether the fault affects every node. Other faults normally spare a majority.

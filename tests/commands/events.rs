@@ -6,7 +6,7 @@ use arakoon::keyspace::Published;
 use bytes::Bytes;
 use resp::Reply;
 
-use crate::differential::{Ours, Redis};
+use crate::support::compared::{Ours, Redis};
 
 /// The commands to compare, in the order in which they run.
 const COMMANDS: &str = include_str!("events.txt");
@@ -43,8 +43,7 @@ struct Theirs {
 }
 
 impl Theirs {
-    fn new() -> Theirs {
-        let redis = Redis::start();
+    fn new(redis: Redis) -> Theirs {
         let mut listener = redis.connect();
         listener.ask(&args_of(&format!("psubscribe __key* {END}")));
         listener.next();
@@ -81,7 +80,8 @@ fn run(ours: &mut Ours, line: &str) -> (Reply, Vec<String>) {
 
 #[test]
 fn notifications_match_redis() {
-    let (mut theirs, mut ours) = (Theirs::new(), Ours::new());
+    let Some(redis) = Redis::start() else { return };
+    let (mut theirs, mut ours) = (Theirs::new(redis), Ours::new());
     let classes = "config set notify-keyspace-events KEAn";
     assert_eq!((theirs.run(classes).0, run(&mut ours, classes).0), (Reply::OK, Reply::OK));
     let mut wrong = Vec::new();

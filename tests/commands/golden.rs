@@ -352,7 +352,6 @@ fn every_mode_gives_the_result_of_the_command_alone() -> std::io::Result<()> {
     Ok(())
 }
 
-#[cfg(feature = "planted-bugs")]
 #[test]
 fn the_modes_find_a_round_that_records_questions() -> std::io::Result<()> {
     use arakoon::planted::{Bug, plant};

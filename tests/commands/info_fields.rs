@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use resp::Reply;
 
-use crate::differential::Redis;
 use crate::support::client::Client;
+use crate::support::compared::Redis;
 
 /// The names of Redis' INFO fields, by section. The file contains no other text from Redis.
 const FIELDS: &str = include_str!("redis_info_fields.txt");
@@ -44,14 +44,23 @@ fn listed() -> Sections {
 }
 
 #[test]
+fn info_has_every_listed_field() {
+    assert_info_has(listed());
+}
+
+#[test]
 fn info_has_every_field_of_redis() {
+    let Some(mut redis) = Redis::start() else { return };
+    redis.ask(&["SET", "a", "1"].map(Bytes::from));
+    assert_info_has(sections(&redis.ask(&["INFO", "everything"].map(Bytes::from))));
+}
+
+fn assert_info_has(expected: Sections) {
+    assert!(expected.len() > 3, "{expected:?}");
     let mut client = Client::new();
     client.ask(&[b"SET", b"a", b"1"]);
     let ours = sections(&client.ask(&[b"INFO", b"everything"]));
-    let mut redis = Redis::start();
-    redis.ask(&["SET", "a", "1"].map(Bytes::from));
-    let theirs = sections(&redis.ask(&["INFO", "everything"].map(Bytes::from)));
-    for (section, names) in theirs.into_iter().chain(listed()) {
+    for (section, names) in expected {
         // The fields of these sections depend on which commands were called.
         if ["Commandstats", "Errorstats", "Latencystats"].contains(&section.as_str()) {
             continue;

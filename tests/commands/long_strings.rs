@@ -6,8 +6,8 @@ use fastrand::Rng;
 use resp::Reply;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::differential::Redis;
 use crate::support::client::Client;
+use crate::support::compared::Redis;
 use crate::support::map::MapRows;
 
 /// Offsets at which a page ends, or above which a string gets pages.
@@ -79,7 +79,8 @@ fn is_paged(client: &Client, key: &str) -> bool {
 #[test]
 fn random_commands_get_the_replies_of_redis() {
     const CALLS: usize = 6000;
-    let (mut redis, mut ours, mut rng) = (Redis::start(), Client::new(), Rng::with_seed(1));
+    let Some(mut redis) = Redis::start() else { return };
+    let (mut ours, mut rng) = (Client::new(), Rng::with_seed(1));
     let mut ask_both = |ours: &mut Client, call: &[Bytes]| {
         let reply = ours.ask(&call.iter().map(|word| &word[..]).collect::<Vec<_>>());
         let shown = |word: &Bytes| format!("{:.40}", word.escape_ascii().to_string());

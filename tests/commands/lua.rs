@@ -4,8 +4,8 @@ use bytes::Bytes;
 use resp::Reply;
 use test_support::text;
 
-use crate::differential::{Ours, Redis};
 use crate::support::client::Client;
+use crate::support::compared::{Ours, Redis};
 
 const FUNCTIONS: &str = "assert error getmetatable ipairs next pairs rawequal rawget rawset select setmetatable \
     tonumber type unpack loadstring xpcall coroutine.wrap coroutine.resume \
@@ -41,7 +41,8 @@ fn expression(random: &mut fastrand::Rng) -> String {
 
 #[test]
 fn results_and_errors_match_redis() {
-    let (mut redis, mut ours) = (Redis::start(), Ours::new());
+    let Some(mut redis) = Redis::start() else { return };
+    let mut ours = Ours::new();
     let mut random = fastrand::Rng::with_seed(0);
     let mut differences = String::new();
     for _ in 0..20_000 {

@@ -1,6 +1,5 @@
-//! Runs the scenarios in `programs/`, which use Lua as widely used programs do. Every command goes
-//! to a session and to a real `redis-server`, and both must return the reply that the scenario
-//! shows.
+//! Runs the scenarios in `programs/`, which use Lua as widely used programs do. A session and a real
+//! `redis-server` must both return the replies that a scenario shows.
 //!
 //! Commands that start with an underscore control the test:
 //!
@@ -10,41 +9,50 @@
 
 use std::collections::BTreeMap;
 use std::error::Error;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use goldenscript::{Argument, Command, Context, Runner};
 use resp::Reply;
-use test_support::text;
+use test_support::{WAIT_TIMEOUT, text};
 
-use crate::differential::{Ours, Redis};
 use crate::golden::bytes_of;
+use crate::support::compared::{Ours, Redis};
+
+/// The session's time at the start of a scenario, in ms since the epoch.
+const START_MS: u64 = 1_800_000_000_000;
+
+enum Server {
+    Redis(Redis),
+    /// The session's clock advances only while a scenario waits, so a busy machine expires no key early.
+    Ours(Box<Ours>, u64),
+}
 
 struct Scenario {
-    redis: Redis,
-    ours: Ours,
+    server: Server,
     /// The SHA1 of each loaded script, by name.
     scripts: BTreeMap<String, String>,
-    differences: String,
 }
 
 impl Scenario {
-    /// Sends a command to both servers, records any difference, and returns the reply of Redis.
     fn ask(&mut self, words: Vec<String>) -> Reply {
         let words: Vec<Bytes> = words.into_iter().map(bytes_of).collect();
-        let (theirs, ours) = (self.redis.ask(&words), self.ours.ask(&words));
-        if theirs != ours {
-            let (theirs, ours) = (text::of(&theirs), text::of(&ours));
-            let line = words.iter().map(|word| word.escape_ascii().to_string()).collect::<Vec<_>>();
-            let line = line.join(" ");
-            self.differences += &format!(
-                "{line:.300}
-    Redis: {theirs}
-    here:  {ours}
-"
-            );
+        match &mut self.server {
+            Server::Redis(redis) => redis.ask(&words),
+            Server::Ours(ours, now_ms) => ours.ask_at(*now_ms, &words),
         }
-        theirs
+    }
+
+    fn wait_until_gone(&mut self, key: &str) {
+        let deadline = Instant::now() + WAIT_TIMEOUT;
+        while self.ask(vec!["exists".into(), key.into()]) != Reply::Integer(0) {
+            assert!(Instant::now() < deadline, "{key} does not expire");
+            match &mut self.server {
+                Server::Redis(_) => std::thread::sleep(Duration::from_millis(1)),
+                Server::Ours(_, now_ms) => *now_ms += 1,
+            }
+        }
     }
 }
 
@@ -77,13 +85,7 @@ impl Runner for Scenario {
                 Ok(text::of(&self.ask(words)) + "\n")
             }
             ("_until_gone", [key]) => {
-                let exists = [Bytes::from("exists"), Bytes::from(key.clone())];
-                let deadline = Instant::now() + Duration::from_secs(10);
-                let gone = Reply::Integer(0);
-                while self.redis.ask(&exists) != gone || self.ours.ask(&exists) != gone {
-                    assert!(Instant::now() < deadline, "{key} does not expire");
-                    std::thread::sleep(Duration::from_millis(1));
-                }
+                self.wait_until_gone(key);
                 Ok(String::new())
             }
             _ => Ok(text::of(&self.ask(words)) + "\n"),
@@ -91,26 +93,28 @@ impl Runner for Scenario {
     }
 }
 
+/// Runs each scenario on a new server. It stops early if `start` returns none.
+fn run_scenarios(start: impl Fn() -> Option<Server>) -> std::io::Result<()> {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/commands/programs");
+    let files: Vec<_> = std::fs::read_dir(directory)?.collect::<Result<_, _>>()?;
+    assert!(!files.is_empty(), "no scenarios were found");
+    for file in files {
+        let Some(server) = start() else { break };
+        goldenscript::run(&mut Scenario { server, scripts: BTreeMap::new() }, file.path())?;
+    }
+    Ok(())
+}
+
 #[test]
 fn scripts_of_real_programs_reply_as_in_redis() -> std::io::Result<()> {
-    let directory =
-        std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/commands/programs");
-    let (mut scenarios, mut differences) = (0, String::new());
-    for file in std::fs::read_dir(directory)? {
-        let path = file?.path();
-        let mut scenario = Scenario {
-            redis: Redis::start(),
-            ours: Ours::new(),
-            scripts: BTreeMap::new(),
-            differences: String::new(),
-        };
-        goldenscript::run(&mut scenario, &path)?;
-        if !scenario.differences.is_empty() {
-            differences += &format!("{}\n{}", path.display(), scenario.differences);
-        }
-        scenarios += 1;
+    // Only Redis may rewrite the expected replies.
+    if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
+        return Ok(());
     }
-    assert!(differences.is_empty(), "{differences}");
-    assert!(scenarios > 0, "no scenarios were found");
-    Ok(())
+    run_scenarios(|| Some(Server::Ours(Box::new(Ours::new()), START_MS)))
+}
+
+#[test]
+fn redis_gives_the_replies_that_the_scenarios_show() -> std::io::Result<()> {
+    run_scenarios(|| Redis::start().map(Server::Redis))
 }

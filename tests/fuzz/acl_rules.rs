@@ -6,7 +6,6 @@ use arakoon::command::acl::{User, hash_passwords, parse_file};
 use arakoon::command::{Spec, table};
 use bytes::Bytes;
 use fastrand::Rng;
-use rustix::time::{ClockId, clock_gettime};
 use test_support::differential::acl as random;
 
 use crate::campaign::{self, Seed};
@@ -32,7 +31,7 @@ fn fuzz(seed: &mut Seed) {
     let mut user = User::new(b"u");
     let mut accepted = 0;
     while seed.next_input() {
-        let (rng, started) = (&mut seed.rng, processor_time());
+        let (rng, started) = (&mut seed.rng, test_support::thread_time());
         // A huge user makes every input slow, so it is kept for one input only.
         if rng.usize(..10) == 0 || user.to_stored().len() > 10_000 {
             user = User::new(b"u");
@@ -51,14 +50,10 @@ fn fuzz(seed: &mut Seed) {
         if let Some(decoded) = User::from_stored(b"u", &mutated(rng, &user.to_stored())) {
             check_calls(rng, &decoded, &specs);
         }
-        let spent = processor_time() - started;
+        let spent = test_support::thread_time() - started;
         assert!(spent < INPUT_TIME_MAX, "one input took {spent:?}");
     }
     assert!(4 * accepted > seed.inputs, "only {accepted} lists of rules were valid");
-}
-
-pub fn processor_time() -> Duration {
-    clock_gettime(ClockId::ThreadCPUTime).try_into().expect("the time is positive")
 }
 
 fn rules(rng: &mut Rng, names: &[&str]) -> Vec<Bytes> {

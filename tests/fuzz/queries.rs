@@ -11,7 +11,6 @@ use arakoon::search::{
 };
 use fastrand::Rng;
 
-use crate::acl_rules::processor_time;
 use crate::campaign::{self, Seed};
 use crate::mutation::{mutated, noise};
 
@@ -186,7 +185,7 @@ fn depth(filter: &Filter, schema: &Schema) -> usize {
 fn each_input(seed: &mut Seed, mut is_accepted: impl FnMut(&mut Rng) -> Result<(), QueryError>) {
     let mut accepted = 0;
     while seed.next_input() {
-        let started = processor_time();
+        let started = test_support::thread_time();
         match is_accepted(&mut seed.rng) {
             Ok(()) => accepted += 1,
             Err(error) => {
@@ -194,7 +193,7 @@ fn each_input(seed: &mut Seed, mut is_accepted: impl FnMut(&mut Rng) -> Result<(
                 assert!(text.len() < 2000 && !text.contains(['\r', '\n']), "{text:?}");
             }
         }
-        let spent = processor_time() - started;
+        let spent = test_support::thread_time() - started;
         assert!(spent < INPUT_TIME_MAX, "one input took {spent:?}");
     }
     assert!(5 * accepted > seed.inputs, "only {accepted} inputs were valid");

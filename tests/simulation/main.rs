@@ -30,9 +30,7 @@ mod outcomes;
 mod panics;
 mod partial_failures;
 mod plan;
-#[cfg(feature = "planted-bugs")]
 mod planted;
-#[cfg(feature = "planted-bugs")]
 mod planted_search;
 mod proxy;
 mod publish;
@@ -70,14 +68,8 @@ fn many_seeds() {
     assert!(failures.is_empty(), "seeds {failures:?} failed; replay one with {command}");
 }
 
-#[cfg(not(feature = "planted-bugs"))]
-fn one_plan(seed: u64) -> Plan {
-    Plan::new(seed)
-}
-
 /// Returns the simulation parameters for `one_seed`. With `ARAKOON_BUG=Name`, these are the
 /// parameters used to search for that deliberately injected bug.
-#[cfg(feature = "planted-bugs")]
 fn one_plan(seed: u64) -> Plan {
     std::env::var("ARAKOON_BUG")
         .map_or_else(|_| Plan::new(seed), |bug| planted::plan(seed, planted::named(&bug)))

@@ -105,7 +105,6 @@ fn exactly_the_allowed_pairs_of_features_occur() {
     }
 }
 
-#[cfg(feature = "planted-bugs")]
 #[test]
 fn the_models_and_the_subscribers_notice_a_missing_rollback() {
     use arakoon::planted::Bug;

@@ -1,5 +1,4 @@
-//! Commands that panic while they are applied, on all nodes or on one. This needs the feature
-//! `planted-bugs`.
+//! Commands that panic while they are applied, on all nodes or on one.
 
 use arakoon::node::Input;
 use arakoon::paxos::Index;
@@ -20,7 +19,6 @@ pub enum Panics {
 impl Panics {
     pub fn of_seed(seed: u64) -> Panics {
         match seed % 11 {
-            _ if !cfg!(feature = "planted-bugs") => Panics::Nowhere,
             4 => Panics::Everywhere,
             8 => Panics::OnFirstNode,
             _ => Panics::Nowhere,
@@ -42,7 +40,7 @@ impl World {
             Panics::OnFirstNode => self.plan.member_count == 1,
         };
         let is_poisoned = index.0.is_multiple_of(ENTRIES_PER_PANIC) && index <= self.panics_until;
-        set_panics(is_poisoned && (is_everywhere || node == 0));
+        arakoon::planted::plant_panics(is_poisoned && (is_everywhere || node == 0));
         if is_poisoned && is_everywhere {
             // If the master that proposed a panicking command is gone, the nodes may skip that
             // command only with the operator's permission.
@@ -60,11 +58,4 @@ impl World {
             process.inbox.push_back(Input::SkipFailedCommands);
         }
     }
-}
-
-pub fn set_panics(panics: bool) {
-    #[cfg(feature = "planted-bugs")]
-    arakoon::planted::plant_panics(panics);
-    #[cfg(not(feature = "planted-bugs"))]
-    assert!(!panics, "panics need the feature planted-bugs");
 }

@@ -186,7 +186,6 @@ pub struct Plan {
     pub users: Option<FirstUsers>,
     /// Whether the proxy's relays stop for so long that their sessions expire.
     pub expires_sessions: bool,
-    #[cfg(feature = "planted-bugs")]
     pub planted: Option<arakoon::planted::Bug>,
 }
 
@@ -261,7 +260,6 @@ impl Plan {
             panics: if matches!(seed % 7, 3 | 6) { Panics::Nowhere } else { Panics::of_seed(seed) },
             users: None,
             expires_sessions: false,
-            #[cfg(feature = "planted-bugs")]
             planted: None,
         };
         plan.features.extend((seed % 7 == 6).then_some(Feature::Upgrade));

@@ -21,7 +21,6 @@ pub struct RunResult {
     pub seed: u64,
     pub failure: Option<Violation>,
     /// The time of the failure, if it came before the faults ended.
-    #[cfg(feature = "planted-bugs")]
     pub failed_early_us: Option<u64>,
     pub trace_hash: u64,
     pub events: u64,
@@ -78,7 +77,6 @@ pub fn run_until(plan: Plan, end_us: Option<u64>) -> RunResult {
 /// a violation.
 fn run_traced(plan: Plan, end_us: Option<u64>, live: bool) -> RunResult {
     let plan_text = format!("{plan:?}");
-    #[cfg(feature = "planted-bugs")]
     arakoon::planted::plant(plan.planted);
     let mut world = World::new(plan);
     (world.trace.live, world.ends_at_us) = (live, end_us.unwrap_or(u64::MAX));
@@ -103,7 +101,6 @@ fn run_traced(plan: Plan, end_us: Option<u64>, live: bool) -> RunResult {
         trace: if world.violation.is_some() { world.trace.text() } else { String::new() },
         counts: std::mem::take(&mut world.counts),
         failure: world.violation.take().filter(|violation| violation.check != CUT_SHORT),
-        #[cfg(feature = "planted-bugs")]
         failed_early_us: (!world.healed).then(|| world.violated_at_us.unwrap_or(world.now_us)),
         plan: plan_text,
     }

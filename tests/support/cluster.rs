@@ -12,8 +12,8 @@ use tempfile::TempDir;
 
 use crate::{
     Access, Client, ClusterConfig, HTTP_PORT_OFFSET, NodeConfig, NodeProcess, PEER_PORT_OFFSET,
-    POLL_INTERVAL, REPLY_TIMEOUT, Report, WAIT_TIMEOUT, eventually, free_ports, program, redis_cli,
-    run, share_machine,
+    POLL_INTERVAL, REPLY_TIMEOUT, Report, WAIT_TIMEOUT, eventually, free_ports, planted_program,
+    program, redis_cli, run, share_machine,
 };
 
 /// How many lines from the end of each node's log a failed test prints.
@@ -218,6 +218,13 @@ impl Cluster {
     pub fn set_environment(&mut self, variables: &[(&str, &str)]) {
         let owned = |(name, value): &(&str, &str)| (name.to_string(), value.to_string());
         self.environment = variables.iter().map(owned).collect();
+    }
+
+    /// Switches on the deliberate fault that `variable` names, in all nodes that are started from now on.
+    /// They then run [`planted_program`], because a release build has no such faults.
+    pub fn plant(&mut self, variable: &str, value: &str) {
+        self.set_environment(&[(variable, value)]);
+        self.nodes.iter_mut().for_each(|node| node.process.program = planted_program());
     }
 
     /// Returns the program that a node runs.
@@ -468,8 +475,9 @@ impl Cluster {
     /// Waits until all nodes vote, have caught up, and know the master and the cluster's identity.
     pub fn wait_until_healthy(&self) {
         // A node of the first release keeps the cluster from getting an identity.
-        let under_test = program();
-        let gets_identity = self.nodes.iter().all(|node| node.process.program == under_test);
+        let under_test = [program(), planted_program()];
+        let gets_identity =
+            self.nodes.iter().all(|node| under_test.contains(&node.process.program));
         for member in 0..self.nodes.len() {
             self.wait_until_caught_up(member);
             // A replica gets entries at once, but names the master only after its next heartbeat.

@@ -14,6 +14,7 @@ mod config;
 pub mod differential;
 mod machine;
 mod process;
+mod proxy;
 mod redis;
 pub mod text;
 mod variables;
@@ -26,7 +27,11 @@ pub use client::{Client, Report};
 pub use cluster::{Cluster, TLS_REQUIRED};
 pub use config::{ClusterConfig, NodeConfig};
 pub use machine::{claim_ports, free_ports, run_alone, share_machine};
-pub use process::{NodeProcess, peak_memory_mib, program, redis_cli, released_program, run};
+pub use process::{
+    NodeProcess, peak_memory_mib, planted_program, program, redis_cli, released_program, run,
+    thread_time,
+};
+pub use proxy::Proxy;
 pub use redis::Redis;
 pub use variables::{check_variables, env_number, selected_seeds};
 
@@ -62,7 +67,8 @@ pub fn eventually<T>(condition: &str, mut probe: impl FnMut() -> Option<T>) -> T
     }
 }
 
-/// Reports that the current test cannot run here. The caller then returns early.
+/// Reports that the current test lacks a tool or a privilege. The caller then returns early. `.ci/run` fails
+/// on such a report.
 pub fn report_skipped(reason: &str) {
     report("SKIPPED", reason);
 }

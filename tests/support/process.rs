@@ -5,8 +5,10 @@ use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
+use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
+use rustix::time::{ClockId, clock_gettime};
 
 /// Returns the most resident memory that a process has had, in MiB, or `None` while it ends.
 pub fn peak_memory_mib(pid: u32) -> Option<u64> {
@@ -15,12 +17,24 @@ pub fn peak_memory_mib(pid: u32) -> Option<u64> {
     Some(kib.trim_end_matches("kB").trim().parse::<u64>().expect("a number") / 1024)
 }
 
+/// Returns the processor time that this thread has used. Unlike the elapsed time, it does not grow on a
+/// busy machine.
+pub fn thread_time() -> Duration {
+    let time = clock_gettime(ClockId::ThreadCPUTime);
+    Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
+}
+
 /// Returns the program under test: `ARAKOON_PROGRAM`, or else the one that Cargo built with the
 /// tests.
 pub fn program() -> PathBuf {
     crate::check_variables();
-    let named = ["ARAKOON_PROGRAM", "CARGO_BIN_EXE_arakoon"].into_iter().find_map(path_from_env);
-    named.unwrap_or_else(|| {
+    path_from_env("ARAKOON_PROGRAM").unwrap_or_else(planted_program)
+}
+
+/// Returns the program that Cargo built with the tests. Only this one obeys the variables
+/// `ARAKOON_PLANTED_*`.
+pub fn planted_program() -> PathBuf {
+    path_from_env("CARGO_BIN_EXE_arakoon").unwrap_or_else(|| {
         // The test was started without Cargo. The test executable is in `deps/`, one level below
         // the `arakoon` binary.
         let test = std::env::current_exe().expect("locate the test executable");

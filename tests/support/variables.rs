@@ -4,7 +4,7 @@ use std::process::Command;
 use std::sync::LazyLock;
 
 /// The files that may read a variable, below the repository's root.
-const READERS: [&str; 5] = ["src", "tests", "compat", ".ci/soak", ".ci/summarize-skips"];
+const READERS: [&str; 4] = ["src", "tests", "compat", ".ci"];
 
 /// Fails if a variable `ARAKOON_*` is set that no code names. A test would otherwise pass with its
 /// defaults, although its caller has asked for more.

@@ -8,11 +8,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 mod real;
-#[cfg(any(test, feature = "test-tools"))]
 mod simulated;
 
 pub use real::RealDisk;
-#[cfg(any(test, feature = "test-tools"))]
 pub use simulated::SimulatedDisk;
 
 /// The mode in which a file is opened.

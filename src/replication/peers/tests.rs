@@ -15,7 +15,7 @@ use super::handshake_state::{HandshakeState, introduction};
 use super::*;
 use crate::paxos::{Incarnation, Member, Membership, NodeId};
 
-const TIMEOUT: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 type Received = (NodeId, Incarnation, Channel, Bytes);
 

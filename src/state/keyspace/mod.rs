@@ -99,7 +99,6 @@ mod streams;
 mod strings;
 pub mod tree;
 mod users;
-#[cfg(any(test, feature = "test-tools"))]
 mod verify;
 mod view;
 mod writer;
@@ -153,7 +152,6 @@ pub use streams::{
 };
 pub use strings::StringEditor;
 pub use users::{Seeded, UserRow, UserSummary, read_creation, read_users};
-#[cfg(any(test, feature = "test-tools"))]
 pub use verify::verify;
 pub use view::View;
 pub use writer::Keyspace;

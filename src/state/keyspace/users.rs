@@ -130,7 +130,6 @@ pub fn read_users(rows: &(impl Rows + ?Sized)) -> Result<Vec<UserRow>, StoreErro
 }
 
 /// Checks that the summary row agrees with the users' rows.
-#[cfg(any(test, feature = "test-tools"))]
 pub(super) fn verify_users(rows: &dyn Rows) -> Result<(), StoreError> {
     let (mut count, mut bytes) = (0, 0);
     rows.scan(&PREFIX, Some(&PREFIX_END), false, &mut |row, value| {

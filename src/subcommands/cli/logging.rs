@@ -16,6 +16,7 @@ use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
 
+use super::log_filter;
 use crate::server::shared::UnwrittenLog;
 use crate::terminal::background_writer::{BackgroundWriter, Unwritten};
 
@@ -31,10 +32,10 @@ static LOG: OnceLock<BackgroundWriter> = OnceLock::new();
 /// then to `info`.
 pub fn start(level: Option<&str>) -> anyhow::Result<()> {
     let filter = match level {
-        Some(level) => EnvFilter::try_new(for_all_crates(level))
+        Some(level) => EnvFilter::try_new(log_filter::expand(level))
             .with_context(|| format!("invalid --log {level} (example: --log debug)"))?,
         None => match std::env::var("RUST_LOG") {
-            Ok(level) => EnvFilter::try_new(for_all_crates(&level))
+            Ok(level) => EnvFilter::try_new(log_filter::expand(&level))
                 .with_context(|| format!("invalid RUST_LOG={level} (example: RUST_LOG=debug)"))?,
             Err(_) => EnvFilter::new(DEFAULT_FILTER),
         },
@@ -53,16 +54,6 @@ pub fn start(level: Option<&str>) -> anyhow::Result<()> {
         .with_ansi(io::stderr().is_terminal())
         .try_init()
         .map_err(|error| anyhow::anyhow!("cannot start logging: {error}"))
-}
-
-/// Extends a filter so that `arakoon::MODULE` names that module in any crate of the program.
-fn for_all_crates(filter: &str) -> String {
-    let modules = filter.split(',').filter_map(|directive| directive.strip_prefix("arakoon::"));
-    let further = modules.flat_map(|rest| {
-        ["state", "replication", "tools", "service", "subcommands"]
-            .map(|name| format!(",arakoon_{name}::{rest}"))
-    });
-    filter.to_owned() + &further.collect::<String>()
 }
 
 /// Formats the log line that reports how many lines were dropped.

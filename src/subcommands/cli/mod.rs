@@ -34,6 +34,7 @@ mod history;
 mod import;
 mod init;
 mod listen;
+mod log_filter;
 mod logging;
 mod manual;
 mod member;

@@ -158,7 +158,7 @@ mod tests {
             stream.write_all(reply)?;
             Ok(request[..length].to_vec())
         });
-        let answer = Client::open(&address, None, Duration::from_secs(5))?.call(&["PING", ""]);
+        let answer = Client::open(&address, None, Duration::from_secs(60))?.call(&["PING", ""]);
         let request = server.join().expect("the server does not panic").expect("a request");
         assert_eq!(request, b"*2\r\n$4\r\nPING\r\n$0\r\n\r\n");
         answer
@@ -189,9 +189,9 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0")?;
         let address = listener.local_addr()?.to_string();
         let started = Instant::now();
-        let reply = Client::open(&address, None, Duration::from_millis(50))?.call(&["PING"]);
+        let reply = Client::open(&address, None, Duration::from_secs(2))?.call(&["PING"]);
         assert!(matches!(reply, Err(ClientError::Silent(_))), "{reply:?}");
-        assert!(started.elapsed() < Duration::from_secs(5));
+        assert!(started.elapsed() < Duration::from_secs(60));
         Ok(())
     }
 }

@@ -53,7 +53,6 @@ fn a_script_that_runs_for_long_is_no_stall() {
     });
 }
 
-#[cfg(feature = "planted-bugs")]
 mod hung_disk {
     use std::path::PathBuf;
     use std::process::Command;
@@ -71,7 +70,7 @@ mod hung_disk {
             (0..each.len()).map(|node| cluster.dir(node).with_extension("hangs")).collect();
         for (node, file) in files.iter().enumerate() {
             let file = file.to_str().expect("the path is text");
-            cluster.set_environment(&[("ARAKOON_PLANTED_HUNG_DISK", file)]);
+            cluster.plant("ARAKOON_PLANTED_HUNG_DISK", file);
             cluster.start_node(node);
         }
         (0..2).for_each(|node| cluster.wait_until_caught_up(node));

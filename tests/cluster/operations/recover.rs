@@ -159,14 +159,13 @@ fn a_damaged_first_snapshot_is_replaced_before_bootstrap() {
     cluster.wait_for_log(2, "a snapshot is damaged");
 }
 
-#[cfg(feature = "planted-bugs")]
 #[test]
 fn a_command_that_panics_in_the_replay_is_skipped_only_on_request() {
     let mut cluster = Cluster::single_node();
     ["poison", "paid"].iter().for_each(|key| set(&cluster, key));
     cluster.kill(0);
     std::fs::remove_dir_all(cluster.dir(0).join("store")).expect("remove the path");
-    let mut command = Command::new(program());
+    let mut command = Command::new(test_support::planted_program());
     command.args(["recover", "--node", "n1", "--yes", "--config"]).arg(cluster.file());
     let refused = run(command.env("ARAKOON_PLANTED_PANIC", "poison"));
     let output = String::from_utf8_lossy(&refused.stderr);

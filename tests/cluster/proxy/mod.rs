@@ -9,38 +9,7 @@ mod scripts;
 mod sockets;
 mod subscribers;
 
-use std::process::{Child, Command, Stdio};
-
-use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually, free_ports, program, text};
-
-struct Proxy {
-    process: Child,
-    address: String,
-}
-
-impl Proxy {
-    /// Starts a proxy that knows only a replica.
-    fn start(cluster: &Cluster, timeout: &str) -> Proxy {
-        Proxy::start_with(&["--connect", cluster.address(cluster.replica()), "--timeout", timeout])
-    }
-
-    fn start_with(arguments: &[&str]) -> Proxy {
-        Proxy::start_logging(arguments, Stdio::null())
-    }
-
-    fn start_logging(arguments: &[&str], log: Stdio) -> Proxy {
-        let address = format!("127.0.0.1:{}", free_ports(1));
-        let mut command = Command::new(program());
-        command.args(["proxy", "--listen", &address]).args(arguments).stderr(log);
-        Proxy { process: command.spawn().expect("start the proxy"), address }
-    }
-}
-
-impl Drop for Proxy {
-    fn drop(&mut self) {
-        let _ = self.process.kill().and_then(|()| self.process.wait());
-    }
-}
+use test_support::{Client, Proxy, WAIT_TIMEOUT, eventually, text};
 
 fn connect(address: &str) -> Client {
     eventually("the proxy listens", || Client::connect(address, WAIT_TIMEOUT).ok())

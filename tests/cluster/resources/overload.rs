@@ -68,7 +68,6 @@ fn heavy_reads_on_one_processor_starve_neither_the_lease_nor_other_clients() {
 }
 
 #[test]
-#[cfg(feature = "planted-bugs")]
 fn a_disk_read_that_takes_four_leases_does_not_cost_the_lease() {
     run_alone();
     let mut cluster = Cluster::start();
@@ -76,7 +75,7 @@ fn a_disk_read_that_takes_four_leases_does_not_cost_the_lease() {
     // After a graceful restart the key is on disk only.
     cluster.wait_until_healthy();
     cluster.stop_all();
-    cluster.set_environment(&[("ARAKOON_PLANTED_SLOW_READ", "cold-key")]);
+    cluster.plant("ARAKOON_PLANTED_SLOW_READ", "cold-key");
     (0..3).for_each(|node| cluster.start_node(node));
     cluster.wait_until_healthy();
     let mut wire = Wire::to_master(&cluster);
@@ -88,7 +87,6 @@ fn a_disk_read_that_takes_four_leases_does_not_cost_the_lease() {
 
 /// Each read of a cold key takes two seconds, so the reads of one step would take 16 s in a row.
 #[test]
-#[cfg(feature = "planted-bugs")]
 fn reads_from_a_slow_disk_run_in_parallel_and_delay_no_other_client() {
     run_alone();
     let mut cluster = Cluster::single_node();
@@ -100,7 +98,7 @@ fn reads_from_a_slow_disk_run_in_parallel_and_delay_no_other_client() {
     assert_eq!(Wire::to_master(&cluster).ask(&mset(&keys)), Reply::OK);
     // After a graceful restart the keys are on disk only.
     cluster.stop_all();
-    cluster.set_environment(&[("ARAKOON_PLANTED_SLOW_READ", "-cold")]);
+    cluster.plant("ARAKOON_PLANTED_SLOW_READ", "-cold");
     cluster.start_node(0);
     cluster.wait_until_healthy();
     let mut wire = Wire::to_master(&cluster);

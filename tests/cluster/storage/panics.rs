@@ -1,17 +1,14 @@
 //! A command that panics during apply affects no other data, and the nodes stay identical.
-#![cfg(feature = "planted-bugs")]
 
 use resp::Reply;
 use test_support::{Cluster, eventually};
-
-const POISON: [(&str, &str); 1] = [("ARAKOON_PLANTED_PANIC", "poison")];
 
 /// Returns a cluster in which a command with the argument `poison` panics on the nodes whose ids
 /// are listed in `member_count`.
 fn cluster_that_panics_on(member_count: &[usize]) -> Cluster {
     let mut cluster = Cluster::start();
     write(&cluster, "before");
-    cluster.set_environment(&POISON);
+    cluster.plant("ARAKOON_PLANTED_PANIC", "poison");
     for &member_id in member_count {
         cluster.stop(member_id);
         cluster.start_node(member_id);

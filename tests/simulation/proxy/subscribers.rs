@@ -150,7 +150,6 @@ fn subscribers_of_the_proxy_get_every_message_once() {
     assert!(counts["number received"] >= 500, "{counts:?}");
 }
 
-#[cfg(feature = "planted-bugs")]
 #[test]
 fn a_lost_and_a_repeated_message_are_found() {
     use arakoon::planted::Bug;

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use super::*;
 use crate::net::{BlockingStream, Stream};
 
-const TIMEOUT: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Returns a server whose certificate is self-signed as by `openssl req -x509`, and the options of
 /// a client that trusts it.

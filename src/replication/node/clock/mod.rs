@@ -11,11 +11,12 @@ mod pause;
 mod replicated;
 mod system;
 
+pub use crate::paxos::Reading;
 pub(super) use correction::{SLEW_OFFSET_MS_MAX, WallClockReports};
 pub(super) use pause::DisruptionMarker;
 pub use pause::{PauseDetector, VMCLOCK};
 pub(super) use replicated::REPORTED_OFFSET_MS;
 pub use replicated::{StampClock, StampFloor};
 pub use system::{
-    Reading, TEST_DRIFT_VARIABLE, boot_and_wall_us, boot_us, test_drift_ppm, uptime_us, wall_ms,
+    TEST_DRIFT_VARIABLE, boot_and_wall_us, boot_us, test_drift_ppm, uptime_us, wall_ms,
 };

@@ -1,10 +1,7 @@
 //! The machine's boot clock and wall clock.
 //!
-//! Leases depend on the rate of the boot clock, [`boot_us`], so it cannot be any single system
-//! clock. Time daemons change the rate of CLOCK_MONOTONIC and CLOCK_BOOTTIME by up to 10% while
-//! they correct the wall clock. CLOCK_MONOTONIC_RAW is not adjusted, but stops while the machine is
-//! suspended. The boot clock is therefore CLOCK_MONOTONIC_RAW plus the suspended time, which is the
-//! difference of the other two clocks, since both are adjusted equally.
+//! Leases depend on the rate of the boot clock, [`boot_us`], which [`Reading`] computes from three
+//! system clocks.
 //!
 //! For tests of real processes, `ARAKOON_TEST_CLOCK_PPM` makes this process' boot clock run fast by
 //! that many parts per million, or slow if it is negative, from the first reading on. Never set it
@@ -16,40 +13,17 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use rustix::time::{ClockId, clock_gettime};
 
-use crate::planted::{Bug, plants};
+use crate::paxos::Reading;
 
 /// The environment variable with which tests make this process' monotonic clock drift, in parts per
 /// million.
 pub const TEST_DRIFT_VARIABLE: &str = "ARAKOON_TEST_CLOCK_PPM";
 
-/// An offset that keeps the boot clock positive. In a time namespace the sum of the system clocks
+/// An offset that keeps [`uptime_us`] positive. In a time namespace a system clock
 /// can be negative.
 const OFFSET_US: i64 = 1 << 40;
 /// Two clock readings count as simultaneous if they are at most this far apart.
 const SIMULTANEOUS_US: i64 = 20;
-
-/// One reading of the system clocks from which the boot clock is computed, in microseconds.
-#[derive(Clone, Copy, Debug)]
-pub struct Reading {
-    /// CLOCK_MONOTONIC_RAW.
-    pub raw_us: i64,
-    /// CLOCK_MONOTONIC.
-    pub monotonic_us: i64,
-    /// CLOCK_BOOTTIME.
-    pub boot_us: i64,
-}
-
-impl Reading {
-    /// Returns the boot clock: the unadjusted time since boot, including suspension, plus a fixed
-    /// offset.
-    pub fn elapsed_us(self) -> u64 {
-        let elapsed_us = match plants(Bug::LeasesUseSlewedClock) {
-            true => self.boot_us,
-            false => self.raw_us + (self.boot_us - self.monotonic_us),
-        };
-        (OFFSET_US + elapsed_us).max(0) as u64
-    }
-}
 
 /// Returns the boot clock in microseconds. It is monotonic and includes the time spent suspended.
 pub fn boot_us() -> u64 {

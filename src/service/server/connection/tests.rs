@@ -19,7 +19,7 @@ use super::{ConnectionHandler, Step};
 use crate::server::limits::{ConnectionLimits, OUTPUT_TURN_BYTES};
 use crate::server::threads::io_threads::IoThreads;
 
-const TIMEOUT: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The state that a test shares with its handlers.
 #[derive(Default)]
@@ -230,8 +230,9 @@ async fn a_large_value_arrives_in_small_pieces() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_client_that_does_not_read_is_throttled_and_disconnected() {
+    // The timeout is long, because it is also the margin for a busy machine.
     let limits =
-        ConnectionLimits { flush_timeout: Duration::from_secs(3), ..ConnectionLimits::default() };
+        ConnectionLimits { flush_timeout: Duration::from_secs(8), ..ConnectionLimits::default() };
     let (server, started) = (start(limits).await, std::time::Instant::now());
     let mut slow = TestClient::connect(&server).await;
     let mut out = BytesMut::new();

@@ -65,9 +65,8 @@ const PROXY_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 /// The most connections of other nodes' proxies that wait between the peer port and an I/O thread.
 const PROXY_LINKS_QUEUED_MAX: usize = 1024;
 
-/// A step of the start. The box makes this crate compile it, and the tasks that it spawns. The caller's
-/// crate is not optimized.
-type Starting<'a, T> = std::pin::Pin<Box<dyn Future<Output = anyhow::Result<T>> + 'a>>;
+/// A step of the start. The box is part of the released signatures.
+type Starting<'a, T> = std::pin::Pin<Box<dyn Future<Output = anyhow::Result<T>> + Send + 'a>>;
 
 /// What the surrounding process provides to a server.
 pub struct Host {

@@ -2,7 +2,6 @@
 
 mod docs;
 mod keys;
-#[cfg(any(test, feature = "test-tools"))]
 pub mod markdown;
 pub mod syntax;
 

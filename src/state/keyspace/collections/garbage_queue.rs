@@ -9,7 +9,6 @@
 //!         or space u32, 12 zero bytes, key: a sorted set to purge (`stale_members.rs`)
 //! ```
 
-#[cfg(any(test, feature = "test-tools"))]
 use std::collections::BTreeSet;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -86,7 +85,6 @@ impl GarbageQueue {
     }
 
     /// Returns the row keys of all tree nodes that await deletion.
-    #[cfg(any(test, feature = "test-tools"))]
     pub(in crate::keyspace) fn nodes(
         &self,
         rows: &dyn Rows,
@@ -111,7 +109,6 @@ impl GarbageQueue {
 
     /// Returns whether task `number` purges stale entries from the member-to-score index of the
     /// sorted set at `key`.
-    #[cfg(any(test, feature = "test-tools"))]
     pub(in crate::keyspace) fn purges(
         &self,
         rows: &dyn Rows,

@@ -32,7 +32,6 @@ mod record;
 mod sources;
 mod statistics;
 mod vector_cache;
-#[cfg(any(test, feature = "test-tools"))]
 mod verify;
 
 pub use self::definitions::IndexError;
@@ -42,7 +41,6 @@ pub use self::documents::Match;
 pub use self::layout::IndexStatistics;
 pub use self::matches::{Evaluation, Matches};
 pub use self::vector_cache::limit_vector_cache;
-#[cfg(any(test, feature = "test-tools"))]
 pub(super) use self::verify::verify_indexes;
 use super::limits::metered_rows::MeteredRows;
 use super::{Keyspace, Meta, Rules};

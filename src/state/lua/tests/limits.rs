@@ -75,7 +75,7 @@ fn work_outside_of_the_main_loop_is_stopped() {
         "local function f() while true do end end xpcall(f, f)",
         "local function f(n) for _ = 1, n do coroutine.wrap(f)(n - 1) end end f(30)",
     ] {
-        let began = std::time::Instant::now();
+        let began = test_support::thread_time();
         let limits = Limits { memory_bytes: 64 << 20, ..LIMITS };
         let program = Program::Script { script: b"", text: script.as_bytes() };
         assert_eq!(
@@ -83,7 +83,7 @@ fn work_outside_of_the_main_loop_is_stopped() {
             Err(Stop::Instructions),
             "{script}"
         );
-        assert!(began.elapsed().as_secs() < 20, "{script}");
+        assert!((test_support::thread_time() - began).as_secs() < 20, "{script}");
     }
     assert!(
         error(&format!("return a{}", " or a".repeat(1 << 20))).contains("instructions to compile")

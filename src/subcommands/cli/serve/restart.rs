@@ -43,6 +43,7 @@ pub fn keep_process_name() {
 
 #[cfg(test)]
 mod tests {
+    use std::io::{Read, Write};
     use std::process::Stdio;
 
     use super::*;
@@ -52,8 +53,15 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let file = directory.path().join("program");
         std::fs::copy("/bin/cat", &file).expect("the file is copied");
-        let mut running =
-            Command::new(&file).stdin(Stdio::piped()).spawn().expect("the program starts");
+        let mut command = Command::new(&file);
+        let mut running = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .expect("the program starts");
+        // `spawn` can return before the link names the new program, but an echo cannot.
+        running.stdin.as_ref().expect("a pipe").write_all(b"x").expect("cat reads");
+        running.stdout.as_mut().expect("a pipe").read_exact(&mut [0]).expect("cat echoes");
         let link = PathBuf::from(format!("/proc/{}/exe", running.id()));
         assert_eq!(program(&link), file);
         let another = directory.path().join("another");

@@ -195,11 +195,10 @@ fn a_node_without_a_master_serves_no_backup() {
 }
 
 /// The restore runs without the planted panic, as a release with a fix would.
-#[cfg(feature = "planted-bugs")]
 #[test]
 fn a_command_that_the_cluster_skipped_stays_skipped() {
     let mut cluster = Cluster::stopped(1, "");
-    cluster.set_environment(&[("ARAKOON_PLANTED_PANIC", "poison")]);
+    cluster.plant("ARAKOON_PLANTED_PANIC", "poison");
     cluster.start_all();
     ask(&cluster, &["SET", "key", "1"]);
     arakoon(&cluster, BACK_UP).succeeds_with(&[]);

@@ -65,7 +65,6 @@ impl Head {
 
     /// Returns the keys and payloads of the whole list, and checks its invariants. `take` must return
     /// the value of a row, and remove it.
-    #[cfg(any(test, feature = "test-tools"))]
     pub fn audit(
         &self,
         (space, term): (IndexSpace, &[u8]),

@@ -1,0 +1,76 @@
+//! A randomized simulation of Paxos alone, without the transaction log, store or clients. Each
+//! short run reorders and drops messages, crashes nodes, erases disks, takes snapshots and lets
+//! clocks drift. A second set of runs also changes the members. See `docs/internals/testing.md`.
+
+mod checks;
+mod cluster;
+mod disk;
+mod faults;
+mod handshakes;
+mod member_checks;
+mod member_faults;
+mod members;
+mod network;
+mod node;
+mod plan;
+mod planted;
+mod runner;
+mod sequences;
+mod slewed_clocks;
+mod steps;
+// The crate `test-support` would add TLS and the codec of RESP to this build.
+#[path = "../../../../tests/support/variables.rs"]
+mod variables;
+mod zone_loss;
+
+use std::time::Duration;
+
+use plan::Plan;
+use runner::{run, run_many};
+
+/// The allocator that the server uses.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// The number of seeds in an ordinary test run.
+const SEEDS: u64 = 2_000;
+
+/// `ARAKOON_SEEDS=FROM..TO` selects other seeds. With `ARAKOON_SECONDS=N`, the test runs seeds from
+/// `FROM` on for that long.
+fn run_seeds(plan: fn(u64) -> Plan, replay: &str) {
+    let seeds = variables::selected_seeds(SEEDS);
+    let seconds = Some(variables::env_number("ARAKOON_SECONDS", 0) as u64).filter(|it| *it > 0);
+    let end = if seconds.is_some() { u64::MAX } else { seeds.end };
+    let failed = run_many(plan, replay, seeds.start..end, seconds.map(Duration::from_secs));
+    assert!(failed.is_empty(), "{} seeds failed: {failed:?}", failed.len());
+}
+
+#[test]
+fn many_seeds() {
+    run_seeds(Plan::new, "one_seed");
+}
+
+#[test]
+fn many_seeds_with_member_changes() {
+    run_seeds(Plan::with_members, "one_member_seed");
+}
+
+/// Runs the seed `ARAKOON_SEED`, and prints its trace. With `ARAKOON_BUG=Name`, injects that bug and
+/// uses the plan that searches for it.
+fn trace_seed(plan: fn(u64) -> Plan) {
+    let seed = variables::env_number("ARAKOON_SEED", 7) as u64;
+    let plan = plan(seed);
+    let plan = std::env::var("ARAKOON_BUG").map_or(plan, |name| planted::of(seed, &name));
+    let failure = run(plan, true);
+    assert!(failure.is_none(), "seed {seed} violates: {failure:?}");
+}
+
+#[test]
+fn one_seed() {
+    trace_seed(Plan::new);
+}
+
+#[test]
+fn one_member_seed() {
+    trace_seed(Plan::with_members);
+}
