@@ -12,6 +12,9 @@ mod members;
 mod migration;
 mod operations;
 mod proxy;
+#[allow(dead_code, reason = "tests/released uses the rest")]
+#[path = "../released/common/mod.rs"]
+mod released;
 mod replication;
 mod resources;
 mod storage;

@@ -3,7 +3,6 @@
 use test_support::Cluster;
 
 use super::{Proxy, ask, connect};
-use crate::storage::released_formats::open;
 
 /// Returns a script that counts and then makes the call `question`.
 fn asking(question: &str) -> String {
@@ -27,14 +26,4 @@ fn a_script_that_lacks_answers_runs_once_in_every_mode() {
         asking("'pubsub','numsub',table.concat(redis.call('time'))..redis.call('info','stats')");
     let replies = ask(&mut client, &format!("{endless}; INCR n"));
     assert!(replies.starts_with("-ERR limit exceeded") && replies.ends_with(" :7"), "{replies}");
-}
-
-#[test]
-fn at_cluster_version_3_such_a_script_changes_nothing_and_names_the_remedy() {
-    let cluster = open("cluster-version-3-sled", "sled");
-    let proxy = Proxy::start_with(&["--connect", cluster.address(0)]);
-    let mut client = connect(&proxy.address);
-    let replies = ask(&mut client, &format!("{}; INCR n", asking("'info','memory'")));
-    assert!(replies.contains("needs cluster version 4") && replies.ends_with(" :1"), "{replies}");
-    assert_eq!(ask(&mut client, &format!("AK.UPGRADE; {}", asking("'info','memory'"))), ":4 :2");
 }

@@ -1,13 +1,10 @@
-//! Expensive commands from many clients at once, and data that cluster version 1 wrote without
-//! checking limits.
+//! Expensive commands from many clients at once.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
 
 use resp::Reply;
 use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually, peak_memory_mib, run_alone};
-
-use crate::storage::released_formats::open;
 
 fn connect(cluster: &Cluster) -> Client {
     Client::connect(cluster.address(cluster.master()), WAIT_TIMEOUT).expect("connect to the node")
@@ -110,33 +107,6 @@ fn large_writes_of_many_clients_wait_instead_of_failing() {
             });
         }
     });
-}
-
-/// The fixture is a log written by the release with cluster version 1, which then crashed on that
-/// log at every start. It contains a 21 MiB XADD, too large for any snapshot, and a GEOSEARCHSTORE
-/// that computes a NaN score.
-#[test]
-fn a_node_that_version_1_left_in_a_crash_loop_serves_all_its_data() {
-    run_alone();
-    let mut cluster = open("crash-loop-1-sled", "sled");
-    for _ in 0..2 {
-        let mut client = connect(&cluster);
-        assert_eq!(
-            call(&mut client, "MGET before between"),
-            Reply::Array(["1", "2"].map(Reply::bulk).to_vec())
-        );
-        assert_eq!(
-            [call(&mut client, "XLEN uploads"), call(&mut client, "ZCARD near")],
-            [1, 1].map(Reply::Integer)
-        );
-        eventually("a snapshot is written", || {
-            (call(&mut client, "SAVE") == Reply::OK).then_some(())
-        });
-        cluster.kill(0);
-        std::fs::remove_dir_all(cluster.dir(0).join("store")).expect("remove the store");
-        cluster.start_node(0);
-    }
-    assert_eq!(call(&mut connect(&cluster), "DEL uploads"), Reply::Integer(1));
 }
 
 /// The unread replies exceed the 1 GiB above which large reads wait.

@@ -1,5 +1,4 @@
-//! Tests of corrupt data directories, full disks, data from older releases, and commands that panic
-//! while they are applied.
+//! Tests of corrupt data directories, full disks, and commands that panic while they are applied.
 
 mod corruption;
 mod divergence;
@@ -7,4 +6,3 @@ mod engines;
 pub mod full_disk;
 mod full_nodes;
 mod panics;
-pub mod released_formats;

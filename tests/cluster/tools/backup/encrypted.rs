@@ -1,8 +1,4 @@
 //! Encrypted backups.
-//!
-//! `tests/fixtures/backup-4.tar.gz` has format 4, and is encrypted to [`KEYS`] 0 and 1. It has the empty
-//! state, entries, a second snapshot and further entries. Its last writes are `DEL list` and
-//! `SET after deletion`.
 
 use std::path::Path;
 use std::process::Command;
@@ -10,32 +6,9 @@ use std::process::Command;
 use resp::Reply;
 use test_support::{Cluster, eventually, released_program, report_skipped};
 
-use super::files::{files, unpack};
 use super::{BACK_UP, Follower, Outcome, RESTORE, arakoon, ask, command, last_index, restore};
-
-/// Public and private keys from `age-keygen`, which protect nothing but the data of these tests.
-pub const KEYS: [(&str, &str); 3] = [
-    (
-        "age1ee423zlvugxqtek3geeznfpj2d4g9yght9c6ng9zr7vvzqk3dsrs7v4y38",
-        "AGE-SECRET-KEY-1DX9P56WT3D89T9EHXUN46J86R2WTCX8CSVL79ZUV6X3R8E9A3AQS0VZCQ6",
-    ),
-    (
-        "age1f8ycuxllmtvnt29shsm5hvl053z7g3cfwryht54vrmkm2qkes3ds5tzqqe",
-        "AGE-SECRET-KEY-1E6LH0X7KRF4E9ZC9GULFTWFDSLA8NLL74WM8RRA6QUCLCP4KVZAS3SYDF3",
-    ),
-    (
-        "age1p2wwxsk5lqt33jtqmff8quyzahdt6x0sd0v546nwkpzejervd4zqzpun6u",
-        "AGE-SECRET-KEY-16J57K4RSXQM0R85CMT9PRD9YMR8X3FV5N92GEWKXRH743HPF73HQ752VD3",
-    ),
-];
-
-/// Writes each private key to `keyN.txt` beside the config.
-pub fn write_keys(cluster: &Cluster) {
-    for (number, (public, private)) in KEYS.iter().enumerate() {
-        let text = format!("# public key: {public}\n{private}\n");
-        super::super::write(cluster, &format!("key{number}.txt"), &text);
-    }
-}
+use crate::released::keys::{KEYS, write_keys};
+use crate::released::{files, unpack_backup};
 
 /// Returns the names and the content of the files in a directory.
 fn contents(directory: &Path) -> Vec<(String, Vec<u8>)> {
@@ -51,41 +24,6 @@ fn reveals(directory: &Path, text: &str) -> bool {
     contents(directory)
         .iter()
         .any(|(_, bytes)| memchr::memmem::find(bytes, text.as_bytes()).is_some())
-}
-
-#[test]
-fn a_backup_of_format_4_needs_one_of_its_keys() {
-    let (mut cluster, directory) = unpack("backup-4");
-    write_keys(&cluster);
-    let listed = ["It is encrypted to", KEYS[0].0, KEYS[1].0];
-    arakoon(&cluster, "backup --list backup").succeeds_with(&listed);
-    super::super::write(&cluster, "public.txt", KEYS[0].0);
-    for line in [
-        RESTORE,
-        "history --from backup",
-        "export --from backup --file dump.rdb",
-        "restore-keys --from backup --db 0 --config cluster.toml",
-    ] {
-        let with = |key: &str| arakoon(&cluster, &format!("{line} --decrypt-with {key}"));
-        arakoon(&cluster, line).fails_with(&["is encrypted to", KEYS[0].0, "--decrypt-with"]);
-        with("key2.txt").fails_with(&["wrong private key", KEYS[2].0, KEYS[0].0]);
-        with("public.txt").fails_with(&["line 1 of public.txt is a public key"]);
-        let misplaced = with(KEYS[0].1);
-        misplaced.fails_with(&["not the key itself"]);
-        assert!(!misplaced.has(&[KEYS[0].1]) && !cluster.dir(0).exists());
-    }
-    arakoon(&cluster, "backup --verify backup --decrypt-with key0.txt").succeeds_with(&["intact"]);
-    arakoon(&cluster, "history --from backup --command del --decrypt-with key1.txt").succeeds_with(
-        &["restore-keys --from backup --decrypt-with key1.txt --until", "--match list"],
-    );
-    arakoon(&cluster, "export --from backup --file dump.rdb --decrypt-with key0.txt")
-        .succeeds_with(&["Exported 3 keys"]);
-    std::fs::remove_file(directory.join("manifest")).expect("remove");
-    arakoon(&cluster, RESTORE).fails_with(&["manifest is missing", "--decrypt-with"]);
-    arakoon(&cluster, &format!("{RESTORE} --decrypt-with key1.txt")).succeeds_with(&["3 keys"]);
-    cluster.start_all();
-    assert_eq!(ask(&cluster, &["GET", "after"]), Reply::bulk("deletion"));
-    assert_eq!(ask(&cluster, &["HGET", "hash", "field"]), Reply::bulk("value"));
 }
 
 #[test]
@@ -190,7 +128,7 @@ fn a_released_program_leaves_an_encrypted_backup_alone() {
     let Some(released) = released_program() else {
         return report_skipped("ARAKOON_RELEASED names no program");
     };
-    let (_cluster, directory) = unpack("backup-4");
+    let (_cluster, directory) = unpack_backup("backup-4");
     for has_manifest in [true, false] {
         if !has_manifest {
             std::fs::remove_file(directory.join("manifest")).expect("remove");

@@ -8,9 +8,9 @@ use arakoon::backup::{Archiver, ArchiverOptions, Backup, BackupError};
 use arakoon::disk::{Disk, SimulatedDisk};
 use test_support::Cluster;
 
-use super::files::{files, unpack};
 use super::scripted::ScriptedNode;
 use super::{BACK_UP, Follower, arakoon, ask, last_index};
+use crate::released::files;
 
 const VERIFY: &str = "backup --verify backup";
 
@@ -78,23 +78,6 @@ fn the_next_run_replaces_whatever_was_lost() {
         ask(&cluster, &["SET", &keys.to_string(), "1"]);
         arakoon(&cluster, BACK_UP).succeeds_with(&["complete and verified"]);
         assert_whole(&cluster, keys, first_index);
-    }
-}
-
-#[test]
-fn a_backup_without_its_manifest_is_restored() {
-    for lose in [remove, halve] {
-        let (cluster, directory) = unpack("backup-1");
-        let listed = arakoon(&cluster, "backup --list backup").text;
-        lose(directory.join("manifest"));
-        let first_time = listed.split_whitespace().find(|it| it.ends_with('Z')).expect("a time");
-        arakoon(&cluster, VERIFY).fails_with(&[first_time, "`arakoon restore` works without"]);
-        let moment = std::fs::read_to_string(directory.with_file_name("before-flush"));
-        let moment = moment.expect("read the moment");
-        let (_, time) = moment.trim().split_once(' ').expect("an index and a time");
-        arakoon(&cluster, &format!("restore --from backup --dir early --until {time}"))
-            .succeeds_with(&["WARNING", "manifest", "Restored 5 keys"]);
-        arakoon(&cluster, "restore --from backup --dir last").succeeds_with(&["Restored 1 key "]);
     }
 }
 

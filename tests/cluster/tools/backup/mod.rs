@@ -9,7 +9,6 @@ mod history;
 mod limits;
 mod losses;
 mod procedure;
-mod released;
 mod remains;
 mod restore_keys;
 mod scripted;
@@ -209,26 +208,4 @@ fn a_command_that_the_cluster_skipped_stays_skipped() {
     restore(&mut cluster, "");
     assert_eq!(cluster.redis_cli(0, &["MGET", "key", "after"]), "1\n1");
     assert_eq!(ask(&cluster, &["DBSIZE"]), Reply::Integer(2));
-}
-
-/// The fixtures' logs have entries of the cluster versions 0 and 1.
-#[test]
-fn entries_of_older_cluster_versions_replay_as_they_ran() {
-    for (fixture, engine) in [("version-0.1.0-sled", "sled"), ("cluster-version-1-fjall", "fjall")]
-    {
-        let mut cluster = crate::storage::released_formats::open(fixture, engine);
-        let contents = |cluster: &Cluster| {
-            let Reply::Array(keys) = ask(cluster, &["KEYS", "*"]) else { panic!("not a list") };
-            let dump = |key: &Reply| match key {
-                Reply::Bulk(key) => vec![b"DUMP".to_vec(), key.to_vec()],
-                other => panic!("not a key: {other:?}"),
-            };
-            let dumps: Vec<_> = keys.iter().map(dump).collect();
-            (keys, cluster.connect(0).and_then(|mut it| it.pipeline(&dumps)).expect("the dumps"))
-        };
-        let before = contents(&cluster);
-        arakoon(&cluster, BACK_UP).succeeds_with(&[]);
-        restore(&mut cluster, "");
-        assert!(!before.0.is_empty() && contents(&cluster) == before, "{fixture}");
-    }
 }

@@ -2,25 +2,8 @@
 
 use test_support::Cluster;
 
-use super::files::{files, unpack};
 use super::{BACK_UP, Follower, arakoon, ask};
-
-#[test]
-fn the_entries_of_another_cluster_stay_without_manifest_and_snapshots() {
-    let (mut cluster, directory) = unpack("backup-1");
-    for path in files(&directory, "snapshot").iter().chain([&directory.join("manifest")]) {
-        std::fs::remove_file(path).expect("remove the file");
-    }
-    cluster.start_all();
-    // Only the first file names the cluster.
-    for _ in 0..2 {
-        let before = files(&directory, "entries");
-        arakoon(&cluster, &format!("{BACK_UP} --keep 1ms")).fails_with(&["another cluster"]);
-        assert_eq!(files(&directory, "entries"), before);
-        assert!(files(&directory, "snapshot").is_empty());
-        std::fs::remove_file(&before[0]).expect("remove the file");
-    }
-}
+use crate::released::files;
 
 #[test]
 fn an_unreadable_file_is_a_loss_that_does_not_stop_the_log() {

@@ -9,8 +9,8 @@ use arakoon::node::clock::wall_ms;
 use resp::Reply;
 use test_support::{Cluster, eventually, run};
 
-use super::files::files;
 use super::{BACK_UP, Follower, arakoon, ask, restore};
+use crate::released::files;
 use crate::storage::full_disk::SmallDisk;
 
 /// A replica that loses contact on a busy machine would make the backup choose another node.

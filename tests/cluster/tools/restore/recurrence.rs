@@ -7,7 +7,7 @@ use test_support::{Cluster, eventually};
 
 use super::{BACK_UP, RESTORE, arakoon, ask, move_away};
 use crate::operations::recover::depose_master_with_a_tail;
-use crate::storage::released_formats;
+use crate::released;
 
 const RECOVER: &str = "recover --config cluster.toml --yes --node";
 /// An id in the year 2286. Later ids of its stream differ only in their sequence numbers, as they do
@@ -171,7 +171,7 @@ fn a_feed_that_the_backup_lacks_does_not_count_from_one_again() {
 
 #[test]
 fn nothing_recurs_at_an_older_cluster_version() {
-    let mut cluster = released_formats::open("cluster-version-2-sled", "sled");
+    let mut cluster = released::open("cluster-version-2-sled", "sled");
     cluster.set_settings("upgrade_after = \"never\"");
     let mut observer = Observer::set_up(&cluster);
     keep_survivor(&mut cluster, "survivor");

@@ -18,9 +18,10 @@ use test_support::{Cluster, TLS_REQUIRED, eventually};
 use self::gateway::Fate;
 use self::minio::{KEY_ID, Minio, SECRET};
 use super::super::Outcome;
-use super::encrypted::{KEYS, write_keys};
 use super::procedure::documented;
-use super::{Follower, ask, command, lose_all, released};
+use super::{Follower, ask, command, lose_all};
+use crate::released::backup_2;
+use crate::released::keys::{KEYS, write_keys};
 
 const BACK_UP: &str = "backup --config cluster.toml --to s3://bucket/demo";
 const FOLLOW: &str = "backup --config cluster.toml --to s3://bucket/demo --follow --keep 7d";
@@ -141,12 +142,16 @@ fn a_flushall_is_undone_from_a_store_that_was_unreachable() {
 #[test]
 fn a_released_backup_is_restored_and_continued() {
     let Some(minio) = Minio::started() else { return };
-    let cluster = released::start();
+    let cluster = backup_2::start();
     for file in std::fs::read_dir(cluster.file().with_file_name("prefix")).expect("list").flatten()
     {
         minio.upload(&file.path(), &format!("demo/{}", file.file_name().display()));
     }
-    released::check(cluster, "s3://bucket/demo", |it, line| Tools(it, &minio.address).run(line));
+    backup_2::check(cluster, "s3://bucket/demo", |cluster, line, phrases| {
+        let outcome = Tools(cluster, &minio.address).run(line);
+        outcome.succeeds_with(phrases);
+        outcome.text
+    });
 }
 
 #[test]

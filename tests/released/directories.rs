@@ -8,15 +8,13 @@
 //! - `cluster-version-2-sled`: likewise for the release 5fb7eb9c and `cluster-version-2.txt`.
 //! - `cluster-version-3-*`: likewise for the release 047b05e6 and `cluster-version-3.txt`, which has
 //!   documents, indexes and a memory limit.
-
-use std::path::Path;
-use std::process::Command;
+//! - `cluster-version-4-*`: see `version_4/`.
 
 use arakoon::keyspace::CLUSTER_VERSION;
-use tempfile::TempDir;
-use test_support::{Cluster, eventually, run};
+use test_support::eventually;
 
-use crate::operations::upgrade::wait_for_version;
+use crate::common::{ask, open, start, unpack_node};
+use crate::raising::wait_for_version;
 
 const VERSION_1: &str = "cluster-version-1-fjall";
 /// The index and the hash of the last snapshot in the fixture for cluster version 1, as the old
@@ -27,27 +25,6 @@ const VERSION_2_STATE: (u64, &str) = (25, "4fb2b90c507bbb1e");
 const VERSION_3: &str = "cluster-version-3-sled";
 const VERSION_3_STATE: (u64, &str) = (24, "6545d79c8cf86917");
 
-/// Starts a single-node cluster on this fixture.
-pub fn open(fixture: &str, engine: &'static str) -> Cluster {
-    start(unpack(fixture), engine, "")
-}
-
-fn start(dir: TempDir, engine: &'static str, settings: &str) -> Cluster {
-    Cluster::start_custom(dir, 1, settings, |_| engine, "fixture")
-}
-
-/// Unpacks `fixture` into a new temporary directory, as the data directory of node `n1`.
-fn unpack(fixture: &str) -> TempDir {
-    let dir = TempDir::new().expect("create a directory");
-    let node = dir.path().join("n1");
-    std::fs::create_dir(&node).expect("create a directory");
-    let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures");
-    let archive = fixtures.join(format!("{fixture}.tar.gz"));
-    let unpacked = run(Command::new("tar").arg("-xzf").arg(&archive).arg("-C").arg(&node));
-    assert!(unpacked.status.success(), "{unpacked:?}");
-    dir
-}
-
 #[test]
 fn data_of_every_earlier_format_opens_without_loss() {
     let on_both = |fixture| [(fixture, "sled"), (fixture, "fjall")];
@@ -56,15 +33,15 @@ fn data_of_every_earlier_format_opens_without_loss() {
         // The second pass checks that the current release can also read the data that it wrote in
         // the first pass.
         for _ in 0..2 {
-            let ask = |arguments: &[&str]| cluster.redis_cli(cluster.master(), arguments);
-            wait_for_version(&cluster, 0, 1);
-            assert_eq!(ask(&["dbsize"]), "903", "{fixture}");
-            assert_eq!(ask(&["get", "key:0499"]), "changed 499", "{fixture}");
-            assert_eq!(ask(&["get", "key:0500"]), "value 500", "{fixture}");
-            assert_eq!(ask(&["exists", "key:0900"]), "0", "{fixture}");
-            assert_eq!(ask(&["get", "last"]), "42", "{fixture}");
-            assert_eq!(ask(&["pexpiretime", "with a lifetime"]), "4102444800000", "{fixture}");
-            assert_eq!(ask(&["set", "key:0001", "changed 1"]), "OK", "{fixture}");
+            let ask = |line: &str| ask(&cluster, line);
+            wait_for_version(&cluster, 1);
+            assert_eq!(ask("dbsize"), "903", "{fixture}");
+            assert_eq!(ask("get key:0499"), "changed 499", "{fixture}");
+            assert_eq!(ask("get key:0500"), "value 500", "{fixture}");
+            assert_eq!(ask("exists key:0900"), "0", "{fixture}");
+            assert_eq!(ask("get last"), "42", "{fixture}");
+            assert_eq!(ask("pexpiretime 'with a lifetime'"), "4102444800000", "{fixture}");
+            assert_eq!(ask("set key:0001 'changed 1'"), "OK", "{fixture}");
             cluster.stop(0);
             cluster.start_node(0);
         }
@@ -76,20 +53,20 @@ fn data_of_every_earlier_format_opens_without_loss() {
 fn collections_in_their_first_format_open_without_loss() {
     let mut cluster = open("collections-1-sled", "sled");
     for pushed in 1.. {
-        let ask = |arguments: &[&str]| cluster.redis_cli(cluster.master(), arguments);
-        assert_eq!(ask(&["rpush", "small list", "c"]), (2 + pushed).to_string());
-        assert_eq!(ask(&["llen", "list"]), "2000");
-        assert_eq!(ask(&["lindex", "list", "1999"]), "element 1999");
-        assert_eq!(ask(&["hget", "hash", "field 599"]), "599");
-        assert_eq!(ask(&["hpexpiretime", "hash", "fields", "1", "field 2"]), "4102444800000");
-        assert_eq!(ask(&["scard", "set"]), "500");
-        assert_eq!(ask(&["smismember", "set", "member 499", "member 500"]), "0\n1");
-        assert_eq!(ask(&["zrange", "zset", "0", "0", "withscores"]), "member 100\n50");
-        assert_eq!(ask(&["zscore", "zset", "member 999"]), "499.5");
-        assert_eq!(ask(&["xrange", "stream", "-", "+", "count", "1"]), "101-1\nfield\nvalue 101");
-        assert_eq!(ask(&["xpending", "stream", "group"]), "50\n51-1\n100-1\nconsumer\n50");
+        let ask = |line: &str| ask(&cluster, line);
+        assert_eq!(ask("rpush 'small list' c"), (2 + pushed).to_string());
+        assert_eq!(ask("llen list"), "2000");
+        assert_eq!(ask("lindex list 1999"), "element 1999");
+        assert_eq!(ask("hget hash 'field 599'"), "599");
+        assert_eq!(ask("hpexpiretime hash fields 1 'field 2'"), "4102444800000");
+        assert_eq!(ask("scard set"), "500");
+        assert_eq!(ask("smismember set 'member 499' 'member 500'"), "0\n1");
+        assert_eq!(ask("zrange zset 0 0 withscores"), "member 100\n50");
+        assert_eq!(ask("zscore zset 'member 999'"), "499.5");
+        assert_eq!(ask("xrange stream - + count 1"), "101-1\nfield\nvalue 101");
+        assert_eq!(ask("xpending stream group"), "50\n51-1\n100-1\nconsumer\n50");
         let script = "c6473a7022ef63009ce4e7b3f16b08658d562e90";
-        assert_eq!(ask(&["evalsha", script, "1", "list"]), "2000");
+        assert_eq!(ask(&format!("evalsha {script} 1 list")), "2000");
         if pushed == 2 {
             break;
         }
@@ -112,7 +89,7 @@ fn a_log_of_an_earlier_cluster_version_replays_to_the_same_state() {
         (VERSION_3, VERSION_3_STATE, &["18"], "sled"),
         (VERSION_3, VERSION_3_STATE, &["18", "d"], "fjall"),
     ] {
-        let dir = unpack(fixture);
+        let dir = unpack_node(fixture);
         let node = dir.path().join("n1");
         std::fs::remove_dir_all(node.join("store")).expect("remove the store");
         for index in removed {
@@ -130,16 +107,16 @@ fn a_log_of_an_earlier_cluster_version_replays_to_the_same_state() {
 #[test]
 fn data_of_cluster_version_2_keeps_its_users_and_feeds_through_the_raise() {
     let mut cluster = open(VERSION_2, "sled");
-    wait_for_version(&cluster, 0, 2);
+    wait_for_version(&cluster, 2);
     for changes in 3..5 {
-        let ask = |arguments: &[&str]| cluster.redis_cli(cluster.master(), arguments);
-        assert_eq!(ask(&["dbsize"]), "11");
-        assert_eq!(ask(&["llen", "list"]), "599");
-        assert_eq!(ask(&["get", "counter"]), "2");
-        assert_eq!(ask(&["acl", "users"]), "default\nreader\nwriter");
-        assert_eq!(ask(&["set", "watched:a", "again"]), "OK");
-        assert_eq!(ask(&["xlen", "changes"]), changes.to_string());
-        assert_eq!(ask(&["ak.upgrade"]), CLUSTER_VERSION.to_string());
+        let ask = |line: &str| ask(&cluster, line);
+        assert_eq!(ask("dbsize"), "11");
+        assert_eq!(ask("llen list"), "599");
+        assert_eq!(ask("get counter"), "2");
+        assert_eq!(ask("acl users"), "default\nreader\nwriter");
+        assert_eq!(ask("set watched:a again"), "OK");
+        assert_eq!(ask("xlen changes"), changes.to_string());
+        assert_eq!(ask("ak.upgrade"), CLUSTER_VERSION.to_string());
         cluster.stop(0);
         cluster.start_node(0);
     }
@@ -149,16 +126,14 @@ fn data_of_cluster_version_2_keeps_its_users_and_feeds_through_the_raise() {
 fn data_of_cluster_version_3_keeps_its_documents_indexes_and_limit_through_the_raise() {
     for (fixture, engine) in [(VERSION_3, "sled"), ("cluster-version-3-fjall", "fjall")] {
         let mut cluster = open(fixture, engine);
-        wait_for_version(&cluster, 0, 3);
+        wait_for_version(&cluster, 3);
         for _ in 0..2 {
-            let ask = |line: &str| {
-                cluster.redis_cli(cluster.master(), &line.split(' ').collect::<Vec<_>>())
-            };
+            let ask = |line: &str| ask(&cluster, line);
             assert_eq!(ask("json.get doc:2 $.tags"), r#"[["red","large"]]"#);
             assert_eq!(ask("ft.search documents fox nocontent sortby price"), "2\ndoc:1\ndoc:2");
             assert_eq!(ask("ft.search users grace nocontent"), "1\nuser:2");
             assert_eq!(ask("config get maxmemory"), "maxmemory\n60000");
-            assert_eq!(ask("-n 19 get far"), "away");
+            assert_eq!(ask("select 19\nget far"), "away");
             assert_eq!(
                 [ask("llen list"), ask("scard union"), ask("xlen changes")],
                 ["390", "200", "2"]
@@ -173,12 +148,11 @@ fn data_of_cluster_version_3_keeps_its_documents_indexes_and_limit_through_the_r
 #[test]
 fn the_indexes_of_cluster_version_3_are_converted_and_keep_their_answers() {
     let cluster = open(VERSION_3, "sled");
-    wait_for_version(&cluster, 0, 3);
-    let ask =
-        |line: &str| cluster.redis_cli(cluster.master(), &line.split(' ').collect::<Vec<_>>());
+    wait_for_version(&cluster, 3);
+    let ask = |line: &str| ask(&cluster, line);
     let answers = || {
-        let queries = ["foxes|dog", "run*", "@tags:{red}", "@price:[0\t20]", "\"quick\tfox\""];
-        queries.map(|query| ask(&format!("ft.search documents {query} nocontent withscores")))
+        let queries = ["foxes|dog", "run*", "@tags:{red}", "@price:[0 20]", "\"quick fox\""];
+        queries.map(|query| ask(&format!("ft.search documents '{query}' nocontent withscores")))
     };
     // The newest index is converted last, and then has a further row for each sortable value.
     assert_eq!(ask("ft.create last prefix 1 user: schema name tag sortable"), "OK");
@@ -187,7 +161,7 @@ fn the_indexes_of_cluster_version_3_are_converted_and_keep_their_answers() {
         before.iter().zip(["3", "1", "2", "2", "1"]).all(|(it, total)| it.starts_with(total)),
         "{before:?}"
     );
-    assert!(ask("ft.info last").contains("num_records\n2\n"));
+    eventually("the filling", || ask("ft.info last").contains("num_records\n2\n").then_some(()));
     assert_eq!(ask("ak.upgrade"), CLUSTER_VERSION.to_string());
     eventually("the conversion", || {
         let is_converted = ask("ft.info last").contains("num_records\n4\n");
@@ -198,32 +172,19 @@ fn the_indexes_of_cluster_version_3_are_converted_and_keep_their_answers() {
     assert_eq!(ask("ft.search documents fox nocontent"), "1\ndoc:2");
 }
 
+/// The fixture is a log written by the release with cluster version 1, which then crashed on that
+/// log at every start. It contains a 21 MiB XADD, too large for any snapshot, and a GEOSEARCHSTORE
+/// that computes a NaN score.
 #[test]
-fn a_cluster_of_version_1_is_raised_by_command_or_after_the_configured_time() {
-    let mut cluster = start(unpack(VERSION_1), "fjall", "upgrade_after = \"never\"");
-    let ask =
-        |cluster: &Cluster, arguments: &[&str]| cluster.redis_cli(cluster.master(), arguments);
-    let report = eventually("a report", || cluster.report(0));
-    assert_eq!(report.text("cluster_version"), "1");
-    assert_eq!(report.text("node_versions"), format!("n1={CLUSTER_VERSION}"));
-    assert_eq!(
-        report.text("cluster_upgrade"),
-        format!("version {CLUSTER_VERSION} waits for AK.UPGRADE")
-    );
-    let script = ["eval", "redis.call('incr', 'runs') return redis.pcall('ak.upgrade').err", "0"];
-    assert!(ask(&cluster, &script).contains("Unknown Redis command"));
-    for call in ["'ak.import'", "'ak.import', 'status'", "'ak.backup', 'status'", "'sync'"] {
-        let script = format!("redis.call('incr', 'runs') return redis.pcall({call}).err");
-        assert!(ask(&cluster, &["eval", &script, "0"]).contains("Unknown Redis"), "{call}");
+fn a_node_that_version_1_left_in_a_crash_loop_serves_all_its_data() {
+    let mut cluster = open("crash-loop-1-sled", "sled");
+    for _ in 0..2 {
+        assert_eq!(ask(&cluster, "MGET before between"), "1\n2");
+        assert_eq!([ask(&cluster, "XLEN uploads"), ask(&cluster, "ZCARD near")], ["1", "1"]);
+        eventually("a snapshot is written", || (ask(&cluster, "SAVE") == "OK").then_some(()));
+        cluster.kill(0);
+        std::fs::remove_dir_all(cluster.dir(0).join("store")).expect("remove the store");
+        cluster.start_node(0);
     }
-    assert_eq!(ask(&cluster, &["ak.upgrade"]), CLUSTER_VERSION.to_string());
-    assert!(ask(&cluster, &script).contains("not allowed"));
-    cluster.kill(0);
-    cluster.start_node(0);
-    wait_for_version(&cluster, 0, CLUSTER_VERSION);
-    assert_eq!(ask(&cluster, &["dbsize"]), "39");
-    drop(cluster);
-
-    let cluster = start(unpack(VERSION_1), "fjall", "upgrade_after = \"500ms\"");
-    wait_for_version(&cluster, 0, CLUSTER_VERSION);
+    assert_eq!(ask(&cluster, "DEL uploads"), "1");
 }
