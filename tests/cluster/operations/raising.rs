@@ -1,5 +1,6 @@
 //! Tests that the cluster version is raised only if the config files of all nodes allow it.
 
+use arakoon::keyspace::CLUSTER_VERSION;
 use tempfile::TempDir;
 use test_support::{Cluster, eventually, program, released_program, report_skipped};
 
@@ -13,6 +14,10 @@ fn the_masters_config_alone_does_not_raise_the_version() {
     let dir = TempDir::new().expect("create a directory");
     let mut cluster = Cluster::start_with_program(dir, 2, "", &released);
     super::recover::set(&cluster, "key");
+    let report = eventually("a report", || cluster.report(cluster.master()));
+    if report.number("cluster_version") == Some(CLUSTER_VERSION.into()) {
+        return report_skipped("ARAKOON_RELEASED already has the highest cluster version");
+    }
     cluster.stop_all();
     for (node, delay) in [(0, "0s"), (1, "never")] {
         cluster.set_settings(&format!("upgrade_after = \"{delay}\""));
@@ -28,5 +33,5 @@ fn the_masters_config_alone_does_not_raise_the_version() {
     cluster.set_settings("upgrade_after = \"0s\"");
     cluster.stop(1);
     cluster.start_node(1);
-    wait_for_version(&cluster, 0, arakoon::keyspace::CLUSTER_VERSION);
+    wait_for_version(&cluster, 0, CLUSTER_VERSION);
 }
