@@ -17,7 +17,10 @@ CAUSES: dict[str, str] = {
     ),
     "the test needs the library's default protocol": r"_resp3_bytes_keys\[default-resp3\]: .*'dict' object",
     "FIRST_VALUE follows the order of keys, not of writes": r"\.test_aggregations_groupby\b.*RedisAI",
-    "FT.HYBRID reports an execution time of 0": r"\.test_\w*hybrid_search.*assert 0(\.0)? > 0",
+    "FT.HYBRID reports an execution time of 0": (
+        r"\.test_\w*hybrid_search.*assert 0(\.0)? > 0|^FT\.HYBRID .*: assert\.ok\(\w+\.executionTime > 0"
+    ),
+    "the page with the last row has the cursor 0": r"\.cursorDel: Cursor does not exist|\.cursorRead: .*, id: 0 ",
     "equal results of FT.HYBRID follow the order of keys, not of writes": (
         r"(?s)\.test_hybrid_search_query_with_(vsim_knn|load|load_and_apply)\b.*(item:12|not found in actual list)"
     ),
