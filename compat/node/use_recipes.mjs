@@ -6,7 +6,9 @@ import { name, nodes, sleep } from "./protocol.mjs";
 // The runner writes this module from the page's code.
 import * as recipes from "./recipes.mjs";
 
-const client = recipes.connect(nodes, name);
+const url = process.env.ARAKOON_PROXY_URL;
+const connect = () => (url ? recipes.connect(url) : recipes.connectThroughSentinel(nodes, name));
+const client = connect();
 // No lock may expire, even on a busy machine.
 const TTL_MS = 120_000;
 let isStopped = false;
@@ -52,7 +54,7 @@ async function configure(count) {
 // Returns the last value that the watcher has seen.
 async function followConfiguration() {
   let latest = 0;
-  for await (const config of recipes.watch(recipes.connect(nodes, name), "node:config:")) {
+  for await (const config of recipes.watch(connect(), "node:config:")) {
     const count = config.get("node:config:a") ?? "0";
     if (config.has("node:config:end")) return Number(count);
     const expected = { "node:config:a": count, "node:config:b": count, [`node:config:${count}`]: "" };

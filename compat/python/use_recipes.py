@@ -8,11 +8,11 @@ import uuid
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
-from protocol import NAME, NODES
+from protocol import NAME, NODES, URL
 
 # The runner writes this module from the page's code.
 recipes = importlib.import_module("recipes")
-client = recipes.connect(NODES, NAME)
+client = recipes.connect(URL) if URL else recipes.connect_through_sentinel(NODES, NAME)
 stopped = threading.Event()
 # No lock may expire, even on a busy machine.
 TTL_MS = 120_000
