@@ -1,4 +1,5 @@
-//! Checks the links of all Markdown files, and the references to the manual in other files.
+//! Checks the links of all Markdown files, the references to the manual in other files, and how the
+//! pages for developers begin.
 //!
 //! The pages use only inline links and `#` headings, so a few lines are enough to read them.
 
@@ -6,6 +7,8 @@ use std::collections::{BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 
 const INDEX: &str = "docs/README.md";
+/// The URL of the proxy that `arakoon dev` starts.
+const PROXY_URL: &str = "redis://127.0.0.1:4100";
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).canonicalize().expect("the project exists")
@@ -105,6 +108,11 @@ fn follow(from: &Path, link: &str) -> Result<PathBuf, String> {
     Ok(target)
 }
 
+/// Returns the first paragraph after a page's title.
+fn first_paragraph(page: &str) -> &str {
+    page.split("\n\n").nth(1).unwrap_or_default()
+}
+
 #[test]
 fn all_links_and_anchors_exist() {
     let mut broken = Vec::new();
@@ -124,6 +132,15 @@ fn the_index_links_to_every_page() {
     let mut missing = files_below(&root().join("docs"));
     missing.retain(|file| is_page(file) && *file != index && !listed.contains(file));
     assert!(missing.is_empty(), "{INDEX} lacks a link to {missing:#?}");
+}
+
+#[test]
+fn every_page_for_developers_begins_with_the_url_of_the_proxy() {
+    let mut pages = files_below(&root().join("docs/develop"));
+    pages.retain(|file| is_page(file));
+    assert!(!pages.is_empty(), "no pages were found");
+    pages.retain(|file| !first_paragraph(&read(file)).contains(PROXY_URL));
+    assert!(pages.is_empty(), "the first paragraph lacks {PROXY_URL} in {pages:#?}");
 }
 
 #[test]
@@ -149,6 +166,8 @@ fn the_checks_read_markdown_and_notice_broken_links() {
     assert_eq!(links(page), ["a.md#b", "e.png"]);
     assert_eq!(anchors(page), ["auth-and-akonce", "same", "same-1"]);
     assert_eq!(mentions("See ../docs/README.md. ROOT / \"docs\" / \"README.md\""), [INDEX, INDEX]);
+
+    assert_eq!(first_paragraph("# Title\n\nOne\ntwo\n\nThree\n"), "One\ntwo");
 
     let index = root().join(INDEX);
     assert_eq!(follow(&index, "../README.md#license"), Ok(root().join("README.md")));
