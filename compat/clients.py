@@ -113,7 +113,7 @@ def go():
 
 def java():
     if not JARS:
-        return "no registry that is asked here has Jedis; ARAKOON_JARS may name a class path with it"
+        return "it needs a class path with Jedis in ARAKOON_JARS"
     if not shutil.which("javac"):
         return "javac is not installed"
     (PLACE / "java").mkdir(parents=True, exist_ok=True)

@@ -84,7 +84,8 @@ class Cluster:
     def __init__(self, program, parent=None, lease="1s", engine="sled", cache="64MiB", delay_us=0, settings="",
                  sentinel_ports=False, memory=None, own_proxies=False):
         """`parent`: where its directory is made. A lease of a second is longer than the default:
-        machines that run this build and test at once. `delay_us`: of the network between the nodes, one way."""
+        machines that run this build and test at once. With `lease=None` the nodes use their default.
+        `delay_us`: of the network between the nodes, one way."""
         self.program = program
         self.directory = tempfile.TemporaryDirectory(prefix="arakoon-compat-", dir=parent)
         ports = free_ports(12)
@@ -93,7 +94,7 @@ class Cluster:
         self.nodes = [f"127.0.0.1:{port}" for port in ports[:3]]
         self.relay = Relay(delay_us, ports[3:6]) if delay_us else None
         for own in range(3):
-            text = f'[cluster]\nid = "{CLUSTER_ID}"\nlease = "{lease}"\n{settings}'
+            text = f'[cluster]\nid = "{CLUSTER_ID}"\n' + (f'lease = "{lease}"\n' if lease else "") + settings
             for seat in range(3):
                 port = self.relay.ports[seat] if self.relay and seat != own else ports[3 + seat]
                 text += (

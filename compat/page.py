@@ -1,4 +1,4 @@
-"""The matrix and the snippets in docs/develop/client-libraries.md."""
+"""Writes the tables of docs/develop/client-libraries.md, and the snippets of docs/reference/client-settings.md."""
 
 import re
 import textwrap
@@ -6,15 +6,17 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 PAGE = HERE.parent / "docs" / "develop" / "client-libraries.md"
+SETTINGS_PAGE = HERE.parent / "docs" / "reference" / "client-settings.md"
 LANGUAGES = {".py": "python", ".mjs": "js", ".rs": "rust", ".go": "go", ".java": "java", ".cfg": "haproxy", ".php": "php"}
 COLUMNS = ["basics", "8 MiB value", "pipeline", "MULTI and WATCH", "expiry", "scan", "subscription"]
 
 
-def replace(text, mark, inside):
+def replace(page, mark, inside):
+    text = page.read_text()
     begin, end = f"<!-- {mark}: begin -->", f"<!-- {mark}: end -->"
     pattern = re.compile(re.escape(begin) + ".*?" + re.escape(end), re.DOTALL)
-    assert pattern.search(text), f"{PAGE} has no {begin}"
-    return pattern.sub(lambda _: f"{begin}\n{inside}\n{end}", text)
+    assert pattern.search(text), f"{page} has no {begin}"
+    page.write_text(pattern.sub(lambda _: f"{begin}\n{inside}\n{end}", text))
 
 
 def cell(features, known, column):
@@ -35,12 +37,8 @@ def merged(cells):
 
 
 def matrix(results):
-    lines = ["| Client | six checks | subscription | other |", "|---|---|---|---|"]
-    failovers = [
-        "| Client | without an answer | acknowledged and lost | failed (applied all the same) | applied twice |",
-        "|---|---|---|---|---|",
-    ]
-    for client, features, failover in results:
+    lines = ["| Client | Six checks | Subscription | Other checks |", "|---|---|---|---|"]
+    for client, features, _ in results:
         if isinstance(features, str):
             lines.append(f"| {client.name} | not run: {features} | | |")
             continue
@@ -53,28 +51,34 @@ def matrix(results):
 
         other = ", ".join(show(name, ok) for name, ok in others.items())
         lines.append(f"| {client.name} | {merged(cells[:-1])} | {cells[-1]} | {other} |")
+    return "\n".join(lines)
+
+
+def pauses(results):
+    lines = ["| Client | Pause, ms | Writes lost | Errors | Applied despite the error | Applied twice |"]
+    lines.append("|---|---:|---:|---:|---:|---:|")
+    for client, _, failover in results:
         if failover:
-            failovers.append(
-                f"| {client.name} | {failover['gap_ms']} ms | {failover['lost']} of "
-                f"{failover['acknowledged']} | {failover['failed']} "
-                f"({failover['failed_but_applied']}) | {failover['applied_twice']} |"
+            lines.append(
+                f"| {client.name} | {failover['gap_ms']} | {failover['lost']} of {failover['acknowledged']} "
+                f"| {failover['failed']} | {failover['failed_but_applied']} | {failover['applied_twice']} |"
             )
-    return "\n".join(lines + [""] + failovers)
+    return "\n".join(lines)
 
 
 def programs(results):
-    lines = ["| Program | Version | Works | Jobs: lost of those acknowledged, refused, run twice |"]
-    lines.append("|---|---|---|---|")
+    lines = ["| Program | Version | What works | Jobs lost | Refused | Run twice |"]
+    lines.append("|---|---|---|---:|---:|---:|")
     for client, features, failover in results:
         if isinstance(features, str):
-            lines.append(f"| {client.name} | {client.version} | not run: {features} | |")
+            lines.append(f"| {client.name} | {client.version} | not run: {features} | | | |")
             continue
         shown = {name: ok for name, (ok, _) in features.items() if name != "goes on after a failover"}
         works = "; ".join(name if ok else f"{name} FAILS" for name, ok in shown.items())
-        jobs = ""
+        jobs = " |  | "
         if failover:
             it = failover
-            jobs = f"{it['lost']} of {it['acknowledged']}, {it['failed']}, {it['applied_twice']}"
+            jobs = f"{it['lost']} of {it['acknowledged']} | {it['failed']} | {it['applied_twice']}"
         lines.append(f"| {client.name} | {client.version} | {works} | {jobs} |")
     return "\n".join(lines)
 
@@ -96,12 +100,11 @@ def snippets(results):
 
 def write(results):
     """Those parts of which there are results."""
-    text = PAGE.read_text()
     of_clients = [result for result in results if not result[0].version]
     of_programs = [result for result in results if result[0].version]
     if of_clients:
-        text = replace(text, "matrix", matrix(of_clients))
-        text = replace(text, "snippets", snippets(of_clients))
+        replace(PAGE, "matrix", matrix(of_clients))
+        replace(PAGE, "pauses", pauses(of_clients))
+        replace(SETTINGS_PAGE, "snippets", snippets(of_clients))
     if of_programs:
-        text = replace(text, "programs", programs(of_programs))
-    PAGE.write_text(text)
+        replace(PAGE, "programs", programs(of_programs))
