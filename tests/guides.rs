@@ -10,11 +10,10 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::process::{Child, Command};
 use std::time::Duration;
 
 use resp::{Reply, split_words};
-use test_support::{Client, Cluster, eventually, free_ports, program};
+use test_support::{Client, Cluster, Proxy};
 
 /// The pages that must have examples. Those of all other pages in the directory run too.
 const GUIDES: [&str; 2] = ["atomic-updates.md", "key-ranges.md"];
@@ -110,45 +109,19 @@ fn split_id(line: &str) -> Option<(&str, &str)> {
     is_id.then_some((label, id))
 }
 
-/// A process of `arakoon proxy`, which is killed on drop.
-struct Proxy {
-    process: Child,
-    address: String,
-}
-
-impl Proxy {
-    fn start(cluster: &Cluster) -> Proxy {
-        let address = format!("127.0.0.1:{}", free_ports(1));
-        let process = Command::new(program())
-            .args(["proxy", "--listen", &address, "--connect", &cluster.addresses().join(",")])
-            .args(["--timeout", &format!("{}s", PROXY_TIMEOUT.as_secs()), "--log", "error"])
-            .spawn()
-            .expect("start the proxy");
-        Proxy { process, address }
-    }
-
-    fn connect(&self, database: usize) -> Client {
-        let connect = || Client::connect(&self.address, 2 * PROXY_TIMEOUT).ok();
-        let mut client = eventually("the proxy listens", connect);
-        let reply = client.call(&["SELECT", &database.to_string()]).expect("the proxy replies");
-        assert_eq!(lines_of(&reply), ["OK"], "SELECT {database}");
-        client
-    }
-}
-
-impl Drop for Proxy {
-    fn drop(&mut self) {
-        // Neither call fails for a child of this process, and `drop` must not panic.
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
+fn connect(proxy: &Proxy, database: usize) -> Client {
+    let mut client = proxy.connect();
+    client.set_timeout(2 * PROXY_TIMEOUT);
+    let reply = client.call(&["SELECT", &database.to_string()]).expect("the proxy replies");
+    assert_eq!(lines_of(&reply), ["OK"], "SELECT {database}");
+    client
 }
 
 /// Runs the examples of one page, and describes the first whose reply differs.
 fn run_page(proxy: &Proxy, database: usize, examples: &[Example]) -> Result<(), String> {
     let (mut clients, mut ids) = (BTreeMap::new(), Ids::default());
     for Example { line_number, connection, request, reply: shown } in examples {
-        let client = clients.entry(connection).or_insert_with(|| proxy.connect(database));
+        let client = clients.entry(connection).or_insert_with(|| connect(proxy, database));
         let words = split_words(request.as_bytes()).expect("the quotes are balanced");
         let arguments: Vec<_> = words.iter().map(|word| ids.argument(word)).collect();
         let real = lines_of(&client.call(&arguments).expect("the proxy replies"));
@@ -186,7 +159,7 @@ fn every_example_gets_the_reply_that_its_page_shows() {
         assert!(pages.contains_key(guide), "no examples were found in {guide}");
     }
     let cluster = Cluster::start_with("lease = \"2s\"");
-    let proxy = Proxy::start(&cluster);
+    let proxy = Proxy::start(&cluster, &format!("{}s", PROXY_TIMEOUT.as_secs()));
     let mut differences = Vec::new();
     for (database, (name, page)) in pages.iter().enumerate() {
         if let Err(difference) = run_page(&proxy, database, &examples(page)) {
