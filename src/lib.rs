@@ -13,12 +13,11 @@
 //! use std::sync::Arc;
 //! use std::time::Duration;
 //!
-//! use arakoon::client::Client;
 //! use arakoon::config::Config;
 //! use arakoon::directory::ServerOptions;
 //! use arakoon::node::Ended;
 //! use arakoon::server::startup::{Host, LoadOutcome, Server};
-//! use resp::Reply; // The package is arakoon-resp.
+//! use tokio::io::{AsyncReadExt, AsyncWriteExt};
 //!
 //! #[tokio::main]
 //! async fn main() -> anyhow::Result<()> {
@@ -44,14 +43,15 @@
 //!
 //!     // The node serves once it has elected itself.
 //!     let info = server.info_source();
-//!     while info().role != arakoon::status::NodeRole::Master {
+//!     while !info().is_master() {
 //!         tokio::time::sleep(Duration::from_millis(10)).await;
 //!     }
-//!     let address = options.node().client.clone();
-//!     let reply = tokio::task::spawn_blocking(move || {
-//!         Client::open(&address, None, Duration::from_secs(60))?.call(&["INCR", "starts"])
-//!     });
-//!     assert_eq!(reply.await??, Reply::Integer(1));
+//!     // Any Redis client can connect. This one sends a command by hand.
+//!     let mut client = tokio::net::TcpStream::connect(&options.node().client).await?;
+//!     client.write_all(b"INCR starts\r\n").await?;
+//!     let mut reply = [0; 4];
+//!     client.read_exact(&mut reply).await?;
+//!     assert_eq!(&reply, b":1\r\n");
 //!
 //!     // `run` stops the node gracefully each time that this function returns. A real program would wait
 //!     // for a signal in it.
