@@ -1,5 +1,6 @@
 //! The paths of release 0.3.0 whose items have since moved or lost their use. They are deprecated, and
-//! `tests/library` keeps them compiling.
+//! `tests/library` keeps them compiling. The compiler warns of a deprecated module only where a program
+//! imports the module itself, and not for the items that it re-exports.
 //!
 //! Each module here exports the current module of its name, and adds the old paths below it. Nothing else
 //! belongs in this file.

@@ -3,6 +3,8 @@
 //! A target begins with the name of a crate, but a filter may name a module as `arakoon::MODULE`, or by its
 //! place in an earlier release.
 
+use tracing::level_filters::LevelFilter;
+
 /// The crates whose modules a filter may name as `arakoon::MODULE`.
 const CRATES: [&str; 5] = ["state", "replication", "service", "tools", "subcommands"];
 
@@ -33,14 +35,21 @@ const ALIASES: [(&str, &str); 7] = [
 /// Returns `filter` with further directives for the targets that its names stand for.
 ///
 /// Of two directives for one target, the later one counts. So those that a module inherits from its old
-/// crate come first, and the filter itself comes last.
+/// parents come first, with the nearest parent last, and the filter itself comes at the end.
 pub(super) fn expand(filter: &str) -> String {
+    let level_of = |text: &str| text.parse::<LevelFilter>().ok();
+    let default = filter.rsplit(',').find_map(level_of).unwrap_or(LevelFilter::OFF);
     let (mut inherited, mut renamed) = (Vec::new(), Vec::new());
     for directive in filter.split(',') {
-        let (target, level) =
+        let (target, rest) =
             directive.split_at(directive.find(['[', '=']).unwrap_or(directive.len()));
-        let has_left = |(old, _): &&(&str, &str)| old.split("::").next() == Some(target);
-        inherited.extend(MOVED.iter().filter(has_left).map(|(_, new)| format!("{new}{level}")));
+        // 0.3.0 and 0.4.0 give an alias different parents. The old parent may therefore only add lines.
+        let adds_lines = rest.strip_prefix('=').and_then(level_of).is_none_or(|it| it > default);
+        for (old, new) in MOVED.iter().chain(ALIASES.iter().filter(|_| adds_lines)) {
+            if old.starts_with(target) && !new.starts_with(target) {
+                inherited.push((target.len(), format!("{new}{rest}")));
+            }
+        }
         for (old, new) in MOVED.iter().chain(&ALIASES) {
             renamed.extend(directive.strip_prefix(old).map(|rest| format!("{new}{rest}")));
         }
@@ -48,7 +57,9 @@ pub(super) fn expand(filter: &str) -> String {
             renamed.extend(CRATES.map(|name| format!("arakoon_{name}::{rest}")));
         }
     }
-    [inherited, renamed, vec![filter.to_owned()]].concat().join(",")
+    inherited.sort_by_key(|(length, _)| *length);
+    let inherited = inherited.into_iter().map(|(_, directive)| directive);
+    Vec::from_iter(inherited.chain(renamed).chain([filter.to_owned()])).join(",")
 }
 
 #[cfg(test)]
@@ -90,6 +101,9 @@ mod tests {
             ("arakoon::paxos::follower=info,arakoon::node=debug", "paxos node"),
             ("info,arakoon::paxos=off,arakoon::admin=warn", "node directory audit"),
             ("arakoon::server::startup::open=info", "directory"),
+            ("off,arakoon::server=info", "directory"),
+            ("info,arakoon::server=off", "paxos node directory admin audit"),
+            ("off,arakoon_tools::=info", "directory admin"),
             ("arakoon::directory=info", "directory"),
             ("arakoon_replication::paxos=info", "paxos"),
             ("arakoon_replication=info,arakoon_tools=off", "paxos node"),

@@ -99,6 +99,19 @@ impl Driver {
             || self.eviction.holds_writes() && !self.clock_entries.is_in_flight()
     }
 
+    /// Returns a new offset of the replicated clock from real time, once a majority agrees on one.
+    fn correction_ms(&mut self, environment: &dyn Environment) -> Option<i64> {
+        self.applied.cluster?;
+        let (own_ms, known_ms) = (self.ahead_of_wall_ms(environment), self.applied.ahead_ms);
+        let (member_count, now_us) = (self.data_voter_count(), self.now_us);
+        let ahead_ms = self.wall_clocks.look(own_ms, known_ms, member_count, now_us)?;
+        tracing::warn!(
+            "the cluster's time of day (used by TIME and absolute expiry times) was {} ms off real time according to the system clocks of most nodes, and is being corrected",
+            ahead_ms.abs_diff(known_ms)
+        );
+        Some(ahead_ms)
+    }
+
     /// Proposes at most one maintenance entry: a correction of the replicated clock's offset, an
     /// entry that deletes expired keys, or a snapshot request.
     fn propose_own(&mut self, environment: &mut dyn Environment) {

@@ -82,17 +82,4 @@ impl Driver {
             self.announce_users_to_learners(environment);
         }
     }
-
-    /// Returns a new offset of the replicated clock from real time, once a majority agrees on one.
-    pub(super) fn correction_ms(&mut self, environment: &dyn Environment) -> Option<i64> {
-        self.applied.cluster?;
-        let (own_ms, known_ms) = (self.ahead_of_wall_ms(environment), self.applied.ahead_ms);
-        let (member_count, now_us) = (self.data_voter_count(), self.now_us);
-        let ahead_ms = self.wall_clocks.look(own_ms, known_ms, member_count, now_us)?;
-        tracing::warn!(
-            "the cluster's time of day (used by TIME and absolute expiry times) was {} ms off real time according to the system clocks of most nodes, and is being corrected",
-            ahead_ms.abs_diff(known_ms)
-        );
-        Some(ahead_ms)
-    }
 }
