@@ -4,50 +4,31 @@
 #
 # Only root can install Debian's packages. For another user, the tests that need a missing one report a skip.
 
-missing=""
-need() { command -v "$1" >/dev/null || missing="$missing $2"; }
-need_package() { dpkg-query -W -f '${db:Status-Abbrev}' "$1" 2>/dev/null | grep -q '^ii' || missing="$missing $1"; }
 # Installing the package with promtool would start a Prometheus server, so it is only unpacked.
 prometheus="${CARGO_TARGET_DIR:-$PWD/target}/prometheus"
 PATH="$PATH:$prometheus/usr/bin"
 
 if [ "$(id -u)" = 0 ]; then
-    # The reference for replies, and a client.
-    need redis-server redis-server
-    need redis-cli redis-tools
-    # The chaos runner, and the tests of clocks, disks and certificates.
-    need ip iproute2
-    need nft nftables
-    need faketime faketime
-    need mkfs.ext4 e2fsprogs
-    need openssl openssl
-    # compat/run and compat/shard.
-    need prometheus-redis-exporter prometheus-redis-exporter
-    need haproxy haproxy
-    need php php-cli
-    need nutcracker nutcracker
-    for package in php-predis golang-go golang-gopkg-redis.v5-dev golang-github-gomodule-redigo-dev \
-        golang-github-mna-redisc-dev golang-github-fzambia-sentinel-dev; do
-        need_package "$package"
-    done
-    # compat/monitoring.
-    need chromium-headless-shell chromium-headless-shell
-    # compat/packages.
-    need dpkg-shlibdeps dpkg-dev
-    need adduser adduser
-    need curl curl
-    need systemd-analyze systemd
-    python3 -c 'import yaml' 2>/dev/null || missing="$missing python3-yaml"
+    # The reference for replies, and the tests of clocks, disks, certificates and chaos.
+    needed="redis-server redis-cli=redis-tools faketime mkfs.ext4=e2fsprogs openssl ip=iproute2 nft=nftables"
+    # The linters, compat/run and compat/shard.
+    needed="$needed pgrep=procps npm prometheus-redis-exporter haproxy nutcracker php=php-cli go=golang-go"
+    python3 -c 'import ensurepip' 2>/dev/null || needed="$needed /usr/share/doc/python3-venv=python3-venv"
+    needed="$needed /usr/share/php/Predis=php-predis"
+    libraries=/usr/share/gocode/src
+    needed="$needed $libraries/gopkg.in/redis.v5=golang-gopkg-redis.v5-dev"
+    needed="$needed $libraries/github.com/gomodule/redigo=golang-github-gomodule-redigo-dev"
+    needed="$needed $libraries/github.com/mna/redisc=golang-github-mna-redisc-dev"
+    needed="$needed $libraries/github.com/FZambia/sentinel=golang-github-fzambia-sentinel-dev"
+    # compat/monitoring and compat/packages.
+    needed="$needed chromium-headless-shell dpkg-shlibdeps=dpkg-dev adduser curl systemd-analyze=systemd"
+    python3 -c 'import yaml' 2>/dev/null || needed="$needed /usr/lib/python3/dist-packages/yaml=python3-yaml"
+    # shellcheck disable=SC2086 # several words
+    .ci/require $needed
 
-    if [ -n "$missing" ] || ! command -v promtool >/dev/null; then
-        apt-get update -qq
-    fi
-    if [ -n "$missing" ]; then
-        # shellcheck disable=SC2086 # several packages
-        DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $missing
-    fi
     if ! command -v promtool >/dev/null; then
         mkdir -p "$prometheus"
+        apt-get update -qq
         (cd "$prometheus" && apt-get download -qq prometheus && dpkg-deb -x prometheus_*.deb . && rm prometheus_*.deb)
     fi
 fi

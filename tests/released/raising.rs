@@ -4,7 +4,9 @@ use std::process::{Command, Stdio};
 
 use arakoon::keyspace::CLUSTER_VERSION;
 use resp::Reply;
-use test_support::{Client, Cluster, NodeProcess, WAIT_TIMEOUT, eventually, free_ports, program};
+use test_support::{
+    Client, Cluster, NodeProcess, WAIT_TIMEOUT, eventually, free_ports, isolated_command, program,
+};
 
 use crate::common::{ask, call, connect, open, plain, start, unpack_node};
 
@@ -103,7 +105,7 @@ fn a_cluster_of_version_1_is_raised_by_command_or_after_the_configured_time() {
 fn at_cluster_version_3_a_proxied_script_that_lacks_answers_changes_nothing_and_names_the_remedy() {
     let cluster = open("cluster-version-3-sled", "sled");
     let address = format!("127.0.0.1:{}", free_ports(1));
-    let mut command = Command::new(program());
+    let mut command = isolated_command(program());
     command.args([
         "proxy",
         "--listen",

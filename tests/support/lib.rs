@@ -28,8 +28,8 @@ pub use cluster::{Cluster, TLS_REQUIRED};
 pub use config::{ClusterConfig, NodeConfig};
 pub use machine::{claim_ports, free_ports, run_alone, share_machine};
 pub use process::{
-    NodeProcess, peak_memory_mib, planted_program, program, redis_cli, released_program, run,
-    thread_time,
+    NodeProcess, isolated_command, peak_memory_mib, planted_program, program, redis_cli,
+    released_program, run, thread_time,
 };
 pub use proxy::Proxy;
 pub use redis::Redis;

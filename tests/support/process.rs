@@ -54,6 +54,18 @@ fn path_from_env(variable: &str) -> Option<PathBuf> {
     Some(std::path::absolute(&path).unwrap_or(path))
 }
 
+/// Returns a command that runs `program` without the caller's variables that would configure Arakoon.
+pub fn isolated_command(program: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::new(program);
+    let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+    for name in names {
+        if name.starts_with("ARAKOON_") || ["RUST_LOG", "REDISCLI_AUTH"].contains(&name.as_str()) {
+            command.env_remove(name);
+        }
+    }
+    command
+}
+
 /// Runs a program until it exits, and returns its output.
 pub fn run(command: &mut Command) -> Output {
     command
@@ -107,7 +119,7 @@ impl NodeProcess {
     /// so that signals reach the node itself.
     pub fn command(&self, wrapper: &[String]) -> io::Result<Command> {
         let mut words = wrapper.iter().map(OsStr::new).chain([self.program.as_os_str()]);
-        let mut command = Command::new(words.next().expect("the program is always a word"));
+        let mut command = isolated_command(words.next().expect("the program is always a word"));
         command.args(words).arg("serve").args(&self.arguments);
         let log = File::options().create(true).append(true).open(&self.log)?;
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);

@@ -1,8 +1,8 @@
 //! An `arakoon proxy` process on a loopback port.
 
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 
-use crate::{Client, Cluster, WAIT_TIMEOUT, eventually, free_ports, program};
+use crate::{Client, Cluster, WAIT_TIMEOUT, eventually, free_ports, isolated_command, program};
 
 /// A running proxy. It is killed on drop.
 pub struct Proxy {
@@ -26,7 +26,7 @@ impl Proxy {
     /// Like [`Proxy::start_with`], but the proxy logs to `log`.
     pub fn start_logging(arguments: &[&str], log: Stdio) -> Proxy {
         let address = format!("127.0.0.1:{}", free_ports(1));
-        let mut command = Command::new(program());
+        let mut command = isolated_command(program());
         command.args(["proxy", "--listen", &address]).args(arguments).stderr(log);
         Proxy { process: command.spawn().expect("start the proxy"), address }
     }

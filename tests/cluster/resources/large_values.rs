@@ -118,7 +118,9 @@ fn an_earlier_release_rebuilds_a_store_with_value_files_or_a_later_generation() 
         std::fs::write(cluster.file(), config.replace("sled", engine)).expect("write the config");
         write(&cluster, 0..100);
         if cluster.report(0).expect("a report").number("cluster_version_max").is_none() {
-            return report_skipped("a single node cannot go back to the first release");
+            return test_support::report_reduced(
+                "a single node cannot go back to the first release",
+            );
         }
         cluster.switch_program(0, &program());
         write(&cluster, 100..300);

@@ -198,7 +198,7 @@ fn first_seed(bug: Bug) -> u64 {
 }
 
 #[test]
-#[ignore = "takes minutes: .ci/test runs it apart from the others"]
+#[ignore = "takes minutes: .ci/other-suites runs it apart from the others"]
 fn planted_bugs_are_found() {
     let wanted = std::env::var("ARAKOON_BUG").ok();
     let is_named = |names: &String, bug: Bug| names.split(',').any(|it| it == format!("{bug:?}"));

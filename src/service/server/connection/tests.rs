@@ -230,9 +230,18 @@ async fn a_large_value_arrives_in_small_pieces() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_client_that_does_not_read_is_throttled_and_disconnected() {
-    // The timeout is long, because it is also the margin for a busy machine.
-    let limits =
-        ConnectionLimits { flush_timeout: Duration::from_secs(8), ..ConnectionLimits::default() };
+    // A timeout that begins twice makes every attempt slow, and a busy machine only some.
+    let flush_timeout = Duration::from_secs(3);
+    for _ in 0..10 {
+        if time_until_disconnected(flush_timeout).await < 2 * flush_timeout {
+            return;
+        }
+    }
+    panic!("the timeout has begun twice");
+}
+
+async fn time_until_disconnected(flush_timeout: Duration) -> Duration {
+    let limits = ConnectionLimits { flush_timeout, ..ConnectionLimits::default() };
     let (server, started) = (start(limits).await, std::time::Instant::now());
     let mut slow = TestClient::connect(&server).await;
     let mut out = BytesMut::new();
@@ -244,11 +253,11 @@ async fn a_client_that_does_not_read_is_throttled_and_disconnected() {
     other.send(&[b"ECHO", b"x"]).await;
     assert_eq!(other.next().await, Some(Reply::bulk("x")));
     wait_for(|| server.listener.registry().count() == 1).await;
-    assert!(started.elapsed() < 2 * limits.flush_timeout, "the timeout has begun twice");
     // Socket buffers hold a few MB of replies. Without back-pressure, all 1000 requests would have
     // been handled.
     let handled = server.shared.handled.load(Ordering::SeqCst);
     assert!(handled < 100, "{handled} of 1000 requests handled");
+    started.elapsed()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -50,8 +50,11 @@ mod tests {
 
     #[test]
     fn a_program_whose_file_was_replaced_can_be_started_again() {
-        let directory = tempfile::tempdir().expect("a directory");
-        let file = directory.path().join("program");
+        // This directory allows programs, and its path has no symbolic link. The copy keeps its name,
+        // by which BusyBox chooses what it does.
+        let tests = std::env::current_exe().expect("the test has a file");
+        let directory = tempfile::tempdir_in(tests.with_file_name("")).expect("a directory");
+        let file = directory.path().join("cat");
         std::fs::copy("/bin/cat", &file).expect("the file is copied");
         let mut command = Command::new(&file);
         let mut running = command
@@ -68,7 +71,7 @@ mod tests {
         std::fs::write(&another, "of another version").expect("the file is written");
         std::fs::rename(another, &file).expect("the file is replaced");
         assert_eq!(program(&link), link);
-        let again = Command::new(program(&link)).arg("/dev/null").status();
+        let again = Command::new(program(&link)).arg0("cat").arg("/dev/null").status();
         drop(running.stdin.take());
         running.wait().expect("cat exits at the end of its input");
         assert!(again.expect("the program starts").success());

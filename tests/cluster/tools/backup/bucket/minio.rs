@@ -24,7 +24,7 @@ impl Minio {
     /// Returns a server that does not run yet, or reports that the test is skipped.
     pub fn stopped() -> Option<Minio> {
         let Some(program) = std::env::var_os("ARAKOON_MINIO").filter(|it| !it.is_empty()) else {
-            report_skipped("ARAKOON_MINIO does not name a MinIO server; see .ci/find-minio");
+            report_skipped("ARAKOON_MINIO does not name a MinIO server; see .ci/find-server");
             return None;
         };
         let dir = tempfile::tempdir().expect("a directory");
