@@ -1,7 +1,7 @@
 //! A blocking connection whose operations are bounded by deadlines.
 
 use std::io::{self, Read, Write};
-use std::net::{TcpStream, ToSocketAddrs};
+use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
 use std::time::{Duration, Instant};
 
 use rustls::ClientConnection;
@@ -20,9 +20,27 @@ pub struct BlockingStream {
 impl BlockingStream {
     /// Opens a TCP connection to `host:port`, trying each address of the host in turn.
     pub fn connect(address: &str, deadline: Instant) -> io::Result<BlockingStream> {
+        BlockingStream::connect_to(address.to_socket_addrs()?, deadline)
+    }
+
+    /// Like [`BlockingStream::connect`], but `timeout` begins after the DNS lookup, which takes 5 s for each
+    /// silent name server. It also returns the resulting deadline.
+    pub fn connect_within(
+        address: &str,
+        timeout: Duration,
+    ) -> io::Result<(BlockingStream, Instant)> {
+        let addresses = address.to_socket_addrs()?;
+        let deadline = Instant::now() + timeout;
+        Ok((BlockingStream::connect_to(addresses, deadline)?, deadline))
+    }
+
+    fn connect_to(
+        addresses: impl Iterator<Item = SocketAddr>,
+        deadline: Instant,
+    ) -> io::Result<BlockingStream> {
         let mut last_error =
             io::Error::new(io::ErrorKind::NotFound, "the host name has no address");
-        for resolved in address.to_socket_addrs()? {
+        for resolved in addresses {
             match TcpStream::connect_timeout(&resolved, time_until(deadline)?) {
                 Ok(socket) => {
                     socket.set_nodelay(true)?;

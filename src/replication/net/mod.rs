@@ -16,6 +16,7 @@ pub mod http;
 mod keepalive;
 mod log_limit;
 mod pipe;
+mod resolver;
 mod stream;
 pub mod tasks;
 pub mod tls;
@@ -25,6 +26,7 @@ pub use blocking::BlockingStream;
 pub use keepalive::enable_keepalive;
 pub use log_limit::LogLimit;
 pub use pipe::Pipe;
+pub use resolver::resolve;
 pub use stream::{Detached, ReadHalf, Stream, WriteHalf};
 pub use tls::{ClientTls, ClientTlsOptions};
 

@@ -49,9 +49,10 @@ impl Detached {
 }
 
 impl Stream {
-    /// Opens a TCP connection to `host:port`. The host name is resolved on every call.
+    /// Opens a TCP connection to `host:port`. The addresses come from [`super::resolve`], so a
+    /// caller whose timeout is shorter than a DNS lookup succeeds in a later attempt.
     pub async fn connect(address: &str) -> io::Result<Stream> {
-        Stream::accept(TcpStream::connect(address).await?)
+        Stream::accept(TcpStream::connect(&super::resolve(address).await?[..]).await?)
     }
 
     /// Wraps a socket that a listener has accepted.

@@ -32,14 +32,13 @@ pub struct Client {
 
 impl Client {
     /// Connects to `host:port` without logging in. Connecting and all later commands must together
-    /// finish within `timeout`.
+    /// finish within `timeout`, which does not include the DNS lookup.
     pub(super) fn open(
         address: &str,
         tls: Option<&ClientTls>,
         timeout: Duration,
     ) -> Result<Client, ClientError> {
-        let deadline = Instant::now() + timeout;
-        let mut stream = BlockingStream::connect(address, deadline)
+        let (mut stream, deadline) = BlockingStream::connect_within(address, timeout)
             .map_err(|error| ClientError::from_connect(error, timeout))?;
         if let Some(tls) = tls {
             let secured = stream.start_tls(tls, address, deadline);

@@ -7,6 +7,7 @@ mod health;
 mod logging;
 pub mod membership;
 mod monitoring;
+mod name_servers;
 mod raising;
 pub mod recover;
 mod service;

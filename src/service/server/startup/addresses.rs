@@ -6,7 +6,9 @@ use std::io::{self, ErrorKind};
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use tokio::net::{TcpListener, lookup_host};
+use tokio::net::TcpListener;
+
+use crate::net::resolve;
 
 /// How long a node waits for its address to become available.
 const ADDRESS_TIMEOUT: Duration = Duration::from_secs(30);
@@ -75,7 +77,7 @@ enum Failure {
 
 async fn try_to_listen(address: &str) -> Result<TcpListener, Failure> {
     let mut failure = Failure::Unavailable(io::Error::other("the name has no address"));
-    for resolved in lookup_host(address).await.map_err(Failure::Unavailable)? {
+    for resolved in resolve(address).await.map_err(Failure::Unavailable)? {
         match TcpListener::bind(resolved).await {
             Ok(listener) => return Ok(listener),
             // A name may resolve to several addresses, some of which this machine never has.

@@ -1,0 +1,89 @@
+//! Nodes, a proxy and a tool with host names, while the first of two name servers is silent.
+
+use std::net::UdpSocket;
+use std::process::Command;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use resp::Reply;
+use rustix::process::geteuid;
+use test_support::{Cluster, Proxy, program, report_skipped, run, share_machine};
+
+/// Set in the copy of the test that runs in its own network and mount namespaces.
+const INSIDE: &str = "TEST_IS_IN_NAMESPACES";
+/// The C library waits 3 s for the silent server, which is longer than the timeout of a dial.
+const RESOLV_CONF: &str = "nameserver 127.0.0.2\nnameserver 127.0.0.3\noptions timeout:3\n";
+
+static FIRST_IS_SILENT: AtomicBool = AtomicBool::new(false);
+
+/// Answers every query for an IPv4 address with 127.0.0.1, and any other query with no record.
+fn serve_names(address: &str, is_silent: fn() -> bool) {
+    let socket = UdpSocket::bind(address).expect("the namespace has no other name server");
+    std::thread::spawn(move || {
+        let mut query = [0; 512];
+        while let Ok((_, client)) = socket.recv_from(&mut query) {
+            let name_bytes = query[12..].iter().position(|it| *it == 0).expect("the name ends");
+            let question = &query[12..12 + name_bytes + 5];
+            let is_ipv4 = question[name_bytes + 2] == 1;
+            let header = [0x85, 0x80, 0, 1, 0, u8::from(is_ipv4), 0, 0, 0, 0];
+            let record = [0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 0, 0, 4, 127, 0, 0, 1];
+            let answer = [&query[..2], &header, question, if is_ipv4 { &record } else { &[] }];
+            if !is_silent() {
+                socket.send_to(&answer.concat(), client).expect("send the answer");
+            }
+        }
+    });
+}
+
+fn succeeds(command: &mut Command) {
+    let output = run(command);
+    let text = [output.stdout, output.stderr].concat();
+    assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&text));
+}
+
+#[test]
+fn a_silent_name_server_delays_the_cluster_but_does_not_stop_it() {
+    if !geteuid().is_root() {
+        return report_skipped("only root can create a network namespace");
+    }
+    if std::env::var_os(INSIDE).is_none() {
+        share_machine();
+        let name = std::thread::current().name().expect("a test has a name").to_owned();
+        let tests = std::env::current_exe().expect("locate the test executable");
+        let mut again = Command::new("unshare");
+        again.args(["--net", "--mount"]).arg(tests).args(["--exact", &name]).env(INSIDE, "1");
+        return succeeds(&mut again);
+    }
+    let mut cluster = Cluster::stopped(3, "");
+    let resolv_conf = cluster.file().with_file_name("resolv.conf");
+    std::fs::write(&resolv_conf, RESOLV_CONF).expect("write the file");
+    succeeds(Command::new("ip").args(["link", "set", "lo", "up"]));
+    succeeds(Command::new("mount").arg("--bind").arg(&resolv_conf).arg("/etc/resolv.conf"));
+    serve_names("127.0.0.2:53", || FIRST_IS_SILENT.load(Ordering::SeqCst));
+    serve_names("127.0.0.3:53", || false);
+
+    let mut config = std::fs::read_to_string(cluster.file()).expect("read the config");
+    let named =
+        |member: usize, address: &str| address.replace("127.0.0.1", &format!("host{member}.test"));
+    for member in 0..3 {
+        for address in [cluster.address(member), cluster.peer_address(member)] {
+            config = config.replace(address, &named(member, address));
+        }
+    }
+    std::fs::write(cluster.file(), config).expect("write the config");
+    cluster.start_all();
+    cluster.wait_until_healthy();
+    let proxy =
+        Proxy::start_with(&["--connect", &named(0, cluster.address(0)), "--timeout", "30s"]);
+    // The first connection stays open, so that the next client needs a new one to the master.
+    let mut first = proxy.connect();
+    assert_eq!(first.call(&["INCR", "n"]).expect("a reply"), Reply::Integer(1));
+
+    FIRST_IS_SILENT.store(true, Ordering::SeqCst);
+    assert_eq!(proxy.connect().call(&["INCR", "n"]).expect("a reply"), Reply::Integer(2));
+    cluster.kill_all();
+    cluster.start_all();
+    cluster.wait_until_healthy();
+    assert_eq!(proxy.connect().call(&["INCR", "n"]).expect("a reply"), Reply::Integer(3));
+    cluster.wait_for_log(0, "the DNS lookup of host1.test");
+    succeeds(Command::new(program()).args(["status", "--config"]).arg(cluster.file()));
+}
