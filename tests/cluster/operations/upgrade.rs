@@ -108,7 +108,9 @@ fn old_and_new_nodes_serve_together_and_take_over_from_each_other() {
     // A cluster of version 0 moves to version 1 without any delay. Every other upgrade starts only
     // after ten minutes.
     (0..3).for_each(|member_id| wait_for_version(&it.cluster, member_id, released_version.max(1)));
-    wait_for_status(&it.cluster, "Upgrade: version 4 begins in 9m");
+    if released_version < CLUSTER_VERSION {
+        wait_for_status(&it.cluster, "Upgrade: version 4 begins in 9m");
+    }
     assert_eq!(it.upgrade_command(), "4");
     it.write();
 }
@@ -123,6 +125,10 @@ fn a_rollback_works_until_the_raise_and_is_refused_after_it() {
     let upgraded = if is_version_0 { 0..2 } else { 0..3 };
     it.roll(upgraded.clone(), program());
     it.roll(upgraded, it.released.clone());
+    if released_version == CLUSTER_VERSION {
+        // There is no raise, so a rollback is never refused.
+        return;
+    }
 
     it.roll(0..2, program());
     let obstacle = format!("n3 supports only version {released_version}");

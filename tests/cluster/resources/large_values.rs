@@ -117,11 +117,12 @@ fn an_earlier_release_rebuilds_a_store_with_value_files_or_a_later_generation() 
         let config = std::fs::read_to_string(cluster.file()).expect("read the config");
         std::fs::write(cluster.file(), config.replace("sled", engine)).expect("write the config");
         write(&cluster, 0..100);
-        if cluster.report(0).expect("a report").number("cluster_version_max").is_none() {
+        let Some(version) = cluster.report(0).expect("a report").number("cluster_version_max")
+        else {
             return test_support::report_reduced(
                 "a single node cannot go back to the first release",
             );
-        }
+        };
         cluster.switch_program(0, &program());
         write(&cluster, 100..300);
         cluster.switch_program(0, &released);
@@ -133,6 +134,7 @@ fn an_earlier_release_rebuilds_a_store_with_value_files_or_a_later_generation() 
         cluster.switch_program(0, &released);
         assert_eq!(cluster.redis_cli(cluster.master(), &["dbsize"]), "3", "{engine}");
         read(&cluster, 0, 1000..1003);
-        assert!(!cluster.dir(0).join("store/generation").exists(), "{engine}");
+        // The releases from cluster version 4 on open such a store as it is.
+        assert!(version >= 4 || !cluster.dir(0).join("store/generation").exists(), "{engine}");
     }
 }
