@@ -40,7 +40,6 @@ def matrix(results):
     lines = ["| Client | Six checks | Subscription | Other checks |", "|---|---|---|---|"]
     for client, features, _ in results:
         if isinstance(features, str):
-            lines.append(f"| {client.name} | not run: {features} | | |")
             continue
         cells = [cell(features, client.known, column) for column in COLUMNS]
         shown = {*COLUMNS, "goes on after a failover"}

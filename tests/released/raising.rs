@@ -1,6 +1,6 @@
 //! What raises the cluster version of released data, and what needs that raise.
 
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use arakoon::keyspace::CLUSTER_VERSION;
 use resp::Reply;
