@@ -4,13 +4,16 @@
 //! before it asks the next one. So each lookup runs on its own thread, and its result is kept even if every
 //! caller has given up. A caller waits only briefly if earlier addresses are known, and also gets those
 //! if the lookup fails. Every call starts a lookup unless one is running, so a changed address is followed.
+//!
+//! If DNS answers that a name does not exist, its addresses are forgotten, because another server may get them.
 
 use std::collections::HashMap;
 use std::io;
-use std::net::{SocketAddr, ToSocketAddrs};
+use std::net::SocketAddr;
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
+use dns_lookup::{AddrInfoHints, LookupErrorKind, SockType, getaddrinfo};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::timeout;
@@ -24,16 +27,27 @@ const REPORTED_AFTER: Duration = Duration::from_secs(1);
 /// The most hosts that are remembered. A cluster has far fewer.
 const HOSTS_MAX: usize = 1024;
 
-/// Returns the addresses of a host, with any port. It may block.
+/// Returns the addresses of a host, with any port. It may block. The error `NotFound` means that the name
+/// does not exist.
 type Lookup = dyn Fn(&str) -> io::Result<Vec<SocketAddr>> + Send + Sync;
 
 /// Returns the socket addresses of `host:port`. If DNS is slow or fails, they are the host's last known
 /// ones. Cancel safe.
 pub async fn resolve(address: &str) -> io::Result<Vec<SocketAddr>> {
-    static SYSTEM: LazyLock<Resolver> = LazyLock::new(|| {
-        Resolver::new(Arc::new(|host| Ok((host, 0).to_socket_addrs()?.collect())), FRESH_WITHIN)
-    });
+    static SYSTEM: LazyLock<Resolver> =
+        LazyLock::new(|| Resolver::new(Arc::new(ask_system), FRESH_WITHIN));
     SYSTEM.resolve(address).await
+}
+
+fn ask_system(host: &str) -> io::Result<Vec<SocketAddr>> {
+    let hints = AddrInfoHints { socktype: SockType::Stream.into(), ..AddrInfoHints::default() };
+    let found = getaddrinfo(Some(host), None, Some(hints)).map_err(|error| match error.kind() {
+        LookupErrorKind::NoName | LookupErrorKind::NoData => {
+            io::Error::new(io::ErrorKind::NotFound, io::Error::from(error))
+        }
+        _ => io::Error::other(io::Error::from(error)),
+    })?;
+    found.map(|info| Ok(info?.sockaddr)).collect()
 }
 
 struct Resolver {
@@ -58,7 +72,8 @@ struct State {
     took: Duration,
     /// The number of lookups that have ended.
     ended: u64,
-    is_running: bool,
+    /// When the running lookup began.
+    began: Option<Instant>,
 }
 
 impl Resolver {
@@ -75,12 +90,13 @@ impl Resolver {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, text));
         };
         let host = self.host(host_of(address));
-        let (ended, is_known, was_slow) = {
+        let (ended, is_known, is_slow) = {
             let state = host.state.borrow();
-            (state.ended, !state.addresses.is_empty(), state.took > self.fresh_within)
+            let running = state.began.map(|began| began.elapsed()).unwrap_or_default();
+            (state.ended, !state.addresses.is_empty(), state.took.max(running) > self.fresh_within)
         };
         self.start_lookup(&host);
-        match (is_known, was_slow) {
+        match (is_known, is_slow) {
             (true, true) => {}
             (true, false) => drop(timeout(self.fresh_within, host.wait_for_lookup(ended)).await),
             (false, _) => {
@@ -118,10 +134,13 @@ impl Resolver {
     /// Starts a lookup unless one is running. Tokio's blocking threads are not used, because a runtime waits
     /// for them when it shuts down.
     fn start_lookup(&self, host: &Arc<Host>) {
-        if !host.state.send_if_modified(|state| !std::mem::replace(&mut state.is_running, true)) {
+        let began = Instant::now();
+        let begin =
+            |state: &mut State| state.began.is_none() && state.began.replace(began).is_none();
+        if !host.state.send_if_modified(begin) {
             return;
         }
-        let (lookup, own, began) = (self.lookup.clone(), host.clone(), Instant::now());
+        let (lookup, own) = (self.lookup.clone(), host.clone());
         let run = move || own.record(lookup(&own.name), began);
         if let Err(error) = std::thread::Builder::new().name("resolver".into()).spawn(run) {
             host.record(Err(error), began);
@@ -138,13 +157,14 @@ impl Host {
 
     fn record(&self, result: io::Result<Vec<SocketAddr>>, began: Instant) {
         let (took, was_known) = (began.elapsed(), !self.state.borrow().addresses.is_empty());
+        let is_gone = result.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::NotFound);
         let result = match result {
             Ok(addresses) if addresses.is_empty() => Err("the name has no address".to_owned()),
             result => result.map_err(|error| error.to_string()),
         };
         match &result {
             // Without known addresses, the caller gets the error and reports it.
-            Err(failure) if was_known => {
+            Err(failure) if was_known && !is_gone => {
                 self.warn(&format!("failed, so its last addresses stay in use: {failure}"));
             }
             Ok(_) if took > REPORTED_AFTER => self.warn(&format!("took {took:.1?}")),
@@ -152,7 +172,10 @@ impl Host {
         }
         self.state.send_modify(|state| {
             state.failure = result.map(|addresses| state.addresses = addresses).err();
-            (state.took, state.ended, state.is_running) = (took, state.ended + 1, false);
+            if is_gone {
+                state.addresses.clear();
+            }
+            (state.took, state.ended, state.began) = (took, state.ended + 1, None);
         });
     }
 
@@ -181,7 +204,11 @@ mod tests {
         let answers = Mutex::new(answers);
         let lookup = move |_: &str| {
             let answer = answers.lock().recv().map_err(io::Error::other)?;
-            Ok(vec![SocketAddr::new(answer.parse().map_err(|_| io::Error::other(answer))?, 0)])
+            let kind = match answer {
+                "no such name" => io::ErrorKind::NotFound,
+                _ => io::ErrorKind::Other,
+            };
+            Ok(vec![SocketAddr::new(answer.parse().map_err(|_| io::Error::new(kind, answer))?, 0)])
         };
         (Resolver::new(Arc::new(lookup), fresh_within), answer)
     }
@@ -208,17 +235,29 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_quick_answer_counts_at_once_and_a_failure_keeps_the_last_addresses() {
+    async fn a_failure_keeps_the_last_addresses_unless_the_name_is_gone() {
         let (resolver, answer) = scripted(LONG);
         for (given, expected) in [
-            ("no such name", "the DNS lookup of n1 failed: no such name"),
+            ("server failure", "the DNS lookup of n1 failed: server failure"),
             ("127.0.0.1", "127.0.0.1:4000"),
             ("127.0.0.2", "127.0.0.2:4000"),
             ("server failure", "127.0.0.2:4000"),
+            ("no such name", "the DNS lookup of n1 failed: no such name"),
+            ("server failure", "the DNS lookup of n1 failed: server failure"),
             ("::1", "[::1]:4000"),
         ] {
             answer.send(given).expect("the resolver exists");
             assert_eq!(text(&resolver, "n1:4000").await, expected);
+        }
+    }
+
+    #[tokio::test]
+    async fn a_caller_waits_briefly_for_a_known_host_and_not_at_all_after_a_slow_lookup() {
+        for (fresh_within, took) in [(SHORT, Duration::ZERO), (LONG, 2 * LONG)] {
+            let (resolver, _answer) = scripted(fresh_within);
+            let addresses = vec![SocketAddr::from(([127, 0, 0, 1], 0))];
+            resolver.host("n1").state.send_replace(State { addresses, took, ..State::default() });
+            assert_eq!(text(&resolver, "n1:4000").await, "127.0.0.1:4000");
         }
     }
 

@@ -1,6 +1,6 @@
 //! `arakoon proxy`, which runs a proxy in this process.
 
-use std::net::ToSocketAddrs;
+use std::net::SocketAddr;
 use std::os::unix::fs::{FileTypeExt, PermissionsExt};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
@@ -9,14 +9,16 @@ use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use clap::Args;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
 
 use super::cluster_args::ClusterArgs;
 use super::path_parser;
 use super::serve::signals::{self, StopSignals};
 use super::serve::{exit_with_parent, notify};
 use crate::config::{parse_listening_address, parse_memory};
-use crate::net::host_of;
 use crate::net::tls::{ClientAuthority, CredentialFiles, Endpoint, Purpose};
+use crate::net::{host_of, resolve};
 use crate::proxy::{self, ClientSideTls, Listener, Options, Proxy};
 use crate::server::startup::{addresses, open_files};
 
@@ -152,17 +154,26 @@ fn client_tls(args: &ProxyArgs) -> anyhow::Result<Option<ClientSideTls>> {
     Ok(Some(ClientSideTls { endpoint, is_required: true }))
 }
 
+/// Returns the socket addresses of those nodes whose names resolve within a second. Slow DNS must not keep
+/// the proxy from answering its probes.
+async fn resolve_quickly(nodes: &[String]) -> Vec<SocketAddr> {
+    let lookup =
+        |node: String| async move { timeout(Duration::from_secs(1), resolve(&node)).await };
+    let results = JoinSet::from_iter(nodes.iter().cloned().map(lookup)).join_all().await;
+    results.into_iter().filter_map(|result| result.ok()?.ok()).flatten().collect()
+}
+
 async fn serve(args: &ProxyArgs, options: Options) -> anyhow::Result<()> {
     let mut stop_signals = StopSignals::new()?;
     signals::ignore_other_signals()?;
+    let nodes = resolve_quickly(&options.nodes).await;
     let (mut listeners, mut files) = (Vec::new(), SocketFiles(Vec::new()));
     for address in &args.listen {
         listeners.push(match address {
             Address::Tcp(address) => {
                 let socket = addresses::listen_for_clients(address, options.clients_max).await?;
                 let bound = socket.local_addr()?;
-                let resolved = options.nodes.iter().filter_map(|node| node.to_socket_addrs().ok());
-                ensure!(!resolved.flatten().any(|node| node == bound), "--connect names the proxy itself; name the client ports of the nodes");
+                ensure!(!nodes.contains(&bound), "--connect names the proxy itself; name the client ports of the nodes");
                 if !bound.ip().to_canonical().is_loopback() && args.listen_cacert.is_none() {
                     tracing::warn!("any client that can reach {address} can reach the cluster; make sure that it needs a password");
                 }

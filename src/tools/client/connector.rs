@@ -57,7 +57,7 @@ impl Connector {
     }
 
     /// Opens a connection to `host:port` that still needs [`Connector::log_in`]. Connecting and all
-    /// later commands must together finish within `timeout`.
+    /// later commands must together finish within `timeout`, which begins after the DNS lookup.
     pub fn open(&self, address: &str, timeout: Duration) -> Result<Client, ClientError> {
         Client::open(address, self.tls.as_ref(), timeout)
     }

@@ -19,7 +19,8 @@ pub struct Report {
 }
 
 impl Report {
-    /// Queries the node at `address`. The timeout covers connecting, logging in and the reply.
+    /// Queries the node at `address`. The timeout covers connecting, logging in and the reply, but not the
+    /// DNS lookup.
     pub fn fetch(
         connector: &Connector,
         address: &str,

@@ -1,8 +1,8 @@
-//! Nodes, a proxy and a tool with host names, while the first of two name servers is silent.
+//! Nodes, a proxy and a tool with host names, while one or both of two name servers are silent.
 
 use std::net::UdpSocket;
 use std::process::Command;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use resp::Reply;
 use rustix::process::geteuid;
@@ -13,7 +13,8 @@ const INSIDE: &str = "TEST_IS_IN_NAMESPACES";
 /// The C library waits 3 s for the silent server, which is longer than the timeout of a dial.
 const RESOLV_CONF: &str = "nameserver 127.0.0.2\nnameserver 127.0.0.3\noptions timeout:3\n";
 
-static FIRST_IS_SILENT: AtomicBool = AtomicBool::new(false);
+/// How many of the name servers are silent, beginning with the first.
+static SILENT: AtomicUsize = AtomicUsize::new(0);
 
 /// Answers every query for an IPv4 address with 127.0.0.1, and any other query with no record.
 fn serve_names(address: &str, is_silent: fn() -> bool) {
@@ -58,8 +59,8 @@ fn a_silent_name_server_delays_the_cluster_but_does_not_stop_it() {
     std::fs::write(&resolv_conf, RESOLV_CONF).expect("write the file");
     succeeds(Command::new("ip").args(["link", "set", "lo", "up"]));
     succeeds(Command::new("mount").arg("--bind").arg(&resolv_conf).arg("/etc/resolv.conf"));
-    serve_names("127.0.0.2:53", || FIRST_IS_SILENT.load(Ordering::SeqCst));
-    serve_names("127.0.0.3:53", || false);
+    serve_names("127.0.0.2:53", || SILENT.load(Ordering::SeqCst) >= 1);
+    serve_names("127.0.0.3:53", || SILENT.load(Ordering::SeqCst) >= 2);
 
     let mut config = std::fs::read_to_string(cluster.file()).expect("read the config");
     let named =
@@ -78,8 +79,9 @@ fn a_silent_name_server_delays_the_cluster_but_does_not_stop_it() {
     let mut first = proxy.connect();
     assert_eq!(first.call(&["INCR", "n"]).expect("a reply"), Reply::Integer(1));
 
-    FIRST_IS_SILENT.store(true, Ordering::SeqCst);
+    SILENT.store(2, Ordering::SeqCst);
     assert_eq!(proxy.connect().call(&["INCR", "n"]).expect("a reply"), Reply::Integer(2));
+    SILENT.store(1, Ordering::SeqCst);
     cluster.kill_all();
     cluster.start_all();
     cluster.wait_until_healthy();
