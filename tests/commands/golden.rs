@@ -34,6 +34,7 @@ use arakoon::server::blocking::queues::Respond;
 use arakoon::server::{ClientRefusal, Session, Shared, Step, events};
 use bytes::{Bytes, BytesMut};
 use goldenscript::{Argument, Command, Context, Runner};
+use parking_lot::Mutex;
 use resp::{ReplyDecoder, Request};
 use test_support::text;
 
@@ -339,8 +340,20 @@ fn compare_modes(path: &Path) -> std::io::Result<Modes> {
 #[test]
 fn every_mode_gives_the_result_of_the_command_alone() -> std::io::Result<()> {
     let (mut runs, mut sequence_runs, mut differences) = (0, 0, Vec::new());
-    for path in scripts() {
-        let modes = compare_modes(&path)?;
+    // This is the longest test, so it uses all processors.
+    let (waiting, compared) = (Mutex::new(scripts()), Mutex::new(Vec::new()));
+    let compare_rest = || {
+        for path in std::iter::from_fn(|| waiting.lock().pop()) {
+            let modes = compare_modes(&path);
+            compared.lock().push((path, modes));
+        }
+    };
+    std::thread::scope(|scope| {
+        let threads = std::thread::available_parallelism().map_or(1, usize::from);
+        (0..threads).for_each(|_| drop(scope.spawn(compare_rest)));
+    });
+    for (path, modes) in compared.into_inner() {
+        let modes = modes?;
         let name = path.file_stem().expect("a name").display();
         differences.extend(modes.differences.iter().map(|it| format!("{name}: {it}")));
         runs += modes.runs;
