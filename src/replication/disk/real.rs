@@ -72,7 +72,8 @@ impl Disk for RealDisk {
         if let Some(parent) = parent {
             self.create_directory(parent)?;
         }
-        DirBuilder::new().mode(0o700).create(directory)?;
+        // `recursive` also accepts a directory that another node on this machine has just created.
+        DirBuilder::new().mode(0o700).recursive(true).create(directory)?;
         // A path with a single component is in the working directory.
         self.sync_directory(parent.unwrap_or(Path::new(".")))
     }
@@ -174,6 +175,25 @@ impl DiskFile for RealFile {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn nodes_that_start_together_can_create_their_common_parent() {
+        let directory = tempfile::tempdir().expect("a directory");
+        for round in 0..20 {
+            let (start, parent) =
+                (std::sync::Barrier::new(4), directory.path().join(format!("{round}/a/b/c")));
+            let create = |name| {
+                start.wait();
+                RealDisk.create_directory(&parent.join(name)).expect("is created");
+            };
+            std::thread::scope(|scope| {
+                drop(["n1", "n2", "n3", "n4"].map(|name| scope.spawn(move || create(name))))
+            });
+        }
+        let file = directory.path().join("file");
+        fs::write(&file, "").expect("is written");
+        assert!(RealDisk.create_directory(&file).is_err(), "a file is no directory");
+    }
 
     /// Reads must see block writes whether or not the test's file system supports direct I/O.
     #[test]
