@@ -168,6 +168,7 @@ const SERVER_ORDER: &[&str] = &[
     "tls",
     "shared",
     "info",
+    "isolation",
     "logins",
     "events",
     "ticker",

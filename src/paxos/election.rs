@@ -18,6 +18,10 @@ use super::replica::{Deferred, Event, ReadRequest, Reader, Replica, Role};
 use super::types::{Ballot, Entry, Incarnation, Index, NodeId, Position};
 use arakoon_planted::{Bug, plants};
 
+/// The replies to this many of the latest pre-votes count. They cover more than a lease, so a node can
+/// be elected although every reply takes longer than the pause between two pre-votes.
+const RECENT_ATTEMPTS: u64 = 16;
+
 /// The phase of a candidate's attempt to be elected.
 #[derive(Debug)]
 pub(super) enum Campaign {
@@ -171,6 +175,9 @@ impl Replica {
         if self.may_vote() {
             let (willing, round) = (self.willing(), self.round_seen);
             self.following.granted.declined = (!willing).then_some((from, attempt));
+            if willing {
+                self.yield_to_candidate();
+            }
             self.send(from, Message::PreVoteReply { attempt, willing, round });
         }
     }
@@ -183,8 +190,9 @@ impl Replica {
         round: u64,
     ) {
         self.round_seen = self.round_seen.max(round);
+        let outdated = self.outdated_attempts.max(self.attempts.saturating_sub(RECENT_ATTEMPTS));
         if let Role::Candidate(Campaign::PreVote { willing }) = &mut self.role
-            && attempt == self.attempts
+            && (outdated + 1..=self.attempts).contains(&attempt)
             && is_willing
         {
             willing.insert(from);
@@ -205,6 +213,7 @@ impl Replica {
         let ballot =
             Ballot { round, node: self.settings.node, incarnation: self.settings.incarnation };
         self.promise(ballot);
+        self.outdated_attempts = self.attempts;
         let resend_at_us = self.now_us + self.settings.resend_us();
         self.role =
             Role::Candidate(Campaign::Prepare { ballot, promises: Vec::new(), resend_at_us });
@@ -223,6 +232,8 @@ impl Replica {
             && *current == ballot
         {
             promises.push(own);
+            // The timeout has run during this sync, and must outlast those of the voters too.
+            self.election_at_us += 3 * self.sync_us;
             self.send_to_voters(&Message::Prepare { ballot });
             self.adopt_if_promised();
         }
@@ -260,8 +271,9 @@ impl Replica {
         }
         if ballot > self.state.promised {
             self.promise(ballot);
-            // Give the candidate time to become the leader.
-            self.election_at_us = self.now_us + self.settings.lease_us / 2 + self.jitter_us();
+            // Give the candidate time to become the leader, which takes a sync here and one there.
+            let wait_us = self.settings.lease_us / 2 + 2 * self.sync_us;
+            self.election_at_us = self.now_us + wait_us + self.jitter_us();
         }
         if self.following.matched > Index(0) {
             return; // The ballot's leader already replicates to this node, so it has won.

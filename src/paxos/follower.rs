@@ -85,6 +85,9 @@ impl Replica {
         }
         self.end_restart_wait_below(ballot);
         self.following.granted.leader_has_ended = false;
+        self.following.granted.has_yielded = false;
+        self.following.granted.declined = None;
+        self.outdated_attempts = self.attempts;
         self.role = Role::Follower;
         self.forget_hint();
         self.slow_sources = NodeSet::EMPTY;
@@ -271,7 +274,7 @@ impl Replica {
         let until_us = self.now_us.saturating_add(lease_us);
         if lease_us > self.state.lease_bound_us {
             // Save the new maximum lease duration before replying. After a restart, this node must
-            // wait as long as the longest lease that it ever granted.
+            // wait as long as the longest lease that may still run.
             self.state.lease_bound_us = lease_us;
             self.save_state();
             if !self.may_vote() {
@@ -281,6 +284,7 @@ impl Replica {
                     .max(self.now_us + self.settings.lengthened(lease_us));
             }
         }
+        self.lower_lease_bound(lease_us);
         let granted = self.may_vote();
         if granted {
             // A leader of an older release serves reads for the whole lease.
@@ -306,8 +310,8 @@ impl Replica {
             store_has_stalled: Some(self.store_has_stalled()),
             read_lease_us,
         };
-        // Renewing a lease needs no disk write. Only the promise and the longest lease duration
-        // ever granted must be durable.
+        // Renewing a lease needs no disk write. Only the promise and the bound on
+        // its duration must be durable.
         if self.state_is_durable() {
             self.send(from, reply);
         } else {

@@ -41,6 +41,8 @@ pub(super) struct Granted {
     pub leader_has_ended: bool,
     /// The latest pre-vote that this node has declined: the candidate and its attempt.
     pub declined: Option<(NodeId, u64)>,
+    /// Whether this node has let another candidate go first since the last message of a leader.
+    pub has_yielded: bool,
 }
 
 impl Granted {
@@ -176,6 +178,7 @@ impl Replica {
     /// lease that it asks for.
     pub(super) fn begin_heartbeat(&mut self) -> u64 {
         self.renew_leases();
+        self.lower_lease_bound(self.settings.lease_us);
         let (now_us, settings) = (self.now_us, &self.settings);
         let Role::Leader(leading) = &mut self.role else { return 0 };
         let leases = &mut leading.leases;
@@ -278,7 +281,34 @@ impl Replica {
             && let Some((candidate, attempt)) = self.following.granted.declined.take()
         {
             let round = self.round_seen;
+            self.yield_to_candidate();
             self.send(candidate, Message::PreVoteReply { attempt, willing: true, round });
+        }
+    }
+
+    /// Puts off this node's own campaign for a candidate whose pre-vote it has agreed to. That candidate
+    /// syncs its promise before it sends Prepare, which can take longer than a turn. This happens only
+    /// once for each leader, because a candidate that cannot win would otherwise block all others.
+    pub(super) fn yield_to_candidate(&mut self) {
+        let granted = &mut self.following.granted;
+        if matches!(self.role, Role::Follower) && !std::mem::replace(&mut granted.has_yielded, true)
+        {
+            let wait_us = self.settings.lease_us / 2 + self.sync_us;
+            self.election_at_us = self.election_at_us.max(self.now_us + wait_us);
+        }
+    }
+
+    /// Lowers the durable bound on this node's grants to the lease that is now in use, once every longer
+    /// grant has ended. A restart then no longer waits for those.
+    pub(super) fn lower_lease_bound(&mut self, lease_us: u64) {
+        let bound_us = lease_us.max(self.settings.lease_us);
+        if bound_us < self.state.lease_bound_us
+            && self.may_vote()
+            && self.now_us >= self.restart_wait_until_us
+            && self.following.granted.lease_until_us <= self.now_us + bound_us
+        {
+            self.state.lease_bound_us = bound_us;
+            self.save_state();
         }
     }
 }

@@ -45,7 +45,7 @@ pub enum Message {
     },
     /// A pre-vote: asks whether the receiver would promise a new ballot. It changes no state.
     PreVote {
-        /// The sender's attempt counter, which lets it ignore replies to earlier attempts.
+        /// The sender's attempt counter, which lets it ignore replies to much earlier attempts.
         attempt: u64,
     },
     /// The reply to [`Message::PreVote`].

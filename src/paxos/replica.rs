@@ -209,6 +209,10 @@ pub struct Replica {
     /// The time at which this node campaigns, unless it hears from a leader first.
     pub(super) election_at_us: u64,
     pub(super) attempts: u64,
+    /// The value of `attempts` when this node last began a ballot or heard from a leader.
+    pub(super) outdated_attempts: u64,
+    /// How long the latest sync of the log took, but at most a lease. Elections allow for it.
+    pub(super) sync_us: u64,
     /// How many times this node has stepped down for lack of progress since an entry was last chosen.
     pub(super) stuck_count: u32,
     /// See [`Replica::failed_leaderships`].
@@ -277,6 +281,8 @@ impl Replica {
             },
             election_at_us: now_us,
             attempts: 0,
+            outdated_attempts: 0,
+            sync_us: 0,
             stuck_count: 0,
             failed_leaderships: 0,
             probed_peers: NodeSet::EMPTY,
@@ -478,6 +484,7 @@ impl Replica {
         self.advance(now_us);
         while let Some(save) = self.unsaved.pop_front_if(|save| save.id <= id) {
             self.durable = save.end;
+            self.sync_us = (self.now_us - save.opened_us).min(self.settings.lease_us);
         }
         while let Some((_, deferred)) = self.deferred.pop_front_if(|(save, _)| *save <= id) {
             self.perform(deferred);

@@ -14,7 +14,7 @@ pub(super) struct PendingSave {
     pub end: Index,
     /// The size of this record's entries, or 0 while entries can still be added to it.
     bytes: usize,
-    opened_us: u64,
+    pub opened_us: u64,
     /// The deadline for syncing this log record. Any time beyond it counts as a disk stall.
     due_us: u64,
 }

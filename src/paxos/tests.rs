@@ -327,6 +327,43 @@ fn the_replicated_clock_advances_during_adoption() {
     assert_eq!(times.collect::<Vec<_>>(), [5_100], "the suffix came a step after the promise");
 }
 
+#[test]
+fn the_wait_after_a_restart_shrinks_once_the_longer_grants_have_ended() {
+    const LONG_US: u64 = 20 * LEASE_US;
+    let mut replica = voter(0);
+    let mut bound_after = |now_us, lease_us| {
+        let (ballot, last, chosen) = (ballot(1, 1), Index(0), Index(0));
+        let (sent_at_us, read_lease_us) = (now_us, None);
+        let witness_needs_after = None;
+        let heartbeat = Message::Heartbeat {
+            ballot,
+            sent_at_us,
+            lease_us,
+            last,
+            chosen,
+            witness_needs_after,
+            read_lease_us,
+        };
+        replica.receive(now_us, NodeId(1), Incarnation(2), heartbeat);
+        settle(&mut replica, now_us);
+        replica.state().lease_bound_us
+    };
+    assert_eq!(bound_after(0, LONG_US), LONG_US);
+    assert_eq!(bound_after(LONG_US - LEASE_US - 1, LEASE_US), LONG_US, "the long grant still runs");
+    assert_eq!(bound_after(LONG_US - LEASE_US, LEASE_US), LEASE_US);
+    assert_eq!(bound_after(LONG_US, 1_000), LEASE_US, "this node may lead with its own lease");
+
+    // The grants of an earlier process are known only by the bound.
+    let state = DurableState { lease_bound_us: LONG_US, ..replica.state().clone() };
+    let mut restarted =
+        Replica::new(settings(0), Recovered { state, ..Recovered::default() }, 1, 0);
+    for (now_us, bound_us) in [(LONG_US, LONG_US), (2 * LONG_US, LEASE_US)] {
+        restarted.tick(now_us);
+        restarted.lower_lease_bound(LEASE_US);
+        assert_eq!(restarted.state().lease_bound_us, bound_us);
+    }
+}
+
 /// A log read on behalf of a follower may complete after this node has lost its leadership.
 #[test]
 fn a_late_read_does_not_end_a_campaign() {

@@ -31,6 +31,8 @@ pub enum Bug {
     MasterKnownByAddress,
     /// A node whose snapshot differs from the majority's goes on as before.
     DivergedNodeServes,
+    /// A node sends its snapshot to another, although a third has different data and no majority decides.
+    DisputedSnapshotSent,
     /// A master whose disk is nearly full does not hand over.
     FullMasterStays,
     /// A follower marks its log with the new leader's ballot before catching up with that leader.
@@ -139,6 +141,8 @@ pub enum Bug {
     /// A new master sets the replicated clock, which timestamps entries, to its own wall clock,
     /// although the nodes that elected it know the replicated clock's current time.
     NewMasterJumpsToWallClock,
+    /// After a stop of all nodes, the new master sets the replicated clock by its own wall clock alone.
+    JumpTrustsOneClock,
     /// The replicated clock, which timestamps log entries, jumps to the master's wall clock time.
     /// It should approach that time gradually, by running at most 10% faster or slower.
     ClockSlewsAtOnce,

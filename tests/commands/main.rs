@@ -1,6 +1,7 @@
 //! Tests of commands and sessions against a single in-memory node, without a log or sockets.
 
 mod access_rules;
+mod backlogs;
 mod bulk_removal;
 mod compatibility;
 mod differential;

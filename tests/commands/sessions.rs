@@ -396,6 +396,24 @@ fn a_replica_sends_the_invalidations_up_to_the_read_index_before_the_reply() {
     assert_eq!(out, ">2\r\n$10\r\ninvalidate\r\n_\r\n_\r\n");
 }
 
+/// A replica can become the master between the check for messages and the read.
+#[test]
+fn a_master_sends_the_queued_invalidations_before_the_reply() {
+    let (shared, node) = (Arc::new(Shared::new(0)), OneNode::new(1));
+    let mut session = Session::new(shared.clone(), 1, String::new(), String::new());
+    let mut requests = VecDeque::from(["hello 3", "client tracking on", "get k"].map(request));
+    let mut out = BytesMut::new();
+    assert_eq!(session.handle(&mut requests, &mut out, &node), Step::Idle);
+    out.clear();
+
+    events::route(&shared, NodeEvent::Changed(Changed::ALL, TrackingClients::default()));
+    requests.push_back(request("get other"));
+    while session.handle(&mut requests, &mut out, &node) != Step::Idle {
+        session.deliver(&mut out);
+    }
+    assert_eq!(out, ">2\r\n$10\r\ninvalidate\r\n_\r\n_\r\n");
+}
+
 #[test]
 fn save_waits_for_an_acknowledged_write_that_the_status_does_not_show_yet() {
     let mut client = Client::new();

@@ -2,6 +2,8 @@
 //!
 //! The next snapshot must expose that. Those nodes must then stop serving and get the row back, also if
 //! they crash or are cut off meanwhile. The usual checks of a run compare all stores at the end.
+//!
+//! In a *dispute*, the third node is away and far behind, so no majority decides. It must keep its data.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,7 +15,7 @@ use bytes::Bytes;
 use crate::features::Feature;
 use crate::plan::Plan;
 use crate::runner::run_seeds;
-use crate::world::{CHANNELS, World};
+use crate::world::{CHANNELS, Event, World};
 
 const STEP_US: u64 = 20_000;
 /// The nodes may crash and be cut off for this long after the row is lost.
@@ -27,14 +29,66 @@ pub fn plan(seed: u64) -> Plan {
     plan
 }
 
+pub fn plan_of_dispute(seed: u64) -> Plan {
+    let mut plan = plan(seed).with_features(&[Feature::Clients, Feature::Dispute]);
+    (plan.member_count, plan.has_witness, plan.zones, plan.preferred_zone) =
+        (3, false, Vec::new(), None);
+    (plan.kept_entries_max, plan.segment_bytes, plan.think_us) = (0, 16 << 10, 5_000);
+    plan
+}
+
 impl World {
-    pub fn run_divergence(&mut self) {
+    fn write_large_key(&mut self) {
         let is_written = Arc::new(AtomicBool::new(false));
         while self.await_all_ready() && !is_written.load(Ordering::Relaxed) {
             let Some(master) = self.master() else { continue };
             self.submit_large_write(master, is_written.clone());
             self.run_until(self.now_us + 1_000_000);
         }
+    }
+
+    pub fn run_dispute(&mut self) {
+        self.write_large_key();
+        let Some(wrong) = self.master() else { return };
+        let away = (wrong + 1 + self.rng.usize(..2)) % 3;
+        let last = self.process(away).map_or(0, |process| process.status.last.0);
+        self.crash(away, false);
+        // This cancels the restart.
+        self.machines[away].generation += 1;
+        let has_lost = self.lose_row(wrong);
+        let is_far_behind = |world: &mut World| {
+            let status = world.process(wrong).map(|process| process.status.clone());
+            status.is_some_and(|it| it.base.0 > last + 10 && it.snapshot_mismatch.is_some())
+        };
+        for _ in (0..200).take_while(|_| has_lost) {
+            if is_far_behind(self) {
+                self.tally("disputes");
+                break;
+            }
+            self.input(wrong, Input::WriteSnapshot);
+            self.run_until(self.now_us + 200_000);
+        }
+        let generation = self.machines[away].generation;
+        self.after(1_000, Event::Start { node: away, generation });
+        for _ in 0..FAULTS_US / STEP_US {
+            self.run_until(self.now_us + STEP_US);
+            if self.has_row(away) == Some(false) {
+                self.violate("differing data", format!("n{} has taken disputed data", away + 1));
+            }
+        }
+        // The operator decides, as the manual says.
+        if let Some(process) = self.process(wrong).filter(|_| has_lost)
+            && let Some(name) = process.status.snapshot
+        {
+            process.snapshots.mark_diverged(name, "").expect("the disk has room");
+            self.crash(wrong, false);
+            self.await_repair(&[wrong]);
+        }
+        self.plan.faults_us = self.now_us;
+    }
+
+    pub fn run_divergence(&mut self) {
+        self.write_large_key();
         let with_data = self.plan.member_count - usize::from(self.plan.has_witness);
         let (any, other) = (self.rng.usize(..with_data), self.rng.usize(..with_data));
         let first = self.master().filter(|_| self.rng.bool()).unwrap_or(any);
@@ -121,4 +175,10 @@ impl World {
 fn a_node_with_differing_data_stops_serving_and_is_repaired() {
     let Some(counts) = run_seeds(21, plan) else { return };
     assert!(counts.contains_key("nodes repaired"), "{counts:?}");
+}
+
+#[test]
+fn a_node_that_is_far_behind_takes_no_disputed_data() {
+    let Some(counts) = run_seeds(8, plan_of_dispute) else { return };
+    assert!(counts.contains_key("disputes"), "{counts:?}");
 }

@@ -1,6 +1,7 @@
 //! How long clients pause when the master's process ends or its machine is lost, and what a stall or a
 //! distance costs them. All times are simulated, so the bounds are exact.
 
+use arakoon::node::{HandOverRequest, Input};
 use arakoon::paxos::{Ballot, NodeId, NodeSet};
 use resp::Reply;
 use test_support::selected_seeds;
@@ -130,6 +131,53 @@ fn clients_pause_for_under_100_ms_when_the_masters_process_ends() {
         let pause_us = Scene::start(seed, layout).pause_after_crash(false);
         assert!(pause_us < 100_000, "seed {seed}: {pause_us} µs");
     }
+}
+
+/// A candidate syncs its promise before the others hear of its ballot, which here outlasts its turn.
+#[test]
+fn one_election_suffices_with_slow_syncs() {
+    for seed in selected_seeds(8) {
+        let mut scene = Scene::start(seed, |plan| plan.member_count = [3, 5][seed as usize % 2]);
+        scene.world.plan.sync_us_min = 70_000;
+        let pause_us = scene.pause_after_crash(false);
+        assert!(pause_us < 50_000 + 4 * 75_000 + 20_000, "seed {seed}: {pause_us} µs");
+    }
+}
+
+/// The syncs of one election then outlast the lease.
+#[test]
+fn nodes_with_very_slow_syncs_elect_a_master() {
+    for seed in selected_seeds(4) {
+        let mut scene = Scene::start(seed, |_| {});
+        scene.world.plan.sync_us_min = 400_000;
+        scene.wait(2_000_000);
+        scene.pause_after_crash(false);
+    }
+}
+
+/// Each reply then takes longer than the pause between two pre-votes.
+#[test]
+fn nodes_that_are_far_apart_elect_a_master() {
+    let mut scene = Scene::start(0, |_| {});
+    scene.world.plan.distance_us = 60_000;
+    scene.wait(1_000_000);
+    scene.pause_after_crash(true);
+}
+
+/// Each entry then takes longer than the first pause of a handover.
+#[test]
+fn a_handover_under_load_ends_with_slow_syncs() {
+    let mut scene = Scene::start(0, |_| {});
+    scene.world.plan.sync_us_min = 230_000;
+    let old = scene.master();
+    for step in 0..400 {
+        if step == 50 {
+            scene.world.input(old, Input::HandOver(HandOverRequest::default()));
+        }
+        scene.world.submit_large_write(old, Default::default());
+        scene.wait(20_000);
+    }
+    assert_ne!(scene.master(), old);
 }
 
 #[test]

@@ -37,10 +37,12 @@ pub enum Feature {
     PartialFailures,
     FullDisks,
     Divergence,
+    Dispute,
+    Outage,
 }
 
 impl Feature {
-    pub const ALL: [Feature; 20] = [
+    pub const ALL: [Feature; 22] = [
         Feature::Proxy,
         Feature::Upgrade,
         Feature::Members,
@@ -61,6 +63,8 @@ impl Feature {
         Feature::PartialFailures,
         Feature::FullDisks,
         Feature::Divergence,
+        Feature::Dispute,
+        Feature::Outage,
     ];
 
     /// The features whose clients write data of their own, and check it.
@@ -100,7 +104,9 @@ impl Feature {
                 !is_data && !matches!(other, Feature::Clients | Feature::Users | Feature::Import)
             }
             // A divergence is damage on purpose.
-            Feature::Divergence => other != Feature::Clients,
+            Feature::Divergence | Feature::Dispute => other != Feature::Clients,
+            // It checks the clock against real time, which other faults move.
+            Feature::Outage => other != Feature::Clients,
             // These scripts choose all faults themselves.
             Feature::RollingRestart | Feature::PartialFailures | Feature::FullDisks => {
                 !is_data && other != Feature::Clients
@@ -131,6 +137,8 @@ impl Feature {
             Feature::PartialFailures => Box::new(Script(World::run_partial_failures)),
             Feature::FullDisks => Box::new(Script(World::run_full_disks)),
             Feature::Divergence => Box::new(Script(World::run_divergence)),
+            Feature::Dispute => Box::new(Script(World::run_dispute)),
+            Feature::Outage => Box::new(Script(World::run_outages)),
         }
     }
 }

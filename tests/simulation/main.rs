@@ -26,6 +26,7 @@ mod models;
 mod node_work;
 mod object_store;
 mod operated;
+mod outages;
 mod outcomes;
 mod panics;
 mod partial_failures;

@@ -83,7 +83,7 @@ fn features_work_together() {
 
 #[test]
 fn exactly_the_allowed_pairs_of_features_occur() {
-    let scenarios: [fn(u64) -> Plan; 11] = [
+    let scenarios: [fn(u64) -> Plan; 13] = [
         Plan::new,
         plan,
         crate::operated::plan,
@@ -95,6 +95,8 @@ fn exactly_the_allowed_pairs_of_features_occur() {
         crate::partial_failures::plan,
         crate::full_disks::plan,
         crate::divergence::plan,
+        crate::divergence::plan_of_dispute,
+        crate::outages::plan,
     ];
     let mut pairs = BTreeSet::new();
     for Plan { features, .. } in scenarios.into_iter().flat_map(|plan| (0..200).map(plan)) {

@@ -78,7 +78,7 @@ impl World {
         process.syncing = true;
         let count = process.saves.len();
         let max_us = if machine.slow_until_us > now_us { max_us.max(100_000) } else { max_us };
-        let delay_us = self.delay_us(max_us);
+        let delay_us = self.plan.sync_us_min + self.delay_us(max_us);
         self.at(stalled_until_us.max(now_us) + delay_us, Event::Synced { node, generation, count });
     }
 
@@ -425,6 +425,9 @@ impl World {
                 self.input(node, Input::SnapshotChunkStored { name, kept_bytes, size_bytes });
             }
             SnapshotWork::Job(SnapshotJob::ConfirmCopy) => process.snapshots.confirm_copy()?,
+            SnapshotWork::Job(SnapshotJob::MarkDisputed(by)) => {
+                process.snapshots.mark_disputed(by)?
+            }
             SnapshotWork::Job(SnapshotJob::MarkDiverged { name, report }) => {
                 process.snapshots.mark_diverged(name, &report)?;
             }

@@ -92,12 +92,16 @@ impl World {
         if !self.await_all_ready() {
             return;
         }
+        // A new cluster can suspend a zone only once its first master has logged the members.
+        self.run_until(self.now_us + self.plan.lease_us);
         let mut failures = Vec::new();
         for _ in 0..self.rng.usize(1..=3) {
             let mut candidates =
                 (0..20).map(|_| self.any_failure()).collect::<Vec<_>>().into_iter();
-            let leaves_quorum =
-                |it: &Failure| self.has_quorum_despite(&[&failures[..], &[*it]].concat());
+            let leaves_quorum = |it: &Failure| {
+                let all = [&failures[..], &[*it]].concat();
+                self.has_quorum_despite(&all) && !self.hides_every_successor(&all)
+            };
             failures.extend(candidates.find(leaves_quorum));
         }
         let store_hangs = failures.iter().any(|it| matches!(it, Failure::HungStore(_)));
@@ -150,6 +154,18 @@ impl World {
             let reached: Vec<usize> = (0..member_count).filter(works).collect();
             let has_zone = |zone: &String| reached.iter().any(|node| zones[*node] == *zone);
             2 * reached.len() > member_count && (has_witness || zones.iter().all(has_zone))
+        })
+    }
+
+    /// Returns whether a node whose store hangs is cut off from every other data node. As the master it
+    /// stays and serves reads, because it cannot tell that another node would do better.
+    fn hides_every_successor(&self, failures: &[Failure]) -> bool {
+        let data_nodes = 0..self.plan.member_count - usize::from(self.plan.has_witness);
+        let links = || failures.iter().filter(|it| !matches!(it, Failure::HungStore(_)));
+        failures.iter().any(|failure| match *failure {
+            Failure::HungStore(hung) => (data_nodes.clone())
+                .all(|node| node == hung || links().any(|it| it.separates(hung, node))),
+            _ => false,
         })
     }
 

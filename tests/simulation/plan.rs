@@ -134,6 +134,8 @@ pub struct Plan {
     pub has_firewalls: bool,
     pub restart_us_max: u64,
     pub sync_us_max: u64,
+    /// The time that is added to every sync of a log.
+    pub sync_us_min: u64,
     pub apply_us_max: u64,
     pub snapshot_us_max: u64,
     pub stall_us_max: u64,
@@ -226,6 +228,7 @@ impl Plan {
             distance_us: 0,
             has_firewalls: seed % 4 == 2,
             restart_us_max: [20_000, 500_000, 5_000_000][rng.usize(..3)],
+            sync_us_min: 0,
             sync_us_max: [500, 5_000, 20_000][rng.usize(..3)],
             apply_us_max: [50, 1_000, 10_000][rng.usize(..3)],
             snapshot_us_max: [10_000, 1_000_000][rng.usize(..2)],

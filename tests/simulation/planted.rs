@@ -121,6 +121,8 @@ pub const BUGS: &[Bug] = &[
     Bug::HandoverUnproved,
     Bug::FullMasterStays,
     Bug::DivergedNodeServes,
+    Bug::DisputedSnapshotSent,
+    Bug::JumpTrustsOneClock,
     Bug::ReadIndexReused,
     Bug::ReadIndexWithoutLease,
     Bug::ReplicaAppliesBeforeMaster,
@@ -409,6 +411,8 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         }
         Bug::FullMasterStays => crate::full_disks::plan(seed),
         Bug::DivergedNodeServes => crate::divergence::plan(seed),
+        Bug::DisputedSnapshotSent => crate::divergence::plan_of_dispute(seed),
+        Bug::JumpTrustsOneClock => crate::outages::plan(seed),
         Bug::ReadIndexWithoutLease => {
             (plan.clients, plan.replica_readers, plan.think_us) = (6, 6, 10_000);
             (plan.member_count, plan.zones, plan.lease_us) = (5, Vec::new(), 100_000);

@@ -185,7 +185,8 @@ impl World {
         lines.extend(["EXEC".to_owned(), format!("HSET {own} mark {mark}")]);
         lines.extend([search(format!("@mark:{{{mark}}}")), format!("EXISTS {own}")]);
         if converts {
-            lines.splice(..0, [format!("EVAL {SLOW_CONVERSION} 0"), "AK.UPGRADE".to_owned()]);
+            let at = lines.iter().position(|line| line == "MULTI").expect("a transaction");
+            lines.splice(at..at, [format!("EVAL {SLOW_CONVERSION} 0"), "AK.UPGRADE".to_owned()]);
         } else if self.plan.seed.is_multiple_of(4) && self.rng.u8(..16) == 0 {
             let fillers: String = (0..FILLERS).map(|number| format!(" d.{number} 1")).collect();
             lines.splice(..0, [format!("MSETNX{fillers}"), "FT.DROPINDEX i".to_owned()]);
@@ -207,6 +208,6 @@ fn queries_agree_with_their_documents() {
 
 #[test]
 fn queries_agree_with_their_documents_during_a_conversion() {
-    let Some(counts) = run_seeds(2, conversion_plan) else { return };
+    let Some(counts) = run_seeds(4, conversion_plan) else { return };
     assert!(counts.contains_key("searched while filling"), "{counts:?}");
 }

@@ -649,8 +649,9 @@ impl World {
         if let Some(index) = status.conflict {
             self.violate("one history", format!("n{} reports a conflict at {index}", node + 1));
         }
-        if let Some((index, other)) =
-            status.snapshot_mismatch.filter(|_| !self.plan.has(Feature::Divergence))
+        if let Some((index, other)) = status
+            .snapshot_mismatch
+            .filter(|_| !self.plan.has(Feature::Divergence) && !self.plan.has(Feature::Dispute))
         {
             self.violate(
                 "snapshot hashes",

@@ -69,7 +69,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} has less than disk_reserve free."
+          summary: "{{ $labels.instance }} has too little free for disk_reserve and its next snapshot."
           description: Free or add space, or delete data. The node stops when its disk is full.
       - alert: ArakoonWritesRefused
         expr: arakoon_writes_refused == 1 and arakoon_lease_remaining_seconds > 0
@@ -118,6 +118,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has too many keys for the engine sled."
           description: Set engine = "fjall" in the config and restart one node at a time, or raise memory.
+      - alert: ArakoonJobsPaused
+        expr: arakoon_jobs_paused > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has stopped building an index for lack of disk space."
+          description: Run arakoon status, which names the nodes. Free or add space, or drop the index.
       - alert: ArakoonClientsNearLimit
         expr: arakoon_clients > 0.9 * arakoon_clients_limit
         for: 5m

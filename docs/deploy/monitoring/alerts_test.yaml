@@ -123,7 +123,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: arakoon, instance: a}
             exp_annotations:
-              summary: a has less than disk_reserve free.
+              summary: a has too little free for disk_reserve and its next snapshot.
               description: Free or add space, or delete data. The node stops when its disk is full.
   - interval: 1m
     input_series:
@@ -202,6 +202,19 @@ tests:
             exp_annotations:
               summary: a uses more than its configured memory.
               description: Look for large clients, or raise memory.
+  - interval: 1m
+    input_series:
+      - series: arakoon_jobs_paused{job="arakoon", instance="a"}
+        values: 0x15 1x20
+    alert_rule_test:
+      - {alertname: ArakoonJobsPaused, eval_time: 20m}
+      - alertname: ArakoonJobsPaused
+        eval_time: 27m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: arakoon, instance: a}
+            exp_annotations:
+              summary: a has stopped building an index for lack of disk space.
+              description: Run arakoon status, which names the nodes. Free or add space, or drop the index.
   - interval: 1m
     input_series:
       - series: arakoon_engine_outgrown{job="arakoon", instance="a"}

@@ -12,6 +12,7 @@
 
 mod any_stream;
 mod blocking;
+mod growing_timeout;
 pub mod http;
 mod keepalive;
 mod log_limit;
@@ -23,6 +24,7 @@ pub mod tls;
 
 pub use any_stream::AnyStream;
 pub use blocking::BlockingStream;
+pub use growing_timeout::GrowingTimeout;
 pub use keepalive::enable_keepalive;
 pub use log_limit::LogLimit;
 pub use pipe::Pipe;

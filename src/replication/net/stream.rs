@@ -23,6 +23,8 @@ use super::tls::{ClientTls, HANDSHAKE_BYTE, RemoteCertificate};
 
 /// How long the other side gets to read the alert that explains a failed handshake.
 const ALERT_LINGER: Duration = Duration::from_millis(250);
+/// The time limit of [`Stream::connect_or_retry`] for each address of a name.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// A large write lets the thread's other tasks run after encrypting this many bytes.
 const ENCRYPT_TURN_BYTES: usize = 512 * 1024;
 
@@ -53,6 +55,20 @@ impl Stream {
     /// caller whose timeout is shorter than a DNS lookup succeeds in a later attempt.
     pub async fn connect(address: &str) -> io::Result<Stream> {
         Stream::accept(TcpStream::connect(&super::resolve(address).await?[..]).await?)
+    }
+
+    /// Like [`Stream::connect`], for a caller that tries again. It gives up soon, because the kernel
+    /// repeats a lost request ever more rarely, and would notice the end of an outage late.
+    pub async fn connect_or_retry(address: &str) -> io::Result<Stream> {
+        let mut failure = io::Error::new(io::ErrorKind::TimedOut, "connecting timed out");
+        for address in super::resolve(address).await? {
+            match tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await {
+                Ok(Ok(socket)) => return Stream::accept(socket),
+                Ok(Err(error)) => failure = error,
+                Err(_) => (),
+            }
+        }
+        Err(failure)
     }
 
     /// Wraps a socket that a listener has accepted.

@@ -15,7 +15,7 @@ use super::snapshot::{SnapshotInfo, SnapshotSize};
 use super::status::Status;
 use super::submission::{Submission, Waiter};
 use crate::command::users::UserTable;
-use crate::keyspace::{ClusterRecord, Identity, Meta, Seeded, Skipped};
+use crate::keyspace::{ClusterRecord, Identity, JobStatus, Meta, Seeded, Skipped};
 use crate::paxos::{
     Entry, Incarnation, Index, MemberList, Message, NodeId, Position, ReadRequest, Save, SaveId,
 };
@@ -90,6 +90,8 @@ pub enum SnapshotJob {
     },
     /// Records that all nodes have agreed on a snapshot since this node fetched one.
     ConfirmCopy,
+    /// Records durably which node disputes this node's data, if any.
+    MarkDisputed(Option<NodeId>),
 }
 
 /// An input to the consensus loop: a message, a request, or the result of a job.
@@ -215,6 +217,8 @@ pub struct Applied {
     pub stamp_ms: u64,
     /// The earliest expiry time of any key, on the replicated clock.
     pub earliest_deadline_ms: Option<u64>,
+    /// What the background jobs have left to do, and what writes owe them.
+    pub jobs: JobStatus,
     /// The number of expired keys deleted since the process started.
     pub expired_keys: u64,
     /// The number of expired hash fields deleted since the process started.
@@ -247,6 +251,7 @@ impl Applied {
             stamp_ms: meta.clock_ms,
             ahead_ms: meta.ahead_ms,
             earliest_deadline_ms: meta.earliest_deadline_ms(),
+            jobs: meta.job_status(),
             cluster: ClusterRecord::read(rows)?.map(|record| (record.identity, record.version)),
             skipped: Skipped::read(rows)?,
             has_users: users.has_users(),
@@ -289,6 +294,16 @@ pub trait Environment {
     fn stalls_writes(&self) -> bool {
         self.is_memory_full()
     }
+    /// Returns whether the disk is so close to being nearly full that background jobs must add no data.
+    fn is_disk_tight(&self) -> bool {
+        false
+    }
+    /// Returns the free space below which the disk counts as nearly full.
+    fn disk_needed_bytes(&self) -> u64 {
+        0
+    }
+    /// Reports that a connection to another node has been established, perhaps to a new process.
+    fn note_peer_connected(&mut self) {}
     /// Returns whether the store is known to be making progress in flushing its memtables. If so,
     /// writes that are waiting for the store should not time out.
     fn store_makes_progress(&mut self) -> bool {

@@ -44,6 +44,8 @@ pub enum NodeEvent {
     UsersChanging(u64),
     /// The master has shown that the cluster has no stored users.
     NoUsers,
+    /// A connection to another node has been established. That node may have just started.
+    PeerConnected,
 }
 
 /// What an entry has published.

@@ -126,6 +126,12 @@ pub enum NodeMessage {
     /// Like [`NodeMessage::SnapshotDigest`], from a node whose data is an unconfirmed copy
     /// (`driver/divergence.rs`). Only nodes that support cluster version 4 get this message.
     CopyDigest(SnapshotId),
+    /// The wall clock of a node that does not know the replicated clock (`clock/agreement.rs`). Only
+    /// nodes that support cluster version 5 get this message.
+    WallTime {
+        /// The time in milliseconds since the epoch.
+        wall_ms: u64,
+    },
 }
 
 /// Identifies a snapshot. Snapshots of the same index have the same hash on all nodes.

@@ -154,8 +154,16 @@ pub struct Status {
     pub has_diverged: bool,
     /// How often that has been found since the node started.
     pub divergences: u64,
+    /// A node whose data differs from this node's, while no majority says which is right.
+    pub disputed_by: Option<NodeId>,
+    /// The snapshots that any node wrote from data which has proved wrong since this node started.
+    pub refuted_snapshots: Vec<SnapshotId>,
     /// The space on this node's disk.
     pub disk: DiskSpace,
+    /// While the disk is nearly full, the free space that would end that; otherwise 0.
+    pub disk_needed_bytes: u64,
+    /// On the master, the nodes for whose disks a background job that adds data is paused.
+    pub jobs_lack_room_on: NodeSet,
     /// The nodes that a handover does not choose now.
     pub unfit: NodeSet,
     /// The index, if any, at which the leader's log contradicts an entry that this node knows to be

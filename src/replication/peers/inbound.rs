@@ -25,8 +25,9 @@ use crate::net::tasks;
 use crate::net::{LogLimit, Stream, is_closed};
 use crate::paxos::Incarnation;
 
-/// How long a new connection may take to complete its handshake.
-const HELLO_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a new connection may take to complete its handshake. It exceeds the dialer's longest limit.
+/// Connections that stall keep no member waiting; see `handshake_slots.rs`.
+const HELLO_TIMEOUT: Duration = Duration::from_secs(17);
 /// When an outdated handshake has not been repeated after this long, the acceptor closes the
 /// connection. The dialer's turn comes first, because it can replace the connection without a gap.
 const CLOSE_OUTDATED_AFTER: Duration = REPEAT_HANDSHAKE_AFTER.saturating_mul(2);

@@ -24,7 +24,7 @@ use super::handshake_state::{
 };
 use super::profile::Introduction;
 use super::queue::{Piece, Queue};
-use crate::net::{LogLimit, ReadHalf, Stream, WriteHalf, is_closed};
+use crate::net::{GrowingTimeout, LogLimit, ReadHalf, Stream, WriteHalf, is_closed};
 use crate::paxos::{Incarnation, Membership, NodeId};
 
 const BACKOFF_MIN: Duration = Duration::from_millis(20);
@@ -32,8 +32,8 @@ const BACKOFF_MIN: Duration = Duration::from_millis(20);
 /// after the end of a master's process waits for a refused connection.
 const REDIAL_AFTER: Duration = Duration::from_millis(2);
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
-/// The time limit for connecting and completing the handshake.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// The first time limit for the handshake.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
 /// A peer that is killed ends one handshake without a reply. If it ends this many in a row, it is
 /// running and rejects this node.
 const UNANSWERED_HANDSHAKES_MAX: u32 = 8;
@@ -61,6 +61,7 @@ pub(super) struct Outbound {
     pub(super) peer_seen: Arc<Notify>,
     pub(super) handshake_state: Arc<HandshakeState>,
     pub(super) on_other_members: OnOtherMembers,
+    pub(super) handshake_timeout: GrowingTimeout,
 }
 
 /// A connection whose handshake is complete.
@@ -260,13 +261,20 @@ impl Outbound {
     }
 
     async fn dial_in_time(&self, membership: &Membership, address: &str) -> io::Result<Link> {
-        let timed_out = |_| io::Error::new(io::ErrorKind::TimedOut, "connecting timed out");
-        timeout(CONNECT_TIMEOUT, self.dial(membership, address)).await.map_err(timed_out)?
+        let stream = Stream::connect_or_retry(address).await?;
+        let limit = self.handshake_timeout.limit(HANDSHAKE_TIMEOUT);
+        let shaken = timeout(limit, self.shake_hands(stream, membership, address)).await;
+        self.handshake_timeout.record(shaken.is_err());
+        shaken.map_err(|_| io::Error::new(io::ErrorKind::TimedOut, "the handshake timed out"))?
     }
 
-    async fn dial(&self, membership: &Membership, address: &str) -> io::Result<Link> {
+    async fn shake_hands(
+        &self,
+        mut stream: Stream,
+        membership: &Membership,
+        address: &str,
+    ) -> io::Result<Link> {
         let name = membership.name(self.to);
-        let mut stream = Stream::connect(address).await?;
         if let Ok(address) = stream.remote_ip() {
             self.handshake_state.addresses.note_dialed(self.to, address);
         }

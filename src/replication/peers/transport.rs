@@ -118,6 +118,7 @@ impl Peers {
                     peer_seen: Arc::clone(&self.inbound.peers_seen[id][channel.position()]),
                     handshake_state: self.handshake_state.clone(),
                     on_other_members: self.inbound.on_other_members.clone(),
+                    handshake_timeout: Default::default(),
                 };
                 self.tasks.lock().push(tasks::spawn_on(&self.runtime, outbound.run()));
             }

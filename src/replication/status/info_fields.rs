@@ -86,6 +86,8 @@ const FIELDS: &[Field] = &[
     field!("cache_limit_bytes", cache_limit_bytes),
     field!("cache_warning", health.cache_warning),
     field!("engine_warning", health.engine_warning),
+    field!("job_warning", health.job_warning),
+    field!("backlogs", backlogs),
 ];
 
 /// The INFO fields that a node reports before it has opened its transaction log.
@@ -398,6 +400,18 @@ impl InfoValue for Vec<(String, Option<u16>)> {
     }
 }
 
+/// Named numbers, as in `expiry_ms=20,indexing=1`.
+impl InfoValue for Vec<(String, u64)> {
+    fn to_text(&self) -> String {
+        self.iter().map(|(name, number)| format!("{name}={number}")).collect::<Vec<_>>().join(",")
+    }
+
+    fn from_text(text: &str) -> Option<Self> {
+        let pairs = text.split(',').filter_map(|pair| pair.split_once('='));
+        pairs.map(|(name, number)| Some((name.to_owned(), number.parse().ok()?))).collect()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -413,6 +427,7 @@ mod tests {
         drained_index:6\ncluster_version:1\ncluster_version_max:2\nnode_versions:n1=2,n2=unknown\n\
         cluster_upgrade:version 2 is blocked\nmemory_used_bytes:400\nmemory_limit_bytes:900\n\
         cache_limit_bytes:250\ncache_warning:too small\nengine_warning:too many\n\
+        job_warning:paused\nbacklogs:expiry_ms=20,indexing=1\n\
         member1:name=n1,client=[::1]:4000,peer=h:1\n\
         member2:name=n2,client=h:4001,peer=h:2\nfollower_n2:matched=7,votes=1,silent_ms=20,behind=1\n";
 

@@ -160,6 +160,8 @@ pub struct NodeInfo {
     pub memory_bytes: u64,
     /// The `memory` setting or its default, in bytes.
     pub memory_limit_bytes: u64,
+    /// The work that each background job has left. A name ends with its unit, unless that is a count.
+    pub backlogs: Vec<(String, u64)>,
     /// The `cache` setting or its default, in bytes.
     pub cache_limit_bytes: u64,
     /// The peak of the resident memory, in bytes.
@@ -313,6 +315,8 @@ pub struct Health {
     pub cache_warning: Option<String>,
     /// If the node has too many keys for its engine, a sentence that says so, with the remedy.
     pub engine_warning: Option<String>,
+    /// If background work is paused, a sentence that says so, with the remedy.
+    pub job_warning: Option<String>,
     /// The settings and addresses on which the nodes disagree.
     pub disagreements: Disagreements,
 }

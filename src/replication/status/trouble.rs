@@ -4,6 +4,9 @@
 use crate::node::{Refusal, Role, Status, write_timeout_us};
 use crate::paxos::{Membership, NodeId};
 
+/// The needed disk space is rounded up to a multiple of this, so that the sentence rarely changes.
+const NEEDED_STEP_BYTES: u64 = 16 << 20;
+
 /// Returns whether the node has had no leader for longer than an election takes. The node's data
 /// may then be very old, or belong to another cluster.
 pub fn is_leaderless(status: &Status, now_us: u64, lease_us: u64) -> bool {
@@ -57,11 +60,11 @@ pub fn trouble(
         );
     }
     if status.disk.is_short() {
-        return Some(
-            "DISK FULL: less than `disk_reserve` is free, so it accepts no writes as the master; free space \
-             on its disk, or delete data"
-                .to_owned(),
-        );
+        return Some(format!(
+            "DISK FULL: it needs {} MiB free for `disk_reserve`, its unflushed writes and its next snapshot, \
+             so it accepts no writes as the master; free space on its disk, or delete data",
+            status.disk_needed_bytes.div_ceil(NEEDED_STEP_BYTES) * (NEEDED_STEP_BYTES >> 20)
+        ));
     }
     if status.disk_has_stalled {
         return Some(

@@ -76,7 +76,7 @@ impl Dialer {
         let stream = match dialed {
             Dialed::Link(stream) => stream,
             Dialed::ClientPort(address) => {
-                let stream = Stream::connect(&address).await?;
+                let stream = Stream::connect_or_retry(&address).await?;
                 AnyStream::Socket(match self.tls.as_ref().map(|tls| tls.lock().clone()) {
                     Some(tls) => stream.start_tls(&tls, &address).await?,
                     None => stream,

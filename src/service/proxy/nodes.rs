@@ -18,7 +18,7 @@ use super::metrics::Counters;
 use super::relay::{Login, Route};
 use super::router::{Outcome, Question, Router, Step};
 use super::spares::Spares;
-use crate::net::{AnyStream, is_closed};
+use crate::net::{AnyStream, GrowingTimeout, is_closed};
 
 /// The least time that a connection to the master gets to open.
 const CONNECT_TIMEOUT_MIN: Duration = Duration::from_secs(2);
@@ -63,7 +63,7 @@ impl Nodes {
             dialer: Dialer::new(options.own_node.clone(), options.node_tls.clone()),
             router: Mutex::new(Router::new(options.timeout, options.login.clone())),
             spares: (0..threads).map(|_| Arc::default()).collect(),
-            connect_timeout: CONNECT_TIMEOUT_MIN.max(options.timeout / 2),
+            connect_timeout: CONNECT_TIMEOUT_MIN.max(options.timeout),
             started,
             master,
             since,
@@ -173,12 +173,14 @@ impl Nodes {
     /// Asks the node at `address` whenever the router wants that.
     async fn watch(self: Arc<Self>, address: String) {
         let mut link: Option<Link> = None;
+        let opening = GrowingTimeout::default();
         loop {
             let schedule_changed = self.schedule_changed.notified();
             let step = self.router.lock().step(&address, self.now_us());
             match step {
                 Step::Ask(question) => {
-                    let longest = Duration::from_micros(question.timeout_us);
+                    let is_new = link.is_none();
+                    let longest = opening.limit(Duration::from_micros(question.timeout_us));
                     let outcome =
                         match timeout(longest, self.ask(&address, &mut link, &question)).await {
                             Ok(Ok(outcome)) => outcome,
@@ -187,6 +189,7 @@ impl Nodes {
                             }
                             _ => Outcome::Silent,
                         };
+                    opening.record(is_new && outcome == Outcome::Silent);
                     if !matches!(outcome, Outcome::Answered(_)) || question.login.is_some() {
                         link = None;
                     }
@@ -217,7 +220,7 @@ impl Nodes {
                 asked => return asked,
             }
         }
-        let opened = timeout(self.connect_timeout, self.dialer.dial(address, None)).await??;
+        let opened = self.dialer.dial(address, None).await?;
         link.insert(opened).ask(&Question::default()).await
     }
 

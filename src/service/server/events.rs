@@ -38,6 +38,8 @@ pub fn route(shared: &Arc<Shared>, event: NodeEvent) {
         }
         NodeEvent::UsersChanging(index) => shared.users.begin_change(index),
         NodeEvent::NoUsers => shared.users.expect_none(),
+        // A node that has just started cannot continue a subscriber from an earlier position.
+        NodeEvent::PeerConnected => report_positions(shared),
         NodeEvent::Swapped => shared.blocked.swapped(),
         NodeEvent::Published(publication) => {
             if publication.items.contains(&Published::ScriptsFlushed) {
@@ -59,6 +61,13 @@ pub fn route(shared: &Arc<Shared>, event: NodeEvent) {
 pub fn report_positions(shared: &Arc<Shared>) {
     let for_relay = shared.clone();
     shared.relay.run(move || for_relay.pubsub.sequence().report_positions());
+}
+
+/// Tells the clients with caches that this node has no master, so that they may miss invalidations. It
+/// never blocks.
+pub fn invalidate_caches(shared: &Arc<Shared>) {
+    let for_relay = shared.clone();
+    shared.relay.run(move || for_relay.tracking.invalidate_all());
 }
 
 /// Records that the cluster has users, which this node may not have applied yet.

@@ -10,7 +10,7 @@
 //!
 //! 1. [`backend`] has the trait.
 //! 2. The parts of [`Shared`], such as [`users`], [`clients`] and [`pubsub`], do not know it.
-//! 3. `info`, `logins` and [`events`] work on several of those parts.
+//! 3. `info`, `isolation`, `logins` and [`events`] work on several of those parts.
 //! 4. [`node_backend`] implements the trait, and [`session`] and [`http`] serve requests.
 //! 5. [`startup`] assembles everything.
 
@@ -25,6 +25,7 @@ mod exports;
 mod health_log;
 pub mod http;
 mod info;
+mod isolation;
 mod logins;
 mod long_reads;
 pub mod node_backend;

@@ -30,6 +30,7 @@
 //!  16 round:         a round, position, waits u8, context string, then an item of kind 1 or 2;
 //!                    follows the user and precedes kind 14, if any; from cluster version 3 on
 //!  17 close round:   a round; from cluster version 3 on
+//!  20 jobs:          keys_max u16, flags u8: 1 hurries, 2 only deletes; from cluster version 5 on
 //! round:       session 16 bytes, number u64, since u64
 //! arguments:   number, then that many strings; the first is the command name
 //! reference:   the bytes 0x80 and 0, slot u8, SHA-1 string. From cluster version 4 on, it may stand
@@ -51,7 +52,7 @@ use std::ops::Range;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 use super::scripting::questions::Answers;
-use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, OnceId, Round, UserRow, Version};
+use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, JobOrder, OnceId, Round, UserRow, Version};
 
 const VERSION: u8 = 1;
 const HEADER_BYTES: usize = 1 + 8 + 8 + 4;
@@ -75,6 +76,7 @@ const ROUND: u8 = 16;
 const CLOSE_ROUND: u8 = 17;
 const VICTIMS: u8 = 18;
 const SCRIPTS: u8 = 19;
+const JOBS: u8 = 20;
 /// No string begins like this, because a length is written in its shortest form.
 const REFERENCE: [u8; 2] = [0x80, 0];
 
@@ -187,6 +189,8 @@ pub enum Item {
     SeedUsers(Vec<UserRow>),
     /// Prevents further items of a round from running, and returns the replies of those that have run.
     CloseRound(Round),
+    /// Like [`Item::Clock`], but hurries the background jobs or leaves some out.
+    Jobs(JobOrder),
 }
 
 /// The payload of a log entry is corrupt or too new for this node. The node must stop, because it
@@ -328,6 +332,13 @@ pub fn encode_clock(out: &mut BytesMut, expired_keys_max: u16) {
         out.put_u8(SHORT_CLOCK);
         out.put_u16(expired_keys_max);
     }
+}
+
+/// Appends an [`Item::Jobs`], which needs cluster version 5.
+pub fn encode_jobs(out: &mut BytesMut, order: JobOrder) {
+    out.put_u8(JOBS);
+    out.put_u16(order.keys_max);
+    out.put_u8(u8::from(order.hurries) | u8::from(order.only_deletes) << 1);
 }
 
 /// Appends a snapshot request.
@@ -649,6 +660,18 @@ impl Items {
             SHORT_CLOCK => {
                 let limit = u16::from_be_bytes([self.u8()?, self.u8()?]);
                 Item::Clock { expired_keys_max: limit.min(EXPIRED_PER_CLOCK_MAX) }
+            }
+            JOBS => {
+                let keys_max =
+                    u16::from_be_bytes([self.u8()?, self.u8()?]).min(EXPIRED_PER_CLOCK_MAX);
+                let flags @ 0..4 = self.u8()? else {
+                    return Err(BatchError::Damaged("unknown flags"));
+                };
+                Item::Jobs(JobOrder {
+                    keys_max,
+                    hurries: flags & 1 != 0,
+                    only_deletes: flags & 2 != 0,
+                })
             }
             SNAPSHOT => Item::Snapshot,
             CLUSTER => {

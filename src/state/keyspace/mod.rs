@@ -76,6 +76,7 @@
 
 mod cluster;
 mod collections;
+mod debts;
 mod effects;
 mod feeds;
 mod import;
@@ -103,11 +104,12 @@ mod verify;
 mod view;
 mod writer;
 
-pub use cluster::{CLUSTER_VERSION, ClusterRecord, Identity, NewerVersion, V1, V2, V3, V4};
+pub use cluster::{CLUSTER_VERSION, ClusterRecord, Identity, NewerVersion, V1, V2, V3, V4, V5};
 pub use collections::bulk_load::HashField;
 pub use collections::editing::Collection;
 pub use collections::layouts::score_of;
 pub use collections::reading::Elements;
+pub use debts::JobStatus;
 pub use effects::key_accesses::{Changed, KeyAccess, ReadBytes};
 pub use effects::key_events::Published;
 pub use effects::key_events::{EventClass, EventClasses, KeyEvent};
@@ -119,7 +121,7 @@ pub use indexes::{
     Evaluation, Index, IndexError, IndexState, IndexStatistics, Indexer, Match, Matches,
     limit_vector_cache,
 };
-pub use jobs::JobReport;
+pub use jobs::{Backlog, JobOrder, JobReport};
 pub use keys::databases::{DATABASES_MAX, DATABASES_MIN, Databases};
 pub use keys::deletion_record::{BOUND_BYTES_MAX, RANGE_DELETIONS_MAX, RangeDeletion};
 pub use keys::header::{FieldDeadlines, HEADER_BYTES, Header, Stored, Type, Version};

@@ -4,6 +4,7 @@ use bytes::{Bytes, BytesMut};
 
 use super::cluster::ClusterRecord;
 use super::collections::garbage_queue::GarbageQueue;
+use super::debts::{Account, JobStatus};
 use super::effects::key_events::EventClass;
 use super::effects::recording::EntryEffects;
 use super::feeds::Feeds;
@@ -116,7 +117,12 @@ impl<'a> Keyspace<'a> {
 
     /// Writes the buffered key counts and the replicated clock, and returns the metadata as of the
     /// end of the log entry.
-    pub fn finish(mut self) -> Meta {
+    pub fn finish(self) -> Meta {
+        self.finish_with_jobs().0
+    }
+
+    /// Like [`Keyspace::finish`], and also returns the status of the jobs with the entry's debts.
+    pub(crate) fn finish_with_jobs(mut self) -> (Meta, JobStatus) {
         assert!(self.savepoints.is_empty(), "the entry ended with an open savepoint");
         assert!(!self.has_feed_events(), "the entry ended before its feeds had all changes");
         assert!(self.round.is_none(), "the entry ended before it left its round");
@@ -134,7 +140,8 @@ impl<'a> Keyspace<'a> {
             self.meta.maxmemory.write(&mut self.rows, &self.meta.databases);
         }
         self.rows.put(&Meta::row(), self.meta.encode(&self.deletions, self.rules));
-        self.meta
+        let jobs = self.meta.job_status_with(self.rows.debts);
+        (self.meta, jobs)
     }
 
     /// Returns the effects that the entry has had so far.
@@ -446,6 +453,7 @@ impl<'a> Keyspace<'a> {
         let header = Header { version: self.version, ..source.header };
         match source.header.kind.is_collection() {
             true => {
+                self.owe_for_fields(if header.fields.first_ms == 0 { 0 } else { header.size });
                 let (space, content) = (self.selected_space(), self.copy_nodes(from, source)?);
                 let content = self.sizes().remeasured(space, header.kind, content)?;
                 let content = self.requeue_purge(key, header.kind, content)?;
@@ -583,6 +591,7 @@ impl<'a> Keyspace<'a> {
             self.unindex(self.database, old_deadline_ms, key);
             if header.deadline_ms != 0 {
                 self.rows.put(&deadline_row(space, header.deadline_ms, key), Bytes::new());
+                self.rows.debts.incur(Account::Expiring, (old_deadline_ms == 0).into());
                 let database = self.selected_mut();
                 database.keys_with_deadline += 1;
                 database.earliest_ms = database.earliest_ms.min(header.deadline_ms);
@@ -598,6 +607,7 @@ impl<'a> Keyspace<'a> {
         }
         if old.is_none() {
             self.selected_mut().keys += 1;
+            self.rows.debts.incur(Account::Keys, 1);
             self.notify(EventClass::New, "new", key);
         }
         let before = old.filter(|old| old.kind == header.kind).map_or(0, |old| old.size);

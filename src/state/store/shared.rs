@@ -43,6 +43,8 @@ pub(super) struct Shared {
     pub cache_watch: Mutex<CacheWatch>,
     /// See [`Store::note_keys`].
     pub keys: AtomicU64,
+    /// The number of retired spaces whose rows the engine still holds.
+    pub retired_spaces: AtomicU64,
     pub id_index: SharedIdIndex,
     pub engine_reads: EngineReads,
     pub loader: Loader,
@@ -326,6 +328,7 @@ impl Store {
         // A stop must be quick, so a large purge or rewrite is left to the next start.
         let mut maintenance_steps_left = CLOSING_MAINTENANCE_STEPS_MAX;
         loop {
+            self.shared.flusher.lock().owed_rows = 0;
             match self.flush_step(&|| log_durable)? {
                 FlushProgress::Maintenance if maintenance_steps_left == 0 => break,
                 FlushProgress::Maintenance => maintenance_steps_left -= 1,

@@ -1,11 +1,12 @@
 //! The known nodes of a cluster, and a connection to one of them at a time.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use resp::Reply;
 
 use super::{Client, ClientError, Connector};
+use crate::net::GrowingTimeout;
 
 /// How long a node may take to accept a connection and a login.
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -19,13 +20,15 @@ pub struct Nodes {
     client: Option<Client>,
     /// The latest failure at each address, since the failures were last cleared.
     failures: BTreeMap<String, String>,
+    connect_timeout: GrowingTimeout,
 }
 
 impl Nodes {
     /// Starts with the first of `addresses`, which must not be empty.
     pub fn new(connector: Connector, addresses: Vec<String>) -> Nodes {
         assert!(!addresses.is_empty(), "a cluster has at least one node");
-        Nodes { connector, addresses, client: None, failures: BTreeMap::new() }
+        let (failures, connect_timeout) = Default::default();
+        Nodes { connector, addresses, client: None, failures, connect_timeout }
     }
 
     /// Returns the address of the node that is in use.
@@ -68,9 +71,15 @@ impl Nodes {
 
     /// Opens a separate connection to the node at `address`, and logs in.
     pub fn connect(&self, address: &str) -> Result<Client, ClientError> {
-        let mut client = self.connector.open(address, CONNECT_TIMEOUT)?;
-        self.connector.log_in(&mut client)?;
-        Ok(client)
+        let (began, limit) = (Instant::now(), self.connect_timeout.limit(CONNECT_TIMEOUT));
+        let opened = self.connector.open(address, limit);
+        let opened =
+            opened.and_then(|mut client| self.connector.log_in(&mut client).map(|()| client));
+        // A node that refuses at once says nothing about how slow the others are.
+        if opened.is_ok() || began.elapsed() >= limit {
+            self.connect_timeout.record(opened.is_err());
+        }
+        opened
     }
 
     /// Interprets an error reply of one of the nodes.

@@ -1,5 +1,6 @@
 //! Client connections: redirects, master discovery and session state.
 
+mod cut_off;
 mod multiple_databases;
 mod redirect;
 mod sentinel_events;

@@ -12,4 +12,5 @@ mod raising;
 pub mod recover;
 mod service;
 mod signals;
-pub mod upgrade;
+pub mod slow_handshakes;
+mod upgrade;

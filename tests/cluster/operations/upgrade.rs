@@ -83,7 +83,7 @@ impl Upgrading {
 fn a_new_cluster_has_the_highest_version() {
     let cluster = Cluster::start();
     (0..3).for_each(|member_id| wait_for_version(&cluster, member_id, CLUSTER_VERSION));
-    wait_for_status(&cluster, "Cluster version 4; highest supported: n1 4, n2 4, n3 4.");
+    wait_for_status(&cluster, "Cluster version 5; highest supported: n1 5, n2 5, n3 5.");
     assert_eq!(cluster.redis_cli(cluster.master(), &["ak.upgrade"]), "4");
 }
 
@@ -109,7 +109,7 @@ fn old_and_new_nodes_serve_together_and_take_over_from_each_other() {
     // after ten minutes.
     (0..3).for_each(|member_id| wait_for_version(&it.cluster, member_id, released_version.max(1)));
     if released_version < CLUSTER_VERSION {
-        wait_for_status(&it.cluster, "Upgrade: version 4 begins in 9m");
+        wait_for_status(&it.cluster, "Upgrade: version 5 begins in 9m");
     }
     assert_eq!(it.upgrade_command(), "4");
     it.write();
@@ -132,7 +132,7 @@ fn a_rollback_works_until_the_raise_and_is_refused_after_it() {
 
     it.roll(0..2, program());
     let obstacle = format!("n3 supports only version {released_version}");
-    wait_for_status(&it.cluster, &format!("Upgrade: version 4 is blocked because {obstacle}."));
+    wait_for_status(&it.cluster, &format!("Upgrade: version 5 is blocked because {obstacle}."));
     // The cluster version must not be raised while a node is down. Even if that node was upgraded,
     // it may restart with the old binary.
     if !is_version_0 {
@@ -140,7 +140,7 @@ fn a_rollback_works_until_the_raise_and_is_refused_after_it() {
     }
     it.cluster.stop(2);
     eventually("the raise is refused", || {
-        let expected = "TRYAGAIN AK.UPGRADE needs cluster version 4, but n3 is not connected";
+        let expected = "TRYAGAIN AK.UPGRADE needs cluster version 5, but n3 is not connected";
         it.upgrade_command().starts_with(expected).then_some(())
     });
     it.cluster.set_program(2, &program());

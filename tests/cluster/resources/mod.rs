@@ -1,5 +1,6 @@
 //! Limits on memory, disk space, processor time and connections.
 
+mod backlogs;
 mod budgets;
 mod eviction;
 pub mod idle_cpu;

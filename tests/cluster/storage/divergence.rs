@@ -12,7 +12,11 @@ const DAMAGED: usize = 1;
 
 /// Starts a cluster whose master lacks the key `lost`.
 fn with_damaged_master() -> Cluster {
-    let mut cluster = http::stopped("", &[""; 3]);
+    with_damaged_master_and("")
+}
+
+fn with_damaged_master_and(settings: &str) -> Cluster {
+    let mut cluster = http::stopped(settings, &[""; 3]);
     cluster.start_all();
     cluster.wait_until_healthy();
     assert_eq!(cluster.redis_cli(cluster.master(), &["SET", "lost", "found"]), "OK");
@@ -80,6 +84,78 @@ fn two_nodes_that_differ_wait_for_the_third() {
     assert!(!cluster.dir(0).join("diverged").exists() && cluster.master() == DAMAGED);
     cluster.start_node(2);
     assert_is_repaired(&mut cluster);
+}
+
+#[test]
+fn disputed_data_reaches_no_node_and_no_backup_until_the_operator_decides() {
+    let mut cluster = with_damaged_master_and("log_segment = \"1MiB\"\nlog_keep = \"1MiB\"");
+    cluster.stop(2);
+    let (value, last) =
+        ("v".repeat(1 << 20), cluster.report(0).and_then(|it| it.number("last_index")));
+    eventually("the log no longer reaches the third node", || {
+        cluster.call(DAMAGED, &["SET", "other", &value]).expect("a reply");
+        cluster.redis_cli(DAMAGED, &["SAVE"]);
+        let report = cluster.report(DAMAGED)?;
+        (report.number("log_base_index") > last
+            && report.text("head_mismatch").contains("no node or backup"))
+        .then_some(())
+    });
+    cluster.start_node(2);
+    cluster.wait_for_log(2, "fetching a snapshot");
+    for node in [0, DAMAGED] {
+        let offer = cluster.redis_cli(node, &["AK.BACKUP", "SNAPSHOT", "1"]);
+        assert!(offer.starts_with("NOSNAPSHOT its data differs"), "{offer}");
+    }
+    // A transfer of this size takes a fraction of that time.
+    std::thread::sleep(std::time::Duration::from_secs(2));
+    assert!(!cluster.log(2).contains("snapshot received"));
+
+    // The wrong node remembers the dispute while the right one is down.
+    cluster.stop(0);
+    cluster.stop(DAMAGED);
+    cluster.start_node(DAMAGED);
+    eventually("the node still reports the dispute", || {
+        cluster.report(DAMAGED).filter(|it| it.text("head_mismatch").contains("no node or backup"))
+    });
+    cluster.start_node(0);
+
+    cluster.stop(DAMAGED);
+    std::fs::write(cluster.dir(DAMAGED).join("heads/diverged"), "").expect("create the marker");
+    cluster.start_node(DAMAGED);
+    for node in [2, DAMAGED] {
+        eventually("the node has the right data", || {
+            let replies = cluster
+                .connect(node)
+                .ok()?
+                .pipeline(&[vec!["READONLY"], vec!["EXISTS", "lost", "other"]]);
+            (replies.ok()?[1] == resp::Reply::Integer(2)).then_some(())
+        });
+    }
+}
+
+#[test]
+fn a_backup_gives_up_a_snapshot_that_has_proved_wrong() {
+    let cluster = with_damaged_master();
+    let backup = |cluster: &Cluster, node: usize, to: &str| {
+        arakoon(
+            cluster,
+            &format!("backup --connect {} --to {to} --snapshot-every 1ms", cluster.address(node)),
+        )
+    };
+    // The first run begins with the empty state, and the second takes the wrong snapshot.
+    backup(&cluster, DAMAGED, "whole").succeeds_with(&[]);
+    assert_eq!(cluster.redis_cli(DAMAGED, &["SET", "later", "1"]), "OK");
+    backup(&cluster, DAMAGED, "whole").succeeds_with(&[]);
+    cluster.redis_cli(DAMAGED, &["BGSAVE"]);
+    wait_for(&cluster, DAMAGED, "/metrics", 200, "arakoon_divergences_total 1");
+    cluster.wait_for_log(DAMAGED, "has been replaced by the majority's");
+    let rarely = format!("backup --connect {} --to whole", cluster.address(0));
+    arakoon(&cluster, &rarely).succeeds_with(&["has proved wrong; it is removed"]);
+    arakoon(&cluster, "backup --verify whole").succeeds_with(&[]);
+    assert_eq!(cluster.redis_cli(cluster.master(), &["DEL", "lost"]), "1");
+    arakoon(&cluster, "restore-keys --from whole --config cluster.toml --match lost --yes")
+        .succeeds_with(&[]);
+    assert_eq!(cluster.redis_cli(cluster.master(), &["GET", "lost"]), "found");
 }
 
 #[test]

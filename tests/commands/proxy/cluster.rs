@@ -46,6 +46,8 @@ pub struct Cluster {
     /// How many more requests reach the master. The later ones are lost.
     pub arrivals_left: usize,
     route: Route,
+    /// The master whose connections are still open, while the route has none.
+    lost_master: Option<u64>,
     context: Arc<Context>,
     registry: Arc<ClientRegistry>,
     clients: Vec<Client>,
@@ -86,12 +88,13 @@ impl Cluster {
             clients: Vec::new(),
             now_us,
             applied: 0,
+            lost_master: None,
         }
     }
 
     /// Returns the number of the master. It is 0 at first, and grows by one with each failover.
     fn master(&self) -> usize {
-        self.route.master.expect("there is a master") as usize % 3
+        self.route.master.or(self.lost_master).expect("there was a master") as usize % 3
     }
 
     /// Adds a client of the proxy that has sent `lines` and taken their replies.
@@ -143,6 +146,12 @@ impl Cluster {
         self.store.0.lock().lacks_read_lease = false;
         self.store.propose_clock();
         self.route_events();
+    }
+
+    /// Leaves the proxy without a master since `silent_us` ago. Its connections stay open.
+    pub fn lose_master(&mut self, silent_us: u64) {
+        self.lost_master = self.route.master.take();
+        self.route.changed_at_us = self.now_us.fetch_add(silent_us, Ordering::SeqCst);
     }
 
     /// Makes the nodes forget all that is not in the store, and fails over.

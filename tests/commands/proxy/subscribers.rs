@@ -100,6 +100,20 @@ fn the_reply_to_subscribe_precedes_the_first_message_of_a_busy_channel() {
 }
 
 #[test]
+fn a_proxy_tells_its_caches_and_subscribers_as_soon_as_it_fails_requests() {
+    for (silent_us, fails) in [(1_000_000, false), (3_600_000_000, true)] {
+        let mut cluster = Cluster::new();
+        let clients = ["SUBSCRIBE news", "HELLO 3; CLIENT TRACKING ON; GET k", "PING"];
+        let clients = clients.map(|lines| cluster.connect(lines));
+        cluster.lose_master(silent_us);
+        let [subscriber, cache, other] = clients.map(|client| cluster.take(client));
+        assert_eq!(subscriber, if fails { "closed" } else { "" });
+        assert_eq!(cache.matches("invalidate").count(), usize::from(fails), "{cache}");
+        assert_eq!(other, "");
+    }
+}
+
+#[test]
 fn notifications_follow_the_setting_at_their_entry() {
     let mut cluster = Cluster::new();
     let subscriber = cluster.connect("PSUBSCRIBE __keyevent@0__:*");

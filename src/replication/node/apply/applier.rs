@@ -207,6 +207,7 @@ impl Applier {
             stamp_ms: meta.clock_ms,
             ahead_ms: meta.ahead_ms,
             earliest_deadline_ms: meta.earliest_deadline_ms(),
+            jobs: meta.job_status(),
             cluster: self.read_cluster()?,
             skipped: Skipped::read(&self.store.read())?,
             ..self.applied
@@ -450,6 +451,7 @@ impl Applier {
             stamp_ms: effects.stamp_ms,
             ahead_ms: effects.ahead_ms,
             earliest_deadline_ms: effects.earliest_deadline_ms,
+            jobs: effects.jobs.map_or(self.applied.jobs, |it| self.applied.jobs.followed_by(it)),
             expired_keys: self.applied.expired_keys + effects.expired_keys as u64,
             expired_fields: self.applied.expired_fields + effects.expired_fields as u64,
             changes: self.applied.changes + effects.changes,

@@ -18,6 +18,10 @@ pub const CLOCK_TOLERANCE_MS: u64 = 2_000;
 /// Such a node still serves its log.
 pub const NO_SNAPSHOT: &str = "NOSNAPSHOT ";
 
+/// The cause after [`NO_SNAPSHOT`] of a node whose data is disputed.
+pub const DISPUTED: &str = "its data differs from another node's, and no majority says which is right; \
+     see SNAPSHOT MISMATCH in `arakoon status`";
+
 /// The arguments of `AK.BACKUP`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
@@ -107,12 +111,17 @@ pub struct SourceStatus {
     pub master: Option<String>,
     /// The client addresses of the other members.
     pub others: Vec<String>,
+    /// The index and the hash of each snapshot that a node wrote from data which has proved wrong.
+    pub refuted: Vec<(Index, String)>,
 }
 
 impl SourceStatus {
     /// Returns the reply to `AK.BACKUP STATUS`.
     pub fn encode(self) -> Reply {
         let optional = |text: Option<String>| text.map_or(Reply::Null, Reply::bulk);
+        let refuted = self.refuted.into_iter();
+        let refuted =
+            refuted.map(|(index, hash)| Reply::Array(vec![integer(index.0), Reply::bulk(hash)]));
         Reply::Array(vec![
             Reply::bulk(self.cluster_id),
             optional(self.identity),
@@ -124,6 +133,7 @@ impl SourceStatus {
             Reply::Array(self.others.into_iter().map(Reply::bulk).collect()),
             // This says that a replica's `complete_ms` rests on a read index.
             Reply::Integer(1),
+            Reply::Array(refuted.collect()),
         ])
     }
 
@@ -146,7 +156,15 @@ impl SourceStatus {
         };
         // A replica of release 0.2.0 only guesses that time.
         let is_proven = text(master).is_none() || rest.first().and_then(number) == Some(1);
+        let snapshot = |reply: &Reply| match reply {
+            Reply::Array(pair) => Some((Index(number(pair.first()?)?), text(pair.get(1)?)?)),
+            _ => None,
+        };
         Some(SourceStatus {
+            refuted: match rest.get(1) {
+                Some(Reply::Array(all)) => all.iter().map(snapshot).collect::<Option<_>>()?,
+                _ => Vec::new(),
+            },
             cluster_id: text(id)?,
             identity: text(identity),
             obstacle: text(obstacle),

@@ -13,7 +13,7 @@ use resp::Reply;
 use super::confirmation::Confirmations;
 use super::protocol::real_ms;
 use super::protocol::{
-    self, CHUNK_BYTES, NO_SNAPSHOT, Offer, Request, SourceStatus, ballot_text, hash_text,
+    self, CHUNK_BYTES, DISPUTED, NO_SNAPSHOT, Offer, Request, SourceStatus, ballot_text, hash_text,
 };
 use super::records;
 use crate::disk::DiskFile;
@@ -108,6 +108,9 @@ impl Source {
                 Ok(Reply::OK)
             }
             (_, Some(obstacle)) => Ok(Reply::error(format!("TRYAGAIN {obstacle}"))),
+            (Request::Snapshot(_) | Request::Read { .. }, None) if status.disputed_by.is_some() => {
+                Ok(Reply::error(format!("{NO_SNAPSHOT}{DISPUTED}")))
+            }
             (Request::Snapshot(oldest), None) => Ok(self.offer(&status, *oldest)),
             (Request::Read { index, hash, offset_bytes }, None) => {
                 self.read(*index, hash, *offset_bytes)
@@ -194,6 +197,9 @@ impl Source {
             complete_ms: complete_stamp_ms.map_or(0, |it| real_ms(it, status.ahead_ms)),
             master: master_address(status),
             others: membership.other_ids().filter_map(|it| address(status, it)).collect(),
+            refuted: (status.refuted_snapshots.iter())
+                .map(|it| (it.index, hash_text(&it.hash)))
+                .collect(),
         }
     }
 

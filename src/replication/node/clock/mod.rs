@@ -4,14 +4,17 @@
 //!   detects that it has stopped, as it does in a paused virtual machine.
 //! - The *wall clock* is the machine's time of day, which may be wrong or jump (`system.rs`).
 //! - The *replicated clock* is the same on all nodes: the master puts a timestamp, or *stamp*, on each entry, and keys
-//!   expire by it (`replicated.rs`). `correction.rs` measures its offset from real time.
+//!   expire by it (`replicated.rs`). `correction.rs` measures its offset from real time, and
+//!   `agreement.rs` finds the time at which it continues after a stop of all nodes.
 
+mod agreement;
 mod correction;
 mod pause;
 mod replicated;
 mod system;
 
 pub use crate::paxos::Reading;
+pub(super) use agreement::{WallTimes, reached_by_majority};
 pub(super) use correction::{SLEW_OFFSET_MS_MAX, WallClockReports};
 pub(super) use pause::DisruptionMarker;
 pub use pause::{PauseDetector, VMCLOCK};

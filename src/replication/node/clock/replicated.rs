@@ -3,8 +3,8 @@
 //!
 //! A single wrong wall clock must not corrupt the replicated clock. So the replicated clock
 //! advances with the monotonic boot clock, and is slewed towards the wall clock by at most 10% of
-//! the elapsed time, even on a new master. It jumps to the wall clock only after a period without a
-//! quorum, that is, when neither the new leader nor any of its voters has received the time from a
+//! the elapsed time, even on a new master. It jumps to the wall clocks of a majority only after a period
+//! without a quorum, that is, when neither the new leader nor any of its voters has received the time from a
 //! leader since starting. Paxos promises carry the voters' estimates.
 
 use crate::planted::{Bug, plants};
@@ -94,7 +94,7 @@ impl StampClock {
     /// Sets the replicated clock on a new leader. `kept_ms` is the latest time reported by the
     /// nodes that voted for it, or 0 if none of them is synchronized. A node is synchronized once
     /// it has been the leader, or received the time from one, since it started. If neither the
-    /// voters nor this node are synchronized, the clock jumps forward to the wall clock.
+    /// voters nor this node are synchronized, the clock jumps forward to `wall_ms`.
     pub fn lead(&mut self, wall_ms: u64, kept_ms: u64, now_us: u64) {
         let none_synchronized =
             !self.is_synchronized && (kept_ms == 0 || plants(Bug::NewMasterJumpsToWallClock));

@@ -70,6 +70,12 @@ pub enum RecoverError {
          for this one. If it holds the last copy, delete its file heads/diverged and try again"
     )]
     Diverged,
+    /// Another node had different data, and no majority has decided between the two.
+    #[error(
+        "another node disputes this node's data, and it is unknown which is right; recover a survivor whose data \
+         is not disputed. If there is none, delete the file heads/disputed.* of the node that you trust, and try again"
+    )]
+    Disputed,
 }
 
 impl<E> From<E> for RecoverError
@@ -229,6 +235,9 @@ pub fn recover(
 ) -> Result<Recovered, RecoverError> {
     if opened.start.has_diverged {
         return Err(RecoverError::Diverged);
+    }
+    if opened.start.disputed_by.is_some() {
+        return Err(RecoverError::Disputed);
     }
     let staging = switch::begin(&**disk, directory)?;
     let at_chosen = replay(&mut opened, progress)?;

@@ -8,6 +8,12 @@
 //!
 //! While no client writes and the store keeps up, only key expiry pauses. It goes on beside reads all
 //! day, whereas other jobs end, and a client may be waiting for a new index.
+//!
+//! While writes owe the jobs more than one entry (`keyspace/debts.rs`), there is no pause, and as many
+//! entries as they owe are in flight. The ordinary entries keep their pace among those, because only they
+//! run the jobs that add data.
+
+use std::collections::VecDeque;
 
 use crate::command::batch::EXPIRED_PER_CLOCK_MAX;
 use crate::node::environment::Applied;
@@ -32,12 +38,16 @@ const LATE_FACTOR_MAX: u64 = 4;
 /// The limit on expired keys deleted per entry never drops below this, because each entry has a
 /// fixed cost.
 const EXPIRED_KEYS_MIN: u16 = 50;
+/// The most entries in flight. Writes wait while they owe more than this.
+pub(super) const OWED_ENTRIES_MAX: u64 = 16;
 
 /// The pacing state of the entries that the master proposes to delete expired keys.
 #[derive(Debug)]
 pub(super) struct ClockEntries {
-    /// The entry that is proposed and not applied yet.
-    in_flight: Option<InFlight>,
+    /// The entries that are proposed and not applied yet.
+    in_flight: VecDeque<InFlight>,
+    /// The value of [`Applied::expiry_us`] before the first of them.
+    expiry_us: u64,
     paused_until_us: u64,
     busy_until_us: u64,
     expired_keys_max: u16,
@@ -49,21 +59,33 @@ struct InFlight {
     since_us: u64,
     /// How long the oldest expired key had been waiting for deletion.
     late_ms: u64,
-    /// The value of [`Applied::expiry_us`] when the entry was proposed.
-    expiry_us: u64,
+    /// Whether it was proposed outside of the ordinary pace.
+    is_extra: bool,
 }
 
 impl Default for ClockEntries {
     fn default() -> Self {
         let expired_keys_max = EXPIRED_PER_CLOCK_MAX;
-        ClockEntries { in_flight: None, paused_until_us: 0, busy_until_us: 0, expired_keys_max }
+        let in_flight = VecDeque::new();
+        ClockEntries {
+            in_flight,
+            expiry_us: 0,
+            paused_until_us: 0,
+            busy_until_us: 0,
+            expired_keys_max,
+        }
     }
 }
 
 impl ClockEntries {
     /// Returns whether the next entry that deletes expired keys may be proposed now.
     pub fn may_propose(&self, now_us: u64) -> bool {
-        self.in_flight.is_none() && now_us >= self.paused_until_us
+        self.in_flight.iter().all(|it| it.is_extra) && now_us >= self.paused_until_us
+    }
+
+    /// Returns whether writes that owe this many entries need one besides those in flight.
+    pub fn is_owed(&self, entries_owed: u64) -> bool {
+        (self.in_flight.len() as u64) < entries_owed.min(OWED_ENTRIES_MAX)
     }
 
     /// Records that a client writes, or that the store has fallen behind.
@@ -79,27 +101,30 @@ impl ClockEntries {
     /// Records that an entry that advances the replicated clock was proposed, `late_ms` after it
     /// was due.
     pub fn proposed(&mut self, index: Index, late_ms: u64, applied: &Applied, now_us: u64) {
-        assert!(self.in_flight.is_none(), "a clock entry is already in flight");
-        let expiry_us = applied.expiry_us;
-        self.in_flight = Some(InFlight { index, since_us: now_us, late_ms, expiry_us });
+        if self.in_flight.is_empty() {
+            self.expiry_us = applied.expiry_us;
+        }
+        let is_extra = !self.may_propose(now_us);
+        self.in_flight.push_back(InFlight { index, since_us: now_us, late_ms, is_extra });
     }
 
-    /// Records the applier's progress. Once the entry in flight is applied, starts the pause before
+    /// Records the applier's progress. Once an entry in flight is applied, starts the pause before
     /// the next entry and adjusts how many expired keys that entry may delete.
     pub fn applied(&mut self, applied: &Applied, now_us: u64) {
-        let Some(in_flight) = self.in_flight.take_if(|in_flight| in_flight.index <= applied.index)
-        else {
-            return;
-        };
-        let took_us = now_us.saturating_sub(in_flight.since_us);
-        if now_us < self.busy_until_us || applied.expiry_us > in_flight.expiry_us {
+        let count = self.in_flight.partition_point(|in_flight| in_flight.index <= applied.index);
+        let ordinary = self.in_flight.range(..count).find(|it| !it.is_extra);
+        let took_us = ordinary.map(|it| now_us.saturating_sub(it.since_us));
+        let Some(in_flight) = self.in_flight.drain(..count).next_back() else { return };
+        let before_us = std::mem::replace(&mut self.expiry_us, applied.expiry_us);
+        let expiry_us = (applied.expiry_us - before_us).div_ceil(count as u64);
+        if let Some(took_us) = took_us.filter(|_| now_us < self.busy_until_us || expiry_us > 0) {
             self.paused_until_us = now_us + (PAUSE_FACTOR * took_us).min(PAUSE_US_MAX);
         }
         let may_take_us = APPLY_US * (1 + in_flight.late_ms / LATE_MS).min(LATE_FACTOR_MAX);
         let keys = self.expired_keys_max;
         // Only the time spent applying the entry counts. Deleting fewer keys would not shorten the
         // time that it spent queued behind other entries.
-        self.expired_keys_max = match applied.expiry_us - in_flight.expiry_us {
+        self.expired_keys_max = match expiry_us {
             0 => keys,
             us if us > may_take_us => keys / 2,
             us if us < may_take_us / 2 => keys + keys / 4,
@@ -111,7 +136,7 @@ impl ClockEntries {
     /// Returns whether a log entry that advances the replicated clock has been proposed but not yet
     /// applied.
     pub fn is_in_flight(&self) -> bool {
-        self.in_flight.is_some()
+        !self.in_flight.is_empty()
     }
 
     /// Returns whether the master must still wait before it proposes the next log entry for
@@ -153,6 +178,23 @@ mod tests {
         assert!(entries.may_propose(5_010_000 + PAUSE_US_MAX));
         entries.leadership_ended();
         assert!(entries.may_propose(0));
+    }
+
+    #[test]
+    fn a_debt_ends_the_pause_and_allows_several_entries_in_flight() {
+        let mut entries = ClockEntries::default();
+        for index in 1..=OWED_ENTRIES_MAX {
+            assert!(entries.is_owed(index) && !entries.is_owed(index - 1));
+            entries.proposed(Index(index), 0, &applied(0, 0), 0);
+        }
+        assert!(!entries.is_owed(u64::MAX));
+        // Four entries have taken 3 ms each, so the limit on keys stays.
+        entries.applied(&applied(4, 12_000), 20_000);
+        assert!(entries.is_paused(20_000) && entries.is_owed(OWED_ENTRIES_MAX));
+        assert_eq!(entries.expired_keys_max(), EXPIRED_PER_CLOCK_MAX);
+        // The further entries neither lengthen the pause nor keep back the next ordinary entry.
+        entries.applied(&applied(8, 24_000), 59_000);
+        assert!(entries.is_in_flight() && entries.may_propose(60_000));
     }
 
     #[test]

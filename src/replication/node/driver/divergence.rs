@@ -5,7 +5,8 @@
 //! peer from its data, applies nothing, and does not lead. Its log is not in doubt, so it still votes.
 //! It asks the leader for a newer snapshot with the messages of `skips.rs`.
 //!
-//! Without such a majority no node knows which data is right, and they only report the mismatch.
+//! Without such a majority no node knows which data is right. The data of both sides is then *disputed*:
+//! they serve clients, but give their snapshots to no node and no backup.
 //!
 //! A node that has fetched a snapshot shares any fault of its source. Its hashes therefore count only
 //! once the copy is *confirmed*, which means that all data voters have agreed on a snapshot since.
@@ -17,7 +18,7 @@ use crate::keyspace::V4;
 use crate::node::environment::{Environment, SnapshotJob};
 use crate::node::message::{NodeMessage, SnapshotId};
 use crate::node::snapshot::SnapshotComparison;
-use crate::paxos::{Index, NodeId, NodeSet};
+use crate::paxos::{Incarnation, Index, Member, Message, NodeId, NodeSet};
 use crate::planted::{Bug, plants};
 
 /// The hashes are announced this often, for nodes that have missed them.
@@ -36,14 +37,24 @@ pub(super) struct Divergence {
     /// The last snapshot that all nodes were asked to write. A full disk may not keep its file until
     /// the other hashes are known.
     last_common: Option<SnapshotId>,
+    /// The node that disputed the data before this node started, until the comparison knows more.
+    earlier_disputant: Option<NodeId>,
+    /// The disputant that is recorded on disk.
+    marked_disputant: Option<NodeId>,
     announce_at_us: u64,
     ask_at_us: u64,
 }
 
 impl Divergence {
     /// `copied_at` is set if the data is an unconfirmed copy, and is not below the copy's index.
-    pub fn new(has_diverged: bool, copied_at: Option<Index>) -> Divergence {
+    pub fn new(
+        has_diverged: bool,
+        copied_at: Option<Index>,
+        disputed_by: Option<NodeId>,
+    ) -> Divergence {
         Divergence {
+            earlier_disputant: disputed_by,
+            marked_disputant: disputed_by,
             has_diverged,
             count: has_diverged.into(),
             is_copy: copied_at.is_some(),
@@ -58,9 +69,28 @@ impl Divergence {
         self.announce_at_us = 0;
     }
 
+    /// Notes whether a message shows that its sender has given up its data.
+    pub fn note_message(&mut self, from: NodeId, incarnation: Incarnation, message: &NodeMessage) {
+        self.comparison.note_incarnation(from, incarnation);
+        match message {
+            // A node that has diverged asks for a replacement with this digest.
+            NodeMessage::Skipped { digest: 0, index } => self.comparison.concede(from, *index),
+            // Only an empty node sends this.
+            NodeMessage::Paxos(Message::Discover) => (),
+            _ => return,
+        }
+        self.earlier_disputant.take_if(|node| *node == from);
+    }
+
+    /// Makes the next step announce this node's snapshots.
+    pub fn announce_soon(&mut self) {
+        self.announce_at_us = 0;
+    }
+
     /// Records that another node's snapshot has replaced the data.
     pub fn copied(&mut self, name: SnapshotId) {
         (self.is_copy, self.copied_at) = (true, name.index);
+        self.earlier_disputant = None;
         self.written(name, true);
     }
 }
@@ -71,6 +101,10 @@ impl Driver {
             self.announce_snapshots(environment);
         }
         self.confirm_copy(environment);
+        if self.divergence.comparison.mismatch().is_some() {
+            self.divergence.comparison.update_refuted(self.node(), self.data_voters());
+        }
+        self.record_dispute(environment);
         if !self.divergence.has_diverged {
             self.judge_own_snapshots(environment);
         }
@@ -86,6 +120,35 @@ impl Driver {
             self.divergence.ask_at_us = self.now_us + self.settings.heartbeat_us();
             let index = self.last_own_state();
             environment.send(leader, NodeMessage::Skipped { digest: 0, index });
+        }
+    }
+
+    /// Returns a node that disputes this node's data.
+    pub(super) fn disputant(&self) -> Option<NodeId> {
+        let comparison = &self.divergence.comparison;
+        let found = comparison
+            .mismatch()
+            .and_then(|_| comparison.disputant(self.node(), self.data_voters()));
+        found.or(self.divergence.earlier_disputant)
+    }
+
+    fn record_dispute(&mut self, environment: &mut dyn Environment) {
+        if let Some(node) = self.divergence.earlier_disputant {
+            let (comparison, voters) = (&self.divergence.comparison, self.data_voters());
+            let is_decided = |own: SnapshotId| {
+                comparison.majority(own.index, voters).is_some()
+                    || comparison.reports(own.index).any(|(other, _)| other == node)
+            };
+            // Only the newest snapshot counts, because an older one may precede the difference.
+            if self.own_snapshots().next().is_some_and(is_decided)
+                || self.membership.get(node).is_none_or(Member::is_removed)
+            {
+                self.divergence.earlier_disputant = None;
+            }
+        }
+        let disputant = self.disputant();
+        if std::mem::replace(&mut self.divergence.marked_disputant, disputant) != disputant {
+            environment.snapshot(SnapshotJob::MarkDisputed(disputant));
         }
     }
 

@@ -11,7 +11,7 @@
 //! Safety does not depend on any of this, because every new leader adopts the chosen entries. A
 //! handover only makes the election fast.
 
-use super::Driver;
+use super::{Driver, write_timeout_us};
 use crate::node::environment::{Environment, HandOverRequest};
 use crate::node::message::NodeMessage;
 use crate::node::status::HandOverState;
@@ -20,9 +20,10 @@ use crate::paxos::{Ballot, FollowerStatus, Index, NodeId};
 /// During a leadership handover, writes are paused once the successor is at most this many log
 /// entries behind.
 const NEARLY_CURRENT_ENTRIES: u64 = 256;
-/// The longest time for which a leadership handover pauses writes. If the handover does not
-/// complete during the pause, writes resume for the same length of time.
-const PAUSE_US_MAX: u64 = 200_000;
+/// How long a leadership handover first pauses writes. If the handover does not complete during the
+/// pause, writes resume for the same length of time. The next pause is twice as long, because a slow
+/// disk or link may need that for the last entry, but it stays below the timeout of a write.
+const FIRST_PAUSE_US: u64 = 200_000;
 /// After a replica asks for leadership, the master waits at most this long for the replica to catch
 /// up.
 const REQUEST_TIMEOUT_US: u64 = 10_000_000;
@@ -43,6 +44,8 @@ struct HandOver {
     paused_since_us: Option<u64>,
     /// The earliest time at which the leadership handover may pause writes again.
     next_pause_at_us: u64,
+    /// The length of the current or the next pause.
+    pause_us: u64,
 }
 
 /// The planned ends of a leadership: a handover and a graceful stop.
@@ -96,6 +99,7 @@ impl Driver {
             unproved_since_us: None,
             paused_since_us: None,
             next_pause_at_us: 0,
+            pause_us: FIRST_PAUSE_US.min(self.lease_us()),
         });
     }
 
@@ -206,7 +210,7 @@ impl Driver {
             }
             Some(since_us) => {
                 let settled = self.proposals.in_flight() == 0 && self.applied.index >= last;
-                let waited = now_us >= since_us + PAUSE_US_MAX.min(self.lease_us());
+                let waited = now_us >= since_us + handover.pause_us;
                 match successor {
                     Some(successor)
                         if (settled && missing_entries == 0) || (late && (settled || waited)) =>
@@ -216,6 +220,8 @@ impl Driver {
                     _ if waited => {
                         handover.paused_since_us = None;
                         handover.next_pause_at_us = now_us + (now_us - since_us);
+                        handover.pause_us =
+                            (2 * handover.pause_us).min(write_timeout_us(self.lease_us()) * 2 / 3);
                     }
                     _ => {}
                 }

@@ -11,6 +11,7 @@ use super::Driver;
 use crate::node::environment::{Environment, SnapshotJob};
 use crate::node::message::SnapshotId;
 use crate::paxos::{Index, NodeId};
+use crate::planted::{Bug, plants};
 
 /// The log is no longer retained for a follower that has been silent for this long.
 const SILENT_US_MAX: u64 = 30_000_000;
@@ -79,7 +80,8 @@ impl Driver {
         offset_bytes: u64,
         environment: &mut dyn Environment,
     ) {
-        if self.divergence.has_diverged {
+        let is_disputed = self.disputant().is_some() && !plants(Bug::DisputedSnapshotSent);
+        if self.divergence.has_diverged || is_disputed {
             return;
         }
         let base = self.replica.base().index;

@@ -19,6 +19,7 @@ mod config_consent;
 mod dispatch;
 mod divergence;
 mod handover;
+mod jobs;
 mod log_pins;
 mod members;
 mod proposals;
@@ -34,7 +35,7 @@ mod versions;
 use std::sync::Arc;
 
 use self::catch_up::CatchUpState;
-use self::clock_entries::ClockEntries;
+use self::clock_entries::{ClockEntries, OWED_ENTRIES_MAX};
 use self::conditions::Conditions;
 use self::dispatch::ApplyQueue;
 use self::divergence::Divergence;
@@ -50,7 +51,7 @@ use self::versions::Versions;
 use crate::command::delete_only;
 use crate::command::users::Seed;
 use crate::keyspace::{V2, V3};
-use crate::node::clock::{StampClock, WallClockReports};
+use crate::node::clock::{StampClock, WallClockReports, WallTimes};
 use crate::node::condition::DiskSpace;
 use crate::node::environment::{Applied, Environment, Input, ReadPurpose};
 use crate::node::eviction::Eviction;
@@ -105,6 +106,8 @@ pub struct DriverSetup {
     pub snapshots: Vec<(SnapshotId, SnapshotSize)>,
     /// Whether the data is known to differ from the majority's.
     pub has_diverged: bool,
+    /// The node that disputed the data when this node last ran.
+    pub disputed_by: Option<NodeId>,
     /// The index of the newest snapshot, if the data is a copy that not all nodes have confirmed.
     pub copied_at: Option<Index>,
     /// The number of bytes that are appended to the log between two snapshots.
@@ -157,6 +160,9 @@ pub struct Driver {
     clock: StampClock,
     /// The other nodes' wall clock reports. Only a master uses them.
     wall_clocks: WallClockReports,
+    wall_times: WallTimes,
+    /// The other nodes that were connected at the last step.
+    connected: NodeSet,
     random: fastrand::Rng,
     now_us: u64,
 
@@ -238,8 +244,12 @@ impl Driver {
             snapshot: None,
             snapshot_mismatch: None,
             has_diverged: start.has_diverged,
+            disputed_by: start.disputed_by,
+            refuted_snapshots: Vec::new(),
             divergences: 0,
             disk: DiskSpace::Enough,
+            disk_needed_bytes: 0,
+            jobs_lack_room_on: NodeSet::EMPTY,
             unfit: NodeSet::EMPTY,
             conflict: None,
             is_replaced: false,
@@ -267,6 +277,8 @@ impl Driver {
             proposals: Proposals::new(settings.lease_us),
             clock: StampClock::new(applied.stamp_ms, now_us),
             wall_clocks: WallClockReports::default(),
+            wall_times: WallTimes::default(),
+            connected: NodeSet::EMPTY,
             settings,
             replica,
             random,
@@ -291,7 +303,7 @@ impl Driver {
             log_pins: LogPins::default(),
             skips: SkipState::default(),
             conditions: Conditions::default(),
-            divergence: Divergence::new(start.has_diverged, start.copied_at),
+            divergence: Divergence::new(start.has_diverged, start.copied_at, start.disputed_by),
             log_full: false,
             succession: Succession::default(),
             lease_lost_at_us: None,
@@ -318,8 +330,7 @@ impl Driver {
     ) {
         self.now_us = self.now_us.max(now_us);
         self.limit_announcements();
-        let understands_probes = |node: &NodeId| environment.peer_version(*node) >= Some(V3);
-        self.replica.set_probed_peers(self.others().filter(understands_probes).collect());
+        self.track_peers(environment);
         for input in inputs {
             self.replica.set_time(self.settled_clock().kept_ms(self.now_us).unwrap_or(0));
             self.on_input(input, environment);
@@ -446,6 +457,24 @@ impl Driver {
         &self.replica
     }
 
+    /// Notes which nodes are connected, and tells a newly connected one what it must know early.
+    fn track_peers(&mut self, environment: &mut dyn Environment) {
+        let (mut connected, mut probed) = (NodeSet::EMPTY, NodeSet::EMPTY);
+        for node in self.others() {
+            let Some(version) = environment.peer_version(node) else { continue };
+            connected.insert(node);
+            if version >= V3 {
+                probed.insert(node);
+            }
+        }
+        self.replica.set_probed_peers(probed);
+        for node in connected.without(std::mem::replace(&mut self.connected, connected)).iter() {
+            self.report_wall_time(node, environment);
+            self.divergence.announce_soon();
+            environment.note_peer_connected();
+        }
+    }
+
     fn on_input(&mut self, input: Input, environment: &mut dyn Environment) {
         let now_us = self.now_us;
         match input {
@@ -529,12 +558,14 @@ impl Driver {
         message: NodeMessage,
         environment: &mut dyn Environment,
     ) {
+        self.divergence.note_message(from, incarnation, &message);
         match message {
             // While a snapshot is being installed, the log still looks empty. Ignore these
             // messages, so that this node does not help to bootstrap an empty cluster.
             NodeMessage::Paxos(
                 Message::Discover | Message::DiscoverReply { .. } | Message::Bootstrap { .. },
             ) if self.catch_up.installing() && self.replica.state().members.is_empty() => {}
+            NodeMessage::Paxos(message) if self.lacks_wall_time(from, &message, environment) => {}
             NodeMessage::Paxos(message) => {
                 self.answer_about_users(from, incarnation, &message, environment);
                 if let Message::Accept { ballot, chosen, .. } = message {
@@ -587,6 +618,9 @@ impl Driver {
                     self.wall_clocks.observe(from, ahead_ms, self.now_us);
                 }
             }
+            NodeMessage::WallTime { wall_ms } => {
+                self.wall_times.observe(from, wall_ms, self.now_us)
+            }
             NodeMessage::Skipped { digest, index } => {
                 self.on_skipped(from, digest, index, environment);
             }
@@ -618,6 +652,11 @@ impl Driver {
             "applied {applied:?} after {:?}",
             self.applied
         );
+        // Writes that wait for the jobs do not time out while those make progress.
+        if self.applied.jobs.entries_owed() > OWED_ENTRIES_MAX && applied.index > self.applied.index
+        {
+            self.proposals.wait_for_store(self.now_us, Index(0));
+        }
         self.applied = applied;
         self.clock.at_least(applied.stamp_ms, self.now_us);
         self.apply_queue.applied(applied.index);
@@ -642,6 +681,9 @@ impl Driver {
                 environment.save(ready.saves);
             }
             for (to, message) in ready.messages {
+                if matches!(message, Message::PreVoteReply { .. } | Message::Promise { .. }) {
+                    self.report_wall_time(to, environment);
+                }
                 environment.send(to, NodeMessage::Paxos(message));
             }
             for request in ready.reads {
@@ -666,7 +708,7 @@ impl Driver {
                 self.catch_up.cancel();
                 self.eviction.set_leading(true);
                 self.wall_clocks = WallClockReports::default();
-                self.clock.lead(self.replicated_clock_target_ms(environment), time_ms, self.now_us);
+                self.clock.lead(self.time_after_stop_ms(environment), time_ms, self.now_us);
             }
             Event::Deposed { ballot, reason } => {
                 tracing::info!(%ballot, reason, "leadership ended");

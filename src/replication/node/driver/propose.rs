@@ -52,6 +52,8 @@ impl Driver {
         if self.applied.cluster.is_some_and(|(_, version)| version >= V4) {
             self.proposals.script_slots.get_or_insert_default();
         }
+        // During a write stall, a job that adds data gets its turn together with the clients.
+        let admits_writes = environment.admits_writes();
         while self.may_propose(environment) {
             let stamp_ms = self.stamp_ms();
             let seed = self.random.u64(..);
@@ -69,9 +71,7 @@ impl Driver {
         }
         // A graceful stop waits until all entries are applied, so the master proposes no expiry,
         // clock or snapshot entries meanwhile.
-        if !self.stopping() {
-            self.propose_own(environment);
-        }
+        while !self.stopping() && self.propose_own(admits_writes, environment) {}
     }
 
     /// Adds the keys that the next entry may evict to its payload.
@@ -90,13 +90,8 @@ impl Driver {
             && last - self.replica.chosen().0 < UNCHOSEN_ENTRIES_MAX
             && last - self.applied.index.0 < UNAPPLIED_ENTRIES_MAX
             && environment.admits_writes()
-            && (!self.eviction.holds_writes() || self.stopping())
-    }
-
-    /// Clock entries pause for the sake of writes, unless those wait for their evictions.
-    fn may_propose_clock(&self) -> bool {
-        self.clock_entries.may_propose(self.now_us)
-            || self.eviction.holds_writes() && !self.clock_entries.is_in_flight()
+            && (self.stopping()
+                || !self.eviction.holds_writes() && !self.holds_writes_for_jobs(environment))
     }
 
     /// Returns a new offset of the replicated clock from real time, once a majority agrees on one.
@@ -112,28 +107,22 @@ impl Driver {
         Some(ahead_ms)
     }
 
-    /// Proposes at most one maintenance entry: a correction of the replicated clock's offset, an
-    /// entry that deletes expired keys, or a snapshot request.
-    fn propose_own(&mut self, environment: &mut dyn Environment) {
+    /// Proposes at most one maintenance entry: a correction of the replicated clock's offset, a
+    /// snapshot request, or a clock entry. Returns whether it has done so.
+    fn propose_own(&mut self, admits_writes: bool, environment: &mut dyn Environment) -> bool {
         let mut items = BytesMut::new();
         let (mut asks_for_snapshot, mut evicted_keys_max) = (false, 0);
-        let late_ms =
-            self.applied.earliest_deadline_ms.and_then(|at| self.stamp_ms().checked_sub(at));
         if let Some(ahead_ms) = self.correction_ms(environment) {
             batch::encode_real_time(&mut items, ahead_ms);
-        } else if let Some(late_ms) = late_ms.filter(|_| self.may_propose_clock()) {
-            if environment.stalls_writes() {
-                self.clock_entries.note_load(self.now_us);
-            }
-            batch::encode_clock(&mut items, self.clock_entries.expired_keys_max());
-            evicted_keys_max = self.clock_entries.expired_keys_max().into();
-            let index = self.replica.last().index.next();
-            self.clock_entries.proposed(index, late_ms, &self.applied, self.now_us);
         } else if self.snapshots.due(self.now_us) {
             batch::encode_snapshot(&mut items);
             asks_for_snapshot = true;
+        } else if let Some(keys_max) =
+            self.encode_clock_entry(&mut items, admits_writes, environment)
+        {
+            evicted_keys_max = keys_max.into();
         } else {
-            return;
+            return false;
         }
         let (stamp_ms, seed) = (self.stamp_ms(), self.random.u64(..));
         let payload = batch::seal(stamp_ms, seed, 1, &[items]);
@@ -144,5 +133,6 @@ impl Driver {
             self.snapshots.proposed(position.index);
         }
         self.flush(environment);
+        self.lead.is_some()
     }
 }

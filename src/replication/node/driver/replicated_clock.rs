@@ -2,10 +2,15 @@
 //! which report how far their wall clocks are from it.
 
 use super::Driver;
-use crate::node::clock::{SLEW_OFFSET_MS_MAX, StampClock};
+use crate::keyspace::V5;
+use crate::node::clock::{SLEW_OFFSET_MS_MAX, StampClock, reached_by_majority};
 use crate::node::environment::Environment;
 use crate::node::message::NodeMessage;
-use crate::paxos::NodeId;
+use crate::paxos::{Message, NodeId};
+use crate::planted::{Bug, plants};
+
+/// No wall clock counts as later than this, the year 9999, so that no arithmetic on it overflows.
+const WALL_MS_MAX: u64 = 253_402_300_799_000;
 
 impl Driver {
     /// Returns whether this node has synchronized its replicated clock with a leader since the node
@@ -35,9 +40,43 @@ impl Driver {
 
     /// Returns the time that the replicated clock should show: this node's wall clock plus the
     /// known offsets from it.
-    pub(super) fn replicated_clock_target_ms(&self, environment: &dyn Environment) -> u64 {
+    fn replicated_clock_target_ms(&self, environment: &dyn Environment) -> u64 {
         let ahead_ms = self.applied.ahead_ms.saturating_add(self.wall_clocks.own_behind_ms);
         environment.wall_ms().saturating_add_signed(ahead_ms)
+    }
+
+    /// Returns the time to which a new leader sets the replicated clock if no elector knows it.
+    pub(super) fn time_after_stop_ms(&self, environment: &dyn Environment) -> u64 {
+        let own_ms = environment.wall_ms();
+        let clock_ms = |node| match environment.peer_version(node) {
+            _ if node == self.node() || plants(Bug::JumpTrustsOneClock) => Some(own_ms),
+            // An older release does not report its clock.
+            Some(..V5) => Some(own_ms),
+            _ => self.wall_times.of(node, self.now_us),
+        };
+        let wall_ms = reached_by_majority(self.replica.members().voters().iter().map(clock_ms));
+        wall_ms.min(WALL_MS_MAX).saturating_add_signed(self.applied.ahead_ms)
+    }
+
+    /// Tells `to` this node's wall clock, unless this node knows the replicated clock.
+    pub(super) fn report_wall_time(&self, to: NodeId, environment: &mut dyn Environment) {
+        if !self.keeps_time() && environment.peer_version(to) >= Some(V5) {
+            environment.send(to, NodeMessage::WallTime { wall_ms: environment.wall_ms() });
+        }
+    }
+
+    /// Returns whether `message` is a promise that has overtaken its sender's wall clock. An election
+    /// needs the clocks of a majority, so the promise counts only when it is sent again.
+    pub(super) fn lacks_wall_time(
+        &self,
+        from: NodeId,
+        message: &Message,
+        environment: &dyn Environment,
+    ) -> bool {
+        matches!(message, Message::Promise { time_ms: 0, .. })
+            && !self.keeps_time()
+            && environment.peer_version(from).is_none_or(|version| version >= V5)
+            && self.wall_times.of(from, self.now_us).is_none()
     }
 
     /// Returns how far the replicated clock, by which keys expire, is ahead of this node's wall

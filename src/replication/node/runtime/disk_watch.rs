@@ -24,6 +24,10 @@ const MARGIN_DIVISOR: u64 = 8;
 const KEPT_FREE_DIVISOR: u64 = 4;
 /// A disk is exhausted once half of the reserve is used, and less than this is free.
 const EXHAUSTED_BYTES_MAX: u64 = 8 << 30;
+/// Background jobs leave half of the reserve to writes, but no more than this.
+const LEFT_TO_WRITES_BYTES_MAX: u64 = 128 << 20;
+/// Flushed rows can take this many times their size in the engine's files.
+const ENGINE_FACTOR: u64 = 3;
 
 /// The node's directory, and the space that must stay free in it.
 #[derive(Clone)]
@@ -81,6 +85,19 @@ impl DiskUsage {
         self.free_bytes < self.unflushed_bytes.saturating_add(bytes)
     }
 
+    /// Returns the space that must stay free after flushing the memtables, for writes to be accepted.
+    fn needed_bytes(&self) -> u64 {
+        let for_flush_bytes = self.reserve_bytes / KEPT_FREE_DIVISOR + self.journal_bytes;
+        self.reserve_bytes.saturating_add(self.snapshot_bytes).max(for_flush_bytes)
+    }
+
+    /// Returns whether more data from a background job could make the disk nearly full.
+    fn is_tight(&self) -> bool {
+        let margin_bytes = (self.reserve_bytes / 2).min(LEFT_TO_WRITES_BYTES_MAX)
+            + (ENGINE_FACTOR - 1).saturating_mul(self.unflushed_bytes);
+        self.lacks(self.needed_bytes().saturating_add(margin_bytes))
+    }
+
     /// Classifies the free space. It needs a margin to improve on `before`.
     fn space(&self, before: DiskSpace) -> DiskSpace {
         let lacks = |bytes: u64, lacked: bool| {
@@ -92,13 +109,9 @@ impl DiskUsage {
             false => self.reserve_bytes / 2,
         };
         let last_bytes = last_bytes.min(EXHAUSTED_BYTES_MAX);
-        let needed_bytes = self
-            .reserve_bytes
-            .saturating_add(self.snapshot_bytes)
-            .max(kept_free_bytes + self.journal_bytes);
         if self.lacks_segment || lacks(last_bytes, before == DiskSpace::Exhausted) {
             DiskSpace::Exhausted
-        } else if lacks(needed_bytes, before.is_short()) {
+        } else if lacks(self.needed_bytes(), before.is_short()) {
             DiskSpace::NearlyFull
         } else {
             DiskSpace::Enough
@@ -127,6 +140,20 @@ impl DiskWatch {
     /// Returns whether less than the reserve was free at the latest measurement.
     pub fn is_nearly_full(&self) -> bool {
         self.0.lock().1.is_short()
+    }
+
+    /// Returns whether background jobs must add no data; see [`DiskUsage::is_tight`]. That is also the
+    /// case before the first measurement.
+    pub fn is_tight(&self) -> bool {
+        let (usage, _) = *self.0.lock();
+        usage.free_bytes == 0 || usage.is_tight()
+    }
+
+    /// Returns the free space with which a nearly full disk would accept writes again.
+    pub fn needed_bytes(&self) -> u64 {
+        let (usage, _) = *self.0.lock();
+        let bytes = usage.needed_bytes();
+        bytes.saturating_add(bytes / MARGIN_DIVISOR).saturating_add(usage.unflushed_bytes)
     }
 
     /// Returns the free space at the latest measurement.
@@ -179,6 +206,16 @@ mod tests {
         assert_eq!(changes, expected);
         let huge = DiskUsage { reserve_bytes: u64::MAX, unflushed_bytes: u64::MAX, ..usage(1) };
         assert_eq!(watch.update(huge), Some(Exhausted));
+    }
+
+    #[test]
+    fn jobs_stop_adding_data_before_writes_are_refused() {
+        assert_eq!([usage(419).is_tight(), usage(420).is_tight()], [true, false]);
+        let watch = DiskWatch::default();
+        watch.update(DiskUsage { snapshot_bytes: 800, ..usage(900) });
+        assert_eq!(watch.needed_bytes(), 1090);
+        assert_eq!(watch.update(DiskUsage { snapshot_bytes: 800, ..usage(1089) }), None);
+        assert_eq!(watch.update(DiskUsage { snapshot_bytes: 800, ..usage(1090) }), Some(Enough));
     }
 
     #[test]

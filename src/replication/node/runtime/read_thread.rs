@@ -54,6 +54,12 @@ fn read(
         ReadJob::ConfirmCopy => {
             context.snapshots.confirm_copy().map_err(|error| error.to_string())?
         }
+        ReadJob::MarkDisputed(by) => {
+            // The node goes on refusing its snapshots until it restarts.
+            if let Err(error) = context.snapshots.mark_disputed(by) {
+                tracing::warn!(%error, "cannot record whether this node's data is disputed");
+            }
+        }
         ReadJob::MarkDiverged { name, report } => {
             context.snapshots.mark_diverged(name, &report).map_err(|error| error.to_string())?;
         }

@@ -38,6 +38,7 @@ pub(super) enum ReadJob {
     Keep(SnapshotChunk),
     MarkDiverged { name: SnapshotId, report: String },
     ConfirmCopy,
+    MarkDisputed(Option<NodeId>),
     SnapshotWritten(SnapshotId, SnapshotSize),
 }
 

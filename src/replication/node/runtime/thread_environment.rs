@@ -25,6 +25,8 @@ const PAUSE_CHECK_INTERVAL_US: u64 = 1_000;
 /// A store with full memtables counts as stalled once its amount of unflushed data has not changed
 /// for this long.
 const STORE_STALLED_US: u64 = 10_000_000;
+/// On a nearly full disk, the memtables may exceed their limit by this part.
+const OVERFILL_DIVISOR: usize = 4;
 
 /// The driver's `Environment` in a real node, as opposed to a simulated one.
 pub(super) struct ThreadEnvironment {
@@ -50,6 +52,16 @@ pub(super) struct ThreadEnvironment {
     /// The value that was last passed to `members_changed`.
     pub(super) membership: Arc<Membership>,
     pub(super) members_changed: MembersListener,
+}
+
+impl ThreadEnvironment {
+    /// Returns whether the memtables may exceed their limit. On a nearly full disk they may not be able
+    /// to flush until data has been deleted, and the deletions need memory themselves.
+    fn may_overfill(&self, memtables: &MemtableUsage) -> bool {
+        let limit_bytes = memtables.memory_bytes_max;
+        memtables.memory_bytes <= limit_bytes.saturating_add(limit_bytes / OVERFILL_DIVISOR)
+            && self.context.disk_watch.is_nearly_full()
+    }
 }
 
 impl Environment for ThreadEnvironment {
@@ -86,6 +98,7 @@ impl Environment for ThreadEnvironment {
                 self.context.read_jobs.push(ReadJob::MarkDiverged { name, report });
             }
             SnapshotJob::ConfirmCopy => self.context.read_jobs.push(ReadJob::ConfirmCopy),
+            SnapshotJob::MarkDisputed(by) => self.context.read_jobs.push(ReadJob::MarkDisputed(by)),
         }
     }
 
@@ -128,14 +141,27 @@ impl Environment for ThreadEnvironment {
     }
 
     fn is_memory_full(&self) -> bool {
-        self.context.store.unflushed().is_full()
+        let unflushed = self.context.store.unflushed();
+        unflushed.is_full() && !self.may_overfill(&unflushed)
     }
 
     fn admits_writes(&self) -> bool {
         let unflushed = self.context.store.unflushed();
         let delay_us = write_delay(&unflushed).as_micros() as u64;
         let is_early = || clock::boot_us() < self.proposed_at_us.get() + delay_us;
-        !unflushed.is_full() && (delay_us == 0 || !is_early())
+        !unflushed.is_full() && (delay_us == 0 || !is_early()) || self.may_overfill(&unflushed)
+    }
+
+    fn is_disk_tight(&self) -> bool {
+        self.context.disk_watch.is_tight()
+    }
+
+    fn disk_needed_bytes(&self) -> u64 {
+        self.context.disk_watch.needed_bytes()
+    }
+
+    fn note_peer_connected(&mut self) {
+        (self.on_node_event)(NodeEvent::PeerConnected);
     }
 
     fn stalls_writes(&self) -> bool {

@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 
 use crate::node::message::SnapshotId;
-use crate::paxos::{Index, NodeId, NodeSet};
+use crate::paxos::{Incarnation, Index, NodeId, NodeSet};
 
 /// The number of hashes that are remembered for each node. A node with a full disk writes many
 /// snapshots that no other node has.
 const HASHES_MAX: usize = 64;
+/// The number of refuted snapshots that are remembered.
+const REFUTED_MAX: usize = 4 * HASHES_MAX;
 
 type Hashes = BTreeMap<Index, [u8; 32]>;
 
@@ -18,6 +20,15 @@ pub(in crate::node) struct SnapshotComparison {
     mismatch: Option<(Index, NodeId)>,
     /// The nodes whose data is an unconfirmed copy. They would only repeat the vote of its source.
     copies: NodeSet,
+    /// The directory that each node's hashes belong to.
+    incarnations: BTreeMap<NodeId, Incarnation>,
+    /// The index up to which a node has given up its data, because it waits for a replacement.
+    conceded: BTreeMap<NodeId, Index>,
+    /// The last index that a node has reported from a directory that it no longer has. The loss of a
+    /// directory ends a dispute, but does not show which side was wrong.
+    replaced: BTreeMap<NodeId, Index>,
+    /// The snapshots that nodes have written since their data last agreed, before it proved wrong.
+    refuted: Vec<SnapshotId>,
 }
 
 /// Returns the highest index that both have, if their hashes differ there.
@@ -36,9 +47,101 @@ impl SnapshotComparison {
             return;
         }
         if own.len() > HASHES_MAX {
-            own.pop_first();
+            // A node that is away reports nothing newer, so the proof of a difference must stay.
+            let proofs: Vec<Index> = self.differences(node).map(|it| it.1).collect();
+            let own = self.hashes.entry(node).or_default();
+            let oldest = own.keys().copied().find(|index| !proofs.contains(index));
+            oldest.map(|index| own.remove(&index));
         }
         self.update_mismatch();
+    }
+
+    /// Records that `node` has given up its data up to `index`.
+    pub fn concede(&mut self, node: NodeId, index: Index) {
+        self.conceded.insert(node, index);
+    }
+
+    /// Records which directory `node` runs on. With a new one, it has given up its earlier data.
+    pub fn note_incarnation(&mut self, node: NodeId, incarnation: Incarnation) {
+        let known = self.incarnations.entry(node).or_insert(incarnation);
+        if *known < incarnation {
+            *known = incarnation;
+            let last = self.snapshots_of(node, Index(0)).next();
+            self.replaced.extend(last.map(|name| (node, name.index)));
+        }
+    }
+
+    /// Returns a node whose data differs from that of `own`, while it is unknown which is right.
+    pub fn disputant(&self, own: NodeId, voters: NodeSet) -> Option<NodeId> {
+        self.mismatch?;
+        let is_backed_from = |index: Index| {
+            self.snapshots_of(own, index).any(|it| self.majority(it.index, voters) == Some(it))
+        };
+        let disputes = |(node, index): &(NodeId, Index)| {
+            self.conceded.get(node).max(self.replaced.get(node)) < Some(index)
+                && !is_backed_from(*index)
+        };
+        self.differences(own).find(disputes).map(|(node, _)| node)
+    }
+
+    /// Returns each node that differs from `own`, with the index at which it does.
+    fn differences(&self, own: NodeId) -> impl Iterator<Item = (NodeId, Index)> {
+        let differs = move |(node, hashes): (&NodeId, &Hashes)| {
+            Some((*node, difference(self.hashes.get(&own)?, hashes)?))
+        };
+        self.hashes.iter().filter_map(differs)
+    }
+
+    /// Adds to [`SnapshotComparison::refuted`] what the nodes have written that are known to be wrong.
+    pub fn update_refuted(&mut self, own: NodeId, voters: NodeSet) {
+        let mut found = Vec::new();
+        for (other, index) in self.differences(own) {
+            let majority = self.majority(index, voters);
+            let has_conceded = self.conceded.get(&other) >= Some(&index);
+            for (node, name) in self.reports(index).filter(|it| it.0 == own || it.0 == other) {
+                if majority.map_or(node == other && has_conceded, |majority| majority != name) {
+                    let is_source = |it: &(NodeId, SnapshotId)| {
+                        majority.map_or(it.0 == own, |majority| majority == it.1)
+                    };
+                    let right = self.reports(index).filter(is_source).map(|it| it.0).collect();
+                    found.extend(self.wrong_snapshots(node, index, right, voters));
+                }
+            }
+        }
+        for name in found.into_iter().rev() {
+            if !self.refuted.contains(&name) {
+                self.refuted.push(name);
+            }
+        }
+        self.refuted.drain(..self.refuted.len().saturating_sub(REFUTED_MAX));
+    }
+
+    /// Returns the snapshots of `node` around `index`, where its data is wrong and that of the nodes in
+    /// `right` is not. They reach back to its last agreement with those, and on until its repair.
+    fn wrong_snapshots(
+        &self,
+        node: NodeId,
+        index: Index,
+        right: NodeSet,
+        voters: NodeSet,
+    ) -> Vec<SnapshotId> {
+        let is_right = |name: &SnapshotId| {
+            self.majority(name.index, voters) == Some(*name)
+                || self.reports(name.index).any(|it| it.1 == *name && right.contains(it.0))
+        };
+        let given_up = self.conceded.get(&node).filter(|conceded| **conceded >= index);
+        let is_repaired = |name: &SnapshotId| {
+            name.index > index && (is_right(name) || given_up.is_some_and(|it| name.index > *it))
+        };
+        let all: Vec<SnapshotId> = self.snapshots_of(node, Index(0)).collect();
+        let unrepaired = &all[all.iter().rposition(is_repaired).map_or(0, |at| at + 1)..];
+        unrepaired.iter().copied().take_while(|name| !is_right(name)).collect()
+    }
+
+    /// Returns the snapshots that may hold wrong data. It is unknown when a node's data became wrong, so
+    /// these are all that it has written since it last agreed with the others.
+    pub fn refuted(&self) -> &[SnapshotId] {
+        &self.refuted
     }
 
     /// Forgets the hashes of every node for which `is_member` returns false.
@@ -123,6 +226,58 @@ mod tests {
         comparison.note(NodeId(0), name(20, 3), false);
         comparison.note(NodeId(1), name(10, 1), false);
         assert_eq!(comparison.mismatch(), None);
+    }
+
+    /// Node 0 has written a snapshot alone at 15, and differs from node 1 at 20. Node 2 is away.
+    fn dispute() -> (SnapshotComparison, NodeSet) {
+        let mut comparison = SnapshotComparison::default();
+        comparison.note_incarnation(NodeId(0), Incarnation(5));
+        for (node, index, hash) in [(0, 10, 1), (1, 10, 1), (0, 15, 2), (0, 20, 3), (1, 20, 4)] {
+            comparison.note(NodeId(node), name(index, hash), false);
+        }
+        (comparison, (0..3).map(NodeId).collect())
+    }
+
+    #[test]
+    fn a_dispute_ends_with_a_majority_or_when_one_node_gives_up_its_data() {
+        let ends: [fn(&mut SnapshotComparison); 3] = [
+            |it| it.note(NodeId(2), name(20, 4), false),
+            |it| it.concede(NodeId(0), Index(21)),
+            |it| it.note_incarnation(NodeId(0), Incarnation(6)),
+        ];
+        for (end, refuted_count) in ends.into_iter().zip([2, 2, 0]) {
+            let (mut comparison, voters) = dispute();
+            comparison.note_incarnation(NodeId(0), Incarnation(4));
+            comparison.concede(NodeId(0), Index(19));
+            comparison.update_refuted(NodeId(1), voters);
+            assert_eq!(comparison.refuted(), []);
+            assert_eq!(comparison.disputant(NodeId(1), voters), Some(NodeId(0)));
+            end(&mut comparison);
+            assert_eq!(comparison.disputant(NodeId(1), voters), None);
+            assert_eq!(comparison.disputant(NodeId(0), voters), Some(NodeId(1)));
+            comparison.update_refuted(NodeId(1), voters);
+            assert_eq!(comparison.refuted(), &[name(15, 2), name(20, 3)][..refuted_count]);
+        }
+    }
+
+    #[test]
+    fn the_copy_that_repairs_a_node_is_not_refuted() {
+        let (mut comparison, voters) = dispute();
+        comparison.note(NodeId(2), name(20, 4), false);
+        comparison.note(NodeId(1), name(30, 5), false);
+        comparison.note(NodeId(0), name(30, 5), true);
+        comparison.note(NodeId(0), name(35, 6), true);
+        comparison.update_refuted(NodeId(2), voters);
+        assert_eq!(comparison.refuted(), [name(15, 2), name(20, 3)]);
+    }
+
+    #[test]
+    fn a_dispute_outlasts_any_number_of_later_snapshots() {
+        let (mut comparison, voters) = dispute();
+        (0..2 * HASHES_MAX as u64)
+            .for_each(|it| comparison.note(NodeId(0), name(21 + it, 7), false));
+        assert_eq!(comparison.disputant(NodeId(0), voters), Some(NodeId(1)));
+        assert_eq!(comparison.snapshots_of(NodeId(0), Index(0)).count(), HASHES_MAX);
     }
 
     #[test]

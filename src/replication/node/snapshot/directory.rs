@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
-use super::divergence::{COPIED, DIVERGED};
+use super::divergence::{COPIED, DISPUTED_PREFIX, DIVERGED};
 use super::error::{SnapshotFileError, io_at, snapshot_at};
 use super::file_io::{FileSink, FileSource, append};
 use crate::disk::{Disk, DiskFile, Open};
@@ -141,7 +141,7 @@ impl SnapshotDirectory {
         };
         let mut snapshots = Vec::new();
         for name in this.disk.list(directory).map_err(at)? {
-            if name == DIVERGED || name == COPIED {
+            if name == DIVERGED || name == COPIED || name.starts_with(DISPUTED_PREFIX) {
                 continue;
             }
             if !name.ends_with(".head") {

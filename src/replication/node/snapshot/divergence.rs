@@ -5,6 +5,9 @@
 //! snapshot, the one that replaced it, and the reported hashes. The snapshots there are hard links.
 //!
 //! The empty file `copied` among the snapshots exists while the data is an unconfirmed copy.
+//!
+//! The empty file `disputed.N` there exists while the member with the id N disputes the data. A restart
+//! forgets the other nodes' hashes, and that member may be down by then.
 
 use std::io;
 use std::path::PathBuf;
@@ -13,12 +16,37 @@ use super::directory::SnapshotDirectory;
 use super::error::{SnapshotFileError, io_at};
 use crate::disk::Open;
 use crate::node::message::SnapshotId;
+use crate::paxos::NodeId;
 
 /// The name of both the marker and the directory of evidence.
 pub(super) const DIVERGED: &str = "diverged";
 pub(super) const COPIED: &str = "copied";
+pub(super) const DISPUTED_PREFIX: &str = "disputed.";
 
 impl SnapshotDirectory {
+    /// Returns the node that has been recorded as disputing the data.
+    pub fn disputant(&self) -> Result<Option<NodeId>, SnapshotFileError> {
+        let names = self.disk.list(&self.directory).map_err(io_at(&self.directory))?;
+        Ok(names
+            .iter()
+            .find_map(|name| name.strip_prefix(DISPUTED_PREFIX)?.parse().ok())
+            .map(NodeId))
+    }
+
+    /// Records which node disputes the data, if any.
+    pub fn mark_disputed(&self, by: Option<NodeId>) -> Result<(), SnapshotFileError> {
+        let marker = by.map(|node| format!("{DISPUTED_PREFIX}{}", node.0));
+        marker.iter().try_for_each(|marker| self.create_marker(marker))?;
+        let names = self.disk.list(&self.directory).map_err(io_at(&self.directory))?;
+        let is_outdated =
+            |it: &&String| it.starts_with(DISPUTED_PREFIX) && Some(*it) != marker.as_ref();
+        names
+            .iter()
+            .filter(is_outdated)
+            .try_for_each(|it| self.remove_if_there(&self.directory.join(it)))?;
+        self.disk.sync_directory(&self.directory).map_err(io_at(&self.directory))
+    }
+
     /// Returns whether the data is a copy of another node's that not all nodes have agreed with.
     pub fn is_unconfirmed_copy(&self) -> Result<bool, SnapshotFileError> {
         self.has_marker(COPIED)

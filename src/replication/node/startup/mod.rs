@@ -201,6 +201,7 @@ pub fn open(
         applied,
         snapshots: snapshots.list().iter().map(|snapshot| (snapshot.name, snapshot.size)).collect(),
         has_diverged: snapshots.has_diverged()?,
+        disputed_by: snapshots.disputant()?,
         copied_at: snapshots
             .is_unconfirmed_copy()?
             .then(|| newest.as_ref().map_or(Index(0), |it| it.name.index)),

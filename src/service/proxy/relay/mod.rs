@@ -190,6 +190,8 @@ pub struct Relay {
     failures: u32,
     /// When a request began to wait for a connection.
     waiting_since_us: Option<u64>,
+    /// When a client that listens began to wait for a connection to a known master.
+    unserved_since_us: Option<u64>,
     /// The error for the client if no further attempt succeeds.
     last_error: Option<String>,
     logged_out_at_us: Option<u64>,
@@ -231,6 +233,7 @@ impl Relay {
             blocked: None,
             failures: 0,
             waiting_since_us: None,
+            unserved_since_us: None,
             last_error: None,
             logged_out_at_us: None,
             input_ended_at_us: None,
@@ -318,6 +321,7 @@ impl Relay {
             self.fail(now_us, "CLUSTERDOWN the master has changed".to_owned(), true);
         }
         self.withdraw_blocked_command(now_us);
+        let listens_until_us = self.listen_until_us(now_us, route);
         // Only a node knows whether the client must log in, and so which limits apply to its requests.
         let mut decodes_anyway = route.master.is_none();
         let mut deadline_us;
@@ -356,7 +360,36 @@ impl Relay {
             (Upstream::Ready(_), Some(_)) => self.send_requests(now_us, route.since),
             _ => (),
         }
-        Action::Wait([deadline_us, close_at_us, connect_at_us].into_iter().flatten().min())
+        Action::Wait(
+            [deadline_us, close_at_us, connect_at_us, listens_until_us].into_iter().flatten().min(),
+        )
+    }
+
+    /// Tells a client that only listens when a request of it would fail: its cache is invalidated, and a
+    /// subscriber is closed. Returns when that happens, if the client is waiting for a master.
+    fn listen_until_us(&mut self, now_us: u64, route: Route) -> Option<u64> {
+        let is_ready = matches!(self.upstream, Upstream::Ready(_));
+        if is_ready && route.master.is_some() {
+            self.unserved_since_us = None;
+        }
+        self.flags.filter(|flags| flags.is_listener && !(is_ready && route.master.is_some()))?;
+        let since_us = match route.master {
+            None => route.changed_at_us,
+            Some(_) => route.changed_at_us.max(*self.unserved_since_us.get_or_insert(now_us)),
+        };
+        let until_us = since_us.saturating_add(self.context.timeout_us());
+        if now_us < until_us {
+            return Some(until_us);
+        }
+        if is_ready {
+            self.fail(now_us, "CLUSTERDOWN the proxy has lost the master".to_owned(), true);
+        }
+        if self.is_subscriber() {
+            // Its requests get their errors first.
+            self.give_up(now_us, route);
+            self.close_unrestored();
+        }
+        None
     }
 
     /// A relay that must finish does not wait for a blocked command. That may be popping an element right now,

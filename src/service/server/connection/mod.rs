@@ -215,7 +215,10 @@ impl<H: ConnectionHandler> Connection<H> {
     /// Handles the input that has arrived, or waits for more.
     async fn turn(&mut self) -> Result<Next, End> {
         let state = &mut *self.state;
-        if state.registration.client().take_call() {
+        // A connection that is about to close first sends what it has, and how far a subscriber has got.
+        // The flag is read once, so that no close can pass that by.
+        let must_finish = state.registration.client().must_finish();
+        if state.registration.client().take_call() || must_finish {
             thread_buffers::borrow(&mut state.out);
             state.handler.deliver(&mut state.out);
             self.write().await?;
@@ -224,7 +227,7 @@ impl<H: ConnectionHandler> Connection<H> {
         if state.registration.client().take_rest() {
             state.input.shrink();
         }
-        if state.registration.client().must_finish() {
+        if must_finish {
             return Err(End::Graceful);
         }
         state.check_login()?;

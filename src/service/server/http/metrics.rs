@@ -70,6 +70,7 @@ pub(super) fn text(node: &Reporter, elections: u64) -> Option<String> {
     metrics.add_commands(&node.shared);
     metrics.add_clients(&info, &node.shared);
     metrics.add_storage(&info, node);
+    metrics.add_backlogs(&info);
     metrics.add_process(&info);
     let mut registry = Registry::with_prefix("arakoon");
     registry.register_collector(Box::new(metrics));
@@ -149,7 +150,7 @@ impl Metrics {
         );
         self.add(
             "disk_full",
-            "Whether less than disk_reserve is free.",
+            "Whether too little is free for disk_reserve and the next snapshot.",
             flag(node.status.disk.is_short()),
         );
         self.add(
@@ -339,6 +340,32 @@ impl Metrics {
             "backup_damaged",
             "1 while the backup reports that it has lost files which its latest moments need.",
             flag(backup.is_damaged),
+        );
+    }
+
+    fn add_backlogs(&mut self, info: &NodeInfo) {
+        let all = || info.backlogs.iter().map(|(name, value)| (name.as_str(), *value));
+        let with = |unit| all().filter_map(move |(name, it)| Some((name.strip_suffix(unit)?, it)));
+        self.add_by(
+            ("backlog_seconds", "job"),
+            "How long ago the oldest work of a background job became due.",
+            with("_ms").map(|(job, ms)| (job, seconds(ms))),
+        );
+        self.add_by(
+            ("backlog_bytes", "job"),
+            "The data that a background job has yet to delete.",
+            with("_bytes").map(|(job, bytes)| (job, gauge(bytes))),
+        );
+        let counted = all().filter(|(name, _)| !name.ends_with("_ms") && !name.ends_with("_bytes"));
+        self.add_by(
+            ("backlog_items", "job"),
+            "The tasks or rows that wait for a background job.",
+            counted.map(|(job, count)| (job, gauge(count))),
+        );
+        self.add(
+            "jobs_paused",
+            "Whether background work waits for disk space. Only the master reports it.",
+            flag(info.health.job_warning.is_some()),
         );
     }
 

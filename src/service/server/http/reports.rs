@@ -122,6 +122,7 @@ impl Reporter {
                 .then(|| format!("the system clock is off by {} ms", health.clock_off_ms)),
             health.cache_warning,
             health.engine_warning,
+            health.job_warning,
             tls.client_port.warning,
             tls.peer_port.warning,
         ];

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use super::NodeBackend;
 use crate::disk::{Disk, RealDisk};
-use crate::keyspace::{CLUSTER_VERSION, ClusterOrigin, Meta};
+use crate::keyspace::{Backlog, CLUSTER_VERSION, ClusterOrigin, Meta};
 use crate::node::{self, Role, Status};
 use crate::paxos::{FollowerStatus, NodeId};
 use crate::server::discovery::sentinel_events::Event;
@@ -109,6 +109,10 @@ impl NodeBackend {
         let Some(status) = status else { return base };
         let meta = Meta::read(&store.read());
         let data = meta.as_ref().map(Meta::limits).unwrap_or_default();
+        let now_ms = status.stamp_floor.stamp_ms(now_us);
+        let mut backlogs: Vec<_> =
+            meta.iter().flat_map(|it| it.backlogs(now_ms)).map(named).collect();
+        backlogs.extend(store.backlogs().map(|(name, count)| (name.to_owned(), count)));
         let keys = meta.map_or(0, |meta| meta.databases.iter().map(|database| database.keys).sum());
         let origin = ClusterOrigin::read(&store.read(), status.applied.0).unwrap_or_default();
         let (role, state) = self.role_and_state(&status);
@@ -141,6 +145,7 @@ impl NodeBackend {
             expired_keys: counts.expired_keys(),
             evicted_keys: counts.evicted_keys(),
             data,
+            backlogs,
             ..base
         };
         self.with_snapshots(node, &status)
@@ -233,13 +238,12 @@ impl NodeBackend {
                 node::Refusal::NoReplicas(reason) => reason.clone(),
                 other => format!("{other:?}"),
             }),
-            snapshot_mismatch: status.snapshot_mismatch.map(|(index, node)| {
-                format!("at index {index}, seen with {}", status.membership.name(node))
-            }),
+            snapshot_mismatch: mismatch(status),
             history_conflict: status.conflict.map(|index| index.0),
             clock_off_ms: status.clock_off_ms,
             cache_warning: self.handle.store().cache_shortage().map(|it| it.to_string()),
             engine_warning: self.handle.store().outgrown().map(|it| it.to_string()),
+            job_warning: job_warning(status),
             disagreements: self.disagreements(status),
         }
     }
@@ -358,4 +362,37 @@ fn directory_bytes(directory: &Path) -> u64 {
         Err(_) => 0,
     };
     entries.flatten().map(bytes).sum()
+}
+
+/// Returns the backlog of a job with its name in INFO.
+fn named((job, backlog): (&str, Backlog)) -> (String, u64) {
+    match backlog {
+        Backlog::LateMs(ms) => (format!("{job}_ms"), ms),
+        Backlog::Tasks(count) => (job.to_owned(), count),
+        Backlog::Bytes(bytes) => (format!("{job}_bytes"), bytes),
+    }
+}
+
+fn mismatch(status: &Status) -> Option<String> {
+    let name = |node| status.membership.name(node);
+    let seen = match (status.snapshot_mismatch, status.disputed_by) {
+        (Some((index, node)), _) => format!("at index {index}, seen with {}", name(node)),
+        (None, node) => format!("before the last restart, seen with {}", name(node?)),
+    };
+    Some(match status.disputed_by {
+        Some(_) => format!("{seen}; until a majority agrees, no node or backup gets its snapshots"),
+        None => seen,
+    })
+}
+
+fn job_warning(status: &Status) -> Option<String> {
+    let names: Vec<_> =
+        status.jobs_lack_room_on.iter().map(|it| status.membership.name(it)).collect();
+    (!names.is_empty()).then(|| {
+        format!(
+            "PAUSED: background work that adds data, such as building an index, waits for disk space on {}; \
+             free space, or drop the index",
+            names.join(", ")
+        )
+    })
 }

@@ -8,10 +8,12 @@ use std::collections::{HashMap, VecDeque};
 
 use bytes::Bytes;
 
+use super::lookup::Lookup;
 use crate::command::users::UserTable;
 use crate::keyspace::Published;
 use crate::planted::{Bug, plants};
 use crate::proxy::resumption::{Place, Position};
+use crate::server::clients::mailbox::Kind;
 
 /// The size of the history. It equals the default limit on a subscriber's unsent messages.
 const BYTES_MAX: usize = 32 << 20;
@@ -21,11 +23,13 @@ const AGE_US_MAX: u64 = 60_000_000;
 const BYTES_KEPT: usize = 1 << 20;
 /// The memory that a record, or the texts of one item, take besides their content.
 const OVERHEAD_BYTES: usize = 64;
+/// The indexes by channel are dropped once no subscriber has resumed for this long.
+const LOOKUP_US_MAX: u64 = 5_000_000;
 
 /// What one log entry or one command outside of the log has published.
-pub struct Record {
-    pub place: Place,
-    pub items: Vec<Published>,
+struct Record {
+    place: Place,
+    items: Vec<Published>,
     bytes: usize,
     added_us: u64,
 }
@@ -35,12 +39,38 @@ struct Queue {
     records: VecDeque<Record>,
     /// The queue has every record after this place.
     complete_after: Place,
+    /// The number of the first record.
+    first: u64,
+    lookup: Option<Lookup>,
 }
 
 impl Queue {
-    fn after(&self, place: Place) -> Option<impl Iterator<Item = &Record>> {
-        let first = self.records.partition_point(|record| record.place <= place);
-        (place >= self.complete_after).then(|| self.records.range(first..))
+    /// Returns the items after `place` that match a subscription, or `None` if any may be missing.
+    fn after(
+        &mut self,
+        place: Place,
+        subscriptions: &[(Kind, Bytes)],
+    ) -> Option<impl Iterator<Item = (Place, &Published)>> {
+        if place < self.complete_after {
+            return None;
+        }
+        let Queue { records, first, lookup, .. } = self;
+        let start = *first + records.partition_point(|record| record.place <= place) as u64;
+        let (end, records, first) = (*first + records.len() as u64, &*records, *first);
+        let record = move |number: u64| &records[(number - first) as usize];
+        // An index that has dropped records could otherwise grow without a bound.
+        let usable = lookup.take().filter(|it| it.first() + records.len() as u64 / 2 >= first);
+        let lookup = lookup.insert(usable.unwrap_or_else(|| Lookup::new(end)));
+        lookup.cover(start..end, |number| if number < first { &[] } else { &record(number).items });
+        let mut found = Vec::new();
+        subscriptions.iter().for_each(|(kind, name)| lookup.find(*kind, name, start, &mut found));
+        found.sort_unstable();
+        found.dedup();
+        Some(
+            found
+                .into_iter()
+                .map(move |(number, at)| (record(number).place, &record(number).items[at])),
+        )
     }
 }
 
@@ -51,6 +81,8 @@ pub struct History {
     bytes: usize,
     /// The time of the last call of [`History::expire`].
     now_us: u64,
+    /// When a subscriber last resumed.
+    resumed_us: u64,
     /// The log index at which each user's rules last changed.
     user_changes: HashMap<Bytes, u64>,
 }
@@ -94,6 +126,9 @@ impl History {
     /// Drops old records.
     pub fn expire(&mut self, now_us: u64) {
         self.now_us = now_us;
+        if now_us >= self.resumed_us + LOOKUP_US_MAX {
+            (self.logged.lookup, self.direct.lookup) = (None, None);
+        }
         let Some(added_us) = now_us.checked_sub(AGE_US_MAX) else { return };
         while self.bytes > BYTES_KEPT && self.drop_oldest(added_us) {}
     }
@@ -107,6 +142,7 @@ impl History {
             return false;
         };
         queue.complete_after = queue.complete_after.max(record.place);
+        queue.first += 1;
         self.bytes -= record.bytes;
         if queue.records.len() < queue.records.capacity() / 4 {
             queue.records.shrink_to(2 * queue.records.len());
@@ -114,13 +150,20 @@ impl History {
         true
     }
 
-    /// Returns the records that follow `position`, in order, or `None` if any may be missing.
-    pub fn after(&self, position: Position) -> Option<Vec<&Record>> {
+    /// Returns the items that follow `position` and match a subscription, in order and with their places.
+    /// Returns `None` if any may be missing.
+    pub fn after(
+        &mut self,
+        position: Position,
+        subscriptions: &[(Kind, Bytes)],
+    ) -> Option<Vec<(Place, &Published)>> {
+        self.resumed_us = self.now_us;
         let entry = position.entry - u64::from(plants(Bug::ResumedSubscriberGetsMessageTwice));
-        let logged = self.logged.after(Place::of_entry(entry))?;
+        let logged = self.logged.after(Place::of_entry(entry), subscriptions)?;
         let logged = logged.skip(plants(Bug::ResumedSubscriberMissesMessage).into());
-        let mut records: Vec<&Record> = logged.chain(self.direct.after(position.direct)?).collect();
-        records.sort_by_key(|record| record.place);
-        Some(records)
+        let mut items: Vec<_> =
+            logged.chain(self.direct.after(position.direct, subscriptions)?).collect();
+        items.sort_by_key(|(place, _)| *place);
+        Some(items)
     }
 }

@@ -3,6 +3,7 @@
 
 pub mod broker;
 mod history;
+mod lookup;
 pub mod sequence;
 pub(super) mod subscriptions;
 pub(super) mod tracking;

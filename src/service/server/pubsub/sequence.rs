@@ -11,6 +11,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::history::History;
+use super::lookup::literal_prefix;
 use super::subscriptions::{Audience, Subscriptions};
 use crate::command::users::UserTable;
 use crate::keyspace::{ChannelMessage, EventClasses, Published};
@@ -160,14 +161,15 @@ impl Sequence {
         from: Position,
     ) -> Result<(), NotResumed> {
         let own = Subscriptions::default();
-        let mut hears_events = false;
+        let (mut hears_events, mut names) = (false, Vec::new());
         for kind in [Kind::Channel, Kind::Pattern, Kind::ShardChannel] {
             for name in mailbox.names(kind) {
                 hears_events |= may_match_events(kind, &name);
                 own.subscribe(kind, &name, client, mailbox);
+                names.push((kind, name));
             }
         }
-        let history = &self.recent.lock().history;
+        let history = &mut self.recent.lock().history;
         let start = self.start();
         if from.entry > start.entry {
             return Err(NotResumed::Behind);
@@ -175,18 +177,15 @@ impl Sequence {
         if hears_events && from.event_classes != start.event_classes {
             return Err(NotResumed::Inexact("its last master had other notify_keyspace_events"));
         }
-        let records = history.after(from).ok_or(NotResumed::Inexact(
+        let rules_since = history.rules_since(user);
+        let items = history.after(from, &names).ok_or(NotResumed::Inexact(
             "this node has started or installed a snapshot since then, or too much has been published",
         ))?;
         self.subscriptions.make_resumable(client, mailbox, start);
-        let (mut delivery, rules_since) = (own.begin_delivery(), history.rules_since(user));
-        for record in records {
-            let is_relevant =
-                |item: &&Published| hears_events || matches!(item, Published::Message(_));
-            for item in record.items.iter().filter(is_relevant) {
-                delivery.post_item(item, Audience::Resumable);
-            }
-            if record.place.index < rules_since && delivery.has_matched() {
+        let mut delivery = own.begin_delivery();
+        for (place, item) in items {
+            delivery.post_item(item, Audience::Resumable);
+            if place.index < rules_since && delivery.has_matched() {
                 return Err(NotResumed::Inexact(
                     "its user has changed since a message that it missed",
                 ));
@@ -201,10 +200,7 @@ impl Sequence {
 fn may_match_events(kind: Kind, name: &[u8]) -> bool {
     match kind {
         Kind::Channel => name.starts_with(EVENT_PREFIX),
-        Kind::Pattern => {
-            let literal = name.iter().take_while(|byte| !b"*?[\\".contains(byte));
-            literal.zip(EVENT_PREFIX).all(|(byte, expected)| byte == expected)
-        }
+        Kind::Pattern => literal_prefix(name).iter().zip(EVENT_PREFIX).all(|(byte, it)| byte == it),
         Kind::ShardChannel => false,
     }
 }

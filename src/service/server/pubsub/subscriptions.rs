@@ -273,7 +273,7 @@ impl Posting<'_> {
     }
 }
 
-fn matches(pattern: &[u8], channel: &[u8]) -> bool {
+pub(super) fn matches(pattern: &[u8], channel: &[u8]) -> bool {
     let is_short = pattern.len().max(channel.len()) <= MATCHED_BYTES_MAX;
     is_short && glob::matches(pattern, channel)
 }

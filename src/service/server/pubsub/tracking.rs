@@ -154,6 +154,11 @@ impl Tracking {
         }
     }
 
+    /// Invalidates all keys for all clients.
+    pub fn invalidate_all(&self) {
+        self.changed(&Changed::ALL, &TrackingClients::default());
+    }
+
     /// Invalidates all keys for the clients in BCAST mode whose invalidations go to `receiver`.
     pub fn invalidate_broadcasts_to(&self, receiver: &ClientState) {
         if self.count() == 0 {

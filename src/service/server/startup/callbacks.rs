@@ -19,6 +19,7 @@ use crate::node::{NodeDependencies, NodeEvent, PeerOutbox};
 use crate::paxos::{Membership, NodeId};
 use crate::server::blocking::queues::Respond;
 use crate::server::events;
+use crate::server::isolation::Isolation;
 use crate::server::node_backend::NodeBackend;
 use crate::server::{Backend, Shared};
 
@@ -70,6 +71,9 @@ pub(super) fn for_node(
             let (shared, events) = (shared.clone(), master_events.clone());
             Arc::new(move |master| {
                 shared.clients.master_changed(master.is_some());
+                if master.is_none() {
+                    events::invalidate_caches(&shared);
+                }
                 events.master_changed(master);
             })
         },
@@ -115,7 +119,10 @@ pub(super) fn fatal_unless_closing(host: &Host, closing: &Arc<AtomicBool>) -> Fa
 /// The consensus loop starts, and may report a master, before the `NodeBackend` can be created.
 /// Until `attach` is called, only the latest master is remembered.
 #[derive(Default)]
-pub(super) struct MasterEvents(Mutex<State>);
+pub(super) struct MasterEvents {
+    state: Mutex<State>,
+    isolation: Mutex<Isolation>,
+}
 
 #[derive(Default)]
 struct State {
@@ -126,7 +133,7 @@ struct State {
 impl MasterEvents {
     /// Starts publishing Sentinel events when the master changes.
     pub(super) fn attach(&self, backend: Arc<NodeBackend>, shared: Arc<Shared>) {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         backend.master_changed(state.master);
         // No client is connected yet, so the events up to now are discarded.
         backend.events();
@@ -134,7 +141,7 @@ impl MasterEvents {
     }
 
     fn master_changed(&self, master: Option<NodeId>) {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         state.master = master;
         if let Some((backend, shared)) = &state.target {
             backend.master_changed(master);
@@ -148,13 +155,15 @@ impl MasterEvents {
     /// becoming unreachable.
     pub(super) fn poll(&self) {
         // The lock keeps the events in the order in which they were detected.
-        let state = self.0.lock();
+        let state = self.state.lock();
         let Some((backend, shared)) = state.target.clone() else { return };
         events::publish_sentinel_events(&shared, backend.events());
         // The consensus thread also takes this lock. Release it before waiting for any other lock,
         // so that consensus is not delayed.
         drop(state);
-        if backend.follows().is_err() {
+        let follows = backend.follows().is_ok();
+        self.isolation.lock().poll(&shared, follows);
+        if !follows {
             // Without a master, no log entry will arrive to wake the clients in blocking reads, so
             // wake them here.
             shared.blocked.call_readers();

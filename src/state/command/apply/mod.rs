@@ -47,8 +47,8 @@ use super::spec::Spec;
 use super::users::{Seed, UserTable};
 use crate::command::scripting::state::ScriptState;
 use crate::keyspace::{
-    Changed, ClusterRecord, EntryEffects, EventClasses, KeyMove, KeySize, Keyspace, Maxmemory,
-    Published, ReadyKey, Victims,
+    Changed, ClusterRecord, EntryEffects, EventClasses, JobReport, JobStatus, KeyMove, KeySize,
+    Keyspace, Maxmemory, Published, ReadyKey, Victims,
 };
 use crate::lua::name_of;
 use crate::store::{Rows, RowsMut, StoreError};
@@ -69,6 +69,9 @@ pub struct Effects {
     /// proposes an `Item::Clock` at that time to do this work. `None` means that nothing is
     /// scheduled.
     pub earliest_deadline_ms: Option<u64>,
+    /// The status of the background jobs, with the debts of this entry alone. It is `None` for an
+    /// entry without items.
+    pub jobs: Option<JobStatus>,
     /// The number of keys that were deleted because they had expired.
     pub expired_keys: usize,
     /// The number of hash fields that were deleted because they had expired.
@@ -109,6 +112,13 @@ pub struct Effects {
     pub changed: Changed,
     /// The users after the entry, if it may have changed them.
     pub users: Option<Arc<UserTable>>,
+}
+
+impl Effects {
+    fn add(&mut self, report: JobReport) {
+        self.expired_keys += report.expired_keys;
+        self.range_deletion_ended |= report.range_deletion_ended;
+    }
 }
 
 /// An entry could not be applied. Except for [`ApplyError::FailedAfterChange`], this stops the
@@ -382,11 +392,8 @@ impl<'a> Applying<'a> {
                 keyspace.confirm_skips(digest)?;
                 (done.changes_skips, done.snapshot_requested) = (true, true);
             }
-            Item::Clock { expired_keys_max } => {
-                let report = keyspace.run_jobs(expired_keys_max)?;
-                done.expired_keys += report.expired_keys;
-                done.range_deletion_ended |= report.range_deletion_ended;
-            }
+            Item::Clock { expired_keys_max } => done.add(keyspace.run_jobs(expired_keys_max)?),
+            Item::Jobs(order) => done.add(keyspace.run_ordered_jobs(order)?),
             Item::Snapshot => done.snapshot_requested = true,
             Item::Cluster(ref record) => {
                 keyspace.adopt_cluster(record)?;
@@ -409,13 +416,14 @@ impl<'a> Applying<'a> {
         // An eviction here would cause more events, so a clock entry makes room for the streams.
         self.keyspace.eviction().evict_after_item(u64::MAX)?;
         let changes = self.keyspace.changes();
-        let meta = self.keyspace.finish();
+        let (meta, jobs) = self.keyspace.finish_with_jobs();
         let users = self.rights.finish();
         Ok(Effects {
             outcomes,
             stamp_ms: meta.clock_ms,
             ahead_ms: meta.ahead_ms,
             earliest_deadline_ms: meta.earliest_deadline_ms(),
+            jobs: Some(jobs),
             has_maxmemory: meta.maxmemory != Maxmemory::default(),
             undeclared_keys: self.scripts.take_undeclared_keys(),
             changes,

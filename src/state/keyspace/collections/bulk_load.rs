@@ -101,6 +101,7 @@ impl Collection<'_, '_> {
         if expiring.is_empty() {
             return Ok(());
         }
+        self.keyspace.owe_for_fields(expiring.len() as u64);
         self.build(DEADLINES, HASHED_PAIRS, |tree| {
             expiring.iter().for_each(|it| tree.push(it.name, &it.deadline_ms.to_be_bytes()));
         });

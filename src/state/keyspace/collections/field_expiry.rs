@@ -221,6 +221,7 @@ impl Collection<'_, '_> {
             self.change(BY_DEADLINE, SORTED_NAMES, Seek::Name(&old), Action::Remove)?;
         }
         if deadline_ms != 0 {
+            self.keyspace.owe_for_fields((old_ms == 0).into());
             let new = by_deadline(deadline_ms, field);
             self.change(BY_DEADLINE, SORTED_NAMES, Seek::Name(&new), Action::Set(&[]))?;
             let deadline = Action::Set(&deadline_ms.to_be_bytes());

@@ -11,6 +11,7 @@
 use bytes::Bytes;
 
 use super::garbage_queue::{Task, damaged};
+use crate::keyspace::debts::Account;
 use crate::keyspace::row_keys::key_row;
 use crate::keyspace::strings::PageTable;
 use crate::keyspace::tree::{Content, Location, NODE_BYTES_MAX, NodeList};
@@ -70,8 +71,13 @@ impl Keyspace<'_> {
 
     /// Runs one bounded round of garbage collection if one is due, starting with the oldest task.
     pub fn collect_garbage(&mut self) -> Result<(), StoreError> {
+        self.step_garbage(false)
+    }
+
+    /// Like [`Keyspace::collect_garbage`]. If it `hurries`, a round is always due.
+    pub(in crate::keyspace) fn step_garbage(&mut self, hurries: bool) -> Result<(), StoreError> {
         let clock_ms = self.meta.clock_ms;
-        if self.meta.garbage.due_ms().is_none_or(|due_ms| clock_ms < due_ms) {
+        if self.meta.garbage.due_ms().is_none_or(|due_ms| clock_ms < due_ms && !hurries) {
             return Ok(());
         }
         self.meta.garbage.stepped_ms = clock_ms;
@@ -110,6 +116,7 @@ impl Keyspace<'_> {
                 self.meta.garbage.tasks.replace_first(&mut self.rows, rest.encode());
             }
         }
+        self.rows.debts.repay(Account::Nodes, DELETED_PER_CLOCK_MAX - left);
         Ok(())
     }
 }

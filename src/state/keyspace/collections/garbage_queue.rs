@@ -139,6 +139,11 @@ impl GarbageQueue {
         Ok(Task::Delete(Location { space, id }, NodeList::decode(&value)?))
     }
 
+    /// Returns the number of tasks.
+    pub(in crate::keyspace) fn count(&self) -> u64 {
+        self.tasks.count()
+    }
+
     /// Returns when the next round of garbage collection is due, or `None` if the queue is empty.
     pub(in crate::keyspace) fn due_ms(&self) -> Option<u64> {
         (!self.tasks.is_empty()).then(|| self.stepped_ms.saturating_add(STEP_EVERY_MS))

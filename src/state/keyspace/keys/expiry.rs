@@ -9,6 +9,7 @@ use bytes::{Buf, Bytes};
 use super::deletion_record::hiding_deletion;
 use super::header::{Header, Stored, Type};
 use crate::keyspace::Keyspace;
+use crate::keyspace::debts::Account;
 use crate::keyspace::row_keys::{
     PREFIX_BYTES, TAG_DEADLINE, TAG_FIELD_DEADLINE, deadline_row, index_row, key_row, prefix,
 };
@@ -48,6 +49,8 @@ impl Keyspace<'_> {
             }
             let (keys, mut earliest_ms) =
                 self.delete_expired_keys(database, from_ms, left, &mut name_bytes)?;
+            self.rows.debts.repay(Account::Expiring, keys);
+            self.rows.debts.repay(Account::Keys, keys);
             deleted += keys;
             left -= keys;
             if self.meta.databases[database].expiring_hashes > 0 {
@@ -55,12 +58,18 @@ impl Keyspace<'_> {
                 let (fields, next_ms) =
                     self.delete_expired_fields(database, from_ms, fields_max, &mut name_bytes)?;
                 self.effects.expired_fields += fields;
+                self.rows.debts.repay(Account::Expiring, fields * KEYS_PER_FIELD);
                 left = left.saturating_sub(fields * KEYS_PER_FIELD);
                 earliest_ms = earliest_ms.min(next_ms);
             }
             self.database_mut(database).earliest_ms = earliest_ms;
         }
         Ok(deleted)
+    }
+
+    /// Records that this many hash fields have got an expiry time.
+    pub(in crate::keyspace) fn owe_for_fields(&mut self, fields: u64) {
+        self.rows.debts.incur(Account::Expiring, fields * KEYS_PER_FIELD as u64);
     }
 
     /// Returns whether feeds or indexes have caused so much work that background deletion must leave

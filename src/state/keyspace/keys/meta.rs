@@ -7,7 +7,7 @@
 use bytes::{Buf, BufMut, Bytes};
 
 use super::databases::{DATABASES_MIN, Databases};
-use super::deletion_record::RangeDeletion;
+use super::deletion_record::{RangeDeletion, STEP_EVERY_MS};
 use super::header::Version;
 use super::meta_row::{
     EXPIRING_HASHES_BYTES, FIXED_BYTES, FORMAT, Fields, MetaRow, encode_versions,
@@ -229,6 +229,11 @@ impl Meta {
             sessions: SessionQueue::default(),
             maxmemory: Maxmemory::default(),
         }
+    }
+
+    /// Returns whether a range deletion is unfinished. Its next step is never far off.
+    pub(in crate::keyspace) fn has_range_deletions(&self) -> bool {
+        self.deletions > 0 && self.deletions_due_ms <= self.clock_ms.saturating_add(STEP_EVERY_MS)
     }
 
     pub(in crate::keyspace) fn row() -> Bytes {

@@ -6,6 +6,7 @@ use super::deletion_record::{
 use super::header::{Header, Version};
 use super::range::{KeyRange, next_key};
 use crate::keyspace::Keyspace;
+use crate::keyspace::debts::Account;
 use crate::keyspace::row_keys::{PREFIX_BYTES, with_key_row};
 use crate::planted::{Bug, plants};
 use crate::store::{Rows, RowsMut, StoreError};
@@ -119,6 +120,16 @@ impl Keyspace<'_> {
     /// Deletes at most `limit` rows for the oldest unfinished range deletion, and drops the records
     /// of deletions that finished long ago. Returns whether this call finished the deletion.
     pub fn continue_range_deletions(&mut self, limit: usize) -> Result<bool, StoreError> {
+        self.step_range_deletions(limit, false)
+    }
+
+    /// Like [`Keyspace::continue_range_deletions`]. If it `hurries`, a deletion that has begun makes no
+    /// pause between its steps.
+    pub(in crate::keyspace) fn step_range_deletions(
+        &mut self,
+        limit: usize,
+        hurries: bool,
+    ) -> Result<bool, StoreError> {
         let clock_ms = self.meta.clock_ms;
         let is_obsolete = |deletion: &mut RangeDeletion| {
             deletion.finished_ms != 0 && deletion.finished_ms.saturating_add(KEPT_MS) <= clock_ms
@@ -131,19 +142,21 @@ impl Keyspace<'_> {
         let mut deletion = self.deletions[position].clone();
         // This function also runs for log entries that were proposed for other background work, so
         // the next round of deleting may not be due yet.
-        if clock_ms < deletion.due_ms() {
+        if clock_ms < deletion.due_ms() && !(hurries && deletion.removed > 0) {
             return Ok(false);
         }
         let limits = ScanLimits::new(limit, EXAMINED_PER_DELETED * limit, deletion.bounded);
         let wanted = |key: &[u8], header: &Header| !deletion.bounded || deletion.hides(key, header);
         let mut found = self.scan_portion(deletion.space, &deletion.range, limits, &wanted)?;
         let database = self.database_of(deletion.space);
-        for (key, header) in &found.rows {
+        // Passing over newer keys is work as well, so a whole step repays its limit.
+        let mut repaid = limit;
+        for (done, (key, header)) in found.rows.iter().enumerate() {
             if !deletion.hides(key, header) {
                 continue;
             }
             if self.indexes.are_busy() {
-                found.next = Some(key.clone());
+                (found.next, repaid) = (Some(key.clone()), done);
                 break;
             }
             deletion.removed += u64::from(!header.gone_at(deletion.clock_ms));
@@ -154,6 +167,7 @@ impl Keyspace<'_> {
                 None => with_key_row(deletion.space, key, |row| self.rows.delete(row)),
             }
         }
+        self.rows.debts.repay(Account::Keys, repaid);
         deletion.stepped_ms = clock_ms;
         let finished = found.next.is_none();
         match found.next {

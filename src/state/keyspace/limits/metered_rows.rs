@@ -9,6 +9,9 @@ use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::meter::{Checkpoint, Limit, Meter, Quota, ROW_BYTES_MAX, steps_of};
+use crate::keyspace::debts::{Account, Debts};
+use crate::keyspace::row_keys::PREFIX_BYTES;
+use crate::keyspace::tree::NODE_TAG;
 use crate::store::{RowList, Rows, RowsMut, SharedIdIndex, StoreError};
 
 /// The memory that a changed row takes until its log entry is fully applied, in addition to its key
@@ -72,6 +75,8 @@ pub(in crate::keyspace) struct MeteredRows<'a> {
     pub script_rows: Option<ScriptRows>,
     pub is_transaction: bool,
     pub is_in_script: bool,
+    /// The work that the entry leaves to the background jobs. A rollback does not reduce it.
+    pub debts: Debts,
     /// It is `None` unless the running transaction scans keys.
     deleted_rows: Option<DeletedRows>,
     row_sizes: RowSizes,
@@ -86,6 +91,7 @@ impl<'a> MeteredRows<'a> {
             script_rows: None,
             is_transaction: false,
             is_in_script: false,
+            debts: Debts::default(),
             deleted_rows: None,
             row_sizes: RowSizes::default(),
         }
@@ -199,6 +205,8 @@ impl RowsMut for MeteredRows<'_> {
     fn put(&mut self, row: &[u8], value: Bytes) {
         self.count(&value);
         self.hold_row(row, Some(value.len()));
+        // A node that is only changed counts too, because telling it from a new one would take a read.
+        self.debts.incur(Account::Nodes, (row.get(PREFIX_BYTES - 1) == Some(&NODE_TAG)).into());
         self.unmetered.put(row, value);
     }
 

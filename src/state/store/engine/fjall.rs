@@ -11,6 +11,7 @@
 mod long_keys;
 mod opening;
 mod snapshot;
+mod tombstones;
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -24,11 +25,12 @@ use fjall::compaction::Leveled;
 use fjall::config::PartitioningPolicy;
 use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode};
 use lsm_tree::AbstractTree;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use rustix::fs::statvfs;
 
 use self::long_keys::{PLAIN_BYTES, is_long, join, stored};
 use self::snapshot::Snapshot;
+use self::tombstones::TombstoneCompactor;
 use super::guard;
 use super::{Engine, EngineRows, Ingest, delete_directory, sync_tree};
 use crate::store::change::Change;
@@ -49,6 +51,7 @@ pub struct FjallEngine {
     buffered_bytes: AtomicU64,
     /// The number of batches and ingestions that have begun.
     writes: Arc<AtomicU64>,
+    compactor: Mutex<TombstoneCompactor>,
 }
 
 #[derive(Clone)]
@@ -104,6 +107,7 @@ impl FjallEngine {
             write_buffers_bytes: None,
             buffered_bytes: AtomicU64::new(0),
             writes: Arc::default(),
+            compactor: Mutex::default(),
         };
         *engine.files.write() = Some(engine.open_files()?);
         Ok(engine)
@@ -111,8 +115,9 @@ impl FjallEngine {
 
     /// Limits the memory of the write buffers. fjall's own setting is fixed when the database is
     /// created, so the adapter enforces this one.
-    pub(super) fn with_write_buffers(self, write_buffers_bytes: Option<u64>) -> Self {
-        FjallEngine { write_buffers_bytes, ..self }
+    pub(super) fn with_write_buffers(mut self, write_buffers_bytes: Option<u64>) -> Self {
+        self.write_buffers_bytes = write_buffers_bytes;
+        self
     }
 
     /// Counts `bytes` toward the write buffer. At half the limit, it waits a bounded time until
@@ -172,11 +177,13 @@ impl FjallEngine {
     }
 
     fn drop_files(&self) -> Result<(), StoreError> {
+        let compacted = self.compactor.lock().finish();
         let files = self.files.write().take();
         self.guarded(|| {
             drop(files);
             Ok(())
-        })
+        })?;
+        compacted
     }
 
     /// Runs a call into fjall, classifies its errors and reports panics as corruption.
@@ -227,6 +234,13 @@ fn is_full(directory: &Path) -> bool {
 /// Returns the approximate size of a change in a write buffer.
 fn buffered_bytes((row, value): &Change) -> u64 {
     (row.len() + value.as_ref().map_or(0, Bytes::len) + BUFFERED_ROW_BYTES) as u64
+}
+
+/// The thread of a compaction would keep the files locked.
+impl Drop for FjallEngine {
+    fn drop(&mut self) {
+        drop(self.compactor.get_mut().finish());
+    }
 }
 
 impl Ingest for FjallEngine {
@@ -324,6 +338,13 @@ impl Engine for FjallEngine {
         self.reclaim_rounds.store(left - 1, Ordering::Relaxed);
         self.guarded(|| FjallEngine::request_compactions(&rows))?;
         Ok(true)
+    }
+
+    fn compact_tombstones(&self, spare_bytes: u64) -> Result<(), StoreError> {
+        if self.compactor.lock().poll(&self.files()?, spare_bytes)? {
+            self.reclaim_rounds.store(RECLAIM_ROUNDS, Ordering::Relaxed);
+        }
+        Ok(())
     }
 
     fn check(&self) -> Result<(), StoreError> {

@@ -279,6 +279,10 @@ impl Engine for Generations {
         self.engine().reclaim_space()
     }
 
+    fn compact_tombstones(&self, spare_bytes: u64) -> Result<(), StoreError> {
+        self.engine().compact_tombstones(spare_bytes)
+    }
+
     fn collect_garbage(&self) -> Result<bool, StoreError> {
         let unread = self.replaced.lock().pop_if(|old| Arc::strong_count(&old.engine) == 1);
         match unread {

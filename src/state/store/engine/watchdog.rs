@@ -161,6 +161,10 @@ impl Engine for WatchedEngine {
         self.engine.deleted_rows()
     }
 
+    fn compact_tombstones(&self, spare_bytes: u64) -> Result<(), StoreError> {
+        self.watched(|engine| engine.compact_tombstones(spare_bytes))
+    }
+
     fn collect_garbage(&self) -> Result<bool, StoreError> {
         self.watched(|engine| engine.collect_garbage())
     }

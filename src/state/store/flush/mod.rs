@@ -46,6 +46,10 @@ const INGEST_CHUNK_ROWS: usize = 1024;
 /// apply thread does not wait long for the lock.
 const CACHE_CHUNK_ROWS: usize = 16;
 
+/// How many rows of flushed databases are deleted for each row that a flush has written meanwhile,
+/// before the next flush begins.
+const PURGED_PER_FLUSHED: usize = 2;
+
 /// The result of one call to [`Store::flush_step`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FlushProgress {
@@ -133,6 +137,18 @@ impl Store {
         }
     }
 
+    /// Returns the work that the engine has left, by name: the flushed databases and dropped indexes
+    /// whose rows it still holds, and the tombstones that it has not compacted.
+    pub fn backlogs(&self) -> [(&'static str, u64); 2] {
+        let retired = self.shared.retired_spaces.load(Ordering::Relaxed);
+        [("flushed_spaces", retired), ("tombstones", self.shared.engine.deleted_rows())]
+    }
+
+    /// Lets the engine compact its tombstones in the background, with at most `spare_bytes` of the disk.
+    pub fn compact_tombstones(&self, spare_bytes: u64) -> Result<(), StoreError> {
+        self.shared.record_corruption(self.shared.engine.compact_tombstones(spare_bytes))
+    }
+
     /// Returns whether another thread is waiting for the current flush step to end.
     pub fn flush_is_awaited(&self) -> bool {
         self.shared.flush_waiters.load(Ordering::Relaxed) > 0
@@ -164,6 +180,7 @@ impl Store {
         let shared = &*self.shared;
         let mut flusher = shared.flusher.lock();
         let progress = flusher.step(shared, limits);
+        shared.retired_spaces.store(flusher.retired.len() as u64, Ordering::Relaxed);
         shared.record_corruption(progress)
     }
 }
@@ -172,6 +189,10 @@ impl Flusher {
     fn step(&mut self, shared: &Shared, limits: &FlushLimits) -> Result<FlushProgress, StoreError> {
         let Some(mut current) = self.current.take() else {
             self.spend_spill_credit(shared, limits)?;
+            if self.owed_rows > 0 && !self.retired.is_empty() {
+                self.owed_rows = self.owed_rows.saturating_sub(shared.options.flush_batch_rows);
+                return self.reclaimer.step(shared, &mut self.retired, limits.bytes_max);
+            }
             return match self.start_memtables(shared, limits)? {
                 FlushProgress::Idle => match spill_blocked(shared, limits)? {
                     FlushProgress::Maintenance => Ok(FlushProgress::Maintenance),
@@ -205,7 +226,10 @@ impl Flusher {
         progress: Progress,
         end: u64,
     ) -> FlushProgress {
-        self.retired.extend(rows.filter_map(retired_space));
+        // While retired rows wait, the flushes must not add rows faster than those are deleted.
+        let (is_behind, mut flushed_rows) = (!self.retired.is_empty(), 0);
+        self.retired.extend(rows.inspect(|_| flushed_rows += 1).filter_map(retired_space));
+        self.owed_rows = if is_behind { PURGED_PER_FLUSHED * flushed_rows } else { 0 };
         // Freeing the memtables is slow, so they are dropped after the lock is released.
         let mut memtables = shared.memtables.write();
         let gone: Vec<_> = (0..count).map_while(|_| memtables.pop_oldest()).collect();

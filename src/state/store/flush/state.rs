@@ -19,6 +19,8 @@ pub(in crate::store) struct Flusher {
     /// rows may still have to be deleted.
     pub(super) retired: BTreeSet<u32>,
     pub(super) reclaimer: Reclaimer,
+    /// How many retired rows must be deleted before the next flush begins.
+    pub(in crate::store) owed_rows: usize,
     /// The size of the memtables that may be spilled because older spilled ones have been flushed.
     pub(super) spill_credit_bytes: usize,
 }

@@ -187,6 +187,7 @@ impl Store {
             cache,
             cache_watch: Mutex::default(),
             keys: Default::default(),
+            retired_spaces: Default::default(),
             id_index: Default::default(),
             engine_reads: Default::default(),
             loader: Default::default(),

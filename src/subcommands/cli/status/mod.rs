@@ -228,7 +228,8 @@ fn note(status: &NodeInfo) -> String {
     if health.clock_off_ms != 0 {
         notes.push(format!("its clock is off by {} ms", health.clock_off_ms));
     }
-    notes.extend([&health.cache_warning, &health.engine_warning].into_iter().flatten().cloned());
+    let warnings = [&health.job_warning, &health.cache_warning, &health.engine_warning];
+    notes.extend(warnings.into_iter().flatten().cloned());
     match status.state {
         _ if !notes.is_empty() => notes.join("; "),
         Some(NodeState::Loading) => "recovering its data from disk".to_owned(),

@@ -6,6 +6,7 @@
 
 mod recovery;
 mod refetch;
+mod refuted;
 mod removal;
 mod strays;
 
@@ -15,6 +16,7 @@ use resp::Reply;
 
 pub use self::recovery::Findings;
 use self::refetch::Refetch;
+use self::refuted::Refuted;
 use super::error::{BackupError, at};
 use super::files::Files;
 use super::manifest::{Chain, Coverage, Manifest, SnapshotFile, Tag, snapshot_name};
@@ -24,7 +26,8 @@ use super::replay::Marks;
 use super::snapshot_file::NewSnapshot;
 use super::tail::Tail;
 use crate::node::backup::protocol::{
-    self, CLOCK_TOLERANCE_MS, NO_SNAPSHOT, Offer, Request, SourceStatus, hash_text, real_ms,
+    self, CLOCK_TOLERANCE_MS, DISPUTED, NO_SNAPSHOT, Offer, Request, SourceStatus, hash_text,
+    real_ms,
 };
 use crate::node::backup::records::Records;
 use crate::paxos::Index;
@@ -92,6 +95,7 @@ pub struct Archiver {
     checks: usize,
     /// See [`Archiver::pause_snapshots`].
     pauses_snapshots: bool,
+    refuted: Refuted,
     fetching: Fetching,
 }
 
@@ -192,6 +196,9 @@ impl Archiver {
             return Err(BackupError::Node(obstacle.clone()));
         }
         self.check_cluster(call, &status)?;
+        if !status.refuted.is_empty() {
+            self.handle_refuted(&status);
+        }
         let (mut fetched_bytes, snapshot, snapshot_failure) =
             match self.step_snapshot(call, &status) {
                 Ok((fetched_bytes, snapshot)) => (fetched_bytes, snapshot, None),
@@ -337,6 +344,9 @@ impl Archiver {
         let least = first.index.max(chain.skips_index).max(self.fetching.refetch.given_up_index);
         let newest = chain.snapshots.iter().rfind(|it| !it.lost).filter(|it| it.index >= least);
         let Some(newest) = newest else { return Some(Index(least)) };
+        if self.refuted.contains(newest) {
+            return Some(Index(newest.index).next());
+        }
         let since = chain.segments.iter().filter(|it| it.first_index > newest.index);
         let bytes: u64 = since.map(|segment| segment.bytes).sum();
         // The snapshot's time is in the future if the cluster's clock was ahead when it was taken.
@@ -445,6 +455,10 @@ impl Archiver {
         }
         let (index, hash) = (offer.index, offer.hash.clone());
         let reply = match ask(call, &Request::Read { index, hash, offset_bytes: *offset_bytes }) {
+            Err(BackupError::NoSnapshot(reason)) if reason == DISPUTED => {
+                self.abandon_transfer();
+                return Err(BackupError::NoSnapshot(reason));
+            }
             Err(BackupError::NoSnapshot(reason)) => {
                 return Err(self.reject_snapshot(index, &reason));
             }

@@ -94,6 +94,7 @@ impl Archiver {
             damaged_files: BTreeSet::new(),
             checks: 0,
             pauses_snapshots: false,
+            refuted: Default::default(),
             fetching: Fetching::default(),
         }
     }

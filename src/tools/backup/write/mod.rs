@@ -368,6 +368,9 @@ impl Run {
 
     /// Switches to the next node if this one cannot provide the snapshot that is due.
     fn check_snapshot(&mut self, step: &Step) {
+        for warning in self.archiver.take_warnings() {
+            self.note(&format!("WARNING: {warning}"));
+        }
         if step.snapshot.is_some() {
             (self.retries, self.snapshot_warned_at) = Default::default();
         }

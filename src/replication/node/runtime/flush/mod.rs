@@ -112,7 +112,10 @@ impl Flusher<'_> {
             FlushProgress::DiskFull if has_space => thread::sleep(RETRY),
             FlushProgress::DiskFull => thread::sleep(IDLE_SLEEP),
             FlushProgress::Idle => {
-                let is_scarce = self.context.disk_watch.is_scarce();
+                let disk = &self.context.disk_watch;
+                let spare_bytes = disk.free_bytes().saturating_sub(disk.needed_bytes());
+                store.compact_tombstones(spare_bytes).map_err(failed)?;
+                let is_scarce = disk.is_scarce();
                 if self.governor.get_mut().should_release_space(is_scarce, Instant::now()) {
                     store.reclaim_space().map_err(failed)?;
                 }

@@ -156,6 +156,8 @@ pub struct Reader {
     retry: Option<Retry>,
     /// Whether the current read has dropped a large reply, for which the node had no room.
     needs_room: bool,
+    /// Whether the current read has made way for the client's pending invalidations.
+    has_sent_pushes: bool,
     /// Whether the current read runs scripts.
     pub(super) has_scripts: bool,
     /// The rows that were loaded from disk for the current read.
@@ -177,6 +179,7 @@ impl Reader {
         Reader {
             retry: None,
             needs_room: false,
+            has_sent_pushes: false,
             has_scripts: false,
             loads: Loads::default(),
             ahead: ReadAhead::default(),
@@ -196,7 +199,7 @@ impl Reader {
 
     pub fn end_request(&mut self) {
         self.replica.end_request();
-        (self.needs_room, self.has_scripts) = (false, false);
+        (self.needs_room, self.has_scripts, self.has_sent_pushes) = (false, false, false);
         (self.retry, self.seed, self.loads) = (None, None, Loads::default());
     }
 
@@ -247,8 +250,27 @@ impl Reader {
     /// it is called again with the `LONG` limit.
     pub fn view<T>(&mut self, cx: Context, read: &mut ReadAt<T>) -> Result<T, NoResult> {
         self.check_room(cx, &Observed::default())?;
+        // A master has queued the invalidations of every write that was acknowledged before the request.
+        // They must precede the reply, and later ones must follow it.
+        let may_have_pushes = cx.shared.tracking.count() > 0 && !self.has_sent_pushes;
+        let was_master = may_have_pushes && cx.check_master().is_ok();
+        if was_master {
+            self.send_pushes_first(cx)?;
+        }
         // A read changes nothing, so a panic can safely be caught. Only this command fails.
-        contain(|| self.view_traced(cx, read)).unwrap_or(Err(NoResult::Panicked))
+        let value = contain(|| self.view_traced(cx, read)).unwrap_or(Err(NoResult::Panicked))?;
+        if may_have_pushes && !was_master && cx.check_master().is_ok() {
+            self.send_pushes_first(cx)?;
+        }
+        Ok(value)
+    }
+
+    fn send_pushes_first(&mut self, cx: Context) -> Result<(), NoResult> {
+        if cx.client.mailbox().count_pending() == 0 {
+            return Ok(());
+        }
+        self.has_sent_pushes = true;
+        Err(retry_after_pushes(cx))
     }
 
     /// Makes a read with a large reply wait while the unsent replies of all clients are too large.
@@ -443,6 +465,12 @@ fn read_on_suitable_view<T>(
     let (value, observed) = result.map_err(NoResult::Failed)?;
     is_confirmed |= observed.needs_log;
     Ok(Viewed { value, observed, view_index, is_confirmed })
+}
+
+/// Makes the connection send the client's pending messages, and then repeat the read.
+pub(super) fn retry_after_pushes(cx: Context) -> NoResult {
+    cx.client.connection().inspect(|connection| connection.notify());
+    NoResult::Retry(Wait::Park(None, Some(Duration::ZERO)))
 }
 
 /// Makes the session sleep until the rows that its read needs are loaded.

@@ -59,7 +59,7 @@ impl ReplicaRead {
         // The invalidations up to the read index are queued now, but may have arrived after the
         // connection last sent its messages. They must precede the reply.
         if !std::mem::replace(&mut self.has_index, true) && cx.client.mailbox().bytes() > 0 {
-            return Err(NoResult::Retry(Wait::Park(None, Some(Duration::ZERO))));
+            return Err(super::reader::retry_after_pushes(cx));
         }
         Ok(index)
     }

@@ -1,0 +1,84 @@
+//! Decides when the master proposes clock entries for the background jobs, and which jobs they run.
+//!
+//! Two rules hold for every job in `keyspace/jobs.rs`. Writes wait while they owe too much to the jobs
+//! that delete. The jobs that add data wait wherever writes would, and a little earlier for disk space,
+//! so that they do not take the space that writes need.
+
+use bytes::BytesMut;
+
+use super::Driver;
+use super::clock_entries::OWED_ENTRIES_MAX;
+use crate::command::batch;
+use crate::keyspace::{JobOrder, V5};
+use crate::node::environment::Environment;
+use crate::paxos::NodeSet;
+
+impl Driver {
+    /// Returns the nodes whose disks keep this master from running the jobs that add data.
+    pub(super) fn nodes_without_room(&self, environment: &dyn Environment) -> NodeSet {
+        // Below version 5, the jobs that delete pause too. That is better only than a full disk here.
+        let has_orders = self.cluster_version() >= V5;
+        let must_evict = !has_orders && self.eviction.holds_writes();
+        if !self.applied.jobs.adds_data || self.lead.is_none() || must_evict {
+            return NodeSet::EMPTY;
+        }
+        let full = self.conditions.nodes(|condition| condition.disk.is_short());
+        let is_tight = self.conditions.disk.is_short() || environment.is_disk_tight();
+        let others = full.iter().filter(|node| has_orders && self.is_data_voter(*node));
+        others.chain(is_tight.then(|| self.node())).collect()
+    }
+
+    /// Returns whether writes wait until the jobs have deleted more.
+    pub(super) fn holds_writes_for_jobs(&self, environment: &dyn Environment) -> bool {
+        // Below version 5, no job runs while one of them must pause.
+        self.applied.jobs.entries_owed() > OWED_ENTRIES_MAX
+            && (self.cluster_version() >= V5 || self.nodes_without_room(environment).is_empty())
+    }
+
+    /// Appends the item of a clock entry if one is due, and returns the most keys that it may evict.
+    /// `admits_writes` says whether the store has room for another entry with writes.
+    pub(super) fn encode_clock_entry(
+        &mut self,
+        items: &mut BytesMut,
+        admits_writes: bool,
+        environment: &mut dyn Environment,
+    ) -> Option<u16> {
+        let (jobs, has_orders) = (self.applied.jobs, self.cluster_version() >= V5);
+        let hurries = self.clock_entries.is_owed(jobs.entries_owed());
+        // Clock entries pause for the sake of writes, unless those wait for their evictions.
+        let may_propose = self.clock_entries.may_propose(self.now_us)
+            || self.eviction.holds_writes() && !self.clock_entries.is_in_flight();
+        if !may_propose && !hurries {
+            return None;
+        }
+        let has_room = admits_writes && self.nodes_without_room(environment).is_empty();
+        // The further entries for a debt delete only, or they would speed up what adds data.
+        let only_deletes = jobs.adds_data && !(has_room && (may_propose || !has_orders));
+        let due_ms = match only_deletes {
+            true if !has_orders => {
+                if admits_writes && jobs.deletion_due_ms.is_some_and(|ms| ms <= self.stamp_ms()) {
+                    self.require_version(V5, environment);
+                }
+                return None;
+            }
+            true => jobs.deletion_due_ms?,
+            false => self.applied.earliest_deadline_ms?,
+        };
+        let late_ms =
+            self.stamp_ms().checked_sub(due_ms).or((hurries && has_orders).then_some(0))?;
+        if environment.stalls_writes() {
+            self.clock_entries.note_load(self.now_us);
+            if jobs.adds_data && !only_deletes {
+                environment.note_writes_proposed();
+            }
+        }
+        let keys_max = self.clock_entries.expired_keys_max();
+        match has_orders && (hurries || only_deletes) {
+            true => batch::encode_jobs(items, JobOrder { keys_max, hurries, only_deletes }),
+            false => batch::encode_clock(items, keys_max),
+        }
+        let index = self.replica.last().index.next();
+        self.clock_entries.proposed(index, late_ms, &self.applied, self.now_us);
+        Some(keys_max)
+    }
+}

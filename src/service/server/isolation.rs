@@ -1,0 +1,57 @@
+//! Tells the clients that only listen when their node has lost the cluster.
+//!
+//! Such a node refuses requests, but a cache or a subscriber sends none. Without a sign, it would take
+//! the silence for the absence of changes and messages.
+
+use std::time::Duration;
+
+use super::Shared;
+use super::clients::mailbox::{Kind, Mailbox};
+use crate::keyspace::ChannelMessage;
+
+/// A subscriber that connects to a node without a cluster is closed after this long. Closing it at once
+/// would make it reconnect in a tight loop.
+const NEW_SUBSCRIBER_GRACE: Duration = Duration::from_secs(5);
+
+/// Follows whether a node is cut off.
+#[derive(Debug, Default)]
+pub(super) struct Isolation {
+    followed: bool,
+}
+
+impl Isolation {
+    /// Does the periodic work. `follows` says whether the node serves even reads that may be stale.
+    pub fn poll(&mut self, shared: &Shared, follows: bool) {
+        let was_cut_off = !std::mem::replace(&mut self.followed, follows);
+        if follows {
+            return;
+        }
+        if !was_cut_off {
+            shared.tracking.invalidate_all();
+        }
+        let mut closed = 0;
+        for client in shared.clients.all() {
+            let is_due = |age| !was_cut_off || age >= NEW_SUBSCRIBER_GRACE;
+            let connection = client.connection().filter(|it| is_due(it.age()) && !it.must_finish());
+            if let Some(connection) = connection.filter(|_| client.is_subscribed())
+                && !client.is_on_sentinel_port()
+                && !awaits_only_sentinel(client.mailbox())
+            {
+                connection.finish();
+                closed += 1;
+            }
+        }
+        if closed > 0 && !was_cut_off {
+            tracing::warn!(
+                "closed {closed} subscribers, because this node gets no messages without a master"
+            );
+        }
+    }
+}
+
+/// Returns whether a subscriber waits only for Sentinel's events, which this node creates itself.
+fn awaits_only_sentinel(mailbox: &Mailbox) -> bool {
+    let channels = mailbox.names(Kind::Channel);
+    channels.len() == mailbox.counts().iter().sum::<usize>()
+        && channels.iter().all(|channel| ChannelMessage::is_reserved(channel))
+}

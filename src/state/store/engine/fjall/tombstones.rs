@@ -1,0 +1,120 @@
+//! Compacts the tables when many of their rows are tombstones.
+//!
+//! fjall compacts by the number and the size of its tables. Tombstones are small, so they can stay for
+//! ever after a mass deletion: every scan passes over them, and the deleted rows keep their space. The
+//! only remedy that fjall offers merges all tables, and holds up its other compactions meanwhile. So it
+//! is used only on a store that takes seconds to merge, and the less often, the fewer the tombstones are.
+
+use std::io;
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use lsm_tree::AbstractTree;
+
+use super::{Files, FjallEngine, TABLE_WAIT, classify};
+use crate::store::engine::guard;
+use crate::store::rows::StoreError;
+
+/// Fewer tombstones delay a scan by at most a few milliseconds.
+const TOMBSTONES_MIN: u64 = 10_000;
+/// No compaction is worthwhile if the tables have more rows than this for each tombstone.
+const ROWS_PER_TOMBSTONE_MAX: u64 = 64;
+/// A larger store would take so long to merge that writes would stall.
+const TABLES_BYTES_MAX: u64 = 2 << 30;
+/// The shortest pause after a compaction.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+
+/// The state of fjall's tables.
+#[derive(Clone, Copy)]
+struct Tables {
+    tombstones: u64,
+    /// The rows, including the tombstones and the rows that those hide.
+    rows: u64,
+    bytes: u64,
+}
+
+#[derive(Default)]
+pub(super) struct TombstoneCompactor {
+    running: Option<(JoinHandle<Result<(), StoreError>>, Instant)>,
+    /// When the last compaction ended, and how long it took.
+    last: Option<(Instant, Duration)>,
+}
+
+impl Tables {
+    /// Returns whether to compact, `paused` after a compaction that `took` this long.
+    fn are_due(self, paused: Duration, took: Duration, spare_bytes: u64) -> bool {
+        let rows_per_tombstone = self.rows / self.tombstones.max(1);
+        self.tombstones >= TOMBSTONES_MIN
+            && rows_per_tombstone <= ROWS_PER_TOMBSTONE_MAX
+            && self.bytes <= TABLES_BYTES_MAX
+            && paused >= PAUSE_MIN.max(took * rows_per_tombstone.max(2) as u32)
+            // The old tables stay until the new ones are complete, and flushes go on meanwhile.
+            && spare_bytes >= self.bytes + 4 * super::FREE_BYTES_MIN
+    }
+}
+
+impl TombstoneCompactor {
+    /// Begins a compaction in the background if one is due. Returns whether one has ended.
+    pub fn poll(&mut self, files: &Files, spare_bytes: u64) -> Result<bool, StoreError> {
+        if let Some((thread, _)) = &self.running {
+            return if thread.is_finished() { self.finish().map(|()| true) } else { Ok(false) };
+        }
+        let tree = &files.rows.tree;
+        let (tombstones, rows) = (tree.tombstone_count(), tree.approximate_len() as u64);
+        let (paused, took) =
+            self.last.map_or((Duration::MAX, Duration::ZERO), |it| (it.0.elapsed(), it.1));
+        if (Tables { tombstones, rows, bytes: tree.disk_space() }).are_due(
+            paused,
+            took,
+            spare_bytes,
+        ) {
+            let files = files.clone();
+            let run = move || guard::guarded("fjall", || compact(&files).map_err(classify));
+            let thread = thread::Builder::new().name("tombstones".to_owned()).spawn(run)?;
+            self.running = Some((thread, Instant::now()));
+        }
+        Ok(false)
+    }
+
+    /// Waits for the compaction that is running, if any.
+    pub fn finish(&mut self) -> Result<(), StoreError> {
+        let Some((thread, began)) = self.running.take() else { return Ok(()) };
+        let result = thread.join().map_err(|_| io::Error::other("a compaction has panicked"))?;
+        self.last = Some((Instant::now(), began.elapsed()));
+        match result {
+            // The tables are unchanged, and the compaction is optional.
+            Err(StoreError::Io(error)) if crate::store::small_file::is_full_disk(&error) => Ok(()),
+            result => result,
+        }
+    }
+}
+
+fn compact(Files { rows, database }: &Files) -> fjall::Result<()> {
+    // fjall drops only the versions that were obsolete when it last began a write buffer.
+    FjallEngine::request_compactions(rows)?;
+    while rows.sealed_memtable_count() > 0 {
+        // This fails if the thread that writes the table has failed.
+        database.persist(fjall::PersistMode::Buffer)?;
+        thread::sleep(TABLE_WAIT);
+    }
+    rows.major_compact()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_pause_grows_as_tombstones_get_rarer() {
+        let is_due = |tombstones, bytes, paused_s, spare_bytes| {
+            let tables = Tables { tombstones, rows: 1_000_000, bytes };
+            tables.are_due(Duration::from_secs(paused_s), Duration::from_secs(2), spare_bytes)
+        };
+        let plenty = u64::MAX;
+        assert!(is_due(500_000, 1 << 30, 4, plenty) && !is_due(500_000, 1 << 30, 3, plenty));
+        assert!(is_due(20_000, 1 << 30, 100, plenty) && !is_due(20_000, 1 << 30, 99, plenty));
+        assert!(!is_due(15_000, 1 << 30, 9999, plenty), "too rare");
+        assert!(!is_due(500_000, 3 << 30, 9999, plenty), "too large");
+        assert!(!is_due(500_000, 1 << 30, 9999, 1 << 30), "no room for a copy");
+    }
+}

@@ -1,0 +1,139 @@
+//! Background work beside clients at full speed, and on a small disk.
+
+use std::time::{Duration, Instant};
+
+use resp::Reply;
+use tempfile::TempDir;
+use test_support::{
+    Cluster, WAIT_TIMEOUT, eventually, released_program, report_skipped, run_alone,
+};
+
+use crate::storage::full_disk::SmallDisk;
+use crate::tools::arakoon;
+
+const ENGINES: [&str; 2] = ["sled", "fjall"];
+
+fn send(cluster: &Cluster, lines: impl Iterator<Item = String>) {
+    let commands: Vec<Vec<String>> =
+        lines.map(|line| line.split(' ').map(String::from).collect()).collect();
+    let mut client = cluster.connect(0).expect("connect");
+    client.set_timeout(WAIT_TIMEOUT);
+    let replies = client.pipeline(&commands).expect("the replies");
+    assert_eq!(replies.iter().find(|reply| matches!(reply, Reply::Error(_))), None);
+}
+
+fn backlog(cluster: &Cluster, name: &str) -> Option<u64> {
+    let report = cluster.report(0)?;
+    report
+        .text("backlogs")
+        .split(',')
+        .find_map(|pair| pair.strip_prefix(name)?.strip_prefix('=')?.parse().ok())
+}
+
+#[test]
+fn keys_expire_as_fast_as_clients_write_them() {
+    run_alone();
+    let cluster = Cluster::single_node();
+    let (began, cluster) = (Instant::now(), &cluster);
+    let write = |client: usize| {
+        for round in (0..).take_while(|_| began.elapsed() < Duration::from_secs(6)) {
+            let pairs = |part| {
+                (0..1000).map(|it| format!(" {client}:{round}:{part}:{it} 1")).collect::<String>()
+            };
+            send(cluster, (0..2).map(|part| format!("MSETEX 1000{} PX 100", pairs(part))));
+        }
+    };
+    std::thread::scope(|scope| (0..4).for_each(|client| drop(scope.spawn(move || write(client)))));
+    let stored: u64 = cluster.redis_cli(0, &["DBSIZE"]).parse().expect("a number");
+    let late_ms = backlog(cluster, "expiry_ms").expect("INFO has the backlog");
+    assert!(
+        stored < 60_000 && late_ms < 1000,
+        "{stored} keys, of which the oldest is {late_ms} ms late"
+    );
+}
+
+#[test]
+fn fjall_compacts_the_tombstones_of_a_mass_deletion() {
+    let directory = TempDir::new().expect("create a directory");
+    let mut cluster = Cluster::start_custom(directory, 1, "", |_| "fjall", "test");
+    for (command, value) in [("MSET", " 1"), ("DEL", "")] {
+        let keys =
+            |part| (0..1000).map(|it| format!(" job:{part}:{it}{value}")).collect::<String>();
+        send(&cluster, (0..30).map(|part| format!("{command}{}", keys(part))));
+        // A graceful stop flushes the memtables.
+        cluster.stop(0);
+        cluster.start_node(0);
+        cluster.wait_until_healthy();
+    }
+    eventually("the tombstones are gone", || {
+        backlog(&cluster, "tombstones").filter(|count| *count < 100)
+    });
+    assert_eq!(cluster.redis_cli(0, &["DBSIZE"]), "0");
+}
+
+/// Starts a node on `disk`, and has it build an index that does not fit there.
+fn build_large_index(disk: &SmallDisk, engine: &'static str, program: &std::path::Path) -> Cluster {
+    let settings = "lease = \"2s\"\nsnapshot_every = \"16MiB\"\nlog_segment = \"4MiB\"\nlog_keep = \"4MiB\"\n\
+                    disk_reserve = \"32MiB\"";
+    let directory = TempDir::new_in(disk.path()).expect("create a directory");
+    let mut cluster = Cluster::start_with_program(directory, 1, settings, program);
+    cluster.stop(0);
+    cluster.set_node_settings("memory = \"256MiB\"");
+    let config = std::fs::read_to_string(cluster.file()).expect("read the config");
+    std::fs::write(cluster.file(), config.replace("sled", engine)).expect("write the config");
+    cluster.start_node(0);
+    cluster.wait_until_healthy();
+    let mut random = fastrand::Rng::with_seed(1);
+    let document = |_| {
+        let words: Vec<String> = (0..200).map(|_| format!("w{}", random.u32(..3000))).collect();
+        let name: String = std::iter::repeat_with(|| random.alphanumeric()).take(64).collect();
+        format!("HSET doc:{name} body {}", words.join(","))
+    };
+    send(&cluster, (0..7000).map(document).chain(["FT.CREATE texts SCHEMA body TEXT".to_owned()]));
+    cluster
+}
+
+#[test]
+fn an_index_that_does_not_fit_pauses_and_leaves_room_for_writes() {
+    run_alone();
+    for engine in ENGINES {
+        let Some(disk) = SmallDisk::mount(110) else { return };
+        let cluster = build_large_index(&disk, engine, &test_support::program());
+        eventually("the index pauses", || {
+            cluster.report(0).filter(|it| it.text("job_warning").contains("PAUSED"))
+        });
+        arakoon(&cluster, "status --config cluster.toml")
+            .succeeds_with(&["waits for disk space on n1"]);
+        assert_eq!(cluster.redis_cli(0, &["SET", "session", "1", "PX", "50"]), "OK");
+        eventually("expiry goes on", || (cluster.report(0)?.number("keys")? == 7000).then_some(()));
+        assert_eq!(cluster.redis_cli(0, &["FT.DROPINDEX", "texts"]), "OK");
+        eventually("nothing is paused", || {
+            cluster.report(0).filter(|it| it.text("job_warning").is_empty())
+        });
+    }
+}
+
+#[test]
+fn a_disk_that_an_earlier_release_has_filled_with_an_index_takes_deletions() {
+    let Some(released) = released_program() else {
+        return report_skipped("set ARAKOON_RELEASED to the program of release 0.4.0");
+    };
+    run_alone();
+    for engine in ENGINES {
+        let Some(disk) = SmallDisk::mount(110) else { return };
+        let mut cluster = build_large_index(&disk, engine, &released);
+        let mut last = (None, Instant::now());
+        eventually("the log no longer grows", || {
+            let index = cluster.report(0)?.number("applied_index");
+            last = if index == last.0 { last } else { (index, Instant::now()) };
+            (last.1.elapsed() > Duration::from_secs(5)).then_some(())
+        });
+        cluster.kill(0);
+        cluster.set_program(0, &test_support::program());
+        cluster.start_node(0);
+        for command in [&["FT.DROPINDEX", "texts"][..], &["SET", "a", "1"]] {
+            eventually(command[0], || (cluster.call(0, command).ok()? == Reply::OK).then_some(()));
+        }
+        assert_eq!(cluster.redis_cli(0, &["DBSIZE"]), "7001");
+    }
+}

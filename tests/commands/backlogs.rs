@@ -1,0 +1,168 @@
+//! What writes owe to each background job that deletes, and which jobs a clock entry can leave out.
+
+use arakoon::command::apply::{Replies, apply_batch};
+use arakoon::command::batch::{encode_cluster, encode_command, encode_jobs, seal};
+use arakoon::keyspace::{
+    Backlog, CLUSTER_VERSION, ClusterRecord, Identity, JobOrder, JobStatus, Meta,
+};
+use arakoon::store::{Store, StoreLocation, StoreOptions};
+use bytes::BytesMut;
+
+use crate::support::client::request;
+
+/// Applies entries as a node does, and follows the debts.
+struct Log {
+    store: Store,
+    index: u64,
+    stamp_ms: u64,
+    jobs: JobStatus,
+}
+
+impl Log {
+    fn new() -> Log {
+        let (store, _) =
+            Store::open(StoreOptions::default(), StoreLocation::in_memory()).expect("opens");
+        let mut log = Log { store, index: 0, stamp_ms: 1_000_000, jobs: JobStatus::default() };
+        let record =
+            ClusterRecord { version: CLUSTER_VERSION, identity: Identity(1), members: Vec::new() };
+        log.apply(|items| encode_cluster(items, &record));
+        log
+    }
+
+    fn apply(&mut self, encode: impl FnOnce(&mut BytesMut)) {
+        let (mut items, mut rows) = (BytesMut::new(), self.store.entry());
+        encode(&mut items);
+        self.index += 1;
+        let batch = seal(self.stamp_ms, 0, 1, &[items]);
+        let effects = apply_batch(self.index, &batch, &mut rows, Replies::Wanted).expect("applies");
+        assert!(!format!("{:?}", effects.outcomes).contains("Error"), "{:?}", effects.outcomes);
+        rows.commit(self.index);
+        self.jobs = self.jobs.followed_by(effects.jobs.expect("the entry has an item"));
+    }
+
+    fn write(&mut self, line: &str) {
+        self.apply(|items| encode_command(items, 0, &request(line).arguments));
+    }
+
+    fn run_jobs(&mut self, only_deletes: bool) {
+        self.apply(|items| {
+            encode_jobs(items, JobOrder { keys_max: 1000, hurries: true, only_deletes })
+        });
+    }
+
+    fn backlog(&self, job: &str) -> Backlog {
+        let meta = Meta::read(&self.store.read()).expect("reads");
+        meta.backlogs(self.stamp_ms).find(|(name, _)| *name == job).expect("the job exists").1
+    }
+
+    fn rows(&self) -> usize {
+        let mut rows = 0;
+        let counted = self.store.freeze().export_rows(&[], &mut |_, _| {
+            rows += 1;
+            true
+        });
+        counted.map(|()| rows).expect("reads")
+    }
+
+    fn bytes(&self) -> usize {
+        let mut bytes = 0;
+        let counted = self.store.freeze().export_rows(&[], &mut |row, value| {
+            bytes += row.len() + value.len();
+            true
+        });
+        counted.map(|()| bytes).expect("reads")
+    }
+}
+
+fn many(count: usize, part: impl Fn(usize) -> String) -> String {
+    (0..count).map(part).collect::<Vec<_>>().join(" ")
+}
+
+/// Each load keeps its live data constant. The jobs get only the entries that the writes owe them, and
+/// little time passes, as at the highest rate of writes.
+#[test]
+fn the_entries_that_writes_owe_keep_the_stored_data_bounded() {
+    type Round = fn(usize) -> Vec<String>;
+    let loads: [(&str, Round); 6] = [
+        ("keys", |round| {
+            vec![format!("MSETEX 1500 {} PX 10", many(1500, |it| format!("{round}:{it} 1")))]
+        }),
+        ("fields", |round| {
+            let fields = many(1000, |it| format!("{round}:{it} 1"));
+            vec!["HSET hash kept 1".into(), format!("HSETEX hash PX 10 FIELDS 1000 {fields}")]
+        }),
+        ("ranges", |round| {
+            vec![
+                "AK.DELPREFIX row:".into(),
+                format!("MSET {}", many(2000, |it| format!("row:{round}:{it} 1"))),
+            ]
+        }),
+        ("replaced values", |round| match round {
+            0 => vec![format!("RPUSH source {}", many(1200, |it| format!("{it:03000}")))],
+            _ => vec!["COPY source copy REPLACE".into()],
+        }),
+        ("trims", |_| {
+            vec![
+                format!("RPUSH list {}", many(600, |it| format!("{it:03000}"))),
+                "LTRIM list -1 -1".into(),
+            ]
+        }),
+        ("indexed documents", |round| match round {
+            0 => vec!["FT.CREATE texts SCHEMA body TEXT".into()],
+            _ => (0..300)
+                .flat_map(|it| {
+                    [
+                        format!("HSET {round}:{it} body w{it},v{round}"),
+                        format!("PEXPIRE {round}:{it} 10"),
+                    ]
+                })
+                .collect(),
+        }),
+    ];
+    for (name, load) in loads {
+        let (mut log, mut peaks) = (Log::new(), [(0, 0); 2]);
+        for round in 0..20 {
+            log.stamp_ms += 10;
+            load(round).iter().for_each(|line| log.write(line));
+            let peak = &mut peaks[round / 10];
+            *peak = (peak.0.max(log.rows()), peak.1.max(log.bytes()));
+            for entry in 0.. {
+                if log.jobs.entries_owed() == 0 {
+                    break;
+                }
+                assert!(entry < 100, "{name}: the jobs do not repay the debt");
+                // The first step of a range deletion is never hurried.
+                log.stamp_ms += if entry == 0 { 10 } else { 0 };
+                log.run_jobs(false);
+            }
+        }
+        let [(rows, bytes), (later_rows, later_bytes)] = peaks;
+        assert!(later_rows <= rows * 5 / 4 && later_bytes <= bytes * 5 / 4, "{name}: {peaks:?}");
+    }
+}
+
+#[test]
+fn writes_owe_nothing_for_a_backlog_that_they_do_not_add_to() {
+    let mut log = Log::new();
+    log.write(&format!("MSETEX 5000 {} PX 10", many(5000, |it| format!("{it} 1"))));
+    log.stamp_ms += 50;
+    log.write(&format!("MSET {}", many(5000, |it| format!("kept:{it} 1"))));
+    assert_eq!((log.backlog("expiry"), log.jobs.entries_owed()), (Backlog::LateMs(40), 0));
+}
+
+#[test]
+fn expiry_goes_on_while_the_jobs_that_add_data_are_left_out() {
+    let mut log = Log::new();
+    (0..3000).for_each(|it| log.write(&format!("HSET doc:{it} body w{it}")));
+    log.write("FT.CREATE texts SCHEMA body TEXT");
+    log.write("SET session 1 PX 10");
+    log.stamp_ms += 50;
+    let rows = log.rows();
+    log.run_jobs(true);
+    assert_eq!(log.rows(), rows - 2, "only the key and its row in the expiry index are gone");
+    assert_eq!((log.backlog("indexing"), log.jobs.deletion_due_ms), (Backlog::Tasks(1), None));
+    while log.jobs.adds_data {
+        log.run_jobs(false);
+    }
+    assert!(log.rows() > rows + 3000 && log.backlog("indexing") == Backlog::Tasks(0));
+}
