@@ -26,7 +26,9 @@ pub struct Sampler {
 /// Returns the size of the files at and below `path`, in MiB.
 fn size_mib(path: &Path) -> f64 {
     match std::fs::read_dir(path) {
-        Ok(entries) => entries.flatten().map(|entry| size_mib(&entry.path())).fold(0.0, |a, b| a + b),
+        Ok(entries) => {
+            entries.flatten().map(|entry| size_mib(&entry.path())).fold(0.0, |a, b| a + b)
+        }
         Err(_) => path.metadata().map_or(0.0, |it| it.len() as f64 / MIB),
     }
 }

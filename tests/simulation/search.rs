@@ -76,7 +76,11 @@ fn found_keys(reply: &Reply) -> Option<Vec<Reply>> {
 
 /// Runs the clients while the faults last, and for a while afterwards.
 #[derive(Default)]
-pub struct SearchTest([Option<Actor>; 2]);
+pub struct SearchTest {
+    actors: [Option<Actor>; 2],
+    /// When the conversion of the index was last seen not to have begun.
+    unconverted_at_us: u64,
+}
 
 impl FeatureTest for SearchTest {
     fn set_up(&mut self, world: &mut World) -> Next {
@@ -84,14 +88,16 @@ impl FeatureTest for SearchTest {
     }
 
     fn poll(&mut self, world: &mut World) -> Next {
-        for actor in &mut self.0 {
+        for actor in &mut self.actors {
             *actor = world.poll_search_client(actor.take());
         }
-        let awaits_conversion = world.converts_index() && !world.is_upgrade_complete();
-        if world.now_us < world.plan.faults_us + TIMEOUT_US || awaits_conversion {
+        if world.converts_index() && !world.is_upgrade_complete() {
+            self.unconverted_at_us = world.now_us;
+        }
+        if world.now_us < world.plan.faults_us.max(self.unconverted_at_us) + TIMEOUT_US {
             return world.poll_after(POLL_US);
         }
-        self.0.iter().flatten().for_each(|actor| world.close_by_client(actor.link.connection));
+        self.actors.iter().flatten().for_each(|actor| world.close_by_client(actor.link.connection));
         Next::Done
     }
 }
