@@ -3,7 +3,7 @@
 //! Such a node refuses requests, but a cache or a subscriber sends none. Without a sign, it would take
 //! the silence for the absence of changes and messages.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use super::Shared;
 use super::clients::mailbox::{Kind, Mailbox};
@@ -13,22 +13,33 @@ use crate::keyspace::ChannelMessage;
 /// would make it reconnect in a tight loop.
 const NEW_SUBSCRIBER_GRACE: Duration = Duration::from_secs(5);
 
+/// A process that resumes after a pause has not heard of a master for long. It gets this time to read
+/// the messages that wait for it.
+const RESUME_GRACE: Duration = Duration::from_millis(250);
+
 /// Follows whether a node is cut off.
 #[derive(Debug, Default)]
 pub(super) struct Isolation {
-    followed: bool,
+    /// Whether the node has followed a master since it last closed its subscribers.
+    has_followed: bool,
+    lost_at: Option<Instant>,
 }
 
 impl Isolation {
     /// Does the periodic work. `follows` says whether the node serves even reads that may be stale.
     pub fn poll(&mut self, shared: &Shared, follows: bool) {
-        let was_cut_off = !std::mem::replace(&mut self.followed, follows);
         if follows {
+            (self.has_followed, self.lost_at) = (true, None);
             return;
         }
-        if !was_cut_off {
+        let lost_at = self.lost_at.get_or_insert_with(|| {
             shared.tracking.invalidate_all();
+            Instant::now()
+        });
+        if lost_at.elapsed() < RESUME_GRACE {
+            return;
         }
+        let was_cut_off = !std::mem::take(&mut self.has_followed);
         let mut closed = 0;
         for client in shared.clients.all() {
             let is_due = |age| !was_cut_off || age >= NEW_SUBSCRIBER_GRACE;

@@ -2,7 +2,7 @@
 //!
 //! While a job that deletes rows has a backlog, each write that adds something of the job's kind
 //! incurs a *debt* of twice that amount. What the job deletes repays the debt, and an empty backlog
-//! cancels it. The master hurries its clock entries while there is a debt, and holds writes back while
+//! cancels it. The master hurries its clock entries while there is a debt, and slows writes down while
 //! the debt is high. A backlog therefore shrinks at least as fast as writes add to it, at any rate of
 //! writes. A large deletion does not stop writers either, because they owe only for what they add.
 //!

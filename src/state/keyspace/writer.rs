@@ -453,6 +453,7 @@ impl<'a> Keyspace<'a> {
         let header = Header { version: self.version, ..source.header };
         match source.header.kind.is_collection() {
             true => {
+                // The header does not say how many of the fields expire.
                 self.owe_for_fields(if header.fields.first_ms == 0 { 0 } else { header.size });
                 let (space, content) = (self.selected_space(), self.copy_nodes(from, source)?);
                 let content = self.sizes().remeasured(space, header.kind, content)?;

@@ -84,7 +84,7 @@ fn a_new_cluster_has_the_highest_version() {
     let cluster = Cluster::start();
     (0..3).for_each(|member_id| wait_for_version(&cluster, member_id, CLUSTER_VERSION));
     wait_for_status(&cluster, "Cluster version 5; highest supported: n1 5, n2 5, n3 5.");
-    assert_eq!(cluster.redis_cli(cluster.master(), &["ak.upgrade"]), "4");
+    assert_eq!(cluster.redis_cli(cluster.master(), &["ak.upgrade"]), "5");
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn old_and_new_nodes_serve_together_and_take_over_from_each_other() {
     if released_version < CLUSTER_VERSION {
         wait_for_status(&it.cluster, "Upgrade: version 5 begins in 9m");
     }
-    assert_eq!(it.upgrade_command(), "4");
+    assert_eq!(it.upgrade_command(), "5");
     it.write();
 }
 
@@ -145,13 +145,13 @@ fn a_rollback_works_until_the_raise_and_is_refused_after_it() {
     });
     it.cluster.set_program(2, &program());
     it.cluster.start_node(2);
-    eventually("the raise", || (it.upgrade_command() == "4").then_some(()));
+    eventually("the raise", || (it.upgrade_command() == "5").then_some(()));
     (0..3).for_each(|member_id| wait_for_version(&it.cluster, member_id, CLUSTER_VERSION));
 
     it.cluster.stop(2);
     it.cluster.set_program(2, &it.released);
     let (exit, output) = it.cluster.refuses_to_start(2);
-    assert!(!exit.success() && output.contains("has format version 7"), "{exit}: {output}");
+    assert!(!exit.success() && output.contains("has format version 9"), "{exit}: {output}");
 
     // With an empty data directory the old release starts, but the other nodes refuse to admit it.
     std::fs::remove_dir_all(it.cluster.dir(2)).expect("the node has a directory");

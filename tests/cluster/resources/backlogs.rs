@@ -1,6 +1,6 @@
 //! Background work beside clients at full speed, and on a small disk.
 
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use resp::Reply;
 use tempfile::TempDir;
@@ -50,6 +50,23 @@ fn keys_expire_as_fast_as_clients_write_them() {
         stored < 60_000 && late_ms < 1000,
         "{stored} keys, of which the oldest is {late_ms} ms late"
     );
+}
+
+#[test]
+fn a_write_that_owes_much_does_not_stop_the_others() {
+    run_alone();
+    let cluster = Cluster::single_node();
+    let pairs = |part| (0..1000).map(|it| format!(" {part}:{it} 1")).collect::<String>();
+    send(&cluster, (0..60).map(|part| format!("HSET wide{}", pairs(part))));
+    send(&cluster, ["HEXPIRE wide 9999 FIELDS 1 0:0".to_owned()].into_iter());
+    let at_ms = (UNIX_EPOCH.elapsed().expect("a time") + Duration::from_secs(6)).as_millis();
+    send(&cluster, (0..200).map(|part| format!("MSETEX 1000{} PXAT {at_ms}", pairs(part))));
+    eventually("the keys expire", || backlog(&cluster, "expiry_ms").filter(|ms| *ms > 0));
+    for line in ["COPY wide copy", "SET a 1", "SET b 1", "SET c 1"] {
+        send(&cluster, [line.to_owned()].into_iter());
+    }
+    let stored: u64 = cluster.redis_cli(0, &["DBSIZE"]).parse().expect("a number");
+    assert!(stored > 20_000, "the writes have waited until only {stored} keys were left");
 }
 
 #[test]
@@ -124,7 +141,8 @@ fn a_disk_that_an_earlier_release_has_filled_with_an_index_takes_deletions() {
         let mut cluster = build_large_index(&disk, engine, &released);
         let mut last = (None, Instant::now());
         eventually("the log no longer grows", || {
-            let index = cluster.report(0)?.number("applied_index");
+            // That release can also exit for lack of space.
+            let index = cluster.report(0).and_then(|it| it.number("applied_index"));
             last = if index == last.0 { last } else { (index, Instant::now()) };
             (last.1.elapsed() > Duration::from_secs(5)).then_some(())
         });

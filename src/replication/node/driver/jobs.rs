@@ -1,13 +1,12 @@
 //! Decides when the master proposes clock entries for the background jobs, and which jobs they run.
 //!
-//! Two rules hold for every job in `keyspace/jobs.rs`. Writes wait while they owe too much to the jobs
+//! Two rules hold for every job in `keyspace/jobs.rs`. Writes slow down while they owe too much to the jobs
 //! that delete. The jobs that add data wait wherever writes would, and a little earlier for disk space,
 //! so that they do not take the space that writes need.
 
 use bytes::BytesMut;
 
 use super::Driver;
-use super::clock_entries::OWED_ENTRIES_MAX;
 use crate::command::batch;
 use crate::keyspace::{JobOrder, V5};
 use crate::node::environment::Environment;
@@ -30,8 +29,9 @@ impl Driver {
 
     /// Returns whether writes wait until the jobs have deleted more.
     pub(super) fn holds_writes_for_jobs(&self, environment: &dyn Environment) -> bool {
+        let owed = self.applied.jobs.entries_owed();
         // Below version 5, no job runs while one of them must pause.
-        self.applied.jobs.entries_owed() > OWED_ENTRIES_MAX
+        !self.clock_entries.throttle.admits(owed, self.applied.index, self.now_us)
             && (self.cluster_version() >= V5 || self.nodes_without_room(environment).is_empty())
     }
 

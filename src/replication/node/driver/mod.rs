@@ -16,6 +16,7 @@ mod catch_up;
 mod clock_entries;
 mod conditions;
 mod config_consent;
+mod debt_throttle;
 mod dispatch;
 mod divergence;
 mod handover;
@@ -354,7 +355,9 @@ impl Driver {
         let waits_for_store = self.apply_queue.dispatched() < self.replica.chosen()
             || to_apply >= UNAPPLIED_ENTRIES_MAX
             || !environment.admits_writes()
-            || self.eviction.holds_writes();
+            || self.eviction.holds_writes()
+            || self.apply_queue.dispatched() > self.applied.index
+                && self.holds_writes_for_jobs(environment);
         if waits_for_store && environment.store_makes_progress() {
             self.proposals.wait_for_store(self.now_us, self.replica.chosen());
         }

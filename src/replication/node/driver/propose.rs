@@ -66,6 +66,8 @@ impl Driver {
             let position =
                 self.replica.propose(Value::Batch(payload)).expect("leadership was checked above");
             self.proposals.proposed(position, waiters, deadline_us);
+            let owed = self.applied.jobs.entries_owed();
+            self.clock_entries.throttle.proposed(position.index, owed, self.now_us);
             environment.note_writes_proposed();
             self.flush(environment);
         }
