@@ -19,6 +19,8 @@ use crate::{REPLY_TIMEOUT, Run};
 
 /// The publisher sends this many pipelines in a second, unless the cluster is slower.
 const ROUNDS_PER_SECOND: usize = 50;
+/// One pipeline has the messages of at most this many seconds.
+const ROUND_SECONDS_MAX: usize = 5;
 
 struct Counts {
     began: Instant,
@@ -183,7 +185,10 @@ fn publish(
         std::thread::sleep(Duration::from_secs(1) / ROUNDS_PER_SECOND as u32);
         // A slow round is followed by a larger one, so that the rate of messages stays.
         let due = (began.elapsed().as_secs_f64() * per_second as f64) as usize;
-        let (due, now_us) = (due.min(messages + per_second), counts.began.elapsed().as_micros());
+        let (due, now_us) = (
+            due.min(messages + ROUND_SECONDS_MAX * per_second),
+            counts.began.elapsed().as_micros(),
+        );
         let message =
             |it| format!("PUBLISH user:{} {}:{now_us}", it % subscribers, it / subscribers);
         let mut lines: Vec<String> =

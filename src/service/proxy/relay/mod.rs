@@ -21,6 +21,7 @@ mod sessions;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -49,6 +50,8 @@ const IDLE_DELAY_US: u64 = 100_000;
 const BACKOFF_US_MAX: u64 = 50_000;
 /// An idle client reconnects within this time, after those that are waiting.
 const IDLE_RECONNECT_US: u64 = 1_000_000;
+/// While other clients are reaching a new master, a client waits for its turn for up to this many timeouts.
+const CROWDED_TIMEOUTS_MAX: u64 = 3;
 /// How long a client may take to log in, as on a node.
 const LOGIN_TIMEOUT_US: u64 = 10_000_000;
 /// How much longer than the timeout a reply is awaited for a client that has closed its sending side.
@@ -59,6 +62,8 @@ pub struct Context {
     sessions: Sessions,
     scripts: Scripts,
     precedence: Precedence,
+    /// When a client with precedence last reached a new master.
+    moved_at_us: AtomicU64,
     timeout: Duration,
     /// The figures for the metrics.
     pub counters: Arc<Counters>,
@@ -68,8 +73,8 @@ impl Context {
     /// Creates the context of a proxy. All its ids derive from `secret`, which must be random.
     pub fn new(secret: [u8; 32], timeout: Duration) -> Context {
         let (sessions, scripts) = (Sessions::new(secret), Scripts::new(SCRIPT_BYTES_MAX));
-        let (precedence, counters) = Default::default();
-        Context { sessions, scripts, precedence, timeout, counters }
+        let (precedence, moved_at_us, counters) = Default::default();
+        Context { sessions, scripts, precedence, moved_at_us, timeout, counters }
     }
 
     /// Limits the scripts to a quarter of what the buffers of all clients may take.
@@ -79,6 +84,13 @@ impl Context {
 
     fn timeout_us(&self) -> u64 {
         self.timeout.as_micros() as u64
+    }
+
+    /// Returns from when the timeout counts for a client that has been connecting to a known master since
+    /// `since_us`. On a busy machine, thousands of clients can take longer than that to connect.
+    fn crowded_since_us(&self, since_us: u64) -> u64 {
+        let extra_us = self.timeout_us().saturating_mul(CROWDED_TIMEOUTS_MAX - 1);
+        self.moved_at_us.load(Ordering::Relaxed).clamp(since_us, since_us.saturating_add(extra_us))
     }
 }
 
@@ -335,7 +347,7 @@ impl Relay {
                 self.give_up(now_us, route);
             }
         }
-        self.update_claim();
+        self.update_claim(now_us);
         if self.must_reconnect_for_script() {
             self.fail(now_us, "CLUSTERDOWN the proxy cannot send a script".to_owned(), true);
         }
@@ -375,7 +387,9 @@ impl Relay {
         self.flags.filter(|flags| flags.is_listener && !(is_ready && route.master.is_some()))?;
         let since_us = match route.master {
             None => route.changed_at_us,
-            Some(_) => route.changed_at_us.max(*self.unserved_since_us.get_or_insert(now_us)),
+            Some(_) => self.context.crowded_since_us(
+                route.changed_at_us.max(*self.unserved_since_us.get_or_insert(now_us)),
+            ),
         };
         let until_us = since_us.saturating_add(self.context.timeout_us());
         if now_us < until_us {
@@ -435,7 +449,7 @@ impl Relay {
         let since_us = match route.master {
             None => route.changed_at_us,
             Some(_) if is_ready => return None,
-            Some(_) => *self.waiting_since_us.get_or_insert(now_us),
+            Some(_) => self.context.crowded_since_us(*self.waiting_since_us.get_or_insert(now_us)),
         };
         Some(since_us.saturating_add(self.context.timeout_us()))
     }
@@ -487,7 +501,7 @@ impl Relay {
     }
 
     /// Records where the client listens or waits. A claim stays with the old master until the client is back.
-    fn update_claim(&mut self) {
+    fn update_claim(&mut self, now_us: u64) {
         let flags = self.flags.unwrap_or_default();
         let (rank, is_back) = match self.blocked {
             Some(_) => (Rank::Waiter, flags.is_blocked),
@@ -496,7 +510,10 @@ impl Relay {
         };
         let is_claimed = self.claim.as_ref().is_some_and(|claim| claim.key == (rank, self.master));
         if is_back && !is_claimed && matches!(self.upstream, Upstream::Ready(_)) {
-            self.claim = Some(self.context.precedence.claim(rank, self.master));
+            let earlier = self.claim.replace(self.context.precedence.claim(rank, self.master));
+            if earlier.is_some_and(|claim| claim.key.1 != self.master) {
+                self.context.moved_at_us.fetch_max(now_us, Ordering::Relaxed);
+            }
         }
     }
 
