@@ -133,6 +133,8 @@ pub enum Bug {
     DeletedCollectionLeaks,
     /// A long string that replaces a longer one leaves that one's further pages behind.
     OverwrittenPageLeaks,
+    /// A block of a Bloom filter that grows for a new bit loses the bits that it had.
+    GrownBlockCleared,
     /// A node that leads again takes the slots of scripts to be as it left them.
     ScriptSlotsOutliveLeadership,
     /// A read is served from a view of the store that was taken before this node's current

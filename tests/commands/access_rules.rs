@@ -305,12 +305,12 @@ fn files_are_read_as_people_save_them() {
 #[test]
 fn a_bad_file_is_refused_with_line_and_cause_but_no_password() {
     for (text, line, cause) in [
-        ("\r\n\r\nuser u >secret ~* +@bloom", 3, "\"+@bloom\", is invalid: Unknown command"),
-        ("user u on +bf.add", 1, "Remove the rules for the commands of Redis modules"),
+        ("\r\n\r\nuser u >secret ~* +@cuckoo", 3, "\"+@cuckoo\", is invalid: Unknown command"),
+        ("user u on +cf.add", 1, "Remove the rules for the commands of Redis modules"),
         ("user u on secret", 1, "rule 2 after the user's name is invalid: Syntax error"),
         ("user u >my -secret", 1, "rule 2"),
         (
-            "user u (+@bloom #secret )",
+            "user u (+@cuckoo #secret )",
             1,
             "rule 1 after the user's name is invalid: Unknown command",
         ),

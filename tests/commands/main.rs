@@ -2,6 +2,7 @@
 
 mod access_rules;
 mod backlogs;
+mod bloom;
 mod bulk_removal;
 mod compatibility;
 mod differential;
@@ -23,8 +24,10 @@ mod pipelines;
 mod programs;
 mod proxy;
 mod read_ahead;
+mod redis_8;
 mod replicated_results;
 mod replicated_users;
+mod script_scans;
 mod script_slots;
 mod search_cursors;
 mod search_limits;
@@ -36,3 +39,4 @@ mod streams;
 mod support;
 mod syntax;
 mod version_3;
+mod version_5;

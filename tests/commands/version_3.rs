@@ -166,7 +166,7 @@ fn a_replica_sees_the_answers_that_the_master_gave_to_a_script() {
     nodes.expect(
         APP,
         "get info",
-        "\"# Server\\r\\nredis_version:7.2.6\\r\\nredis_mode:standalone\\r\\narakoon",
+        "\"# Server\\r\\nredis_version:7.4.1\\r\\nredis_mode:standalone\\r\\narakoon",
     );
     nodes.assert_replica_is_equal();
 }

@@ -102,7 +102,7 @@ impl Sampler {
         );
         add(
             "MiB of memory of a node",
-            Limits::slack(512.0),
+            Limits::slack(192.0),
             highest(&|node| memory_mib(cluster.pid(node))),
         );
         add(

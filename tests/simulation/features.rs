@@ -2,7 +2,7 @@
 //!
 //! A plan names a set of features. Most scenarios fix that set, and `mixed.rs` lets the seed pick it.
 
-use crate::models::{Collection, Document, LongString, ModelTest};
+use crate::models::{Collection, Document, Filter, LongString, ModelTest};
 use crate::world::World;
 use crate::{backup, clients, eviction, exactly_once, import, publish, search, users};
 
@@ -23,6 +23,8 @@ pub enum Feature {
     Collections,
     /// Bitmaps and other strings that are stored in pages.
     LongStrings,
+    /// Bloom filters that grow.
+    Filters,
     Publish,
     /// Subscribers of the proxy, which must miss nothing.
     Subscribers,
@@ -42,7 +44,7 @@ pub enum Feature {
 }
 
 impl Feature {
-    pub const ALL: [Feature; 22] = [
+    pub const ALL: [Feature; 23] = [
         Feature::Proxy,
         Feature::Upgrade,
         Feature::Members,
@@ -51,6 +53,7 @@ impl Feature {
         Feature::Json,
         Feature::Collections,
         Feature::LongStrings,
+        Feature::Filters,
         Feature::Publish,
         Feature::Subscribers,
         Feature::Search,
@@ -68,11 +71,12 @@ impl Feature {
     ];
 
     /// The features whose clients write data of their own, and check it.
-    pub const DATA: [Feature; 7] = [
+    pub const DATA: [Feature; 8] = [
         Feature::Retries,
         Feature::Json,
         Feature::Collections,
         Feature::LongStrings,
+        Feature::Filters,
         Feature::Publish,
         Feature::Search,
         Feature::Eviction,
@@ -125,6 +129,7 @@ impl Feature {
             Feature::Json => Box::<ModelTest<Document>>::default(),
             Feature::Collections => Box::<ModelTest<Collection>>::default(),
             Feature::LongStrings => Box::<ModelTest<LongString>>::default(),
+            Feature::Filters => Box::<ModelTest<Filter>>::default(),
             Feature::Publish => Box::<publish::PublishTest>::default(),
             Feature::Subscribers => Box::<crate::proxy::subscribers::SubscribersTest>::default(),
             Feature::Search => Box::<search::SearchTest>::default(),

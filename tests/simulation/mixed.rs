@@ -13,7 +13,7 @@ use crate::runner::run_seeds;
 pub const SNAPSHOT_CHUNK_BYTES_MIN: usize = 16 << 10;
 
 /// The features that go with more than the usual clients.
-const MIXED: [Feature; 11] = [
+const MIXED: [Feature; 12] = [
     Feature::Proxy,
     Feature::Members,
     Feature::Clients,
@@ -21,6 +21,7 @@ const MIXED: [Feature; 11] = [
     Feature::Json,
     Feature::Collections,
     Feature::LongStrings,
+    Feature::Filters,
     Feature::Publish,
     Feature::Search,
     Feature::Eviction,
@@ -68,6 +69,7 @@ fn features_work_together() {
         "json",
         "collection",
         "long",
+        "filter",
         "abandoned key read",
         "message received",
         "message passed on",

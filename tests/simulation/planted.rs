@@ -82,6 +82,7 @@ pub const BUGS: &[Bug] = &[
     Bug::ScoreInOneTree,
     Bug::DeletedCollectionLeaks,
     Bug::OverwrittenPageLeaks,
+    Bug::GrownBlockCleared,
     Bug::ScriptSlotsOutliveLeadership,
     Bug::ScriptUsesLocalTime,
     Bug::ScriptUsesLocalOrder,
@@ -371,6 +372,7 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::UnnamedKeyEvicted
         | Bug::RemovedSizeEstimated => crate::eviction::plan(seed),
         Bug::OverwrittenPageLeaks => crate::mixed::plan_with(seed, &[Feature::LongStrings]),
+        Bug::GrownBlockCleared => crate::mixed::plan_with(seed, &[Feature::Filters]),
         Bug::ScriptSlotsOutliveLeadership => {
             (plan.clients, plan.think_us, plan.faults_us) = (8, 3_000, 10_000_000);
             Plan { member_count: 3, zones: Vec::new(), ..plan }.only(&[(Fault::HandOver, 2.0)])

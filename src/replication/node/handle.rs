@@ -207,10 +207,15 @@ impl Handle {
     /// Returns the master's estimate of the replicated clock, by which keys expire, in milliseconds
     /// since the epoch.
     pub fn stamp_ms(&self) -> u64 {
+        self.stamp_us() / 1000
+    }
+
+    /// Works like [`Handle::stamp_ms`] in microseconds.
+    pub fn stamp_us(&self) -> u64 {
         // Load the replicated clock's lower bound before reading the time since boot. The bound is
         // valid only for times after it was published.
         let floor = StampFloor(self.published.stamp_floor.load(Ordering::SeqCst));
-        floor.stamp_ms(self.boot_us())
+        floor.stamp_us(self.boot_us())
     }
 
     /// Returns the node's latest status, or `None` if the consensus loop has not published one yet.

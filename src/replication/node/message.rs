@@ -132,6 +132,16 @@ pub enum NodeMessage {
         /// The time in milliseconds since the epoch.
         wall_ms: u64,
     },
+    /// Tells the master how many subscribers the sender has for some channels or patterns. It needs
+    /// cluster version 5.
+    Subscribers {
+        /// The number of the sender's earlier reports. Report 0 replaces them all.
+        number: u64,
+        /// The kind of each subscription, its name, and its number of subscribers.
+        counts: Vec<(u8, Bytes, u64)>,
+    },
+    /// From the master: it has missed a [`NodeMessage::Subscribers`], and needs all counts again.
+    SubscribersMissed,
 }
 
 /// Identifies a snapshot. Snapshots of the same index have the same hash on all nodes.
@@ -174,7 +184,8 @@ impl NodeMessage {
     /// Returns whether this is a pub/sub message. Those go to the client-facing server, not to the
     /// consensus loop.
     pub fn is_for_subscribers(&self) -> bool {
-        matches!(self, NodeMessage::Publish { .. } | NodeMessage::Received { .. })
+        use NodeMessage::{Publish, Received, Subscribers, SubscribersMissed};
+        matches!(self, Publish { .. } | Received { .. } | Subscribers { .. } | SubscribersMissed)
     }
 
     /// Decodes a frame. Returns `None` if the message is unknown or malformed.

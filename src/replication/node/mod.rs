@@ -50,7 +50,7 @@ pub use condition::{Condition, DiskSpace};
 pub use driver::{Driver, DriverSetup, ServingSettings, write_timeout_us};
 pub use environment::{Environment, HandOverRequest, Input};
 pub use event::{AppliedUsers, Callback, EventListener, NodeEvent, Publication};
-pub use eviction::{Demand, Eviction};
+pub use eviction::{Demand, Eviction, UsedKeys};
 pub use handle::Handle;
 pub use inbox::Inbox;
 pub use member_request::{ChangeError, MemberRequest};

@@ -7,7 +7,7 @@ use crate::status::{NodeInfo, NodeRole};
 
 /// The Redis version whose commands and replies this server implements. Clients use it to decide
 /// what they may send.
-pub const REDIS_VERSION: &str = "7.2.6";
+pub const REDIS_VERSION: &str = "7.4.1";
 
 /// The settings that decide what the `sentinel` port lists.
 #[derive(Clone, Debug, Default)]

@@ -132,11 +132,15 @@ pub struct NodeInfo {
     pub snapshot_failed: bool,
     /// The number of failed attempts to write a snapshot since the node started.
     pub snapshot_failures: u64,
+    /// The number of snapshots that this process has written.
+    pub snapshots_written: u64,
 
     /// The number of keys in all databases.
     pub keys: u64,
     /// The number of keys that have expired since the node started.
     pub expired_keys: u64,
+    /// The same for the fields of hashes.
+    pub expired_fields: u64,
     /// The number of keys that were evicted since the process started.
     #[serde(skip)]
     pub evicted_keys: u64,

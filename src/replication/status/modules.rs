@@ -9,17 +9,22 @@ use crate::status::NodeInfo;
 /// The version that the modules of Redis 8.0.1 report. Libraries expect more commands from later ones.
 const VERSION: i64 = 80001;
 
-/// Returns whether the cluster has the version that the modules' commands need, or the first write
-/// would raise it.
+/// Returns whether the cluster has the version that the JSON and search commands need, or the first
+/// write would raise it.
 pub fn are_available(node: &NodeInfo) -> bool {
-    let members = &node.versions.members;
-    node.versions.current >= Some(V3)
-        || !members.is_empty() && members.iter().all(|(_, highest)| *highest >= Some(V3))
+    usable_version(node) >= V3
+}
+
+/// Returns the cluster version, or a higher one to which the first write that needs it would raise it.
+pub fn usable_version(node: &NodeInfo) -> u16 {
+    let of_members = node.versions.members.iter().map(|(_, highest)| *highest).min().flatten();
+    node.versions.current.max(of_members).unwrap_or(0)
 }
 
 fn names(node: &NodeInfo) -> impl Iterator<Item = &'static str> {
-    let groups = if are_available(node) { Group::ALL } else { &[] };
-    groups.iter().filter_map(|group| group.module())
+    let version = usable_version(node);
+    let groups = Group::ALL.iter().filter(move |group| group.module_version() <= version);
+    groups.filter_map(|group| group.module())
 }
 
 /// Returns the reply to MODULE LIST, which is also a part of the reply to HELLO.

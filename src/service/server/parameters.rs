@@ -197,7 +197,7 @@ const fn number(
 
 /// The defaults of the thresholds that select Redis' internal encodings, and of `maxmemory-samples`.
 /// They can be set and read back, but have no effect here.
-const ENCODINGS: [i64; 13] = [512, 64, 3000, 0, -2, 512, 128, 64, 4096, 100, 128, 64, 0];
+const ENCODINGS: [i64; 13] = [512, 64, 3000, 0, -2, 512, 128, 64, 4096, 100, 128, 64, 5];
 
 const fn encoding<const AT: usize>(name: &'static str) -> Setting {
     number(

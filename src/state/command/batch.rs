@@ -3,7 +3,8 @@
 //!
 //! ```text
 //! batch:       version u8 = 1, stamp_ms u64, seed u64, count u32, optionally victims,
-//!              optionally scripts, then `count` items
+//!              optionally scripts, then `count` items. From cluster version 5 on, the version may be
+//!              2, and the stamp then has microseconds.
 //! victims:     the byte 18, then a string with the keys to evict; from cluster version 3 on
 //! scripts:     the byte 19, their number, each {slot u8, text string}; from cluster version 4 on
 //! item:        kind u8, then
@@ -31,6 +32,7 @@
 //!                    follows the user and precedes kind 14, if any; from cluster version 3 on
 //!  17 close round:   a round; from cluster version 3 on
 //!  20 jobs:          keys_max u16, flags u8: 1 hurries, 2 only deletes; from cluster version 5 on
+//!  21 returnable:    as kind 13, for an item that has its full quota; from cluster version 5 on
 //! round:       session 16 bytes, number u64, since u64
 //! arguments:   number, then that many strings; the first is the command name
 //! reference:   the bytes 0x80 and 0, slot u8, SHA-1 string. From cluster version 4 on, it may stand
@@ -55,6 +57,7 @@ use super::scripting::questions::Answers;
 use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, JobOrder, OnceId, Round, UserRow, Version};
 
 const VERSION: u8 = 1;
+const VERSION_IN_US: u8 = 2;
 const HEADER_BYTES: usize = 1 + 8 + 8 + 4;
 
 const COMMAND: u8 = 1;
@@ -77,6 +80,7 @@ const CLOSE_ROUND: u8 = 17;
 const VICTIMS: u8 = 18;
 const SCRIPTS: u8 = 19;
 const JOBS: u8 = 20;
+const RETURNABLE: u8 = 21;
 /// No string begins like this, because a length is written in its shortest form.
 const REFERENCE: [u8; 2] = [0x80, 0];
 
@@ -199,7 +203,7 @@ pub enum Item {
 pub enum BatchError {
     /// The log entry has a format version that only a newer release supports.
     #[error(
-        "the log entry has format version {0}, but this node supports only {VERSION}; upgrade this node"
+        "the log entry has format version {0}, but this node supports only {VERSION_IN_US}; upgrade this node"
     )]
     UnknownVersion(u8),
     /// The entry contains a kind of operation that only a newer release knows.
@@ -228,9 +232,16 @@ pub fn encode_tentative(out: &mut BytesMut) {
     out.put_u16(0);
 }
 
-/// Sets how many items of the same pipeline follow the tentative item with which `items` begins.
+/// Works like [`encode_tentative`] for an item that has its full quota, and is returned only if its
+/// scripts lack an answer. It needs cluster version 5.
+pub fn encode_returnable(out: &mut BytesMut) {
+    out.put_u8(RETURNABLE);
+    out.put_u16(0);
+}
+
+/// Sets how many items of the same pipeline follow the marked item with which `items` begins.
 pub fn set_following(items: &mut [u8], following: u16) {
-    assert_eq!(items[0], TENTATIVE, "the item is not tentative");
+    assert!(matches!(items[0], TENTATIVE | RETURNABLE), "the item cannot be returned");
     items[1..3].copy_from_slice(&following.to_be_bytes());
 }
 
@@ -379,10 +390,19 @@ pub fn encode_seed_users(out: &mut BytesMut, users: &[UserRow]) {
 /// `items`. `stamp_ms` is the master's time, and `seed` is the source of all randomness in the
 /// entry.
 pub fn seal<B: AsRef<[u8]>>(stamp_ms: u64, seed: u64, count: u32, items: &[B]) -> Bytes {
+    seal_as(VERSION, stamp_ms, seed, count, items)
+}
+
+/// Works like [`seal`] with a time in microseconds, which needs cluster version 5.
+pub fn seal_in_us<B: AsRef<[u8]>>(stamp_us: u64, seed: u64, count: u32, items: &[B]) -> Bytes {
+    seal_as(VERSION_IN_US, stamp_us, seed, count, items)
+}
+
+fn seal_as<B: AsRef<[u8]>>(version: u8, stamp: u64, seed: u64, count: u32, items: &[B]) -> Bytes {
     let size: usize = items.iter().map(|items| items.as_ref().len()).sum();
     let mut batch = BytesMut::with_capacity(HEADER_BYTES + size);
-    batch.put_u8(VERSION);
-    batch.put_u64(stamp_ms);
+    batch.put_u8(version);
+    batch.put_u64(stamp);
     batch.put_u64(seed);
     batch.put_u32(count);
     items.iter().for_each(|items| batch.put_slice(items.as_ref()));
@@ -462,6 +482,8 @@ impl Item {
 pub struct Batch {
     /// The master's time when it proposed the log entry, as Unix time in milliseconds.
     pub stamp_ms: u64,
+    /// The same time in microseconds.
+    pub(super) stamp_us: u64,
     /// The seed of all random choices that the entry's commands make.
     pub seed: u64,
     /// The number of commands, transactions and internal operations in the entry.
@@ -479,11 +501,17 @@ impl Batch {
     pub fn open(batch: &Bytes) -> Result<Batch, BatchError> {
         let mut header = &batch[..];
         match header.first() {
-            Some(&VERSION) if header.len() >= HEADER_BYTES => header.advance(1),
-            Some(&VERSION) | None => return Err(BatchError::Damaged("truncated header")),
+            Some(&(VERSION | VERSION_IN_US)) if header.len() >= HEADER_BYTES => header.advance(1),
+            Some(&(VERSION | VERSION_IN_US)) | None => {
+                return Err(BatchError::Damaged("truncated header"));
+            }
             Some(&other) => return Err(BatchError::UnknownVersion(other)),
         }
-        let (stamp_ms, seed, count) = (header.get_u64(), header.get_u64(), header.get_u32());
+        let (stamp, seed, count) = (header.get_u64(), header.get_u64(), header.get_u32());
+        let (stamp_ms, stamp_us) = match batch[0] {
+            VERSION => (stamp, stamp.saturating_mul(1000)),
+            _ => (stamp / 1000, stamp),
+        };
         if header.len() < count as usize {
             return Err(BatchError::Damaged("the item count exceeds its length"));
         }
@@ -497,7 +525,7 @@ impl Batch {
             items.rest.advance(1);
             scripts = items.many(|items, _| Ok((items.u8()?, items.string()?)))?;
         }
-        Ok(Batch { stamp_ms, seed, count, victims, scripts, items })
+        Ok(Batch { stamp_ms, stamp_us, seed, count, victims, scripts, items })
     }
 
     /// Decodes the next command, transaction or internal operation, or returns `None` after the
@@ -517,10 +545,15 @@ impl Batch {
         self.items.script_seed
     }
 
-    /// If the most recently decoded operation is tentative, returns how many items of its pipeline
-    /// follow it.
+    /// If the most recently decoded operation can be returned, returns how many items of its
+    /// pipeline follow it.
     pub fn following(&self) -> Option<u16> {
         self.items.following
+    }
+
+    /// Returns whether the most recently decoded operation is tentative.
+    pub(super) fn is_tentative(&self) -> bool {
+        self.items.is_tentative
     }
 
     /// Returns the name of the user that the most recently decoded operation names; see
@@ -557,6 +590,7 @@ pub struct Items {
     rest: Bytes,
     left: u32,
     following: Option<u16>,
+    is_tentative: bool,
     level: u8,
     script_seed: Option<u64>,
     /// The distance of the user's name from the end, and its length. A `Bytes` would cost two
@@ -576,6 +610,7 @@ impl Items {
             rest: items,
             left: count,
             following,
+            is_tentative: false,
             level: 1,
             script_seed,
             user,
@@ -598,8 +633,8 @@ impl Items {
         self.left -= 1;
         self.references.clear();
         let mut kind = self.u8()?;
-        (self.following, self.answers) = (None, None);
-        if kind == TENTATIVE {
+        (self.following, self.is_tentative, self.answers) = (None, kind == TENTATIVE, None);
+        if matches!(kind, TENTATIVE | RETURNABLE) {
             self.following = Some(u16::from_be_bytes([self.u8()?, self.u8()?]));
             kind = self.u8()?;
         } else if kind == ANSWERS {
@@ -706,11 +741,12 @@ impl Items {
         Ok(self.rest)
     }
 
-    /// Returns the number of operations before the first tentative one at or after position `from`,
-    /// and their encoding.
+    /// Returns the number of operations before the first one at or after position `from` that can be
+    /// returned, and their encoding.
     pub fn before_tentative(mut self, from: u32) -> Result<(u32, Bytes), BatchError> {
         let (all, mut count) = (self.rest.clone(), 0);
-        while self.left > 0 && (count < from || self.rest.first() != Some(&TENTATIVE)) {
+        let is_marked = |rest: &[u8]| matches!(rest, [TENTATIVE | RETURNABLE, ..]);
+        while self.left > 0 && (count < from || !is_marked(&self.rest)) {
             self.next_item()?;
             count += 1;
         }

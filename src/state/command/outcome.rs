@@ -98,8 +98,8 @@ impl From<ReadError> for Failure {
     }
 }
 
-/// The reply to a PUBLISH that is applied from the log. Subscriptions are not replicated, so the
-/// number of receivers is unknown and is reported as 0.
+/// The reply to a logged PUBLISH that the session replaces, or that its script does not read.
+/// Subscriptions are not replicated, so the log cannot count the receivers.
 pub(super) const NOT_COUNTED: Reply = Reply::Integer(0);
 
 /// The error for a command that panicked, or that failed after it had changed something.

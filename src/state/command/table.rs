@@ -9,8 +9,8 @@ use bytes::Bytes;
 
 use super::spec::Spec;
 use super::{
-    arakoon, generic, geo, hash, json, list, scripting, search, session, set, sorted_set, stream,
-    string,
+    arakoon, bloom, generic, geo, hash, json, list, scripting, search, session, set, sorted_set,
+    stream, string,
 };
 
 /// Returns the specs of all commands, without subcommands.
@@ -21,6 +21,7 @@ pub fn all() -> impl Iterator<Item = &'static Spec> {
         string::mset::COMMANDS,
         string::compare::COMMANDS,
         string::counters::COMMANDS,
+        string::bounded_counter::COMMANDS,
         string::lcs::COMMANDS,
         string::bits::COMMANDS,
         string::bitfield::COMMANDS,
@@ -45,7 +46,10 @@ pub fn all() -> impl Iterator<Item = &'static Spec> {
         stream::reading::COMMANDS,
         stream::groups::COMMANDS,
         stream::claims::COMMANDS,
+        stream::releasing::COMMANDS,
+        stream::idempotence::COMMANDS,
         stream::info::COMMANDS,
+        bloom::COMMANDS,
         json::get::COMMANDS,
         json::set::COMMANDS,
         json::delete::COMMANDS,

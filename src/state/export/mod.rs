@@ -141,7 +141,7 @@ pub fn write(
     for (number, counts, view) in &databases {
         file.database(*number, counts.keys, counts.keys_with_deadline);
         each_key(view, |name, header, content| {
-            if header.kind == Type::Json && !options.target.has_json() {
+            if matches!(header.kind, Type::Json | Type::Bloom) && !options.target.has_json() {
                 return Ok(());
             }
             control.keys_done.fetch_add(1, Ordering::Relaxed);

@@ -56,25 +56,32 @@ pub(super) fn check<'v, 'a: 'v>(
     )))
 }
 
-/// Like [`check`], for JSON documents. It must come first, because its advice also covers the data
+/// Like [`check`], for JSON documents and Bloom filters. It must come first, because its advice also covers the data
 /// that `check` finds.
 pub(super) fn check_documents<'v, 'a: 'v>(
     options: Options,
     databases: impl Iterator<Item = (u8, &'v View<'a>)>,
 ) -> Result<Option<String>, ExportError> {
-    let mut documents = Names::default();
+    let (mut documents, mut filters) = (Names::default(), Names::default());
     for (number, view) in databases.filter(|_| !options.target.has_json()) {
         each_key(view, |name, header, _| {
-            if header.kind == Type::Json {
-                documents.add(name, number);
+            match header.kind {
+                Type::Json => documents.add(name, number),
+                Type::Bloom => filters.add(name, number),
+                _ => (),
             }
             Ok(())
         })?;
     }
-    match documents.describe("", "JSON document", "JSON documents") {
+    let found = [
+        documents.describe("", "JSON document", "JSON documents"),
+        filters.describe("", "Bloom filter", "Bloom filters"),
+    ];
+    let needed = if documents.count > 0 { "JSON" } else { "Bloom filters" };
+    match found.into_iter().flatten().reduce(|one, other| format!("{one} and {other}")) {
         Some(found) if !options.drops_unsupported => Err(ExportError::Unsupported(format!(
             "a file for {} cannot hold {found}; run arakoon export with --target redis-8 for a \
-             server that has JSON, or with --drop-unsupported to leave them out",
+             server that has {needed}, or with --drop-unsupported to leave them out",
             options.target.name()
         ))),
         found => Ok(found),

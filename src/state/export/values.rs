@@ -5,7 +5,8 @@ use std::io::{self, Write};
 use bytes::Bytes;
 
 use super::{ExportError, Target, Visits, streams};
-use crate::keyspace::{Elements, Header, ReadError, Type, View};
+use crate::command::bloom::filter_of;
+use crate::keyspace::{BloomBlocks, Elements, Header, ReadError, Type, View};
 use crate::rdb::save::{FileWriter, Key};
 use crate::store::StoreError;
 
@@ -76,6 +77,12 @@ impl FoundKey<'_, '_> {
         match header.kind {
             Type::String => Ok(file.string(key, &view.value_in(header, content.clone())?)?),
             Type::Json => Ok(file.json(key, content)?),
+            Type::Bloom => {
+                let blocks = open(view, name)?;
+                file.bloom(key, &filter_of(&blocks)?, |offset, length| {
+                    Ok(blocks.bits(offset, length)?)
+                })
+            }
             Type::List | Type::Set => list_or_set(file, key, &open(view, name)?),
             Type::SortedSet => sorted_set(file, key, &open(view, name)?),
             Type::Hash => self.hash(file, key, &open(view, name)?),

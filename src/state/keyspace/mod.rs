@@ -6,6 +6,7 @@
 //! - `keys`: key headers, database metadata, expiry and range deletion.
 //! - `collections`: lists, sets, hashes and sorted sets, and garbage collection.
 //! - `streams`: stream entries and consumer groups.
+//! - `bloom`: the bits of Bloom filters.
 //! - `tree`: the B+ trees that hold the elements of collections and streams.
 //! - `limits`: the meter, which bounds the work and memory of every command.
 //! - `effects`: messages, keyspace events and key accesses that an entry reports.
@@ -51,6 +52,8 @@
 //! | 0 | `K` | [`OnceId`] | a long stored reply of AK.ONCE |
 //! | 0 | `T` | none, or a number | [`SessionQueue`]: the sessions of proxies by age |
 //! | 0 | `K` | `T` and an id | a session with the replies of its latest [`Round`] |
+//! | 0 | `Z` | none, or a number | the SCAN cursors of scripts by age (`scripting/cursors.rs`) |
+//! | 0 | `H` | cursor | the position of such a cursor |
 //! | 0 | `R` | version | [`RangeDeletion`]: a range of deleted keys whose rows still exist |
 //! | 0 | `F` | version | the key count of a finished range deletion |
 //! | 1.. | `K` | key | [`Header`], then a string's bytes or a collection's roots |
@@ -74,6 +77,7 @@
 //!
 //! All results depend only on rows and arguments, so they are the same on every node.
 
+mod bloom;
 mod cluster;
 mod collections;
 mod debts;
@@ -104,6 +108,7 @@ mod verify;
 mod view;
 mod writer;
 
+pub(crate) use bloom::{BLOCK_BYTES, BloomBlocks};
 pub use cluster::{CLUSTER_VERSION, ClusterRecord, Identity, NewerVersion, V1, V2, V3, V4, V5};
 pub use collections::bulk_load::HashField;
 pub use collections::editing::Collection;
@@ -152,6 +157,7 @@ pub use streams::{
     COUNTER_MAX, Consumer, Counters, Entry, Pending, ReadStream, Readers, StreamGroup, StreamId,
     StreamState, entry_reply_bytes,
 };
+pub(crate) use streams::{Deduplication, Producers};
 pub use strings::StringEditor;
 pub use users::{Seeded, UserRow, UserSummary, read_creation, read_users};
 pub use verify::verify;

@@ -43,6 +43,10 @@ rules! {
     tags_metadata: V4,
     /// A long string is stored in pages when it is next written.
     pages_long_strings: V4,
+    /// A key that one transaction or script deletes and writes again keeps the version that created it.
+    keeps_creation_within_items: V5,
+    /// RANDOMKEY can return every key.
+    reaches_all_random_keys: V5,
 
     // Budgets and charges.
     /// Each item has a budget that replaces the limits of single commands, and can be rolled back.
@@ -65,6 +69,8 @@ rules! {
     restores_with_limits: V2,
     /// RESTORE accepts JSON documents.
     has_documents: V3,
+    /// RESTORE accepts Bloom filters.
+    has_bloom_filters: V5,
 
     // The results of queries and of JSON commands.
     /// The search queries of an item have a limit of their own, and can end their entry.
@@ -75,6 +81,8 @@ rules! {
     implies_dot_in_paths: V4,
     /// Arithmetic on an integer in a JSON array is exact up to 2^64 - 1.
     computes_unsigned_elements: V4,
+    /// In a query, `!=` also matches the documents that lack the field.
+    negates_unequal: V5,
 
     // Scripts.
     /// A limit error stops a script, so that the script cannot catch it.
@@ -91,6 +99,15 @@ rules! {
     knows_upgrade: V2,
     /// A script may not publish to a channel of Sentinel.
     reserves_sentinel_channels: V3,
+    /// Scripts see the version and the global `os` of Redis 7.4.
+    scripts_see_redis_7_4: V5,
+    /// TIME has microseconds, rises from item to item, and may be a command of a transaction.
+    times_items: V5,
+    /// SCAN in a script returns one page instead of all keys.
+    steps_scans_in_scripts: V5,
+    /// The counts of a script's PUBLISH and WAIT, and the use of a key, are answers of the master. An
+    /// item of a pipeline that lacks an answer is returned.
+    has_more_questions: V5,
 
     // Collections.
     /// The inner nodes of a tree hold only as much of a name as separates their children.
@@ -115,6 +132,11 @@ rules! {
     measures_antipodes: V2,
     /// Removing a range of elements subtracts their real size instead of an estimate.
     measures_removed_elements: V4,
+    /// A hash or set that Redis would keep in one array stays in one leaf, and so keeps its order. A
+    /// set of integers is returned in ascending order, and a small collection is scanned in one page.
+    orders_small_collections: V5,
+    /// The cursor of HSCAN, SSCAN and ZSCAN has at most 14 digits.
+    shortens_element_cursors: V5,
 
     // Indexes.
     /// Indexes have posting lists, and are rebuilt beside their old rows. Queries match and rank as
@@ -138,6 +160,8 @@ rules! {
     reads_history_in_batches: V2,
     /// Removing a range of a group's records reduces the recorded size of the stream.
     subtracts_cut_records: V2,
+    /// A group can have entries that XNACK has released, and a record of its oldest delivery.
+    releases_entries: V5,
 
     // Users and rights.
     /// The users record whether `default` left the cluster open, and a later seed may close it.

@@ -62,7 +62,7 @@ saved_meta! {
         sessions: SessionQueue,
         maxmemory: Maxmemory,
     }
-    others: { clock_ms, databases, deletions, deletions_due_ms, }
+    others: { clock_ms, databases, deletions, deletions_due_ms, item_time_us, }
 }
 
 /// The databases that have changed since a savepoint was opened, as they were then.

@@ -153,6 +153,11 @@ impl<'a> View<'a> {
         Ok(result)
     }
 
+    /// Returns the number that identifies the keys of this database, also after SWAPDB.
+    pub(crate) fn space(&self) -> u32 {
+        self.database.space
+    }
+
     /// Returns the number of databases.
     pub fn databases(&self) -> Result<usize, StoreError> {
         match self.entry {

@@ -1,6 +1,7 @@
 //! Write access to the keyspace while one log entry is applied.
 
 use bytes::{Bytes, BytesMut};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::cluster::ClusterRecord;
 use super::collections::garbage_queue::GarbageQueue;
@@ -67,6 +68,10 @@ pub struct Keyspace<'a> {
     pub(super) once: OnceChanges,
     pub(super) round: Option<OpenRound>,
     pub(super) evicting: Evicting,
+    /// The versions that created the keys which the running transaction or script has deleted, by the
+    /// hash of the key. No client can see such a key missing if the item writes it again, so SCAN must
+    /// not take it for a new one.
+    deleted_in_item: foldhash::HashMap<u64, Version>,
 }
 
 impl<'a> Keyspace<'a> {
@@ -81,6 +86,9 @@ impl<'a> Keyspace<'a> {
     ) -> Result<Keyspace<'a>, StoreError> {
         let mut meta = Meta::read(&*rows)?;
         meta.clock_ms = meta.clock_ms.max(stamp_ms);
+        if meta.item_time_us / 1000 < meta.clock_ms {
+            meta.item_time_us = 0;
+        }
         let version = Version { index, position: 0 };
         let deletions = RangeDeletion::read_all(&*rows, Meta::read_deletions(&*rows)?)?;
         let (database, changes, savepoints, bounded) = (0, 0, Vec::new(), false);
@@ -112,6 +120,7 @@ impl<'a> Keyspace<'a> {
             once,
             round: None,
             evicting: Evicting::default(),
+            deleted_in_item: foldhash::HashMap::default(),
         })
     }
 
@@ -171,6 +180,14 @@ impl<'a> Keyspace<'a> {
     /// Returns the replicated clock: the time that expiry times refer to.
     pub fn clock(&self) -> ReplicatedClock {
         ReplicatedClock { now_ms: self.meta.clock_ms, ahead_ms: self.meta.ahead_ms }
+    }
+
+    /// Returns a time in microseconds on the replicated clock that is later than all earlier results,
+    /// and not before the entry's timestamp `stamp_us`.
+    pub(crate) fn take_time_us(&mut self, stamp_us: u64) -> u64 {
+        let now_us = stamp_us.max(self.meta.clock_ms.saturating_mul(1000));
+        self.meta.item_time_us = now_us.max(self.meta.item_time_us.saturating_add(1));
+        self.meta.item_time_us
     }
 
     /// Sets whether new range deletions are recorded in format 2, which limits the rows and bytes
@@ -313,6 +330,9 @@ impl<'a> Keyspace<'a> {
         } else {
             self.rollback_savepoint();
             self.effects.awaited_deletion = None;
+        }
+        if !self.deleted_in_item.is_empty() {
+            self.deleted_in_item = foldhash::HashMap::default();
         }
         self.rows.end_item()
     }
@@ -513,6 +533,10 @@ impl<'a> Keyspace<'a> {
     /// Deletes an existing key without emitting an event.
     pub fn delete_without_event(&mut self, key: &[u8], header: &Header) -> Result<(), StoreError> {
         self.changes += 1;
+        if self.rules.keeps_creation_within_items && self.is_in_compound_item() {
+            let hash = xxh3_64_with_seed(key, self.selected_space().into());
+            self.deleted_in_item.insert(hash, header.created);
+        }
         self.remove(self.database, key, header)
     }
 
@@ -578,7 +602,7 @@ impl<'a> Keyspace<'a> {
         self.effects.note_changed(key);
         header.created = old
             .filter(|_| self.rules().records_creation && !plants(Bug::OverwrittenKeyIsNew))
-            .map_or(header.version, |old| old.created);
+            .map_or_else(|| self.creation_of_new(key, header.version), |old| old.created);
         if header.gone_at(self.expired_until_ms()) {
             match old {
                 Some(old) => self.remove_row(self.database, key, old)?,
@@ -628,6 +652,13 @@ impl<'a> Keyspace<'a> {
         self.indexer().update_key(database, key, old, Some(&value))?;
         with_key_row(space, key, |row| self.rows.put(row, value));
         Ok(())
+    }
+
+    /// Returns the version that created a key which has no row, and gets one at `version`.
+    fn creation_of_new(&self, key: &[u8], version: Version) -> Version {
+        let hash = || xxh3_64_with_seed(key, self.selected_space().into());
+        let deleted = &self.deleted_in_item;
+        (!deleted.is_empty()).then(|| deleted.get(&hash()).copied()).flatten().unwrap_or(version)
     }
 
     /// Deletes the row of a key that has expired or is hidden by a range deletion.

@@ -10,7 +10,7 @@ use resp::Reply;
 use super::globals::{self, Settings};
 use super::interpreter::{Interpreter, RunContext, Usage, message_of, to_lua_result};
 use super::libraries::{Loader, Registered};
-use super::{Host, Limits, Program, Stop, convert, name_of, redis};
+use super::{Dialect, Host, Limits, Program, Stop, convert, name_of, redis};
 use crate::planted::{Bug, noise};
 
 /// If a Lua state still uses more memory than this when a script has finished, the state is
@@ -56,6 +56,7 @@ impl Source {
 /// A Lua state with its cache of compiled chunks.
 pub struct Engine {
     lua: Lua,
+    dialect: Dialect,
     interpreter: Rc<Interpreter>,
     globals: Table,
     settings: Settings,
@@ -76,7 +77,11 @@ impl Default for Engine {
 impl Engine {
     /// Creates a new Lua state.
     pub fn new() -> Engine {
-        Engine::build().expect("creating a state uses no client input")
+        Engine::of(Dialect::NEWEST)
+    }
+
+    pub(crate) fn of(dialect: Dialect) -> Engine {
+        Engine::build(dialect).expect("creating a state uses no client input")
     }
 
     /// Creates a Lua state that loads libraries as Redis does, which has no global `server`. It must
@@ -87,16 +92,17 @@ impl Engine {
         engine
     }
 
-    fn build() -> mlua::Result<Engine> {
+    fn build(dialect: Dialect) -> mlua::Result<Engine> {
         let (lua, interpreter) = Interpreter::open()?;
         let settings = Settings::default();
-        let globals = globals::prepare(&lua, &settings)?;
-        let loader = Loader::new(&lua)?;
+        let globals = globals::prepare(&lua, dialect, &settings)?;
+        let loader = Loader::new(&lua, dialect)?;
         let power = globals.get::<Table>("math")?.get("pow")?;
         interpreter.seal(&lua, &[&globals, &loader.environment], power)?;
         let (compiled, text_bytes, instructions_used) = Default::default();
         Ok(Engine {
             lua,
+            dialect,
             interpreter,
             globals,
             settings,
@@ -142,7 +148,8 @@ impl Engine {
     fn reset_if_too_large(&mut self) {
         let is_full = self.compiled.iter().any(|compiled| compiled.len() > COMPILED_MAX);
         if is_full || self.lua.used_memory() + self.text_bytes > KEPT_BYTES_MAX {
-            *self = Engine { instructions_used: self.instructions_used, ..Engine::new() };
+            *self =
+                Engine { instructions_used: self.instructions_used, ..Engine::of(self.dialect) };
         }
     }
 

@@ -6,9 +6,9 @@ use std::rc::Rc;
 use mlua::{Lua, MultiValue, Result, Table};
 
 use super::arguments::error;
-use super::interpreter::function;
+use super::interpreter::{Interpreter, function};
 use super::mathematics::{self, Random};
-use super::{bits, cjson, cmsgpack, redis, structs};
+use super::{Dialect, bits, cjson, cmsgpack, redis, structs};
 
 /// The library settings that a script can change.
 #[derive(Default)]
@@ -28,16 +28,19 @@ impl Settings {
 }
 
 /// Sets up the globals of a new Lua state to match the globals in Redis.
-pub fn prepare(lua: &Lua, settings: &Settings) -> Result<Table> {
+pub fn prepare(lua: &Lua, dialect: Dialect, settings: &Settings) -> Result<Table> {
     let globals = lua.globals();
     mathematics::replace(lua, &globals.get("math")?, &settings.random)?;
-    let redis = redis::table(lua, settings.resp3.clone())?;
+    let redis = redis::table(lua, dialect, settings.resp3.clone())?;
     globals.set("redis", &redis)?;
     globals.set("server", redis)?;
     globals.set("bit", bits::table(lua)?)?;
     globals.set("cjson", cjson::table(lua, settings.cjson.clone())?)?;
     globals.set("cmsgpack", cmsgpack::table(lua)?)?;
     globals.set("struct", structs::table(lua)?)?;
+    if dialect == Dialect::Redis7_4 {
+        globals.set("os", lua.create_table_from([("clock", Interpreter::of(lua).clock())])?)?;
+    }
     // Create these keys in advance, so that the table's iteration order never changes.
     globals.set("KEYS", false)?;
     globals.set("ARGV", false)?;

@@ -10,6 +10,7 @@ use std::rc::Rc;
 
 use mlua::{Function, Lua, MultiValue, Result, Table, Value};
 
+use super::Dialect;
 use super::globals::strict;
 use super::interpreter::{Interpreter, VALUE_COST, function, pay};
 use super::redis::{self, refuse};
@@ -51,7 +52,7 @@ pub struct Loader {
 }
 
 impl Loader {
-    pub fn new(lua: &Lua) -> Result<Loader> {
+    pub(super) fn new(lua: &Lua, dialect: Dialect) -> Result<Loader> {
         let loading = Rc::new(RefCell::new(None));
         let shared = loading.clone();
         let register = move |lua: &Lua, values| match &mut *shared.borrow_mut() {
@@ -60,7 +61,7 @@ impl Loader {
                 Err(refuse("redis.register_function can only be called on FUNCTION LOAD command"))
             }
         };
-        let redis = strict(lua, redis::common_table(lua)?)?;
+        let redis = strict(lua, redis::common_table(lua, dialect)?)?;
         redis.set("register_function", function(lua, register)?)?;
         let while_loading =
             strict(lua, lua.create_table_from([("redis", &redis), ("server", &redis)])?)?;

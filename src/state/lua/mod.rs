@@ -34,11 +34,36 @@ pub use self::limits::{Limits, Stop};
 /// A script's name: the SHA-1 digest of its source, as 40 hexadecimal digits.
 pub type Name = [u8; 40];
 
+/// The release of Redis whose globals a script sees.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Dialect {
+    Redis7_2,
+    /// It adds `os.clock`.
+    Redis7_4,
+}
+
+impl Dialect {
+    pub const NEWEST: Dialect = Dialect::Redis7_4;
+
+    pub fn version(self) -> &'static str {
+        ["7.2.6", "7.4.1"][self as usize]
+    }
+
+    fn version_number(self) -> u32 {
+        [0x07_02_06, 0x07_04_01][self as usize]
+    }
+}
+
 /// Executes the commands that a script calls.
 pub trait Host {
     /// Executes a command. The script can catch an error reply. [`Stopped`] aborts the script
     /// unconditionally; the host itself must remember why it did so.
     fn command(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped>;
+
+    /// Works like [`Host::command`] for a call whose result the script discards, unless it is an error.
+    fn statement(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped> {
+        self.command(args)
+    }
 
     /// Returns the cost of the Redis commands executed since the last call, expressed in Lua
     /// instructions, and resets it. It excludes the cost of their arguments and replies.

@@ -10,7 +10,7 @@ use resp::Reply;
 use super::convert::{MemoryBudget, to_lua};
 use super::interpreter::{ErrorReply, Interpreter, function, pay};
 use super::numbers::to_i32;
-use super::{Host, Stop, Stopped, name_of, print_number};
+use super::{Dialect, Host, Stop, Stopped, name_of, print_number};
 
 /// The fixed cost of a command or a log line, in instructions. It approximates their running time.
 const COMMAND_COST: usize = 200;
@@ -25,20 +25,22 @@ const REPLICATION: [(&str, i32); 5] =
 const CALL: i64 = 0;
 const PCALL: i64 = 1;
 const ACL_CHECK_CMD: i64 = 2;
+/// `calls.c` adds this to the code if the call is a statement, whose result is discarded.
+const STATEMENT: i64 = 4;
 
 /// Creates the part of the `redis` table that is also available while a function library is
 /// loading.
-pub fn common_table(lua: &Lua) -> Result<Table> {
+pub fn common_table(lua: &Lua, dialect: Dialect) -> Result<Table> {
     let table = lua.create_table_from(LOG_LEVELS.into_iter().zip(0..))?;
     table.set("log", function(lua, log)?)?;
-    table.set("REDIS_VERSION", "7.2.6")?;
-    table.set("REDIS_VERSION_NUM", 0x07_02_06)?;
+    table.set("REDIS_VERSION", dialect.version())?;
+    table.set("REDIS_VERSION_NUM", dialect.version_number())?;
     Ok(table)
 }
 
 /// Creates the `redis` table that scripts use.
-pub fn table(lua: &Lua, resp3: Rc<Cell<bool>>) -> Result<Table> {
-    let table = common_table(lua)?;
+pub fn table(lua: &Lua, dialect: Dialect, resp3: Rc<Cell<bool>>) -> Result<Table> {
+    let table = common_table(lua, dialect)?;
     for (name, flags) in REPLICATION {
         table.set(name, flags)?;
     }
@@ -83,7 +85,8 @@ pub fn command(
     mut values: MultiValue,
 ) -> Result<Value> {
     let interpreter = Interpreter::of(lua);
-    let which = values.pop_back().and_then(|which| which.as_integer());
+    let code = values.pop_back().and_then(|code| code.as_integer());
+    let which = code.map(|code| code & !STATEMENT);
     let mut budget = MemoryBudget { bytes: interpreter.memory_bytes() };
     let args = arguments_of(values, &mut budget)?;
     interpreter
@@ -91,7 +94,8 @@ pub fn command(
     let reply = match args {
         Err(text) => Reply::error(text),
         Ok(args) if which != Some(ACL_CHECK_CMD) => {
-            let reply = host.command(args).map_err(|Stopped| interpreter.stop(Stop::Host))?;
+            let reply = if which == code { host.command(args) } else { host.statement(args) };
+            let reply = reply.map_err(|Stopped| interpreter.stop(Stop::Host))?;
             interpreter.pay(host.take_instructions())?;
             reply
         }

@@ -21,11 +21,13 @@
 //! | stream | 19 | 10 | Redis 7.0, the first with entry counters |
 //! | stream with a consumer whose active and seen times differ | 21 | 11 | Redis 7.2 |
 //! | JSON document | 7 | 8 | Redis 8, or RedisJSON 2.0 |
+//! | Bloom filter | 7 | 8 | Redis 8, or RedisBloom 2.2 |
 //!
 //! Decoding never panics, and does not allocate on the basis of an unchecked length. Elements are
 //! counted against [`Rules::elements_max`] before they are stored. Decoded strings share the dump's
 //! buffer, or the buffer into which they were decompressed.
 
+pub(crate) mod bloom;
 mod functions;
 mod hash;
 mod intset;
@@ -47,6 +49,7 @@ mod zipmap;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use crc::{CRC_64_REDIS, Crc};
 
+pub use bloom::Bloom;
 pub use functions::{decode_libraries, encode_libraries};
 pub use stream::{Consumer, Group, Id, Pending, Stream};
 pub use strings::string_bytes_max;
@@ -79,6 +82,8 @@ pub enum Value {
     Stream(Stream),
     /// The text of a JSON document. The decoder does not check that it is valid.
     Json(Bytes),
+    /// A Bloom filter.
+    Bloom(Bloom),
 }
 
 /// A field of a hash.
@@ -132,13 +137,19 @@ pub struct Rules {
     pub reads_new_streams: bool,
     /// Whether JSON documents are accepted.
     pub reads_json: bool,
+    /// Whether Bloom filters are accepted.
+    pub reads_bloom: bool,
 }
 
 impl Rules {
     /// The decoder settings of the newest cluster version. The element limit bounds memory, because
     /// a decoded element has about 40 bytes of overhead.
-    pub const NEWEST: Rules =
-        Rules { elements_max: 10_000_000, reads_new_streams: true, reads_json: true };
+    pub const NEWEST: Rules = Rules {
+        elements_max: 10_000_000,
+        reads_new_streams: true,
+        reads_json: true,
+        reads_bloom: true,
+    };
 }
 
 /// The result of verifying a dump's checksum.
@@ -240,6 +251,11 @@ pub fn encode(value: &Value) -> Bytes {
         Value::Json(text) => {
             out.put_u8(types::MODULE);
             json::put(&mut out, text);
+            VERSION_4_0
+        }
+        Value::Bloom(filter) => {
+            out.put_u8(types::MODULE);
+            bloom::put(&mut out, filter);
             VERSION_4_0
         }
     };

@@ -14,6 +14,7 @@ use std::io::{self, Write};
 use bytes::{BufMut, Bytes, BytesMut};
 use crc::{CRC_64_REDIS, Crc, Digest, Table};
 
+use super::bloom::{self, Filter};
 use super::opcodes::{AUX, DEADLINE_MS, END, LIBRARY, SELECT, SIZES};
 pub use super::stream::StreamTotals;
 use super::stream::{self, Form, NodeSize};
@@ -40,7 +41,7 @@ pub enum Target {
     Valkey7,
     /// RDB 12, which adds the expiry times of hash fields. Valkey refuses it.
     Redis7_4,
-    /// The same format, for a server that has the JSON type.
+    /// The same format, for a server that has JSON documents and Bloom filters.
     Redis8,
     /// RDB 80, which adds the expiry times of hash fields to RDB 11. Redis refuses it.
     Valkey9,
@@ -206,6 +207,27 @@ impl<'a> FileWriter<'a> {
         self.key(key, types::MODULE);
         json::put(&mut self.buffer, text);
         self.write_if_full()
+    }
+
+    /// Writes a key that holds a Bloom filter, which the target must have. `read` returns so many bytes of
+    /// its bits from an offset.
+    pub(crate) fn bloom<E: From<io::Error>>(
+        &mut self,
+        key: Key,
+        filter: &Filter,
+        read: impl Fn(u64, usize) -> Result<Vec<u8>, E>,
+    ) -> Result<(), E> {
+        self.key(key, types::MODULE);
+        for (number, (offset, layer)) in filter.placed_layers().enumerate() {
+            bloom::put_before_layer(&mut self.buffer, filter, number);
+            for start in (0..layer.bytes).step_by(BUFFER_BYTES) {
+                let length = BUFFER_BYTES.min((layer.bytes - start) as usize);
+                self.buffer.extend_from_slice(&read(offset + start, length)?);
+                self.write_if_full()?;
+            }
+        }
+        bloom::put_before_layer(&mut self.buffer, filter, filter.layers.len());
+        Ok(())
     }
 
     /// Begins a list, whose elements follow from left to right.

@@ -86,6 +86,11 @@ impl Reader {
         Reader { rest: bytes, inflatable: INFLATED_BYTES_MAX, elements: 0, elements_max: u64::MAX }
     }
 
+    /// Sets how many bytes decompression may produce.
+    pub fn inflating(self, inflatable: usize) -> Reader {
+        Reader { inflatable, ..self }
+    }
+
     pub fn limited_to(self, elements_max: u64) -> Reader {
         Reader { elements_max, ..self }
     }
@@ -160,6 +165,11 @@ impl Reader {
 
     pub fn string(&mut self) -> Result<Bytes, DecodeError> {
         self.string_up_to(TEXT_BYTES_MAX)
+    }
+
+    /// Like [`Reader::string`], without the limit for a single value.
+    pub fn long_string(&mut self) -> Result<Bytes, DecodeError> {
+        self.string_up_to(usize::MAX)
     }
 
     /// Reads a string that holds a compact encoding such as a listpack, and counts its elements.

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use foldhash::{HashSet, HashSetExt};
 
 use super::DecodeError::{Invalid, UnknownType, Unsupported};
+use super::bloom;
 use super::stream::{self, Form, Stream};
 use super::strings::Reader;
 use super::{DecodeError, Rules, Value};
@@ -84,6 +85,7 @@ pub(super) fn read(rest: &mut Reader, version: u16, rules: Rules) -> Result<Valu
 
         MODULE if rules.reads_json => match rest.length()? {
             id if json::is_id(id) => Value::Json(json::read(id, rest)?),
+            id if bloom::is_id(id) && rules.reads_bloom => Value::Bloom(bloom::read(id, rest)?),
             _ => return Err(Unsupported("module")),
         },
         MODULE | MODULE_BEFORE_RELEASE => return Err(Unsupported("module")),
@@ -112,7 +114,7 @@ pub(super) fn read(rest: &mut Reader, version: u16, rules: Rules) -> Result<Valu
 /// Checks that a collection has no duplicates and, unless it is a stream, is not empty.
 fn check(value: &Value) -> Result<(), DecodeError> {
     let (is_empty, is_distinct) = match value {
-        Value::String(_) | Value::Json(_) => (false, true),
+        Value::String(_) | Value::Json(_) | Value::Bloom(_) => (false, true),
         Value::List(elements) => (elements.is_empty(), true),
         Value::Set(members) => (members.is_empty(), are_distinct(members.iter())),
         Value::Hash(fields) => (fields.is_empty(), are_distinct(fields.iter().map(|it| &it.name))),

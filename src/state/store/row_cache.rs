@@ -274,20 +274,21 @@ impl RowCache {
         wanted.into_iter().for_each(prefetch_value);
     }
 
-    /// Caches the value or the absence of a row that has been written. If the row is large, removes
-    /// any cached version instead.
+    /// Caches the value of a row that has been written. If the row is large or was deleted, removes
+    /// any cached version instead. Most deleted rows are never read again, so their negative entries
+    /// would fill the cache even while the data is small.
     pub fn insert(&self, key: HashedKey, value: Option<&Bytes>) {
-        let fits = value.is_none_or(|value| value.len() <= CACHED_VALUE_BYTES_MAX);
+        let fits = value.is_some_and(|value| value.len() <= CACHED_VALUE_BYTES_MAX);
         self.replace(key, (fits && is_short(key)).then(|| Slot::new(key, value)));
     }
 
-    /// Like [`RowCache::insert`], for a row that has been read. It may be large.
+    /// Like [`RowCache::insert`], for a row that has been read. It may be large or absent.
     pub fn insert_read(&self, key: HashedKey, value: Option<&Bytes>) {
         let budget = self.bytes_max / LARGE_DIVISOR;
         let bytes = key.row().len() + value.map_or(0, Bytes::len);
         let is_large = value.is_some_and(|value| value.len() > CACHED_VALUE_BYTES_MAX);
         if !is_large || !is_short(key) || bytes > budget / LARGE_DIVISOR {
-            return self.insert(key, value);
+            return self.replace(key, (!is_large && is_short(key)).then(|| Slot::new(key, value)));
         }
         let (slot, mut rows) = (Slot::new(key, value), self.large_rows.lock());
         let lacks_room = || self.large_bytes.load(Ordering::Relaxed) + bytes > budget;
@@ -360,9 +361,9 @@ mod tests {
         }
         assert_eq!(cache.get(HashedKey::new(&row(2))), None);
         let too_long = row(CACHED_ROW_BYTES_MAX + 1);
-        cache.insert(HashedKey::new(&too_long), None);
+        cache.insert_read(HashedKey::new(&too_long), None);
         assert_eq!(cache.get(HashedKey::new(&too_long)), None);
-        cache.insert(HashedKey::new(&row(1)), None);
+        cache.insert_read(HashedKey::new(&row(1)), None);
         assert_eq!(cache.get(HashedKey::new(&row(1))), Some(None));
         // Trailing zero bytes are part of the key.
         assert_eq!(cache.get(HashedKey::new(b"x\0")), None);
@@ -370,6 +371,16 @@ mod tests {
         assert_eq!(cache.get(HashedKey::new(&row(1))), None);
         cache.clear();
         assert_eq!(cache.get(HashedKey::new(&row(300))), None);
+    }
+
+    #[test]
+    fn deleted_rows_take_no_memory() {
+        let cache = RowCache::new(1 << 20);
+        for value in [Some(&Bytes::from_static(b"v")), None] {
+            (0..1000_u32).for_each(|n| cache.insert(HashedKey::new(&n.to_be_bytes()), value));
+        }
+        cache.insert(HashedKey::new(b"written and deleted between two flushes"), None);
+        assert_eq!(cache.shards.iter().map(|shard| shard.read().bytes).sum::<usize>(), 0);
     }
 
     #[test]
@@ -405,7 +416,7 @@ mod tests {
             for length in [(1 << 14) - OVERHEAD_BYTES, 1 << 14, 3 << 20] {
                 let row = vec![b'x'; length];
                 for value in [None, Some(&value)] {
-                    cache.insert(HashedKey::new(&row), value);
+                    cache.insert_read(HashedKey::new(&row), value);
                     let fits = length < 1 << 14 && value.is_none();
                     assert_eq!(cache.get(HashedKey::new(&row)), fits.then_some(None));
                 }

@@ -3,6 +3,7 @@
 mod administration;
 mod blocked_clients;
 mod blocking_failover;
+mod key_use;
 mod keyspace_notifications;
 mod pipelines;
 mod pubsub;

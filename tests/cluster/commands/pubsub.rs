@@ -37,18 +37,32 @@ fn subscribers_on_all_nodes_receive_messages_across_a_failover() {
     let others: Vec<usize> = (0..3).filter(|member_id| *member_id != master).collect();
     let mut at_master = subscriber(&cluster, master);
     let mut at_replicas = [subscriber(&cluster, others[0]), subscriber(&cluster, others[1])];
+    // These subscribe later, so a master that counts them also counts the others.
+    let _later = others
+        .iter()
+        .map(|member_id| {
+            let mut client = cluster.connect(*member_id).expect("connect to the node");
+            client.call(&["SUBSCRIBE", "other"]).expect("a reply");
+            client
+        })
+        .collect::<Vec<_>>();
 
     assert_eq!(publish(&cluster, master, "one").expect("a reply"), Reply::Integer(3));
+    // A count that involves no round trip has the subscribers that the other nodes have reported.
+    eventually("the master knows all subscribers", || {
+        let script = "return redis.call('publish', 'other', '')";
+        (cluster.call(master, &["EVAL", script, "0"]).ok()? == Reply::Integer(2)).then_some(())
+    });
     // These messages go through the log. All nodes apply the entry, but only the master publishes.
     let mut client =
         Client::connect(cluster.address(master), REPLY_TIMEOUT).expect("connect to the node");
     let calls: [&[&str]; 4] =
         [&["MULTI"], &["SET", "key", "value"], &["PUBLISH", CHANNEL, "two"], &["EXEC"]];
     let replies = calls.map(|call| client.call(call).expect("a reply"));
-    assert_eq!(replies[3], Reply::Array(vec![Reply::OK, Reply::Integer(1)]));
+    assert_eq!(replies[3], Reply::Array(vec![Reply::OK, Reply::Integer(3)]));
     let script = "redis.call('set', 'key', 1) return redis.call('publish', KEYS[1], 'three')";
     let reply = client.call(&["EVAL", script, "1", CHANNEL]).expect("a reply");
-    assert_eq!(reply, Reply::Integer(0));
+    assert_eq!(reply, Reply::Integer(3));
     for subscriber in at_replicas.iter_mut().chain([&mut at_master]) {
         ["one", "two", "three"].iter().for_each(|message| expect(subscriber, message));
     }

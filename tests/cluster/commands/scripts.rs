@@ -5,6 +5,8 @@ use std::thread::{self, JoinHandle};
 use resp::Reply;
 use test_support::{Client, Cluster, REPLY_TIMEOUT, WAIT_TIMEOUT, eventually, run_alone};
 
+use crate::wire::Wire;
+
 const LIBRARY: &str = "#!lua name=library
     redis.register_function('spin', function() while true do pcall(redis.call, 'ping') end end)
     redis.register_function('write', function() redis.call('set', 'key', 'new') while true do end end)
@@ -238,4 +240,20 @@ fn a_repeated_script_is_not_logged_again_and_survives_flushes_and_restarts() {
         files.flat_map(|it| std::fs::read(it.path()).expect("read a file")).collect();
     let copies = memchr::memmem::find_iter(&log, &script).count();
     assert!((1..20).contains(&copies), "the log has the script {copies} times");
+}
+
+#[test]
+fn the_scan_cursor_of_a_script_goes_on_after_a_failover() {
+    const STEP: &str = "EVAL \"local page = redis.call('scan', redis.call('get', 'cursor') or 0, \
+        'match', 'key:*', 'count', 20) redis.call('set', 'cursor', page[1]) return page[2][1]\" 0";
+    let mut cluster = Cluster::start();
+    let mut wire = Wire::to_master(&cluster);
+    wire.ask(&(100..200).fold("MSET".to_owned(), |line, at| format!("{line} key:{at} 1")));
+    assert_eq!(wire.ask(STEP), Reply::bulk("key:100"));
+    cluster.kill(cluster.master());
+    let mut wire = Wire::to_master(&cluster);
+    assert_eq!(wire.ask(STEP), Reply::bulk("key:120"));
+    let Reply::Bulk(cursor) = wire.ask("GET cursor") else { panic!("no cursor") };
+    let page = wire.ask(&format!("SCAN {} COUNT 1", String::from_utf8_lossy(&cursor)));
+    assert!(test_support::text::of(&page).ends_with("[\"key:140\"]]"), "{page:?}");
 }

@@ -44,6 +44,44 @@ fn time_never_goes_back_between_commands() {
     }
 }
 
+/// Returns the times in the replies of TIME that `reply` contains, in microseconds.
+fn times_us(reply: &Reply) -> Vec<u64> {
+    let number = |text: &[u8]| String::from_utf8_lossy(text).parse::<u64>().expect("a number");
+    match reply {
+        Reply::Array(parts) => match &parts[..] {
+            [Reply::Bulk(s), Reply::Bulk(us)] => vec![number(s) * 1_000_000 + number(us)],
+            _ => parts.iter().flat_map(times_us).collect(),
+        },
+        Reply::Error(text) => panic!("{text}"),
+        _ => Vec::new(),
+    }
+}
+
+#[test]
+fn time_has_microseconds_and_rises_from_request_to_request_and_across_a_failover() {
+    const WRITE: &str = "EVAL \"redis.call('incr', 'count') return redis.call('time')\" 0";
+    const FORMS: [&str; 5] =
+        ["TIME", SCRIPT_TIME, WRITE, "MULTI; TIME; EXEC", "MULTI; INCR count; TIME; EXEC"];
+    let (mut cluster, mut random) = (Cluster::start(), fastrand::Rng::with_seed(1));
+    let mut times = Vec::new();
+    for _ in 0..2 {
+        let mut wire = Wire::to_master(&cluster);
+        times.extend(times_us(&wire.ask(WRITE)));
+        for _ in 0..50 {
+            let forms = (0..random.usize(1..10)).map(|_| FORMS[random.usize(..FORMS.len())]);
+            let pipeline = forms.collect::<Vec<_>>().join("; ");
+            wire.send(&pipeline);
+            times.extend(pipeline.split("; ").flat_map(|_| times_us(&wire.reply())));
+        }
+        times.extend(times_us(&wire.ask(WRITE)));
+        cluster.kill(cluster.master());
+    }
+    let wrong = times.windows(2).find(|pair| pair[0] >= pair[1]);
+    assert_eq!(wrong, None);
+    let fractions: std::collections::BTreeSet<u64> = times.iter().map(|us| us % 1000).collect();
+    assert!(fractions.len() > 200, "{fractions:?}");
+}
+
 #[test]
 fn a_key_that_expires_is_read_as_its_value_or_nil() {
     let cluster = Cluster::single_node();

@@ -86,5 +86,6 @@ fn no_node_claims_a_backup_that_has_lost_its_files() {
     assert!(wait_for(&cluster, 0, "/metrics", 200, "").contains("arakoon_backup_damaged 1"));
     cluster.start_node(1);
     wait_for(&cluster, 0, "/metrics", 200, "arakoon_backup_damaged 0");
-    assert!(has_age(&cluster));
+    // The backup reports its time in a second request.
+    eventually("the repaired backup counts", || has_age(&cluster).then_some(()));
 }

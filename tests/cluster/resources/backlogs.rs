@@ -116,11 +116,11 @@ fn an_index_that_does_not_fit_pauses_and_leaves_room_for_writes() {
     for engine in ENGINES {
         let Some(disk) = SmallDisk::mount(110) else { return };
         let cluster = build_large_index(&disk, engine, &test_support::program());
+        // A pause ends whenever a snapshot frees the log, so one answer must show all of it.
         eventually("the index pauses", || {
-            cluster.report(0).filter(|it| it.text("job_warning").contains("PAUSED"))
+            let status = arakoon(&cluster, "status --config cluster.toml");
+            status.has(&["PAUSED", "waits for disk space on n1"]).then(|| status.succeeds_with(&[]))
         });
-        arakoon(&cluster, "status --config cluster.toml")
-            .succeeds_with(&["waits for disk space on n1"]);
         assert_eq!(cluster.redis_cli(0, &["SET", "session", "1", "PX", "50"]), "OK");
         eventually("expiry goes on", || (cluster.report(0)?.number("keys")? == 7000).then_some(()));
         assert_eq!(cluster.redis_cli(0, &["FT.DROPINDEX", "texts"]), "OK");

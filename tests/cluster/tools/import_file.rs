@@ -164,6 +164,27 @@ fn every_kind_of_file_is_imported_and_existing_data_needs_a_flag() {
     }
 }
 
+/// Redis 8.8 with RedisBloom has written the file. The filter `f` has the items 0 to 399 in four layers,
+/// and `large`, which has a deadline, has `a`, `b` and `c`.
+#[test]
+fn bloom_filters_of_redis_are_imported_and_exported() {
+    let cluster = Cluster::single_node();
+    let of_redis = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/bloom-filters.rdb");
+    let export = format!("export --connect {} --file out.rdb", cluster.address(0));
+    let items = (0..400).fold("BF.MEXISTS f".to_owned(), |line, item| format!("{line} {item}"));
+    for file in [of_redis, cluster.file().with_file_name("out.rdb")] {
+        import(&cluster, &file, "--replace").succeeds_with(&["Imported 2 keys"]);
+        assert_eq!(call(&cluster, &items), Reply::Array(vec![Reply::Integer(1); 400]));
+        let found = call(&cluster, "BF.MEXISTS large a b c d");
+        assert_eq!(found, Reply::Array([1, 1, 1, 0].map(Reply::Integer).into()));
+        assert_eq!(call(&cluster, "PEXPIRETIME large"), Reply::Integer(4_102_444_800_000));
+        if !file.ends_with("out.rdb") {
+            arakoon(&cluster, &export).fails_with(&["2 Bloom filters", "--target redis-8"]);
+            arakoon(&cluster, &format!("{export} --target redis-8")).succeeds_with(&[]);
+        }
+    }
+}
+
 #[test]
 fn an_import_survives_the_death_of_the_master() {
     let mut cluster = Cluster::start();

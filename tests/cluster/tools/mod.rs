@@ -46,7 +46,7 @@ impl Outcome {
         assert!(!self.succeeded && self.has(phrases), "expected {phrases:?}: {}", self.text);
     }
 
-    fn has(&self, phrases: &[&str]) -> bool {
+    pub fn has(&self, phrases: &[&str]) -> bool {
         phrases.iter().all(|phrase| self.text.contains(phrase))
     }
 }

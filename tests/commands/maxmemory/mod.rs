@@ -317,13 +317,14 @@ fn the_keys_of_a_range_deletion_make_room_before_any_other_is_evicted() {
 }
 
 #[test]
-fn object_freq_says_whether_an_lfu_policy_is_selected() {
-    let client = &mut Client::new();
+fn object_freq_needs_an_lfu_policy() {
+    let client = &mut Client::evicting();
     let script = "EVAL \"redis.call('incr', 'n') return redis.pcall('object', 'freq', 'k')\" 0";
-    for (policy, state) in [("allkeys-lru", "not selected"), ("volatile-lfu", "selected")] {
+    let refusal = "-ERR An LFU maxmemory policy is not selected";
+    for (policy, expected) in [("allkeys-lru", refusal), ("volatile-lfu", ":5")] {
         expect(client, &format!("SET k 1; CONFIG SET maxmemory-policy {policy}"), "+OK");
         for line in ["OBJECT FREQ k", script] {
-            expect(client, line, &format!("-ERR An LFU maxmemory policy is {state}"));
+            expect(client, line, expected);
         }
     }
 }

@@ -11,11 +11,11 @@ use crate::support::client::Client;
 /// The commands of ours that have the flag `denyoom` in Redis 8.8.
 const REFUSED_BY_REDIS: &str = "append bitfield bitop blmove brpoplpush copy decr decrby \
     function|load function|restore geoadd georadius georadiusbymember geosearchstore getset \
-    hincrby hincrbyfloat hmset hset hsetex hsetnx incr incrby incrbyfloat linsert lmove lpush \
-    lpushx lset mset msetex msetnx pfadd pfdebug pfmerge psetex psubscribe restore rpoplpush rpush \
-    rpushx sadd sdiffstore set setbit setex setnx setrange sinterstore sort ssubscribe subscribe \
-    sunionstore xadd xgroup|create xgroup|createconsumer xsetid zadd zdiffstore zincrby \
-    zinterstore zrangestore zunionstore";
+    hincrby hincrbyfloat hmset hset hsetex hsetnx incr incrby incrbyfloat increx linsert lmove \
+    lpush lpushx lset mset msetex msetnx pfadd pfdebug pfmerge psetex psubscribe restore rpoplpush \
+    rpush rpushx sadd sdiffstore set setbit setex setnx setrange sinterstore sort ssubscribe \
+    subscribe sunionstore xadd xgroup|create xgroup|createconsumer xidmprecord xsetid zadd \
+    zdiffstore zincrby zinterstore zrangestore zunionstore";
 /// A subscription does not count towards our limit, and clients need one to find a new master.
 const ALLOWED_HERE: [&str; 3] = ["psubscribe", "ssubscribe", "subscribe"];
 

@@ -23,8 +23,17 @@ impl Redis {
     /// Starts the server that `ARAKOON_REDIS_7_0` names, or reports that the test is skipped. A Redis in the
     /// path is not used, because the replies differ between its versions.
     pub fn start() -> Option<Redis> {
-        let Some(program) = std::env::var_os("ARAKOON_REDIS_7_0") else {
-            report_skipped("set ARAKOON_REDIS_7_0 to the redis-server of Redis 7.0");
+        Redis::start_named("ARAKOON_REDIS_7_0", "7.0")
+    }
+
+    /// Like [`Redis::start`], for Redis 8.8.
+    pub fn start_8() -> Option<Redis> {
+        Redis::start_named("ARAKOON_REDIS_8", "8.8")
+    }
+
+    fn start_named(variable: &str, version: &str) -> Option<Redis> {
+        let Some(program) = std::env::var_os(variable) else {
+            report_skipped(&format!("set {variable} to the redis-server of Redis {version}"));
             return None;
         };
         let server = Rc::new(test_support::Redis::start_program(program, "", Access::default()));

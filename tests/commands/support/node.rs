@@ -1,5 +1,6 @@
 //! A fake single-node backend without a log. It applies each submitted write immediately.
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 use arakoon::command::apply::{Ending, ItemOutcome, Mode, NotRun, apply_batch_as};
@@ -93,11 +94,18 @@ impl Node {
 #[derive(Default)]
 pub struct OneNode(pub parking_lot::Mutex<Node>);
 
+thread_local! {
+    /// The time while this thread reads a view, and so holds the node's lock.
+    static STAMP_OF_VIEW_MS: Cell<Option<u64>> = const { Cell::new(None) };
+}
+
 impl Backend for OneNode {
     fn with_rows(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, ClientRefusal> {
         let mut node = self.0.lock();
         node.views += 1;
+        STAMP_OF_VIEW_MS.set(Some(node.stamp_ms));
         read(&node.rows);
+        STAMP_OF_VIEW_MS.set(None);
         Ok(node.index)
     }
 
@@ -144,7 +152,7 @@ impl Backend for OneNode {
     }
 
     fn stamp_ms(&self) -> u64 {
-        self.0.lock().stamp_ms
+        STAMP_OF_VIEW_MS.get().unwrap_or_else(|| self.0.lock().stamp_ms)
     }
 
     fn synced(&self) -> Synced {

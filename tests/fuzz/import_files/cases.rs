@@ -108,8 +108,8 @@ fn what_does_not_fit_is_reported_and_the_rest_is_read() {
         record(0, "k", &string("v")),
     ];
     let expected = [
-        "at byte 9: the module MBbloom-- has stored data",
-        r#"key "json\n" in database 0, at byte 42: the value has the module type MBbloom--"#,
+        "at byte 9: the module MBbloomCF has stored data",
+        r#"key "json\n" in database 0, at byte 42: the value has the module type MBbloomCF"#,
         "the type array is not supported",
         r#"key "far" in database 16"#,
         "0 SET k v",

@@ -26,10 +26,10 @@ pub fn sealed(header: &str, records: &[u8]) -> Vec<u8> {
     file
 }
 
-/// Encodes the id of the module type "MBbloom--", and one item of each kind.
+/// Encodes the id of the module type "MBbloomCF", and one item of each kind.
 pub fn module_data() -> Vec<u8> {
     let items = [&[2, 2, 1, 7, 3][..], &[0; 4], &[4], &[0; 8], &[5], &string("{}"), &[0]];
-    [length(0x3016_e5a2_89be_f804), items.concat()].concat()
+    [length(0x3016_e5a2_8982_1404), items.concat()].concat()
 }
 
 /// Encodes a ziplist of short strings.

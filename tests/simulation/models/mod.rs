@@ -6,6 +6,7 @@
 
 mod collection;
 mod document;
+mod filter;
 mod long_string;
 
 use std::collections::VecDeque;
@@ -16,6 +17,7 @@ use resp::Reply;
 
 pub use self::collection::Collection;
 pub use self::document::Document;
+pub use self::filter::Filter;
 pub use self::long_string::LongString;
 use crate::checker::Response;
 use crate::checker::audit::AUDITED_FEEDS;

@@ -14,10 +14,12 @@ enum Rule {
     Exactly,
     /// Ignores the order of elements.
     Unordered,
-    /// Compares SCAN-style replies, ignoring the order of the returned elements.
-    Scan,
-    /// Compares remaining TTLs, allowing a difference of up to `TOLERANCE_MS`.
-    Ttl,
+    /// Ignores the order of pairs, which RESP2 returns in one flat array.
+    UnorderedPairs,
+    /// Compares a page of SCAN or a similar command. Its elements are pairs if the flag is set.
+    Scan(bool),
+    /// Compares times in a unit of this many ms, which may differ by `TOLERANCE_MS`.
+    Time(u64),
     /// Compares XINFO GROUPS replies, ignoring the number of consumers. Redis 7.2 creates a
     /// consumer on every read or claim, but 7.0 only when it delivers an entry.
     Groups,
@@ -26,13 +28,16 @@ enum Rule {
 impl Rule {
     fn of(args: &[Bytes]) -> Rule {
         match args[0].to_ascii_lowercase().as_slice() {
-            b"keys" | b"hgetall" | b"hkeys" | b"hvals" | b"hrandfield" | b"smembers" | b"spop"
+            b"hgetall" => Rule::UnorderedPairs,
+            b"keys" | b"hkeys" | b"hvals" | b"hrandfield" | b"smembers" | b"spop"
             | b"srandmember" | b"sinter" | b"sunion" | b"sdiff" | b"zrandmember" => Rule::Unordered,
-            b"scan" | b"hscan" | b"sscan" | b"zscan" => Rule::Scan,
+            b"scan" | b"sscan" => Rule::Scan(false),
+            b"hscan" | b"zscan" => Rule::Scan(true),
             // In these tests, an EVAL without keys runs its arguments as a command, so use that
             // command's comparison rule.
             b"eval" if args.len() > 3 && args[2] == "0" => Rule::of(&args[3..]),
-            b"ttl" | b"pttl" => Rule::Ttl,
+            b"ttl" | b"expiretime" => Rule::Time(1000),
+            b"pttl" | b"pexpiretime" => Rule::Time(1),
             b"xinfo" if args.len() > 2 && args[1].eq_ignore_ascii_case(b"groups") => Rule::Groups,
             _ => Rule::Exactly,
         }
@@ -40,7 +45,7 @@ impl Rule {
 
     fn same(self, theirs: &Reply, ours: &Reply) -> bool {
         match (self, theirs, ours) {
-            (Rule::Unordered, Reply::Map(theirs), Reply::Map(ours)) => {
+            (Rule::Unordered | Rule::UnorderedPairs, Reply::Map(theirs), Reply::Map(ours)) => {
                 let text = |(key, value): &(Reply, Reply)| text::of(key) + &text::of(value);
                 let (mut theirs, mut ours) = (theirs.clone(), ours.clone());
                 theirs.sort_by_key(text);
@@ -54,22 +59,29 @@ impl Rule {
                 ours.sort_by_key(text::of);
                 theirs == ours
             }
-            (Rule::Scan, Reply::Array(theirs), Reply::Array(ours)) => {
+            (Rule::UnorderedPairs, Reply::Array(theirs), Reply::Array(ours)) => {
+                let pairs = |all: &[Reply]| {
+                    Reply::Array(all.chunks(2).map(|pair| Reply::Array(pair.to_vec())).collect())
+                };
+                Rule::Unordered.same(&pairs(theirs), &pairs(ours))
+            }
+            (Rule::Scan(has_pairs), Reply::Array(theirs), Reply::Array(ours)) => {
                 let ([cursor, page], [our_cursor, our_page]) = (&theirs[..], &ours[..]) else {
                     return false;
                 };
                 // A SCAN reply with a nonzero cursor cannot be compared, because the order of
                 // Redis' hash table differs each time Redis starts.
-                *cursor != Reply::bulk("0")
-                    || cursor == our_cursor && Rule::Unordered.same(page, our_page)
+                let rule = if has_pairs { Rule::UnorderedPairs } else { Rule::Unordered };
+                *cursor != Reply::bulk("0") || cursor == our_cursor && rule.same(page, our_page)
             }
-            (Rule::Ttl, Reply::Integer(theirs), Reply::Integer(ours)) => {
-                theirs == ours || *theirs > 0 && *ours > 0 && theirs.abs_diff(*ours) < TOLERANCE_MS
+            (Rule::Time(unit_ms), Reply::Integer(theirs), Reply::Integer(ours)) => {
+                theirs == ours
+                    || *theirs > 0 && *ours > 0 && theirs.abs_diff(*ours) < TOLERANCE_MS / unit_ms
             }
             (Rule::Groups, theirs, ours) => {
                 without_consumers(theirs.clone()) == without_consumers(ours.clone())
             }
-            _ => same(theirs, ours),
+            _ => theirs == ours,
         }
     }
 }
@@ -121,7 +133,7 @@ impl Comparison {
                 let queued = self.queued.take().unwrap_or_default();
                 if let (Reply::Array(theirs), Reply::Array(ours)) = (theirs, ours) {
                     let mut parts = queued.iter().zip(theirs.iter().zip(ours));
-                    return theirs.len() == ours.len()
+                    return [theirs.len(), ours.len()] == [queued.len(); 2]
                         && parts.all(|(rule, (theirs, ours))| rule.same(theirs, ours));
                 }
             }

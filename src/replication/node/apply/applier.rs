@@ -459,13 +459,13 @@ impl Applier {
             ..self.applied
         };
         self.counts.expired_keys.store(self.applied.expired_keys, Ordering::Relaxed);
+        self.counts.expired_fields.store(self.applied.expired_fields, Ordering::Relaxed);
         self.counts.changes.store(self.applied.changes, Ordering::Relaxed);
         if effects.evicted_keys > 0 {
             self.counts.evicted_keys.fetch_add(effects.evicted_keys as u64, Ordering::Relaxed);
         }
-        // A leader's first entry is no batch, so its effects do not tell whether there is a limit.
-        let (eviction, is_batch) = (&self.counts.eviction, matches!(entry.value, Value::Batch(_)));
-        if (effects.has_maxmemory || !is_batch || eviction.is_on()) && eviction.is_leading() {
+        let eviction = &self.counts.eviction;
+        if eviction.is_leading() {
             let meta = Meta::read(&self.store.read())?;
             let rules = Rules::of(cluster.map_or(0, |(_, version)| version));
             eviction.applied(entry.index.0, meta, rules, effects);

@@ -13,6 +13,7 @@ use crate::node::eviction::Eviction;
 #[derive(Debug, Default)]
 pub struct AppliedCounts {
     pub(super) expired_keys: AtomicU64,
+    pub(super) expired_fields: AtomicU64,
     pub(super) evicted_keys: AtomicU64,
     pub(super) eviction: Arc<Eviction>,
     pub(super) changes: AtomicU64,
@@ -24,6 +25,11 @@ impl AppliedCounts {
     /// Returns the number of keys that were deleted because they had expired.
     pub fn expired_keys(&self) -> u64 {
         self.expired_keys.load(Ordering::Relaxed)
+    }
+
+    /// Returns the same for the fields of hashes.
+    pub fn expired_fields(&self) -> u64 {
+        self.expired_fields.load(Ordering::Relaxed)
     }
 
     /// Returns the number of keys that were evicted.

@@ -27,7 +27,11 @@ pub struct StampFloor(pub(in crate::node) i64);
 impl StampFloor {
     /// Returns the lower bound of the replicated clock, in ms, at the boot clock time `now_us`.
     pub fn stamp_ms(self, now_us: u64) -> u64 {
-        self.0.saturating_add(slowest_us(now_us)).max(0) as u64 / 1000
+        self.stamp_us(now_us) / 1000
+    }
+
+    pub(in crate::node) fn stamp_us(self, now_us: u64) -> u64 {
+        self.0.saturating_add(slowest_us(now_us)).max(0) as u64
     }
 }
 
@@ -67,7 +71,7 @@ impl StampClock {
         StampFloor(self.exact_us(now_us) as i64 - slowest_us(now_us))
     }
 
-    fn exact_us(&self, now_us: u64) -> u64 {
+    pub(in crate::node) fn exact_us(&self, now_us: u64) -> u64 {
         self.stamp_us.saturating_add(now_us.saturating_sub(self.at_us))
     }
 

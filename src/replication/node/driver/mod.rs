@@ -643,6 +643,8 @@ impl Driver {
             // The server layer handles these messages, so the driver ignores them.
             NodeMessage::Publish { .. }
             | NodeMessage::Received { .. }
+            | NodeMessage::Subscribers { .. }
+            | NodeMessage::SubscribersMissed
             | NodeMessage::HasUsers
             | NodeMessage::ReportRequest
             | NodeMessage::Report { .. } => {}

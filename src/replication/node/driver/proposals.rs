@@ -11,7 +11,6 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
-use crate::command::batch;
 use crate::command::script_slots::ScriptSlots;
 use crate::command::size_estimate::ENTRY_ESTIMATE_MAX;
 use crate::node::refusal::Refusal;
@@ -101,7 +100,10 @@ impl Proposals {
 
     /// Builds the next entry from queued submissions, and returns its payload, waiters and
     /// deadline. Returns `None` if the queue is empty or too many bytes are in flight.
-    pub fn next_batch(&mut self, stamp_ms: u64, seed: u64) -> Option<(Bytes, Vec<Waiter>, u64)> {
+    pub fn next_batch(
+        &mut self,
+        seal: impl FnOnce(u32, &[Bytes]) -> Bytes,
+    ) -> Option<(Bytes, Vec<Waiter>, u64)> {
         let in_flight_bytes = self.proposed.iter().map(|it| it.bytes).sum::<usize>();
         if in_flight_bytes >= PROPOSED_BYTES_MAX {
             return None;
@@ -147,8 +149,7 @@ impl Proposals {
                 }
             }
         }
-        (!items.is_empty())
-            .then(|| (batch::seal(stamp_ms, seed, count, &items), waiters, deadline_us))
+        (!items.is_empty()).then(|| (seal(count, &items), waiters, deadline_us))
     }
 
     pub fn proposed(&mut self, position: Position, waiters: Vec<Waiter>, deadline_us: u64) {
@@ -270,10 +271,14 @@ mod tests {
         for index in 1..=5 {
             proposals.expire(index * 400_000);
             proposals.take(position(index - 1));
-            let (_, waiters, deadline_us) =
-                proposals.next_batch(0, 0).expect("a batch can be sealed");
+            let (_, waiters, deadline_us) = proposals
+                .next_batch(|_, items| items.concat().into())
+                .expect("a batch can be sealed");
             proposals.proposed(position(index), waiters, deadline_us);
-            assert!(proposals.next_batch(0, 0).is_none(), "too many bytes are in flight");
+            assert!(
+                proposals.next_batch(|_, items| items.concat().into()).is_none(),
+                "too many bytes are in flight"
+            );
         }
         proposals.expire(6_999_999);
         assert_eq!(*refused.lock(), [], "16 MiB may take four seconds longer");
@@ -306,7 +311,11 @@ mod tests {
             };
             proposals.enqueue(submission);
         }
-        let mut next = || proposals.next_batch(0, 0).map(|(_, waiters, _)| waiters.len());
+        let mut next = || {
+            proposals
+                .next_batch(|_, items| items.concat().into())
+                .map(|(_, waiters, _)| waiters.len())
+        };
         assert_eq!([next(), next(), next(), next()], [Some(1), Some(2), Some(2), None]);
     }
 }

@@ -6,7 +6,7 @@ use bytes::{Bytes, BytesMut};
 use super::proposals::LARGE_BATCH_BYTES;
 use super::{Driver, UNAPPLIED_ENTRIES_MAX};
 use crate::command::batch;
-use crate::keyspace::V4;
+use crate::keyspace::{V4, V5};
 use crate::node::environment::Environment;
 use crate::node::eviction::Demand;
 use crate::paxos::Value;
@@ -55,10 +55,13 @@ impl Driver {
         // During a write stall, a job that adds data gets its turn together with the clients.
         let admits_writes = environment.admits_writes();
         while self.may_propose(environment) {
-            let stamp_ms = self.stamp_ms();
-            let seed = self.random.u64(..);
-            let Some((payload, waiters, deadline_us)) = self.proposals.next_batch(stamp_ms, seed)
-            else {
+            let (stamp_us, seed) = (self.stamp_us(), self.random.u64(..));
+            let has_microseconds = self.cluster_version() >= V5;
+            let seal = |count, items: &[Bytes]| match has_microseconds {
+                true => batch::seal_in_us(stamp_us, seed, count, items),
+                false => batch::seal(stamp_us / 1000, seed, count, items),
+            };
+            let Some((payload, waiters, deadline_us)) = self.proposals.next_batch(seal) else {
                 break;
             };
             let demand = Demand::Writes(payload.len() as u64);

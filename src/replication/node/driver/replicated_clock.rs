@@ -35,7 +35,11 @@ impl Driver {
     }
 
     pub(super) fn stamp_ms(&self) -> u64 {
-        self.clock.stamp_ms(self.now_us).max(self.applied.stamp_ms)
+        self.stamp_us() / 1000
+    }
+
+    pub(super) fn stamp_us(&self) -> u64 {
+        self.clock.exact_us(self.now_us).max(self.applied.stamp_ms.saturating_mul(1000))
     }
 
     /// Returns the time that the replicated clock should show: this node's wall clock plus the

@@ -6,8 +6,9 @@
 //! and all nodes evict those that are needed (`keyspace/maxmemory/eviction.rs`). While eviction has
 //! fallen behind the writes, the driver holds further writes back (`overshoot.rs`).
 //!
-//! This state has a bounded size, and exists only on the leader while a policy needs it. A new
-//! leader knows no reads, and starts from the order in which the keys were written.
+//! This state has a bounded size, and exists only on the leader. The record of use also serves OBJECT
+//! IDLETIME, and the rest exists only while a policy needs it. A new leader knows no reads, and starts
+//! from the order in which the keys were written.
 
 mod choice;
 mod overshoot;
@@ -19,12 +20,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
-use xxhash_rust::xxh3::xxh3_64_with_seed;
+use xxhash_rust::xxh3::xxh3_64;
 
 use self::choice::Choice;
 pub use self::choice::Demand;
 use self::overshoot::Overshoot;
-use self::usage::Usage;
+use self::usage::{FREQUENCY_OF_NEW, Usage};
 use crate::command::Effects;
 use crate::keyspace::{KeyMove, Maxmemory, Meta, Rules, Victims, sample_keys};
 use crate::store::{Rows, StoreError};
@@ -34,7 +35,29 @@ type KeyId = u64;
 
 /// The id depends on the database's space instead of its number, so that SWAPDB keeps it.
 fn id_of(space: u32, key: &[u8]) -> KeyId {
-    xxh3_64_with_seed(key, space.into())
+    id_of_hash(space, xxh3_64(key))
+}
+
+fn id_of_hash(space: u32, hash: u64) -> KeyId {
+    hash ^ u64::from(space).wrapping_mul(0x9e37_79b9_7f4a_7c15)
+}
+
+/// Keys that commands have used. They are recorded together, which takes one lock and overlaps the
+/// processor's cache misses.
+#[derive(Default)]
+pub struct UsedKeys(Vec<(u8, u64)>);
+
+impl UsedKeys {
+    /// Adds a key of the database `db`.
+    #[inline]
+    pub fn add(&mut self, db: u8, key: &[u8]) {
+        self.0.push((db, xxh3_64(key)));
+    }
+
+    /// Returns the number of keys.
+    pub fn count(&self) -> usize {
+        self.0.len()
+    }
 }
 
 /// The state that the sessions, the driver and the apply thread share.
@@ -66,6 +89,11 @@ impl State {
     }
 }
 
+/// Returns the record of use if the policy goes by it.
+fn ranking(usage: &Option<Usage>) -> Option<&Usage> {
+    usage.as_ref().filter(|usage| usage.ranks)
+}
+
 impl std::fmt::Debug for Eviction {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Eviction(on: {})", self.is_on())
@@ -91,9 +119,27 @@ impl Eviction {
 
     /// Records that a command uses these keys at `now_ms` on the replicated clock.
     pub fn note_use<'k>(&self, db: u8, keys: impl Iterator<Item = &'k Bytes>, now_ms: u64) {
+        self.record(&mut UsedKeys(keys.map(|key| (db, xxh3_64(key))).collect()), now_ms);
+    }
+
+    /// Records that `keys` are used at `now_ms` on the replicated clock, and empties them.
+    pub fn record(&self, keys: &mut UsedKeys, now_ms: u64) {
         if let Some(usage) = &*self.usage.read() {
-            keys.for_each(|key| usage.touch_key(db, key, now_ms));
+            usage.touch_all(&keys.0, now_ms);
         }
+        keys.0.clear();
+    }
+
+    /// Returns for how long a key of the database with this space has not been used, at least. A node
+    /// that does not lead knows nothing, and returns 0.
+    pub fn idle_ms(&self, space: u32, key: &[u8], now_ms: u64) -> u64 {
+        self.usage.read().as_ref().map_or(0, |usage| usage.idle_ms(id_of(space, key), now_ms))
+    }
+
+    /// Returns the logarithmic counter of a key's uses, on the scale of Redis.
+    pub fn frequency(&self, space: u32, key: &[u8], now_ms: u64) -> u64 {
+        let of_key = |usage: &Usage| usage.frequency(id_of(space, key), now_ms);
+        self.usage.read().as_ref().map_or(FREQUENCY_OF_NEW, of_key)
     }
 
     /// Drops all state, because this node has begun or ceased to lead.
@@ -126,30 +172,24 @@ impl Eviction {
         state.choice.take_if(|it| !meta.maxmemory.needs_victims() || !it.has_policy_of(&meta));
         if meta.maxmemory.needs_victims() {
             let choice = state.choice.get_or_insert_with(|| Choice::new(index, meta.clone()));
-            choice.applied(index, meta, effects, self.usage.read().as_ref());
+            choice.applied(index, meta, effects, ranking(&self.usage.read()));
         }
         self.holds_writes.store(state.holds_writes(), Ordering::SeqCst);
     }
 
-    /// Keeps the record of use in step with the policy and the databases. It also runs without a
-    /// limit, so that the first evictions know the earlier reads.
+    /// Keeps the record of use in step with the policy and the databases.
     fn update_usage(&self, index: u64, meta: &Meta, effects: &Effects) {
-        let is_wanted = meta.maxmemory.policy.ranks_by_use();
-        let is_current = match &*self.usage.read() {
-            Some(usage) => is_wanted && usage.is_set_up_for(meta),
-            None => !is_wanted,
-        };
-        if !is_current {
+        if !self.usage.read().as_ref().is_some_and(|usage| usage.is_set_up_for(meta)) {
             let mut usage = self.usage.write();
-            match is_wanted {
-                true => usage.get_or_insert_with(|| Usage::new(index, meta.clock_ms)).set_up(meta),
-                false => *usage = None,
-            }
+            usage.get_or_insert_with(|| Usage::new(index, meta.clock_ms)).set_up(meta);
         }
         if let Some(usage) = &*self.usage.read() {
-            for (db, key) in &effects.undeclared_keys {
-                db.iter().for_each(|db| usage.touch_key(*db, key, meta.clock_ms));
+            if meta.is_importing {
+                usage.note_gap();
             }
+            let used = effects.undeclared_keys.iter();
+            let used: Vec<_> = used.filter_map(|(db, key)| Some(((*db)?, xxh3_64(key)))).collect();
+            usage.touch_all(&used, meta.clock_ms);
             for KeyMove { from, to } in &effects.moves {
                 usage.copy(id_of(from.0, &from.1), id_of(to.0, &to.1));
             }
@@ -178,7 +218,7 @@ impl Eviction {
             samples.extend(sample_keys(rows, &meta, &mut hand, count - samples.len())?);
         }
         if let Some(choice) = &mut self.state.lock().choice {
-            choice.scanned(samples, hand, has_ended_pass, self.usage.read().as_ref());
+            choice.scanned(samples, hand, has_ended_pass, ranking(&self.usage.read()));
         }
         Ok(())
     }
@@ -188,7 +228,8 @@ impl Eviction {
         let mut state = self.state.lock();
         let State { is_strict, overshoot, choice } = &mut *state;
         let usage = self.usage.read();
-        let victims = choice.as_mut()?.choose(index, demand, overshoot, *is_strict, usage.as_ref());
+        let victims =
+            choice.as_mut()?.choose(index, demand, overshoot, *is_strict, ranking(&usage));
         self.holds_writes.store(state.holds_writes(), Ordering::SeqCst);
         victims
     }

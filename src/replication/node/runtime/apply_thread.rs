@@ -43,10 +43,11 @@ fn apply(applier: &mut Applier, job: ApplyJob, context: &ThreadContext) -> Resul
         let (began, before) = (Instant::now(), applier.applied());
         let one = ApplyJob { entries: vec![(entry, waiters)] };
         let applied = timed("slow apply", || applier.apply(one));
-        let after = applier.applied();
+        let (after, took_us) = (applier.applied(), began.elapsed().as_micros() as u64);
+        context.applying_us.fetch_add(took_us, Ordering::Relaxed);
         let expired = |applied: &Applied| applied.expired_keys + applied.expired_fields;
         if expired(&after) > expired(&before) {
-            applier.note_expiry(began.elapsed().as_micros() as u64);
+            applier.note_expiry(took_us);
         }
         for frozen in applied.map_err(|error| error.to_string())? {
             // Replace any older view of the data that is still queued for the snapshot thread. The

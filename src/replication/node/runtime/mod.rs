@@ -170,6 +170,7 @@ impl Node {
             stopping: Arc::default(),
             applied_is_awaited: Arc::new(AtomicBool::new(true)),
             apply_time: Arc::default(),
+            applying_us: Arc::default(),
             log_durable,
             store: store.clone(),
             snapshots,

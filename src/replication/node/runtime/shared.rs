@@ -55,6 +55,8 @@ pub(super) struct ThreadContext {
     /// woken when it does.
     pub(super) applied_is_awaited: Arc<AtomicBool>,
     pub(super) apply_time: Arc<ProcessorTime>,
+    /// The time that the apply thread has spent on entries.
+    pub(super) applying_us: Arc<AtomicU64>,
     /// The index up to which the log on disk is durable and matches the Paxos replica's log. The
     /// store may flush up to this index. The consensus loop updates it before passing entries to
     /// the apply thread. So when the end of the log is overwritten, the index drops before the new

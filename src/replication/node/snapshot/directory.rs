@@ -101,6 +101,7 @@ pub struct SnapshotDirectory {
     /// Why the last attempt to write a snapshot failed, or `None` if it succeeded.
     failure: Arc<Mutex<Option<String>>>,
     failures: Arc<AtomicU64>,
+    successes: Arc<AtomicU64>,
     /// How many key changes the newest snapshot includes; see [`SnapshotDirectory::saved_changes`].
     saved: Arc<AtomicU64>,
     /// The snapshot that each other node is fetching.
@@ -135,6 +136,7 @@ impl SnapshotDirectory {
             writing: Arc::default(),
             failure: Arc::default(),
             failures: Arc::default(),
+            successes: Arc::default(),
             saved: Arc::default(),
             served: Arc::default(),
             sent_whole: Arc::default(),
@@ -196,6 +198,11 @@ impl SnapshotDirectory {
     /// Returns the number of failed attempts to write a snapshot since the process started.
     pub fn failures(&self) -> u64 {
         self.failures.load(Ordering::Relaxed)
+    }
+
+    /// Returns the number of snapshots that have been written since the process started.
+    pub fn successes(&self) -> u64 {
+        self.successes.load(Ordering::Relaxed)
     }
 
     /// Returns how many of the changes to keys since the process started are included in the newest
@@ -267,6 +274,7 @@ impl SnapshotDirectory {
             written => {
                 *self.failure.lock() = written.as_ref().err().map(ToString::to_string);
                 self.failures.fetch_add(u64::from(written.is_err()), Ordering::Relaxed);
+                self.successes.fetch_add(u64::from(written.is_ok()), Ordering::Relaxed);
             }
         }
         if written.is_ok() {

@@ -120,6 +120,16 @@ pub trait Backend: Send + Sync {
         self.stamp_ms()
     }
 
+    /// Works like [`Backend::stamp_ms`] in microseconds.
+    fn stamp_us(&self) -> u64 {
+        self.stamp_ms().saturating_mul(1000)
+    }
+
+    /// Works like [`Backend::real_time_ms`] in microseconds.
+    fn real_time_us(&self) -> u64 {
+        self.real_time_ms().saturating_mul(1000)
+    }
+
     /// Returns, for each node, the index up to which its log is on disk.
     fn synced(&self) -> Synced;
 

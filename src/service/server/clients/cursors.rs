@@ -1,20 +1,18 @@
 //! Maps the numeric SCAN cursors that clients see to encoded positions (`command::generic::scan`).
 //!
 //! A cursor can be used repeatedly while it is in the table. The table is bounded, and evicts the
-//! oldest cursors first. The upper bits of a cursor identify this node and process, so that another
-//! node's cursor is refused instead of misread. All cursors are below 2^53, so every client can
-//! hold them in a floating-point number.
+//! oldest cursors first. Each process counts from a random number, so that another node's cursor is not
+//! misread.
 
-use std::collections::VecDeque;
+use std::collections::{HashMap, VecDeque};
 
 use bytes::Bytes;
+use xxhash_rust::xxh3::xxh3_64;
 
+use crate::command::scripting::NODE_CURSORS;
 use crate::planted::{Bug, plants};
 
-const COUNTER_BITS: u32 = 32;
-/// The largest tag. A tag occupies the upper 21 bits of a SCAN cursor, and identifies the node and
-/// process that issued the cursor. Tags begin at 1.
-const TAG_MAX: u64 = (1 << 21) - 1;
+const NUMBERS: u64 = NODE_CURSORS.end - NODE_CURSORS.start;
 
 /// The maximum number of SCAN cursors that the table keeps.
 const CURSORS_MAX: usize = 65_536;
@@ -25,18 +23,23 @@ const POSITION_BYTES_MAX: usize = 16 << 20;
 /// The cursor table that the sessions of a node share.
 #[derive(Debug)]
 pub struct Cursors {
-    tag: u64,
+    /// The number of the first cursor that this table has issued.
+    base: u64,
     /// The scan position of each cursor, oldest first. The front element belongs to cursor number
     /// `first`.
     positions: VecDeque<Bytes>,
     first: u64,
     position_bytes: usize,
+    /// The number of each cursor that a script has named.
+    of_scripts: HashMap<u64, u64>,
 }
 
 impl Cursors {
     /// Creates an empty table. `seed` should differ between nodes and between starts.
     pub fn new(seed: u64) -> Cursors {
-        Cursors { tag: 1 + seed % TAG_MAX, positions: VecDeque::new(), first: 0, position_bytes: 0 }
+        let (base, (positions, of_scripts)) =
+            (xxh3_64(&seed.to_le_bytes()) % NUMBERS, Default::default());
+        Cursors { base, positions, first: base, position_bytes: 0, of_scripts }
     }
 
     /// Stores the encoded scan position `position`, and returns a new numeric SCAN cursor for it.
@@ -50,25 +53,43 @@ impl Cursors {
             self.position_bytes -= oldest.len();
             self.first += 1;
         }
-        let number = self.first + self.positions.len() as u64 - 1;
-        (self.tag << COUNTER_BITS) | (number & u64::from(u32::MAX))
+        NODE_CURSORS.start + (self.next() - 1) % NUMBERS
+    }
+
+    /// Stores a position under the cursor that a script has given it.
+    pub(in crate::server) fn insert_as(&mut self, cursor: u64, position: Bytes) {
+        let own = self.insert(position);
+        self.of_scripts.insert(cursor, own);
+        if self.of_scripts.len() > 2 * CURSORS_MAX {
+            let (first, count) = (self.first, self.positions.len() as u64);
+            self.of_scripts.retain(|_, own| distance(first, *own) < count);
+        }
+    }
+
+    fn next(&self) -> u64 {
+        self.first + self.positions.len() as u64
     }
 
     /// Returns whether a cursor looks like one that another node or an earlier process has issued.
     pub fn is_foreign(&self, cursor: u64) -> bool {
-        let tag = cursor >> COUNTER_BITS;
-        tag != self.tag && (1..=TAG_MAX).contains(&tag)
+        NODE_CURSORS.contains(&cursor) && distance(self.base, cursor) >= self.next() - self.base
     }
 
     /// Returns the scan position that a cursor stands for; `None` if the cursor was evicted or was
     /// issued by another cursor table, such as another node's.
     pub fn find(&self, cursor: u64) -> Option<Bytes> {
-        if cursor >> COUNTER_BITS != self.tag && !plants(Bug::CursorOfAnotherNode) {
-            return None;
+        let cursor = self.of_scripts.get(&cursor).copied().unwrap_or(cursor);
+        if self.is_foreign(cursor) && plants(Bug::CursorOfAnotherNode) {
+            return self.positions.back().cloned();
         }
-        let number = (cursor as u32).wrapping_sub(self.first as u32);
-        self.positions.get(number as usize).cloned()
+        let at = NODE_CURSORS.contains(&cursor).then(|| distance(self.first, cursor))?;
+        self.positions.get(at as usize).cloned()
     }
+}
+
+/// Returns how many cursors lie between the one with the number `from` and `cursor`.
+fn distance(from: u64, cursor: u64) -> u64 {
+    (cursor - NODE_CURSORS.start + NUMBERS - from % NUMBERS) % NUMBERS
 }
 
 #[cfg(test)]
@@ -79,7 +100,7 @@ mod tests {
     fn a_cursor_is_found_again_until_it_is_evicted() {
         let mut cursors = Cursors::new(u64::MAX);
         let first = cursors.insert(Bytes::from("a"));
-        assert!(first < 1 << 53);
+        assert!(first < 10u64.pow(14));
         assert_eq!(cursors.find(first), Some(Bytes::from("a")));
         assert_eq!(cursors.find(first), Some(Bytes::from("a")));
         for _ in 0..CURSORS_MAX {

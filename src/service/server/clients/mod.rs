@@ -9,6 +9,7 @@ pub mod cursors;
 pub(super) mod forwarded;
 mod late_clients;
 pub mod limits;
+mod listing;
 pub(super) mod login;
 pub(super) mod mailbox;
 pub(super) mod pause;
@@ -23,6 +24,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use self::late_clients::StepDown;
+use self::listing::Totals;
 use self::promotion::Mastership;
 use self::registry::ClientRegistry;
 use self::state::{ClientFlag, ClientState};
@@ -111,9 +113,11 @@ impl Clients {
         self.by_id.lock().values().filter(|client| !client.is_killed()).count()
     }
 
-    /// Returns the number of clients that are blocked, in BLPOP or WAIT for example.
-    pub(super) fn blocked(&self) -> usize {
-        self.by_id.lock().values().filter(|client| client.is_blocked()).count()
+    /// Returns the figures about all clients that INFO shows.
+    pub(super) fn totals(&self) -> Totals {
+        let mut totals = Totals::default();
+        self.by_id.lock().values().for_each(|client| totals.add(client));
+        totals
     }
 
     /// Records whether this node knows a master.

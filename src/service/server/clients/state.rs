@@ -17,9 +17,9 @@ use super::limits::SharedOutputLimits;
 use super::login::Login;
 use super::mailbox::Mailbox;
 use super::registry::Client;
-use crate::command::table;
 use crate::proxy::control::Origin;
 use crate::server::ClientRefusal;
+use crate::server::clients::listing::Shown;
 
 /// A setting of a connection that is on or off. RESET turns all of them off.
 #[derive(Clone, Copy, Debug)]
@@ -89,9 +89,9 @@ pub(in crate::server) struct ClientState {
     /// [`Unblock`] value after CLIENT UNBLOCK.
     blocked: AtomicU8,
     /// One more than the number of commands queued in MULTI; 0 outside of a transaction.
-    queued: AtomicUsize,
+    pub(super) queued: AtomicUsize,
     /// One more than the last command's index in the command table; 0 before the first command.
-    last_command: AtomicUsize,
+    pub(super) last_command: AtomicUsize,
 
     /// Whether the client is that of a proxy.
     is_proxied: AtomicBool,
@@ -100,7 +100,7 @@ pub(in crate::server) struct ClientState {
     for_proxy: Mutex<ForProxy>,
     /// It changes only when the connection turns out to be that of a proxy.
     id: AtomicU64,
-    address: String,
+    pub(super) address: String,
     local_address: String,
     connection: OnceLock<Arc<Client>>,
     mailbox: Arc<Mailbox>,
@@ -108,6 +108,7 @@ pub(in crate::server) struct ClientState {
     login: Mutex<Login>,
     first_redirect: FirstRedirect,
     forwarded: Forwarded,
+    pub(super) shown: Shown,
 }
 
 impl ClientState {
@@ -182,7 +183,7 @@ impl ClientState {
     }
 
     /// Returns the client's connection to its proxy, if the node believes the proxy.
-    fn origin(&self) -> Option<&Origin> {
+    pub(super) fn origin(&self) -> Option<&Origin> {
         self.forwarded.trusted().filter(|_| self.is_proxied())
     }
 
@@ -364,56 +365,5 @@ impl ClientState {
     /// Returns the age of the connection in seconds; 0 without a connection.
     pub fn age_s(&self) -> u64 {
         self.connection().map_or(0, |connection| connection.age().as_secs())
-    }
-
-    /// Returns the client's line in CLIENT LIST, with Redis' fields in Redis' order. `running` is
-    /// shown instead of the last command. The file descriptor and the sizes of buffers that this
-    /// server does not have are 0.
-    pub fn list_line(&self, running: Option<&str>) -> String {
-        let (id, address, local_address) = (self.id(), self.address(), self.local_address());
-        let Labels { name, library_name, library_version } = self.labels().clone();
-        let (db, age, flags) = (self.db(), self.age_s(), self.list_flags());
-        let protocol = if self.has(ClientFlag::Resp3) { 3 } else { 2 };
-        let connection = self.connection();
-        let (received, free) = connection.map_or((0, 0), |connection| connection.input_bytes());
-        let idle = connection.map_or(0, |connection| connection.idle().as_secs());
-        let [channels, patterns, shard_channels] = self.mailbox.counts();
-        let multi = self.queued.load(Ordering::Relaxed) as i64 - 1;
-        let last = self.last_command.load(Ordering::Relaxed).checked_sub(1).and_then(table::at);
-        let command = running.unwrap_or(last.map_or("NULL", |spec| spec.name));
-        let replies = connection.map_or(0, |connection| connection.output_bytes());
-        let output = replies + self.mailbox.bytes();
-        let user = String::from_utf8_lossy(&self.login().name()).into_owned();
-        let total = received + free + output;
-        // Only a port that can use TLS adds this field to those of Redis.
-        let is_tls =
-            self.origin().and_then(|it| it.is_tls).or(connection.and_then(|it| it.is_tls()));
-        let proxy = if self.is_proxied() {
-            self.forwarded.list_field(&self.address)
-        } else {
-            String::new()
-        };
-        let tls = is_tls.map_or("", |is_tls| if is_tls { " tls=yes" } else { " tls=no" });
-        format!(
-            "id={id} addr={address} laddr={local_address} fd=0 name={name} age={age} idle={idle} \
-             flags={flags} db={db} sub={channels} psub={patterns} ssub={shard_channels} \
-             multi={multi} qbuf={received} qbuf-free={free} argv-mem=0 multi-mem=0 rbs=0 rbp=0 \
-             obl=0 oll=0 omem={output} tot-mem={total} events=r cmd={command} user={user} \
-             redir=-1 resp={protocol} lib-name={library_name} lib-ver={library_version}{tls}{proxy}\n"
-        )
-    }
-
-    fn list_flags(&self) -> String {
-        let flags = [
-            (self.has(ClientFlag::Monitor), 'O'),
-            (self.is_subscribed(), 'P'),
-            (self.queued.load(Ordering::Relaxed) > 0, 'x'),
-            (self.is_blocked(), 'b'),
-            (self.has(ClientFlag::ReadOnly), 'r'),
-            (self.has(ClientFlag::NoEvict), 'e'),
-            (self.has(ClientFlag::NoTouch), 'T'),
-        ];
-        let text: String = flags.iter().filter(|(is_set, _)| *is_set).map(|(_, it)| it).collect();
-        if text.is_empty() { "N".to_owned() } else { text }
     }
 }

@@ -36,14 +36,24 @@ pub(in crate::server) fn role(node: &NodeInfo) -> Reply {
     ])
 }
 
-/// Adds the fields of INFO's `replication` section.
-pub(in crate::server) fn section(node: &NodeInfo, add: &mut dyn FnMut(&str, &dyn Display)) {
+/// Returns the number of replicas that a master reaches.
+pub(in crate::server) fn count_replicas(node: &NodeInfo) -> usize {
+    Topology::of(node).replicas().filter(|member| member.reachable).count()
+}
+
+/// Adds the fields of INFO's `replication` section. It counts `hidden` further replicas without their
+/// addresses, to which the client must not connect.
+pub(in crate::server) fn section(
+    node: &NodeInfo,
+    hidden: usize,
+    add: &mut dyn FnMut(&str, &dyn Display),
+) {
     let topology = Topology::of(node);
     if node.role == NodeRole::Master {
         add("role", &"master");
         let replicas: Vec<_> = topology.replicas().filter(|member| member.reachable).collect();
-        add("connected_slaves", &replicas.len());
-        add("min_slaves_good_slaves", &replicas.len());
+        add("connected_slaves", &(replicas.len() + hidden));
+        add("min_slaves_good_slaves", &(replicas.len() + hidden));
         for (number, member) in replicas.iter().enumerate() {
             let (host, port, offset) = (member.host, member.port, member.offset);
             let lag = member.silent_ms / 1000;

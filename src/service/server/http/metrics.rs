@@ -280,7 +280,7 @@ impl Metrics {
         self.add(
             "clients_blocked",
             "Clients that wait in a blocking command.",
-            gauge(clients.blocked() as u64),
+            gauge(clients.totals().blocked as u64),
         );
         self.add("clients_limit", "The most clients that the node accepts.", gauge(limit));
         self.add("connections", "Accepted client connections.", count(stats.connections()));

@@ -27,12 +27,7 @@ const SERVER: &[Field] = &[
     ("io_threads_active", "0"),
 ];
 
-const CLIENTS: &[Field] = &[
-    ("cluster_connections", "0"),
-    ("client_recent_max_input_buffer", "0"),
-    ("client_recent_max_output_buffer", "0"),
-    ("clients_in_timeout_table", "0"),
-];
+const CLIENTS: &[Field] = &[("cluster_connections", "0"), ("clients_in_timeout_table", "0")];
 
 const MEMORY: &[Field] = &[
     ("used_memory_startup", "0"),
@@ -40,8 +35,6 @@ const MEMORY: &[Field] = &[
     ("used_memory_vm_eval", "0"),
     ("used_memory_lua_human", "0B"),
     ("used_memory_scripts_eval", "0"),
-    ("number_of_functions", "0"),
-    ("number_of_libraries", "0"),
     ("used_memory_vm_functions", "0"),
     ("used_memory_vm_total", "0"),
     ("used_memory_vm_total_human", "0B"),
@@ -60,7 +53,6 @@ const MEMORY: &[Field] = &[
     ("mem_replication_backlog", "0"),
     ("mem_total_replication_buffers", "0"),
     ("mem_clients_slaves", "0"),
-    ("mem_clients_normal", "0"),
     ("mem_cluster_links", "0"),
     ("mem_aof_buffer", "0"),
     ("mem_allocator", "mimalloc"),
@@ -81,14 +73,12 @@ const PERSISTENCE: &[Field] = &[
     ("current_save_keys_total", "0"),
     ("rdb_last_bgsave_time_sec", "-1"),
     ("rdb_current_bgsave_time_sec", "-1"),
-    ("rdb_saves", "0"),
     ("rdb_last_cow_size", "0"),
     ("rdb_last_load_keys_expired", "0"),
     ("rdb_last_load_keys_loaded", "0"),
     ("aof_rewrite_scheduled", "0"),
     ("aof_last_rewrite_time_sec", "-1"),
     ("aof_current_rewrite_time_sec", "-1"),
-    ("aof_rewrites", "0"),
     ("aof_rewrites_consecutive_failures", "0"),
     ("aof_last_cow_size", "0"),
     ("module_fork_in_progress", "0"),

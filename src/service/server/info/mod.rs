@@ -11,7 +11,7 @@ use bytes::Bytes;
 
 use crate::command::acl::DenialReason;
 use crate::command::parse::{is, shown};
-use crate::keyspace::{ImportRecord, Meta, mean_ttl_ms, script_count};
+use crate::keyspace::{ImportRecord, Meta, ReadError, View, mean_ttl_ms, script_count};
 use crate::server::Shared;
 use crate::server::clients::mailbox::Kind;
 use crate::server::discovery::replication;
@@ -26,7 +26,15 @@ struct Facts<'a> {
     shared: &'a Shared,
     /// The keyspace statistics. `None` while the node is loading.
     databases: Option<&'a Databases>,
-    is_cluster_enabled: bool,
+    presentation: Presentation,
+}
+
+/// How the node presents itself to a client.
+#[derive(Clone, Copy)]
+pub(in crate::server) struct Presentation {
+    pub is_cluster_enabled: bool,
+    /// The number of replicas that are missing from the node's description.
+    pub hidden_replicas: usize,
 }
 
 /// Statistics of the keyspace.
@@ -34,6 +42,8 @@ pub(in crate::server) struct Databases {
     meta: Meta,
     mean_lifetimes_ms: Vec<u64>,
     scripts: u64,
+    /// The numbers of libraries and of their functions.
+    functions: (usize, usize),
     /// The import, while one is open.
     import: Option<ImportRecord>,
 }
@@ -54,7 +64,13 @@ impl Databases {
             }
         }
         let import = meta.is_importing.then(|| ImportRecord::read(rows)).transpose()?;
-        Ok(Databases { meta, mean_lifetimes_ms, scripts: script_count(rows)?, import })
+        let mut functions = (0, 0);
+        if is_shown("Memory", Shown::Default, asked) {
+            let view = View::open(rows, 0, now_ms, 0)?;
+            let count = || Ok((view.libraries_without_code()?.len(), view.functions()?.len()));
+            functions = count().map_err(ReadError::into_store_error)?;
+        }
+        Ok(Databases { meta, mean_lifetimes_ms, scripts: script_count(rows)?, functions, import })
     }
 }
 
@@ -78,7 +94,9 @@ const SECTIONS: [Section; 14] = [
     ("Memory", Shown::Default, memory),
     ("Persistence", Shown::Default, persistence),
     ("Stats", Shown::Default, stats),
-    ("Replication", Shown::Default, |facts, add| replication::section(facts.node, add)),
+    ("Replication", Shown::Default, |facts, add| {
+        replication::section(facts.node, facts.presentation.hidden_replicas, add);
+    }),
     ("CPU", Shown::Default, cpu),
     ("Modules", Shown::Default, |facts, add| {
         modules::info_values(facts.node).for_each(|value| add("module", &value));
@@ -87,7 +105,7 @@ const SECTIONS: [Section; 14] = [
     ("Errorstats", Shown::Default, errorstats),
     ("Latencystats", Shown::All, latencystats),
     ("Cluster", Shown::Default, |facts, add| {
-        add("cluster_enabled", &u8::from(facts.is_cluster_enabled));
+        add("cluster_enabled", &u8::from(facts.presentation.is_cluster_enabled));
     }),
     ("Keyspace", Shown::Default, keyspace),
     ("Arakoon", Shown::Default, arakoon),
@@ -118,18 +136,19 @@ pub(in crate::server) fn text(
     shared: &Shared,
     databases: Option<&Databases>,
 ) -> String {
-    text_as(asked, node, shared, databases, shared.parameters.cluster_enabled())
+    let is_cluster_enabled = shared.parameters.cluster_enabled();
+    text_as(asked, node, shared, databases, Presentation { is_cluster_enabled, hidden_replicas: 0 })
 }
 
-/// Works like [`text`], for a client to which the node may not be a part of a Redis Cluster.
+/// Works like [`text`], for a client that may be that of a proxy.
 pub(in crate::server) fn text_as(
     asked: &[Bytes],
     node: &NodeInfo,
     shared: &Shared,
     databases: Option<&Databases>,
-    is_cluster_enabled: bool,
+    presentation: Presentation,
 ) -> String {
-    let facts = Facts { node, shared, databases, is_cluster_enabled };
+    let facts = Facts { node, shared, databases, presentation };
     let mut text = String::new();
     for (title, shown, section) in SECTIONS {
         if !is_shown(title, shown, asked) {
@@ -196,8 +215,14 @@ fn clients(facts: &Facts, add: Add) {
         shared.clients.registry().map_or(node.clients_max, |it| it.clients_max() as u64);
     add("connected_clients", &shared.clients.connected());
     add("maxclients", &clients_max);
-    add("blocked_clients", &shared.clients.blocked());
+    let totals = shared.clients.totals();
+    add("client_recent_max_input_buffer", &totals.input_bytes_max);
+    add("client_recent_max_output_buffer", &totals.output_bytes_max);
+    add("blocked_clients", &totals.blocked);
     add("tracking_clients", &shared.tracking.count());
+    add("pubsub_clients", &totals.subscribed);
+    add("watching_clients", &totals.watching);
+    add("total_watched_keys", &totals.watched_keys);
     let (keys, of_groups) = shared.blocked.keys();
     add("total_blocking_keys", &keys);
     add("total_blocking_keys_on_nokey", &of_groups);
@@ -217,29 +242,35 @@ fn percent(part: u64, whole: u64) -> String {
     format!("{:.2}%", part as f64 * 100.0 / whole.max(1) as f64)
 }
 
-/// Reports the memory of the whole process, because its components are not measured separately.
+/// Reports the memory of the whole process, because its components are not measured separately. With a
+/// `maxmemory`, programs divide `used_memory` by it, so that field is then the size of the data.
 fn memory(facts: &Facts, add: Add) {
     let NodeInfo { memory_bytes, memory_peak_bytes, memory_total_bytes, memtables_bytes, .. } =
         facts.node;
-    for (name, bytes) in [
-        ("used_memory", *memory_bytes),
-        ("used_memory_rss", *memory_bytes),
-        ("used_memory_peak", *memory_peak_bytes),
-    ] {
+    let meta = facts.databases.map(|it| &it.meta);
+    let data_bytes = meta.filter(|meta| meta.maxmemory.is_on()).map(Meta::used_bytes);
+    let (used, dataset) = data_bytes.map_or((*memory_bytes, *memtables_bytes), |it| (it, it));
+    let peak = used.max(*memory_peak_bytes);
+    for (name, bytes) in
+        [("used_memory", used), ("used_memory_rss", *memory_bytes), ("used_memory_peak", peak)]
+    {
         add(name, &bytes);
         add(&format!("{name}_human"), &human(bytes));
     }
-    add("used_memory_peak_perc", &percent(*memory_bytes, *memory_peak_bytes));
-    add("used_memory_overhead", &memory_bytes.saturating_sub(*memtables_bytes));
-    add("used_memory_dataset", memtables_bytes);
-    add("used_memory_dataset_perc", &percent(*memtables_bytes, *memory_bytes));
+    add("used_memory_peak_perc", &percent(used, peak));
+    add("used_memory_overhead", &used.saturating_sub(dataset));
+    add("used_memory_dataset", &dataset);
+    add("used_memory_dataset_perc", &percent(dataset, used));
     add("number_of_cached_scripts", &facts.databases.map_or(0, |it| it.scripts));
+    let (libraries, functions) = facts.databases.map_or((0, 0), |it| it.functions);
+    add("number_of_functions", &functions);
+    add("number_of_libraries", &libraries);
+    add("mem_clients_normal", &facts.shared.clients.totals().buffer_bytes);
     for name in ["allocator_allocated", "allocator_active", "allocator_resident"] {
         add(name, memory_bytes);
     }
     add("total_system_memory", memory_total_bytes);
     add("total_system_memory_human", &human(*memory_total_bytes));
-    let meta = facts.databases.map(|it| &it.meta);
     let maxmemory = meta.map(|it| it.maxmemory.clone()).unwrap_or_default();
     add("maxmemory", &maxmemory.limit_bytes);
     add("maxmemory_human", &human(maxmemory.limit_bytes));
@@ -259,6 +290,8 @@ fn persistence(facts: &Facts, add: Add) {
     add("rdb_bgsave_in_progress", &u8::from(node.snapshot_in_progress));
     add("rdb_last_save_time", &node.last_save_s());
     add("rdb_last_bgsave_status", &status);
+    add("rdb_saves", &node.snapshots_written);
+    add("aof_rewrites", &node.snapshots_written);
     add("aof_enabled", &1);
     add("aof_rewrite_in_progress", &u8::from(node.snapshot_in_progress));
     add("aof_last_bgrewrite_status", &status);
@@ -299,6 +332,7 @@ fn stats(facts: &Facts, add: Add) {
         "rejected_connections",
         &shared.clients.registry().map_or(0, |registry| registry.refused()),
     );
+    add("expired_subkeys", &node.expired_fields);
     add("expired_keys", &node.expired_keys);
     add("evicted_keys", &node.evicted_keys);
     add("keyspace_hits", &hits);
@@ -366,7 +400,9 @@ fn keyspace(facts: &Facts, add: Add) {
     let databases = meta.databases.iter().zip(mean_lifetimes_ms).enumerate();
     for (number, (database, mean_ms)) in databases.filter(|(_, (database, _))| database.keys > 0) {
         let (keys, expires) = (database.keys, database.keys_with_deadline);
-        add(&format!("db{number}"), &format!("keys={keys},expires={expires},avg_ttl={mean_ms}"));
+        let hashes = database.expiring_hashes;
+        let value = format!("keys={keys},expires={expires},avg_ttl={mean_ms},subexpiry={hashes}");
+        add(&format!("db{number}"), &value);
     }
 }
 

@@ -143,6 +143,7 @@ impl NodeBackend {
             queued_submissions: status.queued as u64,
             keys,
             expired_keys: counts.expired_keys(),
+            expired_fields: counts.expired_fields(),
             evicted_keys: counts.evicted_keys(),
             data,
             backlogs,
@@ -292,6 +293,7 @@ impl NodeBackend {
                 .map_or(0, |it| it.stamp_ms.saturating_add_signed(-status.ahead_ms)),
             snapshot_in_progress: directory.is_some_and(|it| it.is_writing()),
             changes_since_snapshot: self.handle.counts().changes().saturating_sub(saved_changes),
+            snapshots_written: directory.map_or(0, |it| it.successes()),
             snapshot_failures: directory.map_or(0, |it| it.failures()),
             snapshot_failed: directory.is_some_and(|it| it.last_failed()),
             ..node

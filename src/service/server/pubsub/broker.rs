@@ -28,6 +28,7 @@ use crate::keyspace::{ChannelMessage, Published};
 use crate::node::{NodeMessage, Publication};
 use crate::paxos::NodeId;
 use crate::server::clients::registry::Client;
+use crate::server::pubsub::census::{Census, Reporter};
 use crate::server::pubsub::sequence::Sequence;
 use crate::server::pubsub::subscriptions::{Audience, Subscriptions};
 
@@ -56,6 +57,9 @@ pub struct Broker {
     /// The other nodes; unset before [`Broker::connect`].
     others: OnceLock<OtherNodes>,
     sent: Mutex<Sent>,
+    /// It is locked before the subscriptions.
+    reporter: Mutex<Reporter>,
+    census: RwLock<Census>,
 }
 
 /// The state of the messages sent to other nodes, including the subscriber counts that their
@@ -176,13 +180,34 @@ impl Broker {
         }
     }
 
-    /// Publishes on all nodes without asking for acknowledgements. Returns the number of local
-    /// deliveries.
+    /// Does the periodic work of `census.rs`. `master` is the other node that wants this one's counts.
+    pub(in crate::server) fn tick(&self, master: Option<NodeId>, now_us: u64) {
+        self.census.write().tick(now_us);
+        let is_due = self.reporter.lock().tick(self.subscriptions(), master, now_us);
+        self.report_subscribers(is_due);
+    }
+
+    /// Tells the master which counts of subscribers have changed. With `is_due`, it also hears of none.
+    pub(in crate::server) fn report_subscribers(&self, is_due: bool) {
+        self.reporter.lock().report(self.subscriptions(), is_due, |to, frame| self.send(to, frame));
+    }
+
+    /// Sends a frame whose loss the receiver can handle.
+    fn send(&self, to: NodeId, frame: Bytes) {
+        self.others.get().map(|others| (others.send)(to, frame));
+    }
+
+    /// Returns the number of deliveries that a message of the master would get on all nodes.
+    pub(in crate::server) fn count_receivers(&self, message: &ChannelMessage) -> u64 {
+        self.subscriptions().count_receivers(message) + self.census.read().count_receivers(message)
+    }
+
+    /// Publishes on all nodes without asking for acknowledgements. Returns the number of deliveries.
     pub(in crate::server) fn publish_all(&self, messages: &[ChannelMessage]) -> u64 {
         let _in_order = self.sent.lock();
         let publish = |message| {
             self.send_to_others(None, message);
-            self.sequence.add_direct(message)
+            self.sequence.add_direct(message) + self.census.read().count_receivers(message)
         };
         messages.iter().map(publish).sum()
     }
@@ -282,6 +307,15 @@ impl Broker {
                 }
             }
             NodeMessage::Received { number, receivers } => self.count(from, number, receivers),
+            NodeMessage::Subscribers { number, counts } => {
+                let is_complete = self.census.write().add(from, number, counts);
+                if !is_complete {
+                    self.send(from, NodeMessage::SubscribersMissed.encode());
+                }
+            }
+            NodeMessage::SubscribersMissed => {
+                self.reporter.lock().restart(self.subscriptions(), from);
+            }
             _ => (),
         }
     }

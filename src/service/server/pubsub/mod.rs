@@ -2,6 +2,7 @@
 //! invalidations of client-side caching.
 
 pub mod broker;
+mod census;
 mod history;
 mod lookup;
 pub mod sequence;

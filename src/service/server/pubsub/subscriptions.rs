@@ -7,7 +7,7 @@
 //! channel, and the one to read the key. Redis checks only the first, which lets a user with `&*`
 //! list all keys that change. A user that only listens gets `%R~*` without any command that reads.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -41,6 +41,8 @@ struct Index {
     names: [BTreeMap<Bytes, Subscribers>; Kind::COUNT],
     /// Those subscribers that are resumable; see `sequence.rs`.
     resumable: Subscribers,
+    /// The kinds and names whose counts the master has yet to get, if this node reports to one.
+    changed: Option<BTreeSet<(u8, Bytes)>>,
 }
 
 /// The subscribers that get a message.
@@ -75,6 +77,9 @@ impl Subscriptions {
         let name = Bytes::copy_from_slice(name);
         let mut index = self.index.lock();
         mailbox.add(kind, name.clone());
+        if let Some(changed) = &mut index.changed {
+            changed.insert((kind as u8, name.clone()));
+        }
         index.names[kind as usize].entry(name).or_default().insert(client, mailbox.clone());
         if mailbox.is_resumable() {
             index.resumable.insert(client, mailbox.clone());
@@ -86,6 +91,9 @@ impl Subscriptions {
         let mut index = self.index.lock();
         if !mailbox.remove(kind, name) {
             return;
+        }
+        if let Some(changed) = &mut index.changed {
+            changed.insert((kind as u8, Bytes::copy_from_slice(name)));
         }
         if !mailbox.has_subscriptions() {
             index.resumable.remove(&client);
@@ -106,6 +114,29 @@ impl Subscriptions {
                 self.unsubscribe(kind, &name, client, mailbox);
             }
         }
+    }
+
+    /// Begins or ceases to record which counts change. At the beginning, all count as changed.
+    pub(super) fn track_changes(&self, is_on: bool) {
+        let index = &mut *self.index.lock();
+        let kinds = (0..).zip(&index.names);
+        let all =
+            kinds.flat_map(|(kind, names)| names.keys().map(move |name| (kind, name.clone())));
+        index.changed = is_on.then(|| all.collect());
+    }
+
+    /// Takes changed names of about `bytes_max`, with their kinds and their numbers of subscribers.
+    pub(super) fn take_changes(&self, bytes_max: usize) -> Vec<(u8, Bytes, u64)> {
+        let Index { names, changed, .. } = &mut *self.index.lock();
+        let (mut counts, mut bytes) = (Vec::new(), 0);
+        while bytes < bytes_max
+            && let Some((kind, name)) = changed.as_mut().and_then(BTreeSet::pop_first)
+        {
+            let count = names[usize::from(kind)].get(&name).map_or(0, BTreeMap::len);
+            bytes += size_of::<(u8, Bytes, u64)>() + name.len();
+            counts.push((kind, name, count as u64));
+        }
+        counts
     }
 
     /// Makes a subscriber resumable at `position`, and drops its pending messages.

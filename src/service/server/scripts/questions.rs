@@ -1,4 +1,4 @@
-//! Remembers which scripts may call INFO or PUBSUB, and what they have asked recently.
+//! Remembers which scripts may ask their node, and what they have asked recently.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -85,8 +85,11 @@ impl ScriptQuestions {
         self.questions.get(script, now_us).unwrap_or_default()
     }
 
-    /// Records the questions of a script, unless they are large.
+    /// Records that a script or function asks, and its questions unless they are large.
     pub fn remember(&self, script: u64, now_us: u64, questions: &[Question]) {
+        for name in [script, script ^ self.loads.ended.load(Ordering::SeqCst)] {
+            self.may_ask.set(name, now_us, true);
+        }
         if questions.iter().map(|it| command_bytes(it)).sum::<usize>() <= QUESTION_BYTES_MAX {
             self.questions.set(script, now_us, questions.to_vec());
         }

@@ -1,4 +1,4 @@
-//! A session's part in `maxmemory`: it records which keys are used, and refuses writes early.
+//! A session's part in `maxmemory`: it refuses writes early.
 
 use bytes::Bytes;
 
@@ -6,32 +6,10 @@ use super::context::Context;
 use crate::command::admission::out_of_memory::needs_memory;
 use crate::command::admission::{Admitted, NodePolicy};
 use crate::command::connection::Connection;
-use crate::command::scripting::state::ScriptState;
 use crate::command::session::data_settings;
-use crate::command::spec::{Behaviour, Kind};
+use crate::command::spec::Kind;
 use crate::keyspace::{Rules, V3};
 use crate::node::Eviction;
-use crate::server::clients::state::ClientFlag;
-
-/// Records the keys of a command as used.
-pub fn note_use(cx: Context, eviction: &Eviction, call: Admitted) {
-    let spec = call.spec();
-    if spec.uses_keys() && !cx.client.has(ClientFlag::NoTouch) || spec.does(Behaviour::Touches) {
-        eviction.note_use(cx.client.db(), call.keys(), cx.backend.stamp_ms());
-    }
-}
-
-/// Records the keys that scripts have used on a view without declaring them. `selected` is the
-/// database in which they began.
-pub fn note_use_by_scripts(cx: Context, selected: u8, scripts: &ScriptState, now_ms: u64) {
-    let Some(eviction) = cx.shared.eviction.get().filter(|it| it.is_on()) else { return };
-    let keys = scripts.take_undeclared_keys();
-    if !cx.client.has(ClientFlag::NoTouch) {
-        for (db, key) in &keys {
-            eviction.note_use(db.unwrap_or(selected), std::iter::once(key), now_ms);
-        }
-    }
-}
 
 /// Returns whether a command is refused with OOM before it runs or enters the log, which would
 /// refuse it too. A proxy's write may be a repeat, whose first reply only the log can give.

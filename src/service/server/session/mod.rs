@@ -33,6 +33,7 @@ mod data;
 mod dispatch;
 mod export;
 pub mod handler;
+mod key_use;
 mod maxmemory;
 mod monitor;
 mod parked;

@@ -89,6 +89,8 @@ pub struct Pipeline {
     pub round: CurrentRound,
     /// The inquiry that the current request gets if it enters the log.
     pub next_inquiry: Option<Inquiry>,
+    /// Whether the current request has scripts, and the log may return it for their answers.
+    pub may_be_returned: bool,
     /// The inquiry of the batch's only item.
     inquiry: Option<Inquiry>,
     /// Set while the batch holds a command that loads functions.
@@ -192,6 +194,21 @@ impl Pipeline {
     /// Makes the next command or transaction a tentative item. `seed` is the random seed of its
     /// scripts.
     pub fn mark_tentative(&mut self, cx: Context, seed: Option<u64>, may_write: bool) {
+        self.add_checkpoint(cx, seed, may_write);
+        batch::encode_tentative(&mut self.items);
+    }
+
+    /// Lets the log return the next command or transaction if it has scripts, which then have a `seed`,
+    /// and cannot get their answers here. [`Inquiry::prepare`] has checked that this is possible.
+    #[inline]
+    pub fn mark_returnable(&mut self, cx: Context, seed: Option<u64>) {
+        if seed.is_some() && self.may_be_returned && self.next_inquiry.is_none() {
+            self.add_checkpoint(cx, seed, true);
+            batch::encode_returnable(&mut self.items);
+        }
+    }
+
+    fn add_checkpoint(&mut self, cx: Context, seed: Option<u64>, may_write: bool) {
         self.rewind.push(Checkpoint {
             item: self.count,
             offset: self.items.len(),
@@ -201,7 +218,6 @@ impl Pipeline {
             may_write,
             transaction: None,
         });
-        batch::encode_tentative(&mut self.items);
     }
 
     /// Adds a command to the batch. `seed` is the random seed, if the command runs a script.
@@ -259,8 +275,8 @@ impl Pipeline {
     }
 
     fn begin_item(&mut self, cx: Context, level: u8, seed: Option<u64>, estimate: usize) {
-        // Only an item with scripts has a seed.
-        let inquiry = self.next_inquiry.take().filter(|_| seed.is_some());
+        // A request that was refused can have left its inquiry behind.
+        let inquiry = self.next_inquiry.take().filter(|it| it.has_scripts() == seed.is_some());
         if let Some(mut inquiry) = inquiry.filter(|_| cx.has_cluster_version(V3)) {
             inquiry.begin(cx, &mut self.items);
             self.inquiry = Some(inquiry);

@@ -1,7 +1,7 @@
 //! Takes a session back to a tentative item that the log has returned.
 //!
 //! A tentative item (`data/tentative.rs`) may come back unapplied, together with everything behind
-//! it in its submission. So the session keeps its requests from the first tentative item on, and a
+//! it in its submission, and a script that lacks an answer (`data/questions.rs`) counts as one here. So the session keeps its requests from the first tentative item on, and a
 //! checkpoint of its state at each one. After a return it drops the replies from that item on,
 //! restores the checkpoint and handles the same requests again. Nothing has been sent for them.
 //!
@@ -16,7 +16,9 @@ use super::transaction::TransactionState;
 use crate::command::table;
 
 /// The most tentative items in one submission.
-const ITEMS_MAX: usize = 1024;
+const TENTATIVE_MAX: usize = 1024;
+/// The most items of one submission that can be returned.
+const ITEMS_MAX: usize = 16 * TENTATIVE_MAX;
 
 /// The state of a session just before it added a tentative item to its batch.
 pub struct Checkpoint {
@@ -116,12 +118,21 @@ impl Rewind {
         !self.checkpoints.is_empty()
     }
 
+    pub fn count_checkpoints(&self) -> usize {
+        self.checkpoints.len()
+    }
+
     pub fn checkpoints(&self) -> impl Iterator<Item = &Checkpoint> {
         self.checkpoints.iter().map(|(checkpoint, _)| checkpoint)
     }
 
     /// Returns whether the current request may become a tentative item.
     pub fn has_room(&self) -> bool {
+        self.may_return() && self.checkpoints.len() < TENTATIVE_MAX
+    }
+
+    /// Returns whether the current request may get a checkpoint.
+    pub fn may_return(&self) -> bool {
         !self.is_at_returned_item && self.checkpoints.len() < self.items_max
     }
 

@@ -14,6 +14,7 @@ use super::reply_mode::ReplyMode;
 use super::transaction::TransactionState;
 use super::transaction::layout::Layout;
 use crate::command::audit::AuditedCall;
+use crate::node::UsedKeys;
 use crate::server::statistics::monitors::Monitor;
 
 /// The components of a client session's state. Only the modules `turn`, `dispatch`, `respond` and `proxied`
@@ -21,6 +22,7 @@ use crate::server::statistics::monitors::Monitor;
 pub struct SessionState {
     pub pipeline: Pipeline,
     pub reader: Reader,
+    pub used_keys: UsedKeys,
     pub tracking: ClientTracking,
     pub transaction: TransactionState,
     /// An applied transaction whose deferred commands run in the next turn, with the log's replies.
@@ -46,6 +48,7 @@ impl SessionState {
         SessionState {
             pipeline: Pipeline::default(),
             reader: Reader::new(seed),
+            used_keys: UsedKeys::default(),
             tracking: ClientTracking::default(),
             transaction: TransactionState::default(),
             applied: None,

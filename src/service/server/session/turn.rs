@@ -9,11 +9,11 @@ use resp::Request;
 use super::attachment::Phase;
 use super::context::{Context, Response, Wait};
 use super::dispatch::dispatch;
-use super::monitor;
 use super::proxied::{self, Next};
 use super::respond::Responder;
 use super::rewind::Recorded;
 use super::state::SessionState;
+use super::{key_use, monitor};
 use crate::command::apply::NotRun;
 use crate::proxy::protocol::Note;
 use crate::server::ClientSubmission;
@@ -77,6 +77,9 @@ pub fn run(cx: Context, mut responder: Responder, requests: &mut VecDeque<Reques
     let handled = new_before - state.pipeline.rewind.count_new(requests);
     cx.shared.stats.count_commands(handled.saturating_sub(skipped) as u64);
     cx.client.set_queued(state.transaction.queued_count());
+    cx.client.show_session(state.transaction.count_watched(), state.parking.is_paused());
+    cx.client.show_tracking(state.tracking.shown());
+    key_use::record(cx, &mut state.used_keys);
     if let Some(attachment) =
         state.attachment.as_mut().filter(|_| step == Step::Close && cx.client.is_killed())
     {

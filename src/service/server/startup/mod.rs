@@ -207,9 +207,10 @@ impl Server {
             http.attach(reporter);
         }
         tasks::spawn(health_log::open_ports(shared.clone()));
-        let ticked = backend.clone();
+        let (ticked, counted) = (backend.clone(), shared.clone());
         tasks::spawn(ticker::run(shared.clone(), move || {
             master_events.poll();
+            counted.pubsub.tick(ticked.master_for_counts(), counted.clock.now_us());
             ticked.backup_source().into_iter().for_each(Source::close_idle_files);
         }));
         tracing::info!(address = options.node().client, "ready for clients");

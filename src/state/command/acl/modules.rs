@@ -1,4 +1,5 @@
-//! Finds the rules that name the JSON and search commands or their categories.
+//! Finds the rules that name the commands or categories of modules, or commands from cluster version 5
+//! on.
 //!
 //! A node of an older release cannot parse such a rule. Below the cluster version that introduced the
 //! name, it must therefore be neither logged nor stored, even if a later rule replaces it.
@@ -10,9 +11,9 @@ use super::rules::{Cause, RuleError, join_selectors};
 use crate::command::parse::is;
 use crate::command::spec::Category;
 use crate::command::table;
-use crate::keyspace::{Rules, V3};
+use crate::keyspace::{Rules, V5};
 
-/// Returns the cluster version that the JSON and search rules in ACL SETUSER need, or 0 without any.
+/// Returns the cluster version that such rules in ACL SETUSER need, or 0 without any.
 pub fn module_rules_version(arguments: &[Bytes]) -> u16 {
     let rules = join_selectors(arguments).unwrap_or_default();
     rules.iter().map(|(_, rule)| version_of_argument(rule)).max().unwrap_or(0)
@@ -32,18 +33,20 @@ fn version_of_argument(argument: &[u8]) -> u16 {
     rules.iter().map(|rule| version_of_rule(rule)).max().unwrap_or(0)
 }
 
-/// Returns the cluster version that a single JSON or search rule needs, or 0 for another rule.
+/// Returns the cluster version that a single such rule needs, or 0 for another rule.
 pub(super) fn version_of_rule(rule: &[u8]) -> u16 {
     match rule {
-        [b'+' | b'-', b'@', name @ ..]
-            if Category::OF_MODULES.iter().any(|it| is(name, it.name())) =>
-        {
-            V3
+        [b'+' | b'-', b'@', name @ ..] => {
+            let category = Category::ALL.iter().find(|it| is(name, it.name()));
+            category.map_or(0, |it| it.module_version())
         }
         [b'+' | b'-', name @ ..] => {
             let command = name.split(|byte| *byte == b'|').next().and_then(table::find);
-            let command = command.filter(|spec| spec.group.module().is_some());
-            command.map_or(0, |spec| spec.min_version(&[spec.name.into()]))
+            command.map_or(0, |spec| match spec.min_version(&[spec.name.into()]) {
+                version @ V5.. if !spec.keys.is_empty() => version,
+                version if spec.group.module().is_some() => version,
+                _ => 0,
+            })
         }
         _ => 0,
     }

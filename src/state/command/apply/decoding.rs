@@ -21,6 +21,7 @@ pub(super) struct Next<'a> {
 pub(super) struct NextItem<'a> {
     /// See [`Batch::following`].
     pub following: Option<u16>,
+    pub is_tentative: bool,
     pub level: u8,
     pub script_seed: Option<u64>,
     pub user: Option<&'a [u8]>,
@@ -59,6 +60,7 @@ impl<'a> Next<'a> {
             let (answers, round) = (batch.take_answers(), batch.take_round());
             self.items.push(NextItem {
                 following,
+                is_tentative: batch.is_tentative(),
                 level,
                 script_seed,
                 user,

@@ -7,7 +7,9 @@ use super::{ApplyError, Applying, unknown};
 use crate::command::admission::{Action, Admitted};
 use crate::command::arakoon::feeds::update_streams_for;
 use crate::command::batch::Call;
+use crate::command::connection::Connection;
 use crate::command::context::{ReadContext, WriteContext};
+use crate::command::legacy::v4_options;
 use crate::command::limits::over_budget;
 use crate::command::outcome::{FAILED_AFTER_CHANGE, Failure, NOT_COUNTED, Outcome, settle};
 use crate::command::scripting::LuaCall;
@@ -72,7 +74,12 @@ impl Applying<'_> {
     ) -> Result<Outcome, ApplyError> {
         let spec = admitted.spec();
         let (script, caller) = (LuaCall::of(spec, &call.args), self.caller(spec));
-        let (is_script, keyspace) = (script.is_some(), &mut self.keyspace);
+        let is_script = script.is_some();
+        let is_time = matches!(admitted.action(), Action::Connection(Connection::Time));
+        if is_script || is_time {
+            self.fix_time_of_item();
+        }
+        let keyspace = &mut self.keyspace;
         if is_script {
             (self.observer.on_script)(script);
         }
@@ -80,7 +87,10 @@ impl Applying<'_> {
             keyspace.meter().spend(LIBRARY_LOAD_STEPS);
         }
         keyspace.begin_command(is_script);
-        let outcome = match admitted.action() {
+        let mut outcome = match admitted.action() {
+            _ if let Some(error) = v4_options::refusal(spec, &call.args, keyspace.rules()) => {
+                Err(error.into())
+            }
             Action::Write { apply, .. } => {
                 WriteContext::new(keyspace, caller.as_ref(), &self.scripts).run(apply, &call.args)
             }
@@ -99,6 +109,9 @@ impl Applying<'_> {
                     outcome => outcome,
                 }
             }
+            Action::Connection(_) if is_time && keyspace.rules().times_items => {
+                Ok(self.scripts.time(keyspace.clock()))
+            }
             Action::Connection(_) => {
                 keyspace.publish(admitted.message().ok_or_else(|| unknown(call))?);
                 Ok(NOT_COUNTED)
@@ -106,12 +119,31 @@ impl Applying<'_> {
         };
         if is_script {
             (self.observer.on_script)(None);
-            self.details.audited.extend(self.scripts.take_audited());
+            outcome = self.end_script(call.db, outcome);
         }
         for denial in caller.iter().flat_map(Caller::take_denials) {
             self.rights.note(if is_script { DeniedIn::Script } else { place }, denial);
         }
         Ok(outcome)
+    }
+
+    /// Gives the item its reply to TIME, unless it has one. Whether a script really calls TIME must not
+    /// matter, because nodes can stop it at different points.
+    fn fix_time_of_item(&mut self) {
+        if self.keyspace.rules().times_items && self.scripts.time_us.get() == 0 {
+            self.scripts.time_us.set(self.keyspace.take_time_us(self.stamp_us));
+        }
+    }
+
+    /// Takes over what a script that began in the database `db` has left in its state.
+    fn end_script(&mut self, db: u8, outcome: Outcome) -> Outcome {
+        self.details.audited.extend(self.scripts.take_audited());
+        let used = self.scripts.take_undeclared_keys().into_iter();
+        self.done.undeclared_keys.extend(used.map(|(selected, key)| (selected.or(Some(db)), key)));
+        // The nodes have the same cursors only if the script has run to its end.
+        let (cursors, reply) = (self.scripts.take_open_cursors(), outcome?);
+        self.keyspace.store_scan_cursors(cursors)?;
+        Ok(reply)
     }
 
     /// Returns the caller for the context of a command, if it needs one.

@@ -9,7 +9,7 @@
 //! | `unless_passed_over` | here | its pipeline was returned, or it has panicked before |
 //! | `as_user` | `rights.rs` | its user has been deleted |
 //! | `once` | `once.rs` | its id of AK.ONCE has a stored reply |
-//! | `tentatively` | `tentative.rs` | it is a read of a pipeline, and was not short |
+//! | `tentatively` | `tentative.rs` | it is a read of a pipeline and was not short, or lacks answers there |
 //! | `atomically` | here | one of its commands asks for a rollback |
 //!
 //! Each command of the item then passes these:
@@ -46,7 +46,10 @@ impl Applying<'_> {
     pub(super) fn apply_item(&mut self, next: &NextItem) -> Result<ItemOutcome, ApplyError> {
         let ending = self.evicting(|this| {
             this.in_round(next, |this| {
-                let _offer = next.answers.as_ref().map(Answers::offer);
+                let may_return =
+                    next.following.is_some() && this.keyspace.rules().has_more_questions;
+                let none = may_return.then(Answers::default);
+                let _offer = next.answers.as_ref().or(none.as_ref()).map(Answers::offer);
                 this.begin(next)?;
                 this.unless_passed_over(|this| this.as_user(next.user, |this| this.route(next)))
             })
@@ -65,6 +68,7 @@ impl Applying<'_> {
         self.update_feeds_for(&next.item)?;
         self.level = next.level;
         self.scripts.seed.set(next.script_seed);
+        self.scripts.time_us.set(0);
         self.keyspace.bound(self.keyspace.rules().has_budgets || next.level >= LEVEL_BOUNDED);
         let is_from_client = matches!(next.item, Item::Command(_) | Item::Transaction { .. });
         self.keyspace.effects().item = is_from_client.then_some(self.position as u32);

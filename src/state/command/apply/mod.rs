@@ -42,7 +42,7 @@ use super::admission::{Admitted, Origin, Reason, Rejection, Resolved, admit};
 use super::arakoon::feeds::may_reach_stream;
 use super::batch::{Batch, BatchError, Call, Item};
 use super::limits::{ENTRY_BYTES_MAX, ENTRY_QUERY_STEPS_MAX, ENTRY_STEPS_MAX};
-use super::scripting::LuaCall;
+use super::scripting::{self, LuaCall};
 use super::spec::Spec;
 use super::users::{Seed, UserTable};
 use crate::command::scripting::state::ScriptState;
@@ -86,7 +86,7 @@ pub struct Effects {
     pub sizes: Vec<KeySize>,
     /// The renamed and moved keys in order, while the master records the use of keys.
     pub moves: Vec<KeyMove>,
-    /// The keys that scripts have used without declaring them, with their databases.
+    /// The keys that scripts have used, with their databases, if a client waits for the entry.
     pub undeclared_keys: Vec<(Option<u8>, Bytes)>,
     /// The number of changes to keys, not counting deletions due to expiry.
     pub changes: u64,
@@ -249,7 +249,8 @@ pub fn apply_batch_observed(
     for (slot, script) in &batch.scripts {
         keyspace.put_script_slot(*slot, &name_of(script), script);
     }
-    let mut applying = Applying::new(keyspace, mode, users, observer);
+    let mut applying = Applying::new(keyspace, mode, users, observer, batch.stamp_us);
+    let _dialect = scripting::use_dialect_of(applying.keyspace.rules());
     let outcomes = applying.run_items(&mut batch, payload)?;
     let effects = applying.finish(outcomes)?;
     let texts = batch.scripts.into_iter().map(|(_, text)| text);
@@ -300,6 +301,8 @@ struct Applying<'a> {
     rights: Rights,
     observer: Observer<'a>,
     scripts: ScriptState,
+    /// The master's time when it proposed the entry, in microseconds.
+    stamp_us: u64,
     /// The effects so far that no other field holds.
     done: Effects,
     wanted: Replies,
@@ -332,13 +335,16 @@ impl<'a> Applying<'a> {
         mode: Mode,
         users: &Arc<UserTable>,
         observer: Observer<'a>,
+        stamp_us: u64,
     ) -> Applying<'a> {
         keyspace.set_cluster_version(mode.cluster_version);
+        let scripts = ScriptState::in_log(keyspace.rules(), mode.replies == Replies::Wanted);
         Applying {
             keyspace,
             rights: Rights::new(users),
             observer,
-            scripts: ScriptState::default(),
+            scripts,
+            stamp_us,
             done: Effects::default(),
             wanted: mode.replies,
             position: 0,
@@ -425,7 +431,6 @@ impl<'a> Applying<'a> {
             earliest_deadline_ms: meta.earliest_deadline_ms(),
             jobs: Some(jobs),
             has_maxmemory: meta.maxmemory != Maxmemory::default(),
-            undeclared_keys: self.scripts.take_undeclared_keys(),
             changes,
             users,
             ..self.done

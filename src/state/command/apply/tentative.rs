@@ -6,6 +6,9 @@
 //! those items has an effect, and the client's session handles their requests again. So a long read
 //! never runs on the apply thread, and no later write of its client can overtake it. The items of
 //! other clients are not affected. The constants are part of cluster version 2.
+//!
+//! A script that is known to write has its full quota. It is returned in the same way if it needs an
+//! answer of the master (`scripting/questions.rs`), which only an item that is alone can have.
 
 use super::decoding::NextItem;
 use super::{ApplyError, Applying, Ending, NotRun};
@@ -80,12 +83,19 @@ impl Applying<'_> {
         next: &NextItem,
         run: impl FnOnce(&mut Self) -> Result<Ending, ApplyError>,
     ) -> Result<Ending, ApplyError> {
-        let Some(following) = next.following.filter(|_| next.once.is_none()) else {
+        let Some(following) = next.following.filter(|_| !next.is_tentative || next.once.is_none())
+        else {
             return run(self);
         };
         let (end, state) = (self.position + 1 + usize::from(following), &mut self.tentative);
         if state.end != end {
             (state.end, state.is_returned, state.left) = (end, false, PIPELINE_QUOTA);
+        }
+        if !next.is_tentative {
+            return match run(self)? {
+                Ending::NotRun(NotRun::LacksAnswers(_)) => Ok(self.return_item()),
+                ending => Ok(ending),
+            };
         }
         let quota = Quota {
             steps: ITEM_QUOTA.steps.min(state.left.steps).min(state.entry_steps_left),
@@ -113,13 +123,18 @@ impl Applying<'_> {
                 self.keyspace.meter().restore(&checkpoint);
                 self.keyspace.meter().spend(quota.steps);
                 self.held_bytes = bytes;
-                self.rights.forget_denials_of_item();
-                (self.details.rollback, self.tentative.is_returned) = (None, true);
-                Ending::NotRun(NotRun::Returned)
+                self.return_item()
             }
         };
         let spent = self.keyspace.meter().steps().saturating_sub(steps);
         self.tentative.entry_steps_left = self.tentative.entry_steps_left.saturating_sub(spent);
         Ok(ending)
+    }
+
+    /// Returns the running item, which has been rolled back, and the rest of its pipeline.
+    fn return_item(&mut self) -> Ending {
+        self.rights.forget_denials_of_item();
+        (self.details.rollback, self.tentative.is_returned) = (None, true);
+        Ending::NotRun(NotRun::Returned)
     }
 }

@@ -9,8 +9,8 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::outcome::Failure;
-use super::parse::{PAIR_BYTES_LIMIT, WRONG_TYPE};
-use crate::keyspace::{Collection, Elements, Keyspace, Quota, Type, View};
+use super::parse::{PAIR_BYTES_LIMIT, WRONG_TYPE, integer};
+use crate::keyspace::{Collection, Elements, Keyspace, Quota, Rules, Type, View};
 
 /// Opens the collection at a key for reading. Returns `None` if the key does not exist, and
 /// WRONGTYPE if it holds another type.
@@ -93,4 +93,16 @@ pub fn ranks(first: i64, last: i64, count: u64) -> Option<(u64, u64)> {
     let first = from_start(first).max(0);
     let last = from_start(last).min(count as i64 - 1);
     (first <= last).then_some((first as u64, last as u64))
+}
+
+/// Sorts the members of a set by their values if Redis would store them as an `intset`.
+pub(super) fn sort_if_integers(rules: &Rules, members: &mut [Reply]) {
+    const MEMBERS_MAX: usize = 512;
+    let value = |member: &Reply| if let Reply::Bulk(name) = member { integer(name) } else { None };
+    if rules.orders_small_collections
+        && members.len() <= MEMBERS_MAX
+        && members.iter().all(|member| value(member).is_some())
+    {
+        members.sort_by_cached_key(value);
+    }
 }

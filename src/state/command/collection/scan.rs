@@ -2,18 +2,18 @@
 //!
 //! Elements are ordered by the hash of their name (`keyspace::tree`), and a cursor is a position in
 //! that order. It is therefore valid on every node and after any change. An element that exists
-//! throughout the scan is returned exactly once, and every scan terminates. A collection that fits
-//! in its key's row is returned as one page.
+//! throughout the scan is returned exactly once, and every scan terminates. A collection that Redis
+//! may keep in one array is returned as one page, because programs rely on that.
 
 use bytes::Bytes;
 use resp::Reply;
 
-use super::elements;
+use super::{elements, sort_if_integers};
 use crate::command::glob;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer_argument, is};
 use crate::keyspace::tree::Found;
-use crate::keyspace::{Metering, Type, View};
+use crate::keyspace::{Elements, Metering, Type, View};
 
 /// Runs HSCAN, SSCAN or ZSCAN. `put` appends an element to the reply; its second argument is false
 /// if the client asked for NOVALUES.
@@ -30,17 +30,52 @@ pub fn page(
         return Ok(Reply::Array(vec![Reply::bulk("0"), Reply::Array(Vec::new())]));
     };
     let options = Options::parse(&args[3..], kind)?;
-    let mut found = Vec::new();
-    let next = elements.page(cursor, options.count, &mut |element| {
+    let (mut found, mut scored) = (Vec::new(), Vec::new());
+    let is_short = view.rules().shortens_element_cursors;
+    let from = if is_short { position_of(cursor) } else { cursor };
+    let is_whole =
+        view.rules().orders_small_collections && cursor == 0 && is_small(&elements, kind);
+    let count = if is_whole { u64::MAX } else { options.count };
+    let next = elements.page(from, count, &mut |element| {
         let name = &element.name;
         let steps = options.pattern.map_or(0, |pattern| glob::steps(pattern, name));
         view.spend_on_elements(steps)?;
         if options.pattern.is_none_or(|pattern| glob::matches(pattern, name)) {
-            put(view.keep(element)?, options.values, &mut found);
+            match is_whole && kind == Type::SortedSet {
+                true => scored.push(element),
+                false => put(view.keep(element)?, options.values, &mut found),
+            }
         }
         Ok(true)
     })?;
+    // A score is stored so that it sorts as bytes.
+    scored.sort_by(|one, other| (&one.value, &one.name).cmp(&(&other.value, &other.name)));
+    for element in scored {
+        put(view.keep(element)?, options.values, &mut found);
+    }
+    if kind == Type::Set && cursor == 0 && next == 0 {
+        sort_if_integers(view.rules(), &mut found);
+    }
+    let next = if is_short { cursor_of(next) } else { next };
     Ok(Reply::Array(vec![Reply::bulk(next.to_string()), Reply::Array(found)]))
+}
+
+/// Returns whether a collection is within the limits of Redis' compact encodings.
+fn is_small(elements: &Elements, kind: Type) -> bool {
+    const ELEMENT_BYTES_MAX: u64 = 2 * (1 + 64);
+    let count_max = if kind == Type::SortedSet { 128 } else { 512 };
+    elements.count() <= count_max && elements.bytes() <= 512 * ELEMENT_BYTES_MAX
+}
+
+/// Returns the cursor for a position of 48 bits, which has a digit more than Lua's `tostring` keeps.
+/// The boundary of a leaf nearly always ends with a zero byte, which is left out. The odd result cannot
+/// be mistaken for such a position, so the cursors of earlier releases stay valid.
+fn cursor_of(position: u64) -> u64 {
+    if position != 0 && position.is_multiple_of(256) { position >> 7 | 1 } else { position }
+}
+
+fn position_of(cursor: u64) -> u64 {
+    if cursor % 2 == 1 && cursor < 1 << 41 { (cursor - 1) << 7 } else { cursor }
 }
 
 struct Options<'a> {

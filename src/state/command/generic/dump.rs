@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use resp::Reply;
 
+use crate::command::bloom;
 use crate::command::collection::check_elements;
 use crate::command::json::metering::metered;
 use crate::command::limits::too_large_to_restore;
@@ -59,8 +60,12 @@ const V0_RDB_VERSION_MAX: u16 = 12;
 
 /// The RDB decoding rules before cluster version 2. Those versions had no limit on the number of
 /// elements, and their log entries must replay unchanged.
-const RULES_BEFORE_V2: rdb::Rules =
-    rdb::Rules { elements_max: u64::MAX, reads_new_streams: false, reads_json: false };
+const RULES_BEFORE_V2: rdb::Rules = rdb::Rules {
+    elements_max: u64::MAX,
+    reads_new_streams: false,
+    reads_json: false,
+    reads_bloom: false,
+};
 
 fn dump(view: &View, args: &[Bytes]) -> Outcome {
     let Some(stored) = view.find(&args[1])? else { return Ok(Reply::Null) };
@@ -79,6 +84,9 @@ fn value_of(view: &View, stored: &Stored) -> Result<Value, Failure> {
     let elements = view.elements(stored)?;
     if kind == Type::Stream {
         return Ok(Value::Stream(stream::dump::value_of(view, &elements)?));
+    }
+    if kind == Type::Bloom {
+        return Ok(Value::Bloom(bloom::transfer::value_of(&elements)?));
     }
     if kind == Type::SortedSet {
         let mut members = Vec::new();
@@ -125,7 +133,8 @@ fn load(dump: &Bytes, rules: &Rules) -> Result<Value, Failure> {
         return Err(wrong().into());
     }
     if rules.restores_with_limits {
-        let rules = rdb::Rules { reads_json: rules.has_documents, ..rdb::Rules::NEWEST };
+        let (reads_json, reads_bloom) = (rules.has_documents, rules.has_bloom_filters);
+        let rules = rdb::Rules { reads_json, reads_bloom, ..rdb::Rules::NEWEST };
         return dump.value(rules).map_err(decode_failure);
     }
     match dump.value(RULES_BEFORE_V2) {
@@ -291,6 +300,7 @@ fn put_collection(keyspace: &mut Keyspace, key: &Bytes, value: &Value) -> Result
             set.finish()?;
         }
         Value::Stream(value) => stream::dump::put(keyspace, key, value)?,
+        Value::Bloom(value) => bloom::transfer::put(keyspace, key, value)?,
     }
     Ok(())
 }

@@ -206,8 +206,11 @@ const COUNTED_KEYS_MAX: u64 = 256;
 fn randomkey(view: &View, _: &[Bytes]) -> Outcome {
     let mut random = Random::new(view.seed());
     let mut range = KeyRange::all();
+    if view.keys() > COUNTED_KEYS_MAX && view.rules().reaches_all_random_keys {
+        return Ok(descend_at_random(view, &mut random)?.map_or(Reply::Null, Reply::Bulk));
+    }
     if view.keys() > COUNTED_KEYS_MAX {
-        let bounds = (first_key(view, false)?, first_key(view, true)?);
+        let bounds = (first_key(view, &range, false)?, first_key(view, &range, true)?);
         let (Some(least), Some(greatest)) = bounds else { return Ok(Reply::Null) };
         range.first = between(&least, &greatest, &mut random);
     }
@@ -223,10 +226,39 @@ fn randomkey(view: &View, _: &[Bytes]) -> Outcome {
     Ok(found.map_or(Reply::Null, Reply::Bulk))
 }
 
-/// Returns the lowest key, or the highest if `greatest` is true.
-fn first_key(view: &View, greatest: bool) -> Result<Option<Bytes>, ReadError> {
+/// Chooses one of the prefixes at which the keys branch, until few keys are left. Keys have no ranks,
+/// so a prefix with many keys is no likelier than its siblings.
+fn descend_at_random(view: &View, random: &mut Random) -> Result<Option<Bytes>, ReadError> {
+    const FEW: usize = 16;
+    let mut range = KeyRange::all();
+    loop {
+        let mut keys = Vec::new();
+        view.search(&range, false, &mut |key, _, _| {
+            keys.push(Bytes::copy_from_slice(key));
+            keys.len() <= FEW
+        })?;
+        let pick = random.below(keys.len().max(1) as u64) as usize;
+        if keys.len() <= FEW {
+            return Ok(keys.into_iter().nth(pick));
+        }
+        let Some(greatest) = first_key(view, &range, true)? else { return Ok(None) };
+        let common = keys[0].iter().zip(&greatest).take_while(|(one, other)| one == other).count();
+        // Only the least key can end with the common prefix.
+        let is_prefix = keys[0].len() == common;
+        if is_prefix && pick == 0 {
+            return Ok(keys.into_iter().next());
+        }
+        let byte = random.byte(keys[usize::from(is_prefix)][common], greatest[common]);
+        range.first = [&greatest[..common], &[byte]].concat();
+        let next = first_key(view, &range, false)?.unwrap_or(greatest);
+        range = KeyRange::of_prefix(&next[..=common]);
+    }
+}
+
+/// Returns the lowest key of a range, or the highest if `greatest` is true.
+fn first_key(view: &View, range: &KeyRange, greatest: bool) -> Result<Option<Bytes>, ReadError> {
     let mut found = None;
-    view.search(&KeyRange::all(), greatest, &mut |key, _, _| {
+    view.search(range, greatest, &mut |key, _, _| {
         found = Some(Bytes::copy_from_slice(key));
         false
     })?;

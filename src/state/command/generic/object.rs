@@ -1,7 +1,8 @@
 //! OBJECT and MEMORY USAGE, which describe how a value is stored.
 //!
-//! Arakoon has none of Redis' encodings, reference counts or access times. OBJECT returns what
-//! Redis would return for a value that was just set.
+//! Arakoon has none of Redis' encodings or reference counts, so OBJECT returns what Redis would return
+//! for a value that was just set. Only the master knows how a key is used, so that is a question for
+//! the session (`scripting/questions.rs`).
 
 use bytes::Bytes;
 use resp::Reply;
@@ -9,8 +10,9 @@ use resp::Reply;
 use crate::command::legacy::v1_texts;
 use crate::command::outcome::{Outcome, help_reply};
 use crate::command::parse::{SYNTAX, integer, integer_argument, is};
+use crate::command::scripting::questions;
 use crate::command::spec::access::INSPECT;
-use crate::command::spec::{Cost, Group, KeySpec, More, Spec, Tip, read_kind};
+use crate::command::spec::{Behaviour, Cost, Group, KeySpec, More, Spec, Tip, read_kind};
 use crate::keyspace::{EvictionOrder, HEADER_BYTES, ReadError, Stored, Type, View};
 
 /// The specs of the commands in this module.
@@ -30,6 +32,7 @@ pub static COMMANDS: &[Spec] = &[Spec {
 }];
 
 const UNSTABLE: More = More { tips: &[Tip::NondeterministicOutput], ..More::NONE };
+const OF_USE: More = More { behaviours: &[Behaviour::ReportsUse], ..UNSTABLE };
 
 static SUBCOMMANDS: &[Spec] = &[
     Spec {
@@ -56,9 +59,9 @@ static SUBCOMMANDS: &[Spec] = &[
         group: Group::Generic,
         since: "4.0.0",
         syntax: "key",
-        summary: "Returns an error, because access frequency is not reported.",
+        summary: "Returns a logarithmic count of a key's recent uses, if the eviction policy is LFU.",
         complexity: "O(1)",
-        more: UNSTABLE,
+        more: OF_USE,
     },
     Spec {
         name: "object|help",
@@ -84,9 +87,9 @@ static SUBCOMMANDS: &[Spec] = &[
         group: Group::Generic,
         since: "2.2.3",
         syntax: "key",
-        summary: "Returns 0 for an existing key, because access times are not tracked.",
+        summary: "Returns for how many seconds, at least, a key has not been used.",
         complexity: "O(1)",
-        more: UNSTABLE,
+        more: OF_USE,
     },
     Spec {
         name: "object|refcount",
@@ -109,13 +112,19 @@ const HELP: &[&str] = &[
     "ENCODING <key>",
     "    Return the encoding that Redis would use for the value at <key>.",
     "FREQ <key>",
-    "    Return an error: access frequency is not tracked.",
+    "    Return a logarithmic count of the recent uses of <key>.",
     "IDLETIME <key>",
-    "    Return 0: access times are not tracked.",
+    "    Return for how many seconds <key> has not been used.",
     "REFCOUNT <key>",
     "    Return 1: values are not shared.",
     "HELP",
     "    Print this help.",
+];
+
+/// The lines of [`HELP`] that differ in cluster versions 2 to 4, by their position.
+const OLD_HELP_LINES: [(usize, &str); 2] = [
+    (4, "    Return an error: access frequency is not tracked."),
+    (6, "    Return 0: access times are not tracked."),
 ];
 
 /// The longest string that Redis stores as `embstr`.
@@ -145,13 +154,24 @@ fn reference_count(view: &View, args: &[Bytes]) -> Outcome {
     constant(view, &args[2], Reply::Integer(1))
 }
 
+/// Returns the node's answer about the use of a key, or null if the key does not exist.
+fn ask_about_use(view: &View, name: &'static str, key: &Bytes) -> Outcome {
+    if view.find(key)?.is_none() {
+        return Ok(Reply::Null);
+    }
+    let ask = || questions::ask(&[name.into(), view.space().to_string().into(), key.clone()]);
+    Ok(view.rules().has_more_questions.then(ask).flatten().unwrap_or(Reply::Integer(0)))
+}
+
 fn idle_time(view: &View, args: &[Bytes]) -> Outcome {
-    constant(view, &args[2], Reply::Integer(0))
+    ask_about_use(view, "IDLETIME", &args[2])
 }
 
 fn frequency(view: &View, args: &[Bytes]) -> Outcome {
-    // Only the master has the counters, but a script must get the same reply on every node.
     if view.maxmemory()?.policy.order() == Some(EvictionOrder::Lfu) {
+        if view.rules().has_more_questions {
+            return ask_about_use(view, "FREQ", &args[2]);
+        }
         let text = "ERR An LFU maxmemory policy is selected, but this server does not report the \
                     access frequency of a key.";
         return constant(view, &args[2], Reply::error(text));
@@ -170,7 +190,7 @@ pub fn encoding(view: &View, stored: &Stored) -> Result<&'static str, ReadError>
     if kind == Type::Stream {
         return Ok("stream");
     }
-    if kind == Type::Json || stored.header.is_paged {
+    if matches!(kind, Type::Json | Type::Bloom) || stored.header.is_paged {
         return Ok("raw");
     }
     if kind == Type::String {
@@ -228,5 +248,9 @@ pub fn memory_usage(view: &View, args: &[Bytes]) -> Outcome {
 }
 
 fn help(view: &View, _: &[Bytes]) -> Outcome {
-    Ok(help_reply(if view.rules().has_current_texts { HELP } else { v1_texts::OBJECT_HELP }))
+    let mut lines = HELP.to_vec();
+    if !view.rules().has_more_questions {
+        OLD_HELP_LINES.into_iter().for_each(|(at, line)| lines[at] = line);
+    }
+    Ok(help_reply(if view.rules().has_current_texts { &lines } else { v1_texts::OBJECT_HELP }))
 }

@@ -7,8 +7,9 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use resp::Reply;
 
-use super::run::Job;
-use super::{questions, trace};
+use super::run::{Job, dialect_of};
+use super::state::ScriptState;
+use super::{questions, scan, trace};
 use crate::command::acl::Reading;
 use crate::command::admission::out_of_memory::{OUT_OF_MEMORY, needs_memory};
 use crate::command::admission::{
@@ -24,7 +25,7 @@ use crate::command::parse::{
 };
 use crate::command::spec::{Behaviour, Spec};
 use crate::command::users::Caller;
-use crate::keyspace::{Meter, Quota, ReplicatedClock, Rules, ScriptLimits, View};
+use crate::keyspace::{ChannelMessage, Meter, Quota, ReplicatedClock, Rules, ScriptLimits, View};
 use crate::lua::{Host, KillCheck, Stopped};
 use crate::planted::{Bug, noise};
 use crate::store::StoreError;
@@ -81,38 +82,55 @@ fn permits(
 
 const READ_ONLY: &str = "ERR Write commands are not allowed from read-only scripts.";
 
-/// Returns the answer to INFO or PUBSUB and its cost in steps, if answers are offered.
-fn ask(command: Connection, args: &[Bytes]) -> Option<(Reply, u64)> {
+/// Returns the answer to INFO, PUBSUB or WAIT and its cost in steps, if answers are offered.
+fn ask(
+    (command, args): (Connection, &[Bytes]),
+    reads_reply: bool,
+    rules: &Rules,
+) -> Option<(Reply, u64)> {
     const BYTES_PER_STEP: u64 = 1024;
-    let is_question = matches!(command, Connection::Info | Connection::PubSub);
+    let is_question = match command {
+        Connection::Wait => reads_reply && rules.has_more_questions,
+        _ => matches!(command, Connection::Info | Connection::PubSub),
+    };
     let answer = is_question.then(|| questions::ask(args))??;
     let steps = 1 + answer.memory_bytes() as u64 / BYTES_PER_STEP;
     Some((answer, steps))
 }
 
+/// Returns the reply to a script's PUBLISH. The node is asked only if the script `reads` that reply.
+fn count_receivers(message: &ChannelMessage, reads: bool, rules: &Rules) -> Reply {
+    let command = if message.sharded { "SPUBLISH" } else { "PUBLISH" };
+    let ask = || questions::ask(&[command.into(), message.channel.clone()]);
+    (reads && rules.has_more_questions).then(ask).flatten().unwrap_or(NOT_COUNTED)
+}
+
 /// Runs a command that does not use the keyspace, such as PING or TIME, for a script. Only commands
 /// with the same reply on every node are supported.
-fn session_reply(command: Connection, args: &[Bytes], clock: ReplicatedClock) -> Reply {
+fn session_reply(
+    (command, args): (Connection, &[Bytes]),
+    scripts: &ScriptState,
+    clock: ReplicatedClock,
+    rules: &Rules,
+) -> Reply {
     match (command, &args[1..]) {
         (Connection::Ping, []) => Reply::Simple("PONG".into()),
         (Connection::Ping | Connection::Echo, [text]) => Reply::Bulk(text.clone()),
         (Connection::Ping, _) => wrong_arity("ping"),
-        // WAIT reports 0 replicas, because a script's writes are not known to be on other nodes
-        // until the script has ended.
+        // The script discards this count, or runs below cluster version 5.
         (Connection::Wait, [count, timeout_ms]) => match (integer(count), integer(timeout_ms)) {
             (None, _) => NOT_AN_INTEGER,
             (_, None) => Reply::error("ERR timeout is not an integer or out of range"),
             (_, Some(..0)) => Reply::error("ERR timeout is negative"),
             _ => Reply::Integer(0),
         },
-        // The clock does not advance while the script runs.
         (Connection::Time, _) => {
-            let now_ms = clock.real_ms(clock.now_ms) + noise(Bug::ScriptUsesLocalTime);
-            let parts = [now_ms / 1000, now_ms % 1000 * 1000];
-            Reply::Array(parts.map(|part| Reply::bulk(part.to_string())).to_vec())
+            let ahead_ms = clock.ahead_ms - noise(Bug::ScriptUsesLocalTime) as i64;
+            scripts.time(ReplicatedClock { ahead_ms, ..clock })
         }
         (Connection::Info, _) => {
-            Reply::bulk("# Server\r\nredis_version:7.2.6\r\nredis_mode:standalone\r\n")
+            let version = dialect_of(rules).version();
+            Reply::bulk(format!("# Server\r\nredis_version:{version}\r\nredis_mode:standalone\r\n"))
         }
         _ => NOT_ALLOWED,
     }
@@ -140,34 +158,21 @@ fn reply_for_script(outcome: Outcome, rules: &Rules) -> Outcome {
     }
 }
 
-/// Runs a read for a script. SCAN cursors are local to a node, so a script's SCAN returns all keys
-/// in one page.
+/// Runs a read for a script.
 fn read_for_script(spec: &Spec, read: Read, context: &ReadContext, args: &[Bytes]) -> Outcome {
     // A script that is expected to be short must not make every node sort its memtables.
     if spec.does(Behaviour::Scans) && context.item_meter().is_some_and(Meter::is_tentative) {
         return Err(StoreError::OverBudget.into());
     }
-    if !spec.does(Behaviour::HasCursor) {
-        return context.run_sharing_quota(read, args);
+    match spec.does(Behaviour::HasCursor) {
+        true => scan::run(read, context, args),
+        false => context.run_sharing_quota(read, args),
     }
-    if &*args[1] != b"0" {
-        return Ok(Reply::error("ERR invalid cursor"));
-    }
-    let all = [Bytes::from_static(b"COUNT"), Bytes::from(i64::MAX.to_string())];
-    let args = [&args[..1], &[Bytes::new()], &args[2..], &all].concat();
-    Ok(match context.run_sharing_quota(read, &args)? {
-        Reply::Array(mut parts) => {
-            parts[0] = Reply::bulk("0");
-            Reply::Array(parts)
-        }
-        error => error,
-    })
 }
 
 /// Executes the commands of a script that is being applied from the log.
 pub(super) struct FromLog<'k, 'a> {
     context: WriteContext<'k, 'a>,
-    declared_keys: &'k [Bytes],
     read_only: bool,
     /// Whether a command that may add data gets OOM. That ends with the script's first write.
     refuses_additions: bool,
@@ -186,20 +191,20 @@ pub(super) struct FromLog<'k, 'a> {
 impl<'k, 'a> FromLog<'k, 'a> {
     pub(super) fn new(
         context: WriteContext<'k, 'a>,
-        job: &Job<'k>,
+        job: &Job,
         limits: ScriptLimits,
         seed: u64,
     ) -> FromLog<'k, 'a> {
         trace::restart();
         // An earlier run of this script has been undone.
         context.scripts().take_audited();
+        context.scripts().take_open_cursors();
         FromLog {
             limits,
             uncounted_instructions: 0,
             seed,
             refuses_additions: context.maxmemory().is_out_of_memory && job.may_not_add_first(),
             context,
-            declared_keys: job.keys,
             read_only: job.read_only,
             written: Meter::new(Quota::of_bytes(limits.written_bytes)),
             commands: 0,
@@ -239,27 +244,56 @@ impl<'k, 'a> FromLog<'k, 'a> {
         })
     }
 
+    /// Admits, runs and charges a command that the script calls.
+    fn call(&mut self, args: Vec<Bytes>, reads_reply: bool) -> Result<Reply, Stopped> {
+        let admitted = admit_call(&args, self.context.rules(), true, self.context.caller());
+        self.charge_check()?;
+        let call = match admitted {
+            Ok(call) => call,
+            Err(reply) => return Ok(reply),
+        };
+        let spec = call.spec();
+        self.commands += 1;
+        trace::record(Some(self.context.selected()), &args);
+        let (changes, steps) = (self.context.changes(), self.context.meter().steps());
+        let reply = self.run_within_limits(call, reads_reply).map_err(|error| {
+            self.failure = Some(error);
+            Stopped
+        })?;
+        self.uncounted_instructions += (self.context.meter().steps() - steps) * STEP_COST;
+        let has_continued = || self.context.scripts().cursors.borrow().has_continued;
+        if spec.does(Behaviour::Scans) && !(spec.does(Behaviour::HasCursor) && has_continued()) {
+            let deletions = self.context.script_rows().map_or(0, |rows| rows.deletions);
+            self.uncounted_instructions += deletions * DELETED_ROW_COST;
+        }
+        if matches!(reply, Reply::Error(_)) && self.context.changes() != changes {
+            self.failure = Some(Failure::AfterChange);
+            return Err(Stopped);
+        }
+        if spec.is_write() || spec.publishes() {
+            charge_written(&self.written, &args)?;
+        }
+        if self.held_bytes() > self.limits.written_bytes { Err(Stopped) } else { Ok(reply) }
+    }
+
     /// Runs a command for the script. From cluster version 2 on, a limit error stops the script, so
     /// that all the script's changes are rolled back.
-    fn run_within_limits(&mut self, call: Admitted) -> Outcome {
+    fn run_within_limits(&mut self, call: Admitted, reads_reply: bool) -> Outcome {
         let rules = self.context.rules();
         if rules.stops_scripts_at_limits && call.spec().publishes() {
             check_command(command_bytes(call.args())).map_err(Failure::Limit)?;
         }
-        let outcome = self.run(call)?;
+        let outcome = self.run(call, reads_reply)?;
         self.context.scripts().note_audited(call, self.context.selected(), &outcome);
         self.context.meter().check()?;
         reply_for_script(outcome, rules)
     }
 
     /// Returns the command's outcome, or the failure of a read that exceeds the script's own limits.
-    fn run(&mut self, call: Admitted) -> Result<Outcome, Failure> {
+    fn run(&mut self, call: Admitted, reads_reply: bool) -> Result<Outcome, Failure> {
         let (spec, args) = (call.spec(), call.args());
         update_streams_for(&mut self.context, spec, args)?;
-        if self.context.maxmemory().policy.ranks_by_use() {
-            let db = Some(self.context.selected());
-            self.context.scripts().note_use(db, call, self.declared_keys);
-        }
+        self.context.scripts().note_use(Some(self.context.selected()), call);
         let rules = self.context.rules();
         let outcome = match call.action() {
             Action::Write { .. } if self.read_only => Ok(Reply::error(READ_ONLY)),
@@ -297,17 +331,23 @@ impl<'k, 'a> FromLog<'k, 'a> {
             Action::Connection(Connection::Select) => {
                 Ok(select(args, self.context.databases(), |db| self.context.select(db)))
             }
-            Action::Connection(command) if let Some((answer, steps)) = ask(command, args) => {
+            Action::Connection(command)
+                if let Some((answer, steps)) = ask((command, args), reads_reply, rules) =>
+            {
                 self.context.meter().spend(steps);
                 Ok(answer)
             }
             Action::Connection(command) => Ok(match call.message() {
                 Some(_) if self.read_only => Reply::error(READ_ONLY),
                 Some(message) => {
+                    let count = count_receivers(&message, reads_reply, rules);
                     self.context.publish(message);
-                    NOT_COUNTED
+                    count
                 }
-                None => session_reply(command, args, self.context.clock()),
+                None => {
+                    let (scripts, clock) = (self.context.scripts(), self.context.clock());
+                    session_reply((command, args), scripts, clock, rules)
+                }
             }),
         };
         match outcome {
@@ -332,33 +372,11 @@ impl Host for FromLog<'_, '_> {
     }
 
     fn command(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped> {
-        let admitted = admit_call(&args, self.context.rules(), true, self.context.caller());
-        self.charge_check()?;
-        let call = match admitted {
-            Ok(call) => call,
-            Err(reply) => return Ok(reply),
-        };
-        let spec = call.spec();
-        self.commands += 1;
-        trace::record(Some(self.context.selected()), &args);
-        let (changes, steps) = (self.context.changes(), self.context.meter().steps());
-        let reply = self.run_within_limits(call).map_err(|error| {
-            self.failure = Some(error);
-            Stopped
-        })?;
-        self.uncounted_instructions += (self.context.meter().steps() - steps) * STEP_COST;
-        if spec.does(Behaviour::Scans) {
-            let deletions = self.context.script_rows().map_or(0, |rows| rows.deletions);
-            self.uncounted_instructions += deletions * DELETED_ROW_COST;
-        }
-        if matches!(reply, Reply::Error(_)) && self.context.changes() != changes {
-            self.failure = Some(Failure::AfterChange);
-            return Err(Stopped);
-        }
-        if spec.is_write() || spec.publishes() {
-            charge_written(&self.written, &args)?;
-        }
-        if self.held_bytes() > self.limits.written_bytes { Err(Stopped) } else { Ok(reply) }
+        self.call(args, true)
+    }
+
+    fn statement(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped> {
+        self.call(args, false)
     }
 }
 
@@ -373,7 +391,6 @@ pub(super) enum StopReason {
 /// Executes the commands of a script that runs on a read-only view of the keyspace.
 pub(super) struct OnView<'v, 'a> {
     context: &'v ReadContext<'v, 'a>,
-    declared_keys: &'v [Bytes],
     read_only: bool,
     /// Whether a command that may add data gets OOM without memory. That ends with the first write.
     may_not_add: bool,
@@ -392,12 +409,13 @@ pub(super) struct OnView<'v, 'a> {
 impl<'v, 'a> OnView<'v, 'a> {
     pub(super) fn new(
         context: &'v ReadContext<'v, 'a>,
-        job: &Job<'v>,
+        job: &Job,
         written_bytes: u64,
     ) -> OnView<'v, 'a> {
+        // An earlier run of this script has been discarded.
+        context.scripts().take_open_cursors();
         OnView {
             context,
-            declared_keys: job.keys,
             read_only: job.read_only,
             may_not_add: job.may_not_add_first() && context.rules().refuses_like_redis_8,
             written: Meter::new(Quota::of_bytes(written_bytes)),
@@ -447,7 +465,7 @@ impl<'v, 'a> OnView<'v, 'a> {
         reply.map_err(|failure| self.stop(StopReason::Failed(failure)))
     }
 
-    fn run(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped> {
+    fn run(&mut self, args: Vec<Bytes>, reads_reply: bool) -> Result<Reply, Stopped> {
         let admitted = admit_call(&args, self.context.rules(), false, self.context.caller());
         self.charge_check()?;
         let call = match admitted {
@@ -457,7 +475,7 @@ impl<'v, 'a> OnView<'v, 'a> {
         let spec = call.spec();
         self.commands += 1;
         trace::record(self.database, &args);
-        self.context.scripts().note_use(self.database, call, self.declared_keys);
+        self.context.scripts().note_use(self.database, call);
         if self.may_not_add && needs_memory(spec, self.context.rules()) {
             let is_refused = self.context.is_out_of_memory();
             if is_refused.map_err(|it| self.stop(StopReason::Failed(it.into())))? {
@@ -489,7 +507,10 @@ impl<'v, 'a> OnView<'v, 'a> {
                 let databases = databases.map_err(|it| self.stop(StopReason::Failed(it.into())))?;
                 Ok(select(&args, databases, |db| self.database = Some(db)))
             }
-            Action::Connection(command) if let Some((answer, steps)) = ask(command, &args) => {
+            Action::Connection(command)
+                if let Some((answer, steps)) =
+                    ask((command, &args), reads_reply, self.context.rules()) =>
+            {
                 self.uncounted_instructions += steps * STEP_COST;
                 Ok(answer)
             }
@@ -499,7 +520,8 @@ impl<'v, 'a> OnView<'v, 'a> {
                     // time.
                     let clock =
                         ReplicatedClock { now_ms: self.context.now_ms(), ..self.context.clock() };
-                    return Ok(session_reply(command, &args, clock));
+                    let (scripts, rules) = (self.context.scripts(), self.context.rules());
+                    return Ok(session_reply((command, &args), scripts, clock, rules));
                 };
                 if self.read_only {
                     return Ok(Reply::error(READ_ONLY));
@@ -508,8 +530,9 @@ impl<'v, 'a> OnView<'v, 'a> {
                     return Err(self.stop(StopReason::Failed(Failure::Limit(reply))));
                 }
                 charge_written(&self.written, &args)?;
+                let count = count_receivers(&message, reads_reply, self.context.rules());
                 self.context.scripts().publish(message);
-                Ok(NOT_COUNTED)
+                Ok(count)
             }
         }
     }
@@ -553,6 +576,10 @@ impl Host for OnView<'_, '_> {
     }
 
     fn command(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped> {
-        self.run(args)
+        self.run(args, true)
+    }
+
+    fn statement(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped> {
+        self.run(args, false)
     }
 }

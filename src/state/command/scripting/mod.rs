@@ -10,6 +10,7 @@ pub mod functions;
 mod host;
 pub mod questions;
 mod run;
+mod scan;
 pub mod state;
 pub mod trace;
 
@@ -21,6 +22,8 @@ use self::eval::{
     Call, eval, eval_ro, evalsha, evalsha_ro, header_of, named_writes_nothing, version_of_flags,
     writes_nothing,
 };
+pub(super) use self::run::use_dialect_of;
+pub use self::scan::NODE_CURSORS;
 use super::connection::Connection;
 use super::legacy::v1_texts;
 use super::outcome::{Outcome, help_reply};

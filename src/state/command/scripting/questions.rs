@@ -1,5 +1,12 @@
-//! INFO and PUBSUB in scripts. Only a node can answer these *questions*, and each answers them
-//! differently, so a script gets answers that were fixed before it began.
+//! What a script or transaction needs to know about its node. Each node would answer these *questions*
+//! differently, so the request gets answers that were fixed before it began.
+//!
+//! | Question | Answer |
+//! |---|---|
+//! | A call of `INFO`, `PUBSUB` or `WAIT` | Its reply |
+//! | `PUBLISH channel`, `SPUBLISH channel` | The number of receivers |
+//! | `SCAN cursor` | The position of a cursor of the node, or null |
+//! | `IDLETIME space key`, `FREQ space key` | The reply of that subcommand of `OBJECT` |
 //!
 //! A question without an answer gets an empty reply, and the script continues, so that one attempt
 //! finds as many questions as possible. That attempt is discarded. The session adds the answers and
@@ -21,7 +28,7 @@ use crate::command::stored_reply::{of_calls, put_reply, take_reply, to_calls};
 const UNANSWERED_MAX: usize = 4096;
 const UNANSWERED_BYTES_MAX: usize = 1 << 20;
 
-/// A call of INFO or PUBSUB, including the command's name.
+/// The words of a question, beginning with its name.
 pub type Question = Vec<Bytes>;
 
 /// The replies to some questions. A clone is cheap.
@@ -90,7 +97,7 @@ impl Drop for Offer {
 }
 
 /// Returns the reply to a script's question, or `None` if no answers are offered.
-pub(super) fn ask(question: &[Bytes]) -> Option<Reply> {
+pub(in crate::command) fn ask(question: &[Bytes]) -> Option<Reply> {
     ATTEMPT.with_borrow_mut(|attempt| {
         let Attempt { answers, unanswered, bytes } = attempt.as_mut()?;
         if let Some(answer) = answers.0.get(question) {
@@ -108,6 +115,12 @@ pub(super) fn ask(question: &[Bytes]) -> Option<Reply> {
 fn empty_answer(question: &[Bytes]) -> Reply {
     match question {
         [command, ..] if is(command, "INFO") => Reply::bulk(""),
+        // A script that stops publishing when nobody listens would hide its further channels.
+        [name, _] if is(name, "PUBLISH") || is(name, "SPUBLISH") => Reply::Integer(1),
+        [name, _] if is(name, "SCAN") => Reply::Null,
+        [name, ..] if ["IDLETIME", "FREQ", "WAIT"].iter().any(|it| is(name, it)) => {
+            Reply::Integer(0)
+        }
         [_, subcommand] if is(subcommand, "NUMPAT") => Reply::Integer(0),
         [_, subcommand, names @ ..]
             if is(subcommand, "NUMSUB") || is(subcommand, "SHARDNUMSUB") =>

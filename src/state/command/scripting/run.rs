@@ -1,7 +1,7 @@
 //! Runs a script or function under its resource limits, either while a log entry is applied or on a
 //! read-only view of the keyspace.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 
 use bytes::Bytes;
 use resp::Reply;
@@ -11,8 +11,8 @@ use crate::command::admission::out_of_memory::{OUT_OF_MEMORY, WhenOutOfMemory};
 use crate::command::context::{ReadContext, WriteContext};
 use crate::command::limits::ENTRY_STEPS_MAX;
 use crate::command::outcome::{Failure, Outcome};
-use crate::keyspace::{Limit, Meter, Quota, ScriptLimits};
-use crate::lua::{Engine, Limits, Program, Stop};
+use crate::keyspace::{Limit, Meter, Quota, Rules, ScriptLimits};
+use crate::lua::{Dialect, Engine, Limits, Program, Stop};
 use crate::planted::{Bug, plants};
 
 /// This many Lua instructions are charged to a read's work limit like reading one row. Reading a
@@ -25,15 +25,43 @@ pub(super) const MAY_WRITE: &str =
     "ERR Can not execute a script with write flag using *_ro command.";
 
 thread_local! {
-    static ENGINE: RefCell<Option<Box<Engine>>> = const { RefCell::new(None) };
+    /// The Lua state of each dialect.
+    static ENGINES: RefCell<[Option<Box<Engine>>; 2]> = const { RefCell::new([None, None]) };
+    static DIALECT: Cell<Dialect> = const { Cell::new(Dialect::NEWEST) };
+}
+
+pub(super) fn dialect_of(rules: &Rules) -> Dialect {
+    if rules.scripts_see_redis_7_4 { Dialect::Redis7_4 } else { Dialect::Redis7_2 }
+}
+
+/// The scope of [`use_dialect_of`].
+pub(in crate::command) struct DialectInUse(Dialect);
+
+impl Drop for DialectInUse {
+    fn drop(&mut self) {
+        DIALECT.set(self.0);
+    }
+}
+
+/// Makes all Lua code on this thread follow `rules` until the result is dropped. The rules cannot be an
+/// argument, because a library's code runs while its command is parsed.
+pub(in crate::command) fn use_dialect_of(rules: &Rules) -> DialectInUse {
+    DialectInUse(DIALECT.replace(dialect_of(rules)))
+}
+
+/// Returns a Lua state that no script has used.
+pub(super) fn fresh_engine() -> Engine {
+    Engine::of(DIALECT.get())
 }
 
 pub(super) fn with_engine<R>(run: impl FnOnce(&mut Engine) -> R) -> R {
     // Take the Lua engine out of the thread-local while it runs. A panic then drops the engine, so
     // that it is never reused.
-    let mut engine = ENGINE.take().unwrap_or_default();
+    let slot = DIALECT.get() as usize;
+    let kept = ENGINES.with_borrow_mut(|engines| engines[slot].take());
+    let mut engine = kept.unwrap_or_else(|| Box::new(fresh_engine()));
     let result = run(&mut engine);
-    ENGINE.set(Some(engine));
+    ENGINES.with_borrow_mut(|engines| engines[slot] = Some(engine));
     result
 }
 
@@ -92,7 +120,7 @@ fn run_keeping_writes(context: &mut WriteContext, job: &Job) -> Outcome {
         })
     };
     let ended = match with_engine(|engine| attempt(engine, whole.conservative())) {
-        Err((Stop::Memory, None)) => attempt(&mut Engine::new(), whole),
+        Err((Stop::Memory, None)) => attempt(&mut fresh_engine(), whole),
         ended => ended,
     };
     if context.rules().charges_script_instructions {
@@ -224,7 +252,7 @@ fn run_read_only_from_log(context: &ReadContext, meter: &Meter, job: &Job) -> Ou
             .map_err(|stop| (stop, host.stop_reason()))
     };
     let ended = match with_engine(|engine| attempt(engine, whole.conservative())) {
-        Err((Stop::Memory, None)) => attempt(&mut Engine::new(), whole),
+        Err((Stop::Memory, None)) => attempt(&mut fresh_engine(), whole),
         ended => ended,
     };
     count_instructions(meter, first_step, ended.as_ref().ok().map(|(_, used)| *used));

@@ -7,10 +7,11 @@ use std::sync::atomic::AtomicBool;
 use bytes::Bytes;
 use resp::Reply;
 
+use super::scan::Cursors;
 use crate::command::admission::Admitted;
 use crate::command::audit::{AuditedCall, ScriptCall};
 use crate::command::outcome::Outcome;
-use crate::keyspace::{ChannelMessage, ReadBytes};
+use crate::keyspace::{ChannelMessage, ReadBytes, ReplicatedClock, Rules};
 
 /// The inputs of a request's scripts, and what they have done besides writing rows.
 #[derive(Default)]
@@ -20,11 +21,18 @@ pub struct ScriptState {
     pub(in crate::command) seed: Cell<Option<u64>>,
     /// The bytes that logged scripts have written or published, which cluster version 1 limits.
     pub(in crate::command) written_bytes: Cell<u64>,
+    /// The time for TIME in microseconds on the replicated clock, or 0 for that clock's own time.
+    pub(in crate::command) time_us: Cell<u64>,
+    /// Whether SCAN returns one page instead of all keys.
+    pub(super) steps_scans: bool,
+    pub(super) cursors: RefCell<Cursors>,
+    /// Whether the keys that the scripts use go unrecorded.
+    ignores_use: bool,
     kill_flag: Cell<Option<Arc<AtomicBool>>>,
     tried_write: Cell<bool>,
     published: RefCell<Vec<ChannelMessage>>,
     read_keys: RefCell<(Vec<Bytes>, ReadBytes)>,
-    undeclared_keys: RefCell<(Vec<UsedKey>, ReadBytes)>,
+    used_keys: RefCell<(Vec<UsedKey>, ReadBytes)>,
     /// The calls of the latest logged script that the audit trail records.
     audited: RefCell<Vec<ScriptCall>>,
 }
@@ -35,11 +43,31 @@ const AUDITED_MAX: usize = 128;
 /// A key with its database, where `None` stands for the one that the client has selected.
 type UsedKey = (Option<u8>, Bytes);
 
-/// How many of a script's declared keys are compared with each key that it uses. The others count as
-/// used twice.
-const COMPARED_KEYS_MAX: usize = 16;
-
 impl ScriptState {
+    /// Returns the state for scripts on a view, at `time_us` on the replicated clock. `rules` are those
+    /// that the scripts would have in the log.
+    pub fn on_view(rules: &Rules, time_us: u64) -> ScriptState {
+        ScriptState { time_us: time_us.into(), ..ScriptState::in_log(rules, true) }
+    }
+
+    pub(in crate::command) fn in_log(rules: &Rules, records_use: bool) -> ScriptState {
+        let (steps_scans, ignores_use) = (rules.steps_scans_in_scripts, !records_use);
+        ScriptState { steps_scans, ignores_use, ..ScriptState::default() }
+    }
+
+    /// Returns the reply to TIME. As in Redis, it stays the same during a script or transaction.
+    pub fn time(&self, clock: ReplicatedClock) -> Reply {
+        let time_us = self.time_us.get().max(clock.now_ms.saturating_mul(1000));
+        let real_ms = clock.real_ms(time_us / 1000);
+        let parts = [real_ms / 1000, real_ms % 1000 * 1000 + time_us % 1000];
+        Reply::Array(parts.map(|part| Reply::bulk(part.to_string())).to_vec())
+    }
+
+    /// Takes the SCAN cursors that the last script has left open, with their positions.
+    pub fn take_open_cursors(&self) -> Vec<(u64, Bytes)> {
+        self.cursors.take().into_open()
+    }
+
     /// Remembers a call of a logged script if the audit trail records it. Once there are many, it
     /// remembers only the first success of each command in each database.
     pub(in crate::command) fn note_audited(&self, call: Admitted, db: u8, outcome: &Outcome) {
@@ -98,19 +126,18 @@ impl ScriptState {
         read.extend(keys.take_while(|key| bytes.admit(key)).cloned());
     }
 
-    /// Records the keys of a script's call for eviction. The session records those in `declared`.
-    pub(super) fn note_use(&self, db: Option<u8>, call: Admitted, declared: &[Bytes]) {
-        if call.spec().uses_keys() {
-            let declared = &declared[..declared.len().min(COMPARED_KEYS_MAX)];
-            let keys = call.keys().filter(|key| !declared.contains(key));
-            let (used, bytes) = &mut *self.undeclared_keys.borrow_mut();
-            used.extend(keys.take_while(|key| bytes.admit(key)).map(|key| (db, key.clone())));
+    /// Records the keys of a script's call as used.
+    pub(super) fn note_use(&self, db: Option<u8>, call: Admitted) {
+        if !self.ignores_use && call.spec().uses_keys() {
+            let (used, bytes) = &mut *self.used_keys.borrow_mut();
+            let keys = call.keys().take_while(|key| bytes.admit(key));
+            used.extend(keys.map(|key| (db, key.clone())));
         }
     }
 
-    /// Takes the keys that scripts have used without declaring them.
+    /// Takes the keys that scripts have used, whether or not they have declared them.
     pub fn take_undeclared_keys(&self) -> Vec<UsedKey> {
-        self.undeclared_keys.take().0
+        self.used_keys.take().0
     }
 
     /// Takes the keys that scripts have read on a view, or `None` if there were too many to record.

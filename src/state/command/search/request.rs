@@ -55,7 +55,8 @@ pub(super) struct Request {
 
 impl Request {
     pub(super) fn new(rules: &Rules) -> Request {
-        Request { is_version_3: !rules.has_posting_lists, ..Request::default() }
+        let options = Options { unequal_needs_field: !rules.negates_unequal, ..Options::default() };
+        Request { options, is_version_3: !rules.has_posting_lists, ..Request::default() }
     }
 
     /// Consumes an option. Returns false if the next argument is none.

@@ -7,6 +7,7 @@ use resp::Reply;
 
 use super::RANDOM_ORDER;
 use crate::command::collection::excluded::Excluded;
+use crate::command::collection::sort_if_integers;
 use crate::command::collection::source_view;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, WRONG_TYPE, all_arguments, integer, is};
@@ -185,6 +186,7 @@ fn members_reply(view: &View, args: &[Bytes], combine: Combine) -> Outcome {
         members.push(Reply::Bulk(member));
         true
     })?;
+    sort_if_integers(view.rules(), &mut members);
     Ok(Reply::Set(members))
 }
 

@@ -6,7 +6,9 @@ use resp::Reply;
 use super::RANDOM_ORDER;
 use crate::command::collection::random::Sample;
 use crate::command::collection::scan::page;
-use crate::command::collection::{all_absent, check_elements, collection, elements};
+use crate::command::collection::{
+    all_absent, check_elements, collection, elements, sort_if_integers,
+};
 use crate::command::context::ReadContext;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, WRONG_TYPE, integer};
@@ -201,6 +203,7 @@ fn smembers(view: &View, args: &[Bytes]) -> Outcome {
             Ok(true)
         })?;
     }
+    sort_if_integers(view.rules(), &mut members);
     Ok(Reply::Set(members))
 }
 

@@ -16,7 +16,7 @@ use crate::command::parse::{SYNTAX, WRONG_TYPE, all_arguments, integer_argument,
 use crate::command::set::algebra::limit_of;
 use crate::command::spec::access::{OVERWRITE, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
-use crate::keyspace::{Candidate, Elements, Keyspace, Metering, ReadError, Type, View};
+use crate::keyspace::{Candidate, Elements, Keyspace, Metering, ReadError, Type, V5, View};
 
 /// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
@@ -29,10 +29,10 @@ pub static COMMANDS: &[Spec] = &[
         flags: &[],
         group: Group::SortedSet,
         since: "6.2.0",
-        syntax: "numkeys key ... [WEIGHTS weight:double ...] [AGGREGATE (SUM | MIN | MAX)] [WITHSCORES]",
+        syntax: "numkeys key ... [WEIGHTS weight:double ...] [AGGREGATE (SUM | MIN | MAX | COUNT)] [WITHSCORES]",
         summary: "Returns the intersection of the given sorted sets.",
         complexity: "O(N log N) for N examined members",
-        more: More::NONE,
+        more: More { min_version: |args| version_of_options(args, 1), ..More::NONE },
     },
     Spec {
         name: "zinterstore",
@@ -43,10 +43,10 @@ pub static COMMANDS: &[Spec] = &[
         flags: &[Flag::DenyOom],
         group: Group::SortedSet,
         since: "2.0.0",
-        syntax: "destination:key numkeys key ... [WEIGHTS weight:double ...] [AGGREGATE (SUM | MIN | MAX)]",
+        syntax: "destination:key numkeys key ... [WEIGHTS weight:double ...] [AGGREGATE (SUM | MIN | MAX | COUNT)]",
         summary: "Stores the intersection of the given sorted sets at a destination key.",
         complexity: "O(N log N) for N examined members",
-        more: More::NONE,
+        more: More { min_version: |args| version_of_options(args, 2), ..More::NONE },
     },
     Spec {
         name: "zunion",
@@ -57,10 +57,10 @@ pub static COMMANDS: &[Spec] = &[
         flags: &[],
         group: Group::SortedSet,
         since: "6.2.0",
-        syntax: "numkeys key ... [WEIGHTS weight:double ...] [AGGREGATE (SUM | MIN | MAX)] [WITHSCORES]",
+        syntax: "numkeys key ... [WEIGHTS weight:double ...] [AGGREGATE (SUM | MIN | MAX | COUNT)] [WITHSCORES]",
         summary: "Returns the union of the given sorted sets.",
         complexity: "O(N log N) for N examined members",
-        more: More::NONE,
+        more: More { min_version: |args| version_of_options(args, 1), ..More::NONE },
     },
     Spec {
         name: "zunionstore",
@@ -71,10 +71,10 @@ pub static COMMANDS: &[Spec] = &[
         flags: &[Flag::DenyOom],
         group: Group::SortedSet,
         since: "2.0.0",
-        syntax: "destination:key numkeys key ... [WEIGHTS weight:double ...] [AGGREGATE (SUM | MIN | MAX)]",
+        syntax: "destination:key numkeys key ... [WEIGHTS weight:double ...] [AGGREGATE (SUM | MIN | MAX | COUNT)]",
         summary: "Stores the union of the given sorted sets at a destination key.",
         complexity: "O(N log N) for N examined members",
-        more: More::NONE,
+        more: More { min_version: |args| version_of_options(args, 2), ..More::NONE },
     },
     Spec {
         name: "zdiff",
@@ -133,14 +133,16 @@ enum Aggregate {
     Sum,
     Least,
     Greatest,
+    /// The sum of the weights of the inputs that have the member.
+    Count,
 }
 
 impl Aggregate {
     fn of(self, one: f64, other: f64) -> f64 {
         match self {
             // As in Redis, the sum of opposite infinities is 0.
-            Aggregate::Sum if (one + other).is_nan() => 0.0,
-            Aggregate::Sum => one + other,
+            Aggregate::Sum | Aggregate::Count if (one + other).is_nan() => 0.0,
+            Aggregate::Sum | Aggregate::Count => one + other,
             Aggregate::Least => one.min(other),
             Aggregate::Greatest => one.max(other),
         }
@@ -162,6 +164,13 @@ fn keys_of<'a>(args: &'a [Bytes], name: &Bytes) -> Result<(&'a [Bytes], &'a [Byt
         Reply::error(format!("ERR at least 1 input key is needed for '{name}' command"))
     })?;
     args[1..].split_at_checked(count).ok_or(SYNTAX)
+}
+
+/// Returns the cluster version that the options need, if `numkeys` is the argument at `at`.
+fn version_of_options(args: &[Bytes], at: usize) -> u16 {
+    let options = (args.len() > at).then(|| keys_of(&args[at..], &args[0]).ok()).flatten();
+    let counts = |pair: &[Bytes]| is(&pair[0], "AGGREGATE") && is(&pair[1], "COUNT");
+    if options.is_some_and(|(_, options)| options.windows(2).any(counts)) { V5 } else { 0 }
 }
 
 impl Options {
@@ -193,6 +202,7 @@ impl Options {
                     () if is(aggregate, "SUM") => Aggregate::Sum,
                     () if is(aggregate, "MIN") => Aggregate::Least,
                     () if is(aggregate, "MAX") => Aggregate::Greatest,
+                    () if is(aggregate, "COUNT") => Aggregate::Count,
                     () => return Err(SYNTAX),
                 };
                 options = rest;
@@ -208,11 +218,13 @@ impl Options {
 struct Input<'v, 'a> {
     elements: Elements<'v, 'a>,
     weight: f64,
+    /// Whether every member counts with the score 1.
+    ignores_scores: bool,
 }
 
 impl Input<'_, '_> {
     fn weigh(&self, score: f64) -> f64 {
-        let score = score * self.weight;
+        let score = if self.ignores_scores { self.weight } else { score * self.weight };
         if score.is_nan() { 0.0 } else { score }
     }
 
@@ -224,7 +236,8 @@ impl Input<'_, '_> {
         // An infinite score times a weight of zero is NaN. Redis replaces that NaN by 0 only for
         // the first input, and aggregates it unchanged for the others. Cluster version 1 always
         // replaces it.
-        let keeps_nan = self.elements.view().rules().aggregates_scores_like_redis;
+        let rules = self.elements.view().rules();
+        let keeps_nan = rules.aggregates_scores_like_redis && !self.ignores_scores;
         Ok(score.map(|score| if keeps_nan { score * self.weight } else { self.weigh(score) }))
     }
 
@@ -254,7 +267,7 @@ fn inputs<'v, 'a>(
         if !matches!(stored.header.kind, Type::Set | Type::SortedSet) {
             return Err(WRONG_TYPE.into());
         }
-        Ok(Some(Input { elements: view.input(&stored)?, weight: 1.0 }))
+        Ok(Some(Input { elements: view.input(&stored)?, weight: 1.0, ignores_scores: false }))
     };
     keys.iter().map(input).collect()
 }
@@ -272,7 +285,8 @@ fn combine(
     let mut inputs = inputs(view, keys)?;
     let options = Options::parse(keys.len(), options, operation, stores)?;
     for (input, weight) in inputs.iter_mut().zip(&options.weights) {
-        input.iter_mut().for_each(|input| input.weight = *weight);
+        let ignores_scores = matches!(options.aggregate, Aggregate::Count);
+        input.iter_mut().for_each(|it| (it.weight, it.ignores_scores) = (*weight, ignores_scores));
     }
     let follows_redis = view.rules().aggregates_scores_like_redis;
     if follows_redis && operation != Operation::Difference {

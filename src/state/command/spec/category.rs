@@ -1,6 +1,7 @@
 //! Documentation groups and ACL categories of commands.
 
 use super::{Behaviour, Flag, Kind, Spec, named};
+use crate::keyspace::{V3, V5};
 
 named! {
     /// A section of the command documentation.
@@ -8,6 +9,7 @@ named! {
     Group {
         Arakoon = "arakoon",
         Bitmap = "bitmap",
+        Bloom = "bf",
         Cluster = "cluster",
         Connection = "connection",
         Generic = "generic",
@@ -33,10 +35,16 @@ impl Group {
     /// Returns the name of the Redis module that has the group's commands, if any.
     pub fn module(self) -> Option<&'static str> {
         match self {
+            Group::Bloom => Some("bf"),
             Group::Json => Some("ReJSON"),
             Group::Search => Some("search"),
             _ => None,
         }
+    }
+
+    /// Returns the cluster version that has introduced the group's module, or 0 if it has none.
+    pub fn module_version(self) -> u16 {
+        self.category().map_or(0, Category::module_version)
     }
 
     /// Returns the default category of the group's commands.
@@ -44,6 +52,7 @@ impl Group {
         match self {
             Group::Arakoon | Group::Generic => Some(Category::Keyspace),
             Group::Bitmap => Some(Category::Bitmap),
+            Group::Bloom => Some(Category::Bloom),
             Group::Connection => Some(Category::Connection),
             Group::Geo => Some(Category::Geo),
             Group::Hash => Some(Category::Hash),
@@ -90,12 +99,23 @@ named! {
         Scripting = "scripting",
         Json = "json",
         Search = "search",
+        Bloom = "bloom",
     }
 }
 
 impl Category {
-    /// The categories of the commands that come from modules in Redis.
+    /// The categories of the modules that cluster version 3 has introduced.
     pub const OF_MODULES: [Category; 2] = [Category::Json, Category::Search];
+
+    /// Returns the cluster version that has introduced the category, if its commands come from a module
+    /// in Redis, and otherwise 0.
+    pub fn module_version(self) -> u16 {
+        match self {
+            Category::Bloom => V5,
+            _ if Category::OF_MODULES.contains(&self) => V3,
+            _ => 0,
+        }
+    }
 }
 
 impl Spec {

@@ -98,6 +98,8 @@ pub enum Behaviour {
     ReadsValue,
     /// Below cluster version 4, a logged call gets OOM exactly if it lacks [`Flag::DenyOom`].
     HadOppositeOomFlag,
+    /// The reply says how a key has been used, which the handler asks its node.
+    ReportsUse,
 }
 
 named! {

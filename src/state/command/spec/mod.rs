@@ -21,7 +21,7 @@ use super::batch;
 use super::connection::Connection;
 use super::outcome::{Apply, Check, DryRun, Read};
 use super::parse;
-use crate::keyspace::{V1, V3};
+use crate::keyspace::V1;
 
 /// Where a command runs, and its handler.
 #[derive(Clone, Copy)]
@@ -333,7 +333,7 @@ impl Spec {
                 Geo | Hash | HyperLogLog | List | Scripting | Set | SortedSet | Stream
             );
         let of_group = match () {
-            () if self.group.module().is_some() => V3,
+            () if self.group.module().is_some() => self.group.module_version(),
             () if is_of_v1 => V1,
             () => 0,
         };

@@ -173,6 +173,9 @@ fn claim(keyspace: &mut Keyspace, call: Claim) -> Outcome {
         (_, Some(time_ms)) => time_ms.min(now_ms),
         _ => now_ms,
     };
+    if delivered_ms < now_ms {
+        stream.set_oldest_delivery(group, None)?;
+    }
     let mut replies = Vec::new();
     for id in call.ids {
         if delivery.is_full() && !replies.is_empty() {
@@ -187,8 +190,7 @@ fn claim(keyspace: &mut Keyspace, call: Claim) -> Outcome {
             }
             continue;
         };
-        let is_fresh =
-            |before: &Pending| now_ms.saturating_sub(before.delivered_ms) < call.idle_ms_min;
+        let is_fresh = |before: &Pending| before.idle_ms(now_ms, stream.rules()) < call.idle_ms_min;
         if before.as_ref().map_or(!call.force, is_fresh) {
             continue;
         }
@@ -268,7 +270,7 @@ fn auto_claim(keyspace: &mut Keyspace, call: AutoClaim) -> Outcome {
             left -= 1;
             continue;
         };
-        if now_ms.saturating_sub(before.delivered_ms) < call.idle_ms_min {
+        if before.idle_ms(now_ms, stream.rules()) < call.idle_ms_min {
             continue;
         }
         let deliveries = add_to_counter(&stream, before.deliveries, u64::from(!call.just_id));
@@ -327,6 +329,7 @@ impl<'a> SetConsumer<'a> {
 fn set_consumer(keyspace: &mut Keyspace, call: SetConsumer) -> Outcome {
     let (mut stream, group) = stream_and_group(keyspace, call.key, call.group)?;
     stream.put_consumer(group, call.name, call.consumer)?;
+    stream.set_oldest_delivery(group, None)?;
     let mut owned = 0;
     for (id, delivery) in call.entries {
         let before = stream.pending(group, id)?;

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use resp::Reply;
 
+use super::idempotence::Message;
 use super::trimming::{Options, SKIPPED_MAX};
 use super::{
     INVALID_ID, add_to_counter, entry_reply, first_id, id_argument, id_reply, last_id, now_ms,
@@ -13,7 +14,10 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer_argument, is, wrong_arity};
 use crate::command::spec::access::{ADD, INSPECT, READ, UPDATE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
-use crate::keyspace::{Collection, Keyspace, ReadStream, StreamId, StreamState, Type, View};
+use crate::keyspace::{
+    Collection, Deduplication, Keyspace, Producers, ReadStream, StreamId, StreamState, Type, V5,
+    View,
+};
 
 /// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
@@ -26,10 +30,14 @@ pub static COMMANDS: &[Spec] = &[
         flags: &[Flag::DenyOom, Flag::Fast],
         group: Group::Stream,
         since: "5.0.0",
-        syntax: "key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [(MAXLEN | MINID) [= | ~] threshold [LIMIT count]] (* | id) (field value) ...",
+        syntax: "key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [IDMPAUTO pid:string | IDMP pid:string iid:string] [(MAXLEN | MINID) [= | ~] threshold [LIMIT count]] (* | id) (field value) ...",
         summary: "Appends an entry to a stream, and returns its id.",
         complexity: "O(log N + M) for N entries, of which M are trimmed",
-        more: More { tips: &[Tip::NondeterministicOutput], ..More::NONE },
+        more: More {
+            tips: &[Tip::NondeterministicOutput],
+            min_version: version_of_add,
+            ..More::NONE
+        },
     },
     Spec {
         name: "xlen",
@@ -98,6 +106,22 @@ enum NewId {
     Given(StreamId),
 }
 
+/// Returns the cluster version that the options of XADD need. They end at the id, which begins with a
+/// digit or `*` unless it is invalid.
+fn version_of_add(args: &[Bytes]) -> u16 {
+    let mut at = 2;
+    while let Some(word) = args.get(at).filter(|it| it.first().is_some_and(u8::is_ascii_alphabetic))
+    {
+        if Message::length_in(&args[at..]).is_some() {
+            return V5;
+        }
+        let has_value = ["MAXLEN", "MINID", "LIMIT"].iter().any(|name| is(word, name));
+        let has_sign = has_value && args.get(at + 1).is_some_and(|it| it == "~" || it == "=");
+        at += 1 + usize::from(has_value) + usize::from(has_sign);
+    }
+    0
+}
+
 struct Add<'a> {
     key: &'a Bytes,
     options: Options,
@@ -119,6 +143,10 @@ impl<'a> Add<'a> {
                 None => NewId::Given(id_argument(id, 0)?),
             },
         };
+        if options.message.is_some() && !matches!(id, NewId::Next) {
+            let text = "ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs";
+            return Err(Reply::error(text).into());
+        }
         let fields = &args[options.next + 1..];
         if fields.is_empty() || !fields.len().is_multiple_of(2) {
             return Err(wrong_arity("xadd").into());
@@ -161,6 +189,16 @@ fn add(keyspace: &mut Keyspace, call: Add) -> Outcome {
         return Ok(Reply::Null);
     }
     let mut stream = collection(keyspace, call.key, Type::Stream)?;
+    let message = call.options.message.as_ref().map(|it| (&it.producer[..], it.id(call.fields)));
+    let message = message.as_ref().map(|(producer, id)| (*producer, &id[..]));
+    if let Some(first) =
+        message.map(|it| stream.entry_of_message(it, now_ms)).transpose()?.flatten()
+    {
+        let old = stream.deduplication()?.unwrap_or_default();
+        stream.put_deduplication(Deduplication { duplicates: old.duplicates + 1, ..old })?;
+        stream.finish()?;
+        return Ok(id_reply(first));
+    }
     let mut state = stream.state()?;
     let mut id = call.id(state.last, now_ms)?;
     if matches!(call.id, NewId::Next) {
@@ -175,6 +213,7 @@ fn add(keyspace: &mut Keyspace, call: Add) -> Outcome {
         stream.note("xtrim");
     }
     stream.put_state(state)?;
+    message.map(|message| stream.remember_message(message, id, now_ms)).transpose()?;
     stream.finish()?;
     Ok(id_reply(id))
 }

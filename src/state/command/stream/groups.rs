@@ -304,7 +304,7 @@ fn create_consumer(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
 fn delete_consumer(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     let (mut stream, group) = open_group(keyspace, &args[2], &args[3])?;
     let name = &args[4];
-    if stream.consumer(group, name)?.is_none() {
+    if stream.consumer(group, name)?.is_none_or(|it| it.is_placeholder(name, stream.rules())) {
         return Ok(Reply::Integer(0));
     }
     let deleted = match stream.rules().edits_in_bulk {
@@ -344,7 +344,9 @@ fn pending(view: &View, args: &[Bytes]) -> Outcome {
     let group = stream.group(group_name)?.ok_or_else(missing)?;
     let Some(query) = query else { return summary(view, &stream, group) };
     let (now_ms, mut found) = (now_ms_of(view), ReplyBuilder::new(view));
-    if query.count == 0 {
+    if query.count == 0
+        || query.consumer.is_some_and(Bytes::is_empty) && stream.has_placeholder(group)?
+    {
         return Ok(found.into_array());
     }
     stream.search_pending(
@@ -352,11 +354,12 @@ fn pending(view: &View, args: &[Bytes]) -> Outcome {
         query.consumer.map(|name| &name[..]),
         query.first,
         &mut |one| {
-            let Pending { id, ref consumer, delivered_ms, deliveries } = *one;
+            let Pending { id, ref consumer, deliveries, .. } = *one;
             if id > query.last {
                 return Ok(false);
             }
-            let idle_ms = now_ms.saturating_sub(delivered_ms);
+            // The idle time of a released entry becomes -1 in the reply.
+            let idle_ms = one.idle_ms(now_ms, view.rules());
             if idle_ms >= query.idle_ms {
                 found.charge_old_estimate(view, consumer.len() + 200)?;
                 let (idle_ms, deliveries) = (idle_ms as i64, deliveries as i64);
@@ -416,9 +419,9 @@ fn summary(view: &View, stream: &Elements, group: StreamGroup) -> Outcome {
     }
     let (first, last) = stream.pending_ends(group)?;
     let mut consumers = ReplyBuilder::new(view);
-    for (name, _) in stream.consumers(group)? {
+    for (name, consumer) in stream.consumers(group)? {
         let count = stream.pending_count(group, Some(&name))?;
-        if count > 0 {
+        if count > 0 && !consumer.is_placeholder(&name, view.rules()) {
             consumers.charge_old_estimate(view, name.len())?;
             let parts = vec![Reply::Bulk(name), Reply::bulk(count.to_string())];
             consumers.push(view, Reply::Array(parts))?;

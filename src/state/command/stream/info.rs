@@ -13,7 +13,8 @@ use crate::command::reply_builder::ReplyBuilder;
 use crate::command::spec::access::READ;
 use crate::command::spec::{Cost, Group, KeySpec, More, Spec, Tip, read_kind};
 use crate::keyspace::{
-    Elements, Pending, ReadStream, StreamGroup, StreamId, StreamState, Type, View,
+    Consumer, Elements, Pending, Producers, ReadStream, StreamGroup, StreamId, StreamState, Type,
+    V5, View,
 };
 
 /// The specs of the commands in this module.
@@ -130,11 +131,37 @@ fn maybe(known: Option<u64>) -> Reply {
     known.map_or(Reply::Null, number)
 }
 
+fn shown_consumers(
+    stream: &Elements,
+    group: StreamGroup,
+) -> Result<Vec<(Bytes, Consumer)>, Failure> {
+    let mut all = stream.consumers(group)?;
+    all.retain(|(name, consumer)| !consumer.is_placeholder(name, stream.view().rules()));
+    Ok(all)
+}
+
+/// Returns the fields about repeated messages. Some clients refuse a field that they do not know, so
+/// only a stream that uses the feature has them.
+fn of_producers(view: &View, stream: &Elements) -> Result<Vec<(Reply, Reply)>, Failure> {
+    let settings = view.rules().supports(V5).then(|| stream.deduplication()).transpose()?;
+    let Some(settings) = settings.flatten() else { return Ok(Vec::new()) };
+    let [producers, messages] = stream.count_known(settings, now_ms_of(view))?;
+    let fields = [
+        ("idmp-duration", settings.duration_s),
+        ("idmp-maxsize", settings.messages_max),
+        ("pids-tracked", producers),
+        ("iids-tracked", messages),
+        ("iids-added", settings.added),
+        ("iids-duplicates", settings.duplicates),
+    ];
+    Ok(fields.map(|(name, value)| (Reply::bulk(name), number(value))).into())
+}
+
 fn consumers(view: &View, args: &[Bytes]) -> Outcome {
     let stream = found(view, &args[2])?;
     let group = stream.group(&args[3])?.ok_or_else(|| no_such_group(&args[2], &args[3]))?;
     let (now_ms, mut all) = (now_ms_of(view), ReplyBuilder::new(view));
-    for (name, consumer) in stream.consumers(group)? {
+    for (name, consumer) in shown_consumers(&stream, group)? {
         all.charge_old_estimate(view, name.len() + 300)?;
         let pending = stream.pending_count(group, Some(&name))?;
         let inactive = consumer.active_ms.map_or(-1, |at| now_ms.saturating_sub(at) as i64);
@@ -156,7 +183,10 @@ fn groups(view: &View, args: &[Bytes]) -> Outcome {
         all.charge_old_estimate(view, name.len() + 400)?;
         let about = map([
             ("name", Reply::Bulk(name)),
-            ("consumers", number(stream.consumer_count(group)?)),
+            (
+                "consumers",
+                number(stream.consumer_count(group)? - u64::from(stream.has_placeholder(group)?)),
+            ),
             ("pending", number(stream.pending_count(group, None)?)),
             ("last-delivered-id", id_reply(group.last)),
             ("entries-read", maybe(group.read)),
@@ -206,6 +236,7 @@ fn stream(view: &View, args: &[Bytes]) -> Outcome {
     }) else {
         unreachable!("map returns a map reply")
     };
+    about.extend(of_producers(view, &stream)?);
     about.extend(more);
     Ok(Reply::Map(about))
 }
@@ -224,7 +255,7 @@ fn all_of_groups(view: &View, stream: &Elements, state: &StreamState, count: usi
     for (name, group) in stream.groups()? {
         groups.charge_old_estimate(view, name.len() + 400)?;
         let mut consumers = ReplyBuilder::new(view);
-        for (name, consumer) in stream.consumers(group)? {
+        for (name, consumer) in shown_consumers(stream, group)? {
             consumers.charge_old_estimate(view, name.len() + 300)?;
             let about = map([
                 ("name", Reply::Bulk(name.clone())),
@@ -235,7 +266,7 @@ fn all_of_groups(view: &View, stream: &Elements, state: &StreamState, count: usi
             ]);
             consumers.push(view, about)?;
         }
-        let about = map([
+        let mut about = map([
             ("name", Reply::Bulk(name)),
             ("last-delivered-id", id_reply(group.last)),
             ("entries-read", maybe(group.read)),
@@ -244,6 +275,10 @@ fn all_of_groups(view: &View, stream: &Elements, state: &StreamState, count: usi
             ("pending", first_pending(view, stream, group, None, count)?),
             ("consumers", consumers.into_array()),
         ]);
+        if let (Reply::Map(fields), true) = (&mut about, stream.has_placeholder(group)?) {
+            let released = number(stream.pending_count(group, Some(b""))?);
+            fields.insert(fields.len() - 2, (Reply::bulk("nacked-count"), released));
+        }
         groups.push(view, about)?;
     }
     Ok(groups.into_array())

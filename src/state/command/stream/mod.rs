@@ -7,9 +7,12 @@ mod delivery;
 pub mod dump;
 pub mod entries;
 pub mod groups;
+pub(super) mod idempotence;
 pub mod info;
 pub mod reading;
+mod reclaiming;
 pub(super) mod references;
+pub(super) mod releasing;
 pub mod trimming;
 
 use bytes::Bytes;
@@ -21,7 +24,7 @@ use crate::keyspace::{
     COUNTER_MAX, Collection, Entry, Keyspace, ReadStream, StreamGroup, StreamId, Type, View,
 };
 
-const INVALID_ID: Reply = Reply::Error(std::borrow::Cow::Borrowed(
+pub(super) const INVALID_ID: Reply = Reply::Error(std::borrow::Cow::Borrowed(
     "ERR Invalid stream ID specified as stream command argument",
 ));
 

@@ -6,18 +6,19 @@ use resp::Reply;
 use super::delivery::Delivery;
 use super::{
     INVALID_ID, add_to_counter, entry_reply, id_argument, id_reply, no_group, now_ms, now_ms_of,
+    reclaiming,
 };
 use crate::command::collection::{collection, elements};
 use crate::command::context::ReadContext;
 use crate::command::outcome::{Failure, Outcome};
-use crate::command::parse::{SYNTAX, integer_argument, is};
+use crate::command::parse::{SYNTAX, integer, integer_argument, is};
 use crate::command::spec::access::READ;
 use crate::command::spec::{
     Begin, Cost, Find, Flag, Group, KeySpec, More, Sharing, Spec, Waits, read_kind, write_kind,
 };
 use crate::keyspace::{
     Collection, Consumer, Elements, Keyspace, Metering, OldLag, Pending, ReadStream, StreamGroup,
-    StreamId, StreamState, Type, View, entry_reply_bytes,
+    StreamId, StreamState, Type, V5, View, entry_reply_bytes,
 };
 use crate::planted::{Bug, plants};
 
@@ -46,10 +47,11 @@ pub static COMMANDS: &[Spec] = &[
         flags: &[Flag::Blocking],
         group: Group::Stream,
         since: "5.0.0",
-        syntax: "GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key ... id ...",
+        syntax: "GROUP group consumer [COUNT count] [BLOCK milliseconds] [CLAIM min-idle-time:integer] [NOACK] STREAMS key ... id ...",
         summary: "Delivers new or pending entries to a consumer of a group, optionally blocking.",
         complexity: "O(N log M) for N returned entries in a stream of M",
         more: More {
+            min_version: |args| if has_claim(args) { V5 } else { 0 },
             dry_run: Some(nothing_new),
             waits: Some(waits),
             parsed_keys: Some(|args| Some((Call::parse_for_group(args).ok()?.keys, READ))),
@@ -103,6 +105,8 @@ struct Call<'a> {
     count: usize,
     timeout: Option<&'a Bytes>,
     no_ack: bool,
+    /// CLAIM: the time after which a pending entry is taken over.
+    claim_ms: Option<u64>,
     keys: &'a [Bytes],
     from: Vec<Start>,
 }
@@ -118,9 +122,9 @@ impl<'a> Call<'a> {
 
     fn parse_as(args: &'a [Bytes], syntax: Syntax) -> Result<Call<'a>, Reply> {
         let for_group = syntax == Syntax::Group;
-        let (keys, from) = (&args[..0], Vec::new());
+        let (keys, from, count) = (&args[..0], Vec::new(), usize::MAX);
         let mut call =
-            Call { group: None, count: usize::MAX, timeout: None, no_ack: false, keys, from };
+            Call { group: None, count, timeout: None, no_ack: false, claim_ms: None, keys, from };
         let mut at = 1;
         while let Some(option) = args.get(at) {
             let more = args.len() - at - 1;
@@ -138,6 +142,12 @@ impl<'a> Call<'a> {
                 only_for_groups("GROUP", for_group)?;
                 call.group = Some((&args[at + 1], &args[at + 2]));
                 at += 3;
+            } else if is(option, "CLAIM") && more > 0 && for_group {
+                let error = |text| Reply::error(format!("ERR min-idle-time {text}"));
+                let idle_ms = integer(&args[at + 1]).map(u64::try_from);
+                let idle_ms = idle_ms.ok_or_else(|| error("is not an integer or out of range"))?;
+                call.claim_ms = Some(idle_ms.map_err(|_| error("must be a positive integer"))?);
+                at += 2;
             } else if is(option, "NOACK") {
                 only_for_groups("NOACK", for_group)?;
                 call.no_ack = true;
@@ -185,6 +195,23 @@ impl<'a> Call<'a> {
     }
 }
 
+/// Returns whether a call is XREADGROUP with CLAIM. While it blocks, an entry can become available
+/// without a write.
+pub fn has_claim(args: &[Bytes]) -> bool {
+    let mut at = 1;
+    while let Some(option) =
+        args.get(at).filter(|it| !is(it, "STREAMS") && is(&args[0], "XREADGROUP"))
+    {
+        at += match () {
+            () if is(option, "CLAIM") => return true,
+            () if is(option, "GROUP") => 3,
+            () if is(option, "NOACK") => 1,
+            () => 2,
+        };
+    }
+    false
+}
+
 fn only_for_groups(option: &str, for_group: bool) -> Result<(), Reply> {
     let text = format!(
         "ERR The {option} option is only supported by XREADGROUP. You called XREAD instead."
@@ -194,7 +221,7 @@ fn only_for_groups(option: &str, for_group: bool) -> Result<(), Reply> {
 
 /// Parses the BLOCK timeout in milliseconds. 0 means no timeout.
 fn timeout_ms(argument: &Bytes) -> Result<u64, Reply> {
-    let timeout = crate::command::parse::integer(argument);
+    let timeout = integer(argument);
     let timeout =
         timeout.ok_or_else(|| Reply::error("ERR timeout is not an integer or out of range"))?;
     u64::try_from(timeout).map_err(|_| Reply::error("ERR timeout is negative"))
@@ -293,7 +320,9 @@ fn nothing_new(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Fail
             Some(next_id) => stream.entries_before(next_id)? < stream.entries(),
             None => false,
         };
-        if *from != Start::New || has_new || !is_known {
+        let may_claim = |idle_ms| reclaiming::may_find(&stream, group, (idle_ms, now_ms_of(view)));
+        let may_claim = call.claim_ms.map_or(Ok(false), may_claim)?;
+        if *from != Start::New || has_new || !is_known || may_claim {
             return Ok(None);
         }
     }
@@ -323,7 +352,7 @@ fn read_for_group(keyspace: &mut Keyspace, call: Call) -> Outcome {
         let mut reader = Reader { stream: &mut stream, group, call: &call, now_ms };
         let found = match from {
             Start::Id(after) => Some(reader.history(*after, &mut delivery)?),
-            _ => Some(reader.new_entries(&mut delivery)?).filter(|found| !found.is_empty()),
+            _ => Some(reader.idle_and_new(&mut delivery)?).filter(|found| !found.is_empty()),
         };
         stream.finish()?;
         if let Some(found) = found {
@@ -371,7 +400,7 @@ impl Reader<'_, '_, '_, '_> {
             refused?;
             next = batch.get(wanted - 1).and_then(|last| last.id.next());
             for pending in batch {
-                replies.push(self.deliver_again(&pending, delivery)?);
+                replies.push(self.deliver_again(&pending, name, delivery)?);
                 if delivery.is_full() {
                     return Ok(replies);
                 }
@@ -380,14 +409,24 @@ impl Reader<'_, '_, '_, '_> {
         Ok(replies)
     }
 
-    fn deliver_again(&mut self, pending: &Pending, delivery: &mut Delivery) -> Outcome {
+    fn deliver_again(
+        &mut self,
+        pending: &Pending,
+        consumer: &Bytes,
+        delivery: &mut Delivery,
+    ) -> Outcome {
         let Some(entry) = self.stream.entry(pending.id)? else {
             return Ok(Reply::Array(vec![id_reply(pending.id), Reply::NullArray]));
         };
         delivery.add(entry_reply_bytes(&entry))?;
         let entry = self.stream.keep_free_under_old_rules(entry)?;
         let deliveries = add_to_counter(self.stream, pending.deliveries, 1);
-        let again = Pending { delivered_ms: self.now_ms, deliveries, ..pending.clone() };
+        let again = Pending {
+            id: pending.id,
+            consumer: consumer.clone(),
+            delivered_ms: self.now_ms,
+            deliveries,
+        };
         self.stream.put_pending(self.group, &again, Some(pending))?;
         Ok(entry_reply(entry))
     }
@@ -403,15 +442,49 @@ impl Reader<'_, '_, '_, '_> {
         Ok(found)
     }
 
-    /// Delivers the entries that the group has not received yet.
-    fn new_entries(&mut self, delivery: &mut Delivery) -> Result<Vec<Reply>, Failure> {
+    /// Delivers the entries for the id `>`. With CLAIM, each has its idle time and its number of earlier
+    /// deliveries.
+    fn idle_and_new(&mut self, delivery: &mut Delivery) -> Result<Vec<Reply>, Failure> {
+        let (count, now_ms) = (self.call.count, self.now_ms);
+        let Some(idle_ms) = self.call.claim_ms else { return self.new_entries(count, delivery) };
+        let (_, consumer) = self.call.group.expect("the parser requires GROUP");
+        let extended = |mut reply: Reply, numbers: [u64; 2]| {
+            if let Reply::Array(parts) = &mut reply {
+                parts.extend(numbers.map(|number| Reply::Integer(number as i64)));
+            }
+            reply
+        };
+        let mut replies = Vec::new();
+        for before in reclaiming::find(self.stream, self.group, (idle_ms, now_ms), count)? {
+            if replies.len() == count || delivery.is_full() && !replies.is_empty() {
+                break;
+            }
+            let numbers = [now_ms.saturating_sub(before.delivered_ms), before.deliveries];
+            replies.push(extended(self.deliver_again(&before, consumer, delivery)?, numbers));
+        }
+        if !replies.is_empty() {
+            self.mark_seen(true)?;
+        }
+        if replies.is_empty() || replies.len() < count && !delivery.is_full() {
+            let new = self.new_entries(count - replies.len(), delivery)?;
+            replies.extend(new.into_iter().map(|reply| extended(reply, [0, 0])));
+        }
+        Ok(replies)
+    }
+
+    /// Delivers up to `count` entries that the group has not received yet.
+    fn new_entries(
+        &mut self,
+        count: usize,
+        delivery: &mut Delivery,
+    ) -> Result<Vec<Reply>, Failure> {
         let (group_name, consumer) = self.call.group.expect("the parser requires GROUP");
         let (mut entries, mut refused) = (Vec::new(), Ok(()));
         if let Some(first) = self.group.last.next() {
             self.stream.search_range(first..=StreamId::MAX, false, &mut |entry| {
                 refused = delivery.add(entry_reply_bytes(&entry) + consumer.len());
                 entries.push(self.stream.keep_free_under_old_rules(entry)?);
-                Ok(entries.len() < self.call.count && refused.is_ok() && !delivery.is_full())
+                Ok(entries.len() < count && refused.is_ok() && !delivery.is_full())
             })?;
         }
         refused?;

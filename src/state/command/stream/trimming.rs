@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use resp::Reply;
 
+use super::idempotence::Message;
 use super::references::References;
 use super::{id_argument, stream};
 use crate::command::legacy::v1_commands::in_nodes_v1;
@@ -115,6 +116,7 @@ impl Trimming {
 pub(super) struct Options {
     pub trimming: Option<Trimming>,
     pub no_stream: bool,
+    pub message: Option<Message>,
     /// The index of the first argument after the options, which is XADD's id.
     pub next: usize,
 }
@@ -156,6 +158,12 @@ impl Options {
             } else if adds && is(option, "NOMKSTREAM") {
                 options.no_stream = true;
                 options.next += 1;
+            } else if adds && let Some(length) = Message::length_in(&args[options.next..]) {
+                if options.message.is_some() {
+                    return Err(error("syntax error, IDMP/IDMPAUTO specified multiple times"));
+                }
+                options.message = Some(Message::parse(&args[options.next..][..length])?);
+                options.next += length;
             } else if adds {
                 break;
             } else {

@@ -10,7 +10,7 @@ use crate::command::parse::{
 };
 use crate::command::spec::access::{CHANGE, OVERWRITE, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Values, read_kind, write_kind};
-use crate::keyspace::{EventClass, Keyspace, ReadError, Stored, View};
+use crate::keyspace::{EventClass, Keyspace, ReadError, Stored, V5, View};
 
 /// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
@@ -79,10 +79,10 @@ pub static COMMANDS: &[Spec] = &[
         flags: &[Flag::DenyOom],
         group: Group::Bitmap,
         since: "2.6.0",
-        syntax: "(AND | OR | XOR | NOT) destkey:key key ...",
-        summary: "Combines strings with a bitwise AND, OR, XOR or NOT, and stores the result.",
+        syntax: "(AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE) destkey:key key ...",
+        summary: "Combines strings with a bitwise operation, and stores the result.",
         complexity: "O(N) for N bytes in all source strings",
-        more: More::NONE,
+        more: More { min_version: version_of_bitop, ..More::NONE },
     },
 ];
 
@@ -282,6 +282,30 @@ enum Operation {
     Or,
     Xor,
     Not,
+    /// The bits of the first source that no other has.
+    Diff,
+    /// The bits of the other sources that the first lacks.
+    Diff1,
+    /// The bits of the first source that some other has.
+    AndOr,
+    /// The bits that exactly one source has.
+    One,
+}
+
+/// The operations of cluster version 5.
+const NEWER_OPERATIONS: [(&str, Operation); 4] = [
+    ("DIFF", Operation::Diff),
+    ("DIFF1", Operation::Diff1),
+    ("ANDOR", Operation::AndOr),
+    ("ONE", Operation::One),
+];
+
+fn newer_operation(name: &[u8]) -> Option<(&'static str, Operation)> {
+    NEWER_OPERATIONS.into_iter().find(|(known, _)| is(name, known))
+}
+
+fn version_of_bitop(args: &[Bytes]) -> u16 {
+    args.get(1).and_then(|name| newer_operation(name)).map_or(0, |_| V5)
 }
 
 struct BitopCall<'a> {
@@ -297,7 +321,14 @@ impl<'a> BitopCall<'a> {
             () if is(&args[1], "OR") => Operation::Or,
             () if is(&args[1], "XOR") => Operation::Xor,
             () if is(&args[1], "NOT") => Operation::Not,
-            () => return Err(SYNTAX),
+            () => match newer_operation(&args[1]).ok_or(SYNTAX)? {
+                (name, operation) if operation != Operation::One && args.len() < 5 => {
+                    let text =
+                        format!("ERR BITOP {name} must be called with at least two source keys.");
+                    return Err(Reply::error(text));
+                }
+                (_, operation) => operation,
+            },
         };
         if operation == Operation::Not && args.len() != 4 {
             let text = "ERR BITOP NOT must be called with a single source key.";
@@ -311,12 +342,16 @@ fn bitop(keyspace: &mut Keyspace, call: BitopCall) -> Outcome {
     // The source strings are combined one at a time, so only one source is in memory, and each
     // source costs time proportional to its own length.
     let (mut result, mut shortest) = (Vec::new(), usize::MAX);
+    // For ONE, the bits of several sources. For the other newer operations, those of all but the first.
+    let mut others = Vec::new();
+    let has_others = NEWER_OPERATIONS.iter().any(|(_, it)| *it == call.operation);
     for (position, key) in call.sources.iter().enumerate() {
         let stored = keyspace.find_briefly(key)?;
         let length = stored.as_ref().map_or(Ok(0), length_of)?;
         // Shorter strings count as padded with zeros.
         let zero = if call.operation == Operation::Not { 0xff } else { 0 };
         result.resize(result.len().max(length), zero);
+        others.resize(if has_others { result.len() } else { 0 }, 0);
         shortest = shortest.min(length);
         let Some(stored) = stored else { continue };
         let (clears, mut done) = (call.operation == Operation::And && position > 0, 0);
@@ -330,6 +365,14 @@ fn bitop(keyspace: &mut Keyspace, call: BitopCall) -> Outcome {
                 Operation::And if clears => pairs.for_each(|(byte, other)| *byte &= other),
                 Operation::And | Operation::Or => pairs.for_each(|(byte, other)| *byte |= other),
                 Operation::Xor | Operation::Not => pairs.for_each(|(byte, other)| *byte ^= other),
+                Operation::One => {
+                    pairs.zip(&mut others[at..]).for_each(|((byte, other), several)| {
+                        *several |= *byte & other;
+                        *byte |= other;
+                    })
+                }
+                _ if position == 0 => pairs.for_each(|(byte, other)| *byte = *other),
+                _ => others[at..].iter_mut().zip(source).for_each(|(byte, other)| *byte |= other),
             }
             true
         });
@@ -338,8 +381,13 @@ fn bitop(keyspace: &mut Keyspace, call: BitopCall) -> Outcome {
             result[done..length].fill(0);
         }
     }
-    if call.operation == Operation::And {
-        result[shortest..].fill(0);
+    let pairs = result.iter_mut().zip(others);
+    match call.operation {
+        Operation::And => result[shortest..].fill(0),
+        Operation::Diff | Operation::One => pairs.for_each(|(byte, other)| *byte &= !other),
+        Operation::Diff1 => pairs.for_each(|(byte, other)| *byte = other & !*byte),
+        Operation::AndOr => pairs.for_each(|(byte, other)| *byte &= other),
+        Operation::Or | Operation::Xor | Operation::Not => (),
     }
     let longest = result.len();
     check_pair(call.destination, longest)?;

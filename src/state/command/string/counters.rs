@@ -132,7 +132,7 @@ fn add(keyspace: &mut Keyspace, step: Increment) -> Outcome {
 }
 
 /// An upper bound on the length of the formatted result of INCRBYFLOAT, in bytes.
-const FLOAT_BYTES_MAX: usize = 5 * 1024;
+pub(super) const FLOAT_BYTES_MAX: usize = 5 * 1024;
 
 fn key_and_amount(args: &[Bytes]) -> Result<(&Bytes, &Bytes), Failure> {
     check_pair(&args[1], FLOAT_BYTES_MAX)?;

@@ -104,6 +104,23 @@ impl LongDouble {
         (magnitude != Magnitude::Infinite).then_some(LongDouble { negative, magnitude })
     }
 
+    /// Returns the number with the opposite sign.
+    pub(super) fn negated(&self) -> LongDouble {
+        LongDouble { negative: !self.negative, magnitude: self.magnitude.clone() }
+    }
+
+    /// Returns whether this number is less than `other`.
+    pub(super) fn is_below(&self, other: &LongDouble) -> bool {
+        match self.add(&other.negated()) {
+            Some(LongDouble { negative, magnitude }) => {
+                negative && magnitude != Magnitude::Finite(0, 0)
+            }
+            // The difference overflows only for opposite signs, unless a number is infinite.
+            None if self.negative != other.negative => self.negative,
+            None => self != other && self.is_infinite() == self.negative,
+        }
+    }
+
     /// Formats the number as Redis does: 17 decimal places without trailing zeros, and never `-0`.
     pub fn print(&self) -> String {
         let Magnitude::Finite(mantissa, exponent) = self.magnitude else {

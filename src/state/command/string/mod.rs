@@ -2,6 +2,7 @@
 
 pub mod bitfield;
 pub mod bits;
+pub(super) mod bounded_counter;
 pub mod compare;
 pub mod counters;
 pub mod hyperloglog;

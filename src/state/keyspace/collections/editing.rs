@@ -121,6 +121,8 @@ impl<'k, 'a> Collection<'k, 'a> {
         seek: Seek,
         action: Action,
     ) -> Result<Option<Found>, StoreError> {
+        let is_ordered = tree == 0 && matches!(self.kind, Type::Hash | Type::Set);
+        self.cache.keeps_order = is_ordered && self.rules().orders_small_collections;
         let rows = &self.keyspace.rows;
         let changed = self.trees[tree].change(layout, seek, action, rows, &mut self.cache)?;
         if self.keyspace.rules().charges_element_work {
@@ -452,7 +454,7 @@ impl<'k, 'a> Collection<'k, 'a> {
         (keyspace, Content { allocation: is_large.then_some(allocation), bytes, stale, trees })
     }
 
-    /// Writes the changes. An empty collection is deleted, unless it is a stream.
+    /// Writes the changes. An empty collection is deleted, unless it is a stream or a filter.
     pub fn finish(mut self) -> Result<(), StoreError> {
         if !self.changed {
             return Ok(());
@@ -465,7 +467,7 @@ impl<'k, 'a> Collection<'k, 'a> {
             keyspace.effects.note_ready(keyspace.database, key, Type::Stream, appended);
         }
 
-        let is_gone = count == 0 && kind != Type::Stream;
+        let is_gone = count == 0 && !matches!(kind, Type::Stream | Type::Bloom);
         // Also delete the key if all remaining hash fields have expired. That happens when the last
         // live field is removed while expired fields are still stored.
         if is_gone || is_past(fields.last_ms, keyspace.expired_until_ms()) {

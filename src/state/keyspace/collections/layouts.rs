@@ -30,7 +30,7 @@ pub(super) fn layout_of(kind: Type) -> Layout {
         Type::Hash => HASHED_PAIRS,
         Type::Set => HASHED_NAMES,
         Type::SortedSet => SORTED_NAMES,
-        Type::Stream => SORTED_PAIRS,
+        Type::Stream | Type::Bloom => SORTED_PAIRS,
         Type::String | Type::Json => panic!("the type {kind:?} is not a collection"),
     }
 }
@@ -38,7 +38,7 @@ pub(super) fn layout_of(kind: Type) -> Layout {
 /// Returns the layout of each B+ tree of a collection that has type `kind` and consists of `trees`
 /// trees.
 pub(in crate::keyspace) fn layouts_of(kind: Type, trees: usize) -> Vec<Layout> {
-    let more = if kind == Type::Stream {
+    let more = if matches!(kind, Type::Stream | Type::Bloom) {
         [SORTED_PAIRS, SORTED_PAIRS]
     } else {
         [HASHED_PAIRS, SORTED_NAMES]

@@ -191,7 +191,7 @@ impl Type {
             Type::Hash => Hash,
             Type::SortedSet => SortedSet,
             Type::Stream => Stream,
-            Type::Json => Module,
+            Type::Json | Type::Bloom => Module,
         }
     }
 }

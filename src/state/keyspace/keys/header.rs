@@ -38,6 +38,8 @@ pub enum Type {
     Stream,
     /// A JSON document, stored after the header as canonical compact text.
     Json,
+    /// A Bloom filter, whose bits are stored in a tree like a collection (`keyspace::bloom`).
+    Bloom,
 }
 
 impl Type {
@@ -51,6 +53,7 @@ impl Type {
             Type::SortedSet => "zset",
             Type::Stream => "stream",
             Type::Json => "ReJSON-RL",
+            Type::Bloom => "MBbloom--",
         }
     }
 
@@ -68,12 +71,13 @@ impl Type {
             Type::SortedSet => 5,
             Type::Stream => 6,
             Type::Json => 7,
+            Type::Bloom => 8,
         }
     }
 
     fn of_code(code: u8) -> Option<Type> {
-        use Type::{Hash, Json, List, Set, SortedSet, Stream};
-        let all = [Type::String, List, Hash, Set, SortedSet, Stream, Json];
+        use Type::{Bloom, Hash, Json, List, Set, SortedSet, Stream};
+        let all = [Type::String, List, Hash, Set, SortedSet, Stream, Json, Bloom];
         all.into_iter().find(|kind| kind.code() == code)
     }
 }

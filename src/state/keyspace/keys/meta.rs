@@ -19,8 +19,8 @@ use crate::store::{Rows, StoreError};
 
 const ROW: [u8; 5] = [0, 0, 0, 0, b'M'];
 /// The room for optional fields that the row gets at once. It is enough for all empty ones and the
-/// offset of the clock.
-const COMMON_FIELDS_BYTES: usize = 24;
+/// two times.
+const COMMON_FIELDS_BYTES: usize = 34;
 pub(super) const DATABASE_BYTES: usize = 4 + 8 + 8 + 8;
 
 /// One logical database.
@@ -132,6 +132,9 @@ pub struct Meta {
     pub sessions: SessionQueue,
     /// The limit on the size of the data, which is stored in a separate row.
     pub maxmemory: Maxmemory,
+    /// The latest time that an item has got for TIME, in microseconds on the replicated clock. It is 0
+    /// once `clock_ms` has passed it.
+    pub item_time_us: u64,
 }
 
 impl Meta {
@@ -171,6 +174,7 @@ impl Meta {
             once: once.unwrap_or_default(),
             sessions: sessions.unwrap_or_default(),
             maxmemory,
+            item_time_us: fields.item_time_us,
         })
     }
 
@@ -228,6 +232,7 @@ impl Meta {
             once: OnceQueue::default(),
             sessions: SessionQueue::default(),
             maxmemory: Maxmemory::default(),
+            item_time_us: 0,
         }
     }
 
@@ -262,6 +267,7 @@ impl Meta {
             has_feeds: self.has_feeds,
             has_once_queue: self.once != OnceQueue::default(),
             has_sessions: self.sessions != SessionQueue::default(),
+            item_time_us: self.item_time_us,
         };
         let mut row = Vec::with_capacity(FIXED_BYTES + COMMON_FIELDS_BYTES);
         row.put_u8(FORMAT);

@@ -38,12 +38,14 @@ const AHEAD: u8 = 2;
 const EXPIRING_HASHES: u8 = 3;
 /// One byte, which is 1 while an index is being filled, and otherwise 0.
 const INDEXES: u8 = 4;
-// The remaining fields are empty.
+// The next five fields are empty.
 const IMPORTING: u8 = 5;
 const CONFIGURED: u8 = 6;
 const FEEDS: u8 = 7;
 const ONCE_QUEUE: u8 = 8;
 const SESSIONS: u8 = 9;
+/// The latest time of an item, u64; from cluster version 5 on.
+const ITEM_TIME: u8 = 10;
 
 /// The optional fields. Some only say that other rows exist, so that a cluster without a feature
 /// never reads its rows.
@@ -64,6 +66,7 @@ pub struct Fields<'a> {
     pub has_feeds: bool,
     pub has_once_queue: bool,
     pub has_sessions: bool,
+    pub item_time_us: u64,
 }
 
 impl<'a> Fields<'a> {
@@ -92,6 +95,9 @@ impl<'a> Fields<'a> {
             (SESSIONS, self.has_sessions),
         ];
         flags.into_iter().filter(|(_, is_set)| *is_set).for_each(|(tag, _)| put(tag, &[]));
+        if self.item_time_us != 0 {
+            put(ITEM_TIME, &self.item_time_us.to_be_bytes());
+        }
     }
 
     #[inline]
@@ -118,6 +124,7 @@ impl<'a> Fields<'a> {
                 (FEEDS, []) => fields.has_feeds = true,
                 (ONCE_QUEUE, []) => fields.has_once_queue = true,
                 (SESSIONS, []) => fields.has_sessions = true,
+                (ITEM_TIME, _) => fields.item_time_us = u64::from_be_bytes(value.try_into().ok()?),
                 _ => return None,
             }
         }

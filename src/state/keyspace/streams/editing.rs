@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
-use super::records::{CONSUMER, GROUP, PENDING, PENDING_OF, after_all};
+use super::records::{CONSUMER, GROUP, OLDEST, PENDING, PENDING_OF, after_all};
 use super::{Consumer, GROUPS, Pending, ReadStream, STATE, StreamGroup, StreamId, StreamState};
 use crate::keyspace::Collection;
 use crate::keyspace::collections::layouts::SORTED_PAIRS;
@@ -27,7 +27,12 @@ const MERGED_ENTRIES: usize = 256;
 impl Collection<'_, '_> {
     /// Sets an element in one of the stream's trees, selected by the index `tree`. Returns whether
     /// the element is new.
-    fn put_element(&mut self, tree: usize, name: &[u8], value: &[u8]) -> Result<bool, StoreError> {
+    pub(in crate::keyspace) fn put_element(
+        &mut self,
+        tree: usize,
+        name: &[u8],
+        value: &[u8],
+    ) -> Result<bool, StoreError> {
         while self.trees.len() <= tree {
             self.trees.push(Root::default());
         }
@@ -39,7 +44,7 @@ impl Collection<'_, '_> {
         Ok(is_new)
     }
 
-    fn remove_element(&mut self, name: &[u8]) -> Result<bool, StoreError> {
+    pub(super) fn remove_element(&mut self, name: &[u8]) -> Result<bool, StoreError> {
         if self.trees.len() <= GROUPS {
             return Ok(false);
         }
@@ -50,7 +55,7 @@ impl Collection<'_, '_> {
         Ok(self.rank(GROUPS, prefix)?..self.rank(GROUPS, &after_all(prefix))?)
     }
 
-    fn remove_all(&mut self, prefix: &[u8]) -> Result<(), StoreError> {
+    pub(super) fn remove_all(&mut self, prefix: &[u8]) -> Result<(), StoreError> {
         self.cut_records(self.ranks_of(prefix)?)
     }
 
@@ -132,7 +137,40 @@ impl Collection<'_, '_> {
         for tag in [CONSUMER, PENDING, PENDING_OF] {
             self.remove_all(&group.prefix(tag))?;
         }
-        Ok(())
+        self.set_oldest_delivery(group, None)
+    }
+
+    /// Records a time before which no pending entry of a group was last delivered, or forgets it. It
+    /// must be forgotten when an entry gets a delivery time in the past.
+    pub(crate) fn set_oldest_delivery(
+        &mut self,
+        group: StreamGroup,
+        time_ms: Option<u64>,
+    ) -> Result<(), StoreError> {
+        match time_ms {
+            _ if !self.rules().releases_entries => Ok(false),
+            Some(time_ms) => {
+                self.put_element(GROUPS, &group.prefix(OLDEST), &time_ms.to_be_bytes())
+            }
+            None => self.remove_element(&group.prefix(OLDEST)),
+        }
+        .map(drop)
+    }
+
+    /// Makes an entry pending without an owner. `before` is its previous record.
+    pub(crate) fn disown(
+        &mut self,
+        group: StreamGroup,
+        (id, deliveries): (StreamId, u64),
+        before: Option<&Pending>,
+    ) -> Result<(), StoreError> {
+        if self.consumer(group, b"")?.is_none() {
+            let placeholder = Consumer { seen_ms: 0, active_ms: None };
+            self.put_element(GROUPS, &group.consumer_name(b""), &placeholder.encode())?;
+        }
+        self.set_oldest_delivery(group, None)?;
+        let released = Pending { id, consumer: Bytes::new(), delivered_ms: 0, deliveries };
+        self.put_pending(group, &released, before)
     }
 
     /// Wakes all clients that are blocked on this stream, even if it has no new entries.

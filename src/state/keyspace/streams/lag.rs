@@ -9,7 +9,7 @@ use super::{COUNTER_MAX, StreamGroup, StreamId, StreamState};
 pub struct Counters {
     pub(super) state: StreamState,
     /// The id of the first entry, if there is one.
-    pub(super) first: Option<StreamId>,
+    pub(crate) first: Option<StreamId>,
     pub(super) entries: u64,
 }
 

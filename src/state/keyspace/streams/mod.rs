@@ -7,21 +7,28 @@
 //!               'c', group u32, consumer name -> `Consumer`
 //!               'p', group u32, id -> delivery time u64, delivery count u64, consumer name
 //!               'q', group u32, consumer name as a string, id -> empty
+//!               'o', group u32 -> a time before which no pending entry was last delivered, u64
+//!               'I', 'i', 'j' and 'k': see `producers.rs`
 //! id:           ms u64, sequence u64
 //! ```
 //!
 //! The `p` records are a group's pending entries, and the `q` records index them by consumer. Trees
 //! know the rank of each element, so a range of entries or pending entries can be counted and
 //! removed without reading it.
+//!
+//! An entry that XNACK has released belongs to the consumer with an empty name, and has the delivery
+//! time 0. That consumer has the seen time 0, and commands do not show it.
 
 mod editing;
 mod lag;
+mod producers;
 mod reading;
 mod records;
 mod redis_nodes;
 mod references;
 
 pub use lag::Counters;
+pub(crate) use producers::{Deduplication, Producers};
 pub use reading::{Entry, ReadStream, entry_reply_bytes};
 pub use records::{COUNTER_MAX, Consumer, Pending, StreamGroup, StreamId, StreamState};
 pub use references::Readers;

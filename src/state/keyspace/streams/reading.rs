@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 
-use super::records::{CONSUMER, GROUP, PENDING, after_all, damaged, strings_of};
+use super::records::{CONSUMER, GROUP, OLDEST, PENDING, after_all, damaged, strings_of};
 use super::{Consumer, Counters, GROUPS, Pending, STATE, StreamGroup, StreamId, StreamState};
 use crate::keyspace::collections::layouts::SORTED_PAIRS;
 use crate::keyspace::collections::reading::ELEMENTS_PER_STEP;
@@ -218,6 +218,19 @@ pub trait ReadStream: Metering {
     /// Returns the number of consumers in a group.
     fn consumer_count(&self, group: StreamGroup) -> Result<u64, Self::Error> {
         self.count_of(&group.prefix(CONSUMER))
+    }
+
+    /// Returns whether the group has a consumer that only holds the entries which XNACK has released.
+    fn has_placeholder(&self, group: StreamGroup) -> Result<bool, Self::Error> {
+        let rules = self.rules();
+        Ok(rules.releases_entries
+            && self.consumer(group, b"")?.is_some_and(|it| it.is_placeholder(b"", rules)))
+    }
+
+    /// Returns a time before which no pending entry of the group was last delivered, or 0.
+    fn oldest_delivery_ms(&self, group: StreamGroup) -> Result<u64, Self::Error> {
+        let time = self.element(GROUPS, &group.prefix(OLDEST))?;
+        Ok(time.and_then(|time| Some(u64::from_be_bytes(*time.first_chunk()?))).unwrap_or(0))
     }
 
     /// Returns the group's pending entry with this id.

@@ -4,14 +4,15 @@ use std::fmt;
 
 use bytes::{Buf, BufMut, Bytes};
 
-use crate::keyspace::after_prefix;
 use crate::keyspace::tree::{put_string, string_at};
+use crate::keyspace::{Rules, after_prefix};
 use crate::store::StoreError;
 
 pub(super) const GROUP: u8 = b'g';
 pub(super) const CONSUMER: u8 = b'c';
 pub(super) const PENDING: u8 = b'p';
 pub(super) const PENDING_OF: u8 = b'q';
+pub(super) const OLDEST: u8 = b'o';
 
 /// The highest count of entries or deliveries. Replies and dumps hold these counts as signed
 /// numbers.
@@ -196,6 +197,11 @@ impl StreamGroup {
 }
 
 impl Consumer {
+    /// Returns whether this consumer, which has this name, only holds the released entries.
+    pub(crate) fn is_placeholder(self, name: &[u8], rules: &Rules) -> bool {
+        rules.releases_entries && name.is_empty() && self.seen_ms == 0
+    }
+
     pub(super) fn encode(self) -> Vec<u8> {
         let mut out = Vec::with_capacity(16);
         out.put_u64(self.seen_ms);
@@ -212,6 +218,16 @@ impl Consumer {
 }
 
 impl Pending {
+    /// Returns whether XNACK has released the entry.
+    pub(crate) fn is_released(&self, rules: &Rules) -> bool {
+        rules.releases_entries && self.consumer.is_empty() && self.delivered_ms == 0
+    }
+
+    /// Returns how long ago the entry was delivered. A released one is older than any limit.
+    pub(crate) fn idle_ms(&self, now_ms: u64, rules: &Rules) -> u64 {
+        if self.is_released(rules) { u64::MAX } else { now_ms.saturating_sub(self.delivered_ms) }
+    }
+
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut out = Vec::with_capacity(16 + self.consumer.len());
         out.put_u64(self.delivered_ms);

@@ -33,6 +33,7 @@ fn fields_of(choice: u32) -> Fields<'static> {
         has_feeds: has(5),
         has_once_queue: has(6),
         has_sessions: has(7),
+        item_time_us: 0,
         indexes: [IndexState::None, IndexState::Complete, IndexState::Filling]
             [choice as usize >> 8],
     }
@@ -69,6 +70,15 @@ fn the_fields_have_their_specified_bytes() {
         row,
         row_with(0xff, &[&[0, 0, 0, 11][..], &due, &VERSIONS, &ahead, &HASHES].concat())
     );
+}
+
+#[test]
+fn the_time_of_the_latest_item_is_the_last_field() {
+    let fields = Fields { item_time_us: 0x0102, ..fields_of(1 << 7) };
+    let mut row = row_with(1, &[]);
+    fields.append_to(&mut row);
+    assert_eq!(row, row_with(1, &[9, 0, 10, 8, 0, 0, 0, 0, 0, 0, 1, 2]));
+    assert_eq!(MetaRow::decode(&row).unwrap().fields, fields);
 }
 
 #[test]

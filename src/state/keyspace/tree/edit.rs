@@ -21,6 +21,10 @@ use super::{MERGED_NODE_BYTES_MAX, NODE_BYTES_MAX, NODE_BYTES_MIN, U48_BYTES, da
 use crate::planted::{Bug, plants};
 use crate::store::{Rows, StoreError};
 
+/// With its default settings, Redis keeps the order of a hash or set within these limits.
+const ORDERED_ELEMENTS_MAX: usize = 512;
+const ORDERED_STRING_BYTES_MAX: usize = 64;
+
 /// Selects the element to edit.
 #[derive(Clone, Copy, Debug)]
 pub enum Seek<'a> {
@@ -81,7 +85,8 @@ impl Root {
         };
         let key = SortKey::new(layout.order, name);
         let delta = Delta::default();
-        let mut edit = Edit { layout, key, name, value, action, rows, cache, delta };
+        let keeps_order = cache.keeps_order && self.level == 0;
+        let mut edit = Edit { layout, key, name, value, action, rows, cache, delta, keeps_order };
         let rank = match seek {
             Seek::Rank(rank) => Some(rank),
             Seek::Name(_) => None,
@@ -93,9 +98,13 @@ impl Root {
         let before = std::mem::take(&mut self.node);
         let parts = edit.node(self.level, before, rank, edge)?;
         match parts {
-            // The root is stored inline in the key's row. This leaf is too large for that, so it
-            // moves below a new root.
-            Parts::One(node) if self.level == 0 && node.len() > NODE_BYTES_MAX => {
+            // The root is stored inline in the key's row. This element is too large for that, so
+            // it moves below a new root.
+            Parts::One(node)
+                if self.level == 0
+                    && node.len() > NODE_BYTES_MAX
+                    && entry_at(&node, 0, layout)?.is_some_and(|it| it.end() == node.len()) =>
+            {
                 let part = Part { separator: Separator::default(), data: node, count: 1 };
                 self.grow(vec![part], edit.cache);
             }
@@ -180,6 +189,8 @@ struct Edit<'e> {
     rows: &'e dyn Rows,
     cache: &'e mut Cache,
     delta: Delta,
+    /// Whether the tree is one leaf, which may exceed the size of a node to keep its order.
+    keeps_order: bool,
 }
 
 impl Edit<'_> {
@@ -335,13 +346,31 @@ impl Edit<'_> {
         let bytes = entry_bytes(self.name, self.value, self.layout);
         self.delta.elements = adds;
         self.delta.bytes = bytes as i64 - range.len() as i64;
-        if leaf.len() - range.len() + bytes > NODE_BYTES_MAX && range.len() < leaf.len() {
+        let is_too_large = leaf.len() - range.len() + bytes > NODE_BYTES_MAX;
+        if is_too_large && range.len() < leaf.len() && !self.stays_whole(&leaf, adds as usize)? {
             return self.split_leaf(leaf, range, edge);
         }
         let mut entry = Vec::with_capacity(bytes);
         put(&mut entry, self.name, self.value, self.layout);
         leaf.splice(range, &entry);
         Ok(Parts::One(leaf))
+    }
+
+    /// Returns whether a leaf that is too large for a node keeps its order with the edited element, of
+    /// which `added` are new.
+    fn stays_whole(&self, leaf: &[u8], added: usize) -> Result<bool, StoreError> {
+        let is_short = |name: usize, value: usize| name.max(value) <= ORDERED_STRING_BYTES_MAX;
+        if !self.keeps_order || !is_short(self.name.len(), self.value.len()) {
+            return Ok(false);
+        }
+        let (mut at, mut count) = (0, added);
+        while let Some(entry) = entry_at(leaf, at, self.layout)? {
+            if !is_short(entry.name.len(), entry.value.len()) {
+                return Ok(false);
+            }
+            (at, count) = (entry.end(), count + 1);
+        }
+        Ok(count <= ORDERED_ELEMENTS_MAX)
     }
 
     /// Returns the offset at which the element is or would be inserted, and its entry if it exists.

@@ -67,7 +67,8 @@ pub use retain::Keep;
 
 use crate::store::StoreError;
 
-/// The maximum size of a node that has more than one element.
+/// The maximum size of a node that has more than one element. From cluster version 5 on, the only leaf
+/// of a hash or set may be larger while Redis would keep its order.
 pub const NODE_BYTES_MAX: usize = 2 << 10;
 /// A node that shrinks below this size is merged with a sibling, subject to
 /// [`MERGED_NODE_BYTES_MAX`].

@@ -19,6 +19,8 @@ struct Meter {
     int64_t slice;
     /* Instructions left in addition to those in `slice`. */
     int64_t reserve;
+    /* Instructions with which the script began. */
+    int64_t granted;
     int64_t bytes_left;
     enum Stop stop;
     int is_running;

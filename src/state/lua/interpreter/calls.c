@@ -22,6 +22,10 @@
  * mlua must never see a Lua error, because it then searches all globals without being metered. */
 #define RUST_DEPTH 24
 #define RUST_CALL_COST 16
+/* redis.rs has the same number. */
+#define STATEMENT 4
+/* About this many instructions take a second of processor time. */
+#define INSTRUCTIONS_PER_SECOND 1e8
 
 /* Grows the stack by `values` slots and counts the cost. Returns 0 if that exceeds the limit. */
 int has_room(lua_State *L, int values) {
@@ -90,7 +94,9 @@ static int call_rust(lua_State *L) {
 /* The upvalue is either a Rust function, or the last argument for the current run's `command`. */
 static int wrapped(lua_State *L) {
     lua_pushvalue(L, lua_upvalueindex(1));
-    if (!lua_isfunction(L, -1)) lua_getfield(L, LUA_REGISTRYINDEX, COMMAND);
+    if (lua_isfunction(L, -1)) return call_rust(L);
+    if (L->ci->nresults == 0) setnvalue(L->top - 1, nvalue(L->top - 1) + STATEMENT);
+    lua_getfield(L, LUA_REGISTRYINDEX, COMMAND);
     return call_rust(L);
 }
 
@@ -238,9 +244,17 @@ static int spend(lua_State *L) {
     return 1;
 }
 
+/* `os.clock`. The real processor time would differ between nodes. */
+static int used_seconds(lua_State *L) {
+    pay(OBJECT_COST);
+    lua_pushnumber(L, (double)(meter.granted - meter.slice - meter.reserve) / INSTRUCTIONS_PER_SECOND);
+    return 1;
+}
+
 void open_interpreter(lua_State *L) {
     static const luaL_Reg FUNCTIONS[] = {
-        {"begin", begin}, {"end", end}, {"force", force}, {"seal", seal}, {"spend", spend}, {"wrap", wrap}, {NULL, NULL},
+        {"begin", begin}, {"clock", used_seconds}, {"end", end},   {"force", force},
+        {"seal", seal},   {"spend", spend},        {"wrap", wrap}, {NULL, NULL},
     };
     lua_register(L, "pcall", pcall);
     lua_register(L, "newproxy", newproxy);

@@ -17,6 +17,7 @@ _Thread_local struct Meter meter = IDLE;
 void meter_begin(int64_t instructions, int64_t bytes, int credits_freed, int is_killable) {
     meter = (struct Meter){
         .reserve = instructions,
+        .granted = instructions,
         .bytes_left = bytes,
         .is_running = 1,
         .is_killable = is_killable,

@@ -35,6 +35,7 @@ const UNLIMITED: u64 = 1 << 53;
 pub struct Interpreter {
     begin: Function,
     call: Function,
+    clock: Function,
     end: Function,
     force: Function,
     seal: Function,
@@ -78,6 +79,7 @@ impl Interpreter {
         let interpreter = Rc::new(Interpreter {
             begin: functions.get("begin")?,
             call: functions.get("call")?,
+            clock: functions.get("clock")?,
             end: functions.get("end")?,
             force: functions.get("force")?,
             seal: functions.get("seal")?,
@@ -100,6 +102,11 @@ impl Interpreter {
     pub fn seal(&self, lua: &Lua, permanent: &[&Table], power: Function) -> Result<()> {
         let is_killed = lua.create_function(|lua, ()| Ok(Interpreter::of(lua).is_killed()))?;
         self.seal.call((permanent, power, is_killed))
+    }
+
+    /// Returns `os.clock`, which derives its seconds from the instructions that the script has used.
+    pub fn clock(&self) -> Function {
+        self.clock.clone()
     }
 
     /// Sets a field of a Lua table, bypassing the table's read-only protection.

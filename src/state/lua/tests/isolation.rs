@@ -1,6 +1,7 @@
 //! Tests that a script's result depends neither on earlier scripts nor on the machine.
 
 use super::*;
+use crate::lua::Dialect;
 
 #[test]
 fn permanent_tables_are_read_only() {
@@ -57,7 +58,10 @@ fn an_overflow_that_the_last_frame_catches_leaves_no_deeper_stack() {
 
 /// The test scripts. Each starts with a comment that names the source of nondeterminism it checks.
 const SCRIPTS: &str = include_str!("sameness.lua");
-const RESULTS: &str = "lua/tests/sameness.txt";
+const RESULTS: [(Dialect, &str); 2] = [
+    (Dialect::Redis7_2, "lua/tests/sameness.txt"),
+    (Dialect::Redis7_4, "lua/tests/sameness_7_4.txt"),
+];
 
 fn scripts() -> Vec<&'static str> {
     SCRIPTS.split("\n\n").skip(1).collect()
@@ -73,14 +77,19 @@ fn outcome(engine: &mut Engine, script: &str) -> String {
 /// ARM.
 #[test]
 fn results_and_instructions_are_those_of_every_other_build() {
-    let results: String =
-        scripts().iter().map(|script| outcome(&mut Engine::new(), script)).collect();
-    if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
-        std::fs::write(RESULTS, &results).unwrap();
+    for (dialect, path) in RESULTS {
+        let results: String =
+            scripts().iter().map(|script| outcome(&mut Engine::of(dialect), script)).collect();
+        if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
+            std::fs::write(path, &results).unwrap();
+        }
+        let expected = std::fs::read_to_string(path).unwrap();
+        results
+            .lines()
+            .zip(expected.lines())
+            .for_each(|(line, expected)| assert_eq!(line, expected));
+        assert_eq!(results, expected);
     }
-    let expected = std::fs::read_to_string(RESULTS).unwrap();
-    results.lines().zip(expected.lines()).for_each(|(line, expected)| assert_eq!(line, expected));
-    assert_eq!(results, expected);
 }
 
 #[test]

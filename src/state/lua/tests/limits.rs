@@ -1,6 +1,7 @@
 //! Tests that every script terminates and that none can crash the process.
 
 use super::*;
+use crate::lua::Dialect;
 
 /// Each statement takes only a few VM instructions, but processes a long string `s` or a large
 /// table `t`.
@@ -116,9 +117,11 @@ fn hoard(engine: &mut Engine, count: usize, limits: Limits) -> Result<Reply, Sto
 fn a_new_state_hits_the_memory_limit_deterministically_and_a_reused_one_earlier() {
     let limits = Limits { memory_bytes: 1 << 20, ..LIMITS };
     let counts: Vec<usize> = (0..9000).collect();
-    let too_many =
-        counts.partition_point(|count| hoard(&mut Engine::new(), *count, limits).is_ok());
-    assert_eq!(too_many, 4537);
+    let too_many_in = |dialect| {
+        counts.partition_point(|count| hoard(&mut Engine::of(dialect), *count, limits).is_ok())
+    };
+    let too_many = too_many_in(Dialect::Redis7_4);
+    assert_eq!((too_many_in(Dialect::Redis7_2), too_many), (4537, 4540));
     let mut used = Engine::new();
     assert_eq!(hoard(&mut used, 100, limits.conservative()), Ok(Reply::Null));
     assert_eq!(hoard(&mut used, too_many, LIMITS), Ok(Reply::Null));

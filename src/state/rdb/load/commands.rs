@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::input::STRING_BYTES_MAX;
 use super::{Command, DATABASES, Finding, Item, Reason};
-use crate::rdb::{Field, Value};
+use crate::rdb::{Bloom, Field, Value};
 
 /// A piece of a collection ends once it has this many bytes or elements.
 pub(super) const PIECE_BYTES: u64 = 256 << 10;
@@ -158,6 +158,19 @@ impl Key {
                 self.check_pair(&text);
                 self.start(out);
                 self.put(out, &["JSON.SET"], ["$".into(), text]);
+            }
+            Value::Bloom(Bloom { filter, bits }) => {
+                self.start(out);
+                self.put(out, &["BF.LOADCHUNK"], ["1".into(), filter.encode().into()]);
+                for ((offset, _), bits) in filter.placed_layers().zip(bits) {
+                    for start in (0..bits.len()).step_by(PIECE_BYTES as usize) {
+                        let end = bits.len().min(start + PIECE_BYTES as usize);
+                        if bits[start..end].iter().any(|byte| *byte != 0) {
+                            let chunk = [text(1 + offset + end as u64), bits.slice(start..end)];
+                            self.put(out, &["BF.LOADCHUNK"], chunk);
+                        }
+                    }
+                }
             }
             Value::Stream(_) => unreachable!("streams are not decoded as a whole"),
         }

@@ -161,7 +161,8 @@ impl<'a> Input<'a> {
         self.skip_up_to("a packed part of the value", PACKED_BYTES_MAX)
     }
 
-    fn skip_up_to(&mut self, what: &'static str, limit: u64) -> Result<(), Cause> {
+    /// Like [`Input::skip_string`], for a string that may have `limit` bytes.
+    pub fn skip_up_to(&mut self, what: &'static str, limit: u64) -> Result<(), Cause> {
         let (stored, decompressed) = match self.u8()? {
             0xc0 => (1, 0),
             0xc1 => (2, 0),

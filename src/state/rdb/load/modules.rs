@@ -1,4 +1,4 @@
-//! Reads JSON documents, and skips the other data of Redis modules, whose items carry type tags since
+//! Reads JSON documents and Bloom filters, and skips the other data of Redis modules, whose items carry type tags since
 //! Redis 4.0.
 //!
 //! ```text
@@ -14,12 +14,12 @@
 use bytes::Bytes;
 
 use super::index_names::{IndexNames, Seen};
-use super::input::Input;
+use super::input::{Input, STRING_BYTES_MAX};
 use super::values::over_limit;
 use super::{Cause, Reason};
 use crate::json::{DEPTH_MAX, ParseError, canonicalize};
 use crate::rdb::strings::Reader;
-use crate::rdb::{DecodeError, json};
+use crate::rdb::{DecodeError, Value, bloom, json};
 
 const NAME_CHARACTERS: &[u8; 64] =
     b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
@@ -34,6 +34,9 @@ const SEARCH_CLASS: &str = "D-ID";
 
 /// The largest encoded document that is decoded. The oldest encoding is larger than the text.
 const DOCUMENT_BYTES_MAX: u64 = 64 << 20;
+/// The largest Bloom filter that is decoded. It is held in memory, because its description is complete
+/// only behind its bits.
+const FILTER_BYTES_MAX: u64 = 4 << 30;
 
 /// What a module has stored outside of the keys.
 pub(super) enum Auxiliary {
@@ -46,9 +49,12 @@ pub(super) enum Auxiliary {
     Other(String),
 }
 
-/// Reads a module's value. Returns the canonical text of a document, or why the value does not fit.
-pub(super) fn read_value(input: &mut Input) -> Result<Result<Bytes, Reason>, Cause> {
+/// Reads a module's value, or returns why it does not fit. A document has its canonical text.
+pub(super) fn read_value(input: &mut Input) -> Result<Result<Value, Reason>, Cause> {
     let id = input.length()?;
+    if bloom::is_id(id) {
+        return read_filter(id, input);
+    }
     if !json::is_id(id) {
         skip_items(input)?;
         return Ok(Err(Reason::Module(name(id >> 10, 9))));
@@ -69,12 +75,30 @@ pub(super) fn read_value(input: &mut Input) -> Result<Result<Bytes, Reason>, Cau
         unit: "levels of nesting or more",
     };
     Ok(match json::read(id, &mut Reader::new(items)).map(|text| canonicalize(&text)) {
-        Ok(Ok(text)) => Ok(text.into()),
+        Ok(Ok(text)) => Ok(Value::Json(text.into())),
         Ok(Err(ParseError::Syntax(error))) if error.to_string().starts_with("recursion limit") => {
             Err(too_deep)
         }
         Ok(Err(error)) => return Err(Cause::Damaged(format!("a document is not JSON ({error})"))),
         Err(json::TOO_DEEP) => Err(too_deep),
+        Err(DecodeError::Unsupported(kind)) => Err(Reason::Unsupported(kind)),
+        Err(error) => Err(over_limit(error)?),
+    })
+}
+
+fn read_filter(id: u64, input: &mut Input) -> Result<Result<Value, Reason>, Cause> {
+    const WHAT: &str = "the Bloom filter";
+    input.hold();
+    while skip_item_up_to(input, WHAT, FILTER_BYTES_MAX)? {
+        input.limit_held(WHAT, FILTER_BYTES_MAX);
+    }
+    let fits = Reason::check_bytes(WHAT, input.held_text_bytes(), FILTER_BYTES_MAX);
+    let items = match input.release().and_then(|items| fits.map(|()| items)) {
+        Ok(items) => items,
+        Err(reason) => return Ok(Err(reason)),
+    };
+    Ok(match bloom::read(id, &mut Reader::new(items).inflating(FILTER_BYTES_MAX as usize)) {
+        Ok(filter) => Ok(Value::Bloom(filter)),
         Err(DecodeError::Unsupported(kind)) => Err(Reason::Unsupported(kind)),
         Err(error) => Err(over_limit(error)?),
     })
@@ -157,12 +181,16 @@ fn skip_items(input: &mut Input) -> Result<(), Cause> {
 
 /// Moves past one item. Returns `false` if it ends the data.
 fn skip_item(input: &mut Input) -> Result<bool, Cause> {
+    skip_item_up_to(input, "the value", STRING_BYTES_MAX)
+}
+
+fn skip_item_up_to(input: &mut Input, what: &'static str, limit: u64) -> Result<bool, Cause> {
     match input.length()? {
         0 => return Ok(false),
         1 | 2 => input.skip_lengths(1)?,
         3 => input.skip(4)?,
         4 => input.skip(8)?,
-        5 => input.skip_string("the value")?,
+        5 => input.skip_up_to(what, limit)?,
         tag => return Err(Cause::Damaged(format!("a module's data has the type tag {tag}"))),
     }
     Ok(true)

@@ -11,7 +11,7 @@ use super::streams::Stream;
 use super::{Cause, Reason, modules};
 use crate::rdb::stream::Form;
 use crate::rdb::strings::{Reader, put_length};
-use crate::rdb::{DecodeError, Rules, Value, types};
+use crate::rdb::{DecodeError, Rules, types};
 
 /// The most elements that are decoded at once. Redis' default settings put at most a few thousand
 /// into a listpack. Each one takes about 100 bytes of memory until its command is returned.
@@ -125,8 +125,8 @@ impl Rest {
                 }
             }
             types::MODULE => {
-                if let Some(text) = key.accept(modules::read_value(input)?) {
-                    key.put_part(out, Value::Json(text));
+                if let Some(value) = key.accept(modules::read_value(input)?) {
+                    key.put_part(out, value);
                 }
             }
             types::ARRAY => {

@@ -256,6 +256,9 @@ impl<'a> Parser<'a> {
             "<=" => between(Unbounded, Included(number)),
             ">" => between(Excluded(number), Unbounded),
             ">=" => between(Included(number), Unbounded),
+            _ if !self.options.unequal_needs_field => {
+                Filter::Not(Box::new(between(Included(number), Included(number))))
+            }
             _ => Filter::Or(vec![
                 between(Unbounded, Excluded(number)),
                 between(Excluded(number), Unbounded),

@@ -95,6 +95,8 @@ pub struct Options {
     pub ranges: Vec<(Bytes, Range)>,
     /// `GEOFILTER`: geo fields and their circles.
     pub circles: Vec<(Bytes, Circle)>,
+    /// Whether `!=` needs the field, as it does below cluster version 5.
+    pub unequal_needs_field: bool,
 }
 
 /// A circle on the earth.

@@ -3,7 +3,7 @@
 use anyhow::bail;
 use bytes::Bytes;
 use resp::Reply;
-use xxhash_rust::xxh3::xxh3_128;
+use xxhash_rust::xxh3::{Xxh3, xxh3_128};
 
 use super::server::{bulk, field, is_too_large, items, text};
 use crate::client::has_code;
@@ -52,6 +52,7 @@ impl Fingerprint {
             "stream" => (b"XLEN", b"XRANGE", &[]),
             // A document has no length, so that of every document is 1.
             "ReJSON-RL" => (b"EXISTS", b"JSON.GET", &[]),
+            "MBbloom--" => (b"BF.CARD", b"BF.SCANDUMP", &[]),
             _ => return Ok(Fingerprint { kind, ..Fingerprint::default() }),
         };
         let mut length = integer(require(call, &[measure, key])?).unwrap_or(-1);
@@ -75,6 +76,7 @@ impl Fingerprint {
         };
         let content = is_small.then(|| match kind.as_str() {
             "stream" => hash_stream(call, key),
+            "MBbloom--" => hash_filter(call, key),
             kind => {
                 let value = require(call, &[&[read, key], options].concat())?;
                 Ok(hash_value(kind, &value, &mut length))
@@ -180,6 +182,19 @@ fn require(call: Call, command: &[&[u8]]) -> anyhow::Result<Reply> {
             )
         }
         reply => Ok(reply),
+    }
+}
+
+/// Returns a hash of the bits of a Bloom filter, whatever the size of its chunks.
+fn hash_filter(call: Call, key: &[u8]) -> anyhow::Result<u128> {
+    let (mut hasher, mut iterator) = (Xxh3::new(), 1);
+    loop {
+        let reply = require(call, &[b"BF.SCANDUMP", key, iterator.to_string().as_bytes()])?;
+        let [Reply::Integer(next @ 1..), Reply::Bulk(bits)] = items(&reply) else {
+            return Ok(hasher.digest128());
+        };
+        hasher.update(bits);
+        iterator = *next;
     }
 }
 

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use crate::store::MemtableUsage;
 
-/// A flush starts once the memtables, or the unflushed log, reach this fraction of their limit.
+/// A flush starts once the memtables, the unflushed log or its work reach this fraction of their limit.
 const FLUSH_THRESHOLD: f64 = 3.0 / 8.0;
 /// Once the memtables fill this fraction of their memory limit, writes are throttled and the flush
 /// thread no longer sleeps.
@@ -25,6 +25,9 @@ const DELAY_MAX: Duration = Duration::from_millis(500);
 /// The limit on the bytes of log whose changes are not flushed yet. A restart must replay that part
 /// of the log.
 const LOG_BYTES_MAX: f64 = 2e9;
+/// The limit on the time that applying those entries has taken. Writes to a few keys fill no memtable,
+/// and under full load a restarted node replays them little faster than new ones arrive.
+const WORK_MAX: Duration = Duration::from_secs(24);
 /// The size limit for log entries whose changes are not flushed yet, as a multiple of
 /// `snapshot_every_bytes`. Such entries cannot be removed from the log, even if a snapshot covers
 /// them.
@@ -60,6 +63,8 @@ pub struct Backlog {
     pub flushed: u64,
     /// The size of the log entries that are applied to the store but not yet flushed to the engine.
     pub log_bytes: u64,
+    /// The time that this process has spent applying entries.
+    pub work: Duration,
     /// The number of bytes that flushes may still write to the disk.
     pub budget_bytes: u64,
     pub is_disk_nearly_full: bool,
@@ -84,6 +89,9 @@ pub struct Governor {
     log_bytes_max: f64,
     is_flushing: bool,
     flushed_at: Instant,
+    /// [`Backlog::work`] at the latest freeze, and at the freeze of the latest complete flush.
+    frozen_work: Duration,
+    flushed_work: Duration,
     applied: u64,
     applied_at: Instant,
     released_at: Instant,
@@ -95,6 +103,8 @@ impl Governor {
             log_bytes_max: LOG_BYTES_MAX.min(LOG_SNAPSHOTS_MAX * snapshot_every_bytes as f64),
             is_flushing: false,
             flushed_at: now,
+            frozen_work: Duration::ZERO,
+            flushed_work: Duration::ZERO,
             applied,
             applied_at: now,
             released_at: now,
@@ -108,7 +118,7 @@ impl Governor {
                 return Decision::Flush;
             }
             self.is_flushing = false;
-            self.flushed_at = now;
+            (self.flushed_at, self.flushed_work) = (now, self.frozen_work);
         }
         let interval = match () {
             () if backlog.is_disk_nearly_full => INTERVAL_DISK_FULL,
@@ -118,6 +128,9 @@ impl Governor {
         let waited = (now - self.flushed_at).as_secs_f64() / interval.as_secs_f64();
         let is_due = self.filled(backlog) / FLUSH_THRESHOLD + waited >= 1.0;
         let freezes = is_due && backlog.applied > backlog.flushed;
+        if freezes {
+            self.frozen_work = backlog.work;
+        }
         self.is_flushing = freezes || backlog.frozen_memtables >= FROZEN_MEMTABLES_MAX;
         match self.is_flushing {
             true if freezes => Decision::Freeze,
@@ -160,14 +173,15 @@ impl Governor {
         now - self.applied_at >= PAUSE
     }
 
-    /// Returns the highest of three ratios: unflushed memtable data to its limit in memory and to the
-    /// disk space for a flush, and log bytes with unflushed changes to their limit. The limit for the
-    /// log is capped by the free disk space.
+    /// Returns the highest of four ratios: unflushed memtable data to its limit in memory and to the
+    /// disk space for a flush, and the bytes and the work of the unflushed log to their limits. The
+    /// limit for the bytes is capped by the free disk space.
     fn filled(&self, backlog: &Backlog) -> f64 {
         let budget_bytes = (backlog.budget_bytes as f64).max(LOG_BYTES_MIN);
         let log = backlog.log_bytes as f64 / self.log_bytes_max.min(budget_bytes);
         let disk = backlog.memtables.changes_bytes as f64 / backlog.budget_bytes.max(1) as f64;
-        log.max(disk).max(memory_filled(&backlog.memtables))
+        let work = backlog.work.saturating_sub(self.flushed_work).div_duration_f64(WORK_MAX);
+        log.max(disk).max(work).max(memory_filled(&backlog.memtables))
     }
 }
 
@@ -217,6 +231,7 @@ mod tests {
             applied,
             flushed: 5,
             log_bytes: 1000,
+            work: Duration::ZERO,
             budget_bytes: u64::MAX,
             is_disk_nearly_full: false,
             frozen_memtables: 0,
@@ -256,6 +271,18 @@ mod tests {
         assert_eq!(decision(full(0.2), 10, true), Decision::Wait);
         assert_eq!(decision(full(0.2), 20, true), Decision::Freeze);
         assert_eq!(decision(backlog(5), 1000, true), Decision::Wait, "there is nothing to flush");
+    }
+
+    #[test]
+    fn costly_writes_are_flushed_although_they_fill_no_memtable() {
+        let start = Instant::now();
+        let mut governor = Governor::new(5, SNAPSHOT_EVERY_BYTES, start);
+        let freezes = (1..=30).filter(|second| {
+            let work = Duration::from_secs(*second);
+            let backlog = Backlog { work, ..backlog(5 + second) };
+            governor.decide(&backlog, start + work) == Decision::Freeze
+        });
+        assert_eq!(freezes.collect::<Vec<_>>(), [9, 18, 27]);
     }
 
     #[test]

@@ -67,6 +67,7 @@ impl Flusher<'_> {
             applied: store.applied(),
             flushed,
             log_bytes: self.log.bytes_since(Index(flushed + 1)),
+            work: Duration::from_micros(self.context.applying_us.load(Ordering::Relaxed)),
             budget_bytes: self.data_directory.flush_budget_bytes()?,
             is_disk_nearly_full: self.context.disk_watch.is_nearly_full(),
             frozen_memtables: store.frozen_memtables(),

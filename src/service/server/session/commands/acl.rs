@@ -70,9 +70,8 @@ fn log(shared: &Shared, rest: &[Bytes], subcommand: &[u8]) -> Result<Reply, Repl
 }
 
 fn categories(cx: Context, rest: &[Bytes], subcommand: &[u8]) -> Result<Reply, Reply> {
-    let has_modules = modules::are_available(&cx.backend.info());
-    let mut all =
-        Category::ALL.iter().filter(|it| has_modules || !Category::OF_MODULES.contains(it));
+    let version = modules::usable_version(&cx.backend.info());
+    let mut all = Category::ALL.iter().filter(|it| it.module_version() <= version);
     match rest {
         [] => Ok(Reply::Array(all.map(|it| Reply::bulk(it.name())).collect())),
         [name] => match all.find(|it| is(name, it.name())) {

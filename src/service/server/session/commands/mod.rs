@@ -28,11 +28,11 @@ use crate::command::describe;
 use crate::command::parse::{DB_OUT_OF_RANGE, integer, is, parse_db, wrong_arity};
 use crate::command::spec::Spec;
 use crate::command::users::{Change, DeniedIn};
-use crate::keyspace::{self, CLUSTER_VERSION, DATABASES_MIN};
+use crate::keyspace::{self, CLUSTER_VERSION, DATABASES_MIN, V3, V5};
 use crate::server::ClientRefusal;
 use crate::server::clients::state::ClientFlag;
 use crate::server::discovery::replication;
-use crate::server::info::{self, Databases};
+use crate::server::info::{self, Databases, Presentation};
 use crate::server::secrets::REDACTED;
 use crate::status::NodeInfo;
 use crate::status::{hello, modules};
@@ -106,7 +106,7 @@ pub fn reply(cx: Context, tracking: &mut ClientTracking, place: DeniedIn, call: 
         Connection::Info => Ok(info(cx, &args[1..])),
         Connection::Server(command) => server_command(cx, command, args),
         Connection::Role => cx.presented(backend.info()).map(|node| replication::role(&node)),
-        Connection::Time => Ok(time(backend.real_time_ms())),
+        Connection::Time => Ok(time(backend.real_time_us())),
         Connection::TxId => arakoon::txid(cx),
         Connection::AtLeast => arakoon::at_least(cx, &args[1]),
         Connection::Master => Ok(arakoon::master(&backend.info())),
@@ -131,7 +131,6 @@ pub fn reply(cx: Context, tracking: &mut ClientTracking, place: DeniedIn, call: 
         | Connection::SUnsubscribe => {
             Ok(subscribe::change_in_transaction(&cx.shared.pubsub, cx.client, call))
         }
-        // The reply counts only this node's subscribers.
         Connection::Publish | Connection::SPublish => match cx.check_master() {
             Ok(()) => {
                 Ok(Reply::Integer(cx.shared.pubsub.publish_all(call.message().as_slice()) as i64))
@@ -150,12 +149,13 @@ pub fn reply(cx: Context, tracking: &mut ClientTracking, place: DeniedIn, call: 
     result.unwrap_or_else(|error| error)
 }
 
-/// Returns the filter for the commands that COMMAND and ACL CAT show. Libraries take a listed JSON or
-/// search command as proof that they can use it.
+/// Returns the filter for the commands that COMMAND and ACL CAT show. Libraries take a listed command of
+/// a module as proof that they can use it.
 fn listed_commands(cx: Context) -> fn(&Spec) -> bool {
-    match modules::are_available(&cx.backend.info()) {
-        true => |_| true,
-        false => |spec| spec.group.module().is_none(),
+    match modules::usable_version(&cx.backend.info()) {
+        V5.. => |_| true,
+        V3.. => |spec| spec.group.module_version() <= V3,
+        _ => |spec| spec.group.module().is_none(),
     }
 }
 
@@ -195,9 +195,9 @@ fn ping(args: &[Bytes], is_resp2_subscriber: bool) -> Reply {
     }
 }
 
-/// Returns the reply of TIME for a time in milliseconds since the epoch.
-pub fn time(now_ms: u64) -> Reply {
-    let parts = [now_ms / 1000, now_ms % 1000 * 1000];
+/// Returns the reply of TIME for a time in microseconds since the epoch.
+pub fn time(now_us: u64) -> Reply {
+    let parts = [now_us / 1_000_000, now_us % 1_000_000];
     Reply::Array(parts.map(|part| Reply::bulk(part.to_string())).to_vec())
 }
 
@@ -267,11 +267,18 @@ pub fn info(cx: Context, sections: &[Bytes]) -> Reply {
         true => NodeInfo { loading, ..cx.backend.info_with_process() },
         false => NodeInfo { loading, ..cx.backend.info() },
     };
+    let presentation = Presentation {
+        is_cluster_enabled: cx.is_cluster_enabled(),
+        hidden_replicas: if cx.client.is_proxied() {
+            replication::count_replicas(&node)
+        } else {
+            0
+        },
+    };
     let node = match cx.presented(node) {
         Ok(node) => node,
         Err(error) => return error,
     };
-    let text =
-        info::text_as(sections, &node, cx.shared, databases.as_ref(), cx.is_cluster_enabled());
+    let text = info::text_as(sections, &node, cx.shared, databases.as_ref(), presentation);
     Reply::Verbatim(*b"txt", Bytes::from(text))
 }

@@ -45,6 +45,7 @@ pub fn change(broker: &Broker, client: &ClientState, call: Admitted) -> Vec<Repl
         }
         replies.push(reply(Reply::Bulk(name.clone())));
     }
+    broker.report_subscribers(false);
     if replies.is_empty() {
         replies.push(reply(Reply::Null));
     }

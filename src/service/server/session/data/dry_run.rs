@@ -3,6 +3,7 @@
 
 use resp::Reply;
 
+use super::questions::Asker;
 use super::reader::{NoResult, Observed};
 use super::{DataContext, questions, scripts};
 use crate::command::admission::Admitted;
@@ -12,7 +13,7 @@ use crate::command::scripting::state::ScriptState;
 use crate::command::users::Caller;
 use crate::keyspace::View;
 use crate::server::session::context::Handled;
-use crate::server::session::maxmemory::note_use_by_scripts;
+use crate::server::session::key_use;
 
 /// Dry-runs a write on a read-only view. Returns its outcome if it would change nothing, and `None`
 /// if it must go through the log.
@@ -51,23 +52,26 @@ pub fn reply(data: &mut DataContext, call: Admitted) -> Result<Option<Reply>, No
     let (cx, seed) = (data.cx, data.reader.seed());
     let (mut published, script_reads) = (Vec::new(), data.tracking.script_reads(cx));
     let (mut denials, caller) = (Vec::new(), cx.caller(call.spec()));
+    let (is_script, mut open) = (call.spec().runs_lua(), Vec::new());
     let reply =
-        questions::view(data.reader, cx, call.spec().runs_lua(), &mut |rows, now_ms, budget| {
+        questions::view(data.reader, cx, Asker::of(call.spec()), &mut |rows, now_ms, budget| {
             let view = View::open(rows, cx.client.db(), now_ms, seed)?.with_quota(budget);
-            let scripts = ScriptState::default();
+            let scripts =
+                if is_script { scripts::state_on_view(cx, rows)? } else { ScriptState::default() };
             let _running = scripts::register_running(cx, call, &scripts, budget);
             let outcome = on_view(call, &ReadContext::new(&view, caller.as_ref(), &scripts));
             denials = caller.as_ref().map(Caller::take_denials).unwrap_or_default();
             let reply = outcome.map(settle).transpose()?;
             script_reads.iter().for_each(|reads| reads.track(&scripts, budget));
             if reply.is_some() {
-                note_use_by_scripts(cx, cx.client.db(), &scripts, now_ms);
+                key_use::record_of_scripts(cx, cx.client.db(), &scripts);
             }
-            published = scripts.take_published();
+            (published, open) = (scripts.take_published(), scripts.take_open_cursors());
             let (write, needs_log) = (scripts.tried_write(), reply.is_none());
             Ok((reply, Observed { write, needs_log, ..Observed::of(&view) }))
         })?;
     let reply = reply.filter(|_| !published.iter().any(|message| cx.must_log(message)));
+    let reply = reply.filter(|_| scripts::keep_open_cursors(cx, call, open));
     // If the dry run produced no reply, the script runs again as a log entry, and its pub/sub
     // messages are published and its denials are logged then.
     if reply.is_some() {

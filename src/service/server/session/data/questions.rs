@@ -1,25 +1,26 @@
-//! Answers the calls of INFO and PUBSUB that scripts make; see
-//! [`crate::command::scripting::questions`].
+//! Answers the questions of scripts and of OBJECT; see [`crate::command::scripting::questions`].
 //!
-//! A script that lacks an answer runs again. If it is in the log, it is proposed again, and no
-//! other write of its client may overtake it. So it must be alone in its submission.
+//! A request that lacks an answer runs again. If it is in the log, it is proposed again, and no
+//! other write of its client may overtake it. So it must be alone in its submission. A script that is
+//! not known to ask shares a submission, and the log returns it if it asks after all.
 
 use bytes::{Bytes, BytesMut};
 use resp::Reply;
 
 use super::Reader;
 use super::reader::{NoResult, Observed, ReadAt};
-use crate::command::admission::Admitted;
+use crate::command::admission::{Admitted, NodePolicy};
 use crate::command::batch;
 use crate::command::limits::limit_reply;
-use crate::command::parse::{command_bytes, is};
+use crate::command::parse::{command_bytes, integer, is};
 use crate::command::scripting::code_of;
 use crate::command::scripting::questions::{Answers, Question, appear_in};
-use crate::command::spec::Behaviour;
-use crate::keyspace::View;
+use crate::command::spec::{Behaviour, Spec};
+use crate::keyspace::{ChannelMessage, V5, View};
 use crate::server::scripts::hash;
 use crate::server::session::commands::{self, subscribe};
 use crate::server::session::context::{Context, Wait};
+use crate::server::session::parked::wait;
 use crate::server::session::pipeline::Pipeline;
 
 /// How often answers are added for one request.
@@ -47,19 +48,16 @@ impl Answered {
         self.rounds += 1;
         if self.rounds > ROUNDS_MAX {
             return Err(limit_reply(format!(
-                "the script called INFO or PUBSUB with new arguments in each of {ROUNDS_MAX} \
-                 attempts (do not derive them from the time, or each from the previous reply)"
+                "the script asked its node with new arguments in each of {ROUNDS_MAX} attempts, by \
+                 INFO, PUBSUB, OBJECT or the count of PUBLISH (do not derive them from the time, or each from the previous reply)"
             )));
         }
         for question in questions {
-            let answer = match is(&question[0], "INFO") {
-                true => commands::info(cx, &question[1..]),
-                false => subscribe::pubsub(cx.shared.pubsub.subscriptions(), &question),
-            };
+            let answer = answer(cx, &question);
             self.bytes += command_bytes(&question) + answer.memory_bytes();
             if self.bytes > bytes_max {
                 return Err(limit_reply(format!(
-                    "the replies of INFO and PUBSUB to this script may hold {} MiB",
+                    "the replies of INFO, PUBSUB, OBJECT and PUBLISH to this script may hold {} MiB",
                     bytes_max >> 20
                 )));
             }
@@ -69,16 +67,60 @@ impl Answered {
     }
 }
 
-/// Works like [`Reader::view`]. If `has_scripts` is set, `read` is repeated until its scripts have
-/// all their answers.
+fn answer(cx: Context, question: &Question) -> Reply {
+    let number = |word: &Bytes| integer(word).unwrap_or(0) as u64;
+    let count = |count: u64| Reply::Integer(count as i64);
+    match &question[..] {
+        [name, sections @ ..] if is(name, "INFO") => commands::info(cx, sections),
+        [name, ..] if is(name, "WAIT") => {
+            wait::without_waiting(cx, question, false).unwrap_or_else(|error| error)
+        }
+        [name, channel] if is(name, "PUBLISH") || is(name, "SPUBLISH") => {
+            let message = ChannelMessage::new(is(name, "SPUBLISH"), channel, &[]);
+            count(cx.shared.pubsub.count_receivers(&message))
+        }
+        [name, cursor] if is(name, "SCAN") => {
+            cx.shared.cursors.lock().find(number(cursor)).map_or(Reply::Null, Reply::Bulk)
+        }
+        [name, space, key] if is(name, "IDLETIME") || is(name, "FREQ") => {
+            let (space, now_ms) = (number(space) as u32, cx.backend.stamp_ms());
+            count(cx.shared.eviction.get().map_or(0, |eviction| match is(name, "FREQ") {
+                true => eviction.frequency(space, key, now_ms),
+                false => eviction.idle_ms(space, key, now_ms) / 1000,
+            }))
+        }
+        _ => subscribe::pubsub(cx.shared.pubsub.subscriptions(), question),
+    }
+}
+
+/// What may ask questions in a request.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Asker {
+    None,
+    Command,
+    Script,
+}
+
+impl Asker {
+    #[inline]
+    pub fn of(spec: &Spec) -> Asker {
+        match () {
+            () if spec.runs_lua() => Asker::Script,
+            () if spec.does(Behaviour::ReportsUse) => Asker::Command,
+            () => Asker::None,
+        }
+    }
+}
+
+/// Works like [`Reader::view`], but repeats `read` until `asker` has all its answers.
 pub fn view<T>(
     reader: &mut Reader,
     cx: Context,
-    has_scripts: bool,
+    asker: Asker,
     read: &mut ReadAt<T>,
 ) -> Result<T, NoResult> {
-    reader.has_scripts = has_scripts;
-    if !has_scripts {
+    reader.has_scripts = asker == Asker::Script;
+    if asker == Asker::None {
         return reader.view(cx, read);
     }
     let mut answered = Answered::default();
@@ -101,10 +143,10 @@ pub fn view<T>(
     }
 }
 
-/// The answers for a request with scripts that is alone in its submission.
+/// The answers for a request that is alone in its submission.
 pub struct Inquiry {
     /// The hash of the request's first script.
-    script: u64,
+    script: Option<u64>,
     answered: Answered,
     /// The length of the answers at the front of the submission.
     mark_bytes: usize,
@@ -113,14 +155,29 @@ pub struct Inquiry {
 }
 
 impl Inquiry {
-    /// Returns an inquiry if `calls` hold a script that may ask, or any script whose request would be
-    /// alone anyway. It first waits for the client's earlier writes.
+    /// Returns an inquiry if any of `calls` can ask.
+    pub fn of<'a>(calls: impl Iterator<Item = Admitted<'a>>) -> Option<Inquiry> {
+        let mut askers = calls.filter(|call| Asker::of(call.spec()) != Asker::None).peekable();
+        askers.peek()?;
+        let script = askers.find(|call| call.spec().runs_lua()).map(|call| hash(&call.args()[1]));
+        Some(Inquiry { script, answered: Answered::default(), mark_bytes: 0, unanswered: None })
+    }
+
+    pub fn has_scripts(&self) -> bool {
+        self.script.is_some()
+    }
+
+    /// Decides how the scripts among `calls` get their answers in the log. The request gets an inquiry,
+    /// after the client's earlier writes, if a script may ask, if it would be alone anyway, or if the
+    /// session could not handle it again.
+    #[inline]
     pub fn prepare<'a>(
         cx: Context,
-        pipeline: &Pipeline,
+        pipeline: &mut Pipeline,
         calls: impl Iterator<Item = Admitted<'a>>,
         is_last_request: bool,
-    ) -> Result<Option<Inquiry>, Wait> {
+        can_rewind: impl Fn() -> bool,
+    ) -> Result<(), Wait> {
         let (mut first, mut follows_load) = (None, false);
         let mut is_needed = is_last_request && pipeline.is_empty();
         for call in calls {
@@ -130,17 +187,21 @@ impl Inquiry {
                 is_needed = is_needed || follows_load || may_ask(cx, call);
             }
         }
-        let Some(first) = first.filter(|_| is_needed) else { return Ok(None) };
-        pipeline.require_empty()?;
-        let (script, answered) = (hash(&first.args()[1]), Answered::default());
-        Ok(Some(Inquiry { script, answered, mark_bytes: 0, unanswered: None }))
+        pipeline.next_inquiry = None;
+        pipeline.may_be_returned = first.is_some() && !is_needed && cx.has_cluster_version(V5);
+        is_needed |= pipeline.may_be_returned && !(pipeline.rewind.may_return() && can_rewind());
+        if first.is_some() && is_needed {
+            pipeline.require_empty()?;
+            pipeline.next_inquiry = Inquiry::of(first.into_iter());
+        }
+        Ok(())
     }
 
     /// Begins the submission with the answers to the script's recent questions, which usually saves
     /// a round of consensus.
     pub fn begin(&mut self, cx: Context, items: &mut BytesMut) {
-        let recent = cx.shared.scripts.questions.questions(self.script, cx.now_us());
-        if self.answered.add(cx, recent, IN_LOG_BYTES_MAX / 2).is_err() {
+        let recent = self.script.map(|it| cx.shared.scripts.questions.questions(it, cx.now_us()));
+        if self.answered.add(cx, recent.unwrap_or_default(), IN_LOG_BYTES_MAX / 2).is_err() {
             self.answered = Answered::default();
         }
         self.encode(items);
@@ -154,7 +215,9 @@ impl Inquiry {
         questions: Vec<Question>,
         items: &[u8],
     ) -> Result<Bytes, Reply> {
-        cx.shared.scripts.questions.remember(self.script, cx.now_us(), &questions);
+        if let Some(script) = self.script {
+            cx.shared.scripts.questions.remember(script, cx.now_us(), &questions);
+        }
         self.answered.add(cx, questions, IN_LOG_BYTES_MAX)?;
         let (item, mut extended) = (&items[self.mark_bytes..], BytesMut::new());
         self.encode(&mut extended);

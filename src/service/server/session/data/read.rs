@@ -2,6 +2,7 @@
 
 use super::ahead::{Prefetched, Run};
 use super::paging::Paging;
+use super::questions::Asker;
 use super::reader::{LONG, Observed};
 use super::{DataContext, questions, scan, scripts};
 use crate::command::admission::Admitted;
@@ -15,7 +16,7 @@ use crate::keyspace::View;
 use crate::planted::{Bug, panic_if_planted, plants};
 use crate::server::clients::limits::LARGE_REPLY_BYTES;
 use crate::server::session::context::{Handled, Lookahead};
-use crate::server::session::maxmemory::note_use_by_scripts;
+use crate::server::session::key_use;
 
 /// The number of a command's keys that are prefetched together.
 const PREFETCHED_KEYS_MAX: usize = 1024;
@@ -57,10 +58,12 @@ pub fn run(
     let (db, seed) = (cx.client.db(), data.reader.seed());
     let (mut lookups, mut denials, caller) = ((0, 0), Vec::new(), cx.caller(spec));
     let mut ahead = std::mem::take(&mut data.reader.ahead);
-    let mut paging = None;
-    let result = questions::view(data.reader, cx, spec.runs_lua(), &mut |rows, now_ms, budget| {
+    let (mut paging, asker) = (None, Asker::of(spec));
+    let result = questions::view(data.reader, cx, asker, &mut |rows, now_ms, budget| {
         let view = View::open(rows, db, now_ms, seed)?.until(cx.client.kill_flag());
-        let (view, scripts) = (view.with_quota(budget), ScriptState::default());
+        let (view, is_script) = (view.with_quota(budget), asker == Asker::Script);
+        let scripts =
+            if is_script { scripts::state_on_view(cx, rows)? } else { ScriptState::default() };
         paging = (spec.group == Group::Search).then(|| Paging::new(cx, budget == LONG));
         let pager = paging.as_ref().map(|paging| paging as &dyn Pager);
         let context = ReadContext::new(&view, caller.as_ref(), &scripts).with_pager(pager);
@@ -75,8 +78,9 @@ pub fn run(
         let reply = reply?;
         panic_if_planted(args);
         script_reads.iter().for_each(|reads| reads.track(&scripts, budget));
-        if spec.runs_lua() {
-            note_use_by_scripts(cx, db, &scripts, now_ms);
+        if is_script {
+            key_use::record_of_scripts(cx, db, &scripts);
+            scripts::keep_open_cursors(cx, call, scripts.take_open_cursors());
         }
         lookups = view.hits_and_misses();
         let mut observed = Observed::of(&view);
@@ -86,7 +90,7 @@ pub fn run(
             ahead.read(run, &context, rows)?;
         }
         // The meter bounds the size of a reply, except that of a script.
-        let may_be_large = spec.runs_lua() || view.meter().bytes() >= LARGE_REPLY_BYTES as u64;
+        let may_be_large = is_script || view.meter().bytes() >= LARGE_REPLY_BYTES as u64;
         observed.reply_bytes = if may_be_large { reply.memory_bytes() as u64 } else { 0 };
         Ok((reply, observed))
     });

@@ -5,21 +5,41 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::reader::{LONG, PANICKED};
-use crate::command::admission::{Action, Admitted};
+use crate::command::admission::{Action, Admitted, NodePolicy};
 use crate::command::outcome::validate;
 use crate::command::parse::{check_command, command_bytes};
 use crate::command::scripting::LuaCall;
 use crate::command::scripting::state::ScriptState;
 use crate::command::spec::{Behaviour, Spec};
-use crate::keyspace::{Quota, View};
+use crate::keyspace::{ClusterRecord, Quota, Rules, V4, View};
 use crate::lua::name_of;
 use crate::node::panics::contain;
 use crate::server::ClientRefusal;
 use crate::server::scripts::running::RunningGuard;
 use crate::server::session::context::Context;
+use crate::store::{Rows, StoreError};
 
 /// A script of up to this size compiles within milliseconds, whatever it contains.
 pub const SHORT_TEXT_BYTES_MAX: usize = 16 << 10;
+
+/// Returns the state for the scripts of a request that runs on a view.
+pub fn state_on_view(cx: Context, rows: &dyn Rows) -> Result<ScriptState, StoreError> {
+    // The log must be able to continue the cursors that they return.
+    let rules = Rules::of(ClusterRecord::read_version(rows)?.max(V4));
+    Ok(ScriptState::on_view(rules, cx.backend.stamp_us()))
+}
+
+/// Takes the SCAN cursors that a script has left open on a view, and gives them to this node. Returns
+/// false instead if the script must go through the log, so that all nodes have them.
+pub fn keep_open_cursors(cx: Context, call: Admitted, open: Vec<(u64, Bytes)>) -> bool {
+    if !open.is_empty() && call.spec().is_write() && cx.check_writable().is_ok() {
+        return false;
+    }
+    for (cursor, position) in open {
+        cx.shared.cursors.lock().insert_as(cursor, position);
+    }
+    true
+}
 
 /// Registers a script that is about to run read-only with the `LONG` work budget, so that SCRIPT
 /// KILL can stop it. Does nothing for other commands, or for a script's first attempt, whose budget

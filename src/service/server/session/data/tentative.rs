@@ -24,6 +24,7 @@ pub fn is_suitable(spec: &Spec) -> bool {
     !matches!(spec.kind, Kind::Connection(_))
         && !spec.does(Behaviour::Scans)
         && !spec.does(Behaviour::RunsOnce)
+        && !spec.does(Behaviour::ReportsUse)
         && (spec.group != Group::Scripting || spec.runs_lua())
 }
 

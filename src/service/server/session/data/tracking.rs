@@ -291,6 +291,12 @@ impl ClientTracking {
         self.0.as_ref()?.caching
     }
 
+    /// Returns the id in REDIRECT or 0, and whether the mode is BCAST, if tracking is on.
+    pub fn shown(&self) -> Option<(u64, bool)> {
+        let mode = self.0.as_ref()?;
+        Some((mode.redirect.unwrap_or(0), matches!(mode.tracked, Tracked::Broadcast)))
+    }
+
     /// Returns the request that turns on the same tracking, apart from a redirect.
     pub fn request(&self) -> Option<Vec<&[u8]>> {
         let mode = self.0.as_ref()?;

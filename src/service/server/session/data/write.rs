@@ -95,6 +95,7 @@ fn run_marked(
     if spec.is_bounded(args) {
         estimate = estimate.max(largest);
     }
+    data.pipeline.mark_returnable(cx, seed);
     data.pipeline.push_command(cx, call, seed, once, estimate);
     data.tracking.track_in_log();
     // A later EVALSHA must see the flush, because the stored scripts decide how it is logged.

@@ -97,7 +97,7 @@ pub fn busy_error(cx: Context, transaction: &TransactionState, spec: &Spec) -> O
     cx.backend.may_write().is_ok().then(|| busy.reply(None))
 }
 
-/// Refuses a command that needs memory if none is left, and otherwise records the use of its keys.
+/// Refuses a command that needs memory if none is left.
 #[inline]
 pub fn memory_suffices(
     cx: Context,
@@ -114,7 +114,6 @@ pub fn memory_suffices(
         state.accounting.begin_command(cx, *call);
         return answer(reject(state, *call, OUT_OF_MEMORY));
     }
-    maxmemory::note_use(cx, eviction, call);
     Ok(())
 }
 

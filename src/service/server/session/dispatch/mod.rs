@@ -31,7 +31,7 @@ use super::data::{DataContext, read, scripts, tentative, write};
 use super::parked::blocked;
 use super::raising::Raised;
 use super::state::SessionState;
-use super::transaction;
+use super::{key_use, transaction};
 use crate::command::admission::{Action, Admitted};
 use crate::command::audit::AuditedCall;
 use crate::command::connection::Connection;
@@ -68,6 +68,7 @@ pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Reque
         gates::log_is_not_busy(cx, state, call)?;
         gates::memory_suffices(cx, state, call, once_id.is_some())?;
         gates::wait_for_resources(cx, state, call)?;
+        key_use::note(cx, &mut state.used_keys, call);
         state.accounting.begin_command(cx, *call);
         preparation::change_users(cx, state, call)?;
         let logged_form = preparation::logged_form(cx, call)?;

@@ -159,13 +159,16 @@ pub fn join_submission(
         state.pipeline.require_no_tentative()?;
     }
     state.pipeline.join_phase(access_to_awaited_keys(cx, &state.transaction, call))?;
-    state.pipeline.next_inquiry = match call.spec().kind {
+    // A checkpoint holds neither watches nor the argument of CLIENT CACHING.
+    let SessionState { pipeline, transaction, tracking, .. } = state;
+    let can_rewind = || transaction.has_no_watches() && tracking.caching().is_none();
+    match call.spec().kind {
         Kind::Connection(Connection::Exec) => {
-            let calls = state.transaction.calls(0).map(|(_, call)| call);
-            Inquiry::prepare(cx, &state.pipeline, calls, is_last)?
+            let calls = transaction.calls(0).map(|(_, call)| call);
+            Inquiry::prepare(cx, pipeline, calls, is_last, can_rewind)?;
         }
-        _ => Inquiry::prepare(cx, &state.pipeline, std::iter::once(call), is_last)?,
-    };
+        _ => Inquiry::prepare(cx, pipeline, std::iter::once(call), is_last, can_rewind)?,
+    }
     Ok(())
 }
 

@@ -19,7 +19,7 @@ use crate::command::context::ReadContext;
 use crate::command::delete_only::adds_nothing;
 use crate::command::outcome::{Failure, Read, settle, validate};
 use crate::command::scripting::state::ScriptState;
-use crate::command::stream::reading::with_last_ids;
+use crate::command::stream::reading::{has_claim, with_last_ids};
 use crate::keyspace::View;
 use crate::planted::{Bug, plants};
 use crate::server::ClientRefusal;
@@ -34,6 +34,8 @@ use crate::store::StoreError;
 /// How long a command that was blocked on an earlier connection leaves the elements that it finds to those
 /// that have waited longer, and are reconnecting too.
 const RETURN_GRACE_US: u64 = 50_000;
+/// How often a blocked XREADGROUP with CLAIM looks for entries that have become idle, as in Redis.
+const CLAIM_INTERVAL_US: u64 = 100_000;
 
 /// A blocked command, such as BLPOP, that is registered in the wait queues of its keys.
 pub(super) struct BlockedCall {
@@ -45,6 +47,8 @@ pub(super) struct BlockedCall {
     yields_until_us: u64,
     /// Whether a trial run of the command has shown that its keys hold nothing for it to pop.
     found_empty: bool,
+    /// When the command is tried again although no element has arrived, by the monotonic clock.
+    retry_at_us: Option<u64>,
     /// How many times the session has asked the wait queues to propose a blocked command for these
     /// keys.
     rounds: u32,
@@ -106,7 +110,16 @@ impl BlockedCall {
             (waits.keys, waits.sharing),
         );
         let (found_empty, rounds, repeated_args) = (false, 0, None);
-        Ok(BlockedCall { id, until_us, yields_until_us, found_empty, rounds, repeated_args })
+        let retry_at_us = has_claim(call.args()).then(|| cx.now_us() + CLAIM_INTERVAL_US);
+        Ok(BlockedCall {
+            id,
+            until_us,
+            yields_until_us,
+            found_empty,
+            retry_at_us,
+            rounds,
+            repeated_args,
+        })
     }
 
     fn poll_write(&mut self, data: &mut DataContext, call: Admitted) -> Handled {
@@ -114,8 +127,13 @@ impl BlockedCall {
         if let Some(handled) = self.if_served(cx, cx.shared.blocked.status(self.id), key) {
             return handled;
         }
-        if !self.found_empty && !cx.shared.blocked.found_nothing(self.id) {
-            match dry_run::reply(data, call) {
+        let is_due = self.retry_at_us.is_some_and(|at_us| at_us <= cx.now_us());
+        if is_due || !self.found_empty && !cx.shared.blocked.found_nothing(self.id) {
+            let tried = dry_run::reply(data, call);
+            if is_due && tried.is_ok() {
+                self.retry_at_us = Some(cx.now_us() + CLAIM_INTERVAL_US);
+            }
+            match tried {
                 Err(NoResult::Refused(refusal)) => {
                     return self.give_up(cx, cx.refuse_read(refusal, key), key);
                 }
@@ -209,7 +227,9 @@ impl BlockedCall {
         let time_left = self.time_left(cx).filter(|_| !is_forgotten);
         let unblock = cx.client.block();
         if time_left != Some(Duration::ZERO) && unblock.is_none() {
-            return Err(Wait::Park(None, time_left));
+            let retry =
+                self.retry_at_us.map(|at| Duration::from_micros(at.saturating_sub(cx.now_us())));
+            return Err(Wait::Park(None, time_left.into_iter().chain(retry).min()));
         }
         let serves = match cx.is_read_only() && !call.spec().is_write() {
             true => cx.backend.follows(),

@@ -62,6 +62,11 @@ impl Parking {
         self.parked.is_some()
     }
 
+    /// Returns whether the client waits for the end of CLIENT PAUSE.
+    pub fn is_paused(&self) -> bool {
+        self.registered == Some(Awaited::Unpaused)
+    }
+
     /// Returns whether the client is blocked on keys.
     pub fn is_blocked(&self) -> bool {
         matches!(self.parked, Some(Parked::Blocked(_)))

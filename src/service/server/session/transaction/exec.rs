@@ -19,6 +19,7 @@ use crate::server::Backend;
 use crate::server::parameters::NewSettings;
 use crate::server::session::commands::cluster;
 use crate::server::session::context::{Context, Handled, Lookahead, Response};
+use crate::server::session::data::questions::Inquiry;
 use crate::server::session::data::write::{once_mark, unless_deleting};
 use crate::server::session::data::{DataContext, scripts, sort_rows, tentative};
 use crate::server::session::pipeline::TransactionItem;
@@ -43,7 +44,12 @@ pub fn run(
         data.pipeline.rewind.keep_transaction(std::mem::take(state));
         Ok(Response::Batched { is_last: false })
     } else {
-        run_queued(data, transaction, &state.watches, exec)
+        let checkpoints = data.pipeline.rewind.count_checkpoints();
+        let handled = run_queued(data, transaction, &state.watches, exec);
+        if data.pipeline.rewind.count_checkpoints() > checkpoints {
+            data.pipeline.rewind.keep_transaction(std::mem::take(state));
+        }
+        handled
     };
     // An EXEC that has to wait runs again later, so its transaction stays open until then.
     if handled.is_ok() {
@@ -181,6 +187,7 @@ fn run_queued(
     if only_writes {
         let db = cx.client.db();
         let calls = transaction.calls().map(|call| (db, call.args()));
+        data.pipeline.mark_returnable(cx, item.seed);
         data.pipeline.push_transaction(cx, exec, item, calls, Layout::of_logged(db, transaction));
         data.pipeline.change_on_success(settings);
         let is_last = transaction.any(|spec| spec.does(Behaviour::RepliesLater))
@@ -191,6 +198,8 @@ fn run_queued(
     Ok(match Layout::split(cx, data.tracking, transaction) {
         Ok((layout, calls)) => {
             let calls = calls.iter().map(|(db, args)| (*db, &args[..]));
+            // The transaction is alone in its submission.
+            data.pipeline.next_inquiry = Inquiry::of(transaction.calls());
             data.pipeline.push_transaction(cx, exec, item, calls, layout);
             data.pipeline.change_on_success(settings);
             Response::Batched { is_last: true }

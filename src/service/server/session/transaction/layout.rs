@@ -11,13 +11,13 @@ use bytes::Bytes;
 use resp::{Protocol, Reply};
 
 use super::{Transaction, changes_users};
-use crate::command::admission::{Admitted, OwnedCall};
+use crate::command::admission::{Admitted, NodePolicy, OwnedCall};
 use crate::command::connection::Connection;
 use crate::command::limits::{Rollback, rolled_back};
 use crate::command::parse::is;
 use crate::command::spec::{Behaviour, Kind};
 use crate::command::users::Change;
-use crate::keyspace::{ChannelMessage, Meter, Quota};
+use crate::keyspace::{ChannelMessage, Meter, Quota, V5};
 use crate::server::Shared;
 use crate::server::clients::state::ClientState;
 use crate::server::session::commands::{self, acl, cluster};
@@ -60,13 +60,14 @@ enum Source {
     /// A SCAN that runs as part of the transaction's log entry. Its reply holds a position in the
     /// keyspace, which must still be converted to a numeric cursor for the client.
     LogScan,
-    /// A PUBLISH that runs as part of the transaction's log entry. Its reply is the number of this
-    /// node's subscribers to the channel.
+    /// A PUBLISH that runs as part of the transaction's log entry. Its reply is the number of the
+    /// channel's subscribers.
     Publish(ChannelMessage),
     /// A command of the connection or the node, which runs only if the transaction is applied.
     Deferred(OwnedCall),
-    /// A TIME command. It replies with the timestamp of the transaction's log entry, so that it
-    /// agrees with the stream ids and scripts in the same transaction.
+    /// A TIME command below cluster version 5, where the log cannot hold it. It replies with the
+    /// timestamp of the transaction's log entry, so that it agrees with the stream ids and scripts in
+    /// the same transaction.
     Time,
     Known(Reply),
 }
@@ -171,6 +172,7 @@ impl Layout {
             earlier.changes_users |= changes_users(call);
             let (spec, mut args) = (call.spec(), Cow::Borrowed(call.args()));
             let source = match spec.kind {
+                Kind::Connection(Connection::Time) if cx.has_cluster_version(V5) => Source::Log,
                 Kind::Connection(command) => match call.message() {
                     Some(message) => {
                         Source::Publish(ChannelMessage { payload: Bytes::new(), ..message })
@@ -282,12 +284,12 @@ impl Layout {
         let mut next = || applied.next().expect("the log returns one reply for each command");
         let mut replies = self.sources.into_iter().map(|source| match source {
             Source::Known(reply) => reply,
-            Source::Time => commands::time(self.time_ms),
+            Source::Time => commands::time(self.time_ms.saturating_mul(1000)),
             Source::Log => next(),
             Source::LogScan => scan::assign_cursor(shared, next()),
             Source::Publish(message) => {
                 next();
-                Reply::Integer(shared.pubsub.subscriptions().count_receivers(&message) as i64)
+                Reply::Integer(shared.pubsub.count_receivers(&message) as i64)
             }
             Source::Deferred(_) => unreachable!("the deferred commands have run"),
         });

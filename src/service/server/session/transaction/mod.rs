@@ -171,6 +171,10 @@ impl TransactionState {
         self.watches.is_unused()
     }
 
+    pub fn count_watched(&self) -> usize {
+        self.watches.count()
+    }
+
     /// Returns the database, name and version of each watched key.
     pub fn watched(&self) -> impl Iterator<Item = (u8, &Bytes, Version)> {
         self.watches.iter()

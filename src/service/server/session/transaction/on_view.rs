@@ -23,10 +23,11 @@ use crate::command::users::{Caller, DeniedIn};
 use crate::keyspace::{ChannelMessage, ClusterRecord, Limit, Meter, Quota, ReadError, V2, View};
 use crate::server::session::commands;
 use crate::server::session::context::{Context, Handled, Response};
+use crate::server::session::data::questions::Asker;
 use crate::server::session::data::reader::{BRIEF, NoResult, Observed};
 use crate::server::session::data::tracking::ScriptReads;
 use crate::server::session::data::{DataContext, dry_run, questions, scan, scripts};
-use crate::server::session::maxmemory::note_use_by_scripts;
+use crate::server::session::key_use;
 use crate::store::{Rows, StoreError};
 
 /// If a transaction's scripts publish more bytes than this in a dry run, the transaction goes
@@ -72,8 +73,9 @@ pub(super) fn run(
     let seed = data.reader.seed();
     let (mut denials, caller) =
         (Vec::new(), transaction.calls().find_map(|it| cx.caller(it.spec())));
-    let has_scripts = transaction.any(Spec::runs_lua);
-    let viewed = questions::view(data.reader, cx, has_scripts, &mut |rows, now_ms, budget| {
+    let asker = transaction.calls().map(|call| Asker::of(call.spec())).max().unwrap_or(Asker::None);
+    let has_scripts = asker == Asker::Script;
+    let viewed = questions::view(data.reader, cx, asker, &mut |rows, now_ms, budget| {
         let mut views = Views {
             rows,
             now_ms,
@@ -81,7 +83,7 @@ pub(super) fn run(
             left: budget,
             killed: cx.client.kill_flag(),
             caller: caller.as_ref(),
-            scripts: ScriptState::default(),
+            scripts: scripts::state_on_view(cx, rows)?,
             opened: BTreeMap::new(),
             observed: Observed::default(),
         };
@@ -184,6 +186,10 @@ impl<'a> Job<'a> {
                     trace::select(db);
                     Part::default()
                 }
+                (Action::Connection(Connection::Time), _) => {
+                    let time = views.read(db, |it| Ok(it.scripts().time(it.clock())))?;
+                    Part { reply: Some(time), ..Part::default() }
+                }
                 (Action::Connection(_), _) => Part::default(),
                 (_, Err(error)) => Part { reply: Some(error.clone()), ..Part::default() },
                 (action, Ok(args)) => views.read(db, |context| {
@@ -197,7 +203,9 @@ impl<'a> Job<'a> {
                     let has_hit_limit = matches!(&outcome, Some(Err(it)) if it.rolls_back());
                     let reply = outcome.map(settle).transpose()?;
                     self.script_reads.iter().for_each(|reads| reads.track(scripts, budget));
-                    note_use_by_scripts(self.cx, db, scripts, context.now_ms());
+                    key_use::record_of_scripts(self.cx, db, scripts);
+                    let open = scripts.take_open_cursors();
+                    let reply = reply.filter(|_| scripts::keep_open_cursors(self.cx, call, open));
                     Ok(Part { reply, has_hit_limit, published: scripts.take_published() })
                 })?,
             };

@@ -73,6 +73,10 @@ impl Watches {
         self.versions.iter().map(|((db, key), version)| (*db, key, *version))
     }
 
+    pub fn count(&self) -> usize {
+        self.versions.len()
+    }
+
     pub fn version_of(&self, db: u8, key: &Bytes) -> Option<Version> {
         self.versions.get(&(db, key.clone())).copied()
     }

@@ -8,7 +8,7 @@ use crate::command::outcome::Failure;
 use crate::command::parse::integer;
 use crate::command::spec::{Behaviour, Flag, Kind, Spec};
 use crate::command::table;
-use crate::keyspace::{DATABASES_MAX, ImportPosition, Rules};
+use crate::keyspace::{DATABASES_MAX, ImportPosition, Rules, V2};
 
 /// The number of arguments before the first command.
 pub const HEADER_ARGUMENTS: usize = 9;
@@ -70,11 +70,16 @@ fn next_command<'a>(rest: &mut &'a [Bytes], databases: usize) -> Result<(u8, &'a
     Ok((db as u8, args))
 }
 
-/// Returns whether a call of AK.IMPORT APPLY contains a JSON or search command.
-pub(super) fn has_module_command(args: &[Bytes]) -> bool {
+/// Returns the cluster version that a call of AK.IMPORT APPLY needs for its commands.
+pub(super) fn min_version(args: &[Bytes]) -> u16 {
     let mut rest = args.get(HEADER_ARGUMENTS..).unwrap_or_default();
-    let mut commands = std::iter::from_fn(|| next_command(&mut rest, DATABASES_MAX).ok());
-    commands.any(|(_, args)| table::find(&args[0]).is_some_and(|it| it.group.module().is_some()))
+    let commands = std::iter::from_fn(|| next_command(&mut rest, DATABASES_MAX).ok());
+    let of_command = |args: &[Bytes]| {
+        let spec = table::find(&args[0])
+            .filter(|spec| !spec.keys.is_empty() || spec.group.module().is_some())?;
+        Some(spec.min_version(if spec.check_arity(args).is_ok() { args } else { &args[..1] }))
+    };
+    commands.filter_map(|(_, args)| of_command(args)).fold(V2, u16::max)
 }
 
 /// Returns the spec of a command that may be part of a group, or else the error.

@@ -25,7 +25,7 @@ use crate::command::spec::access::EDIT;
 use crate::command::spec::{
     Behaviour, Cost, Flag, Group, Kind, More, Reach, Spec, read_kind, write_kind,
 };
-use crate::keyspace::{ImportRecord, ImportState, Keyspace, V2, V3, View};
+use crate::keyspace::{ImportRecord, ImportState, Keyspace, V2, View};
 use crate::store::StoreError;
 
 /// The longest name of an import, name of a source, or replication id.
@@ -76,7 +76,7 @@ const fn change(
     let more = More {
         behaviours,
         counterparts: counterparts::IMPORT,
-        min_version: |args| if group::has_module_command(args) { V3 } else { V2 },
+        min_version: group::min_version,
         reach: Some(|_| Some(Reach { prefix: b"", flags: EDIT, option: None })),
         ..More::NONE
     };

@@ -6,7 +6,7 @@ use resp::Reply;
 
 use crate::command::outcome::Failure;
 use crate::command::parse::{check_pair, shown};
-use crate::command::scripting::run::with_engine;
+use crate::command::scripting::run::{fresh_engine, with_engine};
 use crate::keyspace::Function;
 use crate::lua::{Engine, Limits, Registered, Stop};
 
@@ -34,7 +34,7 @@ impl Library {
         let limits =
             Limits::new(INSTRUCTIONS.min(INSTRUCTIONS_TOGETHER / count as u64), MEMORY_BYTES);
         let ended = match with_engine(|engine| engine.load_library(body, limits.conservative())) {
-            Err(Stop::Memory) => Engine::new().load_library(body, limits),
+            Err(Stop::Memory) => fresh_engine().load_library(body, limits),
             ended => ended,
         };
         let registered = ended.map_err(|stop| {

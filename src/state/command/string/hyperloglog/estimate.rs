@@ -4,6 +4,7 @@
 //! order, and uses only operations whose rounding IEEE 754 defines.
 
 use super::registers::{REGISTERS, Registers};
+use crate::command::murmur::murmur_hash_64a;
 
 /// The number of low hash bits that select the register.
 const INDEX_BITS: u32 = REGISTERS.trailing_zeros();
@@ -20,25 +21,6 @@ pub fn locate(element: &[u8]) -> (usize, u8) {
     let hash = murmur_hash_64a(element, SEED);
     let ranked = hash >> INDEX_BITS | 1 << RANK_BITS;
     (hash as usize % REGISTERS, ranked.trailing_zeros() as u8 + 1)
-}
-
-/// MurmurHash64A, the variant of MurmurHash2 for 64-bit processors.
-fn murmur_hash_64a(bytes: &[u8], seed: u64) -> u64 {
-    const FACTOR: u64 = 0xc6a4_a793_5bd1_e995;
-    const SHIFT: u32 = 47;
-    let (words, rest) = bytes.as_chunks();
-    let mut hash = seed ^ (bytes.len() as u64).wrapping_mul(FACTOR);
-    for word in words {
-        let mut word = u64::from_le_bytes(*word).wrapping_mul(FACTOR);
-        word ^= word >> SHIFT;
-        hash = (hash ^ word.wrapping_mul(FACTOR)).wrapping_mul(FACTOR);
-    }
-    if !rest.is_empty() {
-        let word = rest.iter().rev().fold(0, |word, byte| word << 8 | u64::from(*byte));
-        hash = (hash ^ word).wrapping_mul(FACTOR);
-    }
-    hash = (hash ^ hash >> SHIFT).wrapping_mul(FACTOR);
-    hash ^ hash >> SHIFT
 }
 
 /// Estimates the number of distinct elements with algorithm 6 of Otmar Ertl, "New cardinality

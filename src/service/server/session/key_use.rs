@@ -1,0 +1,47 @@
+//! Records which keys a session uses, for eviction and for OBJECT IDLETIME and FREQ.
+
+use super::context::Context;
+use crate::command::admission::Admitted;
+use crate::command::scripting::state::ScriptState;
+use crate::command::spec::Behaviour;
+use crate::node::UsedKeys;
+use crate::server::clients::state::ClientFlag;
+
+/// A session collects at most this many keys before it records them.
+const COLLECTED_MAX: usize = 64;
+
+/// Collects the keys of a command. A script uses only those keys that its calls name.
+#[inline]
+pub fn note(cx: Context, used: &mut UsedKeys, call: Admitted) {
+    let spec = call.spec();
+    if spec.runs_lua() || spec.does(Behaviour::ReportsUse) {
+        // The request may ask about the keys of earlier ones.
+        return record(cx, used);
+    }
+    if spec.uses_keys() && !cx.client.has(ClientFlag::NoTouch) || spec.does(Behaviour::Touches) {
+        for key in call.keys() {
+            used.add(cx.client.db(), key);
+            if used.count() == COLLECTED_MAX {
+                record(cx, used);
+            }
+        }
+    }
+}
+
+/// Records the collected keys. That must happen before their commands get a reply or enter the log.
+pub fn record(cx: Context, used: &mut UsedKeys) {
+    match cx.shared.eviction.get() {
+        _ if used.count() == 0 => (),
+        Some(eviction) => eviction.record(used, cx.backend.stamp_ms()),
+        None => *used = UsedKeys::default(),
+    }
+}
+
+/// Records the keys that scripts have used on a view. `selected` is the database in which they began.
+pub fn record_of_scripts(cx: Context, selected: u8, scripts: &ScriptState) {
+    let (keys, mut used) = (scripts.take_undeclared_keys(), UsedKeys::default());
+    if !cx.client.has(ClientFlag::NoTouch) {
+        keys.iter().for_each(|(db, key)| used.add(db.unwrap_or(selected), key));
+        record(cx, &mut used);
+    }
+}

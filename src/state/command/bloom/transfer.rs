@@ -1,0 +1,103 @@
+//! Moves a filter in and out: in chunks by BF.SCANDUMP and BF.LOADCHUNK, or whole by DUMP and RESTORE.
+//!
+//! The iterator of a chunk is 1 for the description. For bits, it is 1 plus the offset of their end.
+
+use bytes::Bytes;
+use resp::Reply;
+
+use super::chain::Chain;
+use super::{NOT_FOUND, filter_of, open};
+use crate::command::collection::collection;
+use crate::command::outcome::{Failure, Outcome};
+use crate::command::parse::integer;
+use crate::keyspace::{BloomBlocks, Elements, Keyspace, Metering, Type, View};
+use crate::rdb::Bloom;
+use crate::rdb::bloom::Filter;
+
+/// The most bits in one reply of BF.SCANDUMP, in bytes.
+const CHUNK_BYTES_MAX: u64 = 4 << 20;
+
+/// Returns the offset of the bits that follow an iterator, and how many bytes of their layer are left.
+fn place_of(filter: &Filter, iterator: i64) -> Option<(u64, u64)> {
+    let offset = u64::try_from(iterator).ok()?.checked_sub(1)?;
+    let mut ends = filter.placed_layers().map(|(start, layer)| start + layer.bytes);
+    ends.find(|end| offset < *end).map(|end| (offset, end - offset))
+}
+
+/// Loads bits for a reply. Their zeros cost as much as stored bytes.
+fn load_bits(blocks: &Elements, offset: u64, length: u64) -> Result<Bytes, Failure> {
+    blocks.view().charge_element(length as usize)?;
+    blocks.view().spend(length / 8192)?;
+    Ok(blocks.bits(offset, length as usize)?.into())
+}
+
+pub(super) fn scan_dump(view: &View, args: &[Bytes]) -> Outcome {
+    let (blocks, filter) = open(view, &args[1])?;
+    let iterator =
+        integer(&args[2]).ok_or_else(|| Reply::error("Second argument must be numeric"))?;
+    let (next, chunk) = match place_of(&filter, iterator) {
+        _ if iterator == 0 => (1, filter.encode().into()),
+        Some((offset, left)) => {
+            let length = left.min(CHUNK_BYTES_MAX);
+            (iterator + length as i64, load_bits(&blocks, offset, length)?)
+        }
+        None => (0, Bytes::new()),
+    };
+    Ok(Reply::Array(vec![Reply::Integer(next), Reply::Bulk(chunk)]))
+}
+
+pub(super) struct Chunk<'a> {
+    key: &'a Bytes,
+    iterator: i64,
+    data: &'a Bytes,
+}
+
+impl<'a> Chunk<'a> {
+    pub fn parse(args: &'a [Bytes]) -> Result<Chunk<'a>, Reply> {
+        let iterator =
+            integer(&args[2]).ok_or_else(|| Reply::error("ERR Second argument must be numeric"))?;
+        Ok(Chunk { key: &args[1], iterator, data: &args[3] })
+    }
+}
+
+pub(super) fn load_chunk(keyspace: &mut Keyspace, Chunk { key, iterator, data }: Chunk) -> Outcome {
+    let (blocks, bad) =
+        (collection(keyspace, key, Type::Bloom)?, || Reply::error("ERR received bad data"));
+    if blocks.description()?.is_none() {
+        let description = Some(data).filter(|_| iterator == 1).ok_or(NOT_FOUND)?;
+        Chain::new(Filter::decode(description).map_err(|_| bad())?).finish(blocks)?;
+        return Ok(Reply::OK);
+    }
+    let mut chain = Chain::new(filter_of(&blocks)?);
+    let start = iterator.checked_sub(data.len() as i64).filter(|start| iterator > 0 && *start >= 0);
+    let (offset, left) = place_of(&chain.filter, start.ok_or_else(bad)?)
+        .ok_or_else(|| Reply::error("ERR invalid offset - no link found"))?;
+    if data.len() as u64 > left {
+        return Err(Reply::error("ERR invalid chunk - Too big for current filter").into());
+    }
+    chain.overwrite(&blocks, offset, data)?;
+    chain.finish(blocks)?;
+    Ok(Reply::OK)
+}
+
+/// Loads a whole filter.
+pub(in crate::command) fn value_of(blocks: &Elements) -> Result<Bloom, Failure> {
+    let filter = filter_of(blocks)?;
+    let bits = filter.placed_layers().map(|(offset, layer)| load_bits(blocks, offset, layer.bytes));
+    Ok(Bloom { bits: bits.collect::<Result<_, _>>()?, filter })
+}
+
+/// Stores a filter at a key, replacing any existing value.
+pub(in crate::command) fn put(
+    keyspace: &mut Keyspace,
+    key: &[u8],
+    value: &Bloom,
+) -> Result<(), Failure> {
+    let (blocks, mut chain) =
+        (keyspace.replacement(key, Type::Bloom)?, Chain::new(value.filter.clone()));
+    blocks.spend(value.filter.bytes() / 8192);
+    for ((offset, _), bits) in value.filter.placed_layers().zip(&value.bits) {
+        chain.overwrite(&blocks, offset, bits)?;
+    }
+    Ok(chain.finish(blocks)?)
+}

@@ -1,0 +1,49 @@
+//! OBJECT IDLETIME and OBJECT FREQ, which the master answers from its record of use.
+
+use resp::Reply;
+use test_support::{Cluster, eventually};
+
+use crate::wire::Wire;
+
+fn idle_seconds(wire: &mut Wire, commands: &str) -> i64 {
+    match wire.ask(commands) {
+        Reply::Integer(seconds) => seconds,
+        other => panic!("{commands}: {other:?}"),
+    }
+}
+
+#[test]
+fn an_unused_key_becomes_idle_and_a_used_one_does_not_even_after_a_failover() {
+    const IN_A_WRITE: &str =
+        "EVAL \"redis.call('incr', 'n') return redis.call('object', 'idletime', 'unused')\" 0";
+    let mut cluster = Cluster::start();
+    Wire::to_master(&cluster).ask("MSET read 1 scripted 1 unused 1");
+    for _ in 0..2 {
+        let mut wire = Wire::to_master(&cluster);
+        // A new master has not seen the reads.
+        assert!(idle_seconds(&mut wire, "OBJECT IDLETIME read") < 4);
+        eventually("the unused key is idle", || {
+            wire.ask("GET read; EVAL \"return redis.call('get', 'scripted')\" 0");
+            (idle_seconds(&mut wire, "OBJECT IDLETIME unused") >= 4).then_some(())
+        });
+        assert!(idle_seconds(&mut wire, IN_A_WRITE) >= 4);
+        for commands in ["GET read; OBJECT IDLETIME read", "OBJECT IDLETIME scripted"] {
+            assert!(idle_seconds(&mut wire, commands) < 4, "{commands}");
+        }
+        cluster.kill(cluster.master());
+    }
+}
+
+#[test]
+fn redis_cli_finds_the_hot_key() {
+    let cluster = Cluster::single_node();
+    let mut wire = Wire::to_master(&cluster);
+    assert_eq!(wire.ask("CONFIG SET maxmemory-policy allkeys-lfu; MSET a 1 hot 1 z 1"), Reply::OK);
+    wire.ask(&["GET hot"; 2000].join("; "));
+    let output = cluster.redis_cli(0, &["--hotkeys"]);
+    let hottest = output.lines().find(|line| line.starts_with("hot key found"));
+    assert!(
+        hottest.is_some_and(|line| line.ends_with("hot") || line.ends_with("\"hot\"")),
+        "{output}"
+    );
+}

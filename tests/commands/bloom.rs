@@ -1,0 +1,113 @@
+//! Bloom filters: their rate of false positives, their cost, and their exchange with Redis.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use resp::Reply;
+
+use crate::support::client::{Client, is_error};
+
+/// RedisBloom 8.8 returned this for DUMP after `BF.RESERVE f 0.001 50` and the items 0 to 399.
+const DUMP_OF_REDIS: &[u8] = include_bytes!("../fixtures/bloom-filter.dump");
+
+/// Sends BF.MADD or BF.MEXISTS with these numbers, and returns for how many the reply is 1.
+fn count(client: &mut Client, command: &str, items: Range<u32>) -> usize {
+    let items: Vec<String> = items.map(|item| item.to_string()).collect();
+    let of_chunk = |chunk: &[String]| match client.run_with(command, chunk) {
+        Reply::Array(replies) => replies.iter().filter(|it| **it == Reply::Integer(1)).count(),
+        other => panic!("{other:?}"),
+    };
+    items.chunks(2000).map(of_chunk).sum()
+}
+
+fn dump(client: &mut Client, key: &str) -> Bytes {
+    match client.run(&format!("DUMP {key}")) {
+        Reply::Bulk(payload) => payload,
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn a_filter_forgets_nothing_and_keeps_its_error_rate_while_it_scales() {
+    // The second filter ends with seven layers.
+    for settings in ["20000", "200", "100 EXPANSION 8"] {
+        let mut client = Client::new();
+        assert_eq!(client.run(&format!("BF.RESERVE f 0.01 {settings}")), Reply::OK);
+        count(&mut client, "BF.MADD f", 0..20_000);
+        assert_eq!(count(&mut client, "BF.MEXISTS f", 0..20_000), 20_000);
+        let wrong = count(&mut client, "BF.MEXISTS f", 20_000..70_000);
+        assert!((100..=500).contains(&wrong), "{settings}: {wrong} of 50,000");
+        client.verify();
+    }
+}
+
+#[test]
+fn an_addition_to_a_filter_for_100_million_items_stores_a_few_blocks() {
+    let mut client = Client::new();
+    let empty = client.node.0.lock().rows.clone();
+    assert_eq!(client.run("BF.RESERVE f 0.001 100000000"), Reply::OK);
+    assert_eq!(client.run("BF.ADD f item"), Reply::Integer(1));
+    let stored = client.node.0.lock().rows.bytes_changed_since(&empty);
+    assert!(stored < 16 << 10, "{stored} bytes");
+    // A known item changes nothing.
+    let before = client.node.0.lock().changes;
+    assert_eq!(client.run("BF.ADD f item"), Reply::Integer(0));
+    assert_eq!(client.node.0.lock().changes, before);
+}
+
+#[test]
+fn a_filter_has_the_bits_of_redis_and_moves_by_dump_or_in_chunks() {
+    let mut client = Client::new();
+    client.run("BF.RESERVE own 0.001 50");
+    count(&mut client, "BF.MADD own", 0..400);
+    assert_eq!(client.run_with("RESTORE restored 0", &[DUMP_OF_REDIS]), Reply::OK);
+    let mut iterator = "0".to_owned();
+    loop {
+        let Reply::Array(chunk) = client.run(&format!("BF.SCANDUMP restored {iterator}")) else {
+            panic!("no chunk");
+        };
+        let [Reply::Integer(next @ 1..), Reply::Bulk(data)] = &chunk[..] else { break };
+        iterator = next.to_string();
+        assert_eq!(client.run_with(&format!("BF.LOADCHUNK loaded {next}"), &[data]), Reply::OK);
+    }
+    let own = dump(&mut client, "own");
+    assert_eq!([dump(&mut client, "restored"), dump(&mut client, "loaded")], [own.clone(), own]);
+    client.verify();
+}
+
+#[test]
+fn a_damaged_description_is_refused_or_gives_a_working_filter() {
+    let (mut client, mut random) = (Client::new(), fastrand::Rng::with_seed(1));
+    client.run_with("RESTORE f 0", &[DUMP_OF_REDIS]);
+    let Reply::Array(chunk) = client.run("BF.SCANDUMP f 0") else { panic!("no chunk") };
+    let Reply::Bulk(description) = &chunk[1] else { panic!("no description") };
+    for _ in 0..2000 {
+        let mut damaged = description.to_vec();
+        damaged[random.usize(..description.len())] = [0, 1, 0x7f, 0xff][random.usize(..4)];
+        if client.run_with("BF.LOADCHUNK copy 1", &[damaged]) == Reply::OK {
+            let is_added = !is_error(&client.run("BF.ADD copy item"), "");
+            assert_eq!(client.run("BF.EXISTS copy item"), Reply::Integer(is_added.into()));
+            client.run("DEL copy");
+        }
+    }
+}
+
+#[test]
+fn filters_expire_and_are_evicted() {
+    let mut client = Client::evicting();
+    for line in [
+        "CONFIG SET maxmemory 1mb maxmemory-policy allkeys-lru",
+        "BF.ADD brief a",
+        "PEXPIRE brief 5",
+    ] {
+        client.run(line);
+    }
+    client.node.0.lock().stamp_ms += 10;
+    assert_eq!(client.run("BF.ADD brief a"), Reply::Integer(1));
+    for key in 0..50 {
+        client.run(&format!("BF.RESERVE {key} 0.01 50000"));
+        count(&mut client, &format!("BF.MADD {key}"), 0..100);
+    }
+    assert!(matches!(client.run("DBSIZE"), Reply::Integer(5..20)));
+    client.verify();
+}

@@ -1,0 +1,90 @@
+//! SCAN in a script takes one step, and its cursors work in later scripts and in clients.
+
+use std::collections::BTreeSet;
+
+use resp::Reply;
+use test_support::text;
+
+use crate::support::client::Client;
+
+const KEYS: usize = 500;
+/// One step, whose cursor passes through Lua's numbers as in many programs.
+const STEP: &str = "local page = redis.call('scan', tonumber(ARGV[1]), 'count', 10) \
+    page[1] = tostring(tonumber(page[1])) return page";
+
+fn filled(keys: usize) -> Client {
+    let mut client = Client::new();
+    let pairs: Vec<String> = (0..2 * keys).map(|at| format!("key:{}", at / 2)).collect();
+    assert_eq!(client.run_with("MSET", &pairs), Reply::OK);
+    client
+}
+
+/// Takes a step as a client, in a script that reads, or in a script that writes.
+fn step(client: &mut Client, form: usize, cursor: &str) -> (String, Vec<String>) {
+    let writing = format!("redis.call('set', 'key:0', 1) {STEP}");
+    let reply = match form % 4 {
+        0 => client.run(&format!("SCAN {cursor} COUNT 10")),
+        1 => client.run_with("EVAL_RO", &[STEP, "0", cursor]),
+        2 => client.run_with("EVAL", &[STEP, "0", cursor]),
+        _ => client.run_with("EVAL", &[&writing[..], "0", cursor]),
+    };
+    let Reply::Array(parts) = &reply else { panic!("{reply:?}") };
+    let [Reply::Bulk(next), Reply::Array(keys)] = &parts[..] else { panic!("{reply:?}") };
+    (String::from_utf8_lossy(next).into_owned(), keys.iter().map(text::of).collect())
+}
+
+#[test]
+fn clients_and_scripts_continue_each_others_cursors() {
+    let mut random = fastrand::Rng::with_seed(1);
+    for _ in 0..4 {
+        let (mut client, mut cursor, mut seen) = (filled(KEYS), "0".to_owned(), BTreeSet::new());
+        loop {
+            let (next, keys) = step(&mut client, random.usize(..4), &cursor);
+            assert!(keys.len() <= 10, "{keys:?}");
+            keys.into_iter().for_each(|key| assert!(seen.insert(key), "a key is repeated"));
+            cursor = next;
+            if cursor == "0" {
+                break;
+            }
+        }
+        assert_eq!(seen.len(), KEYS);
+        client.verify();
+    }
+}
+
+#[test]
+fn a_cursor_of_redis_begins_the_scan_again() {
+    let mut client = filled(KEYS);
+    let first = step(&mut client, 0, "0").1;
+    for form in 0..4 {
+        assert_eq!(step(&mut client, form, "1536").1, first, "{form}");
+    }
+}
+
+#[test]
+fn a_loop_that_deletes_what_it_scans_takes_one_entry_and_stores_no_cursor() {
+    const DELETE_ALL: &str = "local cursor, count = '0', 0 repeat \
+        local page = redis.call('scan', cursor, 'match', 'key:*') cursor = page[1] \
+        for _, key in ipairs(page[2]) do count = count + redis.call('del', key) end \
+        until cursor == '0' return count";
+    let mut client = filled(20_000);
+    let before = client.node.0.lock().submissions;
+    assert_eq!(client.run_with("EVAL", &[DELETE_ALL, "0"]), Reply::Integer(20_000));
+    assert_eq!(client.node.0.lock().submissions, before + 1);
+    let rows = client.node.0.lock().rows.count();
+    assert!(rows < 10, "{rows} rows are left");
+}
+
+#[test]
+fn the_cursors_of_collections_survive_the_numbers_of_lua() {
+    const COUNT_ALL: &str = "local cursor, count, steps = 0, 0, 0 repeat \
+        local page = redis.call(ARGV[1], KEYS[1], tostring(cursor)) cursor = tonumber(page[1]) \
+        count, steps = count + #page[2], steps + 1 until cursor == 0 return {count, steps > 5}";
+    let (mut client, numbers) = (Client::new(), (0..4000).map(|at| at.to_string()));
+    let numbers: Vec<String> = numbers.collect();
+    for (add, scan) in [("HSET", "HSCAN"), ("SADD", "SSCAN"), ("ZADD", "ZSCAN")] {
+        client.run_with(&format!("{add} {add}"), &numbers);
+        let reply = client.run_with("EVAL", &[COUNT_ALL, "1", add, scan]);
+        assert_eq!(text::of(&reply), "[:4000, :1]", "{scan}");
+    }
+}

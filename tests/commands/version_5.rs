@@ -1,0 +1,135 @@
+//! The results that cluster version 5 corrects. An entry of version 4 keeps its result, because nodes of
+//! 0.4.0 apply it too.
+
+use std::collections::BTreeSet;
+
+use arakoon::keyspace::{CLUSTER_VERSION, V4};
+use resp::Reply;
+use test_support::text;
+
+use crate::support::client::{Client, is_error, request};
+
+fn at_version(version: u16) -> Client {
+    let mut client = Client::new();
+    client.node.set_version(version);
+    let pairs: Vec<String> = (0..60).map(|at| format!("key:{}", at / 2)).collect();
+    client.run_with("MSET", &pairs);
+    client.run("SADD integers 3 1 2");
+    client.run_with("HSET hash", &(0..200).map(|at| format!("{at:030}")).collect::<Vec<_>>());
+    client
+}
+
+#[test]
+fn scripts_in_the_log_get_the_results_of_their_version() {
+    for (expression, old, new) in [
+        ("redis.REDIS_VERSION", "\"7.2.6\"", "\"7.4.1\""),
+        ("type(rawget(_G, 'os'))", "\"nil\"", "\"table\""),
+        ("#redis.call('scan', 0, 'count', 5)[2]", ":33", ":5"),
+        ("table.concat(redis.call('smembers', 'integers'))", "\"312\"", "\"123\""),
+        ("redis.call('hscan', 'hash', 0, 'count', 1)[1] == '0' and 1 or 0", ":0", ":1"),
+        ("tonumber(redis.call('hkeys', 'hash')[50]) == 98 and 1 or 0", ":0", ":1"),
+        ("redis.call('wait', 1, 0) > 0 and 1 or 0", ":0", ":1"),
+        ("redis.pcall('bitop', 'one', 'out', 'key:1', 'key:2')", "-ERR syntax error", ":5"),
+    ] {
+        let script = format!("redis.call('set', 'written', 1) return {expression}");
+        for (version, expected) in [(V4, old), (CLUSTER_VERSION, new)] {
+            let reply = at_version(version).run_with("EVAL", &[&script[..], "0"]);
+            assert_eq!(text::of(&reply), expected, "{expression} at version {version}");
+        }
+    }
+}
+
+#[test]
+fn new_commands_and_options_wait_for_the_upgrade() {
+    for line in [
+        "INCREX counter",
+        "BF.ADD filter item",
+        "BITOP DIFF out key:1 key:2",
+        "ZUNIONSTORE out 1 integers AGGREGATE COUNT",
+        "XADD stream IDMP producer id * field value",
+        "XREADGROUP GROUP group consumer CLAIM 0 STREAMS stream >",
+        "XNACK stream group FAIL IDS 1 1",
+        "XCFGSET stream IDMP-MAXSIZE 5",
+    ] {
+        for version in [V4, CLUSTER_VERSION] {
+            let mut client = at_version(version);
+            client.run("XGROUP CREATE stream group 0 MKSTREAM");
+            let (submissions, replies) = client.send(vec![request(line)]);
+            assert_eq!(is_error(&replies[0], ""), version == V4, "{line}: {replies:?}");
+            assert!(version != V4 || submissions.is_empty(), "{line} has entered the log");
+        }
+    }
+}
+
+#[test]
+fn each_item_of_an_entry_has_a_later_time() {
+    const STAMP: &[u8] =
+        b"redis.call('incr', 'n') local t = redis.call('time') return t[1] * 1e6 + t[2]";
+    let mut script = request("EVAL script 0");
+    script.arguments[1] = STAMP.into();
+    let (mut client, mut times) = (Client::new(), Vec::new());
+    // The clock stands still, so the second entry has the time of the first.
+    for _ in 0..2 {
+        let (submissions, replies) = client.send(vec![script.clone(); 100]);
+        assert_eq!(submissions.len(), 1);
+        times.extend(replies.iter().map(text::of));
+    }
+    assert!(times.is_sorted_by(|earlier, later| earlier < later), "{times:?}");
+    assert!(times.iter().all(|time| time.starts_with(":1000000")), "{times:?}");
+}
+
+#[test]
+fn randomkey_reaches_most_keys() {
+    let mut client = Client::new();
+    let pairs: Vec<String> = (0..10_000).map(|at| format!("user:{}", at / 2)).collect();
+    client.run_with("MSET", &pairs);
+    let drawn: BTreeSet<String> = (0..20_000).map(|_| text::of(&client.run("RANDOMKEY"))).collect();
+    assert!(drawn.len() > 4000, "only {} of 5,000 keys", drawn.len());
+}
+
+#[test]
+fn a_scan_returns_a_key_that_a_transaction_replaces() {
+    let mut client = at_version(CLUSTER_VERSION);
+    let Reply::Array(page) = client.run("SCAN 0 COUNT 1") else { panic!("no page") };
+    client.send(["MULTI", "DEL key:9", "HSET key:9 a b", "EXEC"].map(request).into());
+    let cursor = text::of(&page[0]).replace('"', "");
+    let rest = client.run(&format!("SCAN {cursor} COUNT 100 MATCH key:9"));
+    assert_eq!(text::of(&rest), r#"["0", ["key:9"]]"#);
+}
+
+#[test]
+fn unequal_matches_a_document_without_the_field() {
+    for (version, expected) in [(V4, "[:1, \"d:2\"]"), (CLUSTER_VERSION, "[:2, \"d:2\", \"d:3\"]")]
+    {
+        let mut client = Client::new();
+        client.node.set_version(version);
+        client.run("FT.CREATE index PREFIX 1 d: SCHEMA n NUMERIC t TAG");
+        for line in ["HSET d:1 n 5", "HSET d:2 n 6", "HSET d:3 t x"] {
+            client.run(line);
+        }
+        let script = "redis.call('incr', 'n') \
+            return redis.call('ft.search', 'index', '@n!=5', 'nocontent', 'dialect', 2)";
+        assert_eq!(text::of(&client.run_with("EVAL", &[script, "0"])), expected);
+    }
+}
+
+#[test]
+fn info_counts_what_exists() {
+    let mut client = Client::new();
+    let library = "#!lua name=one\nredis.register_function('f', function() return 1 end)";
+    client.run_with("FUNCTION LOAD", &[library]);
+    for line in
+        ["CONFIG SET maxmemory 10mb", "HSET hash f v", "HEXPIRE hash 99 FIELDS 1 f", "WATCH a b"]
+    {
+        assert!(!is_error(&client.run(line), ""), "{line}");
+    }
+    client.run_with("SET value", &[vec![b'x'; 1 << 20]]);
+    let info = text::of(&client.run("INFO everything"));
+    let fields = ["number_of_functions:1", "number_of_libraries:1", "subexpiry=1"];
+    for field in fields.into_iter().chain(["watching_clients:1", "total_watched_keys:2"]) {
+        assert!(info.contains(field), "{field} is not in {info}");
+    }
+    let used = info.split("used_memory:").nth(1).and_then(|rest| rest.split('\\').next());
+    let used: u64 = used.and_then(|digits| digits.parse().ok()).expect("a number");
+    assert!((1 << 20..(1 << 20) + 4096).contains(&used), "{used}");
+}
