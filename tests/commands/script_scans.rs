@@ -53,6 +53,21 @@ fn clients_and_scripts_continue_each_others_cursors() {
 }
 
 #[test]
+fn a_script_that_looks_a_page_ahead_goes_on_from_the_cursor_before_it() {
+    const PAGE: &str = "local page = redis.call('scan', ARGV[1], 'count', 10) \
+        if page[1] ~= '0' then redis.call('scan', page[1], 'count', 10) end return page";
+    let (mut client, mut cursor) = (filled(35), "0".to_owned());
+    for count in [10, 10, 10, 5] {
+        let Reply::Array(page) = client.run_with("EVAL", &[PAGE, "0", &cursor]) else {
+            panic!("no page")
+        };
+        assert!(matches!(&page[1], Reply::Array(keys) if keys.len() == count), "{page:?}");
+        cursor = text::of(&page[0]).replace('"', "");
+    }
+    assert_eq!(cursor, "0");
+}
+
+#[test]
 fn a_cursor_of_redis_begins_the_scan_again() {
     let mut client = filled(KEYS);
     let first = step(&mut client, 0, "0").1;

@@ -95,7 +95,7 @@ fn the_usage_is_in_the_notation_of_redis() {
         "GEOADD key [NX | XX] [CH] longitude latitude member [longitude latitude member ...]",
         "BITFIELD_RO key [GET encoding offset [GET encoding offset ...]]",
         "XGROUP SETID key group <id | $> [ENTRIESREAD entries-read]",
-        "ZUNION numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>] \
+        "ZUNION numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX | COUNT>] \
          [WITHSCORES]",
     ] {
         assert!(commands().any(|spec| syntax::usage(spec) == expected), "{expected}");

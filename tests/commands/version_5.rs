@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use arakoon::keyspace::{CLUSTER_VERSION, V4};
+use arakoon::server::ClientRefusal;
 use resp::Reply;
 use test_support::text;
 
@@ -132,4 +133,39 @@ fn info_counts_what_exists() {
     let used = info.split("used_memory:").nth(1).and_then(|rest| rest.split('\\').next());
     let used: u64 = used.and_then(|digits| digits.parse().ok()).expect("a number");
     assert!((1 << 20..(1 << 20) + 4096).contains(&used), "{used}");
+}
+
+#[test]
+fn a_new_option_fails_in_an_old_entry_as_it_did_in_the_old_release() {
+    for (line, error) in [
+        ("ZUNION 1 key:1 AGGREGATE COUNT", "WRONGTYPE"),
+        ("ZUNION 1 count AGGREGATE COUNT", "syntax error"),
+        ("ZUNION 1 integers WEIGHTS x AGGREGATE COUNT", "weight value is not a float"),
+        ("XADD s MAXLEN x IDMP p m * f v", "not an integer"),
+        ("XADD s IDMPAUTO p * f v", "Invalid stream ID"),
+        ("XREADGROUP GROUP claim claim COUNT x CLAIM 5 STREAMS s >", "not an integer"),
+        ("XREADGROUP GROUP claim claim CLAIM 5 STREAMS s >", "syntax error"),
+    ] {
+        let script = ["redis.call('set', 'written', 1) return redis.pcall(unpack(ARGV))", "0"];
+        let words: Vec<&str> = script.into_iter().chain(line.split(' ')).collect();
+        let reply = at_version(V4).run_with("EVAL", &words);
+        assert!(is_error(&reply, error), "{line}: {reply:?}");
+    }
+}
+
+#[test]
+fn a_script_on_a_view_sees_the_version_that_it_would_see_in_the_log() {
+    let reply = at_version(V4).run_with("EVAL", &["return redis.REDIS_VERSION", "0"]);
+    assert_eq!(reply, Reply::bulk("7.2.6"));
+}
+
+#[test]
+fn wait_in_a_script_is_not_refused_after_a_write() {
+    let mut client = Client::new();
+    client.node.0.lock().lease = Some(ClientRefusal::ClusterDown("no quorum".into()));
+    let script = "redis.call('incr', 'n') return redis.call('wait', 1, 0)";
+    let lines = [request("MULTI"), request("INCR n"), request("EVAL script 0"), request("EXEC")];
+    let mut lines = lines.to_vec();
+    lines[2].arguments[1] = script.into();
+    assert_eq!(client.send(lines).1.last().map(text::of).as_deref(), Some("[:1, :1]"));
 }

@@ -12,6 +12,13 @@ pub fn steps(pattern: &[u8], text: &[u8]) -> u64 {
     (pattern.len() as u64).saturating_mul(text.len() as u64) / COMPARISONS_PER_STEP
 }
 
+/// Returns whether a subscription's pattern matches a channel. Long names never match, which bounds the
+/// cost of trying every pattern on every message. The limit is part of cluster version 5.
+pub fn matches_channel(pattern: &[u8], channel: &[u8]) -> bool {
+    const NAME_BYTES_MAX: usize = 1024;
+    pattern.len().max(channel.len()) <= NAME_BYTES_MAX && matches(pattern, channel)
+}
+
 /// Returns whether the pattern matches all of `text`.
 ///
 /// Only the most recent `*` is backtracked, so the time is O(pattern length * text length).

@@ -45,6 +45,8 @@ rules! {
     pages_long_strings: V4,
     /// A key that one transaction or script deletes and writes again keeps the version that created it.
     keeps_creation_within_items: V5,
+    /// Older commands have the options of Redis 8.8, such as XADD IDMP.
+    has_options_of_redis_8_8: V5,
     /// RANDOMKEY can return every key.
     reaches_all_random_keys: V5,
 

@@ -27,7 +27,12 @@ fn an_unused_key_becomes_idle_and_a_used_one_does_not_even_after_a_failover() {
             (idle_seconds(&mut wire, "OBJECT IDLETIME unused") >= 4).then_some(())
         });
         assert!(idle_seconds(&mut wire, IN_A_WRITE) >= 4);
-        for commands in ["GET read; OBJECT IDLETIME read", "OBJECT IDLETIME scripted"] {
+        for commands in [
+            "GET read; OBJECT IDLETIME read",
+            "OBJECT IDLETIME scripted",
+            "COPY read copy DB 1 REPLACE; SELECT 1; OBJECT IDLETIME copy",
+            "MULTI; SELECT 0; SET new 1; EXEC; OBJECT IDLETIME new",
+        ] {
             assert!(idle_seconds(&mut wire, commands) < 4, "{commands}");
         }
         cluster.kill(cluster.master());

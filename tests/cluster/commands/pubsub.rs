@@ -179,3 +179,21 @@ fn many_subscribers_receive_all_messages_in_order() {
         messages.iter().for_each(|message| expect(subscriber, message));
     }
 }
+
+#[test]
+fn a_script_gets_the_counts_of_channels_that_change_with_every_attempt() {
+    const BY_TIME: &str = "redis.call('incr', 'n') local time = redis.call('time') \
+        return redis.call('publish', 'at:' .. time[1] .. time[2], '')";
+    const MANY: &str = "local sum = redis.call('incrby', 'zero', 0) \
+        for i = 1, 20000 do sum = sum + redis.call('publish', 'job:' .. i, '') end return sum";
+    let cluster = Cluster::single_node();
+    let mut listener = cluster.connect(cluster.master()).expect("connect to the node");
+    for call in [["PSUBSCRIBE", "at:*"], ["PSUBSCRIBE", "job:?"], ["SUBSCRIBE", "job:7"]] {
+        listener.call(&call).expect("a reply");
+    }
+    let mut client =
+        Client::connect(cluster.address(0), WAIT_TIMEOUT).expect("connect to the node");
+    for (script, count) in [(BY_TIME, 1), (BY_TIME, 1), (MANY, 10)] {
+        assert_eq!(client.call(&["EVAL", script, "0"]).expect("a reply"), Reply::Integer(count));
+    }
+}

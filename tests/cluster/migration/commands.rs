@@ -57,6 +57,8 @@ const NEWER: [&str; 18] = [
     "DELEX x IFEQ 1",
     "DELIFEQ y 2",
     "INCREX n BYINT 2 EX 1000",
+    "XADD once IDMP producer message * f v",
+    "XADD once IDMP producer message * f v",
     "XADD u IDMP producer 1 * a 1",
     "XADD u KEEPREF IDMPAUTO producer MAXLEN 5 * a 2",
     "XCFGSET u IDMP-DURATION 100",

@@ -68,7 +68,7 @@ fn start(
             match request.split(' ').collect::<Vec<_>>()[..] {
                 ["PSYNC", ..] => return sender.send((request, peer)).expect("the test waits"),
                 ["INFO"] => peer.send(format!("${}\r\n{info}\r\n", info.len())),
-                ["COMMAND", "GETKEYS", "BF.ADD", ..] => peer.send("*1\r\n$3\r\ndoc\r\n"),
+                ["COMMAND", "GETKEYS", "CF.ADD", ..] => peer.send("*1\r\n$3\r\ndoc\r\n"),
                 _ => peer.send("-ERR Unrecognized REPLCONF option\r\n"),
             }
         }
@@ -99,7 +99,7 @@ fn an_old_stream_is_applied_whole_across_awkward_boundaries() {
         "EXPIRE k 1000",
         "EVAL return(redis.call('INCR','n')) 0",
         "EVALSHA 82143c3bee4e7326885466df2c31469ba2cdd9fe 0",
-        "BF.ADD doc 1",
+        "CF.ADD doc 1",
         "EXPIRE doc 5",
         "REPLCONF GETACK *",
     ]);
@@ -125,7 +125,7 @@ fn an_old_stream_is_applied_whole_across_awkward_boundaries() {
     assert_eq!(request, format!("PSYNC first {}", received + 1));
     assert_ne!(ask(&cluster, "GET n"), Reply::bulk("3"), "a part of the transaction is visible");
     link.send([b"+CONTINUE\r\n", tail].concat());
-    importer.succeeds_with(&["key \"doc\" in database 0: the command BF.ADD is not supported"]);
+    importer.succeeds_with(&["key \"doc\" in database 0: the command CF.ADD is not supported"]);
     assert_eq!(ask(&cluster, "GET n"), Reply::bulk("3"));
     for key in ["a", "b", "k"] {
         let Reply::Integer(deadline_ms) = ask(&cluster, &format!("PEXPIRETIME {key}")) else {
@@ -141,7 +141,7 @@ fn a_bad_snapshot_or_command_stops_the_import() {
     let cut = &SNAPSHOT[..SNAPSHOT.len() - 10];
     for (snapshot, stream, cause) in [
         (cut, encode(&["PING"]), "truncated"),
-        (SNAPSHOT, encode(&["BF.ADD doc 1"]), "--skip-unsupported"),
+        (SNAPSHOT, encode(&["CF.ADD doc 1"]), "--skip-unsupported"),
         (SNAPSHOT, encode(&["NEWCOMMAND"]), "NEWCOMMAND at offset 1000"),
         (SNAPSHOT, encode(&["LPUSH k x"]), "WRONGTYPE"),
         (SNAPSHOT, BytesMut::from("*1\r\n$x\r\n"), "cannot read the stream at offset 1000"),

@@ -1,6 +1,6 @@
 //! A fake single-node backend without a log. It applies each submitted write immediately.
 
-use std::cell::Cell;
+use std::cell::RefCell;
 use std::sync::Arc;
 
 use arakoon::command::apply::{Ending, ItemOutcome, Mode, NotRun, apply_batch_as};
@@ -95,17 +95,17 @@ impl Node {
 pub struct OneNode(pub parking_lot::Mutex<Node>);
 
 thread_local! {
-    /// The time while this thread reads a view, and so holds the node's lock.
-    static STAMP_OF_VIEW_MS: Cell<Option<u64>> = const { Cell::new(None) };
+    /// The time and the refusal of writes, while this thread reads a view and so holds the node's lock.
+    static IN_VIEW: RefCell<Option<(u64, Option<ClientRefusal>)>> = const { RefCell::new(None) };
 }
 
 impl Backend for OneNode {
     fn with_rows(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, ClientRefusal> {
         let mut node = self.0.lock();
         node.views += 1;
-        STAMP_OF_VIEW_MS.set(Some(node.stamp_ms));
+        IN_VIEW.set(Some((node.stamp_ms, node.write.clone())));
         read(&node.rows);
-        STAMP_OF_VIEW_MS.set(None);
+        IN_VIEW.set(None);
         Ok(node.index)
     }
 
@@ -148,11 +148,12 @@ impl Backend for OneNode {
     }
 
     fn may_write(&self) -> Result<(), ClientRefusal> {
-        self.0.lock().write.clone().map_or(Ok(()), Err)
+        let in_view = IN_VIEW.with_borrow(Clone::clone);
+        in_view.map_or_else(|| self.0.lock().write.clone(), |it| it.1).map_or(Ok(()), Err)
     }
 
     fn stamp_ms(&self) -> u64 {
-        STAMP_OF_VIEW_MS.get().unwrap_or_else(|| self.0.lock().stamp_ms)
+        IN_VIEW.with_borrow(Clone::clone).map_or_else(|| self.0.lock().stamp_ms, |it| it.0)
     }
 
     fn synced(&self) -> Synced {

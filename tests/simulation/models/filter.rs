@@ -11,7 +11,8 @@ use crate::sizes::Sizes;
 
 /// The items are the numbers below this one.
 const ITEMS: u16 = 200;
-/// No run has a false positive at this rate, so the model can be an exact set.
+/// The first layers are too small to reach their error rate, so a few other items may be found.
+const FALSE_POSITIVES_MAX: usize = 3;
 const ERROR_RATE: &str = "1e-15";
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -40,7 +41,10 @@ impl Model for Filter {
     }
 
     fn matches(&self, _: &str, reply: &Reply) -> bool {
-        let found = (0..ITEMS).map(|item| Reply::Integer(self.0.contains(&item).into()));
-        *reply == Reply::Array(found.collect())
+        let Reply::Array(replies) = reply else { return false };
+        let found = (0..).zip(replies).filter(|(_, reply)| **reply == Reply::Integer(1));
+        let found: BTreeSet<u16> = found.map(|(item, _)| item).collect();
+        found.is_superset(&self.0)
+            && found.len() - self.0.len() <= FALSE_POSITIVES_MAX.min(self.0.len())
     }
 }

@@ -181,6 +181,7 @@ impl Eviction {
     fn update_usage(&self, index: u64, meta: &Meta, effects: &Effects) {
         if !self.usage.read().as_ref().is_some_and(|usage| usage.is_set_up_for(meta)) {
             let mut usage = self.usage.write();
+            usage.take_if(|usage| !usage.can_hold(meta.clock_ms));
             usage.get_or_insert_with(|| Usage::new(index, meta.clock_ms)).set_up(meta);
         }
         if let Some(usage) = &*self.usage.read() {

@@ -90,8 +90,15 @@ impl Usage {
         self.spaces = meta.databases.iter().map(|database| database.space).collect();
     }
 
+    /// Returns whether the cells can hold the times around this one. They cannot if the record began
+    /// before a new cluster's first write, when its clock was 0.
+    pub fn can_hold(&self, now_ms: u64) -> bool {
+        now_ms.saturating_sub(self.began_ms) < TIME_MASK / 2
+    }
+
     pub fn is_set_up_for(&self, meta: &Meta) -> bool {
-        self.bonus_ms == bonus_ms_of(meta)
+        self.can_hold(meta.clock_ms)
+            && self.bonus_ms == bonus_ms_of(meta)
             && self.ranks == meta.maxmemory.policy.ranks_by_use()
             && meta.databases.iter().map(|database| &database.space).eq(&self.spaces)
     }

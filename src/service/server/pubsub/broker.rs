@@ -27,6 +27,7 @@ use parking_lot::{Mutex, RwLock};
 use crate::keyspace::{ChannelMessage, Published};
 use crate::node::{NodeMessage, Publication};
 use crate::paxos::NodeId;
+use crate::server::clients::mailbox::Kind;
 use crate::server::clients::registry::Client;
 use crate::server::pubsub::census::{Census, Reporter};
 use crate::server::pubsub::sequence::Sequence;
@@ -200,6 +201,29 @@ impl Broker {
     /// Returns the number of deliveries that a message of the master would get on all nodes.
     pub(in crate::server) fn count_receivers(&self, message: &ChannelMessage) -> u64 {
         self.subscriptions().count_receivers(message) + self.census.read().count_receivers(message)
+    }
+
+    /// Returns all patterns and the channels that begin with `prefix`, with their subscribers on one node
+    /// each. Returns `None` if they are too many for a log entry.
+    pub(in crate::server) fn subscriptions_for(
+        &self,
+        prefix: &Bytes,
+    ) -> Option<Vec<(Kind, Bytes, u64)>> {
+        const LISTED_MAX: usize = 2048;
+        const LISTED_BYTES_MAX: usize = 128 << 10;
+        let mut listed = Vec::new();
+        for kind in [Kind::Channel, Kind::Pattern, Kind::ShardChannel] {
+            let prefix = if kind == Kind::Pattern { &Bytes::new() } else { prefix };
+            let mut add = |name: &Bytes, count| {
+                let is_wanted = name.starts_with(prefix) && listed.len() <= LISTED_MAX;
+                listed.extend(is_wanted.then(|| (kind, name.clone(), count)));
+                is_wanted
+            };
+            self.subscriptions().visit_counts(kind, prefix, &mut add);
+            self.census.read().visit_counts(kind, prefix, &mut add);
+        }
+        let bytes: usize = listed.iter().map(|(_, name, _)| name.len()).sum();
+        (listed.len() <= LISTED_MAX && bytes <= LISTED_BYTES_MAX).then_some(listed)
     }
 
     /// Publishes on all nodes without asking for acknowledgements. Returns the number of deliveries.

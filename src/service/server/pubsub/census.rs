@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, HashMap};
 
 use bytes::Bytes;
 
-use super::subscriptions::{Subscriptions, matches};
+use super::subscriptions::Subscriptions;
+use crate::command::glob::matches_channel;
 use crate::keyspace::ChannelMessage;
 use crate::node::NodeMessage;
 use crate::paxos::NodeId;
@@ -110,12 +111,25 @@ impl Census {
         true
     }
 
+    /// Works like [`Subscriptions::visit_counts`] for each of the other nodes.
+    pub fn visit_counts(
+        &self,
+        kind: Kind,
+        first: &Bytes,
+        visit: &mut dyn FnMut(&Bytes, u64) -> bool,
+    ) {
+        for Counts { names, .. } in self.nodes.values() {
+            names[kind as usize].range(first.clone()..).all(|(name, count)| visit(name, *count));
+        }
+    }
+
     /// Returns the number of deliveries that a message would get on the other nodes.
     pub fn count_receivers(&self, message: &ChannelMessage) -> u64 {
         let kind = if message.sharded { Kind::ShardChannel } else { Kind::Channel };
         let of_node = |Counts { names, .. }: &Counts| {
             let patterns = names[Kind::Pattern as usize].iter().filter(|_| !message.sharded);
-            let matching = patterns.filter(|(pattern, _)| matches(pattern, &message.channel));
+            let matching =
+                patterns.filter(|(pattern, _)| matches_channel(pattern, &message.channel));
             let by_name = names[kind as usize].get(&message.channel);
             by_name.into_iter().chain(matching.map(|(_, count)| count)).sum::<u64>()
         };

@@ -9,7 +9,7 @@ use std::ops::{Bound, Range};
 
 use bytes::Bytes;
 
-use super::subscriptions::matches;
+use crate::command::glob::matches_channel;
 use crate::keyspace::{ChannelMessage, Published};
 use crate::server::clients::mailbox::Kind;
 
@@ -91,7 +91,7 @@ impl Lookup {
                 .map_or(&[][..], std::slice::from_ref),
             Kind::Pattern => {
                 let is_match = |position: &usize| {
-                    !channels[*position].sharded && matches(name, &channels[*position].name)
+                    !channels[*position].sharded && matches_channel(name, &channels[*position].name)
                 };
                 let (tried, positions) = patterns.entry(name.clone()).or_insert_with(|| {
                     let prefix = literal_prefix(name);
@@ -144,7 +144,7 @@ mod tests {
                         return false;
                     };
                     it.sharded == (kind == Kind::ShardChannel)
-                        && matches(name.as_bytes(), &it.channel)
+                        && matches_channel(name.as_bytes(), &it.channel)
                 };
                 let items =
                     |record: u64| (0..records[record as usize].len()).map(move |it| (record, it));

@@ -14,16 +14,12 @@ use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
 use resp::Reply;
 
-use crate::command::glob;
+use crate::command::glob::matches_channel;
 use crate::keyspace::{ChannelMessage, Published};
 use crate::proxy::resumption::Position;
 use crate::server::clients::mailbox::{Kind, Mailbox, Posted, SizedPush};
 use crate::server::clients::registry::Client;
 use crate::server::pubsub::wake_queue::WakeQueue;
-
-/// A pattern or channel name longer than this never matches. This bounds the cost of trying every
-/// pattern on every message.
-const MATCHED_BYTES_MAX: usize = 1024;
 
 /// The mailboxes of subscribers, by client id.
 type Subscribers = BTreeMap<u64, Arc<Mailbox>>;
@@ -189,6 +185,19 @@ impl Subscriptions {
         (by_name + by_pattern) as u64
     }
 
+    /// Visits the names from `first` on with their numbers of subscribers, while `visit` returns true.
+    pub fn visit_counts(
+        &self,
+        kind: Kind,
+        first: &Bytes,
+        visit: &mut dyn FnMut(&Bytes, u64) -> bool,
+    ) {
+        let names = &self.index.lock().names[kind as usize];
+        names
+            .range(first.clone()..)
+            .all(|(name, subscribers)| visit(name, subscribers.len() as u64));
+    }
+
     /// Returns whether a message would reach a resumable subscriber.
     pub fn reaches_resumable(&self, message: &ChannelMessage) -> bool {
         let kind = if message.sharded { Kind::ShardChannel } else { Kind::Channel };
@@ -213,7 +222,10 @@ impl Subscriptions {
     pub fn names(&self, kind: Kind, pattern: Option<&[u8]>) -> Vec<Bytes> {
         let index = self.index.lock();
         let names = index.names[kind as usize].keys();
-        names.filter(|name| pattern.is_none_or(|pattern| matches(pattern, name))).cloned().collect()
+        names
+            .filter(|name| pattern.is_none_or(|pattern| matches_channel(pattern, name)))
+            .cloned()
+            .collect()
     }
 }
 
@@ -304,17 +316,12 @@ impl Posting<'_> {
     }
 }
 
-pub(super) fn matches(pattern: &[u8], channel: &[u8]) -> bool {
-    let is_short = pattern.len().max(channel.len()) <= MATCHED_BYTES_MAX;
-    is_short && glob::matches(pattern, channel)
-}
-
 fn matching<'i>(
     index: &'i Index,
     message: &'i ChannelMessage,
 ) -> impl Iterator<Item = (&'i Bytes, &'i Subscribers)> {
     let patterns = index.names[Kind::Pattern as usize].iter().filter(|_| !message.sharded);
-    patterns.filter(|(pattern, _)| matches(pattern, &message.channel))
+    patterns.filter(|(pattern, _)| matches_channel(pattern, &message.channel))
 }
 
 #[cfg(test)]
@@ -355,9 +362,9 @@ mod tests {
     #[test]
     fn matching_is_bounded() {
         let long = |bytes: usize| "a".repeat(bytes);
-        let (longest, longer) = (long(MATCHED_BYTES_MAX), long(MATCHED_BYTES_MAX + 1));
-        assert!(matches(longest.as_bytes(), longest.as_bytes()));
-        assert!(!matches(longer.as_bytes(), longer.as_bytes()));
-        assert!(!matches(b"*", longer.as_bytes()));
+        let (longest, longer) = (long(1024), long(1024 + 1));
+        assert!(matches_channel(longest.as_bytes(), longest.as_bytes()));
+        assert!(!matches_channel(longer.as_bytes(), longer.as_bytes()));
+        assert!(!matches_channel(b"*", longer.as_bytes()));
     }
 }

@@ -2,6 +2,7 @@
 
 use super::context::Context;
 use crate::command::admission::Admitted;
+use crate::command::parse::integer;
 use crate::command::scripting::state::ScriptState;
 use crate::command::spec::Behaviour;
 use crate::node::UsedKeys;
@@ -10,20 +11,31 @@ use crate::server::clients::state::ClientFlag;
 /// A session collects at most this many keys before it records them.
 const COLLECTED_MAX: usize = 64;
 
-/// Collects the keys of a command. A script uses only those keys that its calls name.
+/// Collects the keys of a command in the database `db`. A script uses only those keys that its calls name.
 #[inline]
-pub fn note(cx: Context, used: &mut UsedKeys, call: Admitted) {
+pub fn note(cx: Context, used: &mut UsedKeys, db: u8, call: Admitted) {
     let spec = call.spec();
     if spec.runs_lua() || spec.does(Behaviour::ReportsUse) {
         // The request may ask about the keys of earlier ones.
         return record(cx, used);
     }
-    if spec.uses_keys() && !cx.client.has(ClientFlag::NoTouch) || spec.does(Behaviour::Touches) {
-        for key in call.keys() {
-            used.add(cx.client.db(), key);
-            if used.count() == COLLECTED_MAX {
-                record(cx, used);
-            }
+    // A write can create its key, which must not look as old as the record.
+    let is_hidden = cx.client.has(ClientFlag::NoTouch) && !spec.is_write();
+    if spec.uses_keys() && !is_hidden || spec.does(Behaviour::Touches) {
+        add(cx, used, db, call);
+    }
+    if spec.does(Behaviour::ChangesDatabase) {
+        let target = call.args().iter().rev().find_map(|it| u8::try_from(integer(it)?).ok());
+        target.into_iter().for_each(|db| add(cx, used, db, call));
+    }
+}
+
+#[inline]
+fn add(cx: Context, used: &mut UsedKeys, db: u8, call: Admitted) {
+    for key in call.keys() {
+        used.add(db, key);
+        if used.count() == COLLECTED_MAX {
+            record(cx, used);
         }
     }
 }

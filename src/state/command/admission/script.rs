@@ -9,7 +9,6 @@ use resp::Reply;
 use super::{Reason, check_channel};
 use crate::command::acl::Metered;
 use crate::command::connection::Connection;
-use crate::command::legacy::v4_options;
 use crate::command::parse::{SYNTAX, shown};
 use crate::command::spec::{Behaviour, Flag, Kind, Spec};
 use crate::command::stream::reading::blocks_in_v1;
@@ -84,10 +83,7 @@ fn check_version(spec: &Spec, args: &[Bytes], mode: ScriptMode) -> Result<(), (R
     match spec.check_arity(args).map(|()| spec.min_version(args)) {
         // An older node refuses such a command before it looks at the options.
         _ if spec.has(Flag::NoScript) => Ok(()),
-        Ok(needed) if is_too_new(needed) => {
-            let error = v4_options::refusal(spec, args, mode.rules).unwrap_or(SYNTAX);
-            Err((Reason::NeedsVersion(needed), error))
-        }
+        Ok(needed) if is_too_new(needed) => Err((Reason::NeedsVersion(needed), SYNTAX)),
         _ => Ok(()),
     }
 }

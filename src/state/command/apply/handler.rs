@@ -87,18 +87,17 @@ impl Applying<'_> {
             keyspace.meter().spend(LIBRARY_LOAD_STEPS);
         }
         keyspace.begin_command(is_script);
+        let disabled = v4_options::disabled(&call.args, keyspace.rules());
+        let args = disabled.as_deref().unwrap_or(&call.args);
         let mut outcome = match admitted.action() {
-            _ if let Some(error) = v4_options::refusal(spec, &call.args, keyspace.rules()) => {
-                Err(error.into())
-            }
             Action::Write { apply, .. } => {
-                WriteContext::new(keyspace, caller.as_ref(), &self.scripts).run(apply, &call.args)
+                WriteContext::new(keyspace, caller.as_ref(), &self.scripts).run(apply, args)
             }
             Action::Read(read) => {
-                keyspace.effects().note_read(spec.keys_of(&call.args));
+                keyspace.effects().note_read(spec.keys_of(args));
                 let view = keyspace.view();
                 let context = ReadContext::new(&view, caller.as_ref(), &self.scripts);
-                let outcome = read(&context, &call.args);
+                let outcome = read(&context, args);
                 self.tentative.note_lookups(view.hits_and_misses());
                 // A tentative read must not be answered with whatever fitted into its quota.
                 let is_cut_short =

@@ -13,7 +13,7 @@ use crate::command::glob;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer_argument, is};
 use crate::keyspace::tree::Found;
-use crate::keyspace::{Elements, Metering, Type, View};
+use crate::keyspace::{Candidate, Elements, Metering, Type, View};
 
 /// Runs HSCAN, SSCAN or ZSCAN. `put` appends an element to the reply; its second argument is false
 /// if the client asked for NOVALUES.
@@ -36,7 +36,7 @@ pub fn page(
     let is_whole =
         view.rules().orders_small_collections && cursor == 0 && is_small(&elements, kind);
     let count = if is_whole { u64::MAX } else { options.count };
-    let next = elements.page(from, count, &mut |element| {
+    let mut visit = |element: Candidate<Found>| {
         let name = &element.name;
         let steps = options.pattern.map_or(0, |pattern| glob::steps(pattern, name));
         view.spend_on_elements(steps)?;
@@ -47,7 +47,12 @@ pub fn page(
             }
         }
         Ok(true)
-    })?;
+    };
+    let mut next = elements.page(from, count, &mut visit)?;
+    // In a very large collection, a boundary can need all 48 bits. The page then goes on to the next one.
+    while is_short && !next.is_multiple_of(256) {
+        next = elements.page(next, 1, &mut visit)?;
+    }
     // A score is stored so that it sorts as bytes.
     scored.sort_by(|one, other| (&one.value, &one.name).cmp(&(&other.value, &other.name)));
     for element in scored {
@@ -68,10 +73,10 @@ fn is_small(elements: &Elements, kind: Type) -> bool {
 }
 
 /// Returns the cursor for a position of 48 bits, which has a digit more than Lua's `tostring` keeps.
-/// The boundary of a leaf nearly always ends with a zero byte, which is left out. The odd result cannot
+/// The position ends with a zero byte, which is left out. The odd result cannot
 /// be mistaken for such a position, so the cursors of earlier releases stay valid.
 fn cursor_of(position: u64) -> u64 {
-    if position != 0 && position.is_multiple_of(256) { position >> 7 | 1 } else { position }
+    if position == 0 { 0 } else { position >> 7 | 1 }
 }
 
 fn position_of(cursor: u64) -> u64 {

@@ -1,20 +1,41 @@
-//! The errors for the options that cluster version 5 adds to older commands.
+//! Hides the options that cluster version 5 adds to older commands.
 //!
 //! Such a call is never proposed below that version. But an earlier release has logged it as a part of a
-//! transaction, where it failed, and a script can make it at any time.
+//! transaction, where it failed, and a script can make it at any time. It must fail with the same error,
+//! which depends on the other arguments too.
 
 use bytes::Bytes;
-use resp::Reply;
 
-use crate::command::parse::SYNTAX;
-use crate::command::spec::Spec;
-use crate::command::stream::INVALID_ID;
-use crate::keyspace::{Rules, V5};
+use crate::command::parse::is;
+use crate::command::table;
+use crate::keyspace::Rules;
 
-/// Returns the error of an earlier release if the call has an option that `rules` lack. Its arity must
-/// be valid.
+const WORDS: [&str; 8] = ["COUNT", "CLAIM", "IDMP", "IDMPAUTO", "DIFF", "DIFF1", "ANDOR", "ONE"];
+/// The most arguments of such an option, with its name.
+const OPTION_LENGTH_MAX: usize = 3;
+
+/// Returns the call with an unknown word in place of each option that `rules` lack, if it has any.
 #[inline]
-pub(in crate::command) fn refusal(spec: &Spec, args: &[Bytes], rules: &Rules) -> Option<Reply> {
-    let is_too_new = !rules.supports(V5) && !spec.keys.is_empty() && spec.min_version(args) >= V5;
-    is_too_new.then(|| if spec.name == "xadd" { INVALID_ID } else { SYNTAX })
+pub(in crate::command) fn disabled(args: &[Bytes], rules: &Rules) -> Option<Vec<Bytes>> {
+    if rules.has_options_of_redis_8_8 {
+        return None;
+    }
+    let spec = table::find(args.first()?).filter(|spec| !spec.keys.is_empty())?;
+    spec.check_arity(args).ok()?;
+    let needed = spec.min_version(args);
+    if !Rules::of(needed).has_options_of_redis_8_8 {
+        return None;
+    }
+    let mut args = args.to_vec();
+    for at in 1..args.len() {
+        let end = args.len().min(at + OPTION_LENGTH_MAX);
+        if WORDS.iter().any(|it| is(&args[at], it)) && spec.min_version(&args[..end]) == needed {
+            let word = std::mem::replace(&mut args[at], Bytes::from_static(b"?"));
+            // A key or a value can have the same name.
+            if spec.min_version(&args[..end]) == needed {
+                args[at] = word;
+            }
+        }
+    }
+    Some(args)
 }

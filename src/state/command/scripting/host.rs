@@ -19,6 +19,7 @@ use crate::command::arakoon::feeds::update_streams_for;
 use crate::command::connection::Connection;
 use crate::command::context::{ReadContext, WriteContext};
 use crate::command::generic::rename_copy::check_databases;
+use crate::command::legacy::v4_options;
 use crate::command::outcome::{Failure, NOT_COUNTED, Outcome, Read};
 use crate::command::parse::{
     NOT_AN_INTEGER, check_command, command_bytes, integer, parse_db_below, wrong_arity,
@@ -100,8 +101,7 @@ fn ask(
 
 /// Returns the reply to a script's PUBLISH. The node is asked only if the script `reads` that reply.
 fn count_receivers(message: &ChannelMessage, reads: bool, rules: &Rules) -> Reply {
-    let command = if message.sharded { "SPUBLISH" } else { "PUBLISH" };
-    let ask = || questions::ask(&[command.into(), message.channel.clone()]);
+    let ask = || questions::ask(&questions::of_count(message.sharded, message.channel.clone()));
     (reads && rules.has_more_questions).then(ask).flatten().unwrap_or(NOT_COUNTED)
 }
 
@@ -246,6 +246,7 @@ impl<'k, 'a> FromLog<'k, 'a> {
 
     /// Admits, runs and charges a command that the script calls.
     fn call(&mut self, args: Vec<Bytes>, reads_reply: bool) -> Result<Reply, Stopped> {
+        let args = v4_options::disabled(&args, self.context.rules()).unwrap_or(args);
         let admitted = admit_call(&args, self.context.rules(), true, self.context.caller());
         self.charge_check()?;
         let call = match admitted {
@@ -271,6 +272,7 @@ impl<'k, 'a> FromLog<'k, 'a> {
             return Err(Stopped);
         }
         if spec.is_write() || spec.publishes() {
+            self.context.scripts().cursors.borrow_mut().note_passed_on(&args);
             charge_written(&self.written, &args)?;
         }
         if self.held_bytes() > self.limits.written_bytes { Err(Stopped) } else { Ok(reply) }
@@ -466,6 +468,7 @@ impl<'v, 'a> OnView<'v, 'a> {
     }
 
     fn run(&mut self, args: Vec<Bytes>, reads_reply: bool) -> Result<Reply, Stopped> {
+        let args = v4_options::disabled(&args, self.context.rules()).unwrap_or(args);
         let admitted = admit_call(&args, self.context.rules(), false, self.context.caller());
         self.charge_check()?;
         let call = match admitted {

@@ -5,6 +5,7 @@
 //! |---|---|
 //! | A call of `INFO`, `PUBSUB` or `WAIT` | Its reply |
 //! | `PUBLISH channel`, `SPUBLISH channel` | The number of receivers |
+//! | `RECEIVERS prefix` | Each pattern and its subscribers, or null if there are too many subscriptions. Unless it is null, the counts of all subscribed channels with the prefix are answered too. |
 //! | `SCAN cursor` | The position of a cursor of the node, or null |
 //! | `IDLETIME space key`, `FREQ space key` | The reply of that subcommand of `OBJECT` |
 //!
@@ -20,6 +21,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use resp::Reply;
 
+use crate::command::glob::matches_channel;
 use crate::command::parse::{command_bytes, is};
 use crate::command::stored_reply::{of_calls, put_reply, take_reply, to_calls};
 
@@ -31,6 +33,24 @@ const UNANSWERED_BYTES_MAX: usize = 1 << 20;
 /// The words of a question, beginning with its name.
 pub type Question = Vec<Bytes>;
 
+/// The name of the question about all channels with a prefix.
+pub const RECEIVERS: &str = "RECEIVERS";
+
+/// Returns the question about the receivers of one channel.
+pub fn of_count(is_sharded: bool, channel: Bytes) -> Question {
+    vec![if is_sharded { "SPUBLISH" } else { "PUBLISH" }.into(), channel]
+}
+
+/// Returns the channel or prefix that a question is about.
+fn channel_of(question: &[Bytes]) -> Option<&Bytes> {
+    match question {
+        [name, channel] if ["PUBLISH", "SPUBLISH", RECEIVERS].iter().any(|it| name == it) => {
+            Some(channel)
+        }
+        _ => None,
+    }
+}
+
 /// The replies to some questions. A clone is cheap.
 #[derive(Clone, Debug, Default)]
 pub struct Answers(Arc<BTreeMap<Question, Reply>>);
@@ -39,6 +59,50 @@ impl Answers {
     /// Adds an answer.
     pub fn insert(&mut self, question: Question, answer: Reply) {
         Arc::make_mut(&mut self.0).insert(question, answer);
+    }
+
+    /// Replaces questions about single channels by one about their common prefix, if they are many or
+    /// follow earlier ones. A script that derives its channel from an id would otherwise ask about a new
+    /// one in each attempt.
+    pub fn widen(&self, mut questions: Vec<Question>) -> Vec<Question> {
+        const SINGLE_MAX: usize = 64;
+        let asked: Vec<&Bytes> = questions.iter().filter_map(|it| channel_of(it)).collect();
+        let mut earlier = self.0.keys().filter_map(|it| channel_of(it)).peekable();
+        let Some(first) =
+            asked.first().filter(|_| earlier.peek().is_some() || asked.len() > SINGLE_MAX)
+        else {
+            return questions;
+        };
+        let shared =
+            |other: &Bytes| first.iter().zip(other).take_while(|(one, other)| one == other).count();
+        // A channel with a fixed name, which the script uses too, must not shorten the prefix.
+        let with_earlier = earlier.map(shared).max();
+        let length = asked.iter().copied().map(shared).chain(with_earlier).min().unwrap_or(0);
+        let end = first[..length].iter().rposition(|byte| !byte.is_ascii_digit() && *byte != b'-');
+        let wide = vec![RECEIVERS.into(), first.slice(..end.map_or(0, |at| at + 1))];
+        if !self.0.contains_key(&wide) {
+            questions.retain(|it| channel_of(it).is_none());
+            questions.push(wide);
+        }
+        questions
+    }
+
+    /// Derives the count of a channel without subscribers of its own from an answer about its prefix.
+    fn implied_count(&self, question: &[Bytes]) -> Option<Reply> {
+        let channel = channel_of(question)?;
+        let wide = self.0.range(vec![RECEIVERS.into()]..).take_while(|(it, _)| it[0] == RECEIVERS);
+        let mut covering =
+            wide.filter(|(it, _)| it.get(1).is_some_and(|it| channel.starts_with(it)));
+        let patterns = covering
+            .find_map(|(_, it)| if let Reply::Array(all) = it { Some(all) } else { None })?;
+        let count = |pair: &[Reply]| match pair {
+            [Reply::Bulk(pattern), Reply::Integer(count)] if matches_channel(pattern, channel) => {
+                *count
+            }
+            _ => 0,
+        };
+        let patterns = patterns.chunks(2).filter(|_| question[0] == "PUBLISH");
+        Some(Reply::Integer(patterns.map(count).fold(0, i64::saturating_add)))
     }
 
     /// Returns each question followed by its answer, as in `stored_reply.rs`.
@@ -100,8 +164,10 @@ impl Drop for Offer {
 pub(in crate::command) fn ask(question: &[Bytes]) -> Option<Reply> {
     ATTEMPT.with_borrow_mut(|attempt| {
         let Attempt { answers, unanswered, bytes } = attempt.as_mut()?;
-        if let Some(answer) = answers.0.get(question) {
-            return Some(answer.clone());
+        if let Some(answer) =
+            answers.0.get(question).cloned().or_else(|| answers.implied_count(question))
+        {
+            return Some(answer);
         }
         let has_room = unanswered.len() < UNANSWERED_MAX && *bytes < UNANSWERED_BYTES_MAX;
         if has_room && unanswered.insert(question.to_vec()) {

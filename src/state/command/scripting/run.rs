@@ -127,7 +127,7 @@ fn run_keeping_writes(context: &mut WriteContext, job: &Job) -> Outcome {
         count_instructions(context.meter(), first_step, ended.as_ref().ok().map(|(_, used)| *used));
     }
     match ended {
-        Ok((reply, _)) => Ok(reply),
+        Ok((reply, _)) => Ok(scripts.returning(reply)),
         Err((stop, None)) => Err(exceeded(stop, limits)),
         Err((_, Some(Failure::Exceeded(Limit::Steps)))) => {
             Err(exceeded(Stop::Instructions, limits))
@@ -196,6 +196,7 @@ pub(super) fn run_on_view(context: &ReadContext, job: &Job) -> Result<Option<Rep
     let is_brief = instructions < allowed.instructions;
     let limits = if is_brief { limits.trial() } else { limits };
     let mut host = OnView::new(context, job, allowed.written_bytes);
+    let _dialect = context.scripts().rules.map(use_dialect_of);
     let (ended, used) = with_engine(|engine| {
         let ended = engine.run(job.program, job.keys, job.arguments, limits, &mut host);
         (ended, engine.instructions_used())
@@ -209,7 +210,7 @@ pub(super) fn run_on_view(context: &ReadContext, job: &Job) -> Result<Option<Rep
         context.scripts().take_published();
     }
     match (ended, host.stop_reason()) {
-        (Ok(reply), _) => Ok(Some(reply)),
+        (Ok(reply), _) => Ok(Some(context.scripts().returning(reply))),
         (Err(_), Some(StopReason::Writes)) => Ok(None),
         (Err(_), Some(StopReason::Failed(failure))) => Err(failure),
         (Err(stop), None) => {
@@ -257,7 +258,7 @@ fn run_read_only_from_log(context: &ReadContext, meter: &Meter, job: &Job) -> Ou
     };
     count_instructions(meter, first_step, ended.as_ref().ok().map(|(_, used)| *used));
     match ended {
-        Ok((reply, _)) => Ok(reply),
+        Ok((reply, _)) => Ok(context.scripts().returning(reply)),
         Err((_, Some(StopReason::Failed(failure)))) => Err(failure),
         Err((stop, _)) => Err(exceeded(stop, limits)),
     }

@@ -27,12 +27,17 @@ const SCRIPT_CURSORS: Range<u64> = 1 << 45..1 << 46;
 const KNOWN_MAX: usize = 1024;
 const KNOWN_BYTES_MAX: usize = 16 << 20;
 
+/// A script can go back to this many of its latest cursors in a later call.
+const LATEST_MAX: usize = 3;
+
 const INVALID: &str = "ERR invalid cursor";
 
 struct Issued {
     cursor: u64,
     position: Bytes,
     is_open: bool,
+    /// Whether the script has written or returned it, and so may want to repeat its page later.
+    is_passed_on: bool,
 }
 
 /// The cursors that the running script has got, oldest first.
@@ -54,7 +59,7 @@ impl Cursors {
             let Some(dropped) = self.issued.remove(closed.unwrap_or(0)) else { break };
             self.bytes -= dropped.position.len();
         }
-        self.issued.push_back(Issued { cursor, position, is_open: true });
+        self.issued.push_back(Issued { cursor, position, is_open: true, is_passed_on: false });
         cursor
     }
 
@@ -66,8 +71,42 @@ impl Cursors {
         Some(issued.position.clone())
     }
 
+    /// Marks those of the latest cursors that `texts` contain.
+    #[inline]
+    pub fn note_passed_on(&mut self, texts: &[Bytes]) {
+        for issued in self.issued.iter_mut().rev().take(LATEST_MAX).filter(|it| !it.is_passed_on) {
+            let digits = issued.cursor.to_string();
+            let has_digits = |text: &Bytes| memchr::memmem::find(text, digits.as_bytes()).is_some();
+            issued.is_passed_on = texts.iter().any(has_digits);
+        }
+    }
+
+    /// Does the same for the script's reply.
+    pub fn note_returned(&mut self, reply: &Reply) {
+        match reply {
+            _ if self.issued.is_empty() => (),
+            Reply::Bulk(text) => self.note_passed_on(std::slice::from_ref(text)),
+            Reply::Integer(number) => self.note_passed_on(&[number.to_string().into()]),
+            Reply::Array(parts) => parts.iter().for_each(|part| self.note_returned(part)),
+            Reply::Map(pairs) => pairs.iter().for_each(|(_, part)| self.note_returned(part)),
+            _ => (),
+        }
+    }
+
+    /// Returns the cursors that must outlast the script. A script that has looked a page ahead and stopped
+    /// goes on from a cursor that it has already continued.
     pub fn into_open(self) -> Vec<(u64, Bytes)> {
-        self.issued.into_iter().filter(|it| it.is_open).map(|it| (it.cursor, it.position)).collect()
+        let is_unfinished = self.issued.iter().any(|it| it.is_open);
+        let first_of_latest = self.issued.len().saturating_sub(LATEST_MAX);
+        let is_kept = |(at, it): &(usize, Issued)| {
+            it.is_open || *at >= first_of_latest && (is_unfinished || it.is_passed_on)
+        };
+        self.issued
+            .into_iter()
+            .enumerate()
+            .filter(is_kept)
+            .map(|(_, it)| (it.cursor, it.position))
+            .collect()
     }
 }
 

@@ -25,6 +25,8 @@ pub struct ScriptState {
     pub(in crate::command) time_us: Cell<u64>,
     /// Whether SCAN returns one page instead of all keys.
     pub(super) steps_scans: bool,
+    /// The rules that the scripts have, or would have, in the log.
+    pub(super) rules: Option<&'static Rules>,
     pub(super) cursors: RefCell<Cursors>,
     /// Whether the keys that the scripts use go unrecorded.
     ignores_use: bool,
@@ -46,13 +48,13 @@ type UsedKey = (Option<u8>, Bytes);
 impl ScriptState {
     /// Returns the state for scripts on a view, at `time_us` on the replicated clock. `rules` are those
     /// that the scripts would have in the log.
-    pub fn on_view(rules: &Rules, time_us: u64) -> ScriptState {
+    pub fn on_view(rules: &'static Rules, time_us: u64) -> ScriptState {
         ScriptState { time_us: time_us.into(), ..ScriptState::in_log(rules, true) }
     }
 
-    pub(in crate::command) fn in_log(rules: &Rules, records_use: bool) -> ScriptState {
+    pub(in crate::command) fn in_log(rules: &'static Rules, records_use: bool) -> ScriptState {
         let (steps_scans, ignores_use) = (rules.steps_scans_in_scripts, !records_use);
-        ScriptState { steps_scans, ignores_use, ..ScriptState::default() }
+        ScriptState { steps_scans, ignores_use, rules: Some(rules), ..ScriptState::default() }
     }
 
     /// Returns the reply to TIME. As in Redis, it stays the same during a script or transaction.
@@ -61,6 +63,12 @@ impl ScriptState {
         let real_ms = clock.real_ms(time_us / 1000);
         let parts = [real_ms / 1000, real_ms % 1000 * 1000 + time_us % 1000];
         Reply::Array(parts.map(|part| Reply::bulk(part.to_string())).to_vec())
+    }
+
+    /// Passes a script's reply on, and notes the SCAN cursors in it.
+    pub(super) fn returning(&self, reply: Reply) -> Reply {
+        self.cursors.borrow_mut().note_returned(&reply);
+        reply
     }
 
     /// Takes the SCAN cursors that the last script has left open, with their positions.

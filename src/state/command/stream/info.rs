@@ -14,7 +14,7 @@ use crate::command::spec::access::READ;
 use crate::command::spec::{Cost, Group, KeySpec, More, Spec, Tip, read_kind};
 use crate::keyspace::{
     Consumer, Elements, Pending, Producers, ReadStream, StreamGroup, StreamId, StreamState, Type,
-    V5, View,
+    View,
 };
 
 /// The specs of the commands in this module.
@@ -143,7 +143,8 @@ fn shown_consumers(
 /// Returns the fields about repeated messages. Some clients refuse a field that they do not know, so
 /// only a stream that uses the feature has them.
 fn of_producers(view: &View, stream: &Elements) -> Result<Vec<(Reply, Reply)>, Failure> {
-    let settings = view.rules().supports(V5).then(|| stream.deduplication()).transpose()?;
+    let settings =
+        view.rules().has_options_of_redis_8_8.then(|| stream.deduplication()).transpose()?;
     let Some(settings) = settings.flatten() else { return Ok(Vec::new()) };
     let [producers, messages] = stream.count_known(settings, now_ms_of(view))?;
     let fields = [

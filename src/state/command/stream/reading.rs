@@ -457,6 +457,7 @@ impl Reader<'_, '_, '_, '_> {
         let mut replies = Vec::new();
         for before in reclaiming::find(self.stream, self.group, (idle_ms, now_ms), count)? {
             if replies.len() == count || delivery.is_full() && !replies.is_empty() {
+                self.stream.set_oldest_delivery(self.group, None)?;
                 break;
             }
             let numbers = [now_ms.saturating_sub(before.delivered_ms), before.deliveries];

@@ -1,7 +1,8 @@
 //! Finds the pending entries that `XREADGROUP CLAIM` takes over.
 //!
 //! Pending entries are ordered by id, so finding the idle ones takes a pass over them. The pass leaves
-//! a record of the oldest delivery, and the next one is made only when that is old enough.
+//! a record of the oldest delivery, and the next one is made only when that is old enough. Released
+//! entries need no pass, because they belong to one consumer.
 
 use crate::keyspace::{Collection, Metering, Pending, ReadStream, StreamGroup, StreamId};
 use crate::store::StoreError;
@@ -10,8 +11,16 @@ use crate::store::StoreError;
 /// long backlog linear.
 const COMPARED_MAX: usize = 1024;
 
-/// Returns whether a pending entry of the group may have been idle for `idle_ms`.
+/// Returns whether a pending entry of the group is released, or may have been idle for `idle_ms`.
 pub(super) fn may_find<S: ReadStream>(
+    stream: &S,
+    group: StreamGroup,
+    times_ms: (u64, u64),
+) -> Result<bool, S::Error> {
+    Ok(is_pass_due(stream, group, times_ms)? || !released(stream, group, 1)?.is_empty())
+}
+
+fn is_pass_due<S: ReadStream>(
     stream: &S,
     group: StreamGroup,
     (idle_ms, now_ms): (u64, u64),
@@ -20,29 +29,53 @@ pub(super) fn may_find<S: ReadStream>(
     Ok(is_due && stream.pending_count(group, None)? > 0)
 }
 
-/// Returns the entries that have been idle for `idle_ms`, the longest first. It leaves out deleted
-/// ones, as Redis does. There may be more than `wanted`.
+fn first_id<S: ReadStream>(stream: &S) -> Result<StreamId, S::Error> {
+    Ok(stream.counters(stream.state()?)?.first.unwrap_or(StreamId::MAX))
+}
+
+fn is_released(pending: &Pending) -> bool {
+    pending.consumer.is_empty() && pending.delivered_ms == 0
+}
+
+/// Returns up to `wanted` released entries that still exist.
+fn released<S: ReadStream>(
+    stream: &S,
+    group: StreamGroup,
+    wanted: usize,
+) -> Result<Vec<Pending>, S::Error> {
+    let mut found = Vec::new();
+    stream.search_pending(group, Some(b""), first_id(stream)?, &mut |pending| {
+        if is_released(&pending) && stream.entry(pending.id)?.is_some() {
+            found.push(stream.keep(pending)?);
+        }
+        Ok(found.len() < wanted)
+    })?;
+    Ok(found)
+}
+
+/// Returns the released entries, and then those that have been idle for `idle_ms`, the longest first. It
+/// leaves out deleted ones, as Redis does. There may be more than `wanted`. A caller that does not take
+/// all of them must forget the group's oldest delivery.
 pub(super) fn find(
     stream: &mut Collection,
     group: StreamGroup,
     (idle_ms, now_ms): (u64, u64),
     wanted: usize,
 ) -> Result<Vec<Pending>, StoreError> {
-    if !may_find(stream, group, (idle_ms, now_ms))? {
-        return Ok(Vec::new());
+    let mut idle = released(stream, group, wanted)?;
+    if idle.len() == wanted || !is_pass_due(stream, group, (idle_ms, now_ms))? {
+        return Ok(idle);
     }
-    let first = stream.counters(stream.state()?)?.first.unwrap_or(StreamId::MAX);
-    let (mut idle, mut oldest_ms, enough) = (Vec::new(), now_ms, wanted.max(COMPARED_MAX));
-    stream.search_pending(group, None, first, &mut |pending| {
-        if now_ms.saturating_sub(pending.delivered_ms) < idle_ms {
+    let (mut oldest_ms, enough) = (now_ms, wanted.max(COMPARED_MAX));
+    stream.search_pending(group, None, first_id(stream)?, &mut |pending| {
+        if now_ms.saturating_sub(pending.delivered_ms) < idle_ms && !is_released(&pending) {
             oldest_ms = oldest_ms.min(pending.delivered_ms);
-        } else if stream.entry(pending.id)?.is_some() {
+        } else if !is_released(&pending) && stream.entry(pending.id)?.is_some() {
             idle.push(stream.keep(pending)?);
         }
         Ok(idle.len() < enough)
     })?;
-    // The caller may not take all that are found.
-    stream.set_oldest_delivery(group, idle.is_empty().then_some(oldest_ms))?;
+    stream.set_oldest_delivery(group, (idle.len() < enough).then_some(oldest_ms))?;
     idle.sort_by_key(|pending| pending.delivered_ms);
     Ok(idle)
 }

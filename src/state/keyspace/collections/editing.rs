@@ -122,7 +122,8 @@ impl<'k, 'a> Collection<'k, 'a> {
         action: Action,
     ) -> Result<Option<Found>, StoreError> {
         let is_ordered = tree == 0 && matches!(self.kind, Type::Hash | Type::Set);
-        self.cache.keeps_order = is_ordered && self.rules().orders_small_collections;
+        self.cache.keeps_order =
+            (is_ordered && self.rules().orders_small_collections).then_some(self.count);
         let rows = &self.keyspace.rows;
         let changed = self.trees[tree].change(layout, seek, action, rows, &mut self.cache)?;
         if self.keyspace.rules().charges_element_work {

@@ -140,8 +140,8 @@ impl Collection<'_, '_> {
         self.set_oldest_delivery(group, None)
     }
 
-    /// Records a time before which no pending entry of a group was last delivered, or forgets it. It
-    /// must be forgotten when an entry gets a delivery time in the past.
+    /// Records a time before which no pending entry of a group was last delivered, or forgets it.
+    /// Released entries do not count. It must be forgotten when an entry gets a delivery time in the past.
     pub(crate) fn set_oldest_delivery(
         &mut self,
         group: StreamGroup,
@@ -168,7 +168,6 @@ impl Collection<'_, '_> {
             let placeholder = Consumer { seen_ms: 0, active_ms: None };
             self.put_element(GROUPS, &group.consumer_name(b""), &placeholder.encode())?;
         }
-        self.set_oldest_delivery(group, None)?;
         let released = Pending { id, consumer: Bytes::new(), delivered_ms: 0, deliveries };
         self.put_pending(group, &released, before)
     }

@@ -17,8 +17,9 @@ pub struct Cache {
     /// Whether long separator keys (the lower bounds of children) are truncated when a branch is
     /// split or built. This is true from cluster version 2 on.
     pub(super) truncates_separators: bool,
-    /// Whether the next edit keeps a root leaf whole while Redis would keep its elements in one array.
-    pub(in crate::keyspace) keeps_order: bool,
+    /// The number of elements, if the next edit keeps a root leaf whole while Redis would keep them in one
+    /// array.
+    pub(in crate::keyspace) keeps_order: Option<u64>,
     /// The cached B-tree nodes, by node number. `None` marks a deleted node.
     nodes: BTreeMap<u64, Option<Data>>,
     /// The total size in bytes of the cached nodes.
@@ -29,7 +30,7 @@ impl Cache {
     /// Creates an empty cache. `next_node` must be higher than the number of every existing B-tree
     /// node.
     pub fn new(location: Location, next_node: u64, truncates_separators: bool) -> Cache {
-        let (first_new, nodes, keeps_order) = (next_node, BTreeMap::new(), false);
+        let (first_new, nodes, keeps_order) = (next_node, BTreeMap::new(), None);
         Cache { location, next_node, first_new, truncates_separators, keeps_order, nodes, bytes: 0 }
     }
 

@@ -22,7 +22,8 @@ use crate::planted::{Bug, plants};
 use crate::store::{Rows, StoreError};
 
 /// With its default settings, Redis keeps the order of a hash or set within these limits.
-const ORDERED_ELEMENTS_MAX: usize = 512;
+const ORDERED_ELEMENTS_MAX: u64 = 512;
+const ORDERED_TEXT_MEMBERS_MAX: u64 = 128;
 const ORDERED_STRING_BYTES_MAX: usize = 64;
 
 /// Selects the element to edit.
@@ -85,7 +86,7 @@ impl Root {
         };
         let key = SortKey::new(layout.order, name);
         let delta = Delta::default();
-        let keeps_order = cache.keeps_order && self.level == 0;
+        let keeps_order = cache.keeps_order.filter(|_| self.level == 0);
         let mut edit = Edit { layout, key, name, value, action, rows, cache, delta, keeps_order };
         let rank = match seek {
             Seek::Rank(rank) => Some(rank),
@@ -189,8 +190,8 @@ struct Edit<'e> {
     rows: &'e dyn Rows,
     cache: &'e mut Cache,
     delta: Delta,
-    /// Whether the tree is one leaf, which may exceed the size of a node to keep its order.
-    keeps_order: bool,
+    /// The number of elements, if the tree is one leaf that may exceed the size of a node to keep its order.
+    keeps_order: Option<u64>,
 }
 
 impl Edit<'_> {
@@ -347,7 +348,7 @@ impl Edit<'_> {
         self.delta.elements = adds;
         self.delta.bytes = bytes as i64 - range.len() as i64;
         let is_too_large = leaf.len() - range.len() + bytes > NODE_BYTES_MAX;
-        if is_too_large && range.len() < leaf.len() && !self.stays_whole(&leaf, adds as usize)? {
+        if is_too_large && range.len() < leaf.len() && !self.stays_whole(&leaf, adds as u64)? {
             return self.split_leaf(leaf, range, edge);
         }
         let mut entry = Vec::with_capacity(bytes);
@@ -358,19 +359,29 @@ impl Edit<'_> {
 
     /// Returns whether a leaf that is too large for a node keeps its order with the edited element, of
     /// which `added` are new.
-    fn stays_whole(&self, leaf: &[u8], added: usize) -> Result<bool, StoreError> {
+    fn stays_whole(&self, leaf: &[u8], added: u64) -> Result<bool, StoreError> {
         let is_short = |name: usize, value: usize| name.max(value) <= ORDERED_STRING_BYTES_MAX;
-        if !self.keeps_order || !is_short(self.name.len(), self.value.len()) {
+        let is_number = || self.name.iter().all(|byte| byte.is_ascii_digit() || *byte == b'-');
+        let count_max = if self.layout.pairs || is_number() {
+            ORDERED_ELEMENTS_MAX
+        } else {
+            ORDERED_TEXT_MEMBERS_MAX
+        };
+        let has_room = self.keeps_order.is_some_and(|count| count + added <= count_max);
+        if !has_room || !is_short(self.name.len(), self.value.len()) {
             return Ok(false);
         }
-        let (mut at, mut count) = (0, added);
-        while let Some(entry) = entry_at(leaf, at, self.layout)? {
+        // The elements of a leaf that is too large already were checked when it became so.
+        let mut at = 0;
+        while leaf.len() <= NODE_BYTES_MAX
+            && let Some(entry) = entry_at(leaf, at, self.layout)?
+        {
             if !is_short(entry.name.len(), entry.value.len()) {
                 return Ok(false);
             }
-            (at, count) = (entry.end(), count + 1);
+            at = entry.end();
         }
-        Ok(count <= ORDERED_ELEMENTS_MAX)
+        Ok(true)
     }
 
     /// Returns the offset at which the element is or would be inserted, and its entry if it exists.

@@ -22,7 +22,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use self::late_checks::{check_setrange, needs_trial};
-use self::rewrite::rewrite;
+use self::rewrite::{is_refused_duplicate, rewrite};
 pub(super) use self::search::Indexes;
 use self::search::changes_only_indexes;
 pub(super) use self::skipped::Skipped;
@@ -213,6 +213,7 @@ impl Translator {
                 command.args.truncate(at);
                 command.oversized_at = None;
             }
+            ("XADD", None) if is_refused_duplicate(&command.args) => return Ok(()),
             // Functions and scripts belong to no database.
             ("FUNCTION" | "SCRIPT", _) => command.database = 0,
             // An old source sends a script's text once, and only its hash afterwards.

@@ -4,6 +4,8 @@
 use bytes::Bytes;
 
 use crate::command::parse::{integer, is};
+use crate::command::table;
+use crate::keyspace::V5;
 use crate::rdb::load::FIELD_DEADLINE_MS_MAX;
 
 /// Rewrites a command in place. `name` is its name in upper case, and `arrival_ms` is as in
@@ -45,7 +47,7 @@ pub(super) fn rewrite(name: &str, args: &mut Vec<Bytes>, arrival_ms: Option<u64>
         ("HSETEX", [_, _, option, _, ..]) if is(option, "PXAT") => {
             lower_field_deadline(&mut args[3])
         }
-        ("XADD" | "XTRIM", _) => remove_stream_options(args),
+        ("XADD" | "XTRIM", _) => _ = remove_stream_options(args),
         ("XNACK", _) => {
             if let Some(claim) = release_as_claim(args) {
                 *args = claim;
@@ -64,9 +66,21 @@ fn lower_field_deadline(deadline: &mut Bytes) {
     }
 }
 
+/// Returns whether a command is an XADD that its source has refused as a duplicate. Redis replicates that
+/// as it was sent, whereas an accepted one has an explicit id.
+pub(super) fn is_refused_duplicate(args: &[Bytes]) -> bool {
+    // Only the options IDMP and IDMPAUTO make XADD need this cluster version.
+    if table::find(&args[0]).is_none_or(|spec| spec.min_version(args) < V5) {
+        return false;
+    }
+    let mut args = args.to_vec();
+    remove_stream_options(&mut args).is_some_and(|at| args[at] == "*")
+}
+
 /// Removes the options of XADD and XTRIM that have no effect on a replica. The source has already
-/// detected duplicates, and has made its trimming exact, which excludes LIMIT.
-fn remove_stream_options(args: &mut Vec<Bytes>) {
+/// detected duplicates, and has made its trimming exact, which excludes LIMIT. Returns the position
+/// of the id.
+fn remove_stream_options(args: &mut Vec<Bytes>) -> Option<usize> {
     let mut at = 2;
     while let Some(option) = args.get(at) {
         let (length, is_kept) =
@@ -78,7 +92,7 @@ fn remove_stream_options(args: &mut Vec<Bytes>) {
                 }
                 b"LIMIT" | b"IDMPAUTO" => (2, false),
                 b"IDMP" => (3, false),
-                _ => return,
+                _ => return Some(at),
             };
         if is_kept || at + length > args.len() {
             at += length;
@@ -86,6 +100,7 @@ fn remove_stream_options(args: &mut Vec<Bytes>) {
             args.drain(at..at + length);
         }
     }
+    None
 }
 
 /// Converts `XNACK key group mode IDS count id... [RETRYCOUNT count] [FORCE]`. As in RESTORE, the

@@ -14,9 +14,10 @@ use crate::command::batch;
 use crate::command::limits::limit_reply;
 use crate::command::parse::{command_bytes, integer, is};
 use crate::command::scripting::code_of;
-use crate::command::scripting::questions::{Answers, Question, appear_in};
+use crate::command::scripting::questions::{Answers, Question, RECEIVERS, appear_in, of_count};
 use crate::command::spec::{Behaviour, Spec};
 use crate::keyspace::{ChannelMessage, V5, View};
+use crate::server::clients::mailbox::Kind;
 use crate::server::scripts::hash;
 use crate::server::session::commands::{self, subscribe};
 use crate::server::session::context::{Context, Wait};
@@ -52,8 +53,7 @@ impl Answered {
                  INFO, PUBSUB, OBJECT or the count of PUBLISH (do not derive them from the time, or each from the previous reply)"
             )));
         }
-        for question in questions {
-            let answer = answer(cx, &question);
+        for (question, answer) in questions.into_iter().flat_map(|it| answers_to(cx, it)) {
             self.bytes += command_bytes(&question) + answer.memory_bytes();
             if self.bytes > bytes_max {
                 return Err(limit_reply(format!(
@@ -67,13 +67,35 @@ impl Answered {
     }
 }
 
+/// Returns the answer to a question, and those that it implies.
+fn answers_to(cx: Context, question: Question) -> Vec<(Question, Reply)> {
+    let prefix = match &question[..] {
+        [name, prefix] if name == RECEIVERS => prefix,
+        _ => return vec![(question.clone(), answer(cx, &question))],
+    };
+    let Some(subscribed) = cx.shared.pubsub.subscriptions_for(prefix) else {
+        return vec![(question, Reply::Null)];
+    };
+    let (mut answers, mut patterns) = (Vec::new(), Vec::new());
+    for (kind, name, count) in subscribed {
+        if kind == Kind::Pattern {
+            patterns.extend([Reply::Bulk(name), Reply::Integer(count as i64)]);
+        } else {
+            let asked = of_count(kind == Kind::ShardChannel, name);
+            answers.push((asked.clone(), answer(cx, &asked)));
+        }
+    }
+    answers.push((question, Reply::Array(patterns)));
+    answers
+}
+
 fn answer(cx: Context, question: &Question) -> Reply {
     let number = |word: &Bytes| integer(word).unwrap_or(0) as u64;
     let count = |count: u64| Reply::Integer(count as i64);
     match &question[..] {
         [name, sections @ ..] if is(name, "INFO") => commands::info(cx, sections),
         [name, ..] if is(name, "WAIT") => {
-            wait::without_waiting(cx, question, false).unwrap_or_else(|error| error)
+            wait::in_script(cx, question).unwrap_or_else(|error| error)
         }
         [name, channel] if is(name, "PUBLISH") || is(name, "SPUBLISH") => {
             let message = ChannelMessage::new(is(name, "SPUBLISH"), channel, &[]);
@@ -137,6 +159,7 @@ pub fn view<T>(
         match attempt {
             Ok(value) => return Ok(value),
             Err(questions) => {
+                let questions = answered.answers.widen(questions);
                 answered.add(cx, questions, ON_VIEW_BYTES_MAX).map_err(NoResult::OverLimit)?;
             }
         }
@@ -215,6 +238,7 @@ impl Inquiry {
         questions: Vec<Question>,
         items: &[u8],
     ) -> Result<Bytes, Reply> {
+        let questions = self.answered.answers.widen(questions);
         if let Some(script) = self.script {
             cx.shared.scripts.questions.remember(script, cx.now_us(), &questions);
         }

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::reader::{LONG, PANICKED};
-use crate::command::admission::{Action, Admitted, NodePolicy};
+use crate::command::admission::{Action, Admitted};
 use crate::command::outcome::validate;
 use crate::command::parse::{check_command, command_bytes};
 use crate::command::scripting::LuaCall;

@@ -198,7 +198,7 @@ impl ClientTracking {
     /// Implements CLIENT CACHING.
     pub fn set_caching(&mut self, answer: &Bytes) -> Result<Reply, Reply> {
         let yes = is(answer, "YES");
-        if !yes && !is(answer, "NO") {
+        if !yes && !is(answer, "NO") && self.0.is_some() {
             return Err(SYNTAX);
         }
         let mode = self.0.as_mut();

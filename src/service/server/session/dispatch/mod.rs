@@ -68,7 +68,7 @@ pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Reque
         gates::log_is_not_busy(cx, state, call)?;
         gates::memory_suffices(cx, state, call, once_id.is_some())?;
         gates::wait_for_resources(cx, state, call)?;
-        key_use::note(cx, &mut state.used_keys, call);
+        key_use::note(cx, &mut state.used_keys, cx.client.db(), call);
         state.accounting.begin_command(cx, *call);
         preparation::change_users(cx, state, call)?;
         let logged_form = preparation::logged_form(cx, call)?;
@@ -104,7 +104,16 @@ fn run(
     once_id: Option<&[u8]>,
     lookahead: Lookahead,
 ) -> Handled {
-    let SessionState { pipeline, reader, tracking, transaction, parking, accounting, .. } = state;
+    let SessionState {
+        pipeline,
+        reader,
+        tracking,
+        transaction,
+        parking,
+        accounting,
+        used_keys,
+        ..
+    } = state;
     let data = &mut DataContext { cx, pipeline, reader, tracking };
     let spec = call.spec();
     let batch_tentatively = |data: &mut DataContext| {
@@ -133,6 +142,12 @@ fn run(
             read::run(data, call, function, lookahead)
         }
         Action::Connection(Connection::Exec) => {
+            // When they were queued, the commands behind a SELECT counted in the wrong database.
+            for (db, queued) in
+                transaction.calls(cx.client.db()).filter(|it| it.0 != cx.client.db())
+            {
+                key_use::note(cx, used_keys, db, queued);
+            }
             transaction::exec::run(data, transaction, call, lookahead)
         }
         Action::Connection(_) if spec.publishes() && data.pipeline.round.is_active() => {

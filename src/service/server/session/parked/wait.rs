@@ -122,6 +122,14 @@ pub fn without_waiting(cx: Context, args: &[Bytes], with_local: bool) -> Result<
     Ok(reply(with_local, synced(index, cx.backend)))
 }
 
+/// Builds the reply of a script's WAIT. It is never a refusal, which the script would raise after its
+/// writes, so that the client would take them for undone.
+pub fn in_script(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
+    Wanted::parse(args, false)?;
+    let index = cx.backend.with_rows(&mut |_| ()).unwrap_or(u64::MAX);
+    Ok(reply(false, synced(index, cx.backend)))
+}
+
 /// Returns the parsed arguments and the last applied index. Fails unless this node is the master.
 fn prepare(cx: Context, args: &[Bytes], with_local: bool) -> Result<(Wanted, u64), Reply> {
     let wanted = Wanted::parse(args, with_local)?;
