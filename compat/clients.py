@@ -280,6 +280,7 @@ def all_programs():
     socket_io = ["@socket.io/redis-streams-adapter@0.3.1", "socket.io@4.8.4", "socket.io-client@4.8.4", "ioredis@6.1.0"]
     sessions = ["express-session@1.19.0", "redis@6.3.1"]
     limits = ["rate-limit-redis@6.0.1", "ioredis@6.1.0"]
+    sliding_window = ["sliding-window-rate-limiter@6.0.1", "ioredis@5"]
     redisvl = ["redisvl==0.30.0", "redis==8.2.1"]
     langgraph = ["langgraph-checkpoint-redis==0.5.2", "langgraph==1.3.6", "langchain-core==1.9.7", *redisvl]
     langchain = ["langchain-redis==0.2.6", "langchain-core==1.9.7", *redisvl]
@@ -292,6 +293,7 @@ def all_programs():
         python_program("arq", "arq_jobs.py", "arq==0.28.0"),
         python_program("taskiq", "taskiq_jobs.py", "taskiq-redis==1.2.4", **taking),
         python_program("SAQ", "saq_jobs.py", "saq[redis]==0.26.4"),
+        python_program("FastStream", "faststream_claims.py", "faststream[redis]==0.7.8", "redis==8.2.1"),
         python_program("Django Channels", "channels_groups.py", "channels-redis==4.3.0", channel="asgi", **alone),
         python_program("limits, Flask-Limiter", "flask_limits.py", "limits[redis]==5.8.0", **alone),
         python_program("python-redis-lock", "locks.py", "python-redis-lock==4.0.1", **alone),
@@ -299,17 +301,21 @@ def all_programs():
         python_program("LangChain", "langchain_memory.py", *langchain, **alone),
         python_program("RedisVL", "redisvl_search.py", *redisvl, **alone),
         python_program("redis-om", "redis_om_models.py", "redis-om==1.2.0", *redisvl, needs_database_0=True, **alone),
+        python_program("Client-side cache of redis-py", "redis_py_cache.py", "redis==8.2.1"),
+        python_program("Bloom filters of redis-py", "redis_py_bloom.py", "redis==8.2.1"),
         python_program("Valkey GLIDE", "glide_counts.py", "valkey-glide==2.5.3", only="proxy"),
         imitation("StackExchange.Redis", "stackexchange_imitation.py"),
         node_program("BullMQ", "bullmq_jobs.mjs", "bullmq@6.7.6", "ioredis@5"),
         node_program("Bull", "bull_jobs.mjs", "bull@4.16.5"),
         node_program("Bee-Queue", "bee_queue_jobs.mjs", "bee-queue@2.0.0", "ioredis@4"),
         node_program("node-resque", "resque_jobs.mjs", "node-resque@9.7.1", **taking),
+        node_program("RSMQ", "rsmq_messages.mjs", "rsmq@0.12.4", "redis@3.1.2"),
         node_program(
             "Socket.IO", "socket_io_rooms.mjs", "@socket.io/redis-adapter@8.3.0", *socket_io, channel="classic#", **alone
         ),
         node_program("connect-redis", "sessions.mjs", "connect-redis@10.0.0", *sessions, **alone),
         node_program("rate-limiter-flexible", "limits.mjs", "rate-limiter-flexible@11.4.0", *limits, **alone),
+        node_program("sliding-window-rate-limiter", "sliding_window_limits.mjs", *sliding_window, **alone),
         node_program("Bottleneck", "bottleneck_limits.mjs", "bottleneck@2.19.5", "ioredis@5", **alone),
         node_program("Redlock", "redlock_locks.mjs", "redlock@4.2.0", "ioredis@6.1.0", **alone),
         node_program("Keyv", "keyv_cache.mjs", "@keyv/redis@5.1.6", **alone),
