@@ -17,7 +17,7 @@ use bytes::{Bytes, BytesMut};
 use resp::{Reply, ReplyDecoder, Request, RequestDecoder, RequestLimits, encode_request};
 use test_support::text;
 
-use crate::support::client::{request, turn};
+use crate::support::client::{is_error, request, turn};
 use crate::support::node::{Node, OneNode};
 
 /// Copying a node with more rows for each mode would take too long.
@@ -62,8 +62,9 @@ const SENT_ONCE: [&str; 8] = [
     "ak.member",
 ];
 /// Words in a command whose result depends on its place in the log, or on chance.
-const UNREPEATABLE: [&str; 9] = [
+const UNREPEATABLE: [&str; 10] = [
     "ak.",
+    "'scan'",
     "spop",
     "randmember",
     "randfield",
@@ -384,6 +385,8 @@ pub fn compare(node: &OneNode, db: &Bytes, args: &[Bytes], differences: &mut Vec
         let is_expected = match mode {
             Mode::Once => begins_with(&shown, &REFUSALS_OF_ONCE),
             Mode::Proxy(_) if shown.starts_with("-UNCERTAIN") => begins_with(&line, &SENT_ONCE),
+            // These begin the scan again.
+            Mode::Script | Mode::Proxy(_) if is_error(&expected, "unknown cursor") => true,
             _ => !is_repeatable && begins_with(&shown, &REFUSALS_OF_NODE_COMMANDS),
         };
         if is_expected {

@@ -45,7 +45,7 @@ const COMMON: &str = "SET gone 1
     FLUSHDB";
 
 /// Only Redis 7.4 to 8.8 or Valkey 8 to 9.1 have these commands.
-const NEWER: [&str; 18] = [
+const NEWER: [&str; 20] = [
     "HEXPIRE h 1000 NX FIELDS 1 a",
     "HPEXPIRE h 1 FIELDS 1 b",
     "HSETEX h FNX EX 1000 FIELDS 1 e 5",
@@ -101,7 +101,7 @@ fn the_commands_of_newer_sources_have_the_same_effect() {
     }
     importer.cut_over(&["0 skipped"]);
     let deadlines = has_field_deadlines.then_some("HPEXPIRETIME h FIELDS 6 a b c d e old");
-    let reads = ["MGET a x y n", "PEXPIRETIME a", "XRANGE u - +"];
+    let reads = ["MGET a x y n", "PEXPIRETIME a", "XRANGE u - +", "XLEN once"];
     for line in reads.into_iter().chain(deadlines) {
         assert_eq!(ask(&cluster, line), call(line), "{line}");
     }

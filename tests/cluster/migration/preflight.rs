@@ -28,8 +28,8 @@ fn options_and_limits_that_only_apply_checks_are_listed_and_skipped() {
     let entry = format!("XADD wide 1-1 a {0} b {0}", "x".repeat(11 << 20));
     let lines = [
         "ZADD z 1 a",
-        "ZUNIONSTORE union 1 z AGGREGATE COUNT",
-        "ZINTERSTORE inter 1 z AGGREGATE COUNT",
+        "ZUNIONSTORE union 1 z AGGREGATE MEAN",
+        "ZINTERSTORE inter 1 z AGGREGATE MEAN",
         "BITFIELD bits SET u8 200000000 1",
         "SETRANGE range 600000000 x",
         "SETRANGE nothing 600000000 ",

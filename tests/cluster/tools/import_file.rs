@@ -268,10 +268,10 @@ fn what_does_not_fit_is_listed_and_skipped_only_on_request() {
     import(&cluster, &rdb, "--skip-unsupported").succeeds_with(&["\"far\"", "Skipped 2 items"]);
     assert_eq!(call(&cluster, "KEYS *"), Reply::Array(vec![Reply::bulk("fits")]));
 
-    let lines = ["BF.ADD a 1", "RENAME a b", "APPEND b x", "BF.ADD c 1", "SET c 1", "INCR c"];
+    let lines = ["CF.ADD a 1", "RENAME a b", "APPEND b x", "CF.ADD c 1", "SET c 1", "INCR c"];
     let aof = write_commands(&cluster, lines.map(str::to_owned));
     import(&cluster, &aof, "--replace --skip-unsupported").succeeds_with(&[
-        "key \"a\" in database 0: the command BF.ADD",
+        "key \"a\" in database 0: the command CF.ADD",
         "key \"b\" in database 0: RENAME needs the skipped key \"a\"",
         "Skipped 3 items",
     ]);

@@ -92,7 +92,7 @@ fn content(client: &mut Client) -> Content {
 
 fn sorted(mut value: Value) -> Value {
     match &mut value {
-        Value::String(_) | Value::List(_) | Value::Json(_) => {}
+        Value::String(_) | Value::List(_) | Value::Json(_) | Value::Bloom(_) => {}
         Value::Set(members) => members.sort(),
         Value::Hash(fields) => fields.sort_by_key(|field| field.name.clone()),
         Value::SortedSet(members) => members.sort_by_key(|(name, _)| name.clone()),

@@ -400,8 +400,11 @@ fn keyspace(facts: &Facts, add: Add) {
     let databases = meta.databases.iter().zip(mean_lifetimes_ms).enumerate();
     for (number, (database, mean_ms)) in databases.filter(|(_, (database, _))| database.keys > 0) {
         let (keys, expires) = (database.keys, database.keys_with_deadline);
-        let hashes = database.expiring_hashes;
-        let value = format!("keys={keys},expires={expires},avg_ttl={mean_ms},subexpiry={hashes}");
+        let mut value = format!("keys={keys},expires={expires},avg_ttl={mean_ms}");
+        // Programs for earlier releases may expect the line to end here.
+        if database.expiring_hashes > 0 {
+            value += &format!(",subexpiry={}", database.expiring_hashes);
+        }
         add(&format!("db{number}"), &value);
     }
 }

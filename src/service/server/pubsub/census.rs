@@ -73,7 +73,8 @@ impl Reporter {
 #[derive(Default)]
 struct Counts {
     next: u64,
-    heard_at_us: u64,
+    /// The time of the first tick after the latest report.
+    silent_since_us: Option<u64>,
     /// The number of subscribers by kind, then by name.
     names: [BTreeMap<Bytes, u64>; Kind::COUNT],
 }
@@ -82,13 +83,12 @@ struct Counts {
 #[derive(Default)]
 pub(super) struct Census {
     nodes: HashMap<NodeId, Counts>,
-    now_us: u64,
 }
 
 impl Census {
     pub fn tick(&mut self, now_us: u64) {
-        self.now_us = now_us;
-        self.nodes.retain(|_, counts| now_us < counts.heard_at_us + SILENT_US_MAX);
+        self.nodes
+            .retain(|_, it| now_us < *it.silent_since_us.get_or_insert(now_us) + SILENT_US_MAX);
     }
 
     /// Takes in a report. Returns false if an earlier one is missing.
@@ -100,7 +100,7 @@ impl Census {
             self.nodes.remove(&from);
             return false;
         };
-        (counts.next, counts.heard_at_us) = (number + 1, self.now_us);
+        (counts.next, counts.silent_since_us) = (number + 1, None);
         for (kind, name, count) in changed {
             let Some(names) = counts.names.get_mut(usize::from(kind)) else { continue };
             match count {
@@ -182,6 +182,8 @@ mod tests {
         }
         assert!(most > 3);
         census.tick(u64::MAX / 2);
+        assert!(!census.nodes.is_empty(), "a report may arrive long before the next tick");
+        census.tick(u64::MAX / 2 + SILENT_US_MAX);
         assert!(census.nodes.is_empty());
     }
 }
