@@ -167,7 +167,7 @@ fn prefers_a_malformed_rule(call: &Call, theirs: &Reply, ours: &Reply) -> bool {
     call[1] == "setuser"
         && conflicts.iter().any(|cause| theirs.contains(cause))
         && ours.starts_with("ERR Error in ACL SETUSER modifier")
-        && ours.ends_with("Syntax error")
+        && ["Syntax error", "category name in ACL"].iter().any(|end| ours.ends_with(end))
 }
 
 fn verdict(reply: &Reply) -> &'static str {

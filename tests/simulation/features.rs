@@ -98,6 +98,8 @@ impl Feature {
             Feature::Import => {
                 !is_data && !matches!(other, Feature::Users | Feature::Upgrade | Feature::Disaster)
             }
+            // A script cannot call their commands before the upgrade.
+            Feature::Filters => other == Feature::Upgrade,
             // It sets the keyspace notifications, and expects its writes to succeed.
             Feature::Subscribers => other != Feature::Proxy,
             // The simulated connections between versions, and the simulated backup, know only the first

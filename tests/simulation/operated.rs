@@ -33,7 +33,9 @@ pub fn plan(seed: u64) -> Plan {
         2 => scripted(crate::partial_failures::plan(seed / TURNS)),
         turn => under_faults(seed, UNDER_FAULTS[turn as usize % 4], &mut rng),
     };
-    plan.features.extend(&data[..3]);
+    let fits = |feature: &Feature| plan.features.iter().all(|other| feature.goes_with(*other));
+    let data: Vec<Feature> = data.into_iter().filter(fits).take(3).collect();
+    plan.features.extend(data);
     plan
 }
 

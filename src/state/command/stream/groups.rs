@@ -304,7 +304,10 @@ fn create_consumer(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
 fn delete_consumer(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     let (mut stream, group) = open_group(keyspace, &args[2], &args[3])?;
     let name = &args[4];
-    if stream.consumer(group, name)?.is_none_or(|it| it.is_placeholder(name, stream.rules())) {
+    let Some(consumer) = stream.consumer(group, name)? else { return Ok(Reply::Integer(0)) };
+    // Released entries belong to no consumer that a client knows of.
+    if consumer.is_placeholder(name, stream.rules()) && stream.pending_count(group, Some(name))? > 0
+    {
         return Ok(Reply::Integer(0));
     }
     let deleted = match stream.rules().edits_in_bulk {
