@@ -8,7 +8,7 @@ use resp::Reply;
 use crate::support::client::{Client, is_error};
 
 /// RedisBloom 8.8 returned this for DUMP after `BF.RESERVE f 0.001 50` and the items 0 to 399.
-const DUMP_OF_REDIS: &[u8] = include_bytes!("../fixtures/bloom-filter.dump");
+const DUMP_OF_REDIS: &[u8] = include_bytes!("../fixtures/bloom-filter-payload.rdb");
 
 /// Sends BF.MADD or BF.MEXISTS with these numbers, and returns for how many the reply is 1.
 fn count(client: &mut Client, command: &str, items: Range<u32>) -> usize {
