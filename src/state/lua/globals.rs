@@ -39,7 +39,7 @@ pub fn prepare(lua: &Lua, dialect: Dialect, settings: &Settings) -> Result<Table
     globals.set("cmsgpack", cmsgpack::table(lua)?)?;
     globals.set("struct", structs::table(lua)?)?;
     if dialect == Dialect::Redis7_4 {
-        globals.set("os", lua.create_table_from([("clock", Interpreter::of(lua).clock())])?)?;
+        globals.set("os", lua.create_table_from([("clock", Interpreter::of(lua).clock()?)])?)?;
     }
     // Create these keys in advance, so that the table's iteration order never changes.
     globals.set("KEYS", false)?;

@@ -234,8 +234,21 @@ static int call(lua_State *L) {
     return 2;
 }
 
+/* `os.clock`. The real processor time would differ between nodes. */
+static int used_seconds(lua_State *L) {
+    pay(OBJECT_COST);
+    lua_pushnumber(L, (double)(meter.granted - meter.slice - meter.reserve) / INSTRUCTIONS_PER_SECOND);
+    return 1;
+}
+
 /* (instructions, stop): counts the cost and returns whether the script may continue. */
 static int spend(lua_State *L) {
+    /* Without an argument, it creates `os.clock`. A name for that function in every state would move the
+     * point at which the scripts of older cluster versions reach their memory limit. */
+    if (lua_gettop(L) == 0) {
+        lua_pushcfunction(L, used_seconds);
+        return 1;
+    }
     pay(lua_tointeger(L, 1));
     if (is_spent()) meter_stop(STOP_INSTRUCTIONS);
     if (lua_tointeger(L, 2) == STOP_KILLED && meter.stop == STOP_NONE) note_killed(L);
@@ -244,17 +257,9 @@ static int spend(lua_State *L) {
     return 1;
 }
 
-/* `os.clock`. The real processor time would differ between nodes. */
-static int used_seconds(lua_State *L) {
-    pay(OBJECT_COST);
-    lua_pushnumber(L, (double)(meter.granted - meter.slice - meter.reserve) / INSTRUCTIONS_PER_SECOND);
-    return 1;
-}
-
 void open_interpreter(lua_State *L) {
     static const luaL_Reg FUNCTIONS[] = {
-        {"begin", begin}, {"clock", used_seconds}, {"end", end},   {"force", force},
-        {"seal", seal},   {"spend", spend},        {"wrap", wrap}, {NULL, NULL},
+        {"begin", begin}, {"end", end}, {"force", force}, {"seal", seal}, {"spend", spend}, {"wrap", wrap}, {NULL, NULL},
     };
     lua_register(L, "pcall", pcall);
     lua_register(L, "newproxy", newproxy);

@@ -35,7 +35,6 @@ const UNLIMITED: u64 = 1 << 53;
 pub struct Interpreter {
     begin: Function,
     call: Function,
-    clock: Function,
     end: Function,
     force: Function,
     seal: Function,
@@ -79,7 +78,6 @@ impl Interpreter {
         let interpreter = Rc::new(Interpreter {
             begin: functions.get("begin")?,
             call: functions.get("call")?,
-            clock: functions.get("clock")?,
             end: functions.get("end")?,
             force: functions.get("force")?,
             seal: functions.get("seal")?,
@@ -105,8 +103,8 @@ impl Interpreter {
     }
 
     /// Returns `os.clock`, which derives its seconds from the instructions that the script has used.
-    pub fn clock(&self) -> Function {
-        self.clock.clone()
+    pub fn clock(&self) -> Result<Function> {
+        self.spend.call(())
     }
 
     /// Sets a field of a Lua table, bypassing the table's read-only protection.

@@ -121,7 +121,7 @@ fn a_new_state_hits_the_memory_limit_deterministically_and_a_reused_one_earlier(
         counts.partition_point(|count| hoard(&mut Engine::of(dialect), *count, limits).is_ok())
     };
     let too_many = too_many_in(Dialect::Redis7_4);
-    assert_eq!((too_many_in(Dialect::Redis7_2), too_many), (4537, 4540));
+    assert_eq!((too_many_in(Dialect::Redis7_2), too_many), (4537, 4538));
     let mut used = Engine::new();
     assert_eq!(hoard(&mut used, 100, limits.conservative()), Ok(Reply::Null));
     assert_eq!(hoard(&mut used, too_many, LIMITS), Ok(Reply::Null));
