@@ -1,5 +1,5 @@
-//! Measures a running cluster. Everything but the backlogs is measured from the outside, so that the run
-//! can judge an earlier release too.
+//! Measures a running cluster. Everything but the backlogs and the engine's cache is measured from the
+//! outside, so that the run can judge an earlier release too.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -11,6 +11,8 @@ use crate::growth::{Limits, Series};
 use crate::writers::Writers;
 
 const MIB: f64 = (1 << 20) as f64;
+/// The highest limit of the engine's cache, from `docs/operate/sizing.md`.
+const ENGINE_CACHE_MIB_MAX: f64 = 512.0;
 /// How often the progress is printed.
 const PROGRESS_EVERY: Duration = Duration::from_secs(30);
 
@@ -37,6 +39,12 @@ fn memory_mib(pid: u32) -> Option<f64> {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
     let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:"))?;
     Some(line.split_whitespace().next()?.parse::<f64>().ok()? / 1024.0)
+}
+
+/// Returns 0 if the node does not report that cache, which then counts as other memory.
+fn engine_cache_mib(cluster: &Cluster, node: usize) -> Option<f64> {
+    let report = Some(cluster.report(node)?).filter(|it| it.has("engine_cache_bytes"));
+    Some(report.and_then(|it| it.number("engine_cache_bytes")).unwrap_or(0) as f64 / MIB)
 }
 
 fn descriptors(pid: u32) -> Option<f64> {
@@ -100,11 +108,14 @@ impl Sampler {
             Limits::slack(768.0),
             Some(size_mib(&cluster.file().with_file_name("backup"))),
         );
-        add(
-            "MiB of memory of a node",
-            Limits::slack(192.0),
-            highest(&|node| memory_mib(cluster.pid(node))),
-        );
+        // fjall's block cache fills up to its limit with any amount of data, which can take longer than
+        // the run. So that limit is checked for the cache, and the growth for all other memory.
+        let caches = [0, 1, 2].map(|node| engine_cache_mib(cluster, node));
+        let cache_mib = highest(&|node| caches[node]);
+        let other_mib = highest(&|node| Some(memory_mib(cluster.pid(node))? - caches[node]?));
+        let limits = Limits { slack: ENGINE_CACHE_MIB_MAX, ceiling: ENGINE_CACHE_MIB_MAX };
+        add("MiB of the engine's cache", limits, cache_mib);
+        add("MiB of other memory of a node", Limits::slack(192.0), other_mib);
         add(
             "descriptors of a node",
             Limits::slack(100.0),
@@ -129,8 +140,10 @@ impl Sampler {
             let seconds = (at - std::mem::replace(&mut self.printed_at, at)).as_secs_f64();
             let rate = std::mem::take(&mut self.session_rounds) as f64 / seconds;
             let (at, stored) = (at.as_secs(), stored.unwrap_or(0));
+            let [cache_mib, other_mib] = [cache_mib, other_mib].map(Option::unwrap_or_default);
             println!(
-                "{at} s: {stored} keys stored, about {live} alive, {rate:.0} rounds of sessions a second"
+                "{at} s: {stored} keys stored, about {live} alive, {rate:.0} rounds of sessions a second, \
+                 {cache_mib:.0} MiB in the engine's cache and {other_mib:.0} MiB of other memory"
             );
         }
     }

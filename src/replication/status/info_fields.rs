@@ -84,6 +84,7 @@ const FIELDS: &[Field] = &[
     field!("memory_used_bytes", memory_bytes),
     field!("memory_limit_bytes", memory_limit_bytes),
     field!("cache_limit_bytes", cache_limit_bytes),
+    field!("engine_cache_bytes", engine_cache_bytes),
     field!("cache_warning", health.cache_warning),
     field!("engine_warning", health.engine_warning),
     field!("job_warning", health.job_warning),
@@ -426,7 +427,7 @@ mod tests {
         log_rank:3.0.31.12\ncatch_up:head, 6 of 7 bytes\nqueue:8\nclock_off_ms:-2000\nlayers_bytes:300\n\
         drained_index:6\ncluster_version:1\ncluster_version_max:2\nnode_versions:n1=2,n2=unknown\n\
         cluster_upgrade:version 2 is blocked\nmemory_used_bytes:400\nmemory_limit_bytes:900\n\
-        cache_limit_bytes:250\ncache_warning:too small\nengine_warning:too many\n\
+        cache_limit_bytes:250\nengine_cache_bytes:50\ncache_warning:too small\nengine_warning:too many\n\
         job_warning:paused\nbacklogs:expiry_ms=20,indexing=1\n\
         member1:name=n1,client=[::1]:4000,peer=h:1\n\
         member2:name=n2,client=h:4001,peer=h:2\nfollower_n2:matched=7,votes=1,silent_ms=20,behind=1\n";

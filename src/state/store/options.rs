@@ -89,4 +89,9 @@ impl Store {
     pub fn options(&self) -> &StoreOptions {
         &self.shared.options
     }
+
+    /// Returns how much the engine's own cache holds, if the engine reports that.
+    pub fn engine_cache_bytes(&self) -> Option<u64> {
+        self.shared.engine.cached_bytes()
+    }
 }

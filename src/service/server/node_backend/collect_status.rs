@@ -101,6 +101,7 @@ impl NodeBackend {
             disk_free_bytes: RealDisk.bytes_free(&self.directory).unwrap_or(0),
             memory_limit_bytes: store.options().memory_bytes,
             cache_limit_bytes: store.options().cache_bytes,
+            engine_cache_bytes: store.engine_cache_bytes(),
             directory: self.directory.display().to_string(),
             memtables_bytes: store.unflushed().memory_bytes as u64,
             events: counts.events(),

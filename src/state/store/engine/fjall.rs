@@ -317,6 +317,11 @@ impl Engine for FjallEngine {
         Some(Box::new(Snapshot::take(&self.files().ok()?, &self.writes).ok()?))
     }
 
+    /// This includes the blocks of deleted tables, which fjall evicts only from a full cache.
+    fn cached_bytes(&self) -> Option<u64> {
+        Some(self.files().ok()?.database.cache_size())
+    }
+
     fn deleted_rows(&self) -> u64 {
         let Ok(files) = self.files() else { return 0 };
         let tree = &files.rows.tree;

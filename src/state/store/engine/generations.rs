@@ -267,6 +267,10 @@ impl Engine for Generations {
         Some(Box::new(GenerationSnapshot { rows: engine.snapshot()?, _engine: engine }))
     }
 
+    fn cached_bytes(&self) -> Option<u64> {
+        self.current.read().engine.cached_bytes()
+    }
+
     fn deleted_rows(&self) -> u64 {
         self.current.read().engine.deleted_rows()
     }

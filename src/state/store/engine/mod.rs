@@ -57,6 +57,11 @@ pub trait Engine: EngineRows {
         None
     }
 
+    /// Returns how much the engine's own cache holds, if the engine reports that.
+    fn cached_bytes(&self) -> Option<u64> {
+        None
+    }
+
     /// Estimates how many deleted rows a scan may have to skip. This call is cheap.
     fn deleted_rows(&self) -> u64 {
         0

@@ -157,6 +157,10 @@ impl Engine for WatchedEngine {
         self.engine.snapshot()
     }
 
+    fn cached_bytes(&self) -> Option<u64> {
+        self.engine.cached_bytes()
+    }
+
     fn deleted_rows(&self) -> u64 {
         self.engine.deleted_rows()
     }
