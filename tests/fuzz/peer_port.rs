@@ -93,6 +93,11 @@ impl Identity {
                 offset_bytes: 0,
                 bytes,
             }),
+            6 if rng.bool() => NodeMessage::ReceivedBatch { number, receivers: vec![number; 3] },
+            7 if rng.bool() => NodeMessage::PublishBatch {
+                number: Some(number),
+                messages: vec![(false, "c".into(), bytes); rng.usize(..3)],
+            },
             6 => NodeMessage::Received { number, receivers: number },
             _ => NodeMessage::Publish {
                 number: Some(number),
@@ -232,6 +237,8 @@ fn harmless_payload(rng: &mut Rng, identity: &Identity) -> Vec<u8> {
             Paxos(Message::PreVote { .. })
             | Publish { .. }
             | Received { .. }
+            | NodeMessage::PublishBatch { .. }
+            | NodeMessage::ReceivedBatch { .. }
             | SnapshotRequest { .. }
             | SnapshotChunk(_),
         ) = NodeMessage::decode(&payload)

@@ -134,6 +134,7 @@ impl PublishTest {
             }
             let voters = members.iter().filter(|(_, member)| member.votes()).count();
             shared.pubsub.set_members(members.other_ids().collect(), voters);
+            shared.pubsub.tick(&process.status, machine.clock.now_us(world.now_us));
         }
     }
 

@@ -142,6 +142,33 @@ pub enum NodeMessage {
     },
     /// From the master: it has missed a [`NodeMessage::Subscribers`], and needs all counts again.
     SubscribersMissed,
+    /// Like [`NodeMessage::Publish`], for several messages. It needs cluster version 5.
+    PublishBatch {
+        /// The id that the receiver must echo in [`NodeMessage::ReceivedBatch`], if any.
+        number: Option<u64>,
+        /// For each message: whether its channel is a shard channel, that channel, and the content.
+        messages: Vec<(bool, Bytes, Bytes)>,
+    },
+    /// The reply to [`NodeMessage::PublishBatch`].
+    ReceivedBatch {
+        /// The id of the batch.
+        number: u64,
+        /// The number of subscriptions that received each message.
+        receivers: Vec<u64>,
+    },
+    /// Tells the master whether to send the pub/sub messages that need no reply. It needs cluster
+    /// version 5.
+    WantsMessages {
+        /// The number of this report.
+        number: u64,
+        /// Whether the sender has subscribers, or is about to get one.
+        is_wanted: bool,
+    },
+    /// From the master: it sends all further messages, as a [`NodeMessage::WantsMessages`] has asked.
+    SendsMessages {
+        /// The number of that report.
+        number: u64,
+    },
 }
 
 /// Identifies a snapshot. Snapshots of the same index have the same hash on all nodes.
@@ -184,8 +211,17 @@ impl NodeMessage {
     /// Returns whether this is a pub/sub message. Those go to the client-facing server, not to the
     /// consensus loop.
     pub fn is_for_subscribers(&self) -> bool {
-        use NodeMessage::{Publish, Received, Subscribers, SubscribersMissed};
-        matches!(self, Publish { .. } | Received { .. } | Subscribers { .. } | SubscribersMissed)
+        matches!(
+            self,
+            NodeMessage::Publish { .. }
+                | NodeMessage::Received { .. }
+                | NodeMessage::Subscribers { .. }
+                | NodeMessage::SubscribersMissed
+                | NodeMessage::PublishBatch { .. }
+                | NodeMessage::ReceivedBatch { .. }
+                | NodeMessage::WantsMessages { .. }
+                | NodeMessage::SendsMessages { .. }
+        )
     }
 
     /// Decodes a frame. Returns `None` if the message is unknown or malformed.

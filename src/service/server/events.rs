@@ -39,7 +39,11 @@ pub fn route(shared: &Arc<Shared>, event: NodeEvent) {
         NodeEvent::UsersChanging(index) => shared.users.begin_change(index),
         NodeEvent::NoUsers => shared.users.expect_none(),
         // A node that has just started cannot continue a subscriber from an earlier position.
-        NodeEvent::PeerConnected => report_positions(shared),
+        NodeEvent::PeerConnected => {
+            report_positions(shared);
+            let for_relay = shared.clone();
+            shared.relay.run(move || for_relay.pubsub.send_to_all_again());
+        }
         NodeEvent::Swapped => shared.blocked.swapped(),
         NodeEvent::Published(publication) => {
             if publication.items.contains(&Published::ScriptsFlushed) {

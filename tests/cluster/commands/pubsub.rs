@@ -197,3 +197,31 @@ fn a_script_gets_the_counts_of_channels_that_change_with_every_attempt() {
         assert_eq!(client.call(&["EVAL", script, "0"]).expect("a reply"), Reply::Integer(count));
     }
 }
+
+#[test]
+fn the_first_subscriber_of_a_replica_gets_the_very_next_messages_in_order() {
+    let cluster = Cluster::start();
+    let mut publisher = crate::wire::Wire::to_master(&cluster);
+    let (master, mut kept) = (cluster.master(), Vec::new());
+    for (others, replica) in cluster.all_but(master).into_iter().enumerate() {
+        // Once the first replica reports its subscriber, the second has had time to decline messages.
+        let script = "return redis.call('publish', 'other', '')";
+        eventually("the master knows the subscribers", || {
+            let count = cluster.call(master, &["EVAL", script, "0"]).ok()?;
+            (count == Reply::Integer(others as i64)).then_some(())
+        });
+        let mut subscriber = subscriber(&cluster, replica);
+        let mut pipeline = Vec::new();
+        for number in 0..300 {
+            let lines = match number % 100 < 50 {
+                true => format!("MULTI,INCR sent,PUBLISH {CHANNEL} {number},EXEC"),
+                false => format!("PUBLISH {CHANNEL} {number}"),
+            };
+            pipeline.extend(lines.split(',').map(|it| it.split(' ').map(String::from).collect()));
+        }
+        publisher.client().pipeline::<String>(&pipeline).expect("the replies");
+        (0..300).for_each(|number| expect(&mut subscriber, &number.to_string()));
+        subscriber.call(&["SUBSCRIBE", "other"]).expect("a reply");
+        kept.push(subscriber);
+    }
+}

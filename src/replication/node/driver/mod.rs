@@ -645,6 +645,10 @@ impl Driver {
             | NodeMessage::Received { .. }
             | NodeMessage::Subscribers { .. }
             | NodeMessage::SubscribersMissed
+            | NodeMessage::PublishBatch { .. }
+            | NodeMessage::ReceivedBatch { .. }
+            | NodeMessage::WantsMessages { .. }
+            | NodeMessage::SendsMessages { .. }
             | NodeMessage::HasUsers
             | NodeMessage::ReportRequest
             | NodeMessage::Report { .. } => {}

@@ -17,7 +17,7 @@ use self::outcomes::Outcomes;
 use super::backend::{Backend, ClientSubmission, Synced};
 use crate::config::{Config, NodeConfig, ReplicaReads, joined_config};
 use crate::directory::ServerOptions;
-use crate::keyspace::{Meta, ScriptLimits, V5};
+use crate::keyspace::{Meta, ScriptLimits};
 use crate::node::backup::Source;
 use crate::node::runtime::Fatal;
 use crate::node::snapshot::SnapshotDirectory;
@@ -25,7 +25,7 @@ use crate::node::{
     self, ChangeError, HandOverRequest, Handle, PeerOutbox, ReadBarrier, ReadWaiter, ReplySlot,
     Role,
 };
-use crate::paxos::{FollowerStatus, Index, Member, MemberChange, MemberList, Membership, NodeId};
+use crate::paxos::{FollowerStatus, Index, Member, MemberChange, MemberList, Membership};
 use crate::server::backend::NodeSettings;
 use crate::server::blocking::phases::Permit;
 use crate::server::blocking::queues::Respond;
@@ -119,15 +119,6 @@ impl NodeBackend {
     /// Returns the present members.
     pub(in crate::server) fn membership(&self) -> Arc<Membership> {
         self.members_in(self.handle.status().as_deref()).clone()
-    }
-
-    /// Returns the master, if it is another node and takes reports of subscribers.
-    pub(in crate::server) fn master_for_counts(&self) -> Option<NodeId> {
-        let status = self.handle.status()?;
-        let takes_reports = status.cluster.is_some_and(|(_, version)| version >= V5);
-        status
-            .master
-            .filter(|_| takes_reports && !matches!(status.role, Role::Master | Role::Leader))
     }
 
     fn members_in<'a>(&'a self, status: Option<&'a node::Status>) -> &'a Arc<Membership> {

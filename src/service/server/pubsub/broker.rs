@@ -6,6 +6,10 @@
 //! for a majority. With neither a majority nor the read lease, this node may no longer be the
 //! master, and the publisher gets UNCERTAIN.
 //!
+//! The messages of one pipeline or log entry travel in batches, each with one frame and at most one
+//! acknowledgement. A node without subscribers gets only the batches that it must acknowledge
+//! (`interest.rs`).
+//!
 //! Publishers wait while the window of unacknowledged messages is full, which limits them to the
 //! speed of the links between nodes.
 //!
@@ -24,12 +28,13 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 
-use crate::keyspace::{ChannelMessage, Published};
-use crate::node::{NodeMessage, Publication};
+use crate::keyspace::{ChannelMessage, Published, V5};
+use crate::node::{NodeMessage, Publication, Role, Status};
 use crate::paxos::NodeId;
 use crate::server::clients::mailbox::Kind;
 use crate::server::clients::registry::Client;
 use crate::server::pubsub::census::{Census, Reporter};
+use crate::server::pubsub::interest::Interest;
 use crate::server::pubsub::sequence::Sequence;
 use crate::server::pubsub::subscriptions::{Audience, Subscriptions};
 
@@ -41,6 +46,10 @@ const BYTES_PER_US: u64 = 4;
 /// No pub/sub message is sent to other nodes while this many bytes are unacknowledged. A peer's
 /// send queue can hold this many bytes plus one message of the maximum size.
 const WINDOW_BYTES: usize = 8 << 20;
+/// The size of a batch, unless it has only one message.
+const BATCH_BYTES_MAX: usize = 64 << 10;
+/// What a message adds to the size of a batch besides its channel and its content.
+const MESSAGE_OVERHEAD_BYTES: usize = 8;
 
 /// Sends a frame to another node, and returns false if that node is unreachable. It must not block.
 pub type SendFrame = Box<dyn Fn(NodeId, Bytes) -> bool + Send + Sync>;
@@ -61,6 +70,7 @@ pub struct Broker {
     /// It is locked before the subscriptions.
     reporter: Mutex<Reporter>,
     census: RwLock<Census>,
+    interest: Mutex<Interest>,
 }
 
 /// The state of the messages sent to other nodes, including the subscriber counts that their
@@ -71,24 +81,54 @@ struct Sent {
     receipts: BTreeMap<u64, Receipt>,
     /// The nodes whose last acknowledgement did not arrive in time.
     silent: HashSet<NodeId>,
-    /// The sent messages, starting with the oldest that is unacknowledged.
+    /// The nodes that want only the messages that they must acknowledge.
+    uninterested: HashSet<NodeId>,
+    /// Whether all nodes know batches of several messages.
+    has_batches: bool,
+    /// The sent batches, starting with the oldest that is unacknowledged.
     window: VecDeque<InFlight>,
     window_bytes: usize,
     /// The publishers that wait until fewer bytes are unacknowledged, in order of arrival.
     held: Vec<Arc<Client>>,
 }
 
-/// A message that was sent to the other nodes.
+/// A batch of messages that was sent to the other nodes.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::server) struct InFlight {
     pub number: u64,
+    /// The number of its messages.
+    pub count: usize,
     /// The deadline for other nodes to acknowledge the message, in microseconds on the monotonic
     /// clock that client sessions use.
     pub until_us: u64,
     bytes: usize,
 }
 
+fn size_bytes(message: &ChannelMessage) -> usize {
+    MESSAGE_OVERHEAD_BYTES + message.channel.len() + message.payload.len()
+}
+
+/// Encodes a batch. One message has the form that all releases know.
+fn encode(number: Option<u64>, batch: &[ChannelMessage]) -> Bytes {
+    let parts = |it: &ChannelMessage| (it.sharded, it.channel.clone(), it.payload.clone());
+    if let [message] = batch {
+        let (sharded, channel, payload) = parts(message);
+        return NodeMessage::Publish { number, sharded, channel, payload }.encode();
+    }
+    NodeMessage::PublishBatch { number, messages: batch.iter().map(parts).collect() }.encode()
+}
+
 impl Sent {
+    /// Returns the first batch of `messages`, which must not be empty.
+    fn first_batch<'m>(&self, messages: &'m [ChannelMessage]) -> &'m [ChannelMessage] {
+        let mut bytes = 0;
+        let fitting = messages.iter().take_while(|message| {
+            bytes += size_bytes(message);
+            self.has_batches && bytes <= BATCH_BYTES_MAX
+        });
+        &messages[..fitting.count().max(1)]
+    }
+
     /// Drops the oldest messages from the window of in-flight messages if they are acknowledged or
     /// overdue, and wakes publishers if that frees space.
     fn advance_window(&mut self, now_us: u64) {
@@ -107,8 +147,8 @@ impl Sent {
 }
 
 struct Receipt {
-    /// The number of deliveries reported so far.
-    receivers: u64,
+    /// The number of deliveries reported so far, for each message.
+    receivers: Vec<u64>,
     /// The number of nodes that have the message, including this one.
     nodes: usize,
     unanswered: Vec<NodeId>,
@@ -121,16 +161,16 @@ impl Receipt {
     }
 }
 
-/// The delivery status of a published message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The delivery status of a published batch.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::server) enum Received {
-    /// Delivery is complete. The value is the number of subscribers that received the message.
-    By(u64),
+    /// Delivery is complete. The values are the numbers of subscribers that received each message.
+    By(Vec<u64>),
     /// More acknowledgements may arrive.
     Pending,
-    /// The message did not reach a majority of the nodes in time. The value is the number of
-    /// subscribers that are known to have received it.
-    Unconfirmed(u64),
+    /// The batch did not reach a majority of the nodes in time. The values count the subscribers that
+    /// are known to have received each message.
+    Unconfirmed(Vec<u64>),
 }
 
 impl Broker {
@@ -158,7 +198,7 @@ impl Broker {
             "clients can forge {channel}"
         );
         let message = ChannelMessage::new(false, channel.as_bytes(), message.as_bytes());
-        self.subscriptions().deliver(&message, Audience::All)
+        self.subscriptions().deliver(&message)
     }
 
     /// Wakes, in batches, the subscribers of channels that have many subscribers. It never returns,
@@ -181,21 +221,57 @@ impl Broker {
         }
     }
 
-    /// Does the periodic work of `census.rs`. `master` is the other node that wants this one's counts.
-    pub(in crate::server) fn tick(&self, master: Option<NodeId>, now_us: u64) {
+    /// Does the periodic work for a node with this status. `now_us` is the time on the monotonic clock.
+    #[doc(hidden)]
+    pub fn tick(&self, status: &Status, now_us: u64) {
+        if status.cluster.is_some_and(|(_, version)| version >= V5) {
+            let leads = matches!(status.role, Role::Master | Role::Leader);
+            self.tick_in_version_5(status.master.filter(|_| !leads), now_us);
+        }
+    }
+
+    /// `master` is the other node that takes this one's reports.
+    fn tick_in_version_5(&self, master: Option<NodeId>, now_us: u64) {
+        self.sent.lock().has_batches = true;
+        if master.is_some() {
+            self.send_to_all_again();
+        }
+        let has_subscribers = self.subscriptions().awaits_clients();
+        self.interest
+            .lock()
+            .tick(master, has_subscribers, now_us, &|to, it| self.send(to, it.encode()));
         self.census.write().tick(now_us);
         let is_due = self.reporter.lock().tick(self.subscriptions(), master, now_us);
         self.report_subscribers(is_due);
     }
 
-    /// Tells the master which counts of subscribers have changed. With `is_due`, it also hears of none.
-    pub(in crate::server) fn report_subscribers(&self, is_due: bool) {
-        self.reporter.lock().report(self.subscriptions(), is_due, |to, frame| self.send(to, frame));
+    /// Forgets which nodes have declined messages, because a later report may have been lost.
+    pub(in crate::server) fn send_to_all_again(&self) {
+        self.sent.lock().uninterested.clear();
     }
 
-    /// Sends a frame whose loss the receiver can handle.
-    fn send(&self, to: NodeId, frame: Bytes) {
-        self.others.get().map(|others| (others.send)(to, frame));
+    /// Makes sure that the master sends its messages to this node.
+    ///
+    /// # Errors
+    /// The subscriber must try again when it is woken, or at the returned time.
+    pub(in crate::server) fn ask_for_messages(
+        &self,
+        subscriber: Option<&Arc<Client>>,
+        now_us: u64,
+    ) -> Result<(), u64> {
+        self.interest.lock().ask(subscriber, now_us, &|to, it| self.send(to, it.encode()))
+    }
+
+    /// Tells the master which counts of subscribers have changed. With `is_due`, it also hears of none.
+    pub(in crate::server) fn report_subscribers(&self, is_due: bool) {
+        self.reporter.lock().report(self.subscriptions(), is_due, |to, frame| {
+            self.send(to, frame);
+        });
+    }
+
+    /// Sends a frame whose loss the receiver can handle. Returns false if the node is unreachable.
+    fn send(&self, to: NodeId, frame: Bytes) -> bool {
+        self.others.get().is_some_and(|others| (others.send)(to, frame))
     }
 
     /// Returns the number of deliveries that a message of the master would get on all nodes.
@@ -228,12 +304,13 @@ impl Broker {
 
     /// Publishes on all nodes without asking for acknowledgements. Returns the number of deliveries.
     pub(in crate::server) fn publish_all(&self, messages: &[ChannelMessage]) -> u64 {
-        let _in_order = self.sent.lock();
-        let publish = |message| {
-            self.send_to_others(None, message);
-            self.sequence.add_direct(message) + self.census.read().count_receivers(message)
-        };
-        messages.iter().map(publish).sum()
+        if messages.is_empty() {
+            return 0;
+        }
+        let sent = self.sent.lock();
+        self.send_to_interested(&sent, messages.iter());
+        let elsewhere = messages.iter().map(|it| self.census.read().count_receivers(it));
+        self.sequence.add_direct(messages).into_iter().chain(elsewhere).sum()
     }
 
     /// Publishes the messages and keyspace notifications of an applied entry, in order.
@@ -241,24 +318,26 @@ impl Broker {
         if self.sequence.pass(&publication) {
             return;
         }
-        let _in_order = self.sent.lock();
-        for item in publication.items.iter().filter(|_| publication.is_proposer) {
-            if let Published::Message(message) = item {
-                self.send_to_others(None, message);
-            }
+        let sent = self.sent.lock();
+        if publication.is_proposer {
+            let messages = publication.items.iter().filter_map(|item| match item {
+                Published::Message(message) => Some(message),
+                _ => None,
+            });
+            self.send_to_interested(&sent, messages);
         }
         self.sequence.add_entry(publication);
     }
 
-    /// Publishes a message and counts its receivers until [`Broker::forget`]. `publisher` is woken
-    /// when the count is complete.
+    /// Publishes the first batch of `messages`, which must not be empty, and counts its receivers until
+    /// [`Broker::forget`]. `publisher` is woken when the count is complete.
     ///
     /// # Errors
     /// Too many bytes are unacknowledged, and nothing was published. `publisher` is woken when
     /// there is space, and should retry at the returned time at the latest.
     pub(in crate::server) fn publish(
         &self,
-        message: &ChannelMessage,
+        messages: &[ChannelMessage],
         publisher: Option<Arc<Client>>,
         now_us: u64,
     ) -> Result<InFlight, u64> {
@@ -268,45 +347,65 @@ impl Broker {
             sent.held.extend(publisher);
             return Err(oldest.until_us);
         }
-        let (number, bytes) = (sent.next, message.channel.len() + message.payload.len());
+        let (number, batch) = (sent.next, sent.first_batch(messages));
+        let bytes = batch.iter().map(size_bytes).sum();
         sent.next = number.wrapping_add(1);
-        let receivers = self.sequence.add_direct(message);
-        let unanswered = self.send_to_others(Some(number), message);
+        let receivers = self.sequence.add_direct(batch);
+        let (mut unanswered, frame) = (self.other_nodes(), encode(Some(number), batch));
+        unanswered.retain(|node| self.send(*node, frame.clone()));
         sent.receipts.insert(number, Receipt { receivers, nodes: 1, unanswered, publisher });
         sent.window_bytes += bytes;
         let until_us = now_us + REPLY_TIMEOUT_US + sent.window_bytes as u64 / BYTES_PER_US;
-        let in_flight = InFlight { number, until_us, bytes };
+        let in_flight = InFlight { number, count: batch.len(), until_us, bytes };
         sent.window.push_back(in_flight);
         Ok(in_flight)
     }
 
-    /// Sends a client's message to the other nodes, and returns those that were reachable.
-    fn send_to_others(&self, number: Option<u64>, message: &ChannelMessage) -> Vec<NodeId> {
-        let others = self.others.get().filter(|_| !message.imitates_sentinel());
-        let Some(others) = others else { return Vec::new() };
-        let ChannelMessage { sharded, channel, payload } = message.clone();
-        let frame = NodeMessage::Publish { number, sharded, channel, payload }.encode();
-        let members = others.members.read();
-        let reached = members.0.iter().filter(|node| (others.send)(**node, frame.clone()));
-        reached.copied().collect()
+    fn other_nodes(&self) -> Vec<NodeId> {
+        self.others.get().map(|others| others.members.read().0.clone()).unwrap_or_default()
     }
 
-    /// Returns the delivery status of the published message `number`. `is_over` is true if the
+    /// Sends messages that need no acknowledgement to the nodes that want them.
+    fn send_to_interested<'m>(
+        &self,
+        sent: &Sent,
+        messages: impl Iterator<Item = &'m ChannelMessage>,
+    ) {
+        let mut nodes = self.other_nodes();
+        nodes.retain(|node| !sent.uninterested.contains(node));
+        if nodes.is_empty() {
+            return;
+        }
+        let messages: Vec<_> = messages.filter(|it| !it.imitates_sentinel()).cloned().collect();
+        let mut rest = &messages[..];
+        while !rest.is_empty() {
+            let batch = sent.first_batch(rest);
+            let frame = encode(None, batch);
+            for node in &nodes {
+                self.send(*node, frame.clone());
+            }
+            rest = &rest[batch.len()..];
+        }
+    }
+
+    /// Returns the delivery status of the published batch `number`. `is_over` is true if the
     /// deadline for other nodes to acknowledge it has passed.
     pub(in crate::server) fn received(&self, number: u64, is_over: bool) -> Received {
         let sent = &mut *self.sent.lock();
-        let Some(receipt) = sent.receipts.get(&number) else { return Received::Unconfirmed(0) };
+        let Some(receipt) = sent.receipts.get(&number) else {
+            return Received::Unconfirmed(Vec::new());
+        };
         if is_over {
             sent.silent.extend(&receipt.unanswered);
         }
         match receipt.is_complete(self.majority(), &sent.silent) {
-            true => Received::By(receipt.receivers),
-            false if is_over => Received::Unconfirmed(receipt.receivers),
+            true => Received::By(receipt.receivers.clone()),
+            false if is_over => Received::Unconfirmed(receipt.receivers.clone()),
             false => Received::Pending,
         }
     }
 
-    /// Stops counting the receivers of a message.
+    /// Stops counting the receivers of a batch.
     pub(in crate::server) fn forget(&self, number: u64) {
         self.sent.lock().receipts.remove(&number);
     }
@@ -319,18 +418,30 @@ impl Broker {
     pub fn receive(&self, from: NodeId, message: NodeMessage) {
         match message {
             NodeMessage::Publish { number, sharded, channel, payload } => {
-                let message = ChannelMessage { sharded, channel, payload };
-                let receivers = match message.imitates_sentinel() {
-                    true => 0,
-                    false => self.subscriptions().deliver(&message, Audience::NotResumable),
-                };
-                if let (Some(number), Some(others)) = (number, self.others.get()) {
-                    // Ignore a failure to send the acknowledgement. The publisher then waits until
-                    // its timeout.
-                    (others.send)(from, NodeMessage::Received { number, receivers }.encode());
+                let receivers = self.deliver_forwarded([(sharded, channel, payload)])[0];
+                // If the acknowledgement is lost, the publisher waits until its timeout.
+                if let Some(number) = number {
+                    self.send(from, NodeMessage::Received { number, receivers }.encode());
                 }
             }
-            NodeMessage::Received { number, receivers } => self.count(from, number, receivers),
+            NodeMessage::PublishBatch { number, messages } => {
+                let receivers = self.deliver_forwarded(messages);
+                if let Some(number) = number {
+                    self.send(from, NodeMessage::ReceivedBatch { number, receivers }.encode());
+                }
+            }
+            NodeMessage::Received { number, receivers } => self.count(from, number, &[receivers]),
+            NodeMessage::ReceivedBatch { number, receivers } => {
+                self.count(from, number, &receivers)
+            }
+            NodeMessage::WantsMessages { is_wanted: false, .. } => {
+                self.sent.lock().uninterested.insert(from);
+            }
+            NodeMessage::WantsMessages { number, is_wanted: true } => {
+                self.sent.lock().uninterested.remove(&from);
+                self.send(from, NodeMessage::SendsMessages { number }.encode());
+            }
+            NodeMessage::SendsMessages { number } => self.interest.lock().confirm(from, number),
             NodeMessage::Subscribers { number, counts } => {
                 let is_complete = self.census.write().add(from, number, counts);
                 if !is_complete {
@@ -344,7 +455,22 @@ impl Broker {
         }
     }
 
-    fn count(&self, from: NodeId, number: u64, receivers: u64) {
+    /// Delivers the master's messages, and returns the number of deliveries of each.
+    fn deliver_forwarded(
+        &self,
+        messages: impl IntoIterator<Item = (bool, Bytes, Bytes)>,
+    ) -> Vec<u64> {
+        let mut delivery = self.subscriptions().begin_delivery();
+        let post = |(sharded, channel, payload)| {
+            let item = Published::Message(ChannelMessage { sharded, channel, payload });
+            delivery.post_item(&item, Audience::NotResumable)
+        };
+        let receivers = messages.into_iter().map(post).collect();
+        delivery.finish(Default::default());
+        receivers
+    }
+
+    fn count(&self, from: NodeId, number: u64, receivers: &[u64]) {
         let sent = &mut *self.sent.lock();
         sent.silent.remove(&from);
         let Some(receipt) = sent.receipts.get_mut(&number) else { return };
@@ -352,7 +478,9 @@ impl Broker {
             return;
         };
         receipt.unanswered.swap_remove(position);
-        receipt.receivers += receivers;
+        for (total, more) in receipt.receivers.iter_mut().zip(receivers) {
+            *total = total.saturating_add(*more);
+        }
         receipt.nodes += 1;
         if receipt.is_complete(self.majority(), &sent.silent)
             && let Some(publisher) = &receipt.publisher
@@ -364,95 +492,4 @@ impl Broker {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Returns a broker in a three-node cluster that can reach only the nodes in `reached`, and a
-    /// record of the messages that it sends.
-    fn broker(reached: &'static [u8]) -> (Broker, Arc<Mutex<Vec<NodeMessage>>>) {
-        let (broker, frames) = (Broker::new(7), Arc::<Mutex<Vec<_>>>::default());
-        let log = frames.clone();
-        let send = move |node: NodeId, frame: Bytes| {
-            log.lock().push(NodeMessage::decode(&frame).expect("a message"));
-            reached.contains(&node.0)
-        };
-        broker.connect(vec![NodeId(1), NodeId(2)], Box::new(send));
-        (broker, frames)
-    }
-
-    fn message() -> ChannelMessage {
-        ChannelMessage::new(false, b"news", b"hello")
-    }
-
-    fn publish(broker: &Broker) -> u64 {
-        broker.publish(&message(), None, 0).expect("the window has space").number
-    }
-
-    #[test]
-    fn publishers_wait_until_the_window_is_answered_or_overdue() {
-        let (broker, _) = broker(&[1, 2]);
-        let large = ChannelMessage::new(false, b"news", &vec![0; WINDOW_BYTES]);
-        let first = broker.publish(&large, None, 0).expect("the window has space");
-        answer(&broker, 1, first.number, 0);
-        assert_eq!(broker.publish(&message(), None, 0).err(), Some(first.until_us));
-        answer(&broker, 2, first.number, 0);
-        let second = broker.publish(&large, None, 0).expect("the first is answered");
-        assert!(broker.publish(&message(), None, second.until_us - 1).is_err());
-        assert!(broker.publish(&message(), None, second.until_us).is_ok());
-    }
-
-    fn answer(broker: &Broker, node: u8, number: u64, receivers: u64) {
-        broker.receive(NodeId(node), NodeMessage::Received { number, receivers });
-    }
-
-    #[test]
-    fn subscribers_of_all_nodes_count_once() {
-        let (broker, _) = broker(&[1, 2]);
-        let number = publish(&broker);
-        answer(&broker, 1, number, 3);
-        answer(&broker, 1, number, 3);
-        answer(&broker, 2, number + 1, 50);
-        assert_eq!(broker.received(number, false), Received::Pending);
-        answer(&broker, 2, number, 4);
-        assert_eq!(broker.received(number, false), Received::By(7));
-        broker.forget(number);
-        assert!(broker.sent.lock().receipts.is_empty());
-    }
-
-    #[test]
-    fn a_silent_node_is_waited_for_once() {
-        let (broker, _) = broker(&[1, 2]);
-        let number = publish(&broker);
-        answer(&broker, 1, number, 3);
-        assert_eq!(broker.received(number, false), Received::Pending);
-        assert_eq!(broker.received(number, true), Received::By(3));
-        let next = publish(&broker);
-        assert_eq!(broker.received(next, false), Received::Pending, "for a majority");
-        answer(&broker, 1, next, 3);
-        assert_eq!(broker.received(next, false), Received::By(3));
-        // Even a late acknowledgement shows that the node is back.
-        answer(&broker, 2, number, 4);
-        let last = publish(&broker);
-        answer(&broker, 1, last, 3);
-        assert_eq!(broker.received(last, false), Received::Pending);
-    }
-
-    #[test]
-    fn without_a_majority_delivery_is_unconfirmed() {
-        let (broker, _) = broker(&[]);
-        let number = publish(&broker);
-        assert_eq!(broker.received(number, false), Received::Pending);
-        assert_eq!(broker.received(number, true), Received::Unconfirmed(0));
-    }
-
-    #[test]
-    fn a_message_of_another_node_is_answered_if_it_asks() {
-        let (broker, frames) = broker(&[1, 2]);
-        for number in [Some(5), None] {
-            let (channel, payload) = (Bytes::from("news"), Bytes::from("hello"));
-            let message = NodeMessage::Publish { number, sharded: false, channel, payload };
-            broker.receive(NodeId(2), message);
-        }
-        assert_eq!(*frames.lock(), [NodeMessage::Received { number: 5, receivers: 0 }]);
-    }
-}
+mod tests;

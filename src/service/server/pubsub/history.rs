@@ -26,7 +26,7 @@ const OVERHEAD_BYTES: usize = 64;
 /// The indexes by channel are dropped once no subscriber has resumed for this long.
 const LOOKUP_US_MAX: u64 = 5_000_000;
 
-/// What one log entry or one command outside of the log has published.
+/// What one log entry or one batch outside of the log has published.
 struct Record {
     place: Place,
     items: Vec<Published>,

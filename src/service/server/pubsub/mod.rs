@@ -4,6 +4,7 @@
 pub mod broker;
 mod census;
 mod history;
+mod interest;
 mod lookup;
 pub mod sequence;
 pub(super) mod subscriptions;

@@ -96,17 +96,17 @@ impl Sequence {
         self.record(recent, Place::of_entry(index), items);
     }
 
-    /// Delivers a message that this master has taken without the log. Returns the number of deliveries.
-    pub(super) fn add_direct(&self, message: &ChannelMessage) -> u64 {
+    /// Delivers messages that this master has taken without the log. Returns the deliveries of each.
+    pub(super) fn add_direct(&self, messages: &[ChannelMessage]) -> Vec<u64> {
         let recent = &mut *self.recent.lock();
         let before = self.position();
         let place = Place { index: before.entry, number: before.direct.number + 1 };
-        let item = Published::Message(message.clone());
+        let items: Vec<_> = messages.iter().cloned().map(Published::Message).collect();
         let mut delivery = self.subscriptions.begin_delivery();
-        let delivered = delivery.post_item(&item, Audience::All);
+        let delivered = items.iter().map(|item| delivery.post_item(item, Audience::All)).collect();
         delivery.finish(Position { direct: place, ..Position::default() });
         self.position.lock().direct = place;
-        self.record(recent, place, vec![item]);
+        self.record(recent, place, items);
         delivered
     }
 

@@ -59,6 +59,8 @@ struct Posting<'a> {
     wake_queue: &'a WakeQueue,
     /// The messages for each resumable subscriber, by client id.
     held: BTreeMap<u64, (Arc<Mailbox>, Vec<SizedPush>)>,
+    /// The other subscribers that must be woken. Each wakeup may be a system call, so they wait for the end.
+    woken: Vec<Arc<Client>>,
     has_matched: bool,
 }
 
@@ -142,6 +144,14 @@ impl Subscriptions {
         index.resumable.insert(client, mailbox.clone());
     }
 
+    /// Returns whether any subscription can match a client's message, and not only Sentinel's events.
+    pub(super) fn awaits_clients(&self) -> bool {
+        let [channels, patterns, shard_channels] = &self.index.lock().names;
+        !patterns.is_empty()
+            || !shard_channels.is_empty()
+            || channels.keys().any(|channel| !ChannelMessage::is_reserved(channel))
+    }
+
     pub(super) fn count_resumable(&self) -> usize {
         self.index.lock().resumable.len()
     }
@@ -163,14 +173,14 @@ impl Subscriptions {
         let (wake_queue, held) = (&self.wake_queue, BTreeMap::new());
         Delivery {
             index: self.index.lock(),
-            posting: Posting { wake_queue, held, has_matched: false },
+            posting: Posting { wake_queue, held, woken: Vec::new(), has_matched: false },
         }
     }
 
     /// Delivers a message that has no position. Returns the number of deliveries.
-    pub(super) fn deliver(&self, message: &ChannelMessage, audience: Audience) -> u64 {
+    pub(super) fn deliver(&self, message: &ChannelMessage) -> u64 {
         let mut delivery = self.begin_delivery();
-        let delivered = delivery.post(message, None, audience);
+        let delivered = delivery.post(message, None, Audience::All);
         delivery.finish(Position::default());
         delivered
     }
@@ -275,11 +285,12 @@ impl Delivery<'_> {
         self.posting.has_matched
     }
 
-    /// Gives the resumable subscribers their messages, with which they have reached `position`.
+    /// Gives the resumable subscribers their messages, with which they have reached `position`, and
+    /// wakes all subscribers.
     pub fn finish(self, position: Position) {
         let held = self.posting.held.values();
         let woken = held.filter_map(|(mailbox, pushes)| mailbox.put_all(pushes, position));
-        self.posting.wake_queue.wake(woken.collect());
+        self.posting.wake_queue.wake(self.posting.woken.into_iter().chain(woken).collect());
     }
 }
 
@@ -292,7 +303,7 @@ impl Posting<'_> {
         audience: Audience,
     ) -> u64 {
         self.has_matched = true;
-        let (mut delivered, mut woken) = (0, Vec::<Arc<Client>>::new());
+        let mut delivered = 0;
         for (client, mailbox) in subscribers {
             let is_resumable = mailbox.is_resumable();
             let excluded = if is_resumable { Audience::NotResumable } else { Audience::Resumable };
@@ -306,12 +317,11 @@ impl Posting<'_> {
                 match mailbox.put(&push.0, push.1) {
                     Posted::Lost => continue,
                     Posted::Queued => {}
-                    Posted::NeedsWake(connection) => woken.push(connection),
+                    Posted::NeedsWake(connection) => self.woken.push(connection),
                 }
             }
             delivered += 1;
         }
-        self.wake_queue.wake(woken);
         delivered
     }
 }
@@ -351,7 +361,7 @@ mod tests {
             (message(true, "nobody"), 0),
         ] {
             assert_eq!(subscriptions.count_receivers(&message), times, "{message:?}");
-            assert_eq!(subscriptions.deliver(&message, Audience::All), times, "{message:?}");
+            assert_eq!(subscriptions.deliver(&message), times, "{message:?}");
             assert_eq!(mailbox.take().0.len() as u64, times, "{message:?}");
         }
         subscriptions.unsubscribe_all(1, &mailbox);

@@ -207,10 +207,12 @@ impl Server {
             http.attach(reporter);
         }
         tasks::spawn(health_log::open_ports(shared.clone()));
-        let (ticked, counted) = (backend.clone(), shared.clone());
+        let (ticked, counted, own_node) = (backend.clone(), shared.clone(), links.handle.clone());
         tasks::spawn(ticker::run(shared.clone(), move || {
             master_events.poll();
-            counted.pubsub.tick(ticked.master_for_counts(), counted.clock.now_us());
+            if let Some(status) = own_node.status() {
+                counted.pubsub.tick(&status, counted.clock.now_us());
+            }
             ticked.backup_source().into_iter().for_each(Source::close_idle_files);
         }));
         tracing::info!(address = options.node().client, "ready for clients");

@@ -10,6 +10,7 @@ use crate::command::admission::Admitted;
 use crate::command::admission::out_of_memory::OUT_OF_MEMORY;
 use crate::command::connection::Connection;
 use crate::command::spec::{Kind, Spec};
+use crate::keyspace::ChannelMessage;
 use crate::server::ClientRefusal;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::session::context::{Context, Wait};
@@ -128,6 +129,31 @@ pub fn wait_for_resources(
         state.pipeline.require_empty()?;
     }
     state.deletion_slots.reserve(cx, &state.pipeline, &state.transaction, call.spec())
+}
+
+/// Makes a subscription on a replica wait until the master sends its messages there.
+#[inline]
+pub fn wait_for_messages(cx: Context, state: &SessionState, call: Admitted) -> Result<(), Wait> {
+    use Connection::{Exec, PSubscribe, SSubscribe, Subscribe};
+    let subscribes = match call.spec().kind {
+        Kind::Connection(Subscribe) => {
+            !call.args()[1..].iter().all(|channel| ChannelMessage::is_reserved(channel))
+        }
+        Kind::Connection(PSubscribe | SSubscribe) => true,
+        Kind::Connection(Exec) => state.transaction.has_queued(Spec::changes_subscriptions),
+        _ => false,
+    };
+    if subscribes
+        && let Err(until_us) =
+            cx.shared.pubsub.ask_for_messages(cx.client.connection(), cx.now_us())
+    {
+        state.pipeline.require_empty()?;
+        return Err(Wait::Park(
+            None,
+            Some(Duration::from_micros(until_us.saturating_sub(cx.now_us()))),
+        ));
+    }
+    Ok(())
 }
 
 /// Returns the error of a SELECT whose database could be added, but does not exist.

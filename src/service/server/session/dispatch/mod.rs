@@ -67,6 +67,7 @@ pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Reque
         gates::resume_blocked(cx, state, call)?;
         gates::log_is_not_busy(cx, state, call)?;
         gates::memory_suffices(cx, state, call, once_id.is_some())?;
+        gates::wait_for_messages(cx, state, call)?;
         gates::wait_for_resources(cx, state, call)?;
         key_use::note(cx, &mut state.used_keys, cx.client.db(), call);
         state.accounting.begin_command(cx, *call);

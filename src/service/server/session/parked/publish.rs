@@ -24,6 +24,8 @@ const RUN_MAX: usize = 1000;
 /// in order, to the first requests in the session's queue.
 #[derive(Default)]
 pub struct Publisher {
+    /// The replies for the rest of the last batch that has ended.
+    replies: VecDeque<Reply>,
     in_flight: VecDeque<InFlight>,
 }
 
@@ -31,7 +33,7 @@ impl Publisher {
     /// Returns whether every PUBLISH has its reply. Until then the client receives no messages, so
     /// that a message it published itself arrives after the reply, as in Redis.
     pub fn is_idle(&self) -> bool {
-        self.in_flight.is_empty()
+        self.in_flight.is_empty() && self.replies.is_empty()
     }
 
     /// Handles PUBLISH or SPUBLISH. The client's earlier writes must have completed, so that their
@@ -42,9 +44,15 @@ impl Publisher {
             if let Err(error) = check(cx, call) {
                 return Ok(error.into());
             }
-            for message in lookahead.calls().map_while(valid_message).take(RUN_MAX) {
-                match broker.publish(&message, cx.client.connection().cloned(), now_us) {
-                    Ok(in_flight) => self.in_flight.push_back(in_flight),
+            let messages: Vec<_> =
+                lookahead.calls().map_while(valid_message).take(RUN_MAX).collect();
+            let mut rest = &messages[..];
+            while !rest.is_empty() {
+                match broker.publish(rest, cx.client.connection().cloned(), now_us) {
+                    Ok(batch) => {
+                        rest = &rest[batch.count..];
+                        self.in_flight.push_back(batch);
+                    }
                     Err(retry_at_us) if self.is_idle() => return Err(park(now_us, retry_at_us)),
                     Err(_) => break,
                 }
@@ -55,29 +63,39 @@ impl Publisher {
 
     /// Returns the reply to the current request, which is a PUBLISH that has been sent already.
     pub fn next_reply(&mut self, cx: Context) -> Handled {
-        let (broker, now_us) = (&cx.shared.pubsub, cx.now_us());
-        let first = self.in_flight.front().expect("the current request has been published");
-        let InFlight { number, until_us, .. } = *first;
-        let reply = match broker.received(number, until_us <= now_us) {
-            Received::Pending => return Err(park(now_us, until_us)),
-            Received::Unconfirmed(_) if cx.confirm_read(u64::MAX)?.is_err() => {
-                ClientRefusal::Uncertain.reply(None)
-            }
-            Received::By(count) | Received::Unconfirmed(count) => Reply::Integer(count as i64),
-        };
-        broker.forget(number);
-        self.in_flight.pop_front();
+        if self.replies.is_empty() {
+            self.end_first_batch(cx)?;
+        }
+        let reply = self.replies.pop_front().expect("a batch has a reply for each message");
         Ok(match self.is_idle() && cx.client.is_subscribed() {
             true => Response::ReplyThenMessages(reply),
             false => reply.into(),
         })
     }
 
+    fn end_first_batch(&mut self, cx: Context) -> Result<(), Wait> {
+        let (broker, now_us) = (&cx.shared.pubsub, cx.now_us());
+        let first = self.in_flight.front().expect("the current request has been published");
+        let InFlight { number, count, until_us, .. } = *first;
+        self.replies = match broker.received(number, until_us <= now_us) {
+            Received::Pending => return Err(park(now_us, until_us)),
+            Received::Unconfirmed(_) if cx.confirm_read(u64::MAX)?.is_err() => {
+                vec![ClientRefusal::Uncertain.reply(None); count].into()
+            }
+            Received::By(counts) | Received::Unconfirmed(counts) => {
+                counts.into_iter().map(|count| Reply::Integer(count as i64)).collect()
+            }
+        };
+        broker.forget(number);
+        self.in_flight.pop_front();
+        Ok(())
+    }
+
     /// Stops waiting for acknowledgements of the published messages. It is called when the session
     /// ends.
     pub fn forget_all(&mut self, broker: &Broker) {
-        for message in std::mem::take(&mut self.in_flight) {
-            broker.forget(message.number);
+        for batch in std::mem::take(self).in_flight {
+            broker.forget(batch.number);
         }
     }
 }
