@@ -194,6 +194,20 @@ fn recover_refuses_a_node_under_repair() {
 }
 
 #[test]
+fn recover_refuses_a_node_whose_data_is_disputed() {
+    let mut cluster = with_damaged_master();
+    cluster.stop(2);
+    assert_eq!(cluster.redis_cli(DAMAGED, &["SAVE"]), "OK");
+    let marker = cluster.dir(DAMAGED).join("heads/disputed.0");
+    eventually("the dispute is recorded", || marker.exists().then_some(()));
+    [DAMAGED, 0].into_iter().for_each(|node| cluster.kill(node));
+    let recover = "recover --config cluster.toml --node n2 --without n1 --without n3 --yes";
+    arakoon(&cluster, recover).fails_with(&["disputes this node's data", "heads/disputed"]);
+    std::fs::remove_file(marker).expect("remove the marker");
+    arakoon(&cluster, recover).succeeds_with(&["is now the first node"]);
+}
+
+#[test]
 fn the_store_of_another_cluster_is_rebuilt() {
     let stopped_with = |name: &str| {
         let mut cluster = http::stopped("", &[""]);
