@@ -2,6 +2,7 @@
 """Measures three replicated nodes on this machine beside one Redis that syncs every write.
 
     compat/bench                            all loads beside Redis
+    compat/bench --overview [PART...]       the manual's main tables and the chart in ten minutes; not part of --all
     compat/bench --load redis-benchmark     the same with another load generator
     compat/bench --etcd                     puts and linearizable gets beside three nodes of etcd
     compat/bench --gap                      kill -9 of the master, 20 times
@@ -52,15 +53,20 @@ from speed import (by_size, by_type, cliffs, compared_calls, compared_loads, com
                    failover, features, held_up, instructions, large, memory, pipelines, plot, real_programs, report,
                    resources, security, sustained, through_proxy, transfer)
 from speed.load import WORKLOADS, ArakoonBench, RedisBenchmark, syncs_per_second
+from speed.overview import parts as overview
 
 MANY_KEYS = 10_000_000
 KILLS = 20
+OVERVIEW_OPTIONS = {"overview", "engine", "node_memory", "repetitions", "seconds", "short", "program", "directory",
+                    "json", "page", "plot"}
 
 
 def parse():
     parser = argparse.ArgumentParser(
         description=__doc__.splitlines()[0], epilog="Without any of those up to --all: --redis.")
     add = parser.add_argument
+    add("--overview", nargs="*", choices=overview.PARTS, metavar="PART",
+        help=f"only this: the manual's main tables, in under ten minutes; the parts are {', '.join(overview.PARTS)}")
     add("--redis", action="store_true", help="all loads beside Redis")
     add("--kvrocks", type=Path, metavar="PROGRAM", help="with --redis: also beside this Kvrocks, syncing every write")
     add("--etcd", action="store_true", help="beside three nodes of etcd")
@@ -117,14 +123,23 @@ def parse():
     add("--node-memory", metavar="SIZE", help="each node's memory, such as 1GiB [a third of the machine's]")
     add("--repetitions", type=int, help="[5; with --failover 11; with --compare 9; with --security 8; with --transfer, --features or --documents 3]")
     add("--seconds", type=int, help="of each measurement [5; with --features 3; with --documents 2; with --compare 1]")
-    add("--short", action="store_true", help="one repetition of 2 s each; with --programs, a tenth of the work")
+    add("--short", action="store_true", help="one repetition of 2 s each; with --programs, a tenth of the work; "
+                                             "with --overview, turns of 0.1 s")
     add("--program", type=Path, help="instead of a build of this tree as packages have it")
     add("--directory", type=Path, help="for data, on a real disk [Cargo's target directory]")
     add("--json", type=Path, metavar="FILE", help="write everything that was measured")
     add("--results", type=Path, metavar="FILE", help="measure nothing, show such a file")
     add("--page", action="store_true", help="print Markdown")
-    add("--plot", type=Path, metavar="FILE.svg", help="draw the ratios")
+    add("--plot", type=Path, metavar="FILE.svg", help="for --overview: draw the ratios")
     arguments = parser.parse_args()
+    if arguments.overview is not None:
+        for name, value in vars(arguments).items():
+            if name not in OVERVIEW_OPTIONS and value != parser.get_default(name):
+                parser.error(f"--overview cannot be combined with --{name.replace('_', '-')}")
+        arguments.page, arguments.cache = True, "default"
+        return arguments
+    if arguments.plot and not arguments.results:
+        parser.error("--plot needs --overview")
     if arguments.user_only and not arguments.security:
         parser.error("--user-only needs --security")
     if (arguments.record or arguments.check or arguments.profiles) and not arguments.instructions:
@@ -225,6 +240,8 @@ def measure(arguments):
             "setting": {"repetitions": arguments.repetitions, "seconds": arguments.seconds,
                         "engine": arguments.engine, "cache": arguments.cache, "keys": experiments.KEYS},
         }
+        if arguments.overview is not None:
+            return overview.measure(setting, arguments, results)
         if arguments.redis:
             results["redis"] = experiments.beside_redis(setting, arguments.load, arguments.only)
         if arguments.etcd:

@@ -1,4 +1,4 @@
-"""What is measured. Each function returns plain data for `report.py`, `plot.py` and --json."""
+"""What is measured. Each function returns plain data for `report.py` and --json."""
 
 import random
 import shutil

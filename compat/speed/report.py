@@ -129,6 +129,9 @@ def how_measured(setting, keys):
 
 
 def tables(results):
+    # The tables of --overview state their own repetitions.
+    if "chart" in results:
+        return [Table(**table) for table in results["tables"]]
     setting = results["setting"]
     how = how_measured(setting, setting["keys"])
     found = []

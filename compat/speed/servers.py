@@ -81,12 +81,12 @@ class Arakoon(Cluster):
 
 
 class Etcd:
-    """Three nodes of Debian's etcd."""
+    """Three nodes of etcd, by default Debian's."""
 
     name = "etcd"
 
-    def __init__(self, directory):
-        install("etcd", "etcd-server")
+    def __init__(self, directory, program="etcd"):
+        install(program, "etcd-server")
         directory.mkdir()
         ports = free_ports(2 * ETCD_NODES)
         self.clients = [f"http://127.0.0.1:{port}" for port in ports[:ETCD_NODES]]
@@ -94,7 +94,7 @@ class Etcd:
         members = ",".join(f"n{seat}={peer}" for seat, peer in enumerate(peers))
         self.processes = []
         for seat in range(ETCD_NODES):
-            command = ["etcd", "--name", f"n{seat}", "--data-dir", str(directory / f"n{seat}")]
+            command = [program, "--name", f"n{seat}", "--data-dir", str(directory / f"n{seat}")]
             command += ["--listen-client-urls", self.clients[seat]]
             command += ["--advertise-client-urls", self.clients[seat]]
             command += ["--listen-peer-urls", peers[seat], "--initial-advertise-peer-urls", peers[seat]]

@@ -100,14 +100,15 @@ class Node(Server):
 
 
 class Redis(Server):
-    """The `redis-server` in the path. It syncs every write, and never rewrites its file."""
+    """Redis, by default the one in the path. It syncs every write, and never rewrites its file."""
 
-    def __init__(self, parent: Path) -> None:
-        install("redis-server", "redis-server")
+    def __init__(self, parent: Path, program: str = "redis-server") -> None:
+        install(program, "redis-server")
         super().__init__("Redis", parent)
+        self.program = program
 
     def command(self) -> list[str]:
-        command = ["redis-server", "--port", str(self.port), "--bind", "127.0.0.1", "--dir", str(self.directory)]
+        command = [self.program, "--port", str(self.port), "--bind", "127.0.0.1", "--dir", str(self.directory)]
         command += ["--save", "", "--appendonly", "yes", "--appendfsync", "always"]
         return [*command, "--auto-aof-rewrite-percentage", "0"]
 
