@@ -164,6 +164,12 @@ pub enum Bug {
     TentativeReadRunsLast,
     /// The writes behind a returned tentative item are applied although their session repeats them.
     ReturnedWritesApplied,
+    /// A blocking command of a pipeline that finds nothing gets its null at once, instead of being returned.
+    EmptyPopNotReturned,
+    /// A WAIT of a pipeline reports its copies although the writes before it have an unknown outcome.
+    WaitIgnoresOutcome,
+    /// All invalidations of a pipeline are sent before its replies.
+    InvalidationsOvertakeReads,
     /// A memtable flush writes the applied index together with the first rows instead of the last
     /// rows.
     IndexBeforeRows,

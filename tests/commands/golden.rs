@@ -45,7 +45,10 @@ use crate::support::node::OneNode;
 /// The maximum clock advance between two polls of a blocked session.
 const PARKED_MS_MAX: u64 = 10;
 
-struct Scripts {
+/// Is called with a command, and with the node before it runs.
+type Visitor<'a> = &'a mut dyn FnMut(&OneNode, &[Bytes]);
+
+struct Scripts<'a> {
     node: Arc<OneNode>,
     shared: Arc<Shared>,
     clients: BTreeMap<String, Session>,
@@ -59,6 +62,7 @@ struct Scripts {
     still: bool,
     /// If set, each command also runs in every mode.
     modes: Option<Modes>,
+    visitor: Option<Visitor<'a>>,
 }
 
 #[derive(Default)]
@@ -108,8 +112,8 @@ fn request_of(words: Vec<String>) -> Request {
     Request { arguments: words.into_iter().map(bytes_of).collect() }
 }
 
-impl Scripts {
-    fn new() -> Scripts {
+impl Scripts<'_> {
+    fn new() -> Self {
         let node = Arc::new(OneNode::new(1_000_000));
         let clock_ms = |node: &Arc<OneNode>| {
             let node = node.clone();
@@ -129,6 +133,7 @@ impl Scripts {
             paused: false,
             still: false,
             modes: None,
+            visitor: None,
         }
     }
 
@@ -238,7 +243,7 @@ pub fn bytes_of(word: String) -> Bytes {
     digits.as_bytes().chunks(2).map(byte).collect()
 }
 
-impl Runner for Scripts {
+impl Runner for Scripts<'_> {
     type Command = Command;
 
     fn run(&mut self, command: &Command, context: &Context) -> Result<String, Box<dyn Error>> {
@@ -300,6 +305,9 @@ impl Runner for Scripts {
             name => {
                 let mut words = vec![name.to_owned()];
                 words.extend(args);
+                if let Some(visitor) = &mut self.visitor {
+                    visitor(&self.node, &request_of(words.clone()).arguments);
+                }
                 if let Some(modes) = &mut self.modes {
                     modes.compare(&self.node, client, &words);
                 }
@@ -328,6 +336,15 @@ fn replies_match_the_golden_scripts() -> std::io::Result<()> {
         goldenscript::run(&mut Scripts::new(), &path)?;
     }
     Ok(())
+}
+
+/// Runs all scripts, and shows each of their commands to `visitor`.
+pub fn visit_commands(visitor: Visitor) {
+    for path in scripts() {
+        let text = std::fs::read_to_string(path).expect("read the script");
+        let mut scripts = Scripts { visitor: Some(&mut *visitor), ..Scripts::new() };
+        goldenscript::generate(&mut scripts, &text).expect("the script is valid");
+    }
 }
 
 /// Runs the commands of a script in all modes.

@@ -12,6 +12,7 @@ mod golden;
 mod info_fields;
 mod json;
 mod limits;
+mod log_entries;
 mod logins;
 mod long_strings;
 mod lua;

@@ -87,8 +87,8 @@ enum Mode {
 }
 
 /// A copy of a node.
-struct Fork {
-    node: OneNode,
+pub struct Fork {
+    pub node: OneNode,
     shared: Arc<Shared>,
     sessions: u64,
     db: Bytes,
@@ -104,7 +104,7 @@ fn decode(mut out: BytesMut) -> Vec<Reply> {
 }
 
 impl Fork {
-    fn of(node: &OneNode, db: &Bytes) -> Fork {
+    pub fn of(node: &OneNode, db: &Bytes) -> Fork {
         let Node { ref rows, index, stamp_ms, events, .. } = *node.0.lock();
         let node = Node { rows: rows.clone(), index, stamp_ms, events, ..Node::default() };
         let shared = Shared::new(0).with_clocks(move || stamp_ms * 1000, move || stamp_ms);
@@ -142,7 +142,7 @@ impl Fork {
     }
 
     /// Sends a pipeline on a new connection, and returns its replies.
-    fn send(&mut self, requests: Vec<Request>) -> Option<Vec<Reply>> {
+    pub fn send(&mut self, requests: Vec<Request>) -> Option<Vec<Reply>> {
         let (mut session, select) =
             (self.session(), with("SELECT", std::slice::from_ref(&self.db)));
         self.handle(&mut session, [select].into(), &mut || true)?;
@@ -165,7 +165,7 @@ impl Fork {
     }
 
     /// Sends a pipeline through a relay. Returns its replies, and whether there was a step `cut_at`.
-    fn send_by_proxy(&mut self, requests: Vec<Request>, cut_at: usize) -> (Vec<Reply>, bool) {
+    pub fn send_by_proxy(&mut self, requests: Vec<Request>, cut_at: usize) -> (Vec<Reply>, bool) {
         let mut relay = Relay::new(Arc::new(Context::new([7; 32], Duration::from_secs(60))));
         let mut input = BytesMut::new();
         encode_request(&[&b"SELECT"[..], &self.db], &mut input);

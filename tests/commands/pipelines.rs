@@ -5,9 +5,12 @@ use std::sync::Arc;
 
 use arakoon::command::apply::{Ending, ItemOutcome, NotRun, Replies, apply_batch};
 use arakoon::command::batch;
-use arakoon::keyspace::V1;
+use arakoon::keyspace::{V1, V4};
+use arakoon::node::NodeMessage;
+use arakoon::paxos::NodeId;
 use arakoon::server::{ClientRefusal, ClientSubmission, Session, Shared, Step};
 use bytes::BytesMut;
+use parking_lot::Mutex;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use resp::{Reply, Request};
@@ -88,15 +91,46 @@ fn reads_before_the_first_write_and_behind_the_last_are_not_logged() {
 }
 
 #[test]
-fn a_read_waits_below_version_2_and_with_tracking() {
-    let (mut old, mut tracking) = (Client::new(), Client::new());
-    old.node.set_version(V1);
-    assert_eq!(tracking.run("CLIENT TRACKING ON"), Reply::OK);
-    for client in [&mut old, &mut tracking] {
-        let (submissions, replies) = client.send(requests("INCR a; GET a; INCR a"));
-        assert_eq!(replies, [Reply::Integer(1), Reply::bulk("1"), Reply::Integer(2)]);
-        assert_eq!(submissions.iter().map(|it| it.count).collect::<Vec<_>>(), [1, 1]);
+fn a_request_waits_below_the_version_that_can_log_it() {
+    for (version, middle) in [(V1, "GET a"), (V4, "TIME"), (V4, "XREAD BLOCK 0 STREAMS s 0")] {
+        let mut client = Client::new();
+        client.node.set_version(version);
+        let (submissions, _) = client.send(requests(&format!("XADD s * f v; {middle}; INCR a")));
+        assert_eq!(submissions.iter().map(|it| it.count).collect::<Vec<_>>(), [1, 1], "{middle}");
     }
+}
+
+#[test]
+fn a_message_may_be_uncertain_and_a_wait_fails_with_its_writes() {
+    let mut client = client();
+    client.node.0.lock().outcome = Some(ClientRefusal::Uncertain);
+    let replies = client.send(requests("INCR a; PUBLISH news x; WAIT 1 0; INCR a")).1;
+    assert!(is_error(&replies[1], "UNCERTAIN") && is_error(&replies[2], "CLUSTERDOWN"));
+    client.node.0.lock().outcome = Some(ClientRefusal::Misconf("the disk is full".into()));
+    assert_eq!(client.send(requests("INCR a; PUBLISH news x; INCR a")).1[1], Reply::Integer(0));
+}
+
+#[test]
+fn a_pipeline_of_messages_waits_for_the_other_nodes_once() {
+    let (node, frames) = (OneNode::new(1), Arc::new(Mutex::new(VecDeque::new())));
+    let nodes = [0, 1].map(|own| {
+        let (shared, frames) = (Shared::new(0).with_clocks(|| 1, || 1), frames.clone());
+        let send = move |NodeId(to), frame| {
+            frames.lock().push_back((to, frame));
+            true
+        };
+        shared.pubsub.connect(vec![NodeId(1 - own)], Box::new(send));
+        Arc::new(shared)
+    });
+    let mut session = Session::new(nodes[0].clone(), 1, String::new(), String::new());
+    let (mut queue, mut out) = (repeated("PUBLISH news x", 100).into(), BytesMut::new());
+    assert!(matches!(turn(&mut session, &mut queue, &mut out, &node), Step::Park(_)));
+    for (to, frame) in std::iter::from_fn(|| frames.lock().pop_front()) {
+        let message = NodeMessage::decode(&frame).expect("a message");
+        nodes[usize::from(to)].pubsub.receive(NodeId(1 - to), message);
+    }
+    assert_eq!(turn(&mut session, &mut queue, &mut out, &node), Step::Idle);
+    assert_eq!(out, ":0\r\n".repeat(100));
 }
 
 #[test]
@@ -230,6 +264,12 @@ fn commands() -> impl Strategy<Value = &'static str> {
         "MULTI; INCR a; MGET large large large; EXEC",
         "MULTI; INCR a; SELECT 1; GET a; EXEC",
         "MULTI; AK.ASSERT a never; INCR b; EXEC",
+        "MULTI; INCR a; PUBLISH news x; WAIT 1 0; EXEC",
+        "MULTI; GET a; WAITAOF 1 1 0; PUBLISH news x; EXEC",
+        "EVAL return(redis.call('publish',redis.call('incr','b'),'x')) 0",
+        "PUBLISH news x",
+        "WAIT 1 0",
+        "BLPOP list never",
         "MULTI",
         "EXEC",
         "DISCARD",

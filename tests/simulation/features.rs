@@ -26,6 +26,8 @@ pub enum Feature {
     /// Bloom filters that grow.
     Filters,
     Publish,
+    /// Blocking commands, WAIT, messages and tracked reads between pipelined writes.
+    Pipelines,
     /// Subscribers of the proxy, which must miss nothing.
     Subscribers,
     Search,
@@ -44,7 +46,7 @@ pub enum Feature {
 }
 
 impl Feature {
-    pub const ALL: [Feature; 23] = [
+    pub const ALL: [Feature; 24] = [
         Feature::Proxy,
         Feature::Upgrade,
         Feature::Members,
@@ -55,6 +57,7 @@ impl Feature {
         Feature::LongStrings,
         Feature::Filters,
         Feature::Publish,
+        Feature::Pipelines,
         Feature::Subscribers,
         Feature::Search,
         Feature::Eviction,
@@ -100,6 +103,8 @@ impl Feature {
             }
             // A script cannot call their commands before the upgrade.
             Feature::Filters => other == Feature::Upgrade,
+            // It expects three voters, and that its writes succeed.
+            Feature::Pipelines => !matches!(other, Feature::Proxy | Feature::Publish),
             // It sets the keyspace notifications, and expects its writes to succeed.
             Feature::Subscribers => other != Feature::Proxy,
             // The simulated connections between versions, and the simulated backup, know only the first
@@ -134,6 +139,7 @@ impl Feature {
             Feature::Filters => Box::<ModelTest<Filter>>::default(),
             Feature::Publish => Box::<publish::PublishTest>::default(),
             Feature::Subscribers => Box::<crate::proxy::subscribers::SubscribersTest>::default(),
+            Feature::Pipelines => Box::<crate::pipelines::PipelinesTest>::default(),
             Feature::Search => Box::<search::SearchTest>::default(),
             Feature::Eviction => Box::<eviction::EvictionTest>::default(),
             Feature::Users => Box::<users::UsersTest>::default(),

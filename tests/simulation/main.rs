@@ -30,6 +30,7 @@ mod outages;
 mod outcomes;
 mod panics;
 mod partial_failures;
+mod pipelines;
 mod plan;
 mod planted;
 mod planted_search;

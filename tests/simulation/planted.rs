@@ -53,6 +53,9 @@ pub const BUGS: &[Bug] = &[
     Bug::ReadOvertakesWrite,
     Bug::TentativeReadRunsLast,
     Bug::ReturnedWritesApplied,
+    Bug::EmptyPopNotReturned,
+    Bug::WaitIgnoresOutcome,
+    Bug::InvalidationsOvertakeReads,
     Bug::IndexBeforeRows,
     Bug::IndexBehindRows,
     Bug::SnapshotAheadOfItsRows,
@@ -376,6 +379,9 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         Bug::ScriptSlotsOutliveLeadership => {
             (plan.clients, plan.think_us, plan.faults_us) = (8, 3_000, 10_000_000);
             Plan { member_count: 3, zones: Vec::new(), ..plan }.only(&[(Fault::HandOver, 2.0)])
+        }
+        Bug::EmptyPopNotReturned | Bug::WaitIgnoresOutcome | Bug::InvalidationsOvertakeReads => {
+            crate::pipelines::plan(seed)
         }
         Bug::RollbackKeepsMessages => crate::mixed::plan_with(seed, &[Feature::Publish]),
         Bug::OnceStoresOutOfMemory => {

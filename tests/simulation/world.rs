@@ -11,8 +11,9 @@ use std::collections::BinaryHeap;
 use std::collections::binary_heap::PeekMut;
 
 use arakoon::node::environment::ReadPurpose;
-use arakoon::node::{Input, NodeMessage};
+use arakoon::node::{Input, NodeEvent, NodeMessage};
 use arakoon::paxos::{Ballot, Incarnation, NodeSet};
+use arakoon::server::events;
 use bytes::Bytes;
 use fastrand::Rng;
 
@@ -738,7 +739,11 @@ impl World {
             Effect::Publish(status) => {
                 if let Some(process) = self.process(node) {
                     process.sessions.handle.publish(&status);
-                    process.status = status;
+                    if std::mem::replace(&mut process.status, status).durable
+                        != process.status.durable
+                    {
+                        events::route(&process.sessions.shared(), NodeEvent::Synced);
+                    }
                 }
             }
             Effect::CloseClients => self.close_clients(node),

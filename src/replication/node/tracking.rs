@@ -55,6 +55,11 @@ impl TrackingClients {
             .map(|(_, tracking_client)| *tracking_client)
     }
 
+    /// Returns the index of each command that has a tracking client, with that client's id, in order.
+    pub fn items(&self) -> impl Iterator<Item = (u32, u64)> {
+        self.0.iter().flat_map(|(items, sender)| items.clone().map(|item| (item, sender.client)))
+    }
+
     /// Returns whether any of the clients wants invalidation messages for the keys that its
     /// commands read.
     pub fn tracks_any_reads(&self) -> bool {

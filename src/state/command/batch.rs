@@ -27,7 +27,8 @@
 //!  14 once:          hash of the id, hash of the request, 16 bytes each, then an item of kind 1 or
 //!                    2; follows the user, if any; from cluster version 2 on
 //!  15 answers:       string, the master's answers to INFO and PUBSUB for scripts, then an item of
-//!                    kind 1 or 2; precedes the level, if any; from cluster version 3 on
+//!                    kind 1 or 2; precedes the level, if any; from cluster version 3 on. From
+//!                    version 5 on it may follow kind 13 or 21, and then holds for the pipeline.
 //!  16 round:         a round, position, waits u8, context string, then an item of kind 1 or 2;
 //!                    follows the user and precedes kind 14, if any; from cluster version 3 on
 //!  17 close round:   a round; from cluster version 3 on
@@ -245,8 +246,9 @@ pub fn set_following(items: &mut [u8], following: u16) {
     items[1..3].copy_from_slice(&following.to_be_bytes());
 }
 
-/// Appends the answers for the scripts of the next command or transaction, which must not be
-/// tentative; see [`super::scripting::questions`]. They precede the level, and need cluster version 3.
+/// Appends the answers for the scripts of the next command or transaction; see
+/// [`super::scripting::questions`]. They precede the level, and need cluster version 3. Those of an item
+/// that can be returned need version 5, and also hold for the later such items of its pipeline.
 pub fn encode_answers(out: &mut BytesMut, answers: &Answers) {
     out.put_u8(ANSWERS);
     put_string(out, &answers.encode());
@@ -637,7 +639,8 @@ impl Items {
         if matches!(kind, TENTATIVE | RETURNABLE) {
             self.following = Some(u16::from_be_bytes([self.u8()?, self.u8()?]));
             kind = self.u8()?;
-        } else if kind == ANSWERS {
+        }
+        if kind == ANSWERS {
             let answers = Answers::decode(self.string()?);
             self.answers = Some(answers.ok_or(BatchError::Damaged("invalid answers"))?);
             kind = self.u8()?;

@@ -47,6 +47,8 @@ rules! {
     keeps_creation_within_items: V5,
     /// Older commands have the options of Redis 8.8, such as XADD IDMP.
     has_options_of_redis_8_8: V5,
+    /// A tentative blocking command is returned unless it finds something.
+    returns_empty_pops: V5,
     /// RANDOMKEY can return every key.
     reaches_all_random_keys: V5,
 

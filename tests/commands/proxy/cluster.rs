@@ -132,9 +132,14 @@ impl Cluster {
 
     /// Sends commands to the master's own port, while the proxy stands still. Returns the last reply.
     pub fn direct(&mut self, lines: &str) -> String {
+        self.direct_all(lines).pop().expect("a reply")
+    }
+
+    /// Works like [`Cluster::direct`], but returns all replies and messages.
+    pub fn direct_all(&mut self, lines: &str) -> Vec<String> {
         let mut end = self.open();
         end.requests = lines.split("; ").map(request).collect();
-        decode(&mut self.serve(&mut end)).pop().expect("a reply")
+        decode(&mut self.serve(&mut end))
     }
 
     /// Ends all connections to the master, and makes the next node the master.
@@ -227,6 +232,9 @@ impl Cluster {
                     let outcome = self.store.propose(submission);
                     self.route_events();
                     session.complete(outcome, &mut out);
+                    if registration.client().take_call() {
+                        session.deliver(&mut out);
+                    }
                 }
                 Step::Idle if !requests.is_empty() => (),
                 _ => break,

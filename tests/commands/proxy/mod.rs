@@ -1,5 +1,6 @@
 //! The state of a proxy's client either carries over a failover exactly, or the client is told.
 
 mod cluster;
+mod pipelines;
 mod state;
 mod subscribers;

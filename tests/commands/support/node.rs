@@ -34,6 +34,8 @@ pub struct Node {
     pub is_lagging: bool,
     /// The index of the last applied entry.
     pub index: u64,
+    /// The number of applied entries that are not on this node's disk yet.
+    pub unsynced_entries: u64,
     /// The current time.
     pub stamp_ms: u64,
     /// If set, lease checks fail with this error.
@@ -158,7 +160,8 @@ impl Backend for OneNode {
 
     fn synced(&self) -> Synced {
         let node = self.0.lock();
-        Synced { here: node.index, others: vec![node.index.saturating_sub(1), node.index] }
+        let here = node.index.saturating_sub(node.unsynced_entries);
+        Synced { here, others: vec![node.index.saturating_sub(1), node.index] }
     }
 
     fn settings(&self) -> NodeSettings {
@@ -297,6 +300,7 @@ impl OneNode {
             |it: &ItemOutcome| is_deferred(it) || it.ending == Ending::NotRun(NotRun::Returned);
         let Some(ran) = answers.outcomes.iter().position(is_left) else { return Ok(answers) };
         answers.outcomes.truncate(ran);
+        let ran = answers.outcomes.iter().take_while(|it| it.ending.retry().is_none()).count();
         let (all, items) =
             (submission.count, batch::Items::new(submission.items, submission.count));
         (submission.count, submission.items) =

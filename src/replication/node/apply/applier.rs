@@ -273,7 +273,7 @@ impl Applier {
             if effects.swapped {
                 self.emit(NodeEvent::Swapped);
             }
-            if !effects.changed.is_empty() {
+            if !effects.changed.is_empty() || tracking_clients.items().next().is_some() {
                 self.emit(NodeEvent::Changed(
                     std::mem::take(&mut effects.changed),
                     tracking_clients,

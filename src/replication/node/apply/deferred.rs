@@ -47,7 +47,10 @@ pub(super) fn settle(mut waiter: Waiter, mut done: SubmissionReplies) -> Settled
     if let Some(ran) = left_from {
         done.outcomes.truncate(ran);
         if waiter.remainder.is_none() {
-            let kept = Items::new(waiter.items.clone(), all).before_tentative(ran as u32);
+            // An item that lacks answers takes the rest of its pipeline back with it.
+            let asks = done.outcomes.last().is_some_and(|it| it.ending.retry().is_some());
+            let from = ran as u32 - u32::from(asks);
+            let kept = Items::new(waiter.items.clone(), all).before_tentative(from);
             (waiter.count, waiter.items) = kept.expect("a session encoded these items");
         }
     }

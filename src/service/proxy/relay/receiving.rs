@@ -207,8 +207,11 @@ impl Relay {
                 Note::Stopped => {
                     self.end_round();
                     (self.sent, self.needs_begin) = (0, true);
-                    self.window =
-                        (2 * answered_in_round as usize).clamp(1, ROUND_REQUESTS_MAX as usize);
+                    // Halving keeps the resent requests linear, while one early end leaves the rest whole.
+                    self.window = match answered_in_round as usize {
+                        0 => 1,
+                        count => (2 * count).max(self.window / 2).min(ROUND_REQUESTS_MAX as usize),
+                    };
                 }
                 Note::Keep { key, requests } => {
                     if key == Part::Login.key() && !requests.is_empty() {

@@ -104,6 +104,11 @@ impl Waiter {
         }
     }
 
+    /// Returns the key that follows those that the command waits for, if it has one.
+    fn destination(&self) -> Option<Key> {
+        self.call.get().keys().nth(self.keys.len()).map(|key| (self.db, key.clone()))
+    }
+
     /// Returns whether the blocked command pops elements, as BLPOP does, and waits on exactly one
     /// key.
     fn has_one_key(&self) -> bool {
@@ -117,6 +122,15 @@ struct Queues {
     latest: Place,
     waiters: BTreeMap<WaiterId, Waiter>,
     by_key: HashMap<Key, BTreeMap<Sharing, BTreeSet<WaiterId>>>,
+    /// The keys to which waiters move their elements, as in BLMOVE, with the number of those waiters.
+    destinations: HashMap<Key, usize>,
+}
+
+impl Queues {
+    /// Returns whether a waiter would take elements from a key.
+    fn is_awaited(&self, key: &Key) -> bool {
+        self.by_key.get(key).is_some_and(|it| it.keys().any(|sharing| *sharing != Sharing::Readers))
+    }
 }
 
 /// All clients of a node that are blocked on keys.
@@ -173,10 +187,18 @@ impl Blocked {
         calls: impl Iterator<Item = (u8, &'a Spec, &'a [Bytes])>,
     ) -> Option<Access> {
         let queues = self.queues.lock();
-        Access::of(calls, |db, key| {
-            let of_key = queues.by_key.get(&(db, key.clone()));
-            of_key.is_some_and(|it| it.keys().any(|sharing| *sharing != Sharing::Readers))
-        })
+        Access::of(calls, |db, key| queues.is_awaited(&(db, key.clone())))
+    }
+
+    /// Returns whether serving a blocked client can change one of `keys`.
+    pub(in crate::server) fn may_change_any<'a>(
+        &self,
+        db: u8,
+        keys: impl Iterator<Item = &'a Bytes>,
+    ) -> bool {
+        let queues = self.queues.lock();
+        let mut keys = keys.map(|key| (db, key.clone()));
+        keys.any(|key| queues.is_awaited(&key) || queues.destinations.contains_key(&key))
     }
 
     /// Registers a blocked command in the wait queue of each of its keys, and returns the waiter's
@@ -220,6 +242,9 @@ impl Blocked {
             is_expired: false,
             passed_over: false,
         };
+        if let Some(key) = waiter.destination() {
+            *queues.destinations.entry(key).or_default() += 1;
+        }
         queues.waiters.insert(number, waiter);
         self.count.store(queues.waiters.len(), Ordering::SeqCst);
         number
@@ -240,6 +265,11 @@ impl Blocked {
 
     fn remove(&self, queues: &mut Queues, number: WaiterId) -> Option<Found> {
         let waiter = queues.waiters.remove(&number)?;
+        if let Some(key) = waiter.destination()
+            && let Some(count @ 2..) = queues.destinations.remove(&key)
+        {
+            queues.destinations.insert(key, count - 1);
+        }
         for key in &waiter.keys {
             let key = (waiter.db, key.clone());
             let Some(of_key) = queues.by_key.get_mut(&key) else { continue };

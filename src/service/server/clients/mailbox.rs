@@ -219,6 +219,12 @@ impl Mailbox {
         }
     }
 
+    /// Removes and returns the oldest pending messages. [`Mailbox::take`] must follow.
+    pub fn take_oldest(&self, count: usize) -> Vec<Arc<Reply>> {
+        let pushes = &mut self.waiting.lock().pushes;
+        pushes.drain(..count.min(pushes.len())).collect()
+    }
+
     pub fn count_pending(&self) -> usize {
         self.waiting.lock().pushes.len()
     }

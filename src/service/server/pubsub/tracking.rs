@@ -8,7 +8,8 @@
 //!
 //! If a read is part of a log entry, the client is registered when that entry is applied, before
 //! the keys that the entry changed are invalidated. Invalidations are held back until the client
-//! has its reply, so they never overtake the values that they refer to.
+//! has its reply, so they never overtake the values that they refer to. Between the replies to
+//! a pipeline with reads, each invalidation gets the place of its write (`Tracker::interleaving`).
 //!
 //! An invalidation names only keys that the receiving connection's user may read. In BCAST mode the
 //! other keys are left out. Otherwise the key is in a client's cache, so the receiver gets an
@@ -53,7 +54,15 @@ struct Tracker {
     /// In BCAST mode, the key prefixes that the client subscribed to. It gets invalidations for all
     /// matching keys, even those that it has not read.
     prefixes: Option<Vec<Bytes>>,
+    /// In BCAST mode, how many changes of the current entry have been handled.
+    announced: usize,
+    /// For each applied item of the client's submission, how many of its pending messages precede the
+    /// reply. A number that is too low or missing only delays invalidations until after the replies.
+    interleaving: Option<Vec<usize>>,
 }
+
+/// A changed key, and its writer if that has set NOLOOP and so must not be notified.
+type Change<'a> = (&'a Bytes, Option<u64>);
 
 #[derive(Default)]
 struct Table {
@@ -112,7 +121,10 @@ impl Tracking {
         let (client, target) = (own.id(), Arc::downgrade(redirect.unwrap_or(own)));
         let redirected = redirect.map(|target| (Arc::downgrade(own), target.id()));
         table.keys_of.entry(client).or_default();
-        table.by_client.insert(client, Tracker { target, redirected, prefixes });
+        table.by_client.insert(
+            client,
+            Tracker { target, redirected, prefixes, announced: 0, interleaving: None },
+        );
         self.clients.store(table.by_client.len(), Ordering::SeqCst);
     }
 
@@ -154,8 +166,23 @@ impl Tracking {
         }
     }
 
-    /// Invalidates all keys for all clients.
+    /// Starts to record where a client's messages belong among the replies to its next submission. The
+    /// client must take none until [`Tracking::end_interleaving`].
+    pub fn begin_interleaving(&self, client: u64) {
+        if let Some(tracker) = self.table.lock().by_client.get_mut(&client) {
+            tracker.interleaving = Some(Vec::new());
+        }
+    }
+
+    /// Returns how many pending messages precede the reply to each of the submission's first items.
+    pub fn end_interleaving(&self, client: u64) -> Vec<usize> {
+        let mut table = self.table.lock();
+        table.by_client.get_mut(&client).and_then(|it| it.interleaving.take()).unwrap_or_default()
+    }
+
+    /// Invalidates all keys for all clients, including those in replies that are still to come.
     pub fn invalidate_all(&self) {
+        self.table.lock().by_client.values_mut().for_each(|tracker| tracker.interleaving = None);
         self.changed(&Changed::ALL, &TrackingClients::default());
     }
 
@@ -178,18 +205,32 @@ impl Tracking {
             return;
         }
         let mut table = self.table.lock();
+        let mut items = tracking_clients.items().peekable();
         if changed.all {
+            // The place of that change among the items is unknown, so it is also announced before them.
+            for (_, client) in items {
+                let is_first = |it: &&Tracker| it.interleaving.as_ref().is_some_and(Vec::is_empty);
+                table.by_client.get(&client).filter(is_first).inspect(|tracker| tracker.post(None));
+                table.begin_item(client, &[]);
+            }
             table.by_key.clear();
             table.keys_of.values_mut().for_each(|keys| *keys = HashSet::new());
             table.items = 0;
             table.by_client.values().for_each(|tracker| tracker.post(None));
             return;
         }
-        // Collect each changed key together with its writer, if that client set NOLOOP and so must
-        // not be notified.
-        let mut changes = Vec::with_capacity(changed.keys.len());
+        let mut changes: Vec<Change> = Vec::with_capacity(changed.keys.len());
+        let mut causes = changed.keys.iter().filter_map(|access| access.item).peekable();
         let signalled = if plants(Bug::OnlyFirstKeyInvalidated) { 1 } else { usize::MAX };
         for KeyAccess { key, item, read } in changed.keys.iter().take(signalled) {
+            // An expiry or eviction belongs to no item, so it may follow any before the next access.
+            let reached = if item.is_some() { causes.next() } else { causes.peek().copied() };
+            let has_begun = |(position, _): &(u32, u64)| {
+                reached.is_none_or(|it| *position <= it) && !plants(Bug::InvalidationsOvertakeReads)
+            };
+            while let Some((_, client)) = items.next_if(has_begun) {
+                table.begin_item(client, &changes);
+            }
             let tracking_client = item.and_then(|item| tracking_clients.of(item));
             if !read {
                 let by = tracking_client
@@ -203,24 +244,24 @@ impl Tracking {
                 table.note(tracking_client.client, key);
             }
         }
-        let mut seen = HashSet::new();
-        for (client, tracker) in &table.by_client {
-            let Some(prefixes) = &tracker.prefixes else { continue };
-            let others = || changes.iter().filter(|(_, by)| *by != Some(*client));
-            for prefix in prefixes {
-                let keys = others().map(|(key, _)| *key).filter(|key| key.starts_with(prefix));
-                let mut keys: Vec<&Bytes> = keys.collect();
-                keys.retain(|key| seen.insert(*key));
-                seen.clear();
-                if !keys.is_empty() {
-                    tracker.post(Some(&keys));
-                }
-            }
+        items.for_each(|(_, client)| table.begin_item(client, &changes));
+        for (client, tracker) in &mut table.by_client {
+            tracker.broadcast(*client, &changes);
+            tracker.announced = 0;
         }
     }
 }
 
 impl Table {
+    /// Records that the reply to the next item of `client` follows the invalidations of `changes`.
+    fn begin_item(&mut self, client: u64, changes: &[Change]) {
+        let tracker = self.by_client.get_mut(&client).filter(|it| it.interleaving.is_some());
+        let Some(tracker) = tracker else { return };
+        tracker.broadcast(client, changes);
+        let pending = tracker.target.upgrade().map(|target| target.mailbox().count_pending());
+        tracker.interleaving.get_or_insert_default().extend(pending);
+    }
+
     fn note(&mut self, client: u64, key: &Bytes) {
         // The client may have disconnected before the log entry that contains its read was applied.
         if self.keys_of.get(&client).is_none_or(|keys| keys.contains(key)) {
@@ -271,6 +312,20 @@ impl Table {
 }
 
 impl Tracker {
+    /// In BCAST mode, sends the invalidations for those `changes` of an entry that have had none yet.
+    fn broadcast(&mut self, client: u64, changes: &[Change]) {
+        let new = &changes[std::mem::replace(&mut self.announced, changes.len())..];
+        for prefix in self.prefixes.iter().flatten() {
+            let mut seen = HashSet::new();
+            let keys = new.iter().filter(|(_, by)| *by != Some(client)).map(|(key, _)| *key);
+            let keys: Vec<_> =
+                keys.filter(|key| key.starts_with(prefix) && seen.insert(*key)).collect();
+            if !keys.is_empty() {
+                self.post(Some(&keys));
+            }
+        }
+    }
+
     /// Sends an invalidation; `None` means all keys.
     fn post(&self, keys: Option<&[&Bytes]>) {
         let Some(target) = self.target.upgrade() else { return self.miss_target() };

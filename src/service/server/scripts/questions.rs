@@ -85,11 +85,15 @@ impl ScriptQuestions {
         self.questions.get(script, now_us).unwrap_or_default()
     }
 
-    /// Records that a script or function asks, and its questions unless they are large.
-    pub fn remember(&self, script: u64, now_us: u64, questions: &[Question]) {
+    /// Records that a script or function needs a submission of its own to get its answers.
+    pub fn mark_asking(&self, script: u64, now_us: u64) {
         for name in [script, script ^ self.loads.ended.load(Ordering::SeqCst)] {
             self.may_ask.set(name, now_us, true);
         }
+    }
+
+    /// Records the questions of a script or function, unless they are large.
+    pub fn remember(&self, script: u64, now_us: u64, questions: &[Question]) {
         if questions.iter().map(|it| command_bytes(it)).sum::<usize>() <= QUESTION_BYTES_MAX {
             self.questions.set(script, now_us, questions.to_vec());
         }

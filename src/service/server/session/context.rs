@@ -71,6 +71,8 @@ impl From<Reply> for Response {
 pub enum Wait {
     /// The session's batched writes must first be submitted to the log and get their replies.
     Submission,
+    /// The proxy must send the request again, as the first of a round.
+    NewRound,
     /// A read has found an expired key, so a log entry must first advance the replicated clock that
     /// decides expiry.
     ReplicatedClock,

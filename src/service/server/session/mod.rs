@@ -221,12 +221,17 @@ impl Session {
 
     /// Encodes the replies to the batch that was submitted to the log. The caller must then call
     /// [`Session::handle`], even if its queue is empty, because the log may have returned requests.
+    /// If the batch has a WAIT, only that call encodes the replies.
     pub fn complete(
         &mut self,
         outcome: Result<SubmissionReplies, ClientRefusal>,
         out: &mut BytesMut,
     ) {
-        self.respond(out, |mut responder| responder.complete(outcome));
+        match (&mut self.state.pipeline.waits, outcome) {
+            // The next turn can ask the node for the replies to WAIT.
+            (Some(waits), Ok(answers)) => waits.outcome = Some(answers),
+            (_, outcome) => self.respond(out, |mut responder| responder.complete(outcome)),
+        }
     }
 
     /// Encodes pending pub/sub messages and MONITOR lines. The session must have no writes in
@@ -244,6 +249,7 @@ impl Session {
     /// Reports an unfinished change of the members, and runs the deferred commands of an applied
     /// transaction whose reply has not been sent. Call it when the connection ends.
     pub fn close(&mut self, backend: &dyn Backend) {
+        self.responder(&mut BytesMut::new()).complete_held();
         let (shared, client, rights) = (&*self.shared, &*self.client, &self.rights);
         let cx = Context { shared, client, rights, backend, is_long_step: false };
         let SessionState { applied, parking, tracking, member_change, .. } = &mut self.state;

@@ -6,7 +6,8 @@ use bytes::{Bytes, BytesMut};
 use resp::Reply;
 
 use super::context::{Context, Wait};
-use super::data::questions::Inquiry;
+use super::data::questions::{Inquiry, SharedCounts};
+use super::parked::wait::{BatchedWaits, Copies};
 use super::rewind::{Checkpoint, Rewind};
 use super::round::CurrentRound;
 use super::transaction::layout::Layout;
@@ -17,7 +18,7 @@ use crate::command::scripting::questions::Question;
 use crate::command::size_estimate::ENTRY_ESTIMATE_MAX;
 use crate::command::spec::Behaviour;
 use crate::keyspace::{Round, V3};
-use crate::node::{TrackingClient, TrackingClients};
+use crate::node::TrackingClients;
 use crate::server::blocking::phases::Access;
 use crate::server::parameters::NewSettings;
 use crate::server::scripts::questions::FunctionLoad;
@@ -53,6 +54,7 @@ pub enum Pending {
 }
 
 /// The fields that are logged with a transaction, other than its commands.
+#[derive(Default)]
 pub struct TransactionItem<'a> {
     pub level: u8,
     /// The random seed for the transaction's scripts, if it has any.
@@ -89,8 +91,11 @@ pub struct Pipeline {
     pub round: CurrentRound,
     /// The inquiry that the current request gets if it enters the log.
     pub next_inquiry: Option<Inquiry>,
-    /// Whether the current request has scripts, and the log may return it for their answers.
-    pub may_be_returned: bool,
+    /// The hash of the current request's first script, if the log may return it for answers.
+    pub returnable_script: Option<u64>,
+    counts: Option<Box<SharedCounts>>,
+    /// It is set if the batch has a WAIT or WAITAOF.
+    pub waits: Option<Box<BatchedWaits>>,
     /// The inquiry of the batch's only item.
     inquiry: Option<Inquiry>,
     /// Set while the batch holds a command that loads functions.
@@ -146,11 +151,35 @@ impl Pipeline {
     pub fn needs_outcome(&self) -> bool {
         let defers = |it: &Pending| matches!(it, Pending::Transaction(it, _) if it.has_deferred());
         self.is_in_flight()
+            && !self.holds_outcome()
             && (!self.settings.is_empty()
                 || self.may_be_audited
                 || self.in_flight.as_ref().is_some_and(|it| it.has_scripts)
                 || self.function_load.is_some()
                 || self.pending.iter().any(defers))
+    }
+
+    /// Returns whether the batch in flight is applied, and only its WAIT commands lack their replies.
+    pub fn holds_outcome(&self) -> bool {
+        self.waits.as_ref().is_some_and(|waits| waits.outcome.is_some())
+    }
+
+    /// Gives the WAIT commands of the batch their replies.
+    pub fn report_copies(&mut self, copies: Copies) {
+        for pending in &mut self.pending {
+            if let Pending::Transaction(layout, _) = pending {
+                layout.report_copies(copies);
+            }
+        }
+    }
+
+    pub fn has_inquiry(&self) -> bool {
+        self.inquiry.is_some()
+    }
+
+    /// Returns the number of items in the batch, which is also the position of the next one.
+    pub fn count(&self) -> u32 {
+        self.count
     }
 
     pub fn largest(&self) -> usize {
@@ -192,29 +221,51 @@ impl Pipeline {
     }
 
     /// Makes the next command or transaction a tentative item. `seed` is the random seed of its
-    /// scripts.
-    pub fn mark_tentative(&mut self, cx: Context, seed: Option<u64>, may_write: bool) {
-        self.add_checkpoint(cx, seed, may_write);
+    /// scripts, and `caching` the argument of its CLIENT CACHING.
+    pub fn mark_tentative(
+        &mut self,
+        cx: Context,
+        seed: Option<u64>,
+        caching: Option<bool>,
+        may_write: bool,
+    ) {
+        self.add_checkpoint(cx, seed, caching, may_write);
         batch::encode_tentative(&mut self.items);
+        self.supply_counts(cx);
     }
 
     /// Lets the log return the next command or transaction if it has scripts, which then have a `seed`,
-    /// and cannot get their answers here. [`Inquiry::prepare`] has checked that this is possible.
+    /// and they lack an answer. [`Inquiry::prepare`] has checked that this is possible.
     #[inline]
-    pub fn mark_returnable(&mut self, cx: Context, seed: Option<u64>) {
-        if seed.is_some() && self.may_be_returned && self.next_inquiry.is_none() {
-            self.add_checkpoint(cx, seed, true);
+    pub fn mark_returnable(&mut self, cx: Context, seed: Option<u64>, caching: Option<bool>) {
+        if seed.is_some() && self.returnable_script.is_some() && self.next_inquiry.is_none() {
+            self.add_checkpoint(cx, seed, caching, true);
             batch::encode_returnable(&mut self.items);
+            self.supply_counts(cx);
         }
     }
 
-    fn add_checkpoint(&mut self, cx: Context, seed: Option<u64>, may_write: bool) {
+    fn supply_counts(&mut self, cx: Context) {
+        if let Some(script) = self.returnable_script {
+            self.counts.get_or_insert_default().supply(cx, script, &mut self.items);
+        }
+    }
+
+    fn add_checkpoint(
+        &mut self,
+        cx: Context,
+        seed: Option<u64>,
+        caching: Option<bool>,
+        may_write: bool,
+    ) {
         self.rewind.push(Checkpoint {
             item: self.count,
             offset: self.items.len(),
             pending: self.pending.len(),
             db: cx.client.db(),
             seed,
+            script: self.returnable_script,
+            caching,
             may_write,
             transaction: None,
         });
@@ -311,16 +362,12 @@ impl Pipeline {
 
     /// Returns the batch, ready to be proposed to the log. It counts as in flight until
     /// [`Pipeline::complete`].
-    pub fn submit(&mut self, tracking_client: Option<TrackingClient>) -> ClientSubmission {
+    pub fn submit(&mut self, tracking_clients: TrackingClients) -> ClientSubmission {
         assert!(self.has_items(), "an empty pipeline cannot be submitted");
         let (count, charge) = (std::mem::take(&mut self.count), std::mem::take(&mut self.estimate));
         self.largest = 0;
         self.round.note_submitted();
         self.is_writable.set(false);
-        let mut tracking_clients = TrackingClients::default();
-        if let Some(tracking_client) = tracking_client {
-            tracking_clients.push(0, count, tracking_client);
-        }
         for Checkpoint { item, offset, .. } in self.rewind.checkpoints() {
             let following = u16::try_from(count - item - 1).expect("PENDING_MAX limits the items");
             batch::set_following(&mut self.items[*offset..], following);
@@ -351,7 +398,7 @@ impl Pipeline {
     /// Marks the in-flight batch as finished, and returns it with the replies that waited for it.
     pub fn complete(&mut self) -> (ClientSubmission, Vec<Pending>) {
         let submission = self.in_flight.take().expect("a submission is completed exactly once");
-        (self.inquiry, self.function_load) = (None, None);
+        (self.inquiry, self.function_load, self.counts, self.waits) = (None, None, None, None);
         (submission, std::mem::take(&mut self.pending))
     }
 

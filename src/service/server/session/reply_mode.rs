@@ -55,6 +55,13 @@ impl ReplyMode {
         }
     }
 
+    /// Undoes [`ReplyMode::end_request`] for a request that the log has returned.
+    pub fn repeat_request(&mut self) {
+        if *self == ReplyMode::Skipped {
+            *self = ReplyMode::Skip;
+        }
+    }
+
     /// Updates the CLIENT REPLY SKIP state after a request. Returns whether that request's reply is
     /// skipped.
     pub fn end_request(&mut self) -> bool {

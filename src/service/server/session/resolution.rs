@@ -22,13 +22,16 @@ pub enum RoundState {
     Unknown,
 }
 
-pub fn resolve(outcomes: &[ItemOutcome]) -> Resolution {
+/// `has_inquiry` says that the submission is one item to which the session can add answers.
+pub fn resolve(outcomes: &[ItemOutcome], has_inquiry: bool) -> Resolution {
     let mut round = RoundState::Recorded;
     for (position, outcome) in outcomes.iter().enumerate() {
         match outcome.ending.retry() {
-            Some(Retry::WithAnswers(asked)) => return Resolution::ProposeAgain(asked.to_vec()),
+            Some(Retry::WithAnswers(asked)) if has_inquiry => {
+                return Resolution::ProposeAgain(asked.to_vec());
+            }
             // The node returns an item that it does not propose again.
-            Some(Retry::SameItem | Retry::FromRequest) => {
+            Some(_) => {
                 return Resolution::Reply { settled: position, round };
             }
             None => {}

@@ -8,6 +8,7 @@ use super::attachment::Phase;
 use super::audit::Reporter;
 use super::commands::admin;
 use super::context::{Context, Handled, Response, Wait, log_failure, refusal_reply};
+use super::data::questions::SharedCounts;
 use super::parked::counted::{CountProgress, IncompleteReply};
 use super::pipeline::Pending;
 use super::resolution::{Resolution, RoundState, resolve};
@@ -15,7 +16,7 @@ use super::rewind::Checkpoint;
 use super::rights::Rights;
 use super::state::SessionState;
 use super::transaction::layout::Layout;
-use crate::command::apply::{Details, Ending, ItemOutcome};
+use crate::command::apply::{Details, Ending, ItemOutcome, Retry};
 use crate::command::batch::{Item, Items};
 use crate::command::table;
 use crate::node::SubmissionReplies;
@@ -107,8 +108,8 @@ impl Responder<'_> {
     /// Like [`Responder::deliver`], but sends `replies` after the first `earlier` messages. It leaves them
     /// to the caller if it delivers nothing.
     fn deliver_around(&mut self, earlier: usize, replies: &mut Vec<Reply>) {
-        let SessionState { publisher, parking, applied, .. } = &*self.state;
-        if applied.is_some() || self.is_restoring() {
+        let SessionState { publisher, parking, applied, pipeline, .. } = &*self.state;
+        if applied.is_some() || pipeline.holds_outcome() || self.is_restoring() {
             return;
         }
         let may_push = publisher.is_idle() && !parking.owes_reply(&self.shared.blocked);
@@ -175,18 +176,51 @@ impl Responder<'_> {
         self.send(&reply);
     }
 
+    /// Sends the replies to an applied batch once its WAIT commands are satisfied.
+    pub fn resume_waits(&mut self, cx: Context) -> Result<(), Wait> {
+        let SessionState { pipeline, parking, attachment, .. } = &mut *self.state;
+        let Some(waits) = &pipeline.waits else { return Ok(()) };
+        let is_closing =
+            || cx.client.connection().is_some_and(|it| it.must_finish() || it.is_killed());
+        match waits.poll(cx, parking) {
+            Ok(copies) => pipeline.report_copies(copies),
+            Err(wait) if !is_closing() => return Err(wait),
+            Err(_) => {
+                pipeline.report_copies(waits.without_local_copy());
+                attachment.iter_mut().for_each(|it| it.refuse(ClientRefusal::Uncertain));
+            }
+        }
+        self.complete_held();
+        self.deliver();
+        Ok(())
+    }
+
+    /// Handles the outcome that has been held for the WAIT commands of its batch, if there is one.
+    pub fn complete_held(&mut self) {
+        if let Some(answers) = self.state.pipeline.waits.as_mut().and_then(|it| it.outcome.take()) {
+            self.state.parking.unpark(self.shared, self.client);
+            self.complete(Ok(answers));
+        }
+    }
+
     /// Handles the `outcome` of the batch of writes that was in flight, and encodes the replies
     /// that were waiting for it.
     pub fn complete(&mut self, outcome: Result<SubmissionReplies, ClientRefusal>) {
+        let has_inquiry = self.state.pipeline.has_inquiry();
         // A read may succeed where writes are refused, so a refusal returns the tentative items too.
-        let (mut settled, round) = match outcome.as_ref().map(|it| resolve(&it.outcomes)) {
-            Ok(Resolution::ProposeAgain(questions)) => {
-                return self.state.pipeline.ask_again(questions);
-            }
-            Ok(Resolution::Reply { settled, round }) => (settled, Ok(round)),
-            Err(refusal) => (0, Err(refusal)),
-        };
+        let (mut settled, round) =
+            match outcome.as_ref().map(|it| resolve(&it.outcomes, has_inquiry)) {
+                Ok(Resolution::ProposeAgain(questions)) => {
+                    return self.state.pipeline.ask_again(questions);
+                }
+                Ok(Resolution::Reply { settled, round }) => (settled, Ok(round)),
+                Err(refusal) => (0, Err(refusal)),
+            };
         let (mut submission, mut pending) = self.state.pipeline.complete();
+        let interleaving = match self.state.tracking.is_on() {
+            true => self.shared.tracking.end_interleaving(self.client.id()),
+            false => Vec::new(),
+        };
         let reporter = Reporter { shared: self.shared, client: self.client, rights: self.rights };
         if std::mem::take(&mut self.state.pipeline.may_be_audited) {
             reporter.completed(&submission, outcome.as_ref());
@@ -214,7 +248,8 @@ impl Responder<'_> {
             let pipeline = &mut self.state.pipeline;
             let returned = pipeline.rewind.count_returned() as u64;
             pipeline.round.handled = pipeline.round.handled.saturating_sub(returned);
-            self.restore(checkpoint);
+            let ending = outcome.as_ref().ok().and_then(|it| it.outcomes.get(settled));
+            self.restore(checkpoint, ending.and_then(|it| it.ending.retry()));
         }
         let (shared, client, accounting) = (self.shared, self.client, &mut self.state.accounting);
         match outcome {
@@ -235,7 +270,7 @@ impl Responder<'_> {
                     reporter.changed_with_password(&settings);
                     admin::change_settings(shared, settings);
                 }
-                self.send_replies(pending, answers);
+                self.send_replies(pending, answers, &interleaving);
             }
             Err(refusal) => {
                 if let Reply::Error(text) = refusal.reply(None) {
@@ -277,16 +312,44 @@ impl Responder<'_> {
         replies.into_iter().map(Ending::Interrupted).collect()
     }
 
-    fn restore(&mut self, checkpoint: Checkpoint) {
+    /// Prepares to handle the request of a returned item again. `retry` is what the log has asked for.
+    fn restore(&mut self, checkpoint: Checkpoint, retry: Option<Retry>) {
+        if let (Some(script), Some(Retry::WithAnswers(asked))) = (checkpoint.script, retry)
+            && !(SharedCounts::learn(self.shared, script, asked)
+                && self.state.pipeline.rewind.rejoin())
+        {
+            self.shared.scripts.questions.mark_asking(script, self.shared.clock.now_us());
+        }
+        self.state.reply_mode.repeat_request();
+        self.state.tracking.repeat_request(checkpoint.caching);
         self.client.select(checkpoint.db);
         self.state.reader.repeat_request(checkpoint.seed);
         self.state.transaction = checkpoint.transaction.map(|it| *it).unwrap_or_default();
     }
 
-    fn send_replies(&mut self, mut pending: Vec<Pending>, answers: SubmissionReplies) {
+    /// Sends the oldest pending messages. [`Responder::deliver`] must follow.
+    fn deliver_oldest(&mut self, count: usize) {
+        let messages = self.client.mailbox().take_oldest(count);
+        self.rights.renew(self.shared, self.client, None);
+        if !self.client.is_killed() {
+            messages.iter().for_each(|message| self.send(message));
+        }
+    }
+
+    /// `interleaving` has the number of pending messages that precede each item's reply.
+    fn send_replies(
+        &mut self,
+        mut pending: Vec<Pending>,
+        answers: SubmissionReplies,
+        interleaving: &[usize],
+    ) {
+        let (mut interleaving, mut delivered) = (interleaving.iter(), 0);
         let (mut outcomes, time_ms) = (answers.outcomes.into_iter(), answers.time_ms);
         let is_in_round = self.state.pipeline.round.is_active();
         for next in pending.drain(..) {
+            if let Some(&earlier) = interleaving.as_slice().first().filter(|it| **it > delivered) {
+                self.deliver_oldest(earlier - std::mem::replace(&mut delivered, earlier));
+            }
             if let Pending::Known(reply) = next {
                 if is_in_round {
                     self.state.pipeline.round.carry(&reply);
@@ -294,6 +357,7 @@ impl Responder<'_> {
                 self.send(&reply);
                 continue;
             }
+            interleaving.next();
             let outcome = outcomes.next().expect("the caller has counted the outcomes");
             let reply = outcome.ending.into_reply().expect("a settled item has a reply");
             let Details { pending_counts: missing, denials, rollback, .. } =
@@ -329,6 +393,9 @@ impl Responder<'_> {
             }
         }
         self.state.pipeline.recycle(pending);
+        if delivered > 0 {
+            self.deliver();
+        }
     }
 
     /// Sends the complete reply to a command or transaction that was applied from the log. For a

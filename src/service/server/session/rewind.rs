@@ -1,8 +1,9 @@
 //! Takes a session back to a tentative item that the log has returned.
 //!
 //! A tentative item (`data/tentative.rs`) may come back unapplied, together with everything behind
-//! it in its submission, and a script that lacks an answer (`data/questions.rs`) counts as one here. So the session keeps its requests from the first tentative item on, and a
-//! checkpoint of its state at each one. After a return it drops the replies from that item on,
+//! it in its submission, and a script that lacks an answer (`data/questions.rs`) counts as one here.
+//! So the session keeps its requests from the first tentative item on, and a checkpoint of its
+//! state at each one. After a return it drops the replies from that item on,
 //! restores the checkpoint and handles the same requests again. Nothing has been sent for them.
 //!
 //! A request that is handled while there is a checkpoint must therefore change only what a
@@ -19,6 +20,8 @@ use crate::command::table;
 const TENTATIVE_MAX: usize = 1024;
 /// The most items of one submission that can be returned.
 const ITEMS_MAX: usize = 16 * TENTATIVE_MAX;
+/// How often the returned items of one pipeline may join a batch again.
+const REJOINS_MAX: u8 = 4;
 
 /// The state of a session just before it added a tentative item to its batch.
 pub struct Checkpoint {
@@ -31,6 +34,10 @@ pub struct Checkpoint {
     pub db: u8,
     /// The random seed of the item's scripts, which they keep when they run again.
     pub seed: Option<u64>,
+    /// The hash of the item's first script.
+    pub script: Option<u64>,
+    /// The argument of the CLIENT CACHING that applies to the item.
+    pub caching: Option<bool>,
     pub may_write: bool,
     /// The queued commands, if the item is a transaction.
     pub transaction: Option<Box<TransactionState>>,
@@ -58,6 +65,7 @@ pub struct Rewind {
     /// How many tentative items the next submission may have. Each return halves it, so the work
     /// for a pipeline is linear in its length even if all its reads are long.
     items_max: usize,
+    rejoins_left: u8,
     /// The number of queued requests behind the last write, once it is known in this turn.
     behind_last_write: Option<usize>,
 }
@@ -71,6 +79,7 @@ impl Default for Rewind {
             repeated: VecDeque::new(),
             is_at_returned_item: false,
             items_max: ITEMS_MAX,
+            rejoins_left: REJOINS_MAX,
             behind_last_write: None,
         }
     }
@@ -86,6 +95,19 @@ impl Rewind {
             requests.push_front(request);
             self.repeated.push_front(recorded);
         }
+    }
+
+    /// Records that all requests have their replies, so that their returns do not limit later ones.
+    pub fn end_pipeline(&mut self) {
+        (self.items_max, self.rejoins_left) = (ITEMS_MAX, REJOINS_MAX);
+    }
+
+    /// Lets the item that has just been returned join the next batch, because the cause is gone.
+    /// Returns false if that has happened too often.
+    pub fn rejoin(&mut self) -> bool {
+        let Some(left) = self.rejoins_left.checked_sub(1) else { return false };
+        (self.is_at_returned_item, self.items_max, self.rejoins_left) = (false, ITEMS_MAX, left);
+        true
     }
 
     /// Returns how many of the queued requests have never been handled.
@@ -136,10 +158,11 @@ impl Rewind {
         !self.is_at_returned_item && self.checkpoints.len() < self.items_max
     }
 
-    /// Returns whether a write command is queued behind the current request.
+    /// Returns whether a write command or a message is queued behind the current request.
     pub fn is_write_queued(&mut self, requests: &VecDeque<Request>) -> bool {
-        let is_write =
-            |it: &Request| table::find_call(&it.arguments).is_some_and(|spec| spec.is_write());
+        let is_write = |it: &Request| {
+            table::find_call(&it.arguments).is_some_and(|it| it.is_write() || it.publishes())
+        };
         let find = || requests.iter().rev().position(is_write).unwrap_or(requests.len());
         *self.behind_last_write.get_or_insert_with(find) + 1 < requests.len()
     }

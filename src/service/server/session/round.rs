@@ -120,7 +120,7 @@ impl CurrentRound {
         RoundMark { round: self.round, position, waits: false, context }
     }
 
-    /// Returns the mark of a blocking command, which is always the first request of its round.
+    /// Returns the mark of a command that waits for keys, which is always the first request of its round.
     pub fn mark_of_waiter(&self) -> Option<RoundMark> {
         let context = Bytes::new();
         self.is_active().then(|| RoundMark { round: self.round, position: 0, waits: true, context })

@@ -49,6 +49,13 @@ pub enum Step {
 }
 
 pub fn run(cx: Context, mut responder: Responder, requests: &mut VecDeque<Request>) -> Step {
+    while responder.state.pipeline.holds_outcome() {
+        if let Err(wait) = responder.resume_waits(cx)
+            && let Some(step) = begin_wait(cx, &mut responder, wait)
+        {
+            return step;
+        }
+    }
     if has_ended(responder.state) {
         requests.clear();
         return Step::Close;
@@ -71,6 +78,9 @@ pub fn run(cx: Context, mut responder: Responder, requests: &mut VecDeque<Reques
     // The last request may have logged in, or subscribed just as its channel was revoked.
     cx.renew_rights();
     let state = responder.state;
+    if requests.is_empty() && state.pipeline.is_empty() {
+        state.pipeline.rewind.end_pipeline();
+    }
     state.reader.end_turn(cx.shared.stats.counters());
     state.accounting.end_turn(cx);
     let skipped = state.accounting.take_skipped();
@@ -216,6 +226,10 @@ fn begin_wait(cx: Context, responder: &mut Responder, wait: Wait) -> Option<Step
     let state = &mut *responder.state;
     Some(match wait {
         Wait::Submission => submit(cx, state),
+        Wait::NewRound => {
+            state.pipeline.round.end_early();
+            return None;
+        }
         Wait::ReplicatedClock => {
             state.pipeline.push_clock();
             submit(cx, state)
@@ -250,5 +264,6 @@ fn has_slice_ended(cx: Context, state: &SessionState, began_us: u64, queued: usi
 }
 
 fn submit(cx: Context, state: &mut SessionState) -> Step {
-    Step::Submit(state.pipeline.submit(state.tracking.take_tracking_client(cx.client)))
+    let tracking_clients = state.tracking.submit(cx, &state.pipeline);
+    Step::Submit(state.pipeline.submit(tracking_clients))
 }

@@ -9,7 +9,7 @@
 //! | `unless_passed_over` | here | its pipeline was returned, or it has panicked before |
 //! | `as_user` | `rights.rs` | its user has been deleted |
 //! | `once` | `once.rs` | its id of AK.ONCE has a stored reply |
-//! | `tentatively` | `tentative.rs` | it is a read of a pipeline and was not short, or lacks answers there |
+//! | `tentatively` | `tentative.rs` | it stands in a pipeline and was not short, must block, or lacks answers |
 //! | `atomically` | here | one of its commands asks for a rollback |
 //!
 //! Each command of the item then passes these:
@@ -28,7 +28,7 @@ use super::legacy::version_3;
 use super::{ApplyError, Applying, Ending, ItemOutcome, NotRun};
 use crate::command::batch::{Call, Item, LEVEL_BOUNDED};
 use crate::command::outcome::FAILED_AFTER_CHANGE;
-use crate::command::scripting::questions::{self, Answers};
+use crate::command::scripting::questions;
 use crate::command::users::DeniedIn;
 use crate::planted::{Bug, plants};
 
@@ -46,10 +46,7 @@ impl Applying<'_> {
     pub(super) fn apply_item(&mut self, next: &NextItem) -> Result<ItemOutcome, ApplyError> {
         let ending = self.evicting(|this| {
             this.in_round(next, |this| {
-                let may_return =
-                    next.following.is_some() && this.keyspace.rules().has_more_questions;
-                let none = may_return.then(Answers::default);
-                let _offer = next.answers.as_ref().or(none.as_ref()).map(Answers::offer);
+                let _offer = this.offer_answers(next);
                 this.begin(next)?;
                 this.unless_passed_over(|this| this.as_user(next.user, |this| this.route(next)))
             })
@@ -115,6 +112,7 @@ impl Applying<'_> {
     pub(super) fn client_item(&mut self, item: &Item) -> Result<Ending, ApplyError> {
         self.part = 0;
         self.atomically(|this| match item {
+            Item::Command(call) if this.must_find_elements(call) => this.blocking_command(call),
             Item::Command(call) => this.client_command(call, DeniedIn::TopLevel),
             Item::Transaction { watches, calls } => this.transaction(watches, calls),
             _ => unreachable!("a node has proposed this item"),

@@ -54,7 +54,7 @@ pub enum NotRun {
 pub enum Retry<'a> {
     /// The node proposes the same item, unless it is tentative or follows such an item.
     SameItem,
-    /// Its session proposes it with the answers to these questions.
+    /// Its session proposes it with the answers to these questions. The rest of its pipeline is returned.
     WithAnswers(&'a [Question]),
     /// Its session handles the request again.
     FromRequest,

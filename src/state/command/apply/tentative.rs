@@ -7,12 +7,19 @@
 //! never runs on the apply thread, and no later write of its client can overtake it. The items of
 //! other clients are not affected. The constants are part of cluster version 2.
 //!
-//! A script that is known to write has its full quota. It is returned in the same way if it needs an
-//! answer of the master (`scripting/questions.rs`), which only an item that is alone can have.
+//! A blocking command is returned in the same way unless it finds something, and its session then blocks.
+//!
+//! A script that is known to write has its full quota. It is returned only if it needs an answer of the
+//! master (`scripting/questions.rs`) that its pipeline has not brought.
+
+use resp::Reply;
 
 use super::decoding::NextItem;
-use super::{ApplyError, Applying, Ending, NotRun};
-use crate::command::batch::Item;
+use super::item::Verdict;
+use super::{ApplyError, Applying, Ending, NotRun, spec_of};
+use crate::command::batch::{Call, Item};
+use crate::command::scripting::questions::{Answers, Offer};
+use crate::command::users::DeniedIn;
 use crate::keyspace::Quota;
 use crate::planted::{Bug, plants};
 
@@ -34,6 +41,8 @@ pub(super) struct Tentative {
     /// What is left of that pipeline's quota.
     left: Quota,
     entry_steps_left: u64,
+    /// The latest answers of a pipeline, and the position of its last item.
+    answers: Option<(Answers, usize)>,
     /// The quota of the running item, if it is tentative.
     quota: Option<Quota>,
     /// The keyspace hits and misses of the running item, if it is a tentative read.
@@ -48,6 +57,7 @@ impl Default for Tentative {
             is_returned: false,
             left,
             entry_steps_left,
+            answers: None,
             quota: None,
             lookups: (0, 0),
         }
@@ -77,6 +87,38 @@ impl Applying<'_> {
         is_returned && self.position < end && !plants(Bug::ReturnedWritesApplied)
     }
 
+    /// Gives the scripts of an item its own answers, or else the latest ones of its pipeline.
+    #[inline]
+    pub(super) fn offer_answers(&mut self, next: &NextItem) -> Option<Offer> {
+        let Some(following) = next.following.filter(|_| self.keyspace.rules().has_more_questions)
+        else {
+            return next.answers.as_ref().map(Answers::offer);
+        };
+        let last = self.position + usize::from(following);
+        let inherited = self.tentative.answers.take().filter(|it| it.1 == last).map(|it| it.0);
+        let answers = next.answers.clone().or(inherited).unwrap_or_default();
+        Some(self.tentative.answers.insert((answers, last)).0.offer())
+    }
+
+    /// Returns whether the running item, which is `call`, is a tentative blocking command.
+    #[inline]
+    pub(super) fn must_find_elements(&self, call: &Call) -> bool {
+        let valid = || spec_of(call).filter(|spec| spec.check_arity(&call.args).is_ok());
+        self.tentative.quota.is_some()
+            && self.keyspace.rules().returns_empty_pops
+            && valid().is_some_and(|spec| spec.waits(&call.args).is_some())
+            && !plants(Bug::EmptyPopNotReturned)
+    }
+
+    /// Runs a blocking command, and asks for a rollback if its client would have to wait.
+    pub(super) fn blocking_command(&mut self, call: &Call) -> Result<Verdict, ApplyError> {
+        Ok(match self.with_replies(|this| this.client_command(call, DeniedIn::TopLevel))? {
+            Verdict::Keep(null @ (Reply::Null | Reply::NullArray)) => Verdict::RollBack(null),
+            Verdict::Keep(reply) => Verdict::Keep(self.if_wanted(reply)),
+            rolled_back => rolled_back,
+        })
+    }
+
     /// Runs an item. A tentative one gets a small quota, and is returned unless it is applied.
     pub(super) fn tentatively(
         &mut self,
@@ -93,7 +135,7 @@ impl Applying<'_> {
         }
         if !next.is_tentative {
             return match run(self)? {
-                Ending::NotRun(NotRun::LacksAnswers(_)) => Ok(self.return_item()),
+                asks @ Ending::NotRun(NotRun::LacksAnswers(_)) => Ok(self.return_item(asks)),
                 ending => Ok(ending),
             };
         }
@@ -117,13 +159,13 @@ impl Applying<'_> {
                 left.bytes = left.bytes.saturating_sub(self.held_bytes - bytes);
                 applied
             }
-            _ => {
+            undone => {
                 // The work of a script that was stopped can differ between nodes, so the entry is
                 // charged a fixed amount.
                 self.keyspace.meter().restore(&checkpoint);
                 self.keyspace.meter().spend(quota.steps);
                 self.held_bytes = bytes;
-                self.return_item()
+                self.return_item(undone)
             }
         };
         let spent = self.keyspace.meter().steps().saturating_sub(steps);
@@ -131,10 +173,14 @@ impl Applying<'_> {
         Ok(ending)
     }
 
-    /// Returns the running item, which has been rolled back, and the rest of its pipeline.
-    fn return_item(&mut self) -> Ending {
+    /// Returns the running item, which has been rolled back, and the rest of its pipeline. Of its
+    /// `ending`, the session needs only the questions.
+    fn return_item(&mut self, ending: Ending) -> Ending {
         self.rights.forget_denials_of_item();
         (self.details.rollback, self.tentative.is_returned) = (None, true);
-        Ending::NotRun(NotRun::Returned)
+        match ending {
+            Ending::NotRun(NotRun::LacksAnswers(_)) => ending,
+            _ => Ending::NotRun(NotRun::Returned),
+        }
     }
 }

@@ -3,6 +3,11 @@
 //! A request that lacks an answer runs again. If it is in the log, it is proposed again, and no
 //! other write of its client may overtake it. So it must be alone in its submission. A script that is
 //! not known to ask shares a submission, and the log returns it if it asks after all.
+//!
+//! The count of a PUBLISH does not depend on the client's earlier writes. So the scripts of a pipeline
+//! share the counts that they have needed recently ([`SharedCounts`]), and need not be alone.
+
+use std::collections::BTreeSet;
 
 use bytes::{Bytes, BytesMut};
 use resp::Reply;
@@ -17,6 +22,7 @@ use crate::command::scripting::code_of;
 use crate::command::scripting::questions::{Answers, Question, RECEIVERS, appear_in, of_count};
 use crate::command::spec::{Behaviour, Spec};
 use crate::keyspace::{ChannelMessage, V5, View};
+use crate::server::Shared;
 use crate::server::clients::mailbox::Kind;
 use crate::server::scripts::hash;
 use crate::server::session::commands::{self, subscribe};
@@ -30,6 +36,8 @@ const ROUNDS_MAX: u32 = 16;
 const ON_VIEW_BYTES_MAX: usize = 64 << 20;
 /// The same for a request in the log, which has no room for much more than the largest command.
 const IN_LOG_BYTES_MAX: usize = 1 << 20;
+/// The same for the counts of a pipeline.
+const SHARED_BYTES_MAX: usize = IN_LOG_BYTES_MAX / 2;
 
 /// The answers that the scripts of one request have needed so far.
 #[derive(Default)]
@@ -166,6 +174,50 @@ pub fn view<T>(
     }
 }
 
+/// Returns whether a question is about the receivers of a message.
+fn is_about_receivers(question: &Question) -> bool {
+    ["PUBLISH", "SPUBLISH", RECEIVERS].iter().any(|name| question[0] == name)
+}
+
+/// The counts of receivers that the scripts of one submission share.
+#[derive(Default)]
+pub struct SharedCounts {
+    /// The hashes of the scripts whose recent questions are answered.
+    scripts: BTreeSet<u64>,
+    answered: Answered,
+}
+
+impl SharedCounts {
+    /// Appends all counts to `items`, if `script` is new in the submission and will probably ask. A
+    /// script whose counts find no room is returned.
+    pub fn supply(&mut self, cx: Context, script: u64, items: &mut BytesMut) {
+        if items.len() > IN_LOG_BYTES_MAX - SHARED_BYTES_MAX || !self.scripts.insert(script) {
+            return;
+        }
+        let mut recent = cx.shared.scripts.questions.questions(script, cx.now_us());
+        recent.retain(is_about_receivers);
+        if !recent.is_empty() && self.answered.add(cx, recent, SHARED_BYTES_MAX).is_ok() {
+            batch::encode_answers(items, &self.answered.answers);
+        }
+    }
+
+    /// Remembers the questions for which `script` was returned, if a pipeline can share their answers.
+    /// Returns whether it can.
+    pub fn learn(shared: &Shared, script: u64, asked: &[Question]) -> bool {
+        if !asked.iter().all(is_about_receivers) {
+            return false;
+        }
+        let (known, now_us) = (&shared.scripts.questions, shared.clock.now_us());
+        let (mut recent, mut earlier) = (known.questions(script, now_us), Answers::default());
+        recent.iter().for_each(|question| earlier.insert(question.clone(), Reply::Null));
+        // Another session may have asked the same meanwhile.
+        let new = asked.iter().filter(|it| !recent.contains(it)).cloned().collect();
+        recent.extend(earlier.widen(new));
+        known.remember(script, now_us, &recent);
+        true
+    }
+}
+
 /// The answers for a request that is alone in its submission.
 pub struct Inquiry {
     /// The hash of the request's first script.
@@ -183,7 +235,11 @@ impl Inquiry {
         let mut askers = calls.filter(|call| Asker::of(call.spec()) != Asker::None).peekable();
         askers.peek()?;
         let script = askers.find(|call| call.spec().runs_lua()).map(|call| hash(&call.args()[1]));
-        Some(Inquiry { script, answered: Answered::default(), mark_bytes: 0, unanswered: None })
+        Some(Inquiry::new(script))
+    }
+
+    fn new(script: Option<u64>) -> Inquiry {
+        Inquiry { script, answered: Answered::default(), mark_bytes: 0, unanswered: None }
     }
 
     pub fn has_scripts(&self) -> bool {
@@ -206,16 +262,18 @@ impl Inquiry {
         for call in calls {
             follows_load |= call.spec().does(Behaviour::LoadsFunctions);
             if call.spec().runs_lua() {
-                first.get_or_insert(call);
-                is_needed = is_needed || follows_load || may_ask(cx, call);
+                let script = hash(&call.args()[1]);
+                first.get_or_insert(script);
+                is_needed = is_needed || follows_load || may_ask(cx, call, script);
             }
         }
         pipeline.next_inquiry = None;
-        pipeline.may_be_returned = first.is_some() && !is_needed && cx.has_cluster_version(V5);
-        is_needed |= pipeline.may_be_returned && !(pipeline.rewind.may_return() && can_rewind());
+        pipeline.returnable_script = first.filter(|_| !is_needed && cx.has_cluster_version(V5));
+        is_needed |=
+            pipeline.returnable_script.is_some() && !(pipeline.rewind.may_return() && can_rewind());
         if first.is_some() && is_needed {
             pipeline.require_empty()?;
-            pipeline.next_inquiry = Inquiry::of(first.into_iter());
+            pipeline.next_inquiry = Some(Inquiry::new(first));
         }
         Ok(())
     }
@@ -240,7 +298,11 @@ impl Inquiry {
     ) -> Result<Bytes, Reply> {
         let questions = self.answered.answers.widen(questions);
         if let Some(script) = self.script {
-            cx.shared.scripts.questions.remember(script, cx.now_us(), &questions);
+            let (known, now_us) = (&cx.shared.scripts.questions, cx.now_us());
+            known.remember(script, now_us, &questions);
+            if !questions.iter().all(is_about_receivers) {
+                known.mark_asking(script, now_us);
+            }
         }
         self.answered.add(cx, questions, IN_LOG_BYTES_MAX)?;
         let (item, mut extended) = (&items[self.mark_bytes..], BytesMut::new());
@@ -256,7 +318,7 @@ impl Inquiry {
     }
 }
 
-fn may_ask(cx: Context, call: Admitted) -> bool {
+fn may_ask(cx: Context, call: Admitted, script: u64) -> bool {
     let inspect = || {
         let mut code = None;
         // A store error is ignored here, because running the script will hit the same error.
@@ -266,7 +328,7 @@ fn may_ask(cx: Context, call: Admitted) -> bool {
         });
         code.map(|code| appear_in(&code))
     };
-    let (known, script) = (&cx.shared.scripts.questions, hash(&call.args()[1]));
+    let known = &cx.shared.scripts.questions;
     match call.spec().does(Behaviour::RunsFunction) {
         true => known.function_may_ask(script, cx.now_us(), inspect),
         false => known.may_ask(script, cx.now_us(), inspect),

@@ -3,29 +3,60 @@
 //! A read between two pipelined writes must see the first and not the second. If it waited for the
 //! first, each such read would cost a round of consensus. So it is logged between them, and runs at
 //! its place in the entry ([`crate::command::apply`]). The same goes for scripts that may turn out
-//! to be read-only, and for transactions that read. An item that proves to be long is returned, and
-//! its request is handled again ([`crate::server::session::rewind`]).
+//! to be read-only, for transactions that read, for blocking commands, and for PUBLISH, TIME and
+//! WAIT. An item that proves to be long or must block is returned, and its request is handled again
+//! ([`crate::server::session::rewind`]).
 
-use super::DataContext;
+use super::{DataContext, dry_run};
 use crate::command::admission::{Admitted, NodePolicy};
+use crate::command::connection::Connection;
 use crate::command::parse::command_bytes;
-use crate::command::spec::{Behaviour, Group, Kind, Spec};
-use crate::keyspace::V2;
-use crate::server::session::context::{Lookahead, Response};
+use crate::command::spec::{Behaviour, Group, Kind};
+use crate::keyspace::{V2, V5};
+use crate::server::session::context::{Context, Handled, Lookahead, Response};
+use crate::server::session::parked::wait::{BatchedWaits, Wanted};
+use crate::server::session::transaction::exec;
 
 /// The largest size of a tentative item's arguments. Logging more would cost as much as the round
 /// of consensus that it saves.
 pub const ARGUMENT_BYTES_MAX: usize = 64 << 10;
 
+/// Returns whether a command of the connection needs only a place among the writes, and changes nothing
+/// in its session.
+pub fn needs_only_order(cx: Context, call: Admitted) -> bool {
+    let is_time = matches!(call.spec().kind, Kind::Connection(Connection::Time));
+    (is_time || call.spec().publishes() || Wanted::of(call).is_some()) && cx.has_cluster_version(V5)
+}
+
 /// Returns whether a command can be a tentative item or a part of one. Its reply must not depend on
 /// the session or the node. It must not scan keys, which would make the replicas sort their
 /// memtables. A transaction with AK.ONCE is not suitable, because its id must be looked up.
-pub fn is_suitable(spec: &Spec) -> bool {
-    !matches!(spec.kind, Kind::Connection(_))
-        && !spec.does(Behaviour::Scans)
+pub fn is_suitable(data: &DataContext, call: Admitted) -> bool {
+    let spec = call.spec();
+    if matches!(spec.kind, Kind::Connection(_)) {
+        return needs_only_order(data.cx, call);
+    }
+    !spec.does(Behaviour::Scans)
         && !spec.does(Behaviour::RunsOnce)
         && !spec.does(Behaviour::ReportsUse)
         && (spec.group != Group::Scripting || spec.runs_lua())
+        && !could_overtake_waiters(data, call)
+}
+
+/// Returns whether a command must first let the blocked clients be served. A read that follows a push
+/// must see their pops, and a blocking command must queue behind them.
+fn could_overtake_waiters(data: &DataContext, call: Admitted) -> bool {
+    let spec = call.spec();
+    // A batch has an access as soon as it pushes to an awaited key, or this request pops from one.
+    // The phases keep all other writes in order.
+    if data.pipeline.access().is_none()
+        || spec.is_write() && !spec.runs_lua() && spec.more.waits.is_none()
+    {
+        return false;
+    }
+    let names_all_keys =
+        !spec.runs_lua() && spec.more.reach.is_none() && call.first_key().is_some();
+    !names_all_keys || data.cx.shared.blocked.may_change_any(data.cx.client.db(), call.keys())
 }
 
 /// Returns whether the session can add a tentative item to its batch now. The caller must check
@@ -34,10 +65,6 @@ pub fn is_possible(data: &DataContext) -> bool {
     let cx = data.cx;
     data.pipeline.rewind.has_room()
         && data.pipeline.next_inquiry.is_none()
-        // The invalidations for a client's own write must arrive before the reply to its next read.
-        && !data.tracking.is_on()
-        // A read that follows a push must see that the blocked clients have been served.
-        && data.pipeline.access().is_none()
         && cx.client.min_index() == 0
         && data.pipeline.check_writable(cx).is_ok()
         && cx.has_cluster_version(V2)
@@ -54,18 +81,55 @@ pub fn is_before_write(data: &mut DataContext, lookahead: Lookahead) -> bool {
     data.pipeline.rewind.is_write_queued(lookahead.requests())
 }
 
-/// Adds a read, or a script that may be read-only, to the batch if it stands between writes.
-pub fn batch(data: &mut DataContext, call: Admitted, lookahead: Lookahead) -> Option<Response> {
+/// Returns whether a command would cost a further round trip to the other nodes if it ran alone.
+#[inline]
+fn saves_round(data: &mut DataContext, call: Admitted, lookahead: Lookahead) -> bool {
     let spec = call.spec();
-    let joins = is_between_writes(data, lookahead)
-        && is_suitable(spec)
-        && command_bytes(call.args()) <= ARGUMENT_BYTES_MAX
-        && data.cx.has_cluster_version(spec.min_version(call.args()))
-        && is_possible(data);
-    joins.then(|| {
-        let seed = spec.runs_lua().then(|| data.reader.seed());
-        data.pipeline.mark_tentative(data.cx, seed, spec.is_write());
-        data.pipeline.push_command(data.cx, call, seed, None, 0);
-        Response::Batched { is_last: false }
-    })
+    let pops = spec.is_write() && spec.more.waits.is_some();
+    if data.pipeline.has_items() {
+        return pops || spec.publishes() || is_before_write(data, lookahead);
+    }
+    // A command that was blocked on an earlier connection of its proxy keeps its place and its timeout.
+    let round = &data.pipeline.round;
+    pops && round.place.is_none() && round.waited_ms == 0 && is_before_write(data, lookahead)
+}
+
+/// Adds a command to the batch as a tentative item. Returns `None` if it must run alone.
+#[inline]
+pub fn batch(data: &mut DataContext, call: Admitted, lookahead: Lookahead) -> Option<Handled> {
+    saves_round(data, call, lookahead).then(|| join(data, call))?
+}
+
+fn join(data: &mut DataContext, call: Admitted) -> Option<Handled> {
+    let (cx, spec, args) = (data.cx, call.spec(), call.args());
+    let joins = is_suitable(data, call)
+        && command_bytes(args) <= ARGUMENT_BYTES_MAX
+        && cx.has_cluster_version(spec.min_version(args))
+        && spec
+            .waits(args)
+            .is_none_or(|it| cx.has_cluster_version(V5) && (it.timeout_ms)(it.timeout).is_ok())
+        && is_possible(data)
+        && Wanted::of(call)
+            .is_none_or(|it| BatchedWaits::of(cx, &mut data.pipeline.waits).admit(&it));
+    if !joins {
+        return None;
+    }
+    // Waiting writes nothing to the log, so a pop begins a batch only if it would find something.
+    if !data.pipeline.has_items() {
+        match dry_run::reply(data, call) {
+            Ok(None) => (),
+            Ok(Some(_)) => return None,
+            Err(no_result) => return Some(no_result.handle(cx, call.first_key())),
+        }
+    }
+    let seed = spec.runs_lua().then(|| data.reader.seed());
+    let may_write = spec.is_write() || spec.publishes();
+    data.pipeline.mark_tentative(cx, seed, data.tracking.caching(), may_write);
+    if matches!(spec.kind, Kind::Connection(_)) {
+        exec::push_single(data, call);
+    } else {
+        data.tracking.track_in_log(data.pipeline.count());
+        data.pipeline.push_command(cx, call, seed, None, 0);
+    }
+    Some(Ok(Response::Batched { is_last: false }))
 }

@@ -8,10 +8,11 @@ use super::reader::BRIEF;
 use crate::command::parse::{SYNTAX, integer, is};
 use crate::command::scripting::state::ScriptState;
 use crate::keyspace::Quota;
-use crate::node::TrackingClient;
+use crate::node::{TrackingClient, TrackingClients};
 use crate::server::clients::state::{ClientFlag, ClientState};
 use crate::server::pubsub::tracking::Tracking;
 use crate::server::session::context::Context;
+use crate::server::session::pipeline::Pipeline;
 
 /// Which keys are tracked for a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,9 +36,9 @@ struct TrackingMode {
     no_loop: bool,
     /// The argument of CLIENT CACHING, which applies to the next command.
     caching: Option<bool>,
-    /// Whether to track the keys that the current batch of write commands reads. Those reads happen
-    /// when the batch's log entry is applied.
-    reads_in_log: bool,
+    /// The positions in the current batch at which the tracking of reads begins and ends, in turn.
+    /// Those reads happen when the batch's log entry is applied.
+    reads_in_log: Vec<u32>,
 }
 
 /// The parsed options of CLIENT TRACKING.
@@ -49,7 +50,7 @@ struct Options {
 impl Options {
     fn parse(options: &[Bytes]) -> Result<Options, Reply> {
         let (tracked, prefixes, redirect) = (Tracked::Read, Vec::new(), None);
-        let (no_loop, caching, reads_in_log) = (false, None, false);
+        let (no_loop, caching, reads_in_log) = (false, None, Vec::new());
         let mut mode = TrackingMode { tracked, prefixes, redirect, no_loop, caching, reads_in_log };
         let (mut broadcast, mut opt_in, mut opt_out) = (false, false, false);
         let mut rest = options.iter();
@@ -237,12 +238,15 @@ impl ClientTracking {
         })
     }
 
-    /// Enables CLIENT TRACKING for the command being submitted to the log: the keys that it reads
+    /// Enables CLIENT TRACKING for the item at `position` in the batch: the keys that it reads
     /// are tracked when its entry is applied. Also ends the effect of CLIENT CACHING.
-    pub fn track_in_log(&mut self) {
+    #[inline]
+    pub fn track_in_log(&mut self, position: u32) {
         let tracks = self.tracks_reads();
         if let Some(mode) = &mut self.0 {
-            mode.reads_in_log |= tracks;
+            if tracks == mode.reads_in_log.len().is_multiple_of(2) {
+                mode.reads_in_log.push(position);
+            }
             mode.caching = None;
         }
     }
@@ -257,21 +261,31 @@ impl ClientTracking {
     /// Returns the tracking settings to attach to this client's writes; `None` if tracking is off.
     pub fn tracking_client(&self, client: &ClientState) -> Option<TrackingClient> {
         let mode = self.0.as_ref()?;
-        Some(TrackingClient {
-            client: client.id(),
-            reads: mode.reads_in_log,
-            no_loop: mode.no_loop,
-        })
+        Some(TrackingClient { client: client.id(), reads: false, no_loop: mode.no_loop })
     }
 
     /// Returns the CLIENT TRACKING settings for the batch of writes that is being submitted, and
     /// resets the per-batch state.
-    pub fn take_tracking_client(&mut self, client: &ClientState) -> Option<TrackingClient> {
-        let tracking_client = self.tracking_client(client);
-        if let Some(mode) = &mut self.0 {
-            mode.reads_in_log = false;
+    #[inline]
+    pub fn submit(&mut self, cx: Context, pipeline: &Pipeline) -> TrackingClients {
+        let mut all = TrackingClients::default();
+        let (Some(mut client), Some(mode)) = (self.tracking_client(cx.client), &mut self.0) else {
+            return all;
+        };
+        if pipeline.rewind.has_checkpoints() && mode.redirect.is_none() {
+            cx.shared.tracking.begin_interleaving(client.client);
         }
-        tracking_client
+        let mut start = 0;
+        for end in mode.reads_in_log.drain(..).chain([pipeline.count()]) {
+            all.push(start, end - start, client);
+            (start, client.reads) = (end, !client.reads);
+        }
+        all
+    }
+
+    /// Restores the argument of CLIENT CACHING for a request that the log has returned.
+    pub fn repeat_request(&mut self, caching: Option<bool>) {
+        self.0.iter_mut().for_each(|mode| mode.caching = caching);
     }
 
     /// Ends the effect of CLIENT CACHING, which applies to one command.

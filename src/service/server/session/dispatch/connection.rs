@@ -25,10 +25,11 @@ pub fn run(
     use Connection::{Discard, Echo, Multi, Ping, Select, Unwatch};
     // These commands neither read data nor change how replies are encoded, so they need not wait
     // for the session's earlier writes.
-    if !matches!(command, Ping | Echo | Select | Multi | Discard | Unwatch) {
+    let args = call.args();
+    let is_caching = command == Connection::Client && is(&args[1], "CACHING");
+    if !is_caching && !matches!(command, Ping | Echo | Select | Multi | Discard | Unwatch) {
         state.pipeline.require_empty()?;
     }
-    let args = call.args();
     // Reading the log or a snapshot can wait for the disk.
     if command == Connection::Backup && !is(&args[1], "STATUS") {
         cx.require_long_step()?;
@@ -90,7 +91,9 @@ pub fn run(
             (Connection::Server(Server::Shutdown), reply) if reply == Reply::OK => {
                 Response::Close(None)
             }
-            (Connection::Client, reply) if cx.client.is_killed() => Response::Close(Some(reply)),
+            (Connection::Client, reply) if !is_caching && cx.client.is_killed() => {
+                Response::Close(Some(reply))
+            }
             (_, reply) => reply.into(),
         },
     })

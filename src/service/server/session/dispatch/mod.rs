@@ -125,17 +125,17 @@ fn run(
             write::run_once(data, call, check, id)
         }
         Action::Write { .. } | Action::Read(_) if spec.waits(call.args()).is_some() => {
-            blocked::run(data, parking, call)
+            batch_tentatively(data).unwrap_or_else(|| blocked::run(data, parking, call))
         }
         Action::Write { check, .. } if spec.runs_lua() && scripts::should_try_on_view(cx, call) => {
-            batch_tentatively(data).map_or_else(|| write::try_script(data, call, check), Ok)
+            batch_tentatively(data).unwrap_or_else(|| write::try_script(data, call, check))
         }
         Action::Write { check, .. } => write::run(data, call, check),
         Action::Read(function) => {
             if !plants(Bug::ReadOvertakesWrite)
                 && let Some(batched) = batch_tentatively(data)
             {
-                return Ok(batched);
+                return batched;
             }
             // A command that is timed individually must not also execute the reads queued behind
             // it, or its duration would include theirs.
@@ -155,6 +155,7 @@ fn run(
             Ok(transaction::exec::publish_through_log(data, call))
         }
         Action::Connection(Connection::Watch) => transaction.watch(data, &call.args()[1..]),
-        Action::Connection(command) => connection::run(cx, state, call, command, lookahead),
+        Action::Connection(command) => batch_tentatively(data)
+            .unwrap_or_else(|| connection::run(cx, state, call, command, lookahead)),
     }
 }

@@ -159,9 +159,9 @@ pub fn join_submission(
         state.pipeline.require_no_tentative()?;
     }
     state.pipeline.join_phase(access_to_awaited_keys(cx, &state.transaction, call))?;
-    // A checkpoint holds neither watches nor the argument of CLIENT CACHING.
-    let SessionState { pipeline, transaction, tracking, .. } = state;
-    let can_rewind = || transaction.has_no_watches() && tracking.caching().is_none();
+    // A checkpoint holds no watches.
+    let SessionState { pipeline, transaction, .. } = state;
+    let can_rewind = || transaction.has_no_watches();
     match call.spec().kind {
         Kind::Connection(Connection::Exec) => {
             let calls = transaction.calls(0).map(|(_, call)| call);

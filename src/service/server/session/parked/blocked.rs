@@ -61,6 +61,9 @@ pub(super) struct BlockedCall {
 pub fn run(data: &mut DataContext, parking: &mut Parking, call: Admitted) -> Handled {
     data.pipeline.require_empty()?;
     if !parking.is_blocked() {
+        if data.pipeline.round.is_active() && !data.pipeline.round.is_at_start() {
+            return Err(Wait::NewRound);
+        }
         match BlockedCall::enqueue(data, call) {
             Ok(blocked) => parking.parked = Some(Parked::Blocked(blocked)),
             Err(error) => return Ok(error.into()),

@@ -3,6 +3,9 @@
 //! An acknowledged write is already on the disks of a majority, so a majority is counted
 //! immediately. Further nodes count once they have acknowledged it. The command waits for all
 //! entries that were applied here when it began, which include this client's writes.
+//!
+//! A command that asks for no more than a majority need not hold up the writes behind it. It joins their
+//! batch, and gets its reply once that is applied ([`BatchedWaits`]).
 
 use std::time::Duration;
 
@@ -10,7 +13,11 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::{Parked, Parking, UNBLOCKED};
+use crate::command::admission::Admitted;
+use crate::command::connection::Connection;
 use crate::command::parse::{integer, integer_argument};
+use crate::command::spec::Kind;
+use crate::node::SubmissionReplies;
 use crate::server::Backend;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::clients::state::Unblock;
@@ -25,18 +32,32 @@ pub(super) struct WaitTarget {
     until_ms: Option<u64>,
 }
 
+/// Whether a log entry is on this node's disk, and the number of other nodes that have it on disk.
+pub type Copies = (bool, i64);
+
 /// The arguments of WAIT or WAITAOF.
-struct Wanted {
+pub struct Wanted {
+    /// Whether the command is WAITAOF.
+    pub with_local: bool,
     here: bool,
     others: i64,
     timeout_ms: u64,
 }
 
 impl Wanted {
+    /// Returns the arguments of a call, if it is a valid WAIT or WAITAOF.
+    pub fn of(call: Admitted) -> Option<Wanted> {
+        match call.spec().kind {
+            Kind::Connection(Connection::Wait) => Wanted::parse(call.args(), false).ok(),
+            Kind::Connection(Connection::WaitAof) => Wanted::parse(call.args(), true).ok(),
+            _ => None,
+        }
+    }
+
     fn parse(args: &[Bytes], with_local: bool) -> Result<Wanted, Reply> {
         if !with_local {
             let (others, timeout_ms) = (integer_argument(&args[1])?, timeout(&args[2])?);
-            return Ok(Wanted { here: false, others, timeout_ms });
+            return Ok(Wanted { with_local, here: false, others, timeout_ms });
         }
         let here = match integer_argument(&args[1])? {
             0 => false,
@@ -50,7 +71,56 @@ impl Wanted {
         if others < 0 {
             return Err(Reply::error("ERR value is out of range, must be positive"));
         }
-        Ok(Wanted { here, others, timeout_ms: timeout(&args[3])? })
+        Ok(Wanted { with_local, here, others, timeout_ms: timeout(&args[3])? })
+    }
+}
+
+/// What the WAIT and WAITAOF commands of one batch need besides its outcome.
+pub struct BatchedWaits {
+    /// The number of other nodes that have any applied entry.
+    others: i64,
+    /// The timeout of those that ask for this node's copy, which a majority need not include.
+    local_timeout_ms: Option<u64>,
+    /// The outcome of the batch, until the commands have their replies.
+    pub outcome: Option<SubmissionReplies>,
+}
+
+impl BatchedWaits {
+    /// Returns the state in `slot`, which the first such command of a batch creates.
+    pub fn of<'a>(cx: Context, slot: &'a mut Option<Box<BatchedWaits>>) -> &'a mut BatchedWaits {
+        slot.get_or_insert_with(|| {
+            let (_, others) = synced(u64::MAX, cx.backend);
+            Box::new(BatchedWaits { others, local_timeout_ms: None, outcome: None })
+        })
+    }
+
+    /// Adds a command, unless it needs more than a majority or a timeout of its own.
+    pub fn admit(&mut self, wanted: &Wanted) -> bool {
+        let Wanted { here, others, timeout_ms, .. } = *wanted;
+        others <= self.others
+            && (!here || *self.local_timeout_ms.get_or_insert(timeout_ms) == timeout_ms)
+    }
+
+    /// Returns the copies of a majority. The next master reports these to a proxy, whose client cannot
+    /// tell the nodes apart.
+    pub fn of_majority(&self) -> Copies {
+        (true, self.others)
+    }
+
+    pub fn without_local_copy(&self) -> Copies {
+        (false, self.others)
+    }
+
+    /// Returns the copies of the applied batch once they suffice, or once the wait has ended.
+    pub fn poll(&self, cx: Context, parking: &mut Parking) -> Result<Copies, Wait> {
+        let Ok(index) = cx.backend.with_rows(&mut |_| ()) else {
+            return Ok(self.without_local_copy());
+        };
+        let (here, timeout_ms) = self.local_timeout_ms.map_or((false, 0), |it| (true, it));
+        let wanted = Wanted { with_local: true, here, others: 0, timeout_ms };
+        let (here, others) = poll(cx, parking, &wanted, index)?.unwrap_or_default();
+        // A former master no longer hears of the other nodes' copies.
+        Ok((here, others.max(self.others)))
     }
 }
 
@@ -62,9 +132,8 @@ pub fn timeout(argument: &[u8]) -> Result<u64, Reply> {
     u64::try_from(number).map_err(|_| Reply::error("ERR timeout is negative"))
 }
 
-/// Returns whether the applied log entry at `index` is on this node's disk, and the number of other
-/// nodes that have it on disk.
-fn synced(index: u64, backend: &dyn Backend) -> (bool, i64) {
+/// Returns the copies of the applied log entry at `index`.
+fn synced(index: u64, backend: &dyn Backend) -> Copies {
     let synced = backend.synced();
     let here = synced.here >= index;
     let others = synced.others.iter().filter(|other| **other >= index).count();
@@ -74,7 +143,7 @@ fn synced(index: u64, backend: &dyn Backend) -> (bool, i64) {
     (here, others.max(majority_without_this) as i64)
 }
 
-fn reply(with_local: bool, (here, others): (bool, i64)) -> Reply {
+pub fn reply(with_local: bool, (here, others): Copies) -> Reply {
     match with_local {
         true => Reply::Array(vec![Reply::Integer(i64::from(here)), Reply::Integer(others)]),
         false => Reply::Integer(others),
@@ -92,6 +161,17 @@ pub fn run(
         Ok(prepared) => prepared,
         Err(error) => return Ok(error),
     };
+    Ok(poll(cx, parking, &wanted, index)?.map_or(UNBLOCKED, |found| reply(with_local, found)))
+}
+
+/// Waits for copies of the entry whose `index` the first call has named. Returns `None` after CLIENT
+/// UNBLOCK with ERROR.
+fn poll(
+    cx: Context,
+    parking: &mut Parking,
+    wanted: &Wanted,
+    index: u64,
+) -> Result<Option<Copies>, Wait> {
     let now_ms = cx.backend.stamp_ms();
     let until_ms = (wanted.timeout_ms > 0).then(|| now_ms.saturating_add(wanted.timeout_ms));
     let target = match parking.parked {
@@ -101,11 +181,11 @@ pub fn run(
     let found = synced(target.index, cx.backend);
     let is_enough = found.1 >= wanted.others && (found.0 || !wanted.here);
     if is_enough || target.until_ms.is_some_and(|until_ms| until_ms <= now_ms) {
-        return Ok(reply(with_local, found));
+        return Ok(Some(found));
     }
     match cx.client.block() {
-        Some(Unblock::Timeout) => Ok(reply(with_local, found)),
-        Some(Unblock::Error) => Ok(UNBLOCKED),
+        Some(Unblock::Timeout) => Ok(Some(found)),
+        Some(Unblock::Error) => Ok(None),
         None => {
             parking.parked = Some(Parked::Wait(target));
             let longest = target.until_ms.map(|until_ms| Duration::from_millis(until_ms - now_ms));

@@ -6,6 +6,7 @@ use bytes::{Bytes, BytesMut};
 use resp::encode_request;
 
 use crate::command::connection::Connection;
+use crate::command::parse::is;
 use crate::command::spec::{self, Spec};
 use crate::keyspace::Version;
 use crate::proxy::protocol::{Message, Note, Part};
@@ -23,6 +24,8 @@ const INVALIDATIONS: &[u8] = b"__redis__:invalidate";
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Change {
     None,
+    /// It is CLIENT CACHING. The next item ends its effect, so the round can go on.
+    Caching,
     /// Anything but subscriptions.
     Settings,
     /// It watches the keys that its arguments name.
@@ -37,18 +40,23 @@ pub enum Change {
 impl Change {
     pub fn of(spec: &Spec, args: &[Bytes], transaction: &TransactionState) -> Change {
         use Connection::{
-            Discard, Echo, Exec, Info, Multi, Ping, Publish, SPublish, Time, Unwatch,
+            Discard, Echo, Exec, Info, Multi, Ping, Publish, SPublish, Time, Unwatch, Wait, WaitAof,
         };
         let spec::Kind::Connection(command) = spec.kind else { return Change::None };
         let changes = |queued: &Spec| match queued.kind {
-            spec::Kind::Connection(it) => !matches!(it, Ping | Echo | Time | Publish | SPublish),
+            spec::Kind::Connection(it) => {
+                !matches!(it, Ping | Echo | Time | Publish | SPublish | Wait | WaitAof)
+            }
             _ => false,
         };
         let named =
             |kind| if args.len() > 1 { Change::Subscriptions(kind) } else { Change::Anything };
         match command {
             _ if transaction.is_open() && !transaction::runs_at_once(spec) => Change::None,
-            Ping | Echo | Multi | Publish | SPublish | Time | Info => Change::None,
+            Ping | Echo | Multi | Publish | SPublish | Time | Info | Wait | WaitAof => Change::None,
+            Connection::Client if args.get(1).is_some_and(|it| is(it, "CACHING")) => {
+                Change::Caching
+            }
             Exec if transaction.has_queued(Spec::changes_subscriptions) => Change::Anything,
             Exec if transaction.has_queued(changes) => Change::Settings,
             Exec | Discard | Unwatch if transaction.has_no_watches() => Change::None,
@@ -67,7 +75,7 @@ impl Change {
         let mirror = &mut attachment.mirror;
         match self {
             Change::None => (),
-            Change::Settings => mirror.is_outdated = true,
+            Change::Caching | Change::Settings => mirror.is_outdated = true,
             Change::Watches => mirror.newly_watched.extend_from_slice(&args[1..]),
             Change::Subscriptions(kind) => {
                 mirror.touched.extend(args[1..].iter().map(|name| (kind, name.clone())));

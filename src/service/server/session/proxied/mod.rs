@@ -83,7 +83,7 @@ pub fn before_request(
     let valid = spec.filter(|spec| spec.more.waits.is_some() && spec.check_arity(args).is_ok());
     let blocks = !transaction.is_open() && valid.is_some_and(|spec| spec.waits(args).is_some());
     let round = &pipeline.round;
-    if round.is_active() && (round.must_end() || blocks && !round.is_at_start()) {
+    if round.is_active() && round.must_end() {
         pipeline.require_empty()?;
         pipeline.round.begin(Default::default(), 0);
         attachment.notes.push(Note::Stopped);
@@ -157,14 +157,18 @@ pub fn intercept(
 /// Records that a command has been handled. `closes` says that it ends the connection.
 pub fn after_request(state: &mut SessionState, before: Before, args: &[Bytes], closes: bool) {
     let Some(attachment) = &mut state.attachment else { return };
+    // A blocking command that has joined the batch is an item like any other.
+    let has_waited = before.blocks && !state.pipeline.has_items();
     let (round, is_about_connection) = (&mut state.pipeline.round, before.is_about_connection());
     (round.handled, round.waited_ms, attachment.confirm_at_us) = (round.handled + 1, 0, None);
     round.place = None;
     state.transaction.count_request();
-    attachment.has_unsent_write |= before.blocks;
-    if before.blocks || before.change != Change::None {
-        round.end_early();
+    attachment.has_unsent_write |= has_waited;
+    if before.change != Change::None {
         before.change.record(attachment, args);
+    }
+    if has_waited || !matches!(before.change, Change::None | Change::Caching) {
+        round.end_early();
     }
     // A data command closes its connection only if the node fails, and another node can serve it.
     if closes && is_about_connection {

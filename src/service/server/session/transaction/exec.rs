@@ -67,24 +67,33 @@ pub fn publish_through_log(data: &mut DataContext, call: Admitted) -> Response {
     if let Err(error) = check_command(command_bytes(call.args())).and(writable) {
         return error.into();
     }
-    let (level, estimate) = (call.spec().level(call.args()), 0);
-    let item = TransactionItem {
-        level,
-        seed: None,
-        once: None,
-        watches: &[],
-        estimate,
-        loads_functions: false,
-    };
-    let db = cx.client.db();
-    data.pipeline.push_transaction(
-        cx,
-        call,
-        item,
-        std::iter::once((db, call.args())),
-        Layout::of_message(db, call),
-    );
+    push_single(data, call);
     Response::Batched { is_last: false }
+}
+
+/// Adds a command that [`tentative::needs_only_order`] to the batch, as a transaction of its own.
+pub fn push_single(data: &mut DataContext, call: Admitted) {
+    let item = TransactionItem { level: call.spec().level(call.args()), ..Default::default() };
+    let (layout, calls) = Layout::of_batched(data.cx, &mut data.pipeline.waits, [call].into_iter());
+    data.pipeline.push_transaction(data.cx, call, item, calls.into_iter(), layout.into_single());
+}
+
+/// Adds a transaction that leaves its session nothing to run to the batch.
+fn push_whole(
+    data: &mut DataContext,
+    transaction: &Transaction,
+    exec: Admitted,
+    item: TransactionItem,
+) {
+    let (layout, calls) =
+        Layout::of_batched(data.cx, &mut data.pipeline.waits, transaction.calls());
+    data.tracking.track_in_log(data.pipeline.count());
+    data.pipeline.push_transaction(data.cx, exec, item, calls.into_iter(), layout);
+}
+
+/// Returns whether no command reads data, or must run in the session.
+fn is_like_write(cx: Context, transaction: &Transaction) -> bool {
+    transaction.calls().all(|call| call.spec().is_write() || tentative::needs_only_order(cx, call))
 }
 
 /// Returns whether a transaction can run on a view, because no command is expected to write.
@@ -105,32 +114,24 @@ fn is_tentative(data: &mut DataContext, transaction: &Transaction, lookahead: Lo
     let saves_round = match may_only_read(data.cx, transaction) {
         true => tentative::is_between_writes(data, lookahead),
         false => {
-            transaction.any(|spec| !spec.is_write())
+            !is_like_write(data.cx, transaction)
                 && (data.pipeline.has_items() || tentative::is_before_write(data, lookahead))
         }
     };
     saves_round
         && transaction.failed.is_empty()
         && transaction.bytes <= tentative::ARGUMENT_BYTES_MAX
-        && !transaction.any(|spec| !tentative::is_suitable(spec))
+        && transaction.calls().all(|call| tentative::is_suitable(data, call))
         && !transaction.changes_users()
         && tentative::is_possible(data)
 }
 
 fn batch_tentatively(data: &mut DataContext, transaction: &Transaction, exec: Admitted) {
-    let (cx, db) = (data.cx, data.cx.client.db());
     let seed = transaction.any(Spec::runs_lua).then(|| data.reader.seed());
-    let item = TransactionItem {
-        level: level(transaction),
-        seed,
-        once: None,
-        watches: &[],
-        estimate: 0,
-        loads_functions: false,
-    };
-    let calls = transaction.calls().map(|call| (db, call.args()));
-    data.pipeline.mark_tentative(cx, seed, transaction.any(Spec::is_write));
-    data.pipeline.push_transaction(cx, exec, item, calls, Layout::of_logged(db, transaction));
+    let item = TransactionItem { level: level(transaction), seed, ..Default::default() };
+    let may_write = transaction.any(|spec| spec.is_write() || spec.publishes());
+    data.pipeline.mark_tentative(data.cx, seed, data.tracking.caching(), may_write);
+    push_whole(data, transaction, exec, item);
 }
 
 fn run_queued(
@@ -140,7 +141,7 @@ fn run_queued(
     exec: Admitted,
 ) -> Handled {
     let cx = data.cx;
-    let only_writes = !transaction.any(|spec| !spec.is_write()) && transaction.failed.is_empty();
+    let only_writes = is_like_write(cx, transaction) && transaction.failed.is_empty();
     let tries_view = may_only_read(cx, transaction);
     if transaction.calls().any(cluster::scans_all_keys) {
         cx.require_long_step()?;
@@ -171,7 +172,6 @@ fn run_queued(
         }
         watches.clear();
     }
-    data.tracking.track_in_log();
     let unbounded =
         transaction.calls().map(|call| of_multi_key_read(call.spec(), call.args())).max();
     let item = TransactionItem {
@@ -185,10 +185,8 @@ fn run_queued(
     let mut settings = NewSettings::default();
     transaction.settings.values().for_each(|it| settings.extend(it.clone()));
     if only_writes {
-        let db = cx.client.db();
-        let calls = transaction.calls().map(|call| (db, call.args()));
-        data.pipeline.mark_returnable(cx, item.seed);
-        data.pipeline.push_transaction(cx, exec, item, calls, Layout::of_logged(db, transaction));
+        data.pipeline.mark_returnable(cx, item.seed, data.tracking.caching());
+        push_whole(data, transaction, exec, item);
         data.pipeline.change_on_success(settings);
         let is_last = transaction.any(|spec| spec.does(Behaviour::RepliesLater))
             || transaction.any(|spec| spec.does(Behaviour::FlushesScripts))
@@ -198,6 +196,7 @@ fn run_queued(
     Ok(match Layout::split(cx, data.tracking, transaction) {
         Ok((layout, calls)) => {
             let calls = calls.iter().map(|(db, args)| (*db, &args[..]));
+            data.tracking.track_in_log(data.pipeline.count());
             // The transaction is alone in its submission.
             data.pipeline.next_inquiry = Inquiry::of(transaction.calls());
             data.pipeline.push_transaction(cx, exec, item, calls, layout);

@@ -18,11 +18,13 @@ use crate::command::parse::is;
 use crate::command::spec::{Behaviour, Kind};
 use crate::command::users::Change;
 use crate::keyspace::{ChannelMessage, Meter, Quota, V5};
+use crate::planted::{Bug, plants};
 use crate::server::Shared;
 use crate::server::clients::state::ClientState;
 use crate::server::session::commands::{self, acl, cluster};
 use crate::server::session::context::Context;
 use crate::server::session::data::{ClientTracking, scan};
+use crate::server::session::parked::wait::{self, BatchedWaits, Copies, Wanted};
 use crate::server::statistics::counters::Counters;
 
 /// The database and arguments of a command that is written to the log.
@@ -40,11 +42,14 @@ const TOO_LARGE: Reply = Reply::Error(Cow::Borrowed(
 ));
 
 /// Where each part of EXEC's reply comes from.
+#[derive(Default)]
 pub struct Layout {
     /// The source of each command's reply, in order. Empty if all replies come from the log.
     sources: Vec<Source>,
     /// The database that was selected before the transaction.
     db_before: u8,
+    /// Whether the transaction leaves another one selected.
+    selects: bool,
     /// For each command that is written to the log, in order, its index in the table of command
     /// statistics.
     logged: Vec<usize>,
@@ -63,6 +68,12 @@ enum Source {
     /// A PUBLISH that runs as part of the transaction's log entry. Its reply is the number of the
     /// channel's subscribers.
     Publish(ChannelMessage),
+    /// A WAIT or WAITAOF, which reports the copies of the transaction's log entry.
+    Wait {
+        with_local: bool,
+        copies: Copies,
+        stats_index: usize,
+    },
     /// A command of the connection or the node, which runs only if the transaction is applied.
     Deferred(OwnedCall),
     /// A TIME command below cluster version 5, where the log cannot hold it. It replies with the
@@ -79,18 +90,49 @@ impl Source {
 }
 
 impl Layout {
-    /// Returns the layout of the EXEC reply for a transaction whose replies all come from applying
-    /// the log entry.
-    pub(super) fn of_logged(db: u8, transaction: &Transaction) -> Layout {
-        let logged = transaction.calls().map(|call| call.stats_index()).collect();
-        Layout { sources: Vec::new(), db_before: db, logged, time_ms: 0, is_single: false }
+    /// Returns the layout for commands that leave the session nothing to run, so that other items may
+    /// follow them. Also returns those for the log. `waits` belongs to their batch.
+    pub(super) fn of_batched<'a>(
+        cx: Context,
+        waits: &mut Option<Box<BatchedWaits>>,
+        calls: impl Iterator<Item = Admitted<'a>>,
+    ) -> (Layout, Vec<(u8, &'a [Bytes])>) {
+        let mut layout = Layout { db_before: cx.client.db(), ..Layout::default() };
+        let mut logged = Vec::with_capacity(calls.size_hint().0);
+        for (position, call) in calls.enumerate() {
+            let source = match (call.message(), Wanted::of(call)) {
+                (Some(it), _) => Source::Publish(ChannelMessage { payload: Bytes::new(), ..it }),
+                (_, Some(Wanted { with_local, .. })) => {
+                    let copies = BatchedWaits::of(cx, waits).of_majority();
+                    Source::Wait { with_local, copies, stats_index: call.stats_index() }
+                }
+                _ => Source::Log,
+            };
+            if source.is_logged() {
+                layout.logged.push(call.stats_index());
+                logged.push((layout.db_before, call.args()));
+            }
+            if !layout.sources.is_empty() || !matches!(source, Source::Log) {
+                layout.sources.resize_with(position, || Source::Log);
+                layout.sources.push(source);
+            }
+        }
+        (layout, logged)
     }
 
-    /// Returns the layout for a PUBLISH that is logged as a transaction of its own.
-    pub(super) fn of_message(db: u8, call: Admitted) -> Layout {
-        let message = call.message().map(|it| ChannelMessage { payload: Bytes::new(), ..it });
-        let sources = message.into_iter().map(Source::Publish).collect();
-        Layout { sources, db_before: db, logged: Vec::new(), time_ms: 0, is_single: true }
+    /// Makes this the layout of one command that is logged as a transaction of its own.
+    pub(super) fn into_single(mut self) -> Layout {
+        self.sources.resize_with(1, || Source::Log);
+        Layout { is_single: true, ..self }
+    }
+
+    /// Sets the reply of each WAIT.
+    pub fn report_copies(&mut self, found: Copies) {
+        for source in &mut self.sources {
+            if let Source::Wait { copies, .. } = source {
+                *copies = found;
+            }
+        }
     }
 
     pub fn is_single(&self) -> bool {
@@ -110,6 +152,9 @@ impl Layout {
                     Reply::Bulk(message.channel.clone()),
                 ]),
                 Source::Known(reply) => Reply::Set(vec![reply.clone()]),
+                Source::Wait { with_local, copies, .. } => {
+                    Reply::Set(vec![wait::reply(*with_local, *copies)])
+                }
                 Source::Deferred(_) => return None,
             })
         };
@@ -142,8 +187,8 @@ impl Layout {
         };
         let db = |number: &i64| u8::try_from(*number).ok();
         let sources = sources.iter().map(recover).collect::<Option<_>>()?;
-        let (db_before, is_single) = (db(before)?, *single != 0);
-        Some((Layout { sources, db_before, logged: Vec::new(), time_ms: 0, is_single }, db(after)?))
+        let (db_before, selects, is_single) = (db(before)?, before != after, *single != 0);
+        Some((Layout { sources, db_before, selects, is_single, ..Layout::default() }, db(after)?))
     }
 
     /// Returns whether `reply` has one part for each command that the layout expects from the log.
@@ -159,13 +204,7 @@ impl Layout {
         tracking: &mut ClientTracking,
         transaction: &'a Transaction,
     ) -> Result<(Layout, Vec<LoggedCall<'a>>), Reply> {
-        let mut layout = Layout {
-            sources: Vec::new(),
-            db_before: cx.client.db(),
-            logged: Vec::new(),
-            time_ms: 0,
-            is_single: false,
-        };
+        let mut layout = Layout { db_before: cx.client.db(), ..Layout::default() };
         let (mut calls, meter) = (Vec::new(), Meter::new(SESSION_REPLIES));
         let mut earlier = Earlier::default();
         for call in transaction.calls() {
@@ -207,6 +246,7 @@ impl Layout {
             }
             layout.sources.push(source);
         }
+        layout.selects = cx.client.db() != layout.db_before;
         if meter.exceeded().is_some() {
             layout.restore_db(cx.client);
             return Err(TOO_LARGE);
@@ -243,16 +283,24 @@ impl Layout {
     /// Updates the command statistics for the transaction's commands that were applied from the
     /// log, given their replies.
     pub fn count_applied(&self, counters: &Counters, replies: &[Reply], protocol: Protocol) {
+        // A single command is counted in the place of EXEC.
+        if self.is_single {
+            return;
+        }
+        for source in &self.sources {
+            if let Source::Wait { stats_index, .. } = source {
+                count_call(counters, *stats_index, &Reply::OK);
+            }
+        }
         for (index, reply) in self.logged.iter().zip(replies) {
             count_call(counters, *index, reply.in_protocol(protocol));
         }
     }
 
-    /// Undoes the SELECT commands of a transaction that did not run. Does nothing if all
-    /// its commands are logged: it then contains no SELECT, and a SELECT sent after its EXEC
-    /// may already have taken effect.
+    /// Undoes the SELECT commands of a transaction that did not run. Does nothing if it has none,
+    /// because a SELECT sent after its EXEC may then have taken effect.
     pub fn restore_db(&self, client: &ClientState) {
-        if !self.sources.is_empty() && !self.is_single {
+        if self.selects {
             client.select(self.db_before);
         }
     }
@@ -271,6 +319,9 @@ impl Layout {
     /// Builds the client's EXEC reply from `reply`, the result of applying the transaction's log
     /// entry.
     pub fn finish(self, shared: &Shared, client: &ClientState, reply: Reply) -> Reply {
+        let is_assumed =
+            plants(Bug::WaitIgnoresOutcome) && matches!(self.sources[..], [Source::Wait { .. }]);
+        let reply = if is_assumed { Reply::Array(Vec::new()) } else { reply };
         let Reply::Array(applied) = reply else {
             // The transaction had no effect, because a watched key had changed or it was rolled
             // back. Undo its SELECT commands too.
@@ -285,6 +336,7 @@ impl Layout {
         let mut replies = self.sources.into_iter().map(|source| match source {
             Source::Known(reply) => reply,
             Source::Time => commands::time(self.time_ms.saturating_mul(1000)),
+            Source::Wait { with_local, copies, .. } => wait::reply(with_local, copies),
             Source::Log => next(),
             Source::LogScan => scan::assign_cursor(shared, next()),
             Source::Publish(message) => {
