@@ -33,10 +33,27 @@ pub struct LoggedWrite {
     pub is_from_proxy: bool,
 }
 
+/// The position of a write in its log entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct WritePosition {
+    /// The position of its command or transaction.
+    pub item: usize,
+    /// Its position in the transaction, or 0.
+    pub call: usize,
+}
+
 /// Returns the writes of an entry's payload, in order. Reads and internal operations are left out.
 pub fn writes_of(payload: &Bytes) -> Result<Vec<LoggedWrite>, BatchError> {
+    Ok(positioned_writes_of(payload)?.into_iter().map(|(_, write)| write).collect())
+}
+
+/// Like [`writes_of`], with the position of each write.
+pub fn positioned_writes_of(
+    payload: &Bytes,
+) -> Result<Vec<(WritePosition, LoggedWrite)>, BatchError> {
     let (mut batch, mut writes) = (Batch::open(payload)?, Vec::new());
-    while let Some(item) = batch.next_item()? {
+    for number in 0.. {
+        let Some(item) = batch.next_item()? else { break };
         let (calls, is_in_transaction) = match item {
             Item::Command(call) => (vec![call], false),
             Item::Transaction { calls, .. } => (calls, true),
@@ -57,7 +74,7 @@ pub fn writes_of(payload: &Bytes) -> Result<Vec<LoggedWrite>, BatchError> {
                 _ => true,
             };
             let is_in_slot = batch.references().iter().any(|it| it.call == position);
-            writes.push(LoggedWrite {
+            let write = LoggedWrite {
                 user: Bytes::clone(&user),
                 db: *db,
                 command: spec.name,
@@ -68,7 +85,8 @@ pub fn writes_of(payload: &Bytes) -> Result<Vec<LoggedWrite>, BatchError> {
                 is_in_transaction,
                 runs_once,
                 is_from_proxy,
-            });
+            };
+            writes.push((WritePosition { item: number, call: position }, write));
         }
     }
     Ok(writes)

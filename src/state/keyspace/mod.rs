@@ -115,6 +115,8 @@ pub use collections::editing::Collection;
 pub use collections::layouts::score_of;
 pub use collections::reading::Elements;
 pub use debts::JobStatus;
+pub(crate) use effects::difference::{Baseline, TracedRows};
+pub use effects::difference::{ChangedKey, Difference};
 pub use effects::key_accesses::{Changed, KeyAccess, ReadBytes};
 pub use effects::key_events::Published;
 pub use effects::key_events::{EventClass, EventClasses, KeyEvent};

@@ -10,7 +10,8 @@ use anyhow::Context;
 use clap::Args;
 
 use super::backup::{KeyArgs, location_parser};
-use crate::backup::restore_keys::{Selection, Undo};
+use crate::backup::restore_keys::Pattern;
+use crate::backup::restore_keys::undo::Writes;
 use crate::backup::{self, Backup, Filter, Location, Until, listing};
 use crate::terminal::progress::{Progress, Unit, print_line};
 use crate::terminal::shell_word;
@@ -74,19 +75,19 @@ pub fn run(args: &HistoryArgs) -> anyhow::Result<ExitCode> {
     let progress = Progress::start("reading the log", Unit::Items("entries"), None);
     let keys_max = if args.all_keys { usize::MAX } else { KEYS_MAX };
     let (mut text, mut printed_at, mut printed) = (String::new(), Instant::now(), Ok(()));
-    let (mut count, mut first, mut undo) = (0, None, Undo::new(&filter));
+    let (mut count, mut first, mut undo) = (0, None, Writes::new(Vec::new(), filter.clone()));
     let print = |text: &mut String| {
         progress.suspend(|| io::stdout().write_all(std::mem::take(text).as_bytes()))
     };
     let read = backup.history(&filter, &mut |moment, writes| {
         progress.add(1);
+        undo.add(moment, writes);
         if first.is_none() && !writes.is_empty() {
             first = Some(moment);
             listing::push_headings(&mut text);
         }
         for write in writes {
             listing::push_write(&mut text, moment, write, &filter, keys_max);
-            undo.add(write);
             count += 1;
         }
         if text.len() >= PRINT_BYTES || !text.is_empty() && printed_at.elapsed() > PRINT_EVERY {
@@ -109,19 +110,13 @@ pub fn run(args: &HistoryArgs) -> anyhow::Result<ExitCode> {
             first.index.0 - 1
         ),
     });
-    let selects_other_keys = undo.selects_other_keys();
-    if let (Some(first), selections @ [_, ..]) = (first, &undo.selections()[..]) {
-        print_line(if selects_other_keys {
-            "To copy their keys back into the running cluster, run the following with your --connect \
-             or --config. WARNING: it may also select keys that these writes have not changed, and \
-             --replace would undo later writes to those. Check it with --dry-run --all-keys."
-        } else {
-            "To copy only their keys back into the running cluster, run the following with your \
-             --connect or --config. Add --replace for keys that were changed and not deleted."
-        });
-        for selection in selections {
-            print_line(&restore_command(args, &backup, first.index.0 - 1, selection));
-        }
+    if !undo.ranges().is_empty() {
+        print_line(&format!(
+            "To set back only the {}keys that they have changed, run the following with your --connect \
+             or --config. It lists those keys and asks.",
+            if filter.key.is_some() { "matching " } else { "" }
+        ));
+        print_line(&undo_command(args, &backup, &filter, &undo));
     }
     if first.is_some() && backup.coverage().len() > 1 {
         print_line(&format!("WARNING: the backup lacks the writes between its ranges, {ranges}"));
@@ -129,19 +124,18 @@ pub fn run(args: &HistoryArgs) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Returns the command line that restores the selected keys as of `index`.
-fn restore_command(
-    args: &HistoryArgs,
-    backup: &Backup,
-    index: u64,
-    selection: &Selection,
-) -> String {
+/// Returns the command line that undoes the listed writes.
+fn undo_command(args: &HistoryArgs, backup: &Backup, filter: &Filter, writes: &Writes) -> String {
     let mut options = vec![("--from", backup.location().display().to_string())];
     let key_file = &args.private_key.decrypt_with;
     options.extend(key_file.iter().map(|file| ("--decrypt-with", file.display().to_string())));
-    options.push(("--until", index.to_string()));
-    options.extend(selection.databases.iter().map(|db| ("--db", db.to_string())));
-    options.extend(selection.patterns.iter().map(|pattern| ("--match", pattern.to_string())));
+    let ranges: Vec<String> = writes.ranges().iter().map(ToString::to_string).collect();
+    options.push(("--undo", ranges.join(",")));
+    options.extend((!args.command.is_empty()).then(|| ("--by-command", args.command.join(","))));
+    options.extend(args.user.clone().map(|user| ("--by-user", user)));
+    if let Some(pattern) = filter.key.clone().map(Pattern) {
+        options.extend(["--by-key", "--match"].map(|name| (name, pattern.to_string())));
+    }
     let words = options.iter().map(|(name, value)| format!(" {name} {}", shell_word(value)));
     format!("    arakoon restore-keys{}", words.collect::<String>())
 }

@@ -1,5 +1,8 @@
 //! `arakoon restore-keys`, which copies keys from a backup into a running cluster.
 
+mod undo;
+
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::os::unix::ffi::OsStrExt;
 use std::path::PathBuf;
@@ -16,7 +19,7 @@ use crate::backup::listing::word;
 use crate::backup::restore_keys::{
     Change, Counts, Fate, KeyRestore, Options, Pattern, Selection, Survey,
 };
-use crate::backup::{BackupState, Location, Replay, Until, format_time};
+use crate::backup::{Backup, BackupState, Location, Replay, Until, format_time};
 use crate::client::Master;
 use crate::config::parse_memory;
 use crate::directory::open::usable_bytes;
@@ -28,20 +31,25 @@ Examples:
   Find a wrong DEL. The output ends with the command that undoes it:
     arakoon history --from /backups/demo --since '1h ago' --command del
 
+  Set back the keys that the scripts at these log indexes have changed:
+    arakoon restore-keys --from /backups/demo --undo 5171-5180 --by-command eval --config cluster.toml
+
   Bring back the orders that existed at 14:02 UTC and are missing now:
     arakoon restore-keys --from /backups/demo --until 2031-05-17T14:02Z --match 'order:*' --config cluster.toml
 
   See what setting the keys of database 3 back by ten minutes would change:
     arakoon restore-keys --from s3://bucket/demo --until '10m ago' --db 3 --replace --dry-run";
 
-/// The most keys that are listed, unless `--all-keys` is given.
+/// The most keys of one kind that are listed, unless `--all-keys` is given.
 const LISTED_MAX: usize = 20;
 const KEYS: Unit = Unit::Items("keys");
+const EXPIRED: &str =
+    "Keys that have expired since are left out; --renew-ttls restores them too.\n";
 
 /// Arguments of `arakoon restore-keys`.
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
-#[command(group = ArgGroup::new("selection").required(true).multiple(true).args(["db", "patterns"]))]
+#[command(group = ArgGroup::new("selection").required(true).multiple(true).args(["db", "patterns", "undo"]))]
 pub struct RestoreKeysArgs {
     /// The directory or the s3://BUCKET/PREFIX that `arakoon backup` wrote.
     #[arg(long, value_name = "BACKUP", value_parser = location_parser())]
@@ -65,7 +73,8 @@ pub struct RestoreKeysArgs {
         value_parser = OsStringValueParser::new().map(|text| Pattern::parse(text.as_bytes()))
     )]
     patterns: Vec<Pattern>,
-    /// Overwrite the selected keys that exist. Keys that the moment lacks are never deleted.
+    /// Overwrite the selected keys that exist. Keys that the moment lacks are never deleted. With
+    /// --undo, also set back the keys that others have written since.
     #[arg(long)]
     replace: bool,
     /// Give keys and hash fields the TTL that they had at the moment, counted from now. Otherwise they
@@ -75,7 +84,7 @@ pub struct RestoreKeysArgs {
     /// Only show what would change.
     #[arg(long)]
     dry_run: bool,
-    /// List all keys that would change, instead of the first twenty.
+    /// List all keys that would change, instead of the first twenty of each kind.
     #[arg(long)]
     all_keys: bool,
     /// Do not ask for confirmation.
@@ -93,61 +102,98 @@ pub struct RestoreKeysArgs {
     /// skipped.
     #[arg(long)]
     skip_failed_commands: bool,
+    #[command(flatten)]
+    writes: undo::UndoArgs,
     /// The cluster that gets the keys.
     #[command(flatten)]
     cluster: ClusterArgs,
 }
 
+impl RestoreKeysArgs {
+    fn replay(&self) -> Replay {
+        let (until, skips_failed_commands) = (self.until, self.skip_failed_commands);
+        Replay { until, skips_failed_commands, memory_bytes: memory_bytes(self) }
+    }
+
+    fn options(&self) -> Options {
+        let selection = Selection { databases: self.db.clone(), patterns: self.patterns.clone() };
+        Options { selection, replaces: self.replace, renews_ttls: self.renew_ttls }
+    }
+}
+
 /// Shows what would change, asks, and copies the keys.
 pub fn run(args: &RestoreKeysArgs) -> anyhow::Result<ExitCode> {
+    if !args.writes.undo.is_empty() {
+        return undo::run(args);
+    }
     let mut backup = BackupState::open_backup(&args.from, &args.private_key.read()?, args.until)?;
     let mut master = Master::connect_to_change(&args.cluster.find()?)?;
-    let (of_backup, of_cluster) = (backup.cluster_id(), master.first_status().cluster_id.clone());
-    if of_backup != of_cluster {
-        print_line(&format!("WARNING: the backup is of another cluster, {of_backup:?}"));
+    if let Some(mismatch) = other_cluster(&backup, &master) {
+        print_line(&format!("WARNING: {mismatch}"));
     }
-    let replay = Replay {
-        until: args.until,
-        skips_failed_commands: args.skip_failed_commands,
-        memory_bytes: memory_bytes(args),
-    };
-    let selection = Selection { databases: args.db.clone(), patterns: args.patterns.clone() };
-    let options = Options { selection, replaces: args.replace, renews_ttls: args.renew_ttls };
-    let restore =
-        KeyRestore::replay(&mut backup, replay, &spool_dir(args.spool_dir.clone()), options)?;
-    let moment = restore.moment();
-
-    let (mut listed, listed_max) = (0, if args.all_keys { usize::MAX } else { LISTED_MAX });
+    let spool_dir = spool_dir(args.spool_dir.clone());
+    let restore = KeyRestore::replay(&mut backup, args.replay(), &spool_dir, args.options())?;
+    let (moment, mut listing) = (restore.moment(), Listing::new(args));
     let survey = restore.survey(&mut master, &mut |changes| {
-        let shown = &changes[..changes.len().min(listed_max - listed)];
-        let lines = list(shown, listed == 0);
-        listed += shown.len();
-        print(&lines)
+        for Change { db, name, kind, deadline_ms, fate } in changes {
+            let change = if *fate == Fate::Replaced { "replace" } else { "create" };
+            listing.add(change, *db, name, Some((kind, *deadline_ms)));
+        }
+        listing.flush()
     });
-    let survey = survey.map_err(|it| anyhow::anyhow!("{}. Nothing was changed", one_line(&it)))?;
+    let survey = survey.map_err(unchanged)?;
     anyhow::ensure!(
         !survey.databases.is_empty(),
         "the backup has no selected key as of {moment}; `arakoon history` finds the moment before a \
          deletion, and prints the command for it"
     );
-    let unlisted = survey.changes() - listed as u64;
-    if unlisted > 0 {
-        print(&format!("({unlisted} more, which --all-keys lists)\n"))?;
+    listing.finish()?;
+    print(&format!("The selected keys as of {moment}:\n{}", describe(&survey, args.replace)))?;
+    let again = format!("run the command again with --until {}", moment.index);
+    write_if_confirmed(args, master, survey.changes(), &survey.warnings, &again, |master| {
+        restore.copy(master, &survey)
+    })
+}
+
+/// Describes the cluster of the backup, if that is not the one of `master`.
+fn other_cluster(backup: &Backup, master: &Master) -> Option<String> {
+    let (id, status) = (backup.cluster_id(), master.first_status());
+    let identities = backup.cluster_identity().zip(status.cluster_identity.as_deref());
+    let mismatch = format!("the backup is of another cluster, {id:?}");
+    match identities.map(|(own, other)| own == other) {
+        Some(false) if id == status.cluster_id => Some(format!(
+            "{mismatch}, which has the same name; a restored or recovered cluster counts as a new one"
+        )),
+        is_same => (!is_same.unwrap_or(id == status.cluster_id)).then_some(mismatch),
     }
-    print(&format!("The selected keys as of {moment}:\n{}", describe(&survey)))?;
-    if args.dry_run || survey.changes() == 0 {
+}
+
+fn unchanged(error: anyhow::Error) -> anyhow::Error {
+    anyhow::anyhow!("{}. Nothing was changed", one_line(&error))
+}
+
+/// Warns, asks, and lets `write` change that many keys. `again` says how to continue after a failure.
+fn write_if_confirmed(
+    args: &RestoreKeysArgs,
+    mut master: Master,
+    changes: u64,
+    warnings: &[String],
+    again: &str,
+    write: impl FnOnce(&mut Master) -> anyhow::Result<Counts>,
+) -> anyhow::Result<ExitCode> {
+    warnings.iter().for_each(|warning| print_line(&format!("WARNING: {warning}")));
+    if args.dry_run || changes == 0 {
         return print("Nothing was changed.\n").map(|()| ExitCode::SUCCESS);
     }
-    let question =
-        format!("Write {} to the cluster {of_cluster:?}?", KEYS.amount(survey.changes()));
+    let cluster = &master.first_status().cluster_id;
+    let question = format!("Write {} to the cluster {cluster:?}?", KEYS.amount(changes));
     if !args.yes && !confirm(&question, "restore the keys")? {
         return print("Nothing was changed.\n").map(|()| ExitCode::FAILURE);
     }
-    let again = format!("run the command again with --until {}", moment.index);
-    let counts = restore.copy(&mut master, &survey).map_err(|error| {
+    let counts = write(&mut master).map_err(|error| {
         anyhow::anyhow!("{}. The keys so far are restored; to continue, {again}", one_line(&error))
     })?;
-    print(&summarize(&counts))?;
+    print(&summarize(&counts, if args.writes.undo.is_empty() { "Created" } else { "Written" }))?;
     let failed = counts.of(Fate::Failed);
     anyhow::ensure!(failed == 0, "{} failed; remove the cause, and {again}", KEYS.amount(failed));
     Ok(ExitCode::SUCCESS)
@@ -158,24 +204,53 @@ pub fn memory_bytes(args: &RestoreKeysArgs) -> u64 {
     args.memory.unwrap_or_else(usable_bytes)
 }
 
-fn list(changes: &[Change], needs_heading: bool) -> String {
-    let mut text = String::new();
-    let mut push = |[change, db, kind, expires, key]: [&str; 5]| {
-        let _ = writeln!(text, "{change:7}  {db:>3}  {kind:9}  {expires:24}  {key}");
-    };
-    if needs_heading && !changes.is_empty() {
-        push(["change", "db", "type", "expires", "key"]);
-    }
-    for Change { db, name, kind, deadline_ms, fate } in changes {
-        let change = if *fate == Fate::Replaced { "replace" } else { "create" };
-        let expires =
-            if *deadline_ms == 0 { "never".to_owned() } else { format_time(*deadline_ms) };
-        push([change, &db.to_string(), kind, &expires, &word(name)]);
-    }
-    text
+/// The list of keys. Each kind of change has its own limit, so that a frequent one hides no other.
+struct Listing {
+    counts: BTreeMap<&'static str, usize>,
+    listed_max: usize,
+    /// The lines that are not printed yet.
+    text: String,
 }
 
-fn describe(survey: &Survey) -> String {
+impl Listing {
+    fn new(args: &RestoreKeysArgs) -> Listing {
+        let listed_max = if args.all_keys { usize::MAX } else { LISTED_MAX };
+        Listing { counts: BTreeMap::new(), listed_max, text: String::new() }
+    }
+
+    /// Adds a key. `value` is the type and the expiry time of what it would get.
+    fn add(&mut self, change: &'static str, db: u8, name: &[u8], value: Option<(&str, u64)>) {
+        let mut push = |[change, db, kind, expires, key]: [&str; 5]| {
+            let _ = writeln!(self.text, "{change:7}  {db:>3}  {kind:9}  {expires:24}  {key}");
+        };
+        if self.counts.is_empty() {
+            push(["change", "db", "type", "expires", "key"]);
+        }
+        let count = self.counts.entry(change).or_default();
+        *count += 1;
+        if *count <= self.listed_max {
+            let (kind, expires) = match value {
+                None => ("-", "-".to_owned()),
+                Some((kind, 0)) => (kind, "never".to_owned()),
+                Some((kind, deadline_ms)) => (kind, format_time(deadline_ms)),
+            };
+            push([change, &db.to_string(), kind, &expires, &word(name)]);
+        }
+    }
+
+    fn flush(&mut self) -> anyhow::Result<()> {
+        print(&std::mem::take(&mut self.text))
+    }
+
+    fn finish(self) -> anyhow::Result<()> {
+        match self.counts.values().map(|count| count.saturating_sub(self.listed_max)).sum() {
+            0_usize => Ok(()),
+            unlisted => print(&format!("({unlisted} more, which --all-keys lists)\n")),
+        }
+    }
+}
+
+fn describe(survey: &Survey, replaces: bool) -> String {
     let fates = [Fate::Restored, Fate::Replaced, Fate::Kept, Fate::Expired];
     let row = |(db, counts): (&u8, &Counts)| -> Vec<String> {
         std::iter::once(db.to_string()).chain(fates.map(|it| counts.of(it).to_string())).collect()
@@ -183,25 +258,29 @@ fn describe(survey: &Survey) -> String {
     let rows: Vec<Vec<String>> = survey.databases.iter().map(row).collect();
     let mut text = table::render(&["db", "create", "replace", "exist", "expired"], &rows);
     let occurs = |fate| survey.databases.values().any(|counts| counts.of(fate) > 0);
-    if occurs(Fate::Kept) {
+    if occurs(Fate::Kept) && !replaces {
         text +=
             "Keys that exist stay as they are, whatever their value; --replace overwrites them.\n";
     }
     if occurs(Fate::Expired) {
-        text += "Keys that have expired since are left out; --renew-ttls restores them too.\n";
+        text += EXPIRED;
     }
     text
 }
 
-fn summarize(counts: &Counts) -> String {
+/// `verb` says what others have done to the keys that were kept.
+fn summarize(counts: &Counts, verb: &str) -> String {
     let mut text = format!("Restored {}.\n", KEYS.amount(counts.of(Fate::Restored)));
     for (fate, what) in [
         (
             Fate::FoundOnRetry,
-            "Found when a request was repeated, and so restored or created meanwhile",
+            format!(
+                "Found when a request was repeated, and so restored or {} meanwhile",
+                verb.to_lowercase()
+            ),
         ),
-        (Fate::Kept, "Created meanwhile, and not overwritten"),
-        (Fate::Expired, "Expired meanwhile"),
+        (Fate::Kept, format!("{verb} meanwhile, and not overwritten")),
+        (Fate::Expired, "Expired meanwhile".to_owned()),
     ] {
         if counts.of(fate) > 0 {
             let _ = writeln!(text, "{what}: {}.", KEYS.amount(counts.of(fate)));

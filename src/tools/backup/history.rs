@@ -41,7 +41,7 @@ impl Filter {
         self.key.as_ref().is_none_or(|pattern| glob::matches(pattern, key))
     }
 
-    fn matches(&self, write: &LoggedWrite) -> bool {
+    pub(super) fn matches(&self, write: &LoggedWrite) -> bool {
         let parent = write.command.split('|').next().unwrap_or_default();
         let reaches_key = |pattern: &Bytes| {
             let literal = glob::literal_prefix(pattern);
@@ -53,6 +53,11 @@ impl Filter {
             || self.commands.iter().any(|it| [write.command, parent].contains(it)))
             && self.user.as_ref().is_none_or(|user| *user == write.user)
             && self.key.as_ref().is_none_or(reaches_key)
+    }
+
+    /// Returns whether `moment` lies between `since` and `until`.
+    pub(super) fn spans(&self, moment: Moment) -> bool {
+        !self.is_before(moment) && !self.is_after(moment)
     }
 
     fn is_before(&self, moment: Moment) -> bool {
@@ -109,7 +114,7 @@ impl Backup {
                 return Ok(ControlFlow::Break(()));
             }
             let mut writes = match &entry.value {
-                Value::Batch(batch) if !filter.is_before(moment) && !filter.is_after(moment) => {
+                Value::Batch(batch) if filter.spans(moment) => {
                     writes_of(batch).map_err(|error| undecodable(entry.index, error))?
                 }
                 _ => Vec::new(),

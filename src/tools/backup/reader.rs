@@ -153,6 +153,11 @@ impl Backup {
         &self.manifest.cluster_id
     }
 
+    /// Returns the identity of the cluster that was backed up, if it had one.
+    pub fn cluster_identity(&self) -> Option<&str> {
+        self.manifest.cluster_identity.as_deref()
+    }
+
     /// Returns the ranges of moments that the backup covers, oldest first. There is at least one.
     pub fn coverage(&self) -> Vec<Coverage> {
         self.manifest.coverage()

@@ -28,7 +28,7 @@ fn a_backup_of_format_4_needs_one_of_its_keys() {
         assert!(!misplaced.contains(KEYS[0].1) && !cluster.dir(0).exists());
     }
     succeeds(&cluster, "backup --verify backup --decrypt-with key0.txt", &["intact"]);
-    let advice = ["restore-keys --from backup --decrypt-with key1.txt --until", "--match list"];
+    let advice = ["restore-keys --from backup --decrypt-with key1.txt --undo", "--by-command del"];
     succeeds(&cluster, "history --from backup --command del --decrypt-with key1.txt", &advice);
     let export = "export --from backup --file dump.rdb --decrypt-with key0.txt";
     succeeds(&cluster, export, &["Exported 3 keys"]);

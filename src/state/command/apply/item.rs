@@ -25,6 +25,7 @@ use resp::Reply;
 
 use super::decoding::NextItem;
 use super::legacy::version_3;
+use super::trace::Boundary;
 use super::{ApplyError, Applying, Ending, ItemOutcome, NotRun};
 use crate::command::batch::{Call, Item, LEVEL_BOUNDED};
 use crate::command::outcome::FAILED_AFTER_CHANGE;
@@ -91,6 +92,7 @@ impl Applying<'_> {
     fn route(&mut self, next: &NextItem) -> Result<Ending, ApplyError> {
         let (item, has_budgets) = (&next.item, self.keyspace.rules().has_budgets);
         self.observer.progress.running.set(Some(self.position));
+        self.trace(Boundary::Start);
         let ending = match item {
             #[cfg(feature = "planted-bugs")]
             _ if self.postpones_read(next) => Ending::Applied(Reply::Null),
@@ -105,6 +107,7 @@ impl Applying<'_> {
             _ => self.run_internal(item).map(|()| Ending::Applied(Reply::OK))?,
         };
         self.observer.progress.running.set(None);
+        self.trace(Boundary::End);
         Ok(ending)
     }
 

@@ -21,6 +21,7 @@ mod planted;
 mod rights;
 mod rounds;
 mod tentative;
+mod trace;
 mod transaction;
 
 use std::cell::Cell;
@@ -37,6 +38,8 @@ use self::rights::Rights;
 pub use self::rights::reset_users;
 pub use self::rounds::RecordedItem;
 use self::tentative::Tentative;
+use self::trace::Tracer;
+pub use self::trace::trace_batch;
 use super::acl::{Metered, Reading};
 use super::admission::{Admitted, Origin, Reason, Rejection, Resolved, admit};
 use super::arakoon::feeds::may_reach_stream;
@@ -237,6 +240,18 @@ pub fn apply_batch_observed(
     users: &Arc<UserTable>,
     observer: Observer,
 ) -> Result<Effects, ApplyError> {
+    apply_batch_traced(index, batch, rows, mode, users, observer, None)
+}
+
+fn apply_batch_traced(
+    index: u64,
+    batch: &Bytes,
+    rows: &mut dyn RowsMut,
+    mode: Mode,
+    users: &Arc<UserTable>,
+    observer: Observer,
+    tracer: Tracer,
+) -> Result<Effects, ApplyError> {
     let (payload, mut batch) = (&batch[..], Batch::open(batch)?);
     let (event_classes, notes_reads) = (mode.events, mode.notes_reads);
     let mut recorded = EntryEffects { event_classes, notes_reads, ..EntryEffects::default() };
@@ -250,6 +265,7 @@ pub fn apply_batch_observed(
         keyspace.put_script_slot(*slot, &name_of(script), script);
     }
     let mut applying = Applying::new(keyspace, mode, users, observer, batch.stamp_us);
+    applying.tracer = tracer;
     let _dialect = scripting::use_dialect_of(applying.keyspace.rules());
     let outcomes = applying.run_items(&mut batch, payload)?;
     let effects = applying.finish(outcomes)?;
@@ -300,6 +316,7 @@ struct Applying<'a> {
     keyspace: Keyspace<'a>,
     rights: Rights,
     observer: Observer<'a>,
+    tracer: Tracer<'a>,
     scripts: ScriptState,
     /// The master's time when it proposed the entry, in microseconds.
     stamp_us: u64,
@@ -343,6 +360,7 @@ impl<'a> Applying<'a> {
             keyspace,
             rights: Rights::new(users),
             observer,
+            tracer: None,
             scripts,
             stamp_us,
             done: Effects::default(),

@@ -6,6 +6,7 @@
 use resp::Reply;
 
 use super::item::Verdict;
+use super::trace::Boundary;
 use super::{ApplyError, Applying, spec_of, unknown};
 use crate::command::admission::out_of_memory::EXEC_OUT_OF_MEMORY;
 use crate::command::batch::{Call, Watch};
@@ -52,6 +53,7 @@ impl Applying<'_> {
                     return Ok(Verdict::RollBack(reply));
                 }
             }
+            self.trace(Boundary::Command);
         }
         Ok(Verdict::Keep(Reply::Array(replies)))
     }

@@ -1,5 +1,6 @@
 //! Key headers, database metadata, expiry, and the deletion of key ranges.
 
+mod copies;
 pub(super) mod databases;
 pub(super) mod deletion_record;
 pub(super) mod expiry;

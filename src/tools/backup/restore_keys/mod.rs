@@ -6,10 +6,15 @@
 //!
 //! Each key appears by one command, which also decides whether the name is free: RESTORE, or the
 //! rename that ends the work of `staging`. Any request can therefore be repeated.
+//!
+//! [`undo`] selects the keys by the writes that have changed them instead.
 
+mod covering;
+mod definitions;
 mod selection;
 mod staging;
-mod undo;
+mod transaction;
+pub mod undo;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -19,13 +24,16 @@ use anyhow::Context;
 use bytes::Bytes;
 use resp::Reply;
 
+pub use self::covering::Undo;
+use self::selection::Unmatched;
 pub use self::selection::{Pattern, Selection};
-pub use self::undo::Undo;
+use self::staging::Overwrites;
 use super::{Backup, BackupState, Moment, Replay};
 use crate::client::{Master, has_code};
 use crate::command::arakoon::import::IMPORTING;
+use crate::export::{ExportError, FoundKey};
 use crate::import::scratch::Scratch;
-use crate::keyspace::Type;
+use crate::keyspace::{Type, View};
 use crate::node::clock::wall_ms;
 use crate::rdb::load::describe_key;
 use crate::terminal::progress::{Progress, Unit};
@@ -109,6 +117,8 @@ pub struct Change {
 pub struct Survey {
     /// The fates in each database that has selected keys.
     pub databases: BTreeMap<u8, Counts>,
+    /// What the operator should know before the copy.
+    pub warnings: Vec<String>,
     /// The fate of each selected key, in the order of the visits.
     fates: Vec<Fate>,
 }
@@ -171,10 +181,21 @@ impl KeyRestore {
             }
             progress.suspend(|| show(&changes))
         };
-        let mut pipeline = Pipeline::new();
+        let rows = self.state.replayed.store.freeze();
+        let feeds = match self.options.replaces {
+            true => definitions::feed_streams(master, &rows)?,
+            false => definitions::Names::new(),
+        };
+        let (mut pipeline, mut warnings) = (Pipeline::new(), Vec::new());
+        let mut unmatched = Unmatched::of(&self.options.selection);
         self.each_key(now_ms, &mut |db, key| {
-            let fate = if key.has_expired(now_ms)? { Fate::Expired } else { Fate::Restored };
+            let mut fate = if key.has_expired(now_ms)? { Fate::Expired } else { Fate::Restored };
             let (name, kind) = (Bytes::copy_from_slice(key.name), key.header.kind.name());
+            unmatched.note(&name);
+            if feeds.contains(&(db, name.clone())) {
+                warnings.push(definitions::describe_feed(db, &name));
+                fate = Fate::Kept;
+            }
             let command = vec!["EXISTS".into(), name.clone()];
             if !pipeline.has_room(db) {
                 settle(pipeline.send(master)?)?;
@@ -187,7 +208,13 @@ impl KeyRestore {
             Ok(())
         })?;
         settle(pipeline.send(master)?)?;
-        Ok(survey)
+        warnings.extend(unmatched.warnings());
+        for &db in survey.databases.keys() {
+            let indexes = View::open(&rows, db, 0, 0)?.indexes().map_err(ExportError::from)?;
+            let names = indexes.iter().map(|index| (db, index.name.clone())).collect();
+            warnings.extend(definitions::missing_indexes(master, &names)?);
+        }
+        Ok(Survey { warnings, ..survey })
     }
 
     /// Writes the keys that `survey` has announced, and returns what has become of those. It prints
@@ -201,27 +228,20 @@ impl KeyRestore {
             if !fates.next().context("the temporary store has changed")?.is_change() {
                 return Ok(());
             }
-            let is_whole = matches!(key.header.kind, Type::String | Type::Json);
-            let payload =
-                key.dump(if is_whole { VALUE_BYTES_MAX } else { COLLECTION_BYTES_MAX })?;
-            if !pipeline.has_room(db) || payload.is_none() {
+            let command = restore_command(key, replaces)?;
+            if !pipeline.has_room(db) || command.is_none() {
                 tally.add_replies(pipeline.send(master)?)?;
             }
             // With REPLACE, an expired key would delete the one that exists.
             if key.has_expired(clock.now_ms())? {
                 return tally.add(db, key.name, Ok(Fate::Expired));
             }
-            let Some(payload) = payload else {
-                let outcome = staging::copy(master, db, key, replaces, &tally.progress)?;
+            let Some(command) = command else {
+                let overwrites = if replaces { Overwrites::Anything } else { Overwrites::Nothing };
+                let outcome = staging::copy(master, db, key, overwrites, &tally.progress)?;
                 return tally.add(db, key.name, outcome);
             };
-            let (name, deadline) =
-                (Bytes::copy_from_slice(key.name), key.deadline_ms().to_string());
-            let mut command = vec!["RESTORE".into(), name.clone(), deadline.into(), payload];
-            command.extend(
-                ["ABSTTL"].into_iter().chain(replaces.then_some("REPLACE")).map(Bytes::from),
-            );
-            pipeline.push(db, command, (db, name));
+            pipeline.push(db, command, (db, Bytes::copy_from_slice(key.name)));
             Ok(())
         })?;
         tally.add_replies(pipeline.send(master)?)?;
@@ -234,6 +254,18 @@ impl KeyRestore {
         let delay_ms = if self.options.renews_ttls { age_ms } else { 0 };
         self.options.selection.each_key(&self.state.replayed.store.freeze(), delay_ms, visit)
     }
+}
+
+/// Returns the RESTORE that writes `key`, unless the key must be sent in pieces.
+fn restore_command(key: FoundKey, replaces: bool) -> anyhow::Result<Option<Vec<Bytes>>> {
+    let is_whole = matches!(key.header.kind, Type::String | Type::Json);
+    let payload = key.dump(if is_whole { VALUE_BYTES_MAX } else { COLLECTION_BYTES_MAX })?;
+    Ok(payload.map(|payload| {
+        let (name, deadline) = (Bytes::copy_from_slice(key.name), key.deadline_ms().to_string());
+        let mut command = vec!["RESTORE".into(), name, deadline.into(), payload, "ABSTTL".into()];
+        command.extend(replaces.then(|| "REPLACE".into()));
+        command
+    }))
 }
 
 /// What has become of a key, or the error with which the cluster has refused it.

@@ -8,13 +8,14 @@ use crate::command::glob;
 use crate::export::{ExportError, FoundKey};
 use crate::keyspace::{KeyRange, Meta, View};
 use crate::store::Rows;
+use crate::terminal::shell_word;
 
 /// The bytes that have a meaning in a pattern, outside of a class.
 const SPECIAL: &[u8] = b"*?[]\\";
 
 /// A pattern as in KEYS. In its text, `\xHH` stands for a byte, so that a command line can name any key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Pattern(pub(super) Bytes);
+pub struct Pattern(pub Bytes);
 
 impl Pattern {
     /// Parses the text of a pattern.
@@ -82,7 +83,33 @@ pub struct Selection {
 /// Is called with a selected key and its database.
 pub(super) type Visit<'a> = &'a mut dyn FnMut(u8, FoundKey) -> anyhow::Result<()>;
 
+/// The patterns that no key has matched so far.
+pub(super) struct Unmatched(Vec<Pattern>);
+
+impl Unmatched {
+    pub fn of(selection: &Selection) -> Unmatched {
+        Unmatched(selection.patterns.clone())
+    }
+
+    pub fn note(&mut self, name: &[u8]) {
+        self.0.retain(|pattern| !glob::matches(&pattern.0, name));
+    }
+
+    pub fn warnings(&self) -> impl Iterator<Item = String> {
+        self.0.iter().map(|it| format!("--match {} selects no key", shell_word(&it.to_string())))
+    }
+}
+
 impl Selection {
+    pub(super) fn has_database(&self, db: u8) -> bool {
+        self.databases.is_empty() || self.databases.contains(&db)
+    }
+
+    pub(super) fn contains(&self, db: u8, name: &[u8]) -> bool {
+        let matches = |pattern: &Pattern| glob::matches(&pattern.0, name);
+        self.has_database(db) && (self.patterns.is_empty() || self.patterns.iter().any(matches))
+    }
+
     /// Visits each selected key of `rows` once, in the order of databases and names.
     pub(super) fn each_key(
         &self,
@@ -92,7 +119,7 @@ impl Selection {
     ) -> anyhow::Result<()> {
         let (meta, ranges) = (Meta::read(rows)?, self.ranges());
         for (db, counts) in (0..=u8::MAX).zip(meta.databases.iter()) {
-            if counts.keys == 0 || !self.databases.is_empty() && !self.databases.contains(&db) {
+            if counts.keys == 0 || !self.has_database(db) {
                 continue;
             }
             let view = &View::open(rows, db, 0, 0).map_err(ExportError::from)?;

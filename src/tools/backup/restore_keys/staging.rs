@@ -11,9 +11,11 @@ use anyhow::Context;
 use bytes::Bytes;
 use resp::Reply;
 
+use super::transaction::{self, ASSERT_FAILED, Stop, first_error};
 use super::{Fate, Outcome, PIPELINE_BYTES, PIPELINE_COMMANDS};
 use crate::client::{Master, has_code};
 use crate::export::{ExportError, FoundKey};
+use crate::keyspace::Version;
 use crate::rdb::load::{Item, Loader};
 use crate::terminal::progress::{Progress, Unit};
 
@@ -22,19 +24,13 @@ const PREFIX: &str = "arakoon:restoring:";
 const TTL_MS: &str = "600000";
 const ATTEMPTS_MAX: u32 = 10;
 
-/// Why an attempt has ended early.
-enum Stop {
-    /// A reply is missing, or the temporary key has disappeared.
-    Doubt,
-    /// The key cannot be stored, for this reason.
-    Refused(String),
-    Failed(anyhow::Error),
-}
-
-impl From<anyhow::Error> for Stop {
-    fn from(error: anyhow::Error) -> Stop {
-        Stop::Failed(error)
-    }
+/// What a copy may overwrite.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Overwrites {
+    Nothing,
+    /// The key while it has this version.
+    Version(Version),
+    Anything,
 }
 
 /// Copies `key` into the database `db`.
@@ -42,16 +38,17 @@ pub(super) fn copy(
     master: &mut Master,
     db: u8,
     key: FoundKey,
-    replaces: bool,
+    overwrites: Overwrites,
     progress: &Progress,
 ) -> anyhow::Result<Outcome> {
+    let mut if_written = Fate::Kept;
     for _ in 0..ATTEMPTS_MAX {
         let name = Bytes::from(format!("{PREFIX}{:032x}", fastrand::u128(..)));
         let mut staged = Staged { master: &mut *master, db, name: name.clone(), exists: false };
         let built = staged.build(key, progress);
         progress.set_detail("");
         let may_be_renamed = built.is_ok();
-        let refusal = match built.and_then(|()| staged.publish(key, replaces)) {
+        let refusal = match built.and_then(|()| staged.publish(key, overwrites)) {
             Ok(fate) => return Ok(Ok(fate)),
             Err(Stop::Failed(error)) => return Err(error),
             Err(Stop::Refused(reason)) => Some(reason),
@@ -60,14 +57,22 @@ pub(super) fn copy(
         // If the cluster refuses this too, the TTL removes the key.
         master.call_in(db.into(), &[b"DEL", &name])?;
         if let Some(mut reason) = refusal {
+            if has_code(&reason, &[ASSERT_FAILED]) {
+                return Ok(Ok(if_written));
+            }
             if has_code(&reason, &["NOPERM"]) {
                 reason +=
                     &format!("; a large key also needs the rights +@transaction and ~{PREFIX}*");
             }
             return Ok(Err(reason));
         }
-        if !replaces && master.call_in(db.into(), &[b"EXISTS", key.name])? == Reply::Integer(1) {
-            return Ok(Ok(if may_be_renamed { Fate::FoundOnRetry } else { Fate::Kept }));
+        if may_be_renamed {
+            if_written = Fate::FoundOnRetry;
+        }
+        if overwrites == Overwrites::Nothing
+            && master.call_in(db.into(), &[b"EXISTS", key.name])? == Reply::Integer(1)
+        {
+            return Ok(Ok(if_written));
         }
     }
     Ok(Err(format!("failovers or evictions have interrupted its copy {ATTEMPTS_MAX} times")))
@@ -123,17 +128,21 @@ impl Staged<'_> {
     }
 
     /// Gives the complete value its expiry time and its name.
-    fn publish(&mut self, key: FoundKey, replaces: bool) -> Result<Fate, Stop> {
+    fn publish(&mut self, key: FoundKey, overwrites: Overwrites) -> Result<Fate, Stop> {
         let expiry = match key.deadline_ms() {
             0 => self.command("PERSIST", []),
             deadline_ms => self.command("PEXPIREAT", [deadline_ms.to_string().into()]),
         };
-        let rename = if replaces { "RENAME" } else { "RENAMENX" };
+        let rename = if overwrites == Overwrites::Nothing { "RENAMENX" } else { "RENAME" };
         let rename = self.command(rename, [Bytes::copy_from_slice(key.name)]);
-        let commands = vec![expiry, self.command("EXISTS", []), rename, self.command("DEL", [])];
+        let mut commands =
+            vec![expiry, self.command("EXISTS", []), rename, self.command("DEL", [])];
+        if let Overwrites::Version(version) = overwrites {
+            commands.insert(0, transaction::assertion(key.name, version));
+        }
         match &self.transaction(commands)?[..] {
-            [_, Reply::Integer(0), ..] => Ok(Fate::Expired),
-            [_, _, Reply::Integer(0), _] => Ok(Fate::Kept),
+            [.., Reply::Integer(0), _, _] => Ok(Fate::Expired),
+            [.., Reply::Integer(0), _] => Ok(Fate::Kept),
             replies => first_error(replies).map(|()| Fate::Restored),
         }
     }
@@ -145,31 +154,10 @@ impl Staged<'_> {
     /// Runs `commands` atomically, and returns their replies if the key was as the last piece left it.
     fn transaction(&mut self, mut commands: Vec<Vec<Bytes>>) -> Result<Vec<Reply>, Stop> {
         commands.insert(0, self.command("EXISTS", []));
-        commands.push(vec!["EXEC".into()]);
-        // If MULTI were pipelined and refused, the commands would run one by one.
-        self.exchange(&[vec!["MULTI".into()]])?;
-        match self.exchange(&commands)? {
-            Reply::Array(mut replies)
-                if replies.first() == Some(&Reply::Integer(self.exists.into())) =>
-            {
-                Ok(replies.split_off(1))
-            }
-            _ => Err(Stop::Doubt),
+        let mut replies = transaction::run(self.master, self.db, commands)?;
+        match replies[0] == Reply::Integer(self.exists.into()) {
+            true => Ok(replies.split_off(1)),
+            false => Err(Stop::Doubt),
         }
     }
-
-    /// Sends a pipeline, and returns its last reply.
-    fn exchange(&mut self, commands: &[Vec<Bytes>]) -> Result<Reply, Stop> {
-        let replies = self.master.attempt_all(self.db.into(), commands)?;
-        let mut replies = replies.into_iter().collect::<Option<Vec<Reply>>>().ok_or(Stop::Doubt)?;
-        first_error(&replies)?;
-        replies.pop().ok_or(Stop::Doubt)
-    }
-}
-
-fn first_error(replies: &[Reply]) -> Result<(), Stop> {
-    replies.iter().try_for_each(|reply| match reply {
-        Reply::Error(text) => Err(Stop::Refused(text.to_string())),
-        _ => Ok(()),
-    })
 }

@@ -13,6 +13,7 @@ mod remains;
 mod restore_keys;
 mod scripted;
 mod unavailable;
+mod undo;
 
 use std::fs::File;
 use std::os::unix::net::UnixDatagram;

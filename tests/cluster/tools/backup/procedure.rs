@@ -94,7 +94,7 @@ fn inject_faults(cluster: &mut Cluster, mut follower: Follower, follow: &str) ->
 }
 
 /// Stops the writer even if the test fails.
-struct SetOnDrop<'a>(&'a AtomicBool);
+pub struct SetOnDrop<'a>(pub &'a AtomicBool);
 
 impl Drop for SetOnDrop<'_> {
     fn drop(&mut self) {

@@ -11,6 +11,7 @@ use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually, free_ports, progra
 
 use super::super::{secured, set_user};
 use super::procedure::documented;
+use super::undo::advice;
 use super::{BACK_UP, Follower, Outcome, arakoon, ask, command, last_index};
 
 const RESTORE_KEYS: &str = "restore-keys --from backup --config cluster.toml";
@@ -31,22 +32,22 @@ fn send<A: AsRef<[u8]>>(cluster: &Cluster, commands: &[Vec<A>]) -> Vec<Reply> {
 }
 
 /// Like [`send`], for commands that semicolons separate.
-fn run(cluster: &Cluster, lines: &str) -> Vec<Reply> {
+pub fn run(cluster: &Cluster, lines: &str) -> Vec<Reply> {
     send(cluster, &lines.split("; ").map(|line| line.split(' ').collect()).collect::<Vec<_>>())
 }
 
-fn shown(cluster: &Cluster, lines: &str) -> String {
+pub fn shown(cluster: &Cluster, lines: &str) -> String {
     run(cluster, lines).iter().map(text::of).collect::<Vec<_>>().join(" ")
 }
 
 /// Runs the command that `line` returns for each of `count` elements.
-fn fill(cluster: &Cluster, count: usize, line: impl Fn(usize, String) -> String) {
+pub fn fill(cluster: &Cluster, count: usize, line: impl Fn(usize, String) -> String) {
     let lines: Vec<String> = (1..=count).map(|number| line(number, element(number))).collect();
     run(cluster, &lines.join("; "));
 }
 
 /// Waits until a command exits.
-fn finish(mut running: Follower) -> Outcome {
+pub(super) fn finish(mut running: Follower) -> Outcome {
     let status = eventually("the command exits", || running.process.try_wait().expect("poll"));
     Outcome { succeeded: status.success(), text: running.text() }
 }
@@ -88,8 +89,6 @@ fn keys_of_every_type_and_size_return_with_their_expiry_times() {
     let (before, index) = (run(&cluster, &reads.join("; ")), last_index(&cluster));
     run(&cluster, "FLUSHALL");
     arakoon(&cluster, BACK_UP).succeeds_with(&[]);
-    let advice = format!("arakoon restore-keys --from backup --until {index} --match '*'\n");
-    arakoon(&cluster, "history --from backup --command flushall").succeeds_with(&[&advice]);
     arakoon(&cluster, &format!("{RESTORE_KEYS} --db 0"))
         .fails_with(&["no selected key", "history"]);
 
@@ -116,6 +115,11 @@ fn keys_of_every_type_and_size_return_with_their_expiry_times() {
     )
     .succeeds_with(&["Restored 2 keys"]);
     assert_eq!(shown(&cluster, "DEL newer"), ":1");
+    assert!(run(&cluster, &reads.join("; ")) == before);
+
+    run(&cluster, "FLUSHALL");
+    arakoon(&cluster, &format!("{} --replace --yes", advice(&cluster, "--command flushall")))
+        .succeeds_with(&["Restored 13 keys"]);
     assert!(run(&cluster, &reads.join("; ")) == before);
 }
 
@@ -170,35 +174,6 @@ fn the_command_that_history_prints_restores_exactly_the_deleted_keys() {
         .succeeds_with(&["Restored 7 keys"]);
     let count = send(&cluster, &[[&[&b"EXISTS"[..]], &keys[..]].concat(), vec![b"DBSIZE"]]);
     assert_eq!(count, [Reply::Integer(7), Reply::Integer(7)]);
-}
-
-#[test]
-fn history_warns_if_its_command_selects_more_than_the_listed_keys() {
-    let cluster = Cluster::single_node();
-    let many: Vec<String> = (0..=100).map(|number| format!("k{number}")).collect();
-    let long = "k".repeat(300);
-    run(
-        &cluster,
-        &format!(
-            "DEL {}; UNLINK {}; GETDEL {long}; AK.DELRANGE [ka (kc; AK.DELPREFIX kd; FLUSHDB",
-            many.join(" "),
-            many[1..].join(" ")
-        ),
-    );
-    arakoon(&cluster, BACK_UP).succeeds_with(&[]);
-    for (filter, is_wider) in [
-        ("del", true),
-        ("unlink", false),
-        ("getdel", true),
-        ("ak.delrange", true),
-        ("ak.delprefix", false),
-        ("ak.delprefix --key k*", true),
-        ("flushdb --key k*", false),
-    ] {
-        let advice = if is_wider { "may also select keys" } else { "To copy only their keys" };
-        arakoon(&cluster, &format!("history --from backup --command {filter}"))
-            .succeeds_with(&[advice]);
-    }
 }
 
 #[test]

@@ -8,6 +8,7 @@
 use resp::Reply;
 
 use crate::command::admission::Action;
+use crate::command::apply::trace::Boundary;
 use crate::command::apply::{
     ApplyError, Applying, Ending, Replies, admit_from_log, spec_of, unknown,
 };
@@ -149,6 +150,7 @@ impl Applying<'_> {
                     break;
                 }
             }
+            self.trace(Boundary::Command);
         }
         self.shared.read_quota.steps -= before.steps - read_quota.steps;
         self.shared.read_quota.bytes -= before.bytes - read_quota.bytes;

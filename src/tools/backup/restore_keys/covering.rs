@@ -1,4 +1,5 @@
-//! Finds the selections that cover the keys which some logged writes may have changed.
+//! Finds the selections that cover the keys which some logged writes may have changed. Only users of
+//! the library call this.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +11,8 @@ const PATTERNS_MAX: usize = 100;
 /// A longer key is selected by its first bytes, so that the command fits into a command line.
 const KEY_BYTES_MAX: usize = 256;
 
-/// Collects the keys of the writes that a [`Filter`] has selected.
+/// Collects the keys of the writes that a [`Filter`] has selected. It goes by their arguments, so it
+/// can miss keys and include others; [`super::undo::WriteUndo`] is exact.
 pub struct Undo<'a> {
     filter: &'a Filter,
     /// `None` stands for all databases.

@@ -1,0 +1,81 @@
+//! Tries a log entry out, and reports what each of its writes changes. Only tools do that.
+
+use std::cell::RefCell;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::{ApplyError, Applying, Ending, Mode, Observer, Progress, Replies, apply_batch_traced};
+use crate::command::logged_writes::WritePosition;
+use crate::command::users::UserTable;
+use crate::keyspace::{Baseline, Difference, Keyspace, TracedRows};
+use crate::store::Store;
+
+/// A point in the work on a client's item. Evictions and background work lie outside of any item.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Boundary {
+    Start,
+    /// A command of a transaction has ended. A later one may still roll it back.
+    Command,
+    /// The item is kept or rolled back.
+    End,
+}
+
+pub(super) type Tracer<'a> = Option<&'a dyn Fn(&Keyspace, Boundary, WritePosition)>;
+
+impl Applying<'_> {
+    #[inline]
+    pub(super) fn trace(&mut self, boundary: Boundary) {
+        if let Some(tracer) = self.tracer
+            && self.keyspace.effects().item.is_some()
+        {
+            tracer(
+                &self.keyspace,
+                boundary,
+                WritePosition { item: self.position, call: self.part },
+            );
+        }
+    }
+}
+
+/// Runs `batch`, the payload of the entry that `store` would apply next, and discards its changes.
+/// `users` must be the users in `store`, and become those after the entry.
+///
+/// `visit` is called after each item of a client. If `splits_transactions` is set, it is also called
+/// after each command of a transaction that is kept, for which the entry runs twice.
+pub fn trace_batch<E: From<ApplyError>>(
+    batch: &Bytes,
+    store: &Store,
+    users: &mut Arc<UserTable>,
+    splits_transactions: bool,
+    visit: &mut dyn FnMut(WritePosition, &Difference) -> Result<(), E>,
+) -> Result<(), E> {
+    let (index, baseline) = (store.applied() + 1, RefCell::<Baseline>::default());
+    let run = |tracer: Tracer| {
+        let mut rows = TracedRows { rows: &mut store.entry(), baseline: &baseline };
+        let mode = Mode { undo_each_command: true, ..Mode::read(&rows, Replies::Unwanted)? };
+        let observer = Observer { on_script: &|_| (), progress: &Progress::default() };
+        apply_batch_traced(index, batch, &mut rows, mode, users, observer, tracer)
+    };
+    let outcomes = if splits_transactions { run(None)?.outcomes } else { Vec::new() };
+    let is_split =
+        |item: usize| outcomes.get(item).is_some_and(|it| matches!(it.ending, Ending::Applied(_)));
+    let (visit, failure) = (RefCell::new(visit), RefCell::new(None));
+    let effects = run(Some(&|keyspace: &Keyspace,
+                             boundary: Boundary,
+                             position: WritePosition| {
+        if failure.borrow().is_some() || boundary == Boundary::Command && !is_split(position.item) {
+            return;
+        }
+        let next = (boundary != Boundary::End).then(|| Baseline::of(keyspace));
+        let ended = baseline.replace(next.unwrap_or_default());
+        if boundary != Boundary::Start {
+            let difference = ended.compare(keyspace).map_err(|it| E::from(ApplyError::Store(it)));
+            failure.replace(difference.and_then(|it| (*visit.borrow_mut())(position, &it)).err());
+        }
+    }))?;
+    if let Some(changed) = effects.users {
+        *users = changed;
+    }
+    failure.into_inner().map_or(Ok(()), Err)
+}

@@ -1,0 +1,120 @@
+//! `arakoon restore-keys --undo`, which sets back the keys that some writes have changed.
+
+use std::collections::BTreeMap;
+use std::os::unix::ffi::OsStrExt;
+use std::process::ExitCode;
+
+use clap::Args;
+use clap::builder::{OsStringValueParser, TypedValueParser};
+
+use super::{KEYS, Listing, RestoreKeysArgs, unchanged, write_if_confirmed};
+use crate::backup::restore_keys::Pattern;
+use crate::backup::restore_keys::undo::{Action, IndexRange, Plan, WriteUndo, Writes};
+use crate::backup::{self, Filter};
+use crate::cli::import::spool_dir;
+use crate::client::Master;
+use crate::terminal::progress::Unit;
+use crate::terminal::{print, table};
+
+/// The arguments that select writes.
+#[derive(Args, Debug)]
+#[command(next_help_heading = "Undoing writes")]
+pub struct UndoArgs {
+    /// Undo the writes at these log indexes, such as 5171 or 5171-5180: each key that they have changed
+    /// becomes what it was before, unless others have written it since. `arakoon history` prints this
+    /// option.
+    #[arg(long, value_name = "INDEXES,...", value_delimiter = ',', conflicts_with = "until")]
+    pub undo: Vec<IndexRange>,
+    /// Undo only these commands, like --command of `history`.
+    #[arg(
+        long,
+        value_name = "NAME,...",
+        value_delimiter = ',',
+        requires = "undo",
+        conflicts_with = "until",
+        value_parser = Filter::command_name
+    )]
+    by_command: Vec<&'static str>,
+    /// Undo only the writes of this user, like --user of `history`.
+    #[arg(
+        long,
+        value_name = "NAME",
+        requires = "undo",
+        conflicts_with = "until",
+        allow_hyphen_values = true
+    )]
+    by_user: Option<String>,
+    /// Undo only the writes that name or can reach such a key, like --key of `history`.
+    #[arg(
+        long,
+        value_name = "PATTERN",
+        requires = "undo",
+        conflicts_with = "until",
+        allow_hyphen_values = true,
+        value_parser = OsStringValueParser::new().map(|text| Pattern::parse(text.as_bytes()))
+    )]
+    by_key: Option<Pattern>,
+}
+
+/// Shows what the writes have changed, asks, and sets it back.
+pub fn run(args: &RestoreKeysArgs) -> anyhow::Result<ExitCode> {
+    let mut backup = backup::open_with(&args.from.read()?, &args.private_key.read()?)?;
+    let mut master = Master::connect_to_change(&args.cluster.find()?)?;
+    if let Some(mismatch) = super::other_cluster(&backup, &master) {
+        anyhow::bail!(
+            "{mismatch}. Writes can be undone only in the cluster that ran them; copy keys with --until \
+             and --match instead"
+        );
+    }
+    let UndoArgs { undo, by_command, by_user, by_key } = &args.writes;
+    let (user, key) = (by_user.clone().map(Into::into), by_key.clone().map(|it| it.0));
+    let filter = Filter { commands: by_command.clone(), user, key, ..Filter::default() };
+    let (writes, spool) = (Writes::new(undo.clone(), filter), spool_dir(args.spool_dir.clone()));
+    let undo =
+        WriteUndo::trace(&mut backup, &mut master, &writes, args.replay(), &spool, args.options());
+    let (undo, mut listing) = (undo.map_err(unchanged)?, Listing::new(args));
+    let plan = undo.survey(&mut master, &mut |findings| {
+        findings
+            .iter()
+            .for_each(|it| listing.add(name_of(it.action), it.db, &it.name, it.old_value));
+        listing.flush()
+    });
+    let (plan, (writes, keys)) = (plan.map_err(unchanged)?, undo.size());
+    listing.finish()?;
+    let (writes, keys) = (Unit::Items("writes").amount(writes), KEYS.amount(keys));
+    print(&format!("{writes} changed {keys}.\n{}", describe(&plan)))?;
+    let again = "run the command again";
+    write_if_confirmed(args, master, plan.changes(), &plan.warnings, again, |it| {
+        undo.apply(it, &plan)
+    })
+}
+
+fn name_of(action: Action) -> &'static str {
+    match action {
+        Action::Create => "create",
+        Action::Replace => "replace",
+        Action::Delete => "delete",
+        Action::Leave => "leave",
+        Action::Expired => "expired",
+    }
+}
+
+fn describe(plan: &Plan) -> String {
+    let actions = [Action::Create, Action::Replace, Action::Delete, Action::Leave, Action::Expired];
+    let row = |(db, counts): (&u8, &BTreeMap<Action, u64>)| -> Vec<String> {
+        let counts = actions.map(|it| counts.get(&it).unwrap_or(&0).to_string());
+        std::iter::once(db.to_string()).chain(counts).collect()
+    };
+    let rows: Vec<Vec<String>> = plan.databases.iter().map(row).collect();
+    let heading: Vec<&str> = std::iter::once("db").chain(actions.map(name_of)).collect();
+    let mut text = if rows.is_empty() { String::new() } else { table::render(&heading, &rows) };
+    let occurs = |action| plan.databases.values().any(|counts| counts.contains_key(&action));
+    if occurs(Action::Leave) {
+        text += "Keys that others or an earlier undo have written since are left alone; --replace sets \
+                 them back too.\n";
+    }
+    if occurs(Action::Expired) {
+        text += super::EXPIRED;
+    }
+    text
+}

@@ -1,0 +1,77 @@
+//! Selects the writes to undo.
+
+use std::fmt;
+use std::str::FromStr;
+
+use crate::backup::{Filter, LoggedWrite, Moment};
+
+/// A range of log indexes, with both of its ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct IndexRange {
+    pub(super) first: u64,
+    pub(super) last: u64,
+}
+
+impl FromStr for IndexRange {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<IndexRange, Self::Err> {
+        let (first, last) = text.split_once('-').unwrap_or((text, text));
+        match (first.trim().parse(), last.trim().parse()) {
+            (Ok(first @ 1..), Ok(last)) if first <= last => Ok(IndexRange { first, last }),
+            _ => Err("expected an index from `arakoon history`, or a range such as 5171-5180"),
+        }
+    }
+}
+
+impl fmt::Display for IndexRange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let IndexRange { first, last } = self;
+        if first == last { write!(f, "{first}") } else { write!(f, "{first}-{last}") }
+    }
+}
+
+/// The writes at some indexes that match a filter.
+#[derive(Clone, Debug)]
+pub struct Writes {
+    pub(super) ranges: Vec<IndexRange>,
+    pub(super) filter: Filter,
+    /// Whether [`Writes::add`] may extend the last range.
+    is_open: bool,
+}
+
+impl Writes {
+    /// Selects the writes in `ranges` that have the command, key and user of `filter`.
+    pub fn new(ranges: Vec<IndexRange>, filter: Filter) -> Writes {
+        Writes { ranges, filter, is_open: false }
+    }
+
+    /// Adds the next entry that [`crate::backup::Backup::history`] has visited with the same filter.
+    pub fn add(&mut self, moment: Moment, writes: &[LoggedWrite]) {
+        // After a correction of the clock, a span of time can be several ranges of indexes.
+        self.is_open &= self.filter.spans(moment);
+        if writes.iter().any(|write| !write.keys.is_empty() || write.prefix.is_some()) {
+            let open = self.ranges.pop_if(|_| self.is_open);
+            let last = moment.index.0;
+            self.ranges.push(IndexRange { first: open.map_or(last, |it| it.first), last });
+            self.is_open = true;
+        }
+    }
+
+    /// Returns the ranges of indexes.
+    pub fn ranges(&self) -> &[IndexRange] {
+        &self.ranges
+    }
+
+    pub(super) fn includes(&self, index: u64) -> bool {
+        self.ranges.iter().any(|range| (range.first..=range.last).contains(&index))
+    }
+
+    /// Returns the range from the first index to the last.
+    pub(super) fn span(&self) -> Option<IndexRange> {
+        self.ranges.iter().copied().reduce(|all, next| IndexRange {
+            first: all.first.min(next.first),
+            last: all.last.max(next.last),
+        })
+    }
+}

@@ -1,0 +1,212 @@
+//! `arakoon restore-keys --undo`.
+
+mod model;
+
+use std::io::{Read, Write};
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::sync::mpsc;
+use std::time::{Duration, Instant};
+
+use resp::Reply;
+use test_support::{Cluster, WAIT_TIMEOUT, env_number, eventually, peak_memory_mib};
+
+use super::restore_keys::{fill, finish, run, shown};
+use super::{BACK_UP, Follower, arakoon, ask, last_index, restore};
+
+/// A script without blanks that deletes the keys which match its argument.
+const DELETE_MATCHING: &str = "redis.call('del','none',unpack(redis.call('keys',ARGV[1])))";
+
+/// Returns the command that `history` prints for `filter`.
+#[track_caller]
+pub fn advice(cluster: &Cluster, filter: &str) -> String {
+    let text = arakoon(cluster, &format!("history --from backup {filter}")).text;
+    let line = text.lines().find_map(|it| it.strip_prefix("    arakoon ")).expect(&text);
+    format!("{} --config cluster.toml", line.replace('\'', ""))
+}
+
+/// Extends the backup, and returns the command that undoes the writes of `filter` without asking.
+#[track_caller]
+fn undo_of(cluster: &Cluster, filter: &str) -> String {
+    arakoon(cluster, BACK_UP).succeeds_with(&[]);
+    format!("{} --yes", advice(cluster, filter))
+}
+
+#[test]
+fn keys_that_others_have_written_since_are_listed_and_left_alone() {
+    let cluster = Cluster::single_node();
+    run(&cluster, "MSET cart:1 a cart:2 b cart:3 c cart:4 d session x balance 100");
+    run(
+        &cluster,
+        &format!("EVAL {DELETE_MATCHING} 0 cart:*; DEL session; INCR balance; SET cart:2 new"),
+    );
+    let undo = undo_of(&cluster, "--command eval");
+    run(&cluster, "SET cart:3 brief; DEL cart:3");
+    run(
+        &cluster,
+        "ACL SETUSER restorer on >sesame ~* +info +time +select +@read +@write +@transaction",
+    );
+    arakoon(
+        &cluster,
+        &format!("{undo} --user restorer --pass sesame --match cart:4 --match crat*"),
+    )
+    .succeeds_with(&[
+        "cannot read the cluster's writes",
+        "'crat*' selects no key",
+        "Restored 1 key.",
+    ]);
+    let outcome = arakoon(&cluster, &undo);
+    outcome.succeeds_with(&["1 write changed 4 keys", "Restored 1 key."]);
+    let left = outcome.text.lines().filter_map(|it| it.strip_prefix("leave")?.rsplit(' ').next());
+    assert_eq!(left.collect::<Vec<_>>(), ["cart:2", "cart:3", "cart:4"]);
+    let read = "MGET cart:1 cart:2 cart:3 cart:4 session balance";
+    assert_eq!(shown(&cluster, read), r#"["a", "new", null, "d", null, "101"]"#);
+    arakoon(&cluster, &undo).succeeds_with(&["Nothing was changed"]);
+    arakoon(&cluster, &format!("{undo} --replace")).succeeds_with(&["discards the later writes"]);
+    assert_eq!(shown(&cluster, read), r#"["a", "b", "c", "d", null, "101"]"#);
+}
+
+#[test]
+fn expiry_is_no_write_of_others_and_old_expiry_times_hold() {
+    let cluster = Cluster::single_node();
+    run(&cluster, "SET lasting 1; HSET hash a 1 b 2");
+    run(
+        &cluster,
+        "MULTI; SET brief 1 PX 50; PERSIST brief; PEXPIRE lasting 60; HPEXPIRE hash 60 FIELDS 1 a; EXEC",
+    );
+    eventually("the key expires", || (shown(&cluster, "EXISTS lasting") == ":0").then_some(()));
+    let undo = undo_of(&cluster, "--command persist,pexpire,hpexpire");
+    arakoon(&cluster, &format!("{undo} --renew-ttls --dry-run")).succeeds_with(&["Z  brief\n"]);
+    arakoon(&cluster, &undo).succeeds_with(&["its old value has expired", "Restored 3 keys"]);
+    assert_eq!(shown(&cluster, "TTL lasting; HTTL hash FIELDS 1 a; EXISTS brief"), ":-1 [:-1] :0");
+}
+
+#[test]
+fn feeds_see_the_restored_keys_and_lost_indexes_are_named() {
+    let cluster = Cluster::single_node();
+    ask(&cluster, &["AK.FEED", "CREATE", "feed", "PREFIX", "doc:"]);
+    run(&cluster, "FT.CREATE catalog PREFIX 1 doc: SCHEMA t TEXT; HSET doc:1 t hello");
+    let by_moment = format!(
+        "restore-keys --from backup --until {} --match * --match typo --replace --yes --config cluster.toml",
+        last_index(&cluster)
+    );
+    run(&cluster, "FLUSHALL");
+    for line in [&undo_of(&cluster, "--command flushall"), &by_moment] {
+        let before = shown(&cluster, "XRANGE feed - +");
+        let notes =
+            ["feed in database 0 is the stream", "lacks the index catalog", "Restored 1 key."];
+        arakoon(&cluster, line).succeeds_with(&notes);
+        let after = shown(&cluster, "XRANGE feed - +");
+        let news = after.strip_prefix(&before[..before.len() - 1]).expect(&after);
+        assert!(news.contains(r#""doc:1", "event", "set""#), "{after}");
+    }
+    run(&cluster, "FT.CREATE catalog PREFIX 1 doc: SCHEMA t TEXT");
+    let outcome = arakoon(&cluster, &by_moment);
+    assert!(outcome.has(&["--match typo selects no key"]) && !outcome.has(&["catalog"]));
+    run(&cluster, "FT.DROPINDEX catalog DD");
+    arakoon(&cluster, &undo_of(&cluster, "--command ft.dropindex"))
+        .succeeds_with(&["lacks the index catalog", "Restored 1 key."]);
+}
+
+#[test]
+fn wrong_selections_and_other_clusters_are_refused() {
+    let mut cluster = Cluster::single_node();
+    run(&cluster, "MSET a 1 b 1");
+    let undo = undo_of(&cluster, "--key a");
+    arakoon(&cluster, &format!("{undo} --dry-run")).succeeds_with(&["1 write changed 1 key."]);
+    let line = "restore-keys --from backup --config cluster.toml --yes";
+    for (options, error) in [
+        ("--undo 0", "expected an index"),
+        ("--undo 5-4", "expected an index"),
+        ("--undo 1-99999", "no range of the backup"),
+        ("--undo 1", "no write matches"),
+        ("--undo 1 --until 1", "cannot be used with"),
+        ("--db 0 --by-user ann", "--undo"),
+        ("--db 0 --until 1 --by-user ann", "cannot be used with"),
+    ] {
+        arakoon(&cluster, &format!("{line} {options}")).fails_with(&[error]);
+    }
+    restore(&mut cluster, "");
+    arakoon(&cluster, &undo).fails_with(&["another cluster", "has the same name"]);
+    arakoon(&cluster, &format!("{line} --db 0"))
+        .succeeds_with(&["WARNING: the backup is of another"]);
+    assert_eq!(shown(&cluster, "DBSIZE"), ":2");
+}
+
+/// Relays connections to `server`, and holds back the first EXEC. It then sends a channel, on which it
+/// waits to hear whether the reply gets lost.
+fn holding_relay(server: &str) -> (String, mpsc::Receiver<mpsc::Sender<bool>>) {
+    let (listener, server) = (TcpListener::bind("127.0.0.1:0").expect("bind"), server.to_owned());
+    let (address, (report, held)) = (listener.local_addr().expect("an address"), mpsc::channel());
+    std::thread::spawn(move || -> std::io::Result<()> {
+        let (mut report, mut buffer) = (Some(report), vec![0; 1 << 20]);
+        while report.is_some() {
+            let (mut client, mut node) = (listener.accept()?.0, TcpStream::connect(&server)?);
+            let mut back = (node.try_clone()?, client.try_clone()?);
+            std::thread::spawn(move || std::io::copy(&mut back.0, &mut back.1));
+            while let count @ 1.. = client.read(&mut buffer)? {
+                if let Some(report) = report.take_if(|_| buffer[..count].ends_with(b"EXEC\r\n")) {
+                    let (resume, resumed) = mpsc::channel();
+                    if report.send(resume).is_ok() && resumed.recv() == Ok(true) {
+                        client.shutdown(Shutdown::Both)?;
+                    }
+                }
+                node.write_all(&buffer[..count])?;
+            }
+        }
+        Ok(())
+    });
+    (address.to_string(), held)
+}
+
+#[test]
+fn a_write_in_the_last_moment_survives_and_a_lost_reply_does_no_harm() {
+    let cluster = Cluster::single_node();
+    for (elements, loses_reply) in [(2, false), (150, false), (2, true), (150, true)] {
+        run(&cluster, "FLUSHALL");
+        fill(&cluster, elements, |_, it| format!("RPUSH a {it}; RPUSH b {it}"));
+        let since = last_index(&cluster) + 1;
+        run(&cluster, "LPOP a; LPOP b; SET c 1");
+        let (relay, held) = holding_relay(cluster.address(0));
+        let undo = undo_of(&cluster, &format!("--since {since}"));
+        let running = Follower::start(
+            &cluster,
+            &undo.replace("--config cluster.toml", &format!("--connect {relay}")),
+        );
+        let resume = held.recv_timeout(WAIT_TIMEOUT).expect("the undo writes");
+        run(&cluster, if loses_reply { "PING" } else { "RPUSH a x y z" });
+        resume.send(loses_reply).expect("the relay waits");
+        finish(running).succeeds_with(if loses_reply { &[] } else { &["was written meanwhile"] });
+        let first = if loses_reply { elements } else { elements + 2 };
+        assert_eq!(shown(&cluster, "LLEN a; LLEN b; EXISTS c"), format!(":{first} :{elements} :0"));
+    }
+}
+
+/// `ARAKOON_KEYS` sets the number of keys.
+#[test]
+fn a_large_range_and_a_flush_are_undone_in_bounded_memory() {
+    let (cluster, count) =
+        (Cluster::single_node(), env_number("ARAKOON_KEYS", 20_000) / 1000 * 1000);
+    let value = |number: usize| format!("{number:0200}");
+    for first in (0..count).step_by(1000) {
+        let pairs: Vec<_> =
+            (first..first + 1000).map(|it| format!("k{it} {}", value(it))).collect();
+        run(&cluster, &format!("MSET {}", pairs.join(" ")));
+    }
+    for (command, argument) in [("ak.delprefix", "k"), ("flushall", "sync")] {
+        run(&cluster, &format!("{command} {argument}; SET k0 {command}"));
+        let undo = undo_of(&cluster, &format!("--command {command}"));
+        let mut running = Follower::start(&cluster, &format!("{undo} --memory 256MiB"));
+        let (began, mut peak_mib) = (Instant::now(), 0);
+        while running.process.try_wait().expect("poll").is_none() {
+            assert!(began.elapsed() < WAIT_TIMEOUT + Duration::from_millis(count as u64));
+            peak_mib = peak_memory_mib(running.process.id()).unwrap_or(peak_mib);
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        println!("{command} of {count} keys: {:?}, {peak_mib} MiB", began.elapsed());
+        finish(running).succeeds_with(&["\nleave ", "more, which --all-keys lists"]);
+        assert!((1..=256).contains(&peak_mib), "{peak_mib} MiB");
+        let expected =
+            [Reply::Integer(count as i64), Reply::bulk(command), Reply::bulk(value(999))];
+        assert_eq!(run(&cluster, "DBSIZE; GET k0; GET k999"), expected);
+    }
+}
