@@ -71,6 +71,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
         "backup",
         &[
             "client",
+            "config",
             "directory",
             "node",
             "command",

@@ -149,7 +149,7 @@ groups:
         annotations:
           summary: "The {{ $labels.port }} certificate of {{ $labels.instance }} expires within 14 days."
           description: Renew it, for example with arakoon tls init --renew.
-      # A cluster that has never had a backup does not raise this alert. With --follow, lower the age.
+      # A cluster that has never had a backup does not raise this alert.
       - alert: ArakoonBackupOld
         expr: time() - (max by (job) (max_over_time(arakoon_backup_timestamp_seconds[7d])) > 0) > 26 * 3600
         labels:
@@ -157,6 +157,15 @@ groups:
         annotations:
           summary: "The newest backup of {{ $labels.job }} is more than 26 hours old."
           description: Check the output of arakoon backup.
+      # All nodes that know of the backup must agree, because it may be unable to reach one of them.
+      - alert: ArakoonBackupStalled
+        expr: min by (job) (arakoon_backup_stalled and arakoon_backup_following == 1) == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The backup of {{ $labels.job }} saves nothing."
+          description: Check that arakoon backup --follow runs, and read its output.
       - alert: ArakoonBackupDamaged
         expr: max by (job) (arakoon_backup_damaged) == 1
         labels:

@@ -283,6 +283,24 @@ tests:
             exp_annotations:
               summary: The newest backup of arakoon is more than 26 hours old.
               description: Check the output of arakoon backup.
+  # The backup cannot reach b, and stalls after ten minutes. The node c has never heard of it.
+  - interval: 1m
+    input_series:
+      - {series: 'arakoon_backup_following{job="arakoon", instance="a"}', values: 1x20}
+      - {series: 'arakoon_backup_following{job="arakoon", instance="b"}', values: 1x20}
+      - {series: 'arakoon_backup_following{job="arakoon", instance="c"}', values: 0x20}
+      - {series: 'arakoon_backup_stalled{job="arakoon", instance="a"}', values: 0x9 1x10}
+      - {series: 'arakoon_backup_stalled{job="arakoon", instance="b"}', values: 1x20}
+      - {series: 'arakoon_backup_stalled{job="arakoon", instance="c"}', values: 0x20}
+    alert_rule_test:
+      - {alertname: ArakoonBackupStalled, eval_time: 9m}
+      - alertname: ArakoonBackupStalled
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: arakoon}
+            exp_annotations:
+              summary: The backup of arakoon saves nothing.
+              description: Check that arakoon backup --follow runs, and read its output.
   # The backup loses files after ten minutes, and needs five to repair itself.
   - interval: 1m
     input_series:

@@ -7,7 +7,7 @@ use std::fmt;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use super::text;
+use super::{secrets, text};
 
 /// The longest password in the config, in bytes.
 const PASSWORD_BYTES_MAX: usize = 4096;
@@ -77,28 +77,23 @@ impl AuthConfig {
         let read = match &self.password {
             None => return Ok(None),
             Some(PasswordSource::Inline(secret)) => Ok(secret.clone()),
-            Some(PasswordSource::File(path)) => read_text(path, 4 * PASSWORD_BYTES_MAX)
+            Some(PasswordSource::File(path)) => secrets::from_file(path, 4 * PASSWORD_BYTES_MAX)
                 .and_then(|text| match text.trim().is_empty() {
                     true => Err("is empty; write the password into it".to_owned()),
-                    false => Secret::new(text.trim_ascii()),
+                    false => Secret::new(&text),
                 })
                 .map_err(|why| format!("password_file {} {why}", path.display())),
             // The name is not quoted, because it is the password if the keys were mixed up.
-            Some(PasswordSource::Environment(name)) => match std::env::var(name) {
-                Ok(text) => Secret::new(text.trim_end_matches(['\r', '\n'])),
-                Err(std::env::VarError::NotPresent) => Err("is not set; set it".to_owned()),
-                Err(_) => Err("is not UTF-8; set it again".to_owned()),
+            Some(PasswordSource::Environment(name)) => match secrets::from_variable(name) {
+                Some(bytes) => str::from_utf8(&bytes)
+                    .map_err(|_| "is not UTF-8; set it again".to_owned())
+                    .and_then(Secret::new),
+                None => Err("is not set; set it".to_owned()),
             }
             .map_err(|why| format!("the environment variable that password_env names {why}")),
         };
         read.map(Some)
     }
-}
-
-/// Reads a text file of at most `bytes_max` bytes. The error completes a sentence about the file.
-fn read_text(path: &Path, bytes_max: usize) -> Result<String, String> {
-    let bytes = read_bounded(path, bytes_max)?;
-    text::decode(&bytes).map_err(|_| "is not a text file; save it as UTF-8".to_owned())
 }
 
 /// Reads a file of at most `bytes_max` bytes. The error completes a sentence about the file.

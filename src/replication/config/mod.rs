@@ -21,6 +21,7 @@ mod auth;
 mod joined;
 mod output_limits;
 mod reader;
+pub mod secrets;
 mod shared;
 #[cfg(test)]
 mod tests;

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
-use hyper::{Request, Response};
+use hyper::{Method, Request, Response, StatusCode, header};
 use hyper_util::rt::TokioIo;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{JoinHandle, yield_now};
@@ -125,4 +125,49 @@ where
     let served = builder.serve_connection(TokioIo::new(&mut stream), service).await;
     stream.linger(LINGER).await;
     served.map_err(io::Error::other)
+}
+
+/// The pages of a process that serves only its probes and metrics.
+pub trait Probes: Send + Sync + 'static {
+    /// The subject of the probes' sentences, such as "the proxy".
+    const NAME: &'static str;
+
+    /// Returns the rest of the sentence that says why the process is ready, or why it is not.
+    fn readiness(&self) -> Result<String, String>;
+
+    /// Returns the metrics in the text format of Prometheus.
+    fn metrics(&self) -> String;
+}
+
+/// Serves `/livez`, `/readyz` and `/metrics` without TLS or a login. It never returns.
+pub async fn serve_probes(listener: TcpListener, probes: Arc<impl Probes>) {
+    accept(listener, move |socket, _, has_request| {
+        let probes = probes.clone();
+        let service = service_fn(move |request: Request<Incoming>| {
+            std::future::ready(Ok::<_, Infallible>(respond(&request, &*probes)))
+        });
+        async move { serve_one(Stream::accept(socket)?, has_request, service).await }
+    })
+    .await;
+}
+
+fn respond<P: Probes>(request: &Request<Incoming>, probes: &P) -> Response<String> {
+    let sentence = |rest: &str| format!("{} {rest}\n", P::NAME);
+    let (status, text) = match request.uri().path() {
+        _ if ![Method::GET, Method::HEAD].contains(request.method()) => {
+            (StatusCode::METHOD_NOT_ALLOWED, "use GET or HEAD\n".to_owned())
+        }
+        "/livez" => (StatusCode::OK, sentence("runs")),
+        "/readyz" => match probes.readiness() {
+            Ok(why) => (StatusCode::OK, sentence(&why)),
+            Err(why) => (StatusCode::SERVICE_UNAVAILABLE, sentence(&why)),
+        },
+        "/metrics" => (StatusCode::OK, probes.metrics()),
+        _ => (StatusCode::NOT_FOUND, "not found; try /metrics, /livez or /readyz\n".to_owned()),
+    };
+    let mut response = Response::new(text);
+    *response.status_mut() = status;
+    let plain = header::HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
+    response.headers_mut().insert(header::CONTENT_TYPE, plain);
+    response
 }

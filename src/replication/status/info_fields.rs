@@ -89,6 +89,7 @@ const FIELDS: &[Field] = &[
     field!("engine_warning", health.engine_warning),
     field!("job_warning", health.job_warning),
     field!("backlogs", backlogs),
+    field!("backup_stalled", health.backup_stalled),
 ];
 
 /// The INFO fields that a node reports before it has opened its transaction log.
@@ -428,7 +429,7 @@ mod tests {
         drained_index:6\ncluster_version:1\ncluster_version_max:2\nnode_versions:n1=2,n2=unknown\n\
         cluster_upgrade:version 2 is blocked\nmemory_used_bytes:400\nmemory_limit_bytes:900\n\
         cache_limit_bytes:250\nengine_cache_bytes:50\ncache_warning:too small\nengine_warning:too many\n\
-        job_warning:paused\nbacklogs:expiry_ms=20,indexing=1\n\
+        job_warning:paused\nbacklogs:expiry_ms=20,indexing=1\nbackup_stalled:0\n\
         member1:name=n1,client=[::1]:4000,peer=h:1\n\
         member2:name=n2,client=h:4001,peer=h:2\nfollower_n2:matched=7,votes=1,silent_ms=20,behind=1\n";
 

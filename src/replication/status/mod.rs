@@ -323,6 +323,8 @@ pub struct Health {
     pub engine_warning: Option<String>,
     /// If background work is paused, a sentence that says so, with the remedy.
     pub job_warning: Option<String>,
+    /// Whether a backup that follows the cluster saves nothing, if the node knows of such a backup.
+    pub backup_stalled: Option<bool>,
     /// The settings and addresses on which the nodes disagree.
     pub disagreements: Disagreements,
 }

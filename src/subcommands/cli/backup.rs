@@ -7,17 +7,18 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{ArgGroup, Args};
+use rustix::process::{Resource, Rlimit, setrlimit};
 
 use super::cluster_args::ClusterArgs;
 use super::path_parser;
 use super::serve::notify;
-use crate::backup::write::{self, Written};
+use crate::backup::write::{self, STALL_AFTER, Watchdog, Written};
 use crate::backup::{
     Backup, BackupError, Coverage, Location, PrivateKeys, Recipients, format_time, open, verify,
 };
-use crate::config::{refuse_shell_expansion, refuse_url};
+use crate::config::{parse_listening_address, refuse_shell_expansion, refuse_url};
 use crate::terminal::progress::Unit;
-use crate::terminal::{print, table};
+use crate::terminal::{print, stop_signals, table};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -78,6 +79,25 @@ pub struct BackupArgs {
         value_parser = humantime::parse_duration
     )]
     commit_every: Duration,
+    /// The address on which --follow serves /livez, /readyz and /metrics, such as 127.0.0.1:8000.
+    #[arg(
+        long,
+        value_name = "HOST:PORT",
+        requires = "follow",
+        conflicts_with_all = ["verify", "list"],
+        value_parser = parse_listening_address
+    )]
+    http: Option<String>,
+    /// How long --follow may be late with a save before its probe and the nodes report that. Defaults
+    /// to 2m.
+    #[arg(
+        long,
+        value_name = "DURATION",
+        requires = "follow",
+        conflicts_with_all = ["verify", "list"],
+        value_parser = humantime::parse_duration
+    )]
+    stall_after: Option<Duration>,
     /// Check every file of this backup. No cluster is needed. With --decrypt-with, the
     /// files of an encrypted backup are also decrypted.
     #[arg(long, value_name = "BACKUP", value_parser = location_parser())]
@@ -102,6 +122,11 @@ pub struct KeyArgs {
 impl KeyArgs {
     /// Reads the file, if one is named.
     pub fn read(&self) -> anyhow::Result<PrivateKeys> {
+        if self.decrypt_with.is_some() {
+            // A core dump would hold the key and decrypted data.
+            let none = Rlimit { current: Some(0), maximum: Some(0) };
+            setrlimit(Resource::Core, none).context("cannot turn off core dumps")?;
+        }
         PrivateKeys::read(self.decrypt_with.as_deref())
     }
 }
@@ -195,9 +220,10 @@ fn describe(backup: &Backup) -> String {
     )
 }
 
-/// Parses the public keys. Clap does not, because its errors would quote a private key.
+/// Parses the public keys. Clap does not, because its errors would quote a private key. An empty
+/// variable is an error, because it is what a failed `$(age-keygen -y FILE)` leaves.
 fn recipients(args: &BackupArgs) -> anyhow::Result<Recipients> {
-    match std::env::var_os(RECIPIENTS_VARIABLE).filter(|it| !it.is_empty()) {
+    match std::env::var_os(RECIPIENTS_VARIABLE) {
         Some(list) if args.encrypt_to.is_empty() => {
             Recipients::parse(&[list.to_string_lossy().into_owned()]).context(RECIPIENTS_VARIABLE)
         }
@@ -207,7 +233,14 @@ fn recipients(args: &BackupArgs) -> anyhow::Result<Recipients> {
 
 /// Writes or extends the backup at `location`, and prints a summary.
 fn write(args: &BackupArgs, location: &Location) -> anyhow::Result<()> {
+    if args.follow {
+        stop_signals::run_as_service()?;
+    }
     let recipients = recipients(args)?;
+    let stall_after = args.stall_after.unwrap_or(STALL_AFTER);
+    anyhow::ensure!(stall_after >= Duration::from_secs(1), "--stall-after must be at least 1s");
+    let watchdog = Watchdog::new(stall_after.saturating_add(args.commit_every));
+    args.http.iter().try_for_each(|address| watchdog.clone().serve(address))?;
     let (cluster, started) = (args.cluster.find()?, Instant::now());
     cluster.announce();
     let (connector, addresses) = (cluster.connector.clone(), cluster.addresses());
@@ -219,7 +252,7 @@ fn write(args: &BackupArgs, location: &Location) -> anyhow::Result<()> {
         on_started: notify::started,
     };
     let Written { backup, fetched_bytes, doubt } =
-        write::run(connector, addresses, location, recipients, options)?;
+        write::run_watched(connector, addresses, location, recipients, options, watchdog)?;
     let verdict = match (args.follow, doubt) {
         (false, None) => "The backup is complete and verified.".to_owned(),
         (true, None) => "The backup has every write up to the stop.".to_owned(),

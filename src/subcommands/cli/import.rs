@@ -11,7 +11,7 @@ use super::path_parser;
 use crate::client::ClientOptions;
 use crate::import::{self, Existing, Options, Source};
 use crate::net::ClientTlsOptions;
-use crate::terminal::print;
+use crate::terminal::{print, stop_signals};
 
 /// Arguments of `arakoon import`. Exactly one argument of the group `input` must be given.
 #[derive(Args, Debug)]
@@ -145,6 +145,9 @@ impl SourceArgs {
 /// Runs the import. The exit code indicates success only if it is complete, or if a dry run finds
 /// that it would be.
 pub fn run(args: &ImportArgs) -> anyhow::Result<ExitCode> {
+    if args.source.follow {
+        stop_signals::run_as_service()?;
+    }
     let summary = match (&args.file, args.source.source()) {
         (Some(path), _) => import::file::run(&args.options()?, path)?,
         (None, Some(source)) => import::live::run(&args.options()?, &source)?,

@@ -14,13 +14,14 @@ use tokio::time::timeout;
 
 use super::cluster_args::ClusterArgs;
 use super::path_parser;
-use super::serve::signals::{self, StopSignals};
+use super::serve::signals;
 use super::serve::{exit_with_parent, notify};
 use crate::config::{parse_listening_address, parse_memory};
 use crate::net::tls::{ClientAuthority, CredentialFiles, Endpoint, Purpose};
 use crate::net::{host_of, resolve};
 use crate::proxy::{self, ClientSideTls, Listener, Options, Proxy};
 use crate::server::startup::{addresses, open_files};
+use crate::terminal::stop_signals::Signals;
 
 /// How long a proxy that stops lets its clients read, beyond the time that their requests may take.
 const CLOSING_TIME: Duration = Duration::from_secs(2);
@@ -164,7 +165,7 @@ async fn resolve_quickly(nodes: &[String]) -> Vec<SocketAddr> {
 }
 
 async fn serve(args: &ProxyArgs, options: Options) -> anyhow::Result<()> {
-    let mut stop_signals = StopSignals::new()?;
+    let mut stop_signals = Signals::stopping()?;
     signals::ignore_other_signals()?;
     let nodes = resolve_quickly(&options.nodes).await;
     let (mut listeners, mut files) = (Vec::new(), SocketFiles(Vec::new()));
@@ -194,13 +195,13 @@ async fn serve(args: &ProxyArgs, options: Options) -> anyhow::Result<()> {
     };
     let proxy = Proxy::start(options, listeners, http).context("cannot start the proxy")?;
     notify::started();
-    stop_signals.next().await;
+    stop_signals.receive().await;
     notify::stopping();
     tracing::info!("shutting down once the requests in progress have their replies");
     drop(files);
     tokio::select! {
         () = proxy.shutdown(args.timeout + CLOSING_TIME) => {}
-        () = stop_signals.next() => {}
+        _ = stop_signals.receive() => {}
     }
     Ok(())
 }

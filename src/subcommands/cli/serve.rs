@@ -11,7 +11,7 @@ use std::sync::Arc;
 use anyhow::{Context, bail};
 use rustix::process::{Pid, Signal, getppid, set_parent_process_death_signal};
 
-use self::signals::{ExitWhileLoading, StopSignals};
+use self::signals::ExitWhileLoading;
 use super::{ServeArgs, logging};
 use crate::admin::join::{self, Join};
 use crate::admin::rejoin;
@@ -23,6 +23,7 @@ use crate::paxos::Incarnation;
 use crate::server::limits::ConnectionLimits;
 use crate::server::startup::{Host, LoadOutcome, Server, open_files};
 use crate::store::{engine_panic_is_caught, record_engine_thread_panic};
+use crate::terminal::stop_signals::Signals;
 
 /// The exit code of a node whose disk failed.
 const EXIT_STORAGE_FAILED: i32 = 3;
@@ -85,7 +86,7 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<ExitCode> {
 }
 
 async fn serve(options: &ServerOptions, host: &Host) -> anyhow::Result<Ended> {
-    let mut stop_signals = StopSignals::new()?;
+    let mut stop_signals = Signals::stopping()?;
     signals::ignore_other_signals()?;
     let exit_guard = ExitWhileLoading::start(host.early_stop.clone())?;
     notify::status("loading the data");
@@ -98,7 +99,7 @@ async fn serve(options: &ServerOptions, host: &Host) -> anyhow::Result<Ended> {
     let server = Server::start(loaded, host).await?;
     notify::ready(server.info_source());
     let stop_requested = async || {
-        stop_signals.next().await;
+        stop_signals.receive().await;
         notify::stopping();
     };
     Ok(server.run(stop_requested).await)

@@ -23,7 +23,7 @@ use crate::config::{ClientTlsMode, Config};
 use crate::server::http::page_url;
 use crate::status::{MemberInfo, NodeState};
 use crate::terminal::background_writer::BackgroundWriter;
-use crate::terminal::{shell_word, table};
+use crate::terminal::{shell_word, stop_signals, table};
 
 mod children;
 mod layout;
@@ -69,7 +69,7 @@ enum Event {
     /// The status of each node. It is sent once, when the cluster [`is_ready`], when all nodes refuse
     /// the query, or when the wait for a master times out.
     Roles(Vec<Result<Report, ClientError>>),
-    /// Ctrl-C, SIGTERM or SIGHUP.
+    /// A signal, such as Ctrl-C.
     Stop,
 }
 
@@ -413,30 +413,7 @@ fn watch_catch_up(
 }
 
 fn watch_signals(events: Sender<Event>) -> anyhow::Result<()> {
-    use tokio::signal::unix::{SignalKind, signal};
-
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
-    let guard = runtime.enter();
-    let message = "cannot handle signals";
-    let mut interrupt = signal(SignalKind::interrupt()).context(message)?;
-    let mut terminate = signal(SignalKind::terminate()).context(message)?;
-    let mut hangup = signal(SignalKind::hangup()).context(message)?;
-    drop(guard);
-    std::thread::spawn(move || {
-        runtime.block_on(async {
-            loop {
-                tokio::select! {
-                    _ = interrupt.recv() => {}
-                    _ = terminate.recv() => {}
-                    _ = hangup.recv() => {}
-                }
-                if events.send(Event::Stop).is_err() {
-                    return;
-                }
-            }
-        });
-    });
-    Ok(())
+    stop_signals::on_ending(move || events.send(Event::Stop).is_ok())
 }
 
 #[test]

@@ -1,15 +1,14 @@
 //! The state at a moment of a backup, in a temporary store. `restore`, `restore-keys` and `export`
 //! read it.
 
-use std::fs::DirBuilder;
-use std::os::unix::fs::DirBuilderExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::Context;
 
 use crate::backup::{Backup, BackupError, Location, PrivateKeys, ReplayProgress, Replayed, Until};
 use crate::directory::open;
 use crate::terminal::progress::{Progress, Unit, print_line};
+use crate::terminal::temporary::Temporary;
 
 /// How often a replay begins if retention removes its files.
 const ATTEMPTS_MAX: u32 = 3;
@@ -25,22 +24,13 @@ pub struct Replay {
     pub memory_bytes: u64,
 }
 
-/// The state at a moment of a backup. Dropping it removes its files.
+/// The state at a moment of a backup. Dropping it removes its files, and so does a signal, which then
+/// ends the process.
 pub struct BackupState {
     /// The state. `replayed.store.freeze()` returns its rows.
     pub replayed: Replayed,
     /// The store's directory. It is the last field, so that it is removed after the store is closed.
-    _scratch: Scratch,
-}
-
-struct Scratch(PathBuf);
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        if let Err(error) = std::fs::remove_dir_all(&self.0) {
-            print_line(&format!("cannot remove {}: {error}; remove it yourself", self.0.display()));
-        }
-    }
+    _scratch: Temporary,
 }
 
 impl BackupState {
@@ -81,10 +71,9 @@ impl BackupState {
 
     fn replay_once(backup: &Backup, replay: Replay, scratch: &Path) -> anyhow::Result<BackupState> {
         let Replay { until, skips_failed_commands, memory_bytes } = replay;
-        let created = DirBuilder::new().mode(0o700).create(scratch);
-        created.with_context(|| format!("cannot create {}", scratch.display()))?;
-        let scratch = Scratch(scratch.to_path_buf());
-        let store = open::temporary_store(&scratch.0, memory_bytes)?;
+        let scratch = Temporary::directory(scratch)
+            .with_context(|| format!("cannot create {}", scratch.display()))?;
+        let store = open::temporary_store(scratch.path(), memory_bytes)?;
         let mut shown: Option<(&str, Progress)> = None;
         let replayed = backup.replay(until, store, skips_failed_commands, &mut |step| {
             let (label, unit, done, total) = match step {

@@ -1,6 +1,7 @@
 //! Opens connections that are secured, logged in and in the right database.
 
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -9,7 +10,7 @@ use tokio::io::AsyncReadExt;
 use tokio::time::timeout;
 
 use super::connection::Replies;
-use super::login::Login;
+use super::login::{Login, PasswordFile};
 use super::{Client, ClientError};
 use crate::net::{ClientTls, Stream};
 
@@ -18,6 +19,7 @@ use crate::net::{ClientTls, Stream};
 pub struct Connector {
     pub(super) tls: Option<ClientTls>,
     pub(super) login: Option<Login>,
+    pub(super) password_file: Option<Arc<PasswordFile>>,
     /// Why the config's password could not be read. It matters only if a server demands a login.
     pub(super) password_problem: Option<String>,
     pub(super) database: u32,
@@ -59,13 +61,19 @@ impl Connector {
     /// Opens a connection to `host:port` that still needs [`Connector::log_in`]. Connecting and all
     /// later commands must together finish within `timeout`, which begins after the DNS lookup.
     pub fn open(&self, address: &str, timeout: Duration) -> Result<Client, ClientError> {
-        Client::open(address, self.tls.as_ref(), timeout)
+        // The files may have been renewed. While they are unusable, those of the start have to do.
+        let renewed = self.tls.as_ref().and_then(|tls| tls.reload().ok().flatten());
+        Client::open(address, renewed.as_ref().or(self.tls.as_ref()), timeout)
     }
 
     /// Logs a new connection in, and selects the database. The connection remains usable after
     /// [`ClientError::Loading`].
     pub fn log_in(&self, client: &mut Client) -> Result<(), ClientError> {
-        self.steps().try_for_each(|step| self.check(&step, &client.call(&step.request())?))
+        let mut send = |step: Step| self.check(&step, &client.call(&step.request())?);
+        self.steps().try_for_each(|step| match (step, &self.password_file) {
+            (Step::LogIn(first), Some(file)) => file.log_in(first, |it| send(Step::LogIn(it))),
+            (step, _) => send(step),
+        })
     }
 
     /// Opens an asynchronous connection to `host:port`, logs it in and selects the database. The

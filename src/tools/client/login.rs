@@ -2,11 +2,15 @@
 
 use std::convert::Infallible;
 use std::fmt;
+use std::path::PathBuf;
 use std::str::FromStr;
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use resp::Reply;
 
 use super::ClientError;
+use crate::config::{AuthConfig, PasswordSource};
 
 /// A password. It has no `Display`, and `Debug` hides it.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -30,6 +34,45 @@ impl FromStr for Password {
 impl fmt::Debug for Password {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Password(..)")
+    }
+}
+
+/// The file with the password of a [`Login`], which can be replaced while the program runs.
+#[derive(Debug)]
+pub(super) struct PasswordFile {
+    path: PathBuf,
+    /// The last password from the file that a server has accepted.
+    accepted: Mutex<Option<Password>>,
+}
+
+impl PasswordFile {
+    pub fn new(path: PathBuf) -> Arc<PasswordFile> {
+        Arc::new(PasswordFile { path, accepted: Mutex::default() })
+    }
+
+    /// Logs in with the file's present password, or else with the previous one. So the file and the
+    /// server can get a new password in either order. `first` is the login of the program's start.
+    pub fn log_in(
+        &self,
+        first: &Login,
+        mut attempt: impl FnMut(&Login) -> Result<(), ClientError>,
+    ) -> Result<(), ClientError> {
+        let previous = self.accepted.lock().clone().unwrap_or_else(|| first.password.clone());
+        if let Some(password) = self.read().filter(|it| *it != previous) {
+            let renewed = Login { password, is_optional: false, ..first.clone() };
+            match attempt(&renewed) {
+                Err(ClientError::Refused(_)) => {}
+                result => return result.map(|()| *self.accepted.lock() = Some(renewed.password)),
+            }
+        }
+        attempt(&Login { password: previous, ..first.clone() })
+    }
+
+    fn read(&self) -> Option<Password> {
+        // A pipe can be read only once.
+        let password = self.path.is_file().then(|| PasswordSource::File(self.path.clone()));
+        let secret = AuthConfig { password, users_file: None }.read_password().ok()??;
+        Some(Password::new(secret.expose()))
     }
 }
 

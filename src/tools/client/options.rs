@@ -2,14 +2,13 @@
 //! config file.
 
 use std::fs::File;
-use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 
 use anyhow::{anyhow, bail};
 
-use super::login::Login;
+use super::login::{Login, PasswordFile};
 use super::{Connector, Password, ServerUrl};
-use crate::config::{AuthConfig, ClientTlsMode, Config, PasswordSource, TlsConfig};
+use crate::config::{AuthConfig, ClientTlsMode, Config, PasswordSource, TlsConfig, secrets};
 use crate::net::{ClientTls, ClientTlsOptions};
 
 /// The environment variable from which redis-cli takes its password. It is no command-line
@@ -59,6 +58,7 @@ impl ClientOptions {
         Ok(Connector {
             tls: uses_tls.then(|| ClientTls::load(&self.tls)).transpose()?,
             login: login(self.user.clone().or(url.user.clone()), password),
+            password_file: self.password_file.clone().map(PasswordFile::new),
             ..Connector::default()
         })
     }
@@ -78,7 +78,12 @@ impl ClientOptions {
                 Err(problem) => password_problem = Some(problem),
             }
         }
+        let password_file = match &config.auth.password {
+            Some(PasswordSource::File(file)) if uses_config => Some(file.clone()),
+            _ => self.password_file.clone(),
+        };
         Ok(Connector {
+            password_file: password_file.map(PasswordFile::new),
             tls: self.tls_for_config(&config.tls)?,
             login: login(self.user.clone(), password).map(|login| Login { is_optional, ..login }),
             password_problem,
@@ -120,8 +125,8 @@ fn read_password(auth: &AuthConfig) -> Result<Option<Password>, String> {
 }
 
 fn password_in(variable: &str) -> Option<(Password, String)> {
-    let password = std::env::var_os(variable).filter(|it| !it.is_empty())?;
-    Some((Password::new(password.into_vec()), format!("the password in {variable}")))
+    let password = secrets::from_variable(variable).filter(|it| !it.is_empty())?;
+    Some((Password::new(password), format!("the password in {variable}")))
 }
 
 /// Combines a user with a password and its source. A user without a password logs in with an empty

@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 
-use crate::terminal::progress::{Progress, Unit, print_line};
-use crate::terminal::stop_signals;
+use crate::terminal::progress::{Progress, Unit};
+use crate::terminal::temporary::{self, Temporary};
 
 /// The destination of an export. Dropping it removes an incomplete file.
 pub struct Output {
@@ -19,15 +19,16 @@ pub struct Output {
     name: String,
     file: File,
     /// The temporary and the final path of a regular file that is not complete yet.
-    renaming: Option<(PathBuf, PathBuf)>,
+    renaming: Option<(Temporary, PathBuf)>,
     scratch: PathBuf,
     written_bytes: u64,
 }
 
 impl Output {
-    /// Opens the destination, where `-` is standard output. From now on, SIGINT and SIGTERM remove
-    /// the temporary files and end the process.
+    /// Opens the destination, where `-` is standard output. From now on, a signal removes
+    /// the temporary files and ends the process.
     pub fn create(path: &Path) -> anyhow::Result<Output> {
+        temporary::fail_at_signal("\narakoon: the export was interrupted")?;
         let is_stdout = path == Path::new("-");
         let name = if is_stdout { "standard output".into() } else { path.display().to_string() };
         let opened = match is_stdout {
@@ -38,23 +39,11 @@ impl Output {
         if file.is_terminal() {
             bail!("{name} is a terminal, but an RDB file is binary; redirect it or name a file");
         }
-        let partial = renaming.as_ref().map(|(partial, _)| partial.clone());
-        let scratch = match &partial {
-            Some(partial) => partial.with_extension("store"),
-            None => std::env::temp_dir().join(format!("arakoon-export.{}", unique_part())),
+        let scratch = match &renaming {
+            Some((partial, _)) => partial.path().with_extension("store"),
+            None => std::env::temp_dir().join(temporary::new_name()),
         };
-        let output = Output { name, file, renaming, scratch: scratch.clone(), written_bytes: 0 };
-        let signals = stop_signals::watch()?;
-        std::thread::spawn(move || {
-            if signals.recv().is_ok() {
-                // Errors are ignored: the files may not exist yet, and their names mark any that
-                // remain as temporary.
-                let _ = (partial.map(fs::remove_file), fs::remove_dir_all(scratch));
-                print_line("\narakoon: the export was interrupted");
-                std::process::exit(1);
-            }
-        });
-        Ok(output)
+        Ok(Output { name, file, renaming, scratch, written_bytes: 0 })
     }
 
     /// Returns the destination as messages name it.
@@ -98,7 +87,7 @@ impl Output {
         let Some((partial, path)) = &self.renaming else { return Ok(()) };
         let directory = path.parent().expect("an absolute path of a file has a parent");
         (self.file.sync_all())
-            .and_then(|()| fs::rename(partial, path))
+            .and_then(|()| fs::rename(partial.path(), path))
             .and_then(|()| File::open(directory)?.sync_all())
             .with_context(|| format!("cannot write {}", self.name))?;
         self.renaming = None;
@@ -106,18 +95,8 @@ impl Output {
     }
 }
 
-impl Drop for Output {
-    fn drop(&mut self) {
-        if let Some((partial, _)) = &self.renaming {
-            // A failed removal is not reported, so that it does not hide the error that ended the
-            // export. The file's name marks it as partial.
-            let _ = fs::remove_file(partial);
-        }
-    }
-}
-
 /// Opens the file to write. For a regular file, it also returns the temporary and the final path.
-fn open(path: &Path) -> io::Result<(File, Option<(PathBuf, PathBuf)>)> {
+fn open(path: &Path) -> io::Result<(File, Option<(Temporary, PathBuf)>)> {
     let (path, permissions) = match fs::metadata(path) {
         Ok(old) if !old.is_file() => return Ok((File::options().write(true).open(path)?, None)),
         // A symbolic link stays, and the file that it names is replaced.
@@ -126,17 +105,12 @@ fn open(path: &Path) -> io::Result<(File, Option<(PathBuf, PathBuf)>)> {
         Err(error) => return Err(error),
     };
     let mut partial = path.clone().into_os_string();
-    partial.push(format!(".{}.partial", unique_part()));
-    let file = File::create_new(&partial)?;
+    partial.push(format!(".{}.partial", temporary::new_name()));
+    let (partial, file) = Temporary::file(partial.as_ref())?;
     if let Some(permissions) = permissions {
-        file.set_permissions(permissions).inspect_err(|_| drop(fs::remove_file(&partial)))?;
+        file.set_permissions(permissions)?;
     }
-    Ok((file, Some((partial.into(), path))))
-}
-
-/// Returns a part of a file name that differs between runs. A process id would repeat in containers.
-fn unique_part() -> String {
-    format!("{:08x}", fastrand::u32(..))
+    Ok((file, Some((partial, path))))
 }
 
 /// Starts the progress display of an export.

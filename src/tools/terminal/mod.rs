@@ -1,9 +1,11 @@
-//! What the tools need of their terminal: output, progress displays, tables and stop signals.
+//! What the tools need of their terminal: output, progress displays, tables, signals and the temporary
+//! files that those remove.
 
 pub mod background_writer;
 pub mod progress;
 pub mod stop_signals;
 pub mod table;
+pub(crate) mod temporary;
 
 use std::io::{IsTerminal, Write};
 

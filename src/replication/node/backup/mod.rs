@@ -7,8 +7,10 @@
 //! | `records` | The checksummed encoding of entries, in replies and in files. |
 //! | `source` | Serves snapshots and chosen entries. |
 //! | `confirmation` | Proves up to which time a replica has all writes. |
+//! | `followers` | Notices a backup that saves nothing. |
 
 mod confirmation;
+mod followers;
 pub mod protocol;
 pub mod records;
 mod source;

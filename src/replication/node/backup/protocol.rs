@@ -49,6 +49,15 @@ pub enum Request {
     Damaged(u64),
     /// Withdraws [`Request::Damaged`] for the backup with this number.
     Intact(u64),
+    /// Reports that a backup follows the cluster, whether or not it can save.
+    Following {
+        /// The number of the backup.
+        id: u64,
+        /// The backup is stalled once `saved_ms` has not changed for this long.
+        patience_ms: u64,
+        /// When the backup's process has last saved something, or 0.
+        saved_ms: u64,
+    },
 }
 
 impl Request {
@@ -63,6 +72,11 @@ impl Request {
             [name, time] if is(name, "SAVED") => Some(Request::Saved(number(time)?)),
             [name, target] if is(name, "DAMAGED") => Some(Request::Damaged(number(target)?)),
             [name, target] if is(name, "INTACT") => Some(Request::Intact(number(target)?)),
+            [name, id, patience, saved] if is(name, "FOLLOWING") => Some(Request::Following {
+                id: number(id)?,
+                patience_ms: number(patience)?,
+                saved_ms: number(saved)?,
+            }),
             [name, index, hash, offset] if is(name, "READ") => Some(Request::Read {
                 index: Index(number(index)?),
                 hash: text(hash)?,
@@ -81,6 +95,10 @@ impl Request {
             Request::Saved(time_ms) => vec!["SAVED".to_owned(), time_ms.to_string()],
             Request::Damaged(target) => vec!["DAMAGED".to_owned(), target.to_string()],
             Request::Intact(target) => vec!["INTACT".to_owned(), target.to_string()],
+            Request::Following { id, patience_ms, saved_ms } => {
+                let numbers = [id, patience_ms, saved_ms].map(u64::to_string);
+                std::iter::once("FOLLOWING".to_owned()).chain(numbers).collect()
+            }
             Request::Read { index, hash, offset_bytes } => {
                 vec!["READ".to_owned(), index.to_string(), hash.clone(), offset_bytes.to_string()]
             }

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use resp::Reply;
 
 use super::confirmation::Confirmations;
+use super::followers::Followers;
 use super::protocol::real_ms;
 use super::protocol::{
     self, CHUNK_BYTES, DISPUTED, NO_SNAPSHOT, Offer, Request, SourceStatus, ballot_text, hash_text,
@@ -50,6 +51,7 @@ pub struct Source {
     saved_ms: Mutex<u64>,
     /// The damaged backups with the times of their last reports, the oldest report first.
     damaged: Mutex<Vec<(u64, u64)>>,
+    followers: Mutex<Followers>,
     confirmations: Arc<Confirmations>,
 }
 
@@ -72,8 +74,8 @@ struct OpenSnapshot {
 impl Source {
     /// Creates the source of a running node.
     pub fn new(handle: Handle, log: Reader, snapshots: SnapshotDirectory) -> Source {
-        let (open, saved_ms, damaged, confirmations) = Default::default();
-        Source { handle, log, snapshots, open, saved_ms, damaged, confirmations }
+        let (open, saved_ms, damaged, followers, confirmations) = Default::default();
+        Source { handle, log, snapshots, open, saved_ms, damaged, followers, confirmations }
     }
 
     /// Continues with the barriers of an earlier source of the same process.
@@ -85,6 +87,11 @@ impl Source {
     pub fn report(&self) -> BackupReport {
         let saved_ms = *self.saved_ms.lock();
         BackupReport { saved_ms, is_damaged: !self.damaged.lock().is_empty() }
+    }
+
+    /// Returns whether a backup that follows the cluster saves nothing, or `None` if none is known.
+    pub fn is_stalled(&self) -> Option<bool> {
+        self.followers.lock().is_stalled(self.handle.boot_us())
     }
 
     /// Replies to a request. [`Request::Read`] and [`Request::Log`] read from the disk.
@@ -105,6 +112,10 @@ impl Source {
                 if matches!(request, Request::Damaged(_)) && damaged.len() < DAMAGED_BACKUPS_MAX {
                     damaged.push((*target, now_us));
                 }
+                Ok(Reply::OK)
+            }
+            (&Request::Following { id, patience_ms, saved_ms }, _) => {
+                self.followers.lock().report(id, patience_ms, saved_ms, self.handle.boot_us());
                 Ok(Reply::OK)
             }
             (_, Some(obstacle)) => Ok(Reply::error(format!("TRYAGAIN {obstacle}"))),

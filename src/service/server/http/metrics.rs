@@ -341,6 +341,16 @@ impl Metrics {
             "1 while the backup reports that it has lost files which its latest moments need.",
             flag(backup.is_damaged),
         );
+        self.add(
+            "backup_following",
+            "1 if a backup with --follow has reported to this node within 26 hours.",
+            flag(info.health.backup_stalled.is_some()),
+        );
+        self.add(
+            "backup_stalled",
+            "1 while a backup with --follow saves nothing.",
+            flag(info.health.backup_stalled == Some(true)),
+        );
     }
 
     fn add_backlogs(&mut self, info: &NodeInfo) {

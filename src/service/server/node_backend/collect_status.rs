@@ -246,6 +246,7 @@ impl NodeBackend {
             cache_warning: self.handle.store().cache_shortage().map(|it| it.to_string()),
             engine_warning: self.handle.store().outgrown().map(|it| it.to_string()),
             job_warning: job_warning(status),
+            backup_stalled: self.services.backups.as_ref().and_then(|it| it.is_stalled()),
             disagreements: self.disagreements(status),
         }
     }

@@ -32,7 +32,8 @@ pub fn parse_file(bytes: &[u8]) -> Result<Vec<User>, FileError> {
     let mut users = Vec::new();
     let mut lines_by_name = HashMap::new();
     for (line, text) in (1..).zip(lines(bytes)) {
-        let parsed = parse_line(text).map_err(|cause| FileError { line, cause })?;
+        let parsed = parse_line(text)
+            .map_err(|cause| FileError { line, cause: unusual_space(text).unwrap_or(cause) })?;
         let Some(user) = parsed else { continue };
         if let Some(first) = lines_by_name.insert(user.name().clone(), line) {
             let cause = format!("this user is already defined on line {first}; merge the lines");
@@ -41,6 +42,16 @@ pub fn parse_file(bytes: &[u8]) -> Result<Vec<User>, FileError> {
         users.push(user);
     }
     Ok(users)
+}
+
+/// Describes a character of an invalid line that looks like a space, or like nothing.
+fn unusual_space(line: &[u8]) -> Option<String> {
+    let text = String::from_utf8_lossy(line);
+    let is_unusual = |it: &char| !it.is_ascii() && it.is_whitespace() || *it == '\u{200b}';
+    let code = u32::from(text.split(" # ").next()?.chars().find(is_unusual)?);
+    Some(format!(
+        "the line has a no-break space or another unusual one (U+{code:04X}); write an ordinary space"
+    ))
 }
 
 /// Splits at LF, CRLF and CR.

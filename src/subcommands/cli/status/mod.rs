@@ -132,7 +132,20 @@ fn summary(cluster: &ClusterStatus) -> String {
     if !cluster.is_empty() {
         text += &versions::describe(&nodes.collect::<Vec<_>>());
     }
+    text.extend(backup_warning(cluster).map(|warning| format!("Warning: {warning}.\n")));
     text + &security::describe(&cluster.named())
+}
+
+/// Returns whether the backup that follows the cluster is stalled, if there is one. All nodes that know
+/// of it must agree, because the backup may be unable to reach one of them.
+fn is_backup_stalled(cluster: &ClusterStatus) -> Option<bool> {
+    cluster.reachable().filter_map(|(_, status)| status.health.backup_stalled).min()
+}
+
+fn backup_warning(cluster: &ClusterStatus) -> Option<String> {
+    let text =
+        "the backup saves nothing; check that `arakoon backup --follow` runs, and read its output";
+    is_backup_stalled(cluster)?.then(|| text.to_owned())
 }
 
 fn row(cluster: &ClusterStatus, node: &QueriedNode) -> Vec<String> {
@@ -186,7 +199,8 @@ fn to_json(cluster: &ClusterStatus) -> Value {
         }
     };
     let named = cluster.named();
-    let warnings = [members::disagreements(&named), security::warnings(&named)].concat();
+    let mut warnings = [members::disagreements(&named), security::warnings(&named)].concat();
+    warnings.extend(backup_warning(cluster));
     json!({
         "master": cluster.master().map(|(member, _)| member.name.as_str()),
         "quorum": cluster.has_quorum(),
@@ -196,6 +210,7 @@ fn to_json(cluster: &ClusterStatus) -> Value {
         "misplaced": cluster.misplaced(),
         "advice": other_clusters::advice(cluster),
         "cluster_version": versions::cluster_version(cluster.reachable().map(|(_, it)| it)),
+        "backup_stalled": is_backup_stalled(cluster),
         "warnings": warnings,
         "nodes": cluster.nodes.iter().map(node).collect::<Vec<_>>(),
     })

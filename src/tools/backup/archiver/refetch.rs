@@ -14,13 +14,13 @@ use crate::paxos::Index;
 /// old part of its log.
 const FAILURES_MAX: u32 = 3;
 
-/// The progress with the lost segments of the last chain. The newest comes first.
+/// The progress with the lost segments. The newest comes first.
 #[derive(Default)]
 pub(super) struct Refetch {
     /// The lost segments up to this index cannot be fetched.
     pub given_up_index: u64,
-    /// The records so far, and the index of the last.
-    partial: Option<(Vec<u8>, Index)>,
+    /// The first index of a segment, its records so far, and the index of the last of them.
+    partial: Option<(u64, Vec<u8>, Index)>,
     failures: u32,
 }
 
@@ -30,14 +30,20 @@ impl Archiver {
         self.next_lost_segment().is_some()
     }
 
-    /// Returns the position of the newest lost segment that follows a usable snapshot.
-    fn next_lost_segment(&self) -> Option<usize> {
-        let chain = self.manifest.chains.last().filter(|_| !self.fetching.has_gap)?;
-        let intact = chain.snapshots.iter().find(|it| !it.lost).map(|it| it.index);
-        let coming = self.fetching.transfer.as_ref().map(|it| it.offer.index.0);
-        let after =
-            intact.into_iter().chain(coming).min()?.max(self.fetching.refetch.given_up_index);
-        chain.segments.iter().rposition(|it| it.lost && it.last_index > after)
+    /// Returns the positions of the chain and of the newest lost segment that follows a usable snapshot.
+    fn next_lost_segment(&self) -> Option<(usize, usize)> {
+        // The snapshot that is being fetched belongs to the last chain.
+        let mut coming = self.fetching.transfer.as_ref().map(|it| it.offer.index.0);
+        let chains = self.manifest.chains.iter().enumerate().rev();
+        chains.filter(|_| !self.fetching.has_gap).find_map(|(position, chain)| {
+            let intact = chain.snapshots.iter().find(|it| !it.lost).map(|it| it.index);
+            let after = intact.into_iter().chain(coming.take()).min()?;
+            let after = after.max(self.fetching.refetch.given_up_index);
+            Some((
+                position,
+                chain.segments.iter().rposition(|it| it.lost && it.last_index > after)?,
+            ))
+        })
     }
 
     /// Fetches the next part of a lost segment, and returns its size.
@@ -47,14 +53,15 @@ impl Archiver {
         status: &SourceStatus,
     ) -> Result<u64, BackupError> {
         let partial = self.fetching.refetch.partial.take();
-        let Some(number) = self.next_lost_segment() else { return Ok(0) };
-        let segment = &mut self.manifest.chains.last_mut().expect("has a segment").segments[number];
+        let Some((chain, number)) = self.next_lost_segment() else { return Ok(0) };
+        let segment = &mut self.manifest.chains[chain].segments[number];
         if status.available.0 < segment.last_index {
             return Ok(0);
         }
         let refetch = &mut self.fetching.refetch;
-        let (mut records, mut last) =
-            partial.unwrap_or((Vec::new(), Index(segment.first_index - 1)));
+        let partial = partial.filter(|(first, ..)| *first == segment.first_index);
+        let (_, mut records, mut last) =
+            partial.unwrap_or((0, Vec::new(), Index(segment.first_index - 1)));
         let before = records.len();
         if let Err(error) = fetch(call, segment, &mut records, &mut last) {
             refetch.failures += 1;
@@ -64,7 +71,7 @@ impl Archiver {
         }
         let fetched_bytes = (records.len() - before) as u64;
         if fetched_bytes > 0 && last.0 < segment.last_index {
-            refetch.partial = Some((records, last));
+            refetch.partial = Some((segment.first_index, records, last));
             return Ok(fetched_bytes);
         }
         refetch.failures = 0;

@@ -20,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use super::error::BackupError;
 use super::reader::read_file;
 use super::storage::Storage;
+use crate::config::secrets;
 
 /// Begins an envelope of entries, and ends an encrypted snapshot.
 const MAGIC: &[u8; 8] = b"ARKASEAL";
@@ -131,7 +132,12 @@ impl PrivateKeys {
             "{} is itself encrypted; pipe `age -d FILE` into --decrypt-with /dev/stdin",
             file.display()
         );
-        let (text, mut keys) = (String::from_utf8_lossy(&bytes), Vec::new());
+        // A comment may have any encoding, so a file counts as unreadable only if it has zero bytes.
+        let text = match secrets::decode(&bytes) {
+            Err(why) if bytes.contains(&0) => bail!("{} {why}", file.display()),
+            text => text.unwrap_or_else(|_| String::from_utf8_lossy(&bytes).into_owned()),
+        };
+        let (text, mut keys) = (text.replace("\r\n", "\n").replace('\r', "\n"), Vec::new());
         for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim))
         {
             match line.parse() {

@@ -18,6 +18,7 @@ use crate::node::disaster_recovery::{self, NewCluster};
 use crate::node::startup::{CLUSTER_FILE, KEPT, RESTORE_MARKER, STAGING};
 use crate::paxos::Index;
 use crate::terminal::progress::{Progress, Unit};
+use crate::terminal::temporary::Temporary;
 
 /// The subdirectory for the store into which the backup is replayed.
 const SCRATCH: &str = "restoring";
@@ -67,6 +68,9 @@ pub fn run(
     check_empty(directory)?;
     remove(directory, TEMPORARY.iter().chain(&WRITTEN))?;
     begin(&*disk, directory)?;
+    let own = TEMPORARY.iter().chain(&WRITTEN).filter(|name| **name != SCRATCH);
+    let unfinished = own.map(|name| Temporary::adopt(directory.join(name)));
+    let unfinished = unfinished.collect::<Result<Vec<_>, _>>()?;
 
     let (scratch, memory_bytes) = (directory.join(SCRATCH), open::memory_bytes(options));
     let replay = Replay { until, skips_failed_commands, memory_bytes };
@@ -90,6 +94,7 @@ pub fn run(
             .context("cannot write the file `has-users`")?;
     }
     remove(directory, TEMPORARY.iter())?;
+    unfinished.into_iter().for_each(Temporary::keep);
     finish(&*disk, directory)?;
     let keys = meta.databases.iter().map(|database| database.keys).sum();
     let cluster_id = backup.manifest.cluster_id.clone();

@@ -4,6 +4,7 @@
 mod requests;
 mod snapshot_retries;
 mod upkeep;
+mod watchdog;
 
 use std::fmt;
 use std::sync::Arc;
@@ -14,6 +15,7 @@ use anyhow::bail;
 
 use self::snapshot_retries::{SnapshotRetries, describe_failures};
 use self::upkeep::Upkeep;
+pub use self::watchdog::{STALL_AFTER, Watchdog};
 use super::storage::{Medium, Storage, WriteLock};
 use super::{Backup, PrivateKeys, Recipients};
 use crate::backup::{Archiver, ArchiverOptions, BackupError, Location, Step, format_time};
@@ -81,8 +83,24 @@ pub fn run(
     recipients: Recipients,
     options: Options,
 ) -> anyhow::Result<Written> {
+    let watchdog = Watchdog::new(STALL_AFTER.saturating_add(options.commit_every));
+    run_watched(connector, addresses, location, recipients, options, watchdog)
+}
+
+/// Like [`run`], with the caller's watchdog for [`Options::follows`].
+pub fn run_watched(
+    connector: Connector,
+    addresses: Vec<String>,
+    location: &Location,
+    recipients: Recipients,
+    options: Options,
+    watchdog: Arc<Watchdog>,
+) -> anyhow::Result<Written> {
     let Options { follows, keep, snapshot_every, on_started, .. } = options;
     let (nodes, stop) = (Nodes::new(connector, addresses), stop_signals::watch()?);
+    if follows {
+        watchdog.start(&nodes, location)?;
+    }
     let (storage, lock) = location.write(follows)?;
     let medium = storage.medium().clone();
     let ms = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
@@ -104,6 +122,7 @@ pub fn run(
         lock,
         options,
         upkeep: Upkeep::new(),
+        watchdog,
         nodes,
         stop,
         has_signal: false,
@@ -175,6 +194,7 @@ struct Run {
     lock: WriteLock,
     options: Options,
     upkeep: Upkeep,
+    watchdog: Arc<Watchdog>,
     nodes: Nodes,
     stop: Receiver<()>,
     /// Whether a stop signal has arrived that [`Run::pause`] has not returned yet.
@@ -446,6 +466,7 @@ impl Run {
             self.note(&format!("following the log of {}", self.nodes.address()));
         }
         self.clear_failures();
+        self.watchdog.note_nodes(&self.nodes);
         self.on_started.take().into_iter().for_each(|report| report());
         (self.served_at, self.warned_at, self.is_compacted) = (Instant::now(), None, false);
         self.fetched_bytes += step.fetched_bytes;

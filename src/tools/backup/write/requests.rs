@@ -5,7 +5,7 @@ use std::time::Duration;
 use resp::Reply;
 
 use crate::backup::storage::{Medium, Storage};
-use crate::client::{Client, ClientError, Nodes};
+use crate::client::{Client, ClientError, Connector, Nodes};
 use crate::node::backup::{NO_SNAPSHOT, Request, SourceStatus};
 
 /// How long a node may take to report its status.
@@ -59,14 +59,23 @@ pub fn report(nodes: &mut Nodes, target: u64, time_ms: u64, is_damaged: bool) {
 
 /// Like [`report`], for all other nodes at the same time.
 pub fn report_to_others(nodes: &Nodes, target: u64, time_ms: u64, is_damaged: bool) {
-    let connector = nodes.connector();
+    let send = |client: &mut Client| send_report(client, target, time_ms, is_damaged);
+    tell_all(nodes.connector(), nodes.other_addresses(), &send);
+}
+
+/// Runs `send` on a new connection to each address at the same time, and ignores failures.
+pub fn tell_all(
+    connector: &Connector,
+    addresses: &[String],
+    send: &(impl Fn(&mut Client) -> Result<Reply, ClientError> + Sync),
+) {
     let tell = move |address: &str| {
         let mut client = connector.open(address, SAVED_TIMEOUT)?;
         connector.log_in(&mut client)?;
-        send_report(&mut client, target, time_ms, is_damaged)
+        send(&mut client)
     };
     std::thread::scope(|scope| {
-        for address in nodes.other_addresses() {
+        for address in addresses {
             scope.spawn(move || drop(tell(address)));
         }
     });

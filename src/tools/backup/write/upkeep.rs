@@ -112,12 +112,19 @@ impl Run {
 
     /// Returns false if the storage has failed, so that the uncommitted entries are fetched again.
     pub(super) fn commit(&mut self) -> anyhow::Result<bool> {
+        let end = |archiver: &Archiver| archiver.coverage().last().map(|range| range.to);
+        let before = end(&self.archiver);
         let is_committed = self.attempt(|archiver| archiver.commit(wall_ms()))?;
         self.upkeep.committed_at = Instant::now();
         self.warn_of_refusal();
         if self.upkeep.was_damaged && !self.archiver.is_damaged() && self.has_backup() {
             self.upkeep.was_damaged = false;
             self.note(&format!("the backup is repaired; it covers {}", self.describe_coverage()));
+        }
+        // The end also moves on an idle cluster, as long as a master confirms that there is no write.
+        let saved = end(&self.archiver).filter(|end| Some(*end) != before);
+        if let Some(moment) = saved.filter(|_| is_committed && !self.upkeep.was_damaged) {
+            self.watchdog.note_saved(moment);
         }
         // A single run reports its success only after its files are verified.
         if is_committed && self.options.follows && self.nodes.is_connected() {
@@ -269,6 +276,7 @@ impl Run {
     }
 
     fn warn_of_damage(&mut self) {
+        self.watchdog.note_damage();
         if !std::mem::replace(&mut self.upkeep.was_damaged, true) {
             self.note("WARNING: the latest writes are NOT RESTORABLE until the backup is repaired");
         }

@@ -232,3 +232,30 @@ fn the_time_that_a_replica_of_an_older_release_guesses_is_not_covered() {
     scene.archiver.commit(scene.now_ms).expect("commits");
     assert_eq!(scene.coverage().to.time_ms, scene.now_ms);
 }
+
+/// A node with a longer log can be down when the backup accepts a gap.
+#[test]
+fn a_lost_file_before_a_gap_is_fetched_again() {
+    let mut scene = Scene::new(NEVER, None);
+    scene.minutes(3);
+    let directory = scene.cluster.file().with_file_name("backup");
+    let lost = crate::released::files(&directory, "entries").remove(0);
+    scene.archiver.accept_gap();
+    scene.minutes(3);
+    let before = scene.archiver.coverage();
+    assert_eq!(before.len(), 2);
+    std::fs::remove_file(lost).expect("remove the file");
+    assert_eq!(scene.archiver.reopen().expect("opens").lost.len(), 1);
+    scene.back_up();
+    assert_eq!(scene.coverage().to, before[0].to);
+}
+
+#[test]
+fn the_undo_of_a_time_that_occurred_twice_leaves_out_the_writes_between() {
+    let mut scene = Scene::new(NEVER, None);
+    scene.minutes(4);
+    scene.node.correct_clock(4 * MINUTE_MS as i64);
+    scene.minutes(4);
+    let line = "history --from backup --since 2031-05-17T14:02Z --until 2031-05-17T14:03Z";
+    arakoon(&scene.cluster, line).succeeds_with(&["--undo 2-3,7-8\n"]);
+}

@@ -8,10 +8,12 @@ mod files;
 mod history;
 mod limits;
 mod losses;
+mod plaintext;
 mod procedure;
 mod remains;
 mod restore_keys;
 mod scripted;
+mod service;
 mod unavailable;
 mod undo;
 

@@ -1,7 +1,11 @@
 //! Reads and checks the `AWS_*` variables.
 
+use std::sync::Arc;
+
 use anyhow::bail;
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
+
+use super::key_files::{self, KeyFiles};
 
 /// The sets of variables that each provide credentials. Without a complete set, the library asks
 /// the metadata service for the machine's role.
@@ -33,6 +37,10 @@ pub fn builder() -> anyhow::Result<AmazonS3Builder> {
             builder = builder.with_config(key, value);
         }
         names.push(name.to_owned());
+    }
+    let has_any = |variables: &[&str]| names.iter().any(|name| variables.contains(&name.as_str()));
+    if has_any(&key_files::VARIABLES) && !has_any(SOURCES[0]) {
+        return Ok(builder.with_credentials(Arc::new(KeyFiles::open()?)));
     }
     check_credentials(&names, is_disabled)?;
     Ok(builder)

@@ -16,6 +16,7 @@ mod client;
 mod conditions;
 mod environment;
 mod failure;
+mod key_files;
 mod lock;
 mod no_proxy;
 mod transfer;

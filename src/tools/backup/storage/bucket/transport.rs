@@ -13,6 +13,7 @@ use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
 };
+use parking_lot::Mutex;
 use rustls::CertificateError;
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject;
@@ -29,7 +30,28 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const STALL_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Debug)]
-pub struct Transport {
+pub struct Transport(Arc<Mutex<Arc<Agents>>>);
+
+impl Transport {
+    pub fn new() -> anyhow::Result<Transport> {
+        Ok(Transport(Arc::new(Mutex::new(Arc::new(Agents::new()?)))))
+    }
+
+    /// Sends a request. If the server's certificate is rejected, the authorities are read again,
+    /// because they may have been renewed with it.
+    fn send(&self, request: Request<&[u8]>) -> Result<HttpResponse, ureq::Error> {
+        let agents = self.0.lock().clone();
+        agents.send(request.clone()).or_else(|error| {
+            let renewed = rejected_certificate(&error).and_then(|_| Agents::new().ok());
+            let renewed = Arc::new(renewed.ok_or(error)?);
+            *self.0.lock() = renewed.clone();
+            renewed.send(request)
+        })
+    }
+}
+
+#[derive(Debug)]
+struct Agents {
     /// It uses the proxy that the environment names.
     proxied: Agent,
     /// For the servers in `no_proxy`, and for HTTP, where a proxy would see the credentials from a
@@ -38,8 +60,8 @@ pub struct Transport {
     no_proxy: Vec<String>,
 }
 
-impl Transport {
-    pub fn new() -> anyhow::Result<Transport> {
+impl Agents {
+    fn new() -> anyhow::Result<Agents> {
         let roots: Vec<Certificate<'static>> =
             authorities()?.iter().map(|der| Certificate::from_der(der).to_owned()).collect();
         let tls = TlsConfig::builder()
@@ -56,7 +78,7 @@ impl Transport {
                 .timeout_per_write(Some(STALL_TIMEOUT))
                 .tls_config(tls.clone())
         };
-        Ok(Transport {
+        Ok(Agents {
             proxied: config().build().new_agent(),
             direct: config().proxy(None).build().new_agent(),
             no_proxy: no_proxy::entries(),

@@ -13,12 +13,13 @@ use std::time::{Duration, Instant};
 
 use resp::Reply;
 use rustix::process::Signal;
-use test_support::{Cluster, TLS_REQUIRED, eventually};
+use test_support::{Cluster, TLS_REQUIRED, eventually, free_ports};
 
 use self::gateway::Fate;
 use self::minio::{KEY_ID, Minio, SECRET};
-use super::super::Outcome;
+use super::super::{Outcome, write};
 use super::procedure::documented;
+use super::service::{wait_for_probe, wait_for_status};
 use super::{Follower, ask, command, lose_all};
 use crate::released::backup_2;
 use crate::released::keys::{KEYS, write_keys};
@@ -382,4 +383,45 @@ fn the_certificate_of_the_store_is_verified() {
     }
     minio.start();
     Outcome::of(&mut command).fails_with(&["CA:FALSE"]);
+}
+
+#[test]
+fn a_backup_follows_renewed_access_keys_and_authorities_and_shows_the_stall_before() {
+    let Some(mut minio) = Minio::stopped() else { return };
+    let (cluster, http) = (Cluster::single_node(), format!("127.0.0.1:{}", free_ports(1)));
+    let renew = |minio: &mut Minio| {
+        let issuer = Cluster::stopped(1, TLS_REQUIRED);
+        issuer.tls_init(&[]);
+        let copy = |from, to| std::fs::copy(issuer.tls_file(from), to).expect("copy the file");
+        copy("node-n1.crt", minio.tls_file("public.crt"));
+        copy("node-n1.key", minio.tls_file("private.key"));
+        copy("ca.crt", cluster.file().with_file_name("store.crt"));
+        minio.start();
+    };
+    renew(&mut minio);
+    write(&cluster, "id.txt", KEY_ID);
+    write(&cluster, "secret.txt", &format!("{SECRET}\n"));
+    let line = format!("{FOLLOW} --http {http} --stall-after 1s");
+    let mut command = Tools(&cluster, &minio.address).command(&line);
+    command.env_remove("AWS_ACCESS_KEY_ID").env_remove("AWS_SECRET_ACCESS_KEY").envs([
+        ("AWS_ENDPOINT_URL", format!("https://{}", minio.address).as_str()),
+        ("AWS_EC2_METADATA_DISABLED", "true"),
+        ("AWS_CA_BUNDLE", "store.crt"),
+        ("AWS_ACCESS_KEY_ID_FILE", "id.txt"),
+    ]);
+    Outcome::of(&mut command).fails_with(&["AWS_SECRET_ACCESS_KEY_FILE is not set"]);
+    command.env("AWS_SECRET_ACCESS_KEY_FILE", "secret.txt");
+    let follower = Follower::spawn(command, cluster.file().with_file_name("backup.log"));
+    follower.wait_for("following the log");
+
+    write(&cluster, "secret.txt", "revoked-sesame");
+    ask(&cluster, &["SET", "key", "1"]);
+    follower.wait_for("HTTP 403");
+    wait_for_probe(&http, "/readyz", 503, "has saved nothing for");
+    wait_for_status(&cluster, true);
+    minio.kill();
+    write(&cluster, "secret.txt", SECRET);
+    renew(&mut minio);
+    wait_for_probe(&http, "/readyz", 200, "has saved the writes");
+    follower.stop();
 }

@@ -1,0 +1,158 @@
+//! Shows whether a backup with `--follow` saves anything: in its probe, its metrics, its output, and on
+//! the nodes. It has threads of its own, because the backup's thread can wait for its storage without a
+//! limit.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::Context;
+use parking_lot::Mutex;
+
+use super::requests;
+use crate::backup::{Location, Moment, format_time};
+use crate::client::{Client, Connector, Nodes};
+use crate::net::http::{Probes, serve_probes};
+use crate::node::backup::Request;
+use crate::node::clock::wall_ms;
+use crate::terminal::progress::print_line;
+
+/// The time without a save, beyond `--commit-every`, after which a backup is stalled by default.
+pub const STALL_AFTER: Duration = Duration::from_secs(120);
+/// The longest pause between two reports to the nodes.
+const REPORT_EVERY: Duration = Duration::from_secs(20);
+
+/// Watches one run of a backup.
+pub struct Watchdog {
+    /// The time without a save after which the backup is stalled.
+    patience: Duration,
+    state: Mutex<State>,
+}
+
+struct State {
+    /// The time of the last save, or else of the start.
+    idle_since: Instant,
+    /// The time of day of the last save, or 0.
+    saved_ms: u64,
+    /// The time of the last moment that was saved, or 0.
+    covered_ms: u64,
+    is_damaged: bool,
+    addresses: Vec<String>,
+}
+
+impl Watchdog {
+    /// Creates a watchdog that takes `patience` without a save for a stall.
+    pub fn new(patience: Duration) -> Arc<Watchdog> {
+        let (idle_since, addresses) = (Instant::now(), Vec::new());
+        let state = State { idle_since, saved_ms: 0, covered_ms: 0, is_damaged: false, addresses };
+        Arc::new(Watchdog { patience, state: Mutex::new(state) })
+    }
+
+    /// Serves the probes and the metrics at `address`, until the process ends.
+    pub fn serve(self: Arc<Self>, address: &str) -> anyhow::Result<()> {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let listener = runtime.block_on(tokio::net::TcpListener::bind(address));
+        let listener = listener.with_context(|| {
+            format!("cannot listen on {address}; pass another address to --http")
+        })?;
+        spawn("http", move || runtime.block_on(serve_probes(listener, self)))
+    }
+
+    /// Reports to the nodes now, so that they notice a run which fails at its start, and then regularly.
+    pub(super) fn start(
+        self: &Arc<Self>,
+        nodes: &Nodes,
+        location: &Location,
+    ) -> anyhow::Result<()> {
+        let id = crc32c::crc32c(format!("{location:?}").as_bytes()).into();
+        let (connector, weak) = (nodes.connector().clone(), Arc::downgrade(self));
+        let (pause, mut was_stalled) = (REPORT_EVERY.min(self.patience / 4), false);
+        self.note_nodes(nodes);
+        self.report(&connector, id);
+        spawn("watchdog", move || {
+            loop {
+                std::thread::sleep(pause);
+                let Some(watchdog) = weak.upgrade() else { return };
+                watchdog.report(&connector, id);
+                let (stall, time) = (watchdog.stall(), format_time(wall_ms()));
+                match (std::mem::replace(&mut was_stalled, stall.is_some()), stall) {
+                    (false, Some(stall)) => {
+                        print_line(&format!("{time} WARNING: the backup {stall}"))
+                    }
+                    (true, None) => print_line(&format!("{time} the backup saves again")),
+                    _ => {}
+                }
+            }
+        })
+    }
+
+    pub(super) fn note_nodes(&self, nodes: &Nodes) {
+        self.state.lock().addresses =
+            [&[nodes.address().to_owned()], nodes.other_addresses()].concat();
+    }
+
+    /// Records that a commit has made `moment` restorable.
+    pub(super) fn note_saved(&self, moment: Moment) {
+        let mut state = self.state.lock();
+        (state.idle_since, state.saved_ms) = (Instant::now(), wall_ms());
+        (state.covered_ms, state.is_damaged) = (moment.time_ms, false);
+    }
+
+    pub(super) fn note_damage(&self) {
+        self.state.lock().is_damaged = true;
+    }
+
+    fn stall(&self) -> Option<String> {
+        let idle = self.state.lock().idle_since.elapsed();
+        (idle > self.patience).then(|| format!("has saved nothing for {} s", idle.as_secs()))
+    }
+
+    fn report(&self, connector: &Connector, id: u64) {
+        let state = self.state.lock();
+        let (saved_ms, addresses) = (state.saved_ms, state.addresses.clone());
+        drop(state);
+        let patience_ms = self.patience.as_millis().min(i64::MAX as u128) as u64;
+        let command = Request::Following { id, patience_ms, saved_ms }.command();
+        requests::tell_all(connector, &addresses, &|client: &mut Client| client.call(&command));
+    }
+}
+
+impl Probes for Watchdog {
+    const NAME: &'static str = "the backup";
+
+    fn readiness(&self) -> Result<String, String> {
+        let (stall, state) = (self.stall(), self.state.lock());
+        match stall {
+            Some(stall) => Err(format!("{stall}; see its output")),
+            None if state.is_damaged => Err("has lost files; see its output".to_owned()),
+            None if state.saved_ms == 0 => Err("has saved nothing since its start".to_owned()),
+            None => Ok(format!("has saved the writes up to {}", format_time(state.covered_ms))),
+        }
+    }
+
+    fn metrics(&self) -> String {
+        let (is_ready, state) = (self.readiness().is_ok(), self.state.lock());
+        let gauges = [
+            ("ready", "1 while /readyz of the backup succeeds.", u64::from(is_ready)),
+            (
+                "idle_seconds",
+                "The time since the backup has last saved something, or else since its start.",
+                state.idle_since.elapsed().as_secs(),
+            ),
+            (
+                "saved_timestamp_seconds",
+                "The last moment that the backup has saved since its start, or 0.",
+                state.covered_ms / 1000,
+            ),
+        ];
+        let lines = |(name, help, value)| {
+            let name = format!("arakoon_backup_{name}");
+            format!("# HELP {name} {help}\n# TYPE {name} gauge\n{name} {value}\n")
+        };
+        gauges.map(lines).concat()
+    }
+}
+
+fn spawn(name: &str, run: impl FnOnce() + Send + 'static) -> anyhow::Result<()> {
+    let thread = std::thread::Builder::new().name(name.into());
+    thread.spawn(run).map(drop).context("cannot start a thread")
+}

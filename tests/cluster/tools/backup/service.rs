@@ -1,0 +1,99 @@
+//! A backup that runs for months: its probe, signals, and renewed certificates and passwords.
+
+use rustix::process::Signal;
+use test_support::{Cluster, eventually, free_ports};
+
+use super::super::{PASSWORD, secured, set_user, write};
+use super::{BACK_UP, Follower, Outcome, arakoon, ask, command};
+use crate::http::{get, stopped, wait_for};
+use crate::released::keys::KEYS;
+
+/// Waits until the backup at `address` answers `path` with this status and text.
+#[track_caller]
+pub fn wait_for_probe(address: &str, path: &str, status: u16, text: &str) {
+    eventually(text, || {
+        get(address, path).filter(|it| it.status == status && it.body.contains(text))
+    });
+}
+
+#[track_caller]
+pub fn wait_for_status(cluster: &Cluster, is_stalled: bool) {
+    let field = format!("\"backup_stalled\": {is_stalled}");
+    eventually(&field, || {
+        arakoon(cluster, "status --config cluster.toml --json").has(&[&field]).then_some(())
+    });
+}
+
+fn wait_until_saved(cluster: &Cluster, key: &str) {
+    ask(cluster, &["SET", key, "1"]);
+    let line = format!("history --from backup --key {key}");
+    eventually(key, || arakoon(cluster, &line).has(&["Listed"]).then_some(()));
+}
+
+#[test]
+fn a_backup_that_saves_nothing_shows_in_its_probe_and_on_the_nodes() {
+    let mut cluster = stopped("", &[""]);
+    cluster.start_all();
+    cluster.wait_until_healthy();
+    wait_for(&cluster, 0, "/metrics", 200, "arakoon_backup_following 0");
+    set_user(&cluster, "backup on >sesame +ak.backup %R~*");
+    let http = format!("127.0.0.1:{}", free_ports(1));
+    let line = format!(
+        "{BACK_UP} --follow --user backup --pass sesame --http {http} --commit-every 100ms --stall-after 2s"
+    );
+    let follower = Follower::start(&cluster, &line);
+    wait_for_probe(&http, "/readyz", 200, "has saved the writes up to");
+    wait_for_status(&cluster, false);
+
+    set_user(&cluster, "backup -ak.backup");
+    wait_for_probe(&http, "/readyz", 503, "has saved nothing for");
+    wait_for_probe(&http, "/metrics", 200, "\narakoon_backup_ready 0");
+    wait_for_probe(&http, "/livez", 200, "runs");
+    follower.wait_for("WARNING: the backup has saved nothing");
+    wait_for(&cluster, 0, "/metrics", 200, "\narakoon_backup_stalled 1");
+    arakoon(&cluster, "status --config cluster.toml").succeeds_with(&["the backup saves nothing"]);
+    set_user(&cluster, "backup +ak.backup");
+    wait_for_probe(&http, "/metrics", 200, "\narakoon_backup_ready 1");
+    wait_for_status(&cluster, false);
+
+    // The restarts of a backup that cannot start do not count as progress, even on a new node.
+    follower.stop();
+    cluster.kill_all();
+    cluster.start_all();
+    eventually("the node notices the failing starts", || {
+        arakoon(&cluster, &format!("{line} --encrypt-to {}", KEYS[0].0)).fails_with(&["in place"]);
+        cluster.report(0).filter(|it| it.text("backup_stalled") == "1")
+    });
+}
+
+#[test]
+fn a_backup_outlasts_signals_and_follows_a_new_authority_and_password() {
+    let mut cluster = secured();
+    let mut status = command(&cluster, "status --config cluster.toml");
+    Outcome::of(status.env("REDISCLI_AUTH", format!("{PASSWORD}\r\n"))).succeeds_with(&[]);
+    set_user(&cluster, "backup on >old-sesame +ak.backup %R~*");
+    write(&cluster, "backup.txt", "old-sesame\n");
+    let line = format!("{BACK_UP} --follow --user backup --pass-file backup.txt");
+    let follower = Follower::start(&cluster, &line);
+    follower.wait_for("following the log");
+    for (signal, name) in [(Signal::HUP, "HUP"), (Signal::USR1, "USR1"), (Signal::USR2, "USR2")] {
+        follower.signal(signal);
+        follower.wait_for(&format!("SIG{name} ignored"));
+    }
+
+    // The file gets the new password before the cluster does.
+    write(&cluster, "backup.txt", "new-sesame\n");
+    cluster.kill_all();
+    std::fs::remove_dir_all(cluster.file().with_file_name("tls")).expect("remove the certificates");
+    cluster.tls_init(&[]);
+    cluster.set_access(cluster.tls_access().with_login("default", PASSWORD));
+    cluster.start_all();
+    wait_until_saved(&cluster, "authority");
+
+    set_user(&cluster, "backup resetpass >new-sesame");
+    for member in 0..3 {
+        cluster.call(member, &["CLIENT", "KILL", "USER", "backup"]).expect("a reply");
+    }
+    wait_until_saved(&cluster, "password");
+    follower.stop();
+}
