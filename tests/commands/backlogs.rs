@@ -67,7 +67,10 @@ impl Log {
     fn bytes(&self) -> usize {
         let mut bytes = 0;
         let counted = self.store.freeze().export_rows(&[], &mut |row, value| {
-            bytes += row.len() + value.len();
+            // The journal for WATCH grows to a fixed size.
+            if !row.starts_with(b"\0\0\0\0w") {
+                bytes += row.len() + value.len();
+            }
             true
         });
         counted.map(|()| bytes).expect("reads")

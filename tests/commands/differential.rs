@@ -207,14 +207,6 @@ fn replies_to_random_commands_match_redis() {
         let mut history = Vec::new();
         for _ in 0..commands {
             let args = random_command(&mut random);
-            if args[0] == "watch" && args.len() > 1 {
-                // A watched key that is created and deleted again counts as unchanged in Arakoon
-                // but as changed in Redis. Watch only existing keys.
-                let mut set = vec![Bytes::from("mset")];
-                args[1..].iter().for_each(|key| set.extend([key.clone(), Bytes::from("w")]));
-                let (theirs, mine) = (redis.ask(&set), ours.ask(&set));
-                assert!(comparison.same(&set, &theirs, &mine), "seed {seed}: {set:?}");
-            }
             let (theirs, mine) = (redis.ask(&args), ours.ask(&args));
             let shown: Vec<String> =
                 args.iter().map(|arg| format!("\"{}\"", arg.escape_ascii())).collect();

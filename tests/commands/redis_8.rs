@@ -200,3 +200,31 @@ fn released_and_claimed_entries_match_redis() {
         both.compare("xpending s g - + 100", same);
     }
 }
+
+#[test]
+fn a_retry_is_recognized_after_a_dump_in_either_direction() {
+    const ADDS: [&str; 4] = [
+        "xadd s idmp p trimmed maxlen 0 * f v",
+        "xadd s idmp p 7 * f v",
+        "xadd s idmpauto q * name 1 f value",
+        "xadd s idmpauto q * f v f v",
+    ];
+    let Some(mut both) = Both::start() else { return };
+    for from_redis in [true, false] {
+        both.expect_equal("flushall");
+        let mut ask = |is_source: bool, line: &str, more: Option<Bytes>| {
+            let args: Vec<Bytes> = request(line).arguments.into_iter().chain(more).collect();
+            if is_source == from_redis { both.redis.ask(&args) } else { both.ours.ask(&args) }
+        };
+        ask(true, "xgroup create s g 0 mkstream", None);
+        ask(true, "xcfgset s idmp-duration 5000 idmp-maxsize 7", None);
+        let ids = ADDS.map(|line| ask(true, line, None));
+        let Reply::Bulk(dump) = ask(true, "dump s", None) else { panic!("the stream exists") };
+        assert_eq!(ask(false, "restore s 0", Some(dump)), Reply::OK);
+        assert_eq!(ADDS.map(|line| ask(false, line, None)), ids);
+        let info = ask(false, "xinfo stream s", None);
+        for (name, value) in [("idmp-duration", 5000), ("idmp-maxsize", 7), ("iids-added", 4)] {
+            assert_eq!(field(&info, name), Some(&Reply::Integer(value)), "{name}");
+        }
+    }
+}

@@ -1,5 +1,7 @@
 //! Streams with large backlogs, and stream behaviour that depends on the cluster version.
 
+use std::collections::BTreeMap;
+
 use resp::Reply;
 
 use crate::support::client::{Client, is_error};
@@ -135,4 +137,53 @@ fn scripts_see_plus_and_block_from_cluster_version_2_on() {
     assert_eq!(call(2, "xread block 0 streams a $"), Reply::Null);
     assert_eq!(lengths(&call(2, "xreadgroup group g c block 0 streams a >")), [2]);
     assert_eq!(call(2, "xreadgroup group g c block 0 streams a >"), Reply::Null);
+}
+
+#[test]
+fn claim_takes_the_longest_idle_entries_of_any_backlog() {
+    let (mut client, mut random) = (Client::new(), fastrand::Rng::with_seed(1));
+    backlog(&mut client, "a", 3000, 1);
+    client.run("XREADGROUP GROUP g one STREAMS a >");
+    let mut now_ms = client.node.0.lock().stamp_ms;
+    let mut delivered: BTreeMap<u64, u64> = (1..=3000).map(|id| (id, now_ms)).collect();
+    for _ in 0..600 {
+        now_ms += random.u64(1..20);
+        client.node.0.lock().stamp_ms = now_ms;
+        let id = random.u64(1..=3000);
+        if random.bool() {
+            client.run(&format!("{} {id}", ["XACK a g", "XDEL a"][random.usize(..2)]));
+            delivered.remove(&id);
+        } else if let Some(time_ms) = delivered.get_mut(&id) {
+            *time_ms = if random.u8(..20) == 0 { now_ms - 9000 } else { now_ms };
+            client.run(&format!("XCLAIM a g two 0 {id} TIME {time_ms}"));
+        }
+        let (count, idle_ms) = (random.usize(1..40), [1, 1000, 3000][random.usize(..3)]);
+        let mut idle: Vec<_> = delivered.iter().map(|(id, time_ms)| (*time_ms, *id)).collect();
+        idle.retain(|(time_ms, _)| now_ms - time_ms >= idle_ms);
+        idle.sort_unstable();
+        idle.truncate(count);
+        let reply =
+            client.run(&format!("XREADGROUP GROUP g c COUNT {count} CLAIM {idle_ms} STREAMS a >"));
+        let entries = items(&reply).iter().flat_map(|stream| items(&items(stream)[1]));
+        let expected: Vec<_> = idle.iter().map(|(_, id)| Reply::bulk(format!("{id}-0"))).collect();
+        assert_eq!(entries.map(|entry| items(entry)[0].clone()).collect::<Vec<_>>(), expected);
+        delivered.extend(idle.into_iter().map(|(_, id)| (id, now_ms)));
+    }
+    client.verify();
+}
+
+#[test]
+fn a_dump_keeps_the_messages_of_producers_from_cluster_version_5_on() {
+    let mut client = Client::new();
+    let first = client.run("XADD a IDMP p m MAXLEN 0 * f v");
+    let Reply::Bulk(dump) = client.run("DUMP a") else { panic!("no payload") };
+    for version in [4, 5] {
+        client.node.set_version(version);
+        assert_eq!(client.ask(&[b"RESTORE", b"b", b"0", &dump, b"REPLACE"]), Reply::OK);
+        client.node.set_version(5);
+        assert_eq!(client.run("XADD b IDMP p m * f v") == first, version == 5);
+    }
+    // Once the message is forgotten, Redis 7.0 can read the dump.
+    client.node.0.lock().stamp_ms += 100_000;
+    assert!(matches!(client.run("DUMP a"), Reply::Bulk(dump) if dump[0] == 19));
 }

@@ -169,6 +169,13 @@ pub enum NodeMessage {
         /// The number of that report.
         number: u64,
     },
+    /// Tells the master which keys the sender's clients have read. It needs cluster version 5.
+    KeysUsed {
+        /// The number of the sender's earlier reports, or a higher one if keys are left out.
+        number: u64,
+        /// The database and the XXH3 of each key, and its number of uses.
+        keys: Vec<((u8, u64), u8)>,
+    },
 }
 
 /// Identifies a snapshot. Snapshots of the same index have the same hash on all nodes.

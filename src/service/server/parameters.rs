@@ -21,14 +21,14 @@ use crate::server::backend::NodeSettings;
 use crate::server::pubsub::tracking;
 use crate::server::secrets::{REDACTED, is_secret_setting};
 use crate::server::users::Users;
-use crate::status::NodeInfo;
 use crate::status::hello;
+use crate::status::{NodeInfo, NodeRole};
 
 /// The default of `tcp-keepalive`, as in Redis. It is below the usual idle timeouts of load
 /// balancers and NAT.
 const KEEPALIVE_DEFAULT_S: i64 = 300;
 
-/// The settings that CONFIG SET can change, and two values that are set at startup.
+/// The settings that CONFIG SET can change, and some values that are set at startup.
 #[derive(Debug)]
 pub struct Parameters {
     slowlog_slower_than_us: AtomicI64,
@@ -49,6 +49,10 @@ pub struct Parameters {
     cluster_enabled: AtomicBool,
     /// The highest allowed `maxclients`, which follows from the limit on open files at startup.
     clients_allowed: AtomicU64,
+    /// The number of I/O threads.
+    io_threads: AtomicU64,
+    /// Whether the client port accepts TLS.
+    has_tls: AtomicBool,
 }
 
 impl Default for Parameters {
@@ -68,6 +72,8 @@ impl Default for Parameters {
             encodings: ENCODINGS.map(AtomicI64::new),
             cluster_enabled: AtomicBool::new(true),
             clients_allowed: AtomicU64::new(0),
+            io_threads: AtomicU64::new(1),
+            has_tls: AtomicBool::new(false),
         }
     }
 }
@@ -235,6 +241,20 @@ fn zero(_: &Sources) -> String {
     "0".to_owned()
 }
 
+fn port(sources: &Sources) -> String {
+    hello::host_and_port(&sources.node.address).1.to_owned()
+}
+
+/// Returns the host and port of the master that this node follows or has last followed.
+fn followed_master(Sources { node, .. }: &Sources) -> String {
+    let master = node.master_address.as_ref().or(node.last_master_address.as_ref());
+    let Some(master) = master.filter(|_| node.role != NodeRole::Master) else {
+        return String::new();
+    };
+    let (host, port) = hello::host_and_port(master);
+    format!("{host} {port}")
+}
+
 /// Returns how many other nodes must have a write on disk before the write is acknowledged.
 fn replicas_to_write(sources: &Sources) -> String {
     sources.node.peers.len().div_ceil(2).to_string()
@@ -282,8 +302,8 @@ static SETTINGS: &[Setting] = &[
     encoding::<1>("hash-max-ziplist-value"),
     encoding::<2>("hll-sparse-max-bytes"),
     number("hz", 1, 500, |sources| sources.parameters.hz().to_string(), |it| &it.hz),
-    immutable("io-threads", |_| {
-        std::thread::available_parallelism().map_or(1, |threads| threads.get()).to_string()
+    immutable("io-threads", |sources| {
+        sources.parameters.io_threads.load(Ordering::Relaxed).to_string()
     }),
     number(
         "latency-monitor-threshold",
@@ -335,14 +355,14 @@ static SETTINGS: &[Setting] = &[
     fixed("once-ttl-seconds", |sources| sources.settings.once_ttl_seconds.to_string()),
     fixed("oom-score-adj", no),
     immutable("pidfile", nothing),
-    fixed("port", |sources| hello::host_and_port(&sources.node.address).1.to_owned()),
+    fixed("port", port),
     fixed("protected-mode", no),
     fixed("proto-max-bulk-len", |_| PAIR_BYTES_LIMIT.to_string()),
     immutable("rdbchecksum", yes),
     fixed("rdbcompression", yes),
     fixed("replica-read-only", yes),
     fixed("replica-serve-stale-data", yes),
-    immutable("replicaof", nothing),
+    immutable("replicaof", followed_master),
     Setting {
         name: "requirepass",
         // Only the password's hash is stored.
@@ -367,7 +387,7 @@ static SETTINGS: &[Setting] = &[
     immutable("set-proc-title", no),
     fixed("slave-read-only", yes),
     fixed("slave-serve-stale-data", yes),
-    immutable("slaveof", nothing),
+    immutable("slaveof", followed_master),
     number(
         "slowlog-log-slower-than",
         -1,
@@ -401,7 +421,10 @@ static SETTINGS: &[Setting] = &[
         |sources| sources.parameters.timeout_s().to_string(),
         |it| &it.timeout_s,
     ),
-    fixed("tls-port", zero),
+    fixed("tls-port", |sources| match sources.parameters.has_tls.load(Ordering::Relaxed) {
+        false => zero(sources),
+        true => port(sources),
+    }),
     fixed("tracking-table-max-keys", |_| tracking::KEYS_MAX.to_string()),
     immutable("unixsocket", nothing),
     immutable("unixsocketperm", zero),
@@ -579,6 +602,12 @@ impl Parameters {
                 }
             }
         }
+    }
+
+    /// Records how the client port is served.
+    pub(super) fn set_client_port(&self, io_threads: usize, has_tls: bool) {
+        self.has_tls.store(has_tls, Ordering::Relaxed);
+        self.io_threads.store(io_threads as u64, Ordering::Relaxed);
     }
 
     /// Sets the highest value that `maxclients` may be given.

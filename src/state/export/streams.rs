@@ -1,7 +1,10 @@
 //! Writes a stream with its groups, consumers and pending entries.
 
 use super::{ExportError, Visits};
-use crate::keyspace::{COUNTER_MAX, Consumer, Elements, ReadStream, StreamGroup, StreamId};
+use crate::command::stream::now_ms_of;
+use crate::keyspace::{
+    COUNTER_MAX, Consumer, Deduplication, Elements, Producers, ReadStream, StreamGroup, StreamId,
+};
 use crate::rdb;
 use crate::rdb::save::{FileWriter, Key, NodeCount, StreamTotals};
 
@@ -15,7 +18,11 @@ pub(super) fn write(file: &mut FileWriter, key: Key, stream: &Elements) -> Resul
         nodes.add(&strings);
         Ok(true)
     })?;
-    file.stream(key, &nodes);
+    let deduplication = deduplication_of(stream)?.filter(|_| file.target().has_producers());
+    match deduplication {
+        Some(_) => file.stream_with_producers(key, &nodes),
+        None => file.stream(key, &nodes),
+    }
     Visits::exactly(stream.count(), |visits| {
         stream.range(all(), false, &mut |(id, strings)| {
             Ok(visits.record(file.stream_entry(id.number(), strings)))
@@ -37,7 +44,33 @@ pub(super) fn write(file: &mut FileWriter, key: Key, stream: &Elements) -> Resul
             let read = group.read.map(|read| read.min(totals.added));
             Ok(visits.record(write_group(file, stream, name, StreamGroup { read, ..group })))
         })
-    })
+    })?;
+    deduplication.map_or(Ok(()), |settings| write_producers(file, stream, settings))
+}
+
+/// Returns the settings of a stream that has any state for idempotent XADD to lose.
+pub(super) fn deduplication_of(stream: &Elements) -> Result<Option<Deduplication>, ExportError> {
+    Ok(stream.deduplication_in_use(now_ms_of(stream.view()))?)
+}
+
+fn write_producers(
+    file: &mut FileWriter,
+    stream: &Elements,
+    settings: Deduplication,
+) -> Result<(), ExportError> {
+    let (now_ms, mut count) = (now_ms_of(stream.view()), 0);
+    stream.each_producer(settings, now_ms, &mut |_, _| {
+        count += 1;
+        Ok(true)
+    })?;
+    [settings.duration_s, settings.messages_max, count].into_iter().for_each(|it| file.count(it));
+    Visits::exactly(count, |visits| {
+        stream.each_producer(settings, now_ms, &mut |name, messages| {
+            Ok(visits.record(file.producer(&name, &messages)))
+        })
+    })?;
+    [settings.added, settings.duplicates].into_iter().for_each(|it| file.count(it));
+    Ok(())
 }
 
 fn write_group(

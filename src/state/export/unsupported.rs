@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 
-use super::{ExportError, Options, each_key, values};
+use super::{ExportError, Options, each_key, streams, values};
 use crate::command::scripting::functions::loads_in_redis;
 use crate::keyspace::{Type, View};
 
@@ -56,16 +56,22 @@ pub(super) fn check<'v, 'a: 'v>(
     )))
 }
 
-/// Like [`check`], for JSON documents and Bloom filters. It must come first, because its advice also covers the data
-/// that `check` finds.
+/// Like [`check`], for JSON documents, Bloom filters and the state for idempotent XADD. It must come
+/// first, because its advice also covers the data that `check` finds.
 pub(super) fn check_documents<'v, 'a: 'v>(
     options: Options,
     databases: impl Iterator<Item = (u8, &'v View<'a>)>,
 ) -> Result<Option<String>, ExportError> {
-    let (mut documents, mut filters) = (Names::default(), Names::default());
-    for (number, view) in databases.filter(|_| !options.target.has_json()) {
+    let [mut documents, mut filters, mut idempotent] = <[Names; 3]>::default();
+    for (number, view) in databases.filter(|_| !options.target.has_producers()) {
         each_key(view, |name, header, _| {
             match header.kind {
+                Type::Stream
+                    if streams::deduplication_of(&values::open(view, name)?)?.is_some() =>
+                {
+                    idempotent.add(name, number)
+                }
+                _ if options.target.has_json() => (),
                 Type::Json => documents.add(name, number),
                 Type::Bloom => filters.add(name, number),
                 _ => (),
@@ -76,11 +82,16 @@ pub(super) fn check_documents<'v, 'a: 'v>(
     let found = [
         documents.describe("", "JSON document", "JSON documents"),
         filters.describe("", "Bloom filter", "Bloom filters"),
+        idempotent.describe("the ids and settings of IDMP in ", "stream", "streams"),
     ];
-    let needed = if documents.count > 0 { "JSON" } else { "Bloom filters" };
+    let (newer, needed) = match (idempotent.count, documents.count) {
+        (1.., _) => ("redis-8.6", "IDMP"),
+        (_, 1..) => ("redis-8", "JSON"),
+        _ => ("redis-8", "Bloom filters"),
+    };
     match found.into_iter().flatten().reduce(|one, other| format!("{one} and {other}")) {
         Some(found) if !options.drops_unsupported => Err(ExportError::Unsupported(format!(
-            "a file for {} cannot hold {found}; run arakoon export with --target redis-8 for a \
+            "a file for {} cannot hold {found}; run arakoon export with --target {newer} for a \
              server that has {needed}, or with --drop-unsupported to leave them out",
             options.target.name()
         ))),

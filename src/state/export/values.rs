@@ -60,7 +60,7 @@ impl FoundKey<'_, '_> {
 
     /// Writes an RDB file that has only this value, under `name` and without an expiry time.
     pub fn write_as(&self, name: &[u8], out: &mut dyn Write) -> Result<(), ExportError> {
-        self.write_alone(FileWriter::new(out, Target::Redis8, 0), name)
+        self.write_alone(FileWriter::new(out, Target::Redis8_6, 0), name)
     }
 
     fn write_alone(&self, mut file: FileWriter, name: &[u8]) -> Result<(), ExportError> {

@@ -51,6 +51,8 @@ rules! {
     returns_empty_pops: V5,
     /// RANDOMKEY can return every key.
     reaches_all_random_keys: V5,
+    /// A journal lists created keys and swapped databases, so that WATCH notices a change that was undone.
+    journals_creations: V5,
 
     // Budgets and charges.
     /// Each item has a budget that replaces the limits of single commands, and can be rolled back.

@@ -24,6 +24,7 @@ pub(super) struct Savepoint {
     published: usize,
     sizes: usize,
     moves: usize,
+    journal: usize,
     events: EventClasses,
     feeds: FeedsSavepoint,
     indexes: Directory,
@@ -130,6 +131,7 @@ impl Keyspace<'_> {
             published: self.effects.published.len(),
             sizes: self.effects.sizes.len(),
             moves: self.effects.moves.len(),
+            journal: self.journal.savepoint(),
             events: self.effects.event_classes,
             feeds: self.feeds.savepoint(),
             indexes: self.indexes.directory.clone(),
@@ -169,6 +171,7 @@ impl Keyspace<'_> {
         }
         self.effects.sizes.truncate(before.sizes);
         self.effects.moves.truncate(before.moves);
+        self.journal.roll_back(before.journal);
         self.effects.event_classes = before.events;
         self.feeds.roll_back(before.feeds);
         self.indexes.directory = before.indexes;

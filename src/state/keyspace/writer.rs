@@ -13,6 +13,7 @@ use super::indexes::Indexes;
 use super::keys::deletion_record::{RangeDeletion, hiding_deletion};
 use super::keys::header::{FieldDeadlines, Header, Stored, Type, Version};
 use super::keys::meta::{Database, Meta, ReplicatedClock};
+use super::keys::watching::Journal;
 use super::limits::meter::{Meter, Quota};
 use super::limits::metered_rows::MeteredRows;
 use super::limits::metering::Metering;
@@ -68,6 +69,7 @@ pub struct Keyspace<'a> {
     pub(super) once: OnceChanges,
     pub(super) round: Option<OpenRound>,
     pub(super) evicting: Evicting,
+    pub(super) journal: Journal,
     /// The versions that created the keys which the running transaction or script has deleted, by the
     /// hash of the key. No client can see such a key missing if the item writes it again, so SCAN must
     /// not take it for a new one.
@@ -120,6 +122,7 @@ impl<'a> Keyspace<'a> {
             once,
             round: None,
             evicting: Evicting::default(),
+            journal: Journal::default(),
             deleted_in_item: foldhash::HashMap::default(),
         })
     }
@@ -136,6 +139,7 @@ impl<'a> Keyspace<'a> {
         assert!(!self.has_feed_events(), "the entry ended before its feeds had all changes");
         assert!(self.round.is_none(), "the entry ended before it left its round");
         self.once_ids().write_queue();
+        self.journal.write(self.rows.unmetered);
         if self.effects.has_opened_import {
             self.allow_past_deadlines();
         }
@@ -509,6 +513,7 @@ impl<'a> Keyspace<'a> {
 
     /// Swaps the contents of two databases.
     pub fn swap_databases(&mut self, one: u8, other: u8) -> Result<(), StoreError> {
+        self.journal_swap([one, other])?;
         self.changes += 1;
         self.effects.changed.all = true;
         self.effects.swapped = true;
@@ -631,6 +636,7 @@ impl<'a> Keyspace<'a> {
             self.index_fields(header.fields.first_ms, key);
         }
         if old.is_none() {
+            self.journal_creation(key)?;
             self.selected_mut().keys += 1;
             self.rows.debts.incur(Account::Keys, 1);
             self.notify(EventClass::New, "new", key);

@@ -20,6 +20,7 @@
 //! | sorted set | 5 | 8 | Redis 4.0, the first with binary scores |
 //! | stream | 19 | 10 | Redis 7.0, the first with entry counters |
 //! | stream with a consumer whose active and seen times differ | 21 | 11 | Redis 7.2 |
+//! | stream that uses `IDMP` | 26 | 13 | Redis 8.6 |
 //! | JSON document | 7 | 8 | Redis 8, or RedisJSON 2.0 |
 //! | Bloom filter | 7 | 8 | Redis 8, or RedisBloom 2.2 |
 //!
@@ -36,6 +37,7 @@ mod list;
 mod listpack;
 pub mod load;
 mod opcodes;
+pub(crate) mod producers;
 pub mod save;
 mod sorted_set;
 mod stream;
@@ -51,6 +53,7 @@ use crc::{CRC_64_REDIS, Crc};
 
 pub use bloom::Bloom;
 pub use functions::{decode_libraries, encode_libraries};
+use producers::ProducerState;
 pub use stream::{Consumer, Group, Id, Pending, Stream};
 pub use strings::string_bytes_max;
 use strings::{Reader, put_length, put_string};
@@ -64,6 +67,7 @@ const VERSION_4_0: u16 = 8;
 const VERSION_7_0: u16 = 10;
 const VERSION_7_2: u16 = 11;
 const VERSION_7_4: u16 = 12;
+const VERSION_8_6: u16 = 13;
 
 /// A decoded value. Collections have no duplicate members, and only streams may be empty.
 #[derive(Clone, Debug, PartialEq)]
@@ -190,8 +194,16 @@ impl Dump {
 
     /// Decodes the value, regardless of the checksum.
     pub fn value(&self, rules: Rules) -> Result<Value, DecodeError> {
+        self.value_with_producers(rules).map(|(value, _)| value)
+    }
+
+    /// Like [`Dump::value`], and also returns a stream's state for idempotent XADD.
+    pub(crate) fn value_with_producers(
+        &self,
+        rules: Rules,
+    ) -> Result<(Value, Option<ProducerState>), DecodeError> {
         let mut rest = Reader::new(self.body.clone()).limited_to(rules.elements_max);
-        types::read(&mut rest, self.version, rules)
+        types::read_with_producers(&mut rest, self.version, rules)
     }
 }
 
@@ -260,6 +272,14 @@ pub fn encode(value: &Value) -> Bytes {
         }
     };
     sealed(out, version)
+}
+
+/// Encodes a stream with its state for idempotent XADD as a dump.
+pub(crate) fn encode_with_producers(stream: &Stream, producers: &ProducerState) -> Bytes {
+    let mut out = BytesMut::from(&[types::STREAM_4][..]);
+    stream::put(&mut out, stream, stream::Form::Active);
+    producers.put(&mut out);
+    sealed(out, VERSION_8_6)
 }
 
 /// Appends the version and the checksum to an encoded type and value.

@@ -16,10 +16,11 @@ use crc::{CRC_64_REDIS, Crc, Digest, Table};
 
 use super::bloom::{self, Filter};
 use super::opcodes::{AUX, DEADLINE_MS, END, LIBRARY, SELECT, SIZES};
+use super::producers::{Messages, put_producer};
 pub use super::stream::StreamTotals;
 use super::stream::{self, Form, NodeSize};
 use super::strings::{put_length, put_string};
-use super::{Id, Pending, VERSION_7_4, hash, json, types};
+use super::{Id, Pending, VERSION_7_4, VERSION_8_6, hash, json, types};
 
 /// The checksum of DUMP, with larger tables that make it several times as fast.
 static CRC: Crc<u64, Table<16>> = Crc::<u64, Table<16>>::new(&CRC_64_REDIS);
@@ -45,17 +46,20 @@ pub enum Target {
     Redis8,
     /// RDB 80, which adds the expiry times of hash fields to RDB 11. Redis refuses it.
     Valkey9,
+    /// RDB 13, which adds the ids and settings of `XADD IDMP` to what [`Target::Redis8`] holds.
+    Redis8_6,
 }
 
 impl Target {
     /// The names that users can give. The first name of each target is its own.
-    pub const NAMES: [(&str, Target); 9] = [
+    pub const NAMES: [(&str, Target); 10] = [
         ("redis-6", Target::Redis6),
         ("redis-7.0", Target::Redis7_0),
         ("redis-7.2", Target::Redis7_2),
         ("redis-7.4", Target::Redis7_4),
         ("redis-7", Target::Redis7_0),
         ("redis-8", Target::Redis8),
+        ("redis-8.6", Target::Redis8_6),
         ("valkey-7", Target::Valkey7),
         ("valkey-8", Target::Valkey7),
         ("valkey-9", Target::Valkey9),
@@ -85,12 +89,17 @@ impl Target {
 
     /// Returns whether the format holds the expiry times of hash fields.
     pub fn has_field_deadlines(self) -> bool {
-        matches!(self, Target::Redis7_4 | Target::Redis8 | Target::Valkey9)
+        matches!(self, Target::Redis7_4 | Target::Redis8 | Target::Redis8_6 | Target::Valkey9)
     }
 
     /// Returns whether the server has the JSON type.
     pub fn has_json(self) -> bool {
-        self == Target::Redis8
+        matches!(self, Target::Redis8 | Target::Redis8_6)
+    }
+
+    /// Returns whether the format holds the state for idempotent XADD.
+    pub(crate) fn has_producers(self) -> bool {
+        self == Target::Redis8_6
     }
 
     /// Returns the start of a file, and the Redis version that such a server reports.
@@ -100,6 +109,7 @@ impl Target {
             Target::Redis7_0 => ("REDIS0010", "7.0.0"),
             Target::Redis7_2 | Target::Valkey7 => ("REDIS0011", "7.2.0"),
             Target::Redis7_4 | Target::Redis8 => ("REDIS0012", "7.4.0"),
+            Target::Redis8_6 => ("REDIS0013", "8.6.0"),
             Target::Valkey9 => ("VALKEY080", "7.2.4"),
         }
     }
@@ -142,6 +152,7 @@ pub struct FileWriter<'a> {
     target: Target,
     /// Whether the output is the payload of DUMP for one key, instead of a file.
     is_dump: bool,
+    dump_version: u16,
     buffer: BytesMut,
     checksum: Digest<'static, u64, Table<16>>,
     written_bytes: u64,
@@ -170,7 +181,8 @@ impl<'a> FileWriter<'a> {
     pub fn of_dump(out: &'a mut dyn Write) -> FileWriter<'a> {
         FileWriter {
             out,
-            target: Target::Redis8,
+            target: Target::Redis8_6,
+            dump_version: VERSION_7_4,
             is_dump: true,
             buffer: BytesMut::new(),
             checksum: CRC.digest(),
@@ -293,7 +305,27 @@ impl<'a> FileWriter<'a> {
 
     /// Begins a stream. The counted entries follow, then the totals, then each group.
     pub fn stream(&mut self, key: Key, counted: &NodeCount) {
-        self.key(key, self.target.stream_type().0);
+        self.begin_stream(key, self.target.stream_type().0, counted);
+    }
+
+    pub(crate) fn target(&self) -> Target {
+        self.target
+    }
+
+    /// Like [`FileWriter::stream`], for a stream whose groups are followed by its state for idempotent
+    /// XADD. The target must hold that.
+    pub(crate) fn stream_with_producers(&mut self, key: Key, counted: &NodeCount) {
+        self.dump_version = VERSION_8_6;
+        self.begin_stream(key, types::STREAM_4, counted);
+    }
+
+    pub(crate) fn producer(&mut self, name: &[u8], messages: &Messages) -> io::Result<()> {
+        put_producer(&mut self.buffer, name, messages);
+        self.write_if_full()
+    }
+
+    fn begin_stream(&mut self, key: Key, kind: u8, counted: &NodeCount) {
+        self.key(key, kind);
         self.count(counted.nodes);
         self.node_size = NodeSize::default();
     }
@@ -348,7 +380,7 @@ impl<'a> FileWriter<'a> {
     /// Ends the file, flushes the output, and returns the file's size in bytes.
     pub fn finish(mut self) -> io::Result<u64> {
         match self.is_dump {
-            true => self.buffer.put_u16_le(VERSION_7_4),
+            true => self.buffer.put_u16_le(self.dump_version),
             false => self.buffer.put_u8(END),
         }
         self.write()?;

@@ -28,7 +28,7 @@
 //! An id that is not raw is two lengths, ms and sequence. Other numbers are encoded as lengths.
 //! Times are milliseconds since the epoch, little-endian.
 //!
-//! The state for idempotent XADD is dropped. Pending entries without an owner are assigned to a
+//! `producers.rs` has the state for idempotent XADD. Pending entries without an owner are assigned to a
 //! consumer with an empty name, which is how Redis displays them.
 
 use std::collections::HashMap;
@@ -123,7 +123,7 @@ pub(super) enum Form {
     Counted,
     /// RDB type 21, which adds the time of each consumer's last successful read.
     Active,
-    /// RDB type 26, which adds the state for idempotent XADD. It is decoded but never written.
+    /// RDB type 26, which adds the state for idempotent XADD.
     Idempotent,
     /// RDB type 27, which adds pending entries without an owner, after XNACK. It is decoded but
     /// never written.
@@ -145,6 +145,7 @@ pub(super) const DISORDERED: DecodeError = Invalid("the stream's ids are out of 
 pub(super) const UNOWNED: DecodeError =
     Invalid("a group's pending entries differ from those of its consumers");
 
+/// Reads a stream up to its state for idempotent XADD.
 pub(super) fn read(rest: &mut Reader, form: Form) -> Result<Stream, DecodeError> {
     let nodes = rest.repeated(|rest| {
         let first = rest.string()?[..].try_into().map_err(|_| Format)?;
@@ -172,21 +173,7 @@ pub(super) fn read(rest: &mut Reader, form: Form) -> Result<Stream, DecodeError>
     }
     let mut stream = Stream { entries, last, deleted, added, groups: Vec::new() };
     stream.groups = rest.repeated(|rest| group(rest, form, &stream))?;
-    if form >= Form::Idempotent {
-        skip_producers(rest)?;
-    }
     Ok(stream)
-}
-
-/// Skips the state for idempotent XADD.
-fn skip_producers(rest: &mut Reader) -> Result<(), DecodeError> {
-    let (_seconds, _kept) = (rest.length()?, rest.length()?);
-    rest.repeated(|rest| {
-        rest.string()?;
-        rest.repeated(|rest| rest.string().and_then(|_| id(rest)).map(drop)).map(drop)
-    })?;
-    let (_added, _duplicates) = (rest.length()?, rest.length()?);
-    Ok(())
 }
 
 /// Appends the entries of one node, except those flagged as deleted.
@@ -314,7 +301,7 @@ pub(super) fn make_id(ms: u64, sequence: u64) -> Id {
     Id::from(ms) << 64 | Id::from(sequence)
 }
 
-fn id(rest: &mut Reader) -> Result<Id, DecodeError> {
+pub(super) fn id(rest: &mut Reader) -> Result<Id, DecodeError> {
     Ok(make_id(rest.length()?, rest.length()?))
 }
 
@@ -441,7 +428,7 @@ fn packed(node: &[(Id, Vec<Bytes>)]) -> Bytes {
     out.finish()
 }
 
-fn put_id(out: &mut BytesMut, id: Id) {
+pub(super) fn put_id(out: &mut BytesMut, id: Id) {
     put_length(out, (id >> 64) as u64);
     put_length(out, id as u64);
 }

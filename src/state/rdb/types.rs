@@ -5,6 +5,7 @@ use foldhash::{HashSet, HashSetExt};
 
 use super::DecodeError::{Invalid, UnknownType, Unsupported};
 use super::bloom;
+use super::producers::ProducerState;
 use super::stream::{self, Form, Stream};
 use super::strings::Reader;
 use super::{DecodeError, Rules, Value};
@@ -52,6 +53,15 @@ pub(super) const EMPTY: DecodeError = Invalid("the collection is empty");
 
 /// Decodes a type code and its value, in the format of the given RDB version.
 pub(super) fn read(rest: &mut Reader, version: u16, rules: Rules) -> Result<Value, DecodeError> {
+    read_with_producers(rest, version, rules).map(|(value, _)| value)
+}
+
+/// Like [`read`], and also returns a stream's state for idempotent XADD.
+pub(super) fn read_with_producers(
+    rest: &mut Reader,
+    version: u16,
+    rules: Rules,
+) -> Result<(Value, Option<ProducerState>), DecodeError> {
     let kind = rest.u8()?;
     let value = match kind {
         STRING => Value::String(rest.string()?),
@@ -107,8 +117,10 @@ pub(super) fn read(rest: &mut Reader, version: u16, rules: Rules) -> Result<Valu
         MODULE_METADATA => return Err(Unsupported("module")),
         _ => return Err(UnknownType(kind)),
     };
+    let producers =
+        if matches!(kind, STREAM_4 | STREAM_5) { ProducerState::read(rest)? } else { None };
     check(&value)?;
-    Ok(value)
+    Ok((value, producers))
 }
 
 /// Checks that a collection has no duplicates and, unless it is a stream, is not empty.

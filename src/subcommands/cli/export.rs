@@ -57,7 +57,8 @@ pub struct ExportArgs {
     #[arg(long, value_name = "SIZE", requires = "from", conflicts_with_all = ["connect", "config"], value_parser = parse_memory)]
     memory: Option<u64>,
     /// The oldest server that must load the file. The expiry times of hash fields need redis-7.4,
-    /// whose files Valkey refuses, or valkey-9, whose files Redis refuses. JSON documents need redis-8.
+    /// whose files Valkey refuses, or valkey-9, whose files Redis refuses. JSON documents need redis-8,
+    /// and the ids of XADD IDMP need redis-8.6.
     #[arg(
         long,
         value_name = "SERVER",

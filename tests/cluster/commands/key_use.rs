@@ -40,6 +40,28 @@ fn an_unused_key_becomes_idle_and_a_used_one_does_not_even_after_a_failover() {
 }
 
 #[test]
+fn reads_on_a_replica_and_a_move_that_has_waited_count_as_use() {
+    let cluster = Cluster::start();
+    let mut wire = Wire::to_master(&cluster);
+    let (mut replica, mut waiter) =
+        (Wire::connect(&cluster, cluster.replica()), wire.another(&cluster));
+    waiter.send("BLMOVE source target LEFT LEFT 0");
+    wire.await_info("blocked_clients", 1);
+    wire.ask("MSET read 1 scripted 1 unused 1");
+    eventually("only the unused key is idle", || {
+        replica.ask("READONLY; GET read; EVAL_RO \"return redis.call('get', 'scripted')\" 0");
+        let idle = ["unused", "read", "scripted"]
+            .map(|key| idle_seconds(&mut wire, &format!("OBJECT IDLETIME {key}")));
+        (idle[0] >= 4 && idle[1..] == [0, 0]).then_some(())
+    });
+    wire.ask("RPUSH source x");
+    assert_eq!(waiter.reply(), Reply::bulk("x"));
+    assert!(idle_seconds(&mut wire, "OBJECT IDLETIME target") < 4);
+    wire.ask("CONFIG SET maxmemory-policy allkeys-lfu");
+    assert!(matches!(wire.ask("OBJECT FREQ read"), Reply::Integer(10..)));
+}
+
+#[test]
 fn redis_cli_finds_the_hot_key() {
     let cluster = Cluster::single_node();
     let mut wire = Wire::to_master(&cluster);

@@ -5,6 +5,7 @@ mod blocked_clients;
 mod blocking_failover;
 mod key_use;
 mod keyspace_notifications;
+mod node_settings;
 mod pipelines;
 mod pubsub;
 mod ranges;

@@ -1,9 +1,9 @@
 //! The commands that sources replicate, and the keys that do not fit.
 
 use resp::Reply;
-use test_support::{Cluster, report_reduced};
+use test_support::{Access, Cluster, report_reduced};
 
-use super::{Importer, Redis, ask, assert_same_data, wait_for_copy};
+use super::{Importer, Redis, ask, assert_same_data, start_named, wait_for_copy};
 
 /// Every source has these commands, and replicates most of them in another form.
 const COMMON: &str = "SET gone 1
@@ -89,7 +89,10 @@ fn replicated_commands_have_the_same_effect() {
 #[test]
 fn the_commands_of_newer_sources_have_the_same_effect() {
     let cluster = Cluster::single_node();
-    let source = Redis::start("");
+    let mut named =
+        ["ARAKOON_SOURCE_SERVER", "ARAKOON_REDIS_8"].into_iter().filter_map(std::env::var_os);
+    let program = named.find(|it| !it.is_empty()).unwrap_or("redis-server".into());
+    let source = Redis::start_program(program, "", Access::default());
     let call = |line: &str| source.call(&line.split(' ').collect::<Vec<_>>());
     source.run("HSET h a 1 b 2 c 3 d 4 old 5\nSET a 2\nXADD u 1-1 a 1\nXADD u 1-2 a 1");
     source.run("XGROUP CREATE u g 0\nXREADGROUP GROUP g one STREAMS u >");
@@ -97,13 +100,50 @@ fn the_commands_of_newer_sources_have_the_same_effect() {
     let importer = Importer::follow(&cluster, &source.address(), "");
     let unknown = NEWER.iter().filter(|line| matches!(call(line), Reply::Error(_))).count();
     if !has_field_deadlines {
-        report_reduced(&format!("the source lacks {unknown} commands; set ARAKOON_SOURCE_SERVER"));
+        report_reduced(&format!("the source lacks {unknown} commands; set ARAKOON_REDIS_8"));
     }
     importer.cut_over(&["0 skipped"]);
     let deadlines = has_field_deadlines.then_some("HPEXPIRETIME h FIELDS 6 a b c d e old");
     let reads = ["MGET a x y n", "PEXPIRETIME a", "XRANGE u - +", "XLEN once"];
     for line in reads.into_iter().chain(deadlines) {
         assert_eq!(ask(&cluster, line), call(line), "{line}");
+    }
+}
+
+#[test]
+fn a_retry_is_recognized_after_an_import_and_after_an_export() {
+    let Some(source) = start_named("ARAKOON_REDIS_8") else { return };
+    let (cluster, mut added) = (Cluster::single_node(), Vec::new());
+    let mut fill = |key: &str| {
+        source.run(&format!("XADD {key} * f v\nXCFGSET {key} IDMP-DURATION 5000"));
+        for options in ["IDMP p trimmed MAXLEN 0", "IDMP p m", "IDMP p m", "IDMPAUTO q"] {
+            let line = format!("XADD {key} {options} * f v name 1");
+            added.push((source.run(&line), line));
+        }
+    };
+    fill("saved");
+    let importer = Importer::follow(&cluster, &source.address(), "");
+    fill("replicated");
+    importer.cut_over(&["0 skipped"]);
+
+    let export = format!("export --file dump.rdb --connect {} --target", cluster.address(0));
+    let run = |target: &str| Importer::run_line(&cluster, &format!("{export} {target}"));
+    run("redis-8").fails_with(&["IDMP in 2 streams", "\"saved\"", "--target redis-8.6"]);
+    run("redis-8 --drop-unsupported").succeeds_with(&["IDMP in 2 streams"]);
+    let file = cluster.file().with_file_name("dump.rdb");
+    std::fs::remove_file(&file).expect("remove the file");
+    run("redis-8.6").succeeds_with(&[]);
+    let mut copy = source;
+    std::fs::copy(file, copy.dir().join("dump.rdb")).expect("copy the file");
+    copy.restart();
+    for (id, line) in added {
+        assert_eq!([ask(&cluster, &line), copy.run(&line)], [id.clone(), id], "{line}");
+    }
+    for key in ["saved", "replicated"] {
+        let info = test_support::text::of(&copy.run(&format!("XINFO STREAM {key}")));
+        for part in ["\"length\", :2,", "\"idmp-duration\", :5000", "\"iids-added\", :3"] {
+            assert!(info.contains(part), "{info}");
+        }
     }
 }
 

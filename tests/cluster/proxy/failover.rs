@@ -110,6 +110,19 @@ fn a_proxy_that_shuts_down_delivers_every_element_that_was_popped() {
 }
 
 #[test]
+fn a_new_master_knows_that_a_watched_key_was_created_and_deleted() {
+    let mut cluster = Cluster::start();
+    let proxy = Proxy::start(&cluster, "1m");
+    let [mut early, mut late] = [(); 2].map(|()| connect(&proxy.address));
+    assert_eq!(ask(&mut early, "SET n 0; WATCH marker"), "+OK +OK");
+    assert_eq!(ask(&mut late, "SET marker 1; DEL marker; WATCH marker"), "+OK :1 +OK");
+    cluster.kill(cluster.master());
+    let aborted = format!("+OK +QUEUED {}", text::of(&resp::Reply::NullArray));
+    assert_eq!(ask(&mut early, "MULTI; INCR n; EXEC"), aborted);
+    assert_eq!(ask(&mut late, "MULTI; INCR n; EXEC"), "+OK +QUEUED [:1]");
+}
+
+#[test]
 fn keys_that_are_watched_one_by_one_carry_over_until_they_are_unwatched() {
     let mut cluster = Cluster::start();
     let proxy = Proxy::start(&cluster, "1m");

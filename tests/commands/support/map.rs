@@ -19,14 +19,24 @@ pub struct MapRows {
 }
 
 impl MapRows {
-    /// Returns the number of rows.
+    /// Returns all rows but the journal for WATCH, which grows to a fixed size.
+    fn data(&self) -> impl Iterator<Item = (&Bytes, &Bytes)> {
+        self.rows.iter().filter(|(row, _)| !row.starts_with(b"\0\0\0\0w"))
+    }
+
+    /// Returns the number of rows outside the journal for WATCH.
     pub fn count(&self) -> usize {
-        self.rows.len()
+        self.data().count()
+    }
+
+    /// Returns the number of rows in that journal.
+    pub fn count_of_journal(&self) -> usize {
+        self.rows.len() - self.count()
     }
 
     /// Returns the size of the values that differ from those in `before`.
     pub fn bytes_changed_since(&self, before: &MapRows) -> usize {
-        let changed = self.rows.iter().filter(|(row, value)| before.rows.get(*row) != Some(value));
+        let changed = self.data().filter(|(row, value)| before.rows.get(*row) != Some(value));
         changed.map(|(_, value)| value.len()).sum()
     }
 }

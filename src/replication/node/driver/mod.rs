@@ -649,6 +649,7 @@ impl Driver {
             | NodeMessage::ReceivedBatch { .. }
             | NodeMessage::WantsMessages { .. }
             | NodeMessage::SendsMessages { .. }
+            | NodeMessage::KeysUsed { .. }
             | NodeMessage::HasUsers
             | NodeMessage::ReportRequest
             | NodeMessage::Report { .. } => {}

@@ -1,18 +1,21 @@
 //! The master's choice of the keys that `maxmemory` evicts.
 //!
-//! Sessions record which keys they use (`usage.rs`). The apply thread keeps a pool of the keys that
+//! Sessions record which keys they use (`usage.rs`), and replicas report theirs (`reports.rs`).
+//! The apply thread keeps a pool of the keys that
 //! are used least (`pool.rs`), which it fills from the changes of each entry and from a cyclic scan
 //! (`scan.rs`). The driver names the best of them in each entry that may need room (`choice.rs`),
 //! and all nodes evict those that are needed (`keyspace/maxmemory/eviction.rs`). While eviction has
 //! fallen behind the writes, the driver holds further writes back (`overshoot.rs`).
 //!
-//! This state has a bounded size, and exists only on the leader. The record of use also serves OBJECT
+//! This state has a bounded size, and apart from those reports exists only on the leader.
+//! The record of use also serves OBJECT
 //! IDLETIME, and the rest exists only while a policy needs it. A new leader knows no reads, and starts
 //! from the order in which the keys were written.
 
 mod choice;
 mod overshoot;
 mod pool;
+mod reports;
 mod scan;
 mod usage;
 
@@ -25,10 +28,16 @@ use xxhash_rust::xxh3::xxh3_64;
 use self::choice::Choice;
 pub use self::choice::Demand;
 use self::overshoot::Overshoot;
+use self::reports::{Expected, Unreported};
 use self::usage::{FREQUENCY_OF_NEW, Usage};
 use crate::command::Effects;
 use crate::keyspace::{KeyMove, Maxmemory, Meta, Rules, Victims, sample_keys};
+use crate::node::NodeMessage;
+use crate::paxos::NodeId;
 use crate::store::{Rows, StoreError};
+
+/// A replica's report is recorded in parts, so that the driver never waits long for the record of use.
+const REPORTED_KEYS_PER_LOCK: usize = 256;
 
 /// Identifies a key in the record of use and in the pool.
 type KeyId = u64;
@@ -70,6 +79,7 @@ pub struct Eviction {
     /// It is locked after `state`.
     usage: RwLock<Option<Usage>>,
     state: Mutex<State>,
+    unreported: Mutex<Unreported>,
 }
 
 #[derive(Default)]
@@ -79,6 +89,7 @@ struct State {
     is_strict: bool,
     overshoot: Overshoot,
     choice: Option<Choice>,
+    reports: Expected,
 }
 
 impl State {
@@ -124,16 +135,47 @@ impl Eviction {
 
     /// Records that `keys` are used at `now_ms` on the replicated clock, and empties them.
     pub fn record(&self, keys: &mut UsedKeys, now_ms: u64) {
-        if let Some(usage) = &*self.usage.read() {
-            usage.touch_all(&keys.0, now_ms);
-        }
+        self.record_hashes(&keys.0, false, now_ms);
         keys.0.clear();
+    }
+
+    /// Records a use of each key, given by its database and its XXH3. `has_gap` says that unknown keys
+    /// were used too.
+    pub fn record_hashes(&self, keys: &[(u8, u64)], has_gap: bool, now_ms: u64) {
+        match &*self.usage.read() {
+            Some(usage) => {
+                if has_gap {
+                    usage.note_gap();
+                }
+                usage.touch_all(keys, now_ms);
+            }
+            None if self.is_leading() => (),
+            None => self.unreported.lock().add(keys, has_gap),
+        }
+    }
+
+    /// Returns the message that tells `master` about the latest uses on this replica, if one is due.
+    pub fn take_report(&self, master: NodeId) -> Option<NodeMessage> {
+        self.unreported.lock().take_report(master)
+    }
+
+    /// Records the content of a [`NodeMessage::KeysUsed`].
+    pub fn add_report(&self, from: NodeId, number: u64, keys: &[((u8, u64), u8)], now_ms: u64) {
+        let has_gap = self.state.lock().reports.finds_gap(from, number);
+        self.record_hashes(&[], has_gap, now_ms);
+        for part in keys.chunks(REPORTED_KEYS_PER_LOCK) {
+            let uses =
+                part.iter().flat_map(|(key, uses)| std::iter::repeat_n(*key, (*uses).into()));
+            self.record_hashes(&uses.collect::<Vec<_>>(), false, now_ms);
+        }
     }
 
     /// Returns for how long a key of the database with this space has not been used, at least. A node
     /// that does not lead knows nothing, and returns 0.
     pub fn idle_ms(&self, space: u32, key: &[u8], now_ms: u64) -> u64 {
-        self.usage.read().as_ref().map_or(0, |usage| usage.idle_ms(id_of(space, key), now_ms))
+        self.usage.read().as_ref().map_or(0, |usage| {
+            usage.idle_ms(id_of(space, key), now_ms).min(usage.age_of_space_ms(space, now_ms))
+        })
     }
 
     /// Returns the logarithmic counter of a key's uses, on the scale of Redis.
@@ -150,6 +192,7 @@ impl Eviction {
             flag.store(false, Ordering::SeqCst);
         }
         (*state, *self.usage.write()) = (State::default(), None);
+        *self.unreported.lock() = Unreported::default();
     }
 
     pub(super) fn is_leading(&self) -> bool {
@@ -185,12 +228,17 @@ impl Eviction {
             usage.get_or_insert_with(|| Usage::new(index, meta.clock_ms)).set_up(meta);
         }
         if let Some(usage) = &*self.usage.read() {
-            if meta.is_importing {
+            if meta.is_importing || effects.hashed_keys.has_gap {
                 usage.note_gap();
             }
             let used = effects.undeclared_keys.iter();
             let used: Vec<_> = used.filter_map(|(db, key)| Some(((*db)?, xxh3_64(key)))).collect();
             usage.touch_all(&used, meta.clock_ms);
+            usage.touch_all(&effects.hashed_keys.keys, meta.clock_ms);
+            // No request has just named the stream of a feed, or the target of a BLMOVE that has waited.
+            for filled in &effects.filled {
+                usage.touch_if_idle((filled.db, xxh3_64(&filled.key)), meta.clock_ms);
+            }
             for KeyMove { from, to } in &effects.moves {
                 usage.copy(id_of(from.0, &from.1), id_of(to.0, &to.1));
             }
@@ -227,7 +275,7 @@ impl Eviction {
     /// Chooses the victims for the entry that is about to be proposed at `index`.
     pub fn choose(&self, index: u64, demand: Demand) -> Option<Victims> {
         let mut state = self.state.lock();
-        let State { is_strict, overshoot, choice } = &mut *state;
+        let State { is_strict, overshoot, choice, .. } = &mut *state;
         let usage = self.usage.read();
         let victims =
             choice.as_mut()?.choose(index, demand, overshoot, *is_strict, ranking(&usage));

@@ -44,6 +44,8 @@ pub(super) struct Usage {
     began_index: u64,
     /// The space of each database.
     spaces: Vec<u32>,
+    /// When each database got its space, or else when the record began.
+    spaces_since_ms: Vec<u64>,
     /// Whether the eviction policy goes by this record.
     pub ranks: bool,
     /// Whether a full bucket has always forgotten the key that was used longest ago.
@@ -73,6 +75,7 @@ impl Usage {
             began_ms,
             began_index,
             spaces: Vec::new(),
+            spaces_since_ms: Vec::new(),
             ranks: false,
             forgets_oldest: true,
             // `began_ms` is the time of the last write, and the last master may have served reads since.
@@ -87,7 +90,20 @@ impl Usage {
         self.bonus_ms = bonus_ms_of(meta);
         self.ranks = meta.maxmemory.policy.ranks_by_use();
         self.forgets_oldest &= self.bonus_ms == 0;
-        self.spaces = meta.databases.iter().map(|database| database.space).collect();
+        let spaces: Vec<u32> = meta.databases.iter().map(|database| database.space).collect();
+        let since_ms = |db: usize| match self.spaces.get(db) == Some(&spaces[db]) {
+            true => self.spaces_since_ms[db],
+            false => meta.clock_ms,
+        };
+        self.spaces_since_ms = (0..spaces.len()).map(since_ms).collect();
+        self.spaces = spaces;
+    }
+
+    /// Returns for how long a space has belonged to its database. Commands that were in flight behind a
+    /// FLUSHDB or SWAPDB were recorded for the old space.
+    pub fn age_of_space_ms(&self, space: u32, now_ms: u64) -> u64 {
+        let db = self.spaces.iter().position(|it| *it == space);
+        db.map_or(0, |db| now_ms.saturating_sub(self.spaces_since_ms[db]))
     }
 
     /// Returns whether the cells can hold the times around this one. They cannot if the record began
@@ -126,6 +142,7 @@ impl Usage {
         (size > self.buckets.len()).then(|| Usage {
             buckets: buckets(),
             spaces: self.spaces.clone(),
+            spaces_since_ms: self.spaces_since_ms.clone(),
             complete_since_ms: self.complete_since_ms.load(Ordering::Relaxed).into(),
             added: self.added.load(Ordering::Relaxed).into(),
             draws: 0.into(),
@@ -171,6 +188,14 @@ impl Usage {
         let added = keys.iter().filter_map(id).filter(|id| self.touch(*id, now_ms)).count();
         if added > 0 {
             self.added.fetch_add(added as u64, Ordering::Relaxed);
+        }
+    }
+
+    /// Records a use of a key, unless it has had one within the resolution of OBJECT IDLETIME.
+    pub fn touch_if_idle(&self, (db, hash): (u8, u64), now_ms: u64) {
+        let space = self.spaces.get(usize::from(db));
+        if space.is_some_and(|space| self.idle_ms(id_of_hash(*space, hash), now_ms) >= 1000) {
+            self.touch_all(&[(db, hash)], now_ms);
         }
     }
 

@@ -38,6 +38,7 @@ impl Outbox for Arc<PeerOutbox> {
         if let Some(peers) = self.peers.get() {
             let channel = match message {
                 NodeMessage::SnapshotChunk(_)
+                | NodeMessage::KeysUsed { .. }
                 | NodeMessage::ReportRequest
                 | NodeMessage::Report { .. } => Channel::Bulk,
                 NodeMessage::Paxos(message) if message.is_urgent() => Channel::Heartbeat,

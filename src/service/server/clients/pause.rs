@@ -46,7 +46,7 @@ impl Pause {
     #[inline]
     pub(in crate::server) fn left_ms(
         &self,
-        is_write: bool,
+        is_write: impl FnOnce() -> bool,
         now_ms: impl FnOnce() -> u64,
     ) -> Option<u64> {
         if self.hint.load(Ordering::Relaxed) == 0 {
@@ -60,6 +60,8 @@ impl Pause {
             self.hint.store(0, Ordering::SeqCst);
             return None;
         }
-        (is_write || paused == Paused::All).then(|| until_ms - now_ms)
+        // `is_write` may read the store.
+        drop(state);
+        (paused == Paused::All || is_write()).then(|| until_ms - now_ms)
     }
 }

@@ -2,7 +2,6 @@
 
 use super::context::Context;
 use crate::command::admission::Admitted;
-use crate::command::parse::integer;
 use crate::command::scripting::state::ScriptState;
 use crate::command::spec::Behaviour;
 use crate::node::UsedKeys;
@@ -24,9 +23,8 @@ pub fn note(cx: Context, used: &mut UsedKeys, db: u8, call: Admitted) {
     if spec.uses_keys() && !is_hidden || spec.does(Behaviour::Touches) {
         add(cx, used, db, call);
     }
-    if spec.does(Behaviour::ChangesDatabase) {
-        let target = call.args().iter().rev().find_map(|it| u8::try_from(integer(it)?).ok());
-        target.into_iter().for_each(|db| add(cx, used, db, call));
+    if let Some(target) = call.target_database() {
+        add(cx, used, target, call);
     }
 }
 
@@ -55,5 +53,17 @@ pub fn record_of_scripts(cx: Context, selected: u8, scripts: &ScriptState) {
     if !cx.client.has(ClientFlag::NoTouch) {
         keys.iter().for_each(|(db, key)| used.add(db.unwrap_or(selected), key));
         record(cx, &mut used);
+    }
+    record_reached(cx, selected, scripts);
+}
+
+/// Records the keys that a read on a view has used without naming them.
+#[inline]
+pub fn record_reached(cx: Context, selected: u8, scripts: &ScriptState) {
+    if let Some(used) = scripts.take_hashed_keys(selected)
+        && let Some(eviction) = cx.shared.eviction.get()
+        && !cx.client.has(ClientFlag::NoTouch)
+    {
+        eviction.record_hashes(&used.keys, used.has_gap, cx.backend.stamp_ms());
     }
 }

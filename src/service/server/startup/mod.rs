@@ -27,11 +27,12 @@ use self::peer_links::PeerLinks;
 use crate::config::Config;
 use crate::directory::ServerOptions;
 use crate::directory::cluster_identity::ClusterFile;
+use crate::keyspace::V5;
 use crate::net::tasks;
 use crate::node::backup::Source;
 use crate::node::runtime::Fatal;
 use crate::node::snapshot::SnapshotDirectory;
-use crate::node::{EarlyStop, Ended, Handle, Node, PeerOutbox, clock};
+use crate::node::{EarlyStop, Ended, Handle, Node, Outbox, PeerOutbox, Status, clock};
 use crate::paxos::Incarnation;
 use crate::peers::Profile;
 use crate::proxy::Proxy;
@@ -200,8 +201,13 @@ impl Server {
         }
         let page_url = http::page_url(options.node(), options.config.tls.clients);
         let reports = links.reports.clone();
-        let reporter =
-            Arc::new(Reporter::new(backend.clone(), shared.clone(), peers, reports, page_url));
+        let reporter = Arc::new(Reporter::new(
+            backend.clone(),
+            shared.clone(),
+            peers.clone(),
+            reports,
+            page_url,
+        ));
         tasks::spawn(reporter.clone().answer_requests());
         if let Some(http) = &loaded.http {
             http.attach(reporter);
@@ -212,6 +218,7 @@ impl Server {
             master_events.poll();
             if let Some(status) = own_node.status() {
                 counted.pubsub.tick(&status, counted.clock.now_us());
+                report_key_use(&own_node, &status, &peers);
             }
             ticked.backup_source().into_iter().for_each(Source::close_idle_files);
         }));
@@ -318,6 +325,16 @@ fn start_services(
     }
 }
 
+/// Tells the master which keys the clients of this replica have read.
+fn report_key_use(node: &Handle, status: &Status, peers: &Arc<PeerOutbox>) {
+    if status.cluster.is_some_and(|(_, version)| version >= V5)
+        && let Some(master) = status.master.filter(|it| *it != status.membership.own_id())
+        && let Some(report) = node.counts().eviction().take_report(master)
+    {
+        peers.send(master, &report);
+    }
+}
+
 fn accept_as_witness(
     socket: std::net::TcpListener,
     host: &Host,
@@ -359,6 +376,8 @@ fn accept_clients(
     backend: &Arc<NodeBackend>,
 ) -> anyhow::Result<ClientListener> {
     shared.eviction.get_or_init(|| backend.eviction());
+    // As in the config file, the count includes the thread of the consensus loop.
+    shared.parameters.set_client_port(threads.clients().len() + 1, shared.tls.clients.is_some());
     shared.blocked.propose_with({
         let (backend, shared) = (backend.clone(), Arc::downgrade(shared));
         Arc::new(move |submission, respond| {

@@ -217,6 +217,7 @@ impl PeerLinks {
     fn frame_handler(&self) -> OnFrame {
         let (inbox, shared, reports) =
             (self.inbox.clone(), self.shared.clone(), self.reports.clone());
+        let handle = self.handle.clone();
         Arc::new(move |from, incarnation, _channel, frame: Bytes| {
             match NodeMessage::decode(&frame) {
                 Some(message) if message.is_for_subscribers() => {
@@ -229,6 +230,12 @@ impl PeerLinks {
                     shared
                         .relay
                         .run_for_message(frame.len(), move || events::expect_users(&receiver));
+                }
+                Some(NodeMessage::KeysUsed { number, keys }) => {
+                    let (eviction, now_ms) =
+                        (handle.counts().eviction().clone(), handle.stamp_ms());
+                    let record = move || eviction.add_report(from, number, &keys, now_ms);
+                    shared.relay.run_for_message(frame.len(), record);
                 }
                 Some(NodeMessage::ReportRequest) => reports.add_request(from),
                 Some(NodeMessage::Report { json }) => reports.add_report(from, json),

@@ -120,6 +120,9 @@ impl Applying<'_> {
             (self.observer.on_script)(None);
             outcome = self.end_script(call.db, outcome);
         }
+        if let Some(used) = self.scripts.take_hashed_keys(call.db) {
+            self.done.hashed_keys.append(used);
+        }
         for denial in caller.iter().flat_map(Caller::take_denials) {
             self.rights.note(if is_script { DeniedIn::Script } else { place }, denial);
         }

@@ -91,6 +91,8 @@ pub struct Effects {
     pub moves: Vec<KeyMove>,
     /// The keys that scripts have used, with their databases, if a client waits for the entry.
     pub undeclared_keys: Vec<(Option<u8>, Bytes)>,
+    /// Likewise, the further keys that commands and scripts have used without naming them.
+    pub hashed_keys: super::scripting::HashedKeys,
     /// The number of changes to keys, not counting deletions due to expiry.
     pub changes: u64,
     /// How far the replicated clock is known to be ahead of real time, in milliseconds.

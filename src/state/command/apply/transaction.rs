@@ -58,18 +58,19 @@ impl Applying<'_> {
         Ok(Verdict::Keep(Reply::Array(replies)))
     }
 
-    /// Returns whether every watched key still has the version that WATCH saw.
+    /// Returns whether every watched key is unchanged since WATCH.
     pub(super) fn watches_hold(&mut self, watches: &[Watch]) -> Result<bool, StoreError> {
         for watch in watches {
             if usize::from(watch.db) >= self.keyspace.databases() {
                 return Ok(false);
             }
             self.keyspace.select(watch.db);
-            let found = self.keyspace.view().version(&watch.key);
-            if found.map_err(ReadError::into_store_error)? != watch.version {
+            let holds = self.keyspace.view().is_as_watched(watch.db, &watch.key, watch.version);
+            if !holds.map_err(ReadError::into_store_error)? {
                 return Ok(false);
             }
         }
-        Ok(true)
+        let watched = watches.iter().map(|it| (it.db, &it.key, it.version));
+        Ok(watches.is_empty() || !self.keyspace.has_any_appeared(watched)?)
     }
 }

@@ -8,6 +8,7 @@ use resp::Reply;
 
 use crate::command::acl::counterparts;
 use crate::command::audit;
+use crate::command::context::ReadContext;
 use crate::command::limits::limit_error;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer_argument, is};
@@ -16,8 +17,7 @@ use crate::command::spec::{
     Behaviour, Category, Cost, Group, KeyFlags, More, Reach, Spec, read_kind, write_kind,
 };
 use crate::keyspace::{
-    BOUND_BYTES_MAX, KeyRange, Keyspace, Metering, RANGE_DELETIONS_MAX, Removed, Type, View,
-    next_key,
+    BOUND_BYTES_MAX, KeyRange, Keyspace, Metering, RANGE_DELETIONS_MAX, Removed, Type, next_key,
 };
 
 /// The specs of the commands in this module.
@@ -149,15 +149,15 @@ fn reach_of_prefix(args: &[Bytes], flags: KeyFlags) -> Option<Reach<'_>> {
     Some(Reach { prefix: &args[1], flags, option: None })
 }
 
-fn range(view: &View, args: &[Bytes]) -> Outcome {
+fn range(view: &ReadContext, args: &[Bytes]) -> Outcome {
     list(view, &bounds(&args[1], &args[2])?, &args[3..])
 }
 
-fn prefix(view: &View, args: &[Bytes]) -> Outcome {
+fn prefix(view: &ReadContext, args: &[Bytes]) -> Outcome {
     list(view, &KeyRange::of_prefix(&args[1]), &args[2..])
 }
 
-fn list(view: &View, range: &KeyRange, options: &[Bytes]) -> Outcome {
+fn list(view: &ReadContext, range: &KeyRange, options: &[Bytes]) -> Outcome {
     let (mut reverse, mut with_values, mut limit) = (false, false, u64::MAX);
     let mut options = options.iter();
     while let Some(option) = options.next() {
@@ -177,6 +177,9 @@ fn list(view: &View, range: &KeyRange, options: &[Bytes]) -> Outcome {
         return Ok(Reply::Array(found));
     }
     view.scan(range, reverse, &mut |key, header, value| {
+        if with_values && header.kind == Type::String {
+            view.scripts().note_reached(&key);
+        }
         found.push(Reply::Bulk(key));
         if with_values {
             let value = view.keep(value)?;

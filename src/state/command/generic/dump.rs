@@ -17,6 +17,7 @@ use crate::command::stream;
 use crate::json;
 use crate::keyspace::tree::Found;
 use crate::keyspace::{HashField, Keyspace, ReadError, ReplicatedClock, Rules, Stored, Type, View};
+use crate::rdb::producers::ProducerState;
 use crate::rdb::{self, Checksum, DecodeError, Dump, Field, Value};
 
 /// The specs of the commands in this module.
@@ -69,7 +70,14 @@ const RULES_BEFORE_V2: rdb::Rules = rdb::Rules {
 
 fn dump(view: &View, args: &[Bytes]) -> Outcome {
     let Some(stored) = view.find(&args[1])? else { return Ok(Reply::Null) };
-    Ok(Reply::Bulk(rdb::encode(&value_of(view, &stored)?)))
+    let value = value_of(view, &stored)?;
+    if let Value::Stream(stream) = &value
+        && view.rules().has_options_of_redis_8_8
+        && let Some(producers) = stream::dump::producers_of(&view.elements(&stored)?)?
+    {
+        return Ok(Reply::Bulk(rdb::encode_with_producers(stream, &producers)));
+    }
+    Ok(Reply::Bulk(rdb::encode(&value)))
 }
 
 /// Loads the whole value of a key.
@@ -121,7 +129,7 @@ fn value_of(view: &View, stored: &Stored) -> Result<Value, Failure> {
 
 /// Decodes a DUMP payload by the rules of the current cluster version. Version 0 supports only
 /// strings.
-fn load(dump: &Bytes, rules: &Rules) -> Result<Value, Failure> {
+fn load(dump: &Bytes, rules: &Rules) -> Result<(Value, Option<ProducerState>), Failure> {
     let upgraded = rules.restores_collections;
     let wrong = || Reply::error("ERR DUMP payload version or checksum are wrong");
     let dump = Dump::open(dump).ok_or_else(wrong)?;
@@ -134,12 +142,15 @@ fn load(dump: &Bytes, rules: &Rules) -> Result<Value, Failure> {
     }
     if rules.restores_with_limits {
         let (reads_json, reads_bloom) = (rules.has_documents, rules.has_bloom_filters);
-        let rules = rdb::Rules { reads_json, reads_bloom, ..rdb::Rules::NEWEST };
-        return dump.value(rules).map_err(decode_failure);
+        let decoding = rdb::Rules { reads_json, reads_bloom, ..rdb::Rules::NEWEST };
+        let (value, producers) = dump.value_with_producers(decoding).map_err(decode_failure)?;
+        let producers = producers.filter(|_| rules.has_options_of_redis_8_8);
+        producers.iter().try_for_each(ProducerState::check).map_err(decode_failure)?;
+        return Ok((value, producers));
     }
     match dump.value(RULES_BEFORE_V2) {
-        Ok(value @ Value::String(_)) => Ok(value),
-        Ok(value) if upgraded => Ok(value),
+        Ok(value @ Value::String(_)) => Ok((value, None)),
+        Ok(value) if upgraded => Ok((value, None)),
         _ => Err(Reply::error("ERR Bad data format").into()),
     }
 }
@@ -228,7 +239,7 @@ fn restore(keyspace: &mut Keyspace, call: RestoreCall) -> Outcome {
         return Err(Reply::error("BUSYKEY Target key name already exists.").into());
     }
     let deadline_ms = call.deadline_ms(keyspace.clock())?;
-    let value = load(call.dump, keyspace.rules())?;
+    let (value, producers) = load(call.dump, keyspace.rules())?;
     match &value {
         Value::String(value) => {
             check_pair(call.key, value.len())?;
@@ -240,7 +251,7 @@ fn restore(keyspace: &mut Keyspace, call: RestoreCall) -> Outcome {
             keyspace.put_json(call.key, &text, deadline_ms, old.as_ref())?;
         }
         _ => {
-            put_collection(keyspace, call.key, &value)?;
+            put_collection(keyspace, call.key, &value, producers.as_ref())?;
             if deadline_ms != 0
                 && let Some(stored) = keyspace.find(call.key)?
             {
@@ -264,7 +275,12 @@ fn restored_document(keyspace: &Keyspace, text: &[u8]) -> Result<Vec<u8>, Failur
     })
 }
 
-fn put_collection(keyspace: &mut Keyspace, key: &Bytes, value: &Value) -> Result<(), Failure> {
+fn put_collection(
+    keyspace: &mut Keyspace,
+    key: &Bytes,
+    value: &Value,
+    producers: Option<&ProducerState>,
+) -> Result<(), Failure> {
     match value {
         Value::String(_) | Value::Json(_) => unreachable!("the value is not a collection"),
         Value::List(elements) => {
@@ -299,7 +315,7 @@ fn put_collection(keyspace: &mut Keyspace, key: &Bytes, value: &Value) -> Result
             set.load_sorted_set(members)?;
             set.finish()?;
         }
-        Value::Stream(value) => stream::dump::put(keyspace, key, value)?,
+        Value::Stream(value) => stream::dump::put_with_producers(keyspace, key, value, producers)?,
         Value::Bloom(value) => bloom::transfer::put(keyspace, key, value)?,
     }
     Ok(())
@@ -318,6 +334,7 @@ mod tests {
 
     #[test]
     fn corrupt_payloads_are_rejected_and_any_version_is_read() {
+        let load = |dump: &Bytes, rules: &Rules| load(dump, rules).map(|(value, _)| value);
         let text = |dump: Bytes| match load(&dump, Rules::of(1)) {
             Err(Failure::Refused(Reply::Error(text))) => text.into_owned(),
             other => panic!("{other:?}"),

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use resp::Reply;
 
+use crate::command::admission::Admitted;
 use crate::command::audit;
 use crate::command::legacy::v1_commands::check_copied_size;
 use crate::command::outcome::{Failure, Outcome};
@@ -94,6 +95,16 @@ pub static COMMANDS: &[Spec] = &[
 
 const SAME_OBJECT: Reply =
     Reply::Error(std::borrow::Cow::Borrowed("ERR source and destination objects are the same"));
+
+impl Admitted<'_> {
+    /// Returns the database into which MOVE or COPY writes, if the call names one.
+    #[inline]
+    pub fn target_database(&self) -> Option<u8> {
+        let numbers =
+            self.spec().does(Behaviour::ChangesDatabase).then(|| self.args().iter().skip(2));
+        numbers?.rev().find_map(|it| u8::try_from(integer(it)?).ok())
+    }
+}
 
 /// Checks the arguments of COPY, MOVE or SWAPDB against the number of databases. Other commands pass.
 pub fn check_databases(args: &[Bytes], databases: usize) -> Result<(), Reply> {

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use crate::command::collection::source_view;
+use crate::command::context::{ReadContext, WriteContext};
 use crate::command::double;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, WRONG_TYPE, integer_argument, is};
@@ -16,7 +17,7 @@ use crate::command::spec::{
     Begin, Behaviour, Category, Cost, Flag, Group, KeySpec, More, Reach, Spec, read_kind,
     write_kind,
 };
-use crate::keyspace::{Elements, Keyspace, Metering, ReadError, Type, View};
+use crate::keyspace::{Elements, Metering, ReadError, Type};
 
 const DERIVED: KeySpec = KeySpec { begin: Begin::Derived, ..KeySpec::at(0, READ) };
 const DESTINATION: KeySpec = KeySpec {
@@ -213,13 +214,13 @@ impl<'a> Pattern<'a> {
         }
     }
 
-    fn look_up(&self, view: &View, element: &Bytes) -> Result<Option<Bytes>, ReadError> {
+    fn look_up(&self, view: &ReadContext, element: &Bytes) -> Result<Option<Bytes>, ReadError> {
         let Pattern::Key { prefix, suffix, field } = self else {
             return Ok(matches!(self, Pattern::Element).then(|| element.clone()));
         };
-        let Some(stored) = view.find(&[prefix, &element[..], suffix].concat())? else {
-            return Ok(None);
-        };
+        let key = [prefix, &element[..], suffix].concat();
+        let Some(stored) = view.find(&key)? else { return Ok(None) };
+        view.scripts().note_reached(&key);
         match (stored.header.kind, field) {
             (Type::String, None) => view.string(stored).map(Some),
             (Type::Hash, Some(field)) => view.elements(&stored)?.get(field),
@@ -236,7 +237,7 @@ enum Weight {
 }
 
 impl Weight {
-    fn of(call: &Call, view: &View, element: &Bytes) -> Result<Weight, Failure> {
+    fn of(call: &Call, view: &ReadContext, element: &Bytes) -> Result<Weight, Failure> {
         let text = match &call.by {
             None => Some(element.clone()),
             Some(pattern) => view.briefly(|| pattern.look_up(view, element))?,
@@ -267,7 +268,7 @@ fn compare((one, weight): &(Bytes, Weight), (other, other_weight): &(Bytes, Weig
 }
 
 /// Returns the elements that LIMIT selects, in sorted order.
-fn sorted(view: &View, call: &mut Call) -> Result<Vec<Bytes>, Failure> {
+fn sorted(view: &ReadContext, call: &mut Call) -> Result<Vec<Bytes>, Failure> {
     let Some(stored) = view.find(call.key)? else { return Ok(Vec::new()) };
     let kind = stored.header.kind;
     if !matches!(kind, Type::List | Type::Set | Type::SortedSet) {
@@ -320,7 +321,7 @@ fn taken(elements: &Elements, range: Range<usize>, reverse: bool) -> Result<Vec<
 
 /// Returns the values to reply with or store: the sorted elements, or what the GET patterns find
 /// for each.
-fn results(view: &View, mut call: Call) -> Result<Vec<Option<Bytes>>, Failure> {
+fn results(view: &ReadContext, mut call: Call) -> Result<Vec<Option<Bytes>>, Failure> {
     let elements = sorted(view, &mut call)?;
     if call.gets.is_empty() {
         return Ok(elements.into_iter().map(Some).collect());
@@ -336,16 +337,16 @@ fn results(view: &View, mut call: Call) -> Result<Vec<Option<Bytes>>, Failure> {
     Ok(results)
 }
 
-fn sorted_reply(view: &View, args: &[Bytes], may_store: bool) -> Outcome {
+fn sorted_reply(view: &ReadContext, args: &[Bytes], may_store: bool) -> Outcome {
     let results = results(view, Call::parse(args, may_store)?)?;
     Ok(Reply::Array(results.into_iter().map(|it| it.map_or(Reply::Null, Reply::Bulk)).collect()))
 }
 
-fn sort(view: &View, args: &[Bytes]) -> Outcome {
+fn sort(view: &ReadContext, args: &[Bytes]) -> Outcome {
     sorted_reply(view, args, true)
 }
 
-fn sort_ro(view: &View, args: &[Bytes]) -> Outcome {
+fn sort_ro(view: &ReadContext, args: &[Bytes]) -> Outcome {
     sorted_reply(view, args, false)
 }
 
@@ -355,8 +356,9 @@ fn with_store(args: &[Bytes]) -> Result<(Call<'_>, &Bytes), Reply> {
     Ok((call, destination))
 }
 
-fn sort_and_store(keyspace: &mut Keyspace, (call, destination): (Call, &Bytes)) -> Outcome {
-    let results = results(&source_view(keyspace), call)?;
+fn sort_and_store(keyspace: &mut WriteContext, (call, destination): (Call, &Bytes)) -> Outcome {
+    let results =
+        results(&ReadContext::new(&source_view(keyspace), None, keyspace.scripts()), call)?;
     let mut list = keyspace.replacement(destination, Type::List)?;
     // A missing value is stored as an empty string.
     let results: Vec<Bytes> = results.into_iter().map(Option::unwrap_or_default).collect();

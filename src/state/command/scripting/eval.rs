@@ -70,6 +70,10 @@ pub(super) fn version_of_flags(args: &[Bytes], position: usize) -> u16 {
     if header.is_some_and(|(flags, _)| flags.is_atomic) { V2 } else { 0 }
 }
 
+pub(super) fn has_no_writes(script: &[u8]) -> bool {
+    header_of(script, Rules::newest()).is_ok_and(|(flags, _)| flags.has_no_writes)
+}
+
 /// Parses the optional shebang line, and returns its flags and the body. The body starts with the
 /// line break, so that line numbers stay correct.
 pub(super) fn header_of<'s>(script: &'s [u8], rules: &Rules) -> Result<(Flags, &'s [u8]), Reply> {
@@ -122,7 +126,7 @@ pub(super) fn evalsha(context: &mut WriteContext, call: Call) -> Outcome {
 }
 
 /// Looks up a cached script by its SHA1.
-fn cached_script(view: &View, name: &Bytes) -> Result<Bytes, Failure> {
+pub(super) fn cached_script(view: &View, name: &Bytes) -> Result<Bytes, Failure> {
     let lower: Result<Name, _> = name.to_ascii_lowercase().try_into();
     let lower = lower.map_err(|_| no_script())?;
     let script = view.script(&lower)?;

@@ -81,6 +81,41 @@ fn permits(
     Ok(user.check(&call, Reading::of(rules)).is_ok())
 }
 
+/// The steps by which both hosts admit a call.
+trait Admitting {
+    const IS_FROM_LOG: bool;
+
+    fn rules_and_caller(&self) -> (&'static Rules, Option<&Caller>);
+
+    /// Charges work to the script's instructions and to the meter of its data.
+    fn spend(&mut self, steps: u64) -> Result<(), Stopped>;
+
+    fn run_admitted(&mut self, call: Admitted, reads_reply: bool) -> Result<Reply, Stopped>;
+
+    /// Admits, runs and charges a command that the script calls.
+    fn call(&mut self, args: Vec<Bytes>, reads_reply: bool) -> Result<Reply, Stopped> {
+        let (rules, caller) = self.rules_and_caller();
+        let args = v4_options::disabled(&args, rules).unwrap_or(args);
+        let admitted = admit_call(&args, rules, Self::IS_FROM_LOG, caller);
+        self.charge_check()?;
+        admitted.map_or_else(Ok, |call| self.run_admitted(call, reads_reply))
+    }
+
+    fn check_rights(&mut self, args: &[Bytes]) -> Result<Result<bool, Reply>, Stopped> {
+        let (rules, caller) = self.rules_and_caller();
+        let verdict = permits(args, rules, Self::IS_FROM_LOG, caller);
+        self.charge_check().map(|()| verdict)
+    }
+
+    /// Charges the last check of rights.
+    fn charge_check(&mut self) -> Result<(), Stopped> {
+        match self.rules_and_caller().1.map_or(0, Caller::take_steps) {
+            0 => Ok(()),
+            steps => self.spend(steps),
+        }
+    }
+}
+
 const READ_ONLY: &str = "ERR Write commands are not allowed from read-only scripts.";
 
 /// Returns the answer to INFO, PUBSUB or WAIT and its cost in steps, if answers are offered.
@@ -230,54 +265,6 @@ impl<'k, 'a> FromLog<'k, 'a> {
         self.failure.take()
     }
 
-    /// Charges the last check of rights to the script's instructions and to the item's meter.
-    fn charge_check(&mut self) -> Result<(), Stopped> {
-        let steps = self.context.caller().map_or(0, Caller::take_steps);
-        if steps == 0 {
-            return Ok(());
-        }
-        self.uncounted_instructions += steps * STEP_COST;
-        self.context.meter().spend(steps);
-        self.context.meter().check().map_err(|error| {
-            self.failure = Some(error.into());
-            Stopped
-        })
-    }
-
-    /// Admits, runs and charges a command that the script calls.
-    fn call(&mut self, args: Vec<Bytes>, reads_reply: bool) -> Result<Reply, Stopped> {
-        let args = v4_options::disabled(&args, self.context.rules()).unwrap_or(args);
-        let admitted = admit_call(&args, self.context.rules(), true, self.context.caller());
-        self.charge_check()?;
-        let call = match admitted {
-            Ok(call) => call,
-            Err(reply) => return Ok(reply),
-        };
-        let spec = call.spec();
-        self.commands += 1;
-        trace::record(Some(self.context.selected()), &args);
-        let (changes, steps) = (self.context.changes(), self.context.meter().steps());
-        let reply = self.run_within_limits(call, reads_reply).map_err(|error| {
-            self.failure = Some(error);
-            Stopped
-        })?;
-        self.uncounted_instructions += (self.context.meter().steps() - steps) * STEP_COST;
-        let has_continued = || self.context.scripts().cursors.borrow().has_continued;
-        if spec.does(Behaviour::Scans) && !(spec.does(Behaviour::HasCursor) && has_continued()) {
-            let deletions = self.context.script_rows().map_or(0, |rows| rows.deletions);
-            self.uncounted_instructions += deletions * DELETED_ROW_COST;
-        }
-        if matches!(reply, Reply::Error(_)) && self.context.changes() != changes {
-            self.failure = Some(Failure::AfterChange);
-            return Err(Stopped);
-        }
-        if spec.is_write() || spec.publishes() {
-            self.context.scripts().cursors.borrow_mut().note_passed_on(&args);
-            charge_written(&self.written, &args)?;
-        }
-        if self.held_bytes() > self.limits.written_bytes { Err(Stopped) } else { Ok(reply) }
-    }
-
     /// Runs a command for the script. From cluster version 2 on, a limit error stops the script, so
     /// that all the script's changes are rolled back.
     fn run_within_limits(&mut self, call: Admitted, reads_reply: bool) -> Outcome {
@@ -359,10 +346,52 @@ impl<'k, 'a> FromLog<'k, 'a> {
     }
 }
 
+impl Admitting for FromLog<'_, '_> {
+    const IS_FROM_LOG: bool = true;
+
+    fn rules_and_caller(&self) -> (&'static Rules, Option<&Caller>) {
+        (self.context.rules(), self.context.caller())
+    }
+
+    fn spend(&mut self, steps: u64) -> Result<(), Stopped> {
+        self.uncounted_instructions += steps * STEP_COST;
+        self.context.meter().spend(steps);
+        self.context.meter().check().map_err(|error| {
+            self.failure = Some(error.into());
+            Stopped
+        })
+    }
+
+    fn run_admitted(&mut self, call: Admitted, reads_reply: bool) -> Result<Reply, Stopped> {
+        let (spec, args) = (call.spec(), call.args());
+        self.commands += 1;
+        trace::record(Some(self.context.selected()), args);
+        let (changes, steps) = (self.context.changes(), self.context.meter().steps());
+        let reply = self.run_within_limits(call, reads_reply).map_err(|error| {
+            self.failure = Some(error);
+            Stopped
+        })?;
+        self.uncounted_instructions += (self.context.meter().steps() - steps) * STEP_COST;
+        let has_continued = || self.context.scripts().cursors.borrow().has_continued;
+        if spec.does(Behaviour::Scans) && !(spec.does(Behaviour::HasCursor) && has_continued()) {
+            let deletions = self.context.script_rows().map_or(0, |rows| rows.deletions);
+            self.uncounted_instructions += deletions * DELETED_ROW_COST;
+        }
+        if matches!(reply, Reply::Error(_)) && self.context.changes() != changes {
+            self.failure = Some(Failure::AfterChange);
+            return Err(Stopped);
+        }
+        if spec.is_write() || spec.publishes() {
+            self.context.scripts().cursors.borrow_mut().note_passed_on(args);
+            charge_written(&self.written, args)?;
+        }
+        if self.held_bytes() > self.limits.written_bytes { Err(Stopped) } else { Ok(reply) }
+    }
+}
+
 impl Host for FromLog<'_, '_> {
     fn permits(&mut self, args: &[Bytes]) -> Result<Result<bool, Reply>, Stopped> {
-        let verdict = permits(args, self.context.rules(), true, self.context.caller());
-        self.charge_check().map(|()| verdict)
+        self.check_rights(args)
     }
 
     fn seed(&self) -> u64 {
@@ -467,17 +496,28 @@ impl<'v, 'a> OnView<'v, 'a> {
         reply.map_err(|failure| self.stop(StopReason::Failed(failure)))
     }
 
-    fn run(&mut self, args: Vec<Bytes>, reads_reply: bool) -> Result<Reply, Stopped> {
-        let args = v4_options::disabled(&args, self.context.rules()).unwrap_or(args);
-        let admitted = admit_call(&args, self.context.rules(), false, self.context.caller());
-        self.charge_check()?;
-        let call = match admitted {
-            Ok(call) => call,
-            Err(reply) => return Ok(reply),
-        };
-        let spec = call.spec();
+    fn stop(&mut self, stop_reason: StopReason) -> Stopped {
+        self.stop_reason = Some(stop_reason);
+        Stopped
+    }
+}
+
+impl Admitting for OnView<'_, '_> {
+    const IS_FROM_LOG: bool = false;
+
+    fn rules_and_caller(&self) -> (&'static Rules, Option<&Caller>) {
+        (self.context.rules(), self.context.caller())
+    }
+
+    fn spend(&mut self, steps: u64) -> Result<(), Stopped> {
+        self.uncounted_instructions += steps * STEP_COST;
+        self.context.spend(steps).map_err(|error| self.stop(StopReason::Failed(error.into())))
+    }
+
+    fn run_admitted(&mut self, call: Admitted, reads_reply: bool) -> Result<Reply, Stopped> {
+        let (spec, args) = (call.spec(), call.args());
         self.commands += 1;
-        trace::record(self.database, &args);
+        trace::record(self.database, args);
         self.context.scripts().note_use(self.database, call);
         if self.may_not_add && needs_memory(spec, self.context.rules()) {
             let is_refused = self.context.is_out_of_memory();
@@ -492,27 +532,27 @@ impl<'v, 'a> OnView<'v, 'a> {
         match call.action() {
             Action::Write { .. } if self.read_only => Ok(Reply::error(READ_ONLY)),
             Action::Write { check, .. } => {
-                if let Err(failure) = check(&args) {
+                if let Err(failure) = check(args) {
                     return self.reply(Err(failure));
                 }
                 self.context.scripts().note_write();
                 self.may_not_add = false;
                 self.run_on_view(|context| {
-                    call.dry_run().map_or(Ok(None), |dry_run| dry_run(context, &args))
+                    call.dry_run().map_or(Ok(None), |dry_run| dry_run(context, args))
                 })
             }
             Action::Read(read) => {
-                self.context.scripts().note_read(spec.keys_of(&args));
-                self.run_on_view(|context| read_for_script(spec, read, context, &args).map(Some))
+                self.context.scripts().note_read(spec.keys_of(args));
+                self.run_on_view(|context| read_for_script(spec, read, context, args).map(Some))
             }
             Action::Connection(Connection::Select) => {
                 let databases = self.context.databases();
                 let databases = databases.map_err(|it| self.stop(StopReason::Failed(it.into())))?;
-                Ok(select(&args, databases, |db| self.database = Some(db)))
+                Ok(select(args, databases, |db| self.database = Some(db)))
             }
             Action::Connection(command)
                 if let Some((answer, steps)) =
-                    ask((command, &args), reads_reply, self.context.rules()) =>
+                    ask((command, args), reads_reply, self.context.rules()) =>
             {
                 self.uncounted_instructions += steps * STEP_COST;
                 Ok(answer)
@@ -524,42 +564,26 @@ impl<'v, 'a> OnView<'v, 'a> {
                     let clock =
                         ReplicatedClock { now_ms: self.context.now_ms(), ..self.context.clock() };
                     let (scripts, rules) = (self.context.scripts(), self.context.rules());
-                    return Ok(session_reply((command, &args), scripts, clock, rules));
+                    return Ok(session_reply((command, args), scripts, clock, rules));
                 };
                 if self.read_only {
                     return Ok(Reply::error(READ_ONLY));
                 }
-                if let Err(reply) = check_command(command_bytes(&args)) {
+                if let Err(reply) = check_command(command_bytes(args)) {
                     return Err(self.stop(StopReason::Failed(Failure::Limit(reply))));
                 }
-                charge_written(&self.written, &args)?;
+                charge_written(&self.written, args)?;
                 let count = count_receivers(&message, reads_reply, self.context.rules());
                 self.context.scripts().publish(message);
                 Ok(count)
             }
         }
     }
-
-    /// Charges the last check of rights to the script's instructions and to the view's quota.
-    fn charge_check(&mut self) -> Result<(), Stopped> {
-        let steps = self.context.caller().map_or(0, Caller::take_steps);
-        if steps == 0 {
-            return Ok(());
-        }
-        self.uncounted_instructions += steps * STEP_COST;
-        self.context.spend(steps).map_err(|error| self.stop(StopReason::Failed(error.into())))
-    }
-
-    fn stop(&mut self, stop_reason: StopReason) -> Stopped {
-        self.stop_reason = Some(stop_reason);
-        Stopped
-    }
 }
 
 impl Host for OnView<'_, '_> {
     fn permits(&mut self, args: &[Bytes]) -> Result<Result<bool, Reply>, Stopped> {
-        let verdict = permits(args, self.context.rules(), false, self.context.caller());
-        self.charge_check().map(|()| verdict)
+        self.check_rights(args)
     }
 
     fn take_instructions(&mut self) -> usize {
@@ -579,10 +603,10 @@ impl Host for OnView<'_, '_> {
     }
 
     fn command(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped> {
-        self.run(args, true)
+        self.call(args, true)
     }
 
     fn statement(&mut self, args: Vec<Bytes>) -> Result<Reply, Stopped> {
-        self.run(args, false)
+        self.call(args, false)
     }
 }

@@ -13,6 +13,7 @@ mod run;
 mod scan;
 pub mod state;
 pub mod trace;
+mod used_keys;
 
 use bytes::Bytes;
 use resp::Reply;
@@ -24,6 +25,8 @@ use self::eval::{
 };
 pub(super) use self::run::use_dialect_of;
 pub use self::scan::NODE_CURSORS;
+pub use self::used_keys::HashedKeys;
+use super::admission::Resolved;
 use super::connection::Connection;
 use super::legacy::v1_texts;
 use super::outcome::{Outcome, help_reply};
@@ -33,6 +36,20 @@ use super::spec::{Behaviour, Cost, Flag, Group, KeySpec, Kind, More, Spec, read_
 use crate::keyspace::{Keyspace, ReadError, View};
 use crate::lua;
 pub use crate::lua::{Name, name_of};
+
+/// Returns whether a call runs a script or function with the flag `no-writes`. `cached` is the script
+/// of an EVALSHA, if the node has it in its own cache.
+pub fn declares_no_writes(view: &View, call: Resolved, cached: Option<&[u8]>) -> bool {
+    let (spec, args) = (call.spec(), call.args());
+    match () {
+        () if let Some(script) = cached => eval::has_no_writes(script),
+        () if spec.does(Behaviour::RunsScript) => eval::has_no_writes(&args[1]),
+        () if spec.does(Behaviour::RunsNamedScript) => {
+            eval::cached_script(view, &args[1]).is_ok_and(|script| eval::has_no_writes(&script))
+        }
+        () => spec.runs_lua() && functions::has_no_writes(view, &args[1]),
+    }
+}
 
 /// A call of a script or a function.
 #[derive(Clone, Debug)]

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::scan::Cursors;
+use super::used_keys::{Collector, HashedKeys, UsedKey};
 use crate::command::admission::Admitted;
 use crate::command::audit::{AuditedCall, ScriptCall};
 use crate::command::outcome::Outcome;
@@ -34,16 +35,13 @@ pub struct ScriptState {
     tried_write: Cell<bool>,
     published: RefCell<Vec<ChannelMessage>>,
     read_keys: RefCell<(Vec<Bytes>, ReadBytes)>,
-    used_keys: RefCell<(Vec<UsedKey>, ReadBytes)>,
+    used_keys: RefCell<Collector>,
     /// The calls of the latest logged script that the audit trail records.
     audited: RefCell<Vec<ScriptCall>>,
 }
 
 /// The most calls of one script that the audit trail records.
 const AUDITED_MAX: usize = 128;
-
-/// A key with its database, where `None` stands for the one that the client has selected.
-type UsedKey = (Option<u8>, Bytes);
 
 impl ScriptState {
     /// Returns the state for scripts on a view, at `time_us` on the replicated clock. `rules` are those
@@ -136,16 +134,29 @@ impl ScriptState {
 
     /// Records the keys of a script's call as used.
     pub(super) fn note_use(&self, db: Option<u8>, call: Admitted) {
-        if !self.ignores_use && call.spec().uses_keys() {
-            let (used, bytes) = &mut *self.used_keys.borrow_mut();
-            let keys = call.keys().take_while(|key| bytes.admit(key));
-            used.extend(keys.map(|key| (db, key.clone())));
+        if !self.ignores_use {
+            self.used_keys.borrow_mut().add_call(db, call);
         }
+    }
+
+    /// Records that the running command reads the value of a key which it does not name.
+    pub(in crate::command) fn note_reached(&self, key: &[u8]) {
+        if !self.ignores_use {
+            self.used_keys.borrow_mut().add_reached(key);
+        }
+    }
+
+    /// Takes the used keys that [`ScriptState::take_undeclared_keys`] leaves out, if there are any.
+    /// `selected` is the database in which the command began.
+    #[inline]
+    pub fn take_hashed_keys(&self, selected: u8) -> Option<HashedKeys> {
+        let mut used = self.used_keys.borrow_mut();
+        used.has_hashed().then(|| used.take_hashed(selected))
     }
 
     /// Takes the keys that scripts have used, whether or not they have declared them.
     pub fn take_undeclared_keys(&self) -> Vec<UsedKey> {
-        self.used_keys.take().0
+        self.used_keys.borrow_mut().take_named()
     }
 
     /// Takes the keys that scripts have read on a view, or `None` if there were too many to record.

@@ -60,7 +60,7 @@ fn run(context: &ReadContext, args: &[Bytes], call: &Call, budget: &mut Budget) 
                 (Input::Score, Some(scoring)) => Ok(Value::number(scoring.score(hit, budget)?)),
                 _ => Ok::<_, Failure>(Value::Missing),
             };
-            let row = view.briefly(|| row(view, &plan.inputs, &hit.found.key, known, budget))?;
+            let row = view.briefly(|| row(&search, &plan.inputs, &hit.found.key, known, budget))?;
             pipeline.push(row, budget)?;
             cursor.map_or(Ok(()), |(_, pager)| keep(pager, pipeline.take_results(budget)))
         })

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::request::Search;
 use crate::command::outcome::Failure;
 use crate::json::{self, Budget, Kind, Number, Path};
-use crate::keyspace::{Elements, Type, View};
+use crate::keyspace::{Elements, Type};
 use crate::search::aggregate::{Edition, Value, format_number, parse_number};
 use crate::search::{FieldKind, Source, lower_case};
 
@@ -121,7 +121,9 @@ pub(super) struct Loaded<'v, 'a> {
 }
 
 impl<'v, 'a> Loaded<'v, 'a> {
-    pub(super) fn open(view: &'v View<'a>, key: &Bytes) -> Result<Loaded<'v, 'a>, Failure> {
+    pub(super) fn open(search: &Search<'v, 'a>, key: &Bytes) -> Result<Loaded<'v, 'a>, Failure> {
+        let view = search.view;
+        search.scripts.note_reached(key);
         let content = match view.find(key)? {
             Some(hash) if hash.header.kind == Type::Hash => Content::Hash(view.elements(&hash)?),
             Some(json) if json.header.kind == Type::Json => Content::Json(json.content()),

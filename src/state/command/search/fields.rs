@@ -6,21 +6,22 @@ use bytes::Bytes;
 
 use super::documents::{Form, Loaded};
 use super::plan::{Input, Plan};
+use super::request::Search;
 use crate::command::outcome::Failure;
 use crate::json::Budget;
-use crate::keyspace::{Metering, View};
+use crate::keyspace::Metering;
 use crate::search::aggregate::{Edition, Row, Value};
 
 /// Returns the row of the document at `key`. `known` returns an input that is not loaded from the key.
 pub(super) fn row(
-    view: &View,
+    search: &Search,
     inputs: &[Input],
     key: &Bytes,
     known: impl Fn(&Input, &mut Budget) -> Result<Value, Failure>,
     budget: &mut Budget,
 ) -> Result<Row, Failure> {
     let reads_key = inputs.iter().any(|it| matches!(it, Input::Loaded { .. } | Input::Everything));
-    let mut loaded = reads_key.then(|| Loaded::open(view, key)).transpose()?;
+    let mut loaded = reads_key.then(|| Loaded::open(search, key)).transpose()?;
     let mut row = Row::with_capacity(inputs.len());
     for input in inputs {
         let value = match (input, &loaded) {
@@ -34,7 +35,7 @@ pub(super) fn row(
             }
             (Input::TagOrBoolean(_, selector), _) => match known(input, budget)? {
                 Value::Text(tag) if tag == "true" || tag == "false" => {
-                    let document = loaded.take().map_or_else(|| Loaded::open(view, key), Ok)?;
+                    let document = loaded.take().map_or_else(|| Loaded::open(search, key), Ok)?;
                     match loaded.insert(document).get(selector, Form::First, budget)? {
                         number @ Value::Number(_) => number,
                         _ => Value::Text(tag),
@@ -44,7 +45,7 @@ pub(super) fn row(
             },
             _ => known(input, budget)?,
         };
-        view.charge_element(value.bytes())?;
+        search.view.charge_element(value.bytes())?;
         budget.scan(value.bytes())?;
         row.push(value);
     }

@@ -162,7 +162,7 @@ fn content(
 ) -> Result<Vec<(Bytes, Value)>, Failure> {
     let is_dialect_3 = call.request.options.dialect == Dialect::Three;
     let form = if is_dialect_3 { Form::All } else { Form::FirstAsText };
-    let (loaded, mut fields) = (Loaded::open(search.view, &candidate.key)?, Vec::new());
+    let (loaded, mut fields) = (Loaded::open(search, &candidate.key)?, Vec::new());
     search.view.spend(columns.len() as u64 / 16)?;
     for (name, origin) in columns {
         let value = match origin {

@@ -322,7 +322,7 @@ fn run(context: &ReadContext, args: &[Bytes], call: &Hybrid, budget: &mut Budget
             };
             Ok(score.map_or(Value::Missing, Value::number))
         };
-        let row = view.briefly(|| row(view, &plan.inputs, &key, known, budget))?;
+        let row = view.briefly(|| row(&text, &plan.inputs, &key, known, budget))?;
         pipeline.push(row, budget)?;
     }
     let ((total, rows), naming) = (pipeline.finish(budget)?, Naming::new(&plan, text.edition()));

@@ -11,6 +11,7 @@ use crate::command::context::ReadContext;
 use crate::command::limits::limit_error;
 use crate::command::outcome::Failure;
 use crate::command::parse::{integer, shown};
+use crate::command::scripting::state::ScriptState;
 use crate::command::spec::access::READ;
 use crate::json::Budget;
 use crate::keyspace::{Index, Match, Rules, View};
@@ -159,6 +160,8 @@ pub(super) struct Hit<'m> {
 /// A query and its index, on one view.
 pub(super) struct Search<'v, 'a> {
     pub(super) view: &'v View<'a>,
+    /// It records the use of the documents that are read.
+    pub(super) scripts: &'v ScriptState,
     pub(super) index: Rc<Index>,
     pub(super) query: Query,
     pub(super) scorer: Option<Scorer>,
@@ -179,7 +182,7 @@ impl<'v, 'a> Search<'v, 'a> {
         budget.scan(PARSE_WORK * (args[2].len() + args.len()))?;
         let parse = if request.is_version_3 { query::parse_version_3 } else { query::parse };
         let query = parse(&args[2], &index.schema, &request.options, budget)?;
-        Ok(Search { view, index, query, scorer: request.scorer })
+        Ok(Search { view, scripts: context.scripts(), index, query, scorer: request.scorer })
     }
 
     pub(super) fn edition(&self) -> Edition {

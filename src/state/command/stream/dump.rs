@@ -2,14 +2,17 @@
 
 use bytes::Bytes;
 
+use super::{now_ms, now_ms_of};
 use crate::command::collection::check_elements;
 use crate::command::limits::too_large_to_restore;
 use crate::command::outcome::Failure;
+use crate::command::parse::check_pair;
 use crate::keyspace::{
-    COUNTER_MAX, Collection, Consumer, Elements, Keyspace, Metering, OldCharges, Pending,
-    ReadError, ReadStream, StreamGroup, StreamId, StreamState, Type, View,
+    COUNTER_MAX, Collection, Consumer, Deduplication, Elements, Keyspace, Metering, OldCharges,
+    Pending, Producers, ReadError, ReadStream, StreamGroup, StreamId, StreamState, Type, View,
 };
 use crate::rdb;
+use crate::rdb::producers::ProducerState;
 
 /// The size limit of a restored stream; see [`expanded_bytes`]. All nodes must use the same value.
 const EXPANDED_BYTES_MAX: usize = 128 << 20;
@@ -42,6 +45,20 @@ pub(in crate::command) fn value_of(view: &View, stream: &Elements) -> Result<rdb
         added: counter(view, state.added),
         groups,
     })
+}
+
+/// Loads a stream's state for idempotent XADD, if it has any to lose.
+pub(in crate::command) fn producers_of(
+    stream: &Elements,
+) -> Result<Option<ProducerState>, Failure> {
+    let (now_ms, mut producers) = (now_ms_of(stream.view()), Vec::new());
+    let Some(found) = stream.deduplication_in_use(now_ms)? else { return Ok(None) };
+    stream.each_producer(found, now_ms, &mut |name, messages| {
+        producers.push((name, messages));
+        Ok(true)
+    })?;
+    let settings = [found.duration_s, found.messages_max];
+    Ok(Some(ProducerState { settings, producers, counters: [found.added, found.duplicates] }))
 }
 
 /// Clamps a stream's count of entries or deliveries to the range that an RDB dump can hold. Cluster
@@ -88,9 +105,22 @@ fn consumer_of(
 
 /// Stores a stream at a key, replacing any existing value.
 pub fn put(keyspace: &mut Keyspace, key: &[u8], value: &rdb::Stream) -> Result<(), Failure> {
+    put_with_producers(keyspace, key, value, None)
+}
+
+/// Like [`put`], for a stream that may have a state for idempotent XADD.
+pub(in crate::command) fn put_with_producers(
+    keyspace: &mut Keyspace,
+    key: &[u8],
+    value: &rdb::Stream,
+    producers: Option<&ProducerState>,
+) -> Result<(), Failure> {
+    let (now_ms, message_bytes) = (now_ms(keyspace), producers.map_or(0, bytes_of_messages));
     // Cluster version 1 has a lower limit on the size of a restored stream. That limit is checked
     // as each entry, group, consumer or pending entry is added.
-    if keyspace.rules().restores_with_limits && expanded_bytes(value) > EXPANDED_BYTES_MAX {
+    if keyspace.rules().restores_with_limits
+        && expanded_bytes(value) + message_bytes > EXPANDED_BYTES_MAX
+    {
         return Err(too_large_to_restore(EXPANDED_LIMIT));
     }
 
@@ -109,8 +139,36 @@ pub fn put(keyspace: &mut Keyspace, key: &[u8], value: &rdb::Stream) -> Result<(
     for (number, group) in (0..).zip(&value.groups) {
         put_group(&mut stream, number, group)?;
     }
+    if let Some(producers) = producers {
+        put_producers(&mut stream, producers, now_ms)?;
+    }
     stream.wake_all_readers();
     Ok(stream.finish()?)
+}
+
+/// Like [`expanded_bytes`]. Each message is stored in three records with its producer's name.
+fn bytes_of_messages(state: &ProducerState) -> usize {
+    let all = state.producers.iter();
+    all.flat_map(|(name, messages)| messages.iter().map(|it| 3 * (name.len() + it.0.len() + 64)))
+        .sum()
+}
+
+fn put_producers(
+    stream: &mut Collection,
+    state: &ProducerState,
+    now_ms: u64,
+) -> Result<(), Failure> {
+    let ([duration_s, messages_max], [added, duplicates]) = (state.settings, state.counters);
+    let settings = Deduplication { duration_s, messages_max, added, duplicates };
+    stream.put_deduplication(settings)?;
+    for (producer, messages) in &state.producers {
+        for (message, entry) in messages {
+            check_pair(producer, message.len())?;
+            stream.remember_message((producer, message), StreamId::of_number(*entry), now_ms)?;
+        }
+    }
+    // The messages have been counted a second time.
+    Ok(stream.put_deduplication(settings)?)
 }
 
 fn put_group(stream: &mut Collection, number: u32, value: &rdb::Group) -> Result<(), Failure> {

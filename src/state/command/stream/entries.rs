@@ -195,7 +195,10 @@ fn add(keyspace: &mut Keyspace, call: Add) -> Outcome {
         message.map(|it| stream.entry_of_message(it, now_ms)).transpose()?.flatten()
     {
         let old = stream.deduplication()?.unwrap_or_default();
-        stream.put_deduplication(Deduplication { duplicates: old.duplicates + 1, ..old })?;
+        stream.put_deduplication(Deduplication {
+            duplicates: add_to_counter(&stream, old.duplicates, 1),
+            ..old
+        })?;
         stream.finish()?;
         return Ok(id_reply(first));
     }

@@ -3,14 +3,15 @@
 
 use bytes::Bytes;
 use resp::Reply;
-use xxhash_rust::xxh3::{xxh3_64, xxh3_128_with_seed};
+use xxhash_rust::xxh3::Xxh3Default;
 
 use super::{id_argument, now_ms, stream};
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, check_pair, integer_argument, is};
 use crate::command::spec::access::UPDATE;
-use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, write_kind};
+use crate::command::spec::{Category, Cost, Flag, Group, KeySpec, More, Spec, write_kind};
 use crate::keyspace::{Deduplication, Keyspace, Producers, ReadStream, StreamId, V5};
+use crate::rdb::producers::SETTINGS_MAX;
 
 const OF_VERSION_5: More = More { min_version: |_| V5, ..More::NONE };
 
@@ -42,6 +43,24 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Records an existing entry as the result of a producer's message.",
         complexity: "O(log N) for N remembered messages",
         more: OF_VERSION_5,
+    },
+    Spec {
+        name: "ak.xproducers",
+        arity: -5,
+        kind: write_kind!(Imported::parse, import),
+        cost: Cost::ARGUMENTS,
+        keys: &[KeySpec::at(1, UPDATE)],
+        flags: &[Flag::DenyOom],
+        group: Group::Arakoon,
+        since: "0.5.0",
+        syntax: "key (ADD pid:string iid:string stream-id:string | COUNTERS added:integer duplicates:integer)",
+        summary: "Records a producer's message even if its entry was deleted, or sets the counters of IDMP, as an import needs.",
+        complexity: "O(log N) for N remembered messages",
+        more: More {
+            counterparts: |_| &[&["xidmprecord"]],
+            categories: &[Category::Stream, Category::Dangerous],
+            ..OF_VERSION_5
+        },
     },
 ];
 
@@ -79,14 +98,27 @@ impl Message {
         Ok(Message { producer, id })
     }
 
-    /// Returns the message's id. As in Redis, the order of the fields does not matter for IDMPAUTO.
     pub fn id(&self, fields: &[Bytes]) -> Bytes {
-        self.id.clone().unwrap_or_else(|| {
-            let pairs =
-                fields.chunks(2).map(|pair| xxh3_128_with_seed(&pair[1], xxh3_64(&pair[0])));
-            pairs.fold(0, u128::wrapping_add).to_be_bytes().to_vec().into()
-        })
+        self.id.clone().unwrap_or_else(|| id_of_content(fields))
     }
+}
+
+/// Returns the id that IDMPAUTO gives a message with these alternating field names and values, whose
+/// order does not matter. It equals that of Redis, so a retry is recognized after an import or export.
+pub fn id_of_content(fields: &[Bytes]) -> Bytes {
+    let (mut sums, mut parities) = ([0u64; 2], [0u64; 2]);
+    for [name, value] in fields.as_chunks().0 {
+        let mut hasher = Xxh3Default::new();
+        for part in [&name[..], &(name.len() as u64).to_le_bytes(), value] {
+            hasher.update(part);
+        }
+        let hash = hasher.digest128();
+        for (at, half) in [hash as u64, (hash >> 64) as u64].into_iter().enumerate() {
+            sums[at] = sums[at].wrapping_add(half);
+            parities[at] ^= half;
+        }
+    }
+    [0, 1].map(|at| (sums[at] ^ parities[1 - at].rotate_left(1)).to_le_bytes()).concat().into()
 }
 
 struct Settings<'a> {
@@ -101,10 +133,10 @@ impl<'a> Settings<'a> {
         for option in args[2..].chunks(2) {
             let (field, name, greatest, unit) = match option {
                 [it, _] if is(it, "IDMP-DURATION") => {
-                    (&mut call.duration_s, "IDMP-DURATION", 86_400, "seconds")
+                    (&mut call.duration_s, "IDMP-DURATION", SETTINGS_MAX[0] as i64, "seconds")
                 }
                 [it, _] if is(it, "IDMP-MAXSIZE") => {
-                    (&mut call.messages_max, "IDMP-MAXSIZE", 10_000, "entries")
+                    (&mut call.messages_max, "IDMP-MAXSIZE", SETTINGS_MAX[1] as i64, "entries")
                 }
                 _ => return Err(SYNTAX),
             };
@@ -158,6 +190,44 @@ fn record(keyspace: &mut Keyspace, (args, entry): (&[Bytes], StreamId)) -> Outco
             return Err(
                 error("IID already exists for this producer with a different stream ID").into()
             );
+        }
+    }
+    stream.finish()?;
+    Ok(Reply::OK)
+}
+
+/// What AK.XPRODUCERS stores.
+enum Imported<'a> {
+    Message((&'a [u8], &'a [u8]), StreamId),
+    Counters(u64, u64),
+}
+
+impl<'a> Imported<'a> {
+    fn parse(args: &'a [Bytes]) -> Result<(&'a Bytes, Imported<'a>), Failure> {
+        let count = |word: &Bytes| {
+            u64::try_from(integer_argument(word)?).map_err(|_| error("counts must not be negative"))
+        };
+        let imported = match &args[2..] {
+            [mode, producer, message, _] if is(mode, "ADD") => {
+                Imported::Message((producer, message), parse_record(&args[1..])?.1)
+            }
+            [mode, added, duplicates] if is(mode, "COUNTERS") => {
+                Imported::Counters(count(added)?, count(duplicates)?)
+            }
+            _ => return Err(SYNTAX.into()),
+        };
+        Ok((&args[1], imported))
+    }
+}
+
+fn import(keyspace: &mut Keyspace, (key, imported): (&Bytes, Imported)) -> Outcome {
+    let now_ms = now_ms(keyspace);
+    let mut stream = stream(keyspace, key)?.ok_or_else(|| error("no such key"))?;
+    match imported {
+        Imported::Message(message, entry) => stream.remember_message(message, entry, now_ms)?,
+        Imported::Counters(added, duplicates) => {
+            let old = stream.deduplication()?.unwrap_or_default();
+            stream.put_deduplication(Deduplication { added, duplicates, ..old })?;
         }
     }
     stream.finish()?;

@@ -18,6 +18,7 @@ pub mod trimming;
 use bytes::Bytes;
 use resp::Reply;
 
+pub use self::idempotence::id_of_content;
 use crate::command::collection::collection;
 use crate::command::outcome::Failure;
 use crate::keyspace::{
@@ -107,7 +108,7 @@ fn now_ms(keyspace: &Keyspace) -> u64 {
     keyspace.clock().real_ms(keyspace.clock_ms())
 }
 
-fn now_ms_of(view: &View) -> u64 {
+pub(crate) fn now_ms_of(view: &View) -> u64 {
     view.clock().real_ms(view.now_ms())
 }
 

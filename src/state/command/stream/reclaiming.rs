@@ -3,13 +3,21 @@
 //! Pending entries are ordered by id, so finding the idle ones takes a pass over them. The pass leaves
 //! a record of the oldest delivery, and the next one is made only when that is old enough. Released
 //! entries need no pass, because they belong to one consumer.
+//!
+//! A pass that finds more idle entries than are wanted stores the next oldest ones in a queue, from
+//! which later calls take them. No entry outside the queue is older than one in it. Other commands do
+//! not maintain the queue, so an entry counts only if it still has its delivery time.
+
+use std::collections::BinaryHeap;
 
 use crate::keyspace::{Collection, Metering, Pending, ReadStream, StreamGroup, StreamId};
 use crate::store::StoreError;
 
-/// A pass ends with this many idle entries, unless more are wanted. That keeps the work of taking over a
-/// long backlog linear.
-const COMPARED_MAX: usize = 1024;
+/// The queue takes one in this many of the pending entries, within the bounds below. That keeps the
+/// work of taking over a long backlog about linear. All nodes must use the same values.
+const PENDING_PER_QUEUED: u64 = 32;
+const QUEUED_MIN: u64 = 256;
+const QUEUED_MAX: u64 = 32_768;
 
 /// Returns whether a pending entry of the group is released, or may have been idle for `idle_ms`.
 pub(super) fn may_find<S: ReadStream>(
@@ -54,7 +62,7 @@ fn released<S: ReadStream>(
 }
 
 /// Returns the released entries, and then those that have been idle for `idle_ms`, the longest first. It
-/// leaves out deleted ones, as Redis does. There may be more than `wanted`. A caller that does not take
+/// leaves out deleted ones, as Redis does. There are at most `wanted`. A caller that does not take
 /// all of them must forget the group's oldest delivery.
 pub(super) fn find(
     stream: &mut Collection,
@@ -66,16 +74,58 @@ pub(super) fn find(
     if idle.len() == wanted || !is_pass_due(stream, group, (idle_ms, now_ms))? {
         return Ok(idle);
     }
-    let (mut oldest_ms, enough) = (now_ms, wanted.max(COMPARED_MAX));
-    stream.search_pending(group, None, first_id(stream)?, &mut |pending| {
-        if now_ms.saturating_sub(pending.delivered_ms) < idle_ms && !is_released(&pending) {
-            oldest_ms = oldest_ms.min(pending.delivered_ms);
-        } else if !is_released(&pending) && stream.entry(pending.id)?.is_some() {
-            idle.push(stream.keep(pending)?);
+    let is_idle = |delivered_ms: u64| now_ms.saturating_sub(delivered_ms) >= idle_ms;
+    let released = idle.len();
+    let mut oldest_ms = stream.dequeue_idle(group, |stream, delivered_ms, id| {
+        let takes = idle.len() < wanted && is_idle(delivered_ms);
+        if takes && stream.entry(id)?.is_some() {
+            let pending = stream.pending(group, id)?;
+            idle.extend(pending.filter(|it| it.delivered_ms == delivered_ms && !is_released(it)));
         }
-        Ok(idle.len() < enough)
+        Ok(takes)
     })?;
-    stream.set_oldest_delivery(group, (idle.len() < enough).then_some(oldest_ms))?;
-    idle.sort_by_key(|pending| pending.delivered_ms);
+    if oldest_ms.is_none() {
+        // The pass finds the last entries of the queue again.
+        idle.truncate(released);
+        let queued = stream.pending_count(group, None)? / PENDING_PER_QUEUED;
+        let count =
+            (wanted - released).saturating_add(queued.clamp(QUEUED_MIN, QUEUED_MAX) as usize);
+        let (found, oldest_busy_ms) = longest_idle(stream, group, is_idle, count)?;
+        let (taken, rest) = found.split_at(found.len().min(wanted - released));
+        for (_, id) in taken {
+            idle.extend(stream.pending(group, *id)?);
+        }
+        rest.iter().try_for_each(|entry| stream.queue_idle(group, *entry))?;
+        oldest_ms = Some(rest.first().map_or(oldest_busy_ms.min(now_ms), |entry| entry.0));
+    }
+    stream.set_oldest_delivery(group, oldest_ms)?;
     Ok(idle)
+}
+
+/// Returns the delivery times and ids of up to `count` idle entries, the oldest first, and the oldest
+/// delivery among the entries that are not idle.
+fn longest_idle(
+    stream: &Collection,
+    group: StreamGroup,
+    is_idle: impl Fn(u64) -> bool,
+    count: usize,
+) -> Result<(Vec<(u64, StreamId)>, u64), StoreError> {
+    let (mut found, mut oldest_busy_ms) = (BinaryHeap::new(), u64::MAX);
+    stream.search_pending(group, None, first_id(stream)?, &mut |pending| {
+        let entry = (pending.delivered_ms, pending.id);
+        let has_room = found.len() < count;
+        match () {
+            () if is_released(&pending) => (),
+            () if !is_idle(entry.0) => oldest_busy_ms = oldest_busy_ms.min(entry.0),
+            () if !has_room && found.peek() < Some(&entry) => (),
+            () if stream.entry(pending.id)?.is_none() => (),
+            () if has_room => found.push(stream.keep(pending).map(|_| entry)?),
+            () => {
+                found.pop();
+                found.push(entry);
+            }
+        }
+        Ok(true)
+    })?;
+    Ok((found.into_sorted_vec(), oldest_busy_ms))
 }

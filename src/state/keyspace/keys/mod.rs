@@ -10,3 +10,4 @@ pub(super) mod meta;
 pub(super) mod meta_row;
 pub(super) mod range;
 pub(super) mod range_deletion;
+pub(super) mod watching;

@@ -4,11 +4,11 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
-use super::records::{CONSUMER, GROUP, OLDEST, PENDING, PENDING_OF, after_all};
+use super::records::{CONSUMER, GROUP, OLDEST, PENDING, PENDING_OF, after_all, damaged};
 use super::{Consumer, GROUPS, Pending, ReadStream, STATE, StreamGroup, StreamId, StreamState};
-use crate::keyspace::Collection;
 use crate::keyspace::collections::layouts::SORTED_PAIRS;
 use crate::keyspace::tree::{Action, Element, Root, Seek, put_string};
+use crate::keyspace::{Collection, next_key};
 use crate::planted::{Bug, plants};
 use crate::store::StoreError;
 
@@ -148,13 +148,45 @@ impl Collection<'_, '_> {
         time_ms: Option<u64>,
     ) -> Result<(), StoreError> {
         match time_ms {
-            _ if !self.rules().releases_entries => Ok(false),
+            _ if !self.rules().releases_entries => Ok(()),
             Some(time_ms) => {
-                self.put_element(GROUPS, &group.prefix(OLDEST), &time_ms.to_be_bytes())
+                self.put_element(GROUPS, &group.prefix(OLDEST), &time_ms.to_be_bytes()).map(drop)
             }
-            None => self.remove_element(&group.prefix(OLDEST)),
+            None => self.remove_all(&group.prefix(OLDEST)),
         }
-        .map(drop)
+    }
+
+    /// Adds a pending entry with its delivery time to the group's queue of idle entries. The queue is
+    /// forgotten with the oldest delivery.
+    pub(crate) fn queue_idle(
+        &mut self,
+        group: StreamGroup,
+        (delivered_ms, id): (u64, StreamId),
+    ) -> Result<(), StoreError> {
+        let name = [&group.prefix(OLDEST)[..], &delivered_ms.to_be_bytes(), &id.bytes()].concat();
+        self.put_element(GROUPS, &name, &[]).map(drop)
+    }
+
+    /// Removes entries from the group's queue of idle entries, the oldest first, while `takes` returns
+    /// true. Returns the delivery time of the first one that remains.
+    pub(crate) fn dequeue_idle(
+        &mut self,
+        group: StreamGroup,
+        mut takes: impl FnMut(&Self, u64, StreamId) -> Result<bool, StoreError>,
+    ) -> Result<Option<u64>, StoreError> {
+        let prefix = group.prefix(OLDEST);
+        let (first, mut taken, mut next_ms) = (next_key(&prefix), 0, None);
+        self.walk_from(&prefix, &first, &mut |name, _| {
+            let (time, id) = name.split_first_chunk().ok_or_else(damaged)?;
+            match takes(self, u64::from_be_bytes(*time), StreamId::of(id)?)? {
+                true => taken += 1,
+                false => next_ms = Some(u64::from_be_bytes(*time)),
+            }
+            Ok(next_ms.is_none())
+        })?;
+        let start = self.rank(GROUPS, &first)?;
+        self.cut_records(start..start + taken)?;
+        Ok(next_ms)
     }
 
     /// Makes an entry pending without an owner. `before` is its previous record.

@@ -8,6 +8,7 @@
 //!               'p', group u32, id -> delivery time u64, delivery count u64, consumer name
 //!               'q', group u32, consumer name as a string, id -> empty
 //!               'o', group u32 -> a time before which no pending entry was last delivered, u64
+//!               'o', group u32, delivery time u64, id -> empty   the queue of `XREADGROUP CLAIM`
 //!               'I', 'i', 'j' and 'k': see `producers.rs`
 //! id:           ms u64, sequence u64
 //! ```

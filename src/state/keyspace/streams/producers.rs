@@ -13,8 +13,10 @@
 
 use std::collections::HashSet;
 
+use bytes::Bytes;
+
 use super::records::damaged;
-use super::{GROUPS, ReadStream, StreamId};
+use super::{COUNTER_MAX, GROUPS, ReadStream, StreamId};
 use crate::keyspace::Collection;
 use crate::keyspace::tree::{put_string, string_at};
 use crate::store::StoreError;
@@ -70,6 +72,10 @@ fn producer_and_message(name: &[u8]) -> Result<(&[u8], &[u8]), StoreError> {
     Ok((&name[producer.clone()], &name[producer.end..]))
 }
 
+/// A callback that receives a producer and its messages, the oldest first, each with the number of its
+/// entry's id.
+type VisitProducer<'f, E> = dyn FnMut(Bytes, Vec<(Bytes, u128)>) -> Result<bool, E> + 'f;
+
 /// Read access to the remembered messages of a stream.
 pub(crate) trait Producers: ReadStream {
     /// Returns the settings, or `None` if the stream has never had any.
@@ -78,6 +84,44 @@ pub(crate) trait Producers: ReadStream {
         let numbers = <[[u8; 8]; 4]>::try_from(record.as_chunks().0).map_err(|_| damaged())?;
         let [duration_s, messages_max, added, duplicates] = numbers.map(u64::from_be_bytes);
         Ok(Some(Deduplication { duration_s, messages_max, added, duplicates }))
+    }
+
+    /// Returns the settings if the stream would treat a message differently without them and its
+    /// remembered messages.
+    fn deduplication_in_use(&self, now_ms: u64) -> Result<Option<Deduplication>, Self::Error> {
+        let Some(settings) = self.deduplication()? else { return Ok(None) };
+        let first = [&[BY_AGE][..], &settings.first_known(now_ms).bytes()].concat();
+        let is_in_use = Deduplication { added: 0, duplicates: 0, ..settings }
+            != Deduplication::default()
+            || self.rank(GROUPS, &first)? < self.rank(GROUPS, &[BY_AGE + 1])?;
+        Ok(is_in_use.then_some(settings))
+    }
+
+    /// Visits the producers that have remembered messages, until `visit` returns false.
+    fn each_producer(
+        &self,
+        settings: Deduplication,
+        now_ms: u64,
+        visit: &mut VisitProducer<Self::Error>,
+    ) -> Result<(), Self::Error> {
+        let (mut current, mut messages, mut bytes) = (Bytes::new(), Vec::new(), 0);
+        self.walk_from(&[BY_PRODUCER], &[BY_PRODUCER], &mut |name, _| {
+            let producer = string_at(name, 0).ok_or_else(damaged)?;
+            let (rest, producer) = (&name[producer.end..], &name[producer]);
+            if current != producer {
+                let last = std::mem::replace(&mut current, Bytes::copy_from_slice(producer));
+                if !messages.is_empty() && !visit(last, std::mem::take(&mut messages))? {
+                    return Ok(false);
+                }
+            }
+            let id = StreamId::of(rest)?;
+            if id >= settings.first_known(now_ms) {
+                self.charge_name(name, &mut bytes)?;
+                messages.push((Bytes::copy_from_slice(&rest[ID_BYTES..]), id.number()));
+            }
+            Ok(true)
+        })?;
+        if messages.is_empty() { Ok(()) } else { visit(current, messages).map(drop) }
     }
 
     /// Returns the numbers of the producers and the messages that are remembered.
@@ -154,7 +198,10 @@ impl Collection<'_, '_> {
         {
             self.put_element(GROUPS, name, value)?;
         }
-        self.put_deduplication(Deduplication { added: settings.added + 1, ..settings })
+        self.put_deduplication(Deduplication {
+            added: (settings.added + 1).min(COUNTER_MAX),
+            ..settings
+        })
     }
 
     fn forget(

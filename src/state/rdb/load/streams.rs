@@ -13,7 +13,7 @@ use super::input::Input;
 use super::values::{PACKED_ELEMENTS_MAX, over_limit};
 use crate::rdb::stream::{self, Form, Id, NONE, Summary};
 use crate::rdb::strings::{Packed, Reader};
-use crate::rdb::{DecodeError, listpack};
+use crate::rdb::{DecodeError, listpack, producers};
 
 /// The part of the encoding that comes next. A number counts the unread items of that part.
 #[derive(Clone, Copy)]
@@ -24,6 +24,8 @@ enum Next {
     Consumer,
     Owned(u64),
     Released(u64),
+    Producer,
+    Messages(u64),
 }
 
 /// The state of reading one stream.
@@ -36,6 +38,8 @@ pub(super) struct Stream {
     top: Id,
     groups_left: u64,
     group: Group,
+    producers_left: u64,
+    producer: Bytes,
 }
 
 /// The state of reading one consumer group.
@@ -66,6 +70,8 @@ impl Stream {
             top: 0,
             groups_left: 0,
             group: Group::default(),
+            producers_left: 0,
+            producer: Bytes::new(),
         })
     }
 
@@ -83,13 +89,29 @@ impl Stream {
                 self.read_node(input, key, out)?;
                 Next::Nodes(left - 1)
             }
-            Next::Group if self.groups_left == 0 => {
-                if self.form >= Form::Idempotent {
-                    skip_producers(input)?;
-                }
-                return Ok(false);
+            Next::Group if self.groups_left > 0 => self.read_group(input, key, out)?,
+            Next::Group if self.form < Form::Idempotent => return Ok(false),
+            Next::Group => {
+                read_settings(input, key, out)?;
+                self.producers_left = input.length()?;
+                Next::Producer
             }
-            Next::Group => self.read_group(input, key, out)?,
+            Next::Producer if self.producers_left == 0 => {
+                return read_message_counters(input, key, out).map(|()| false);
+            }
+            Next::Producer => {
+                self.producers_left -= 1;
+                self.producer =
+                    key.accept(input.string("the name of a producer")?).unwrap_or_default();
+                Next::Messages(input.length()?)
+            }
+            Next::Messages(0) => Next::Producer,
+            Next::Messages(left) => {
+                let message = key.accept(input.string("the id of a message")?).unwrap_or_default();
+                let arguments = ["ADD".into(), self.producer.clone(), message, id_text(id(input)?)];
+                key.put(out, &["AK.XPRODUCERS"], arguments);
+                Next::Messages(left - 1)
+            }
             Next::Pending(0) => {
                 self.group.consumers_left = input.length()?;
                 Next::Consumer
@@ -272,17 +294,25 @@ impl Group {
     }
 }
 
-/// Moves past the state for idempotent XADD, which a node does not have.
-fn skip_producers(input: &mut Input) -> Result<(), Cause> {
-    input.skip_lengths(2)?;
-    for _ in 0..input.length()? {
-        input.skip_string("the name of a producer")?;
-        for _ in 0..input.length()? {
-            input.skip_string("the name of a message")?;
-            id(input)?;
-        }
+/// Reads the settings of idempotent XADD. Redis stores them for every stream, and the defaults need no
+/// command.
+fn read_settings(input: &mut Input, key: &mut Key, out: &mut Output) -> Result<(), Cause> {
+    let settings = [input.length()?, input.length()?];
+    producers::check_settings(settings)?;
+    if settings != producers::SETTINGS_DEFAULT {
+        let [seconds, count] = settings.map(text);
+        key.put(out, &["XCFGSET"], ["IDMP-DURATION".into(), seconds, "IDMP-MAXSIZE".into(), count]);
     }
-    input.skip_lengths(2)
+    Ok(())
+}
+
+fn read_message_counters(input: &mut Input, key: &mut Key, out: &mut Output) -> Result<(), Cause> {
+    let added = stream::checked_range(input.length()?)?;
+    let duplicates = stream::checked_range(input.length()?)?;
+    if (added, duplicates) != (0, 0) {
+        key.put(out, &["AK.XPRODUCERS"], ["COUNTERS".into(), text(added), text(duplicates)]);
+    }
+    Ok(())
 }
 
 fn id(input: &mut Input) -> Result<Id, Cause> {

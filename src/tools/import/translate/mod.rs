@@ -22,7 +22,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use self::late_checks::{check_setrange, needs_trial};
-use self::rewrite::{is_refused_duplicate, rewrite};
+use self::rewrite::{rewrite, split_message};
 pub(super) use self::search::Indexes;
 use self::search::changes_only_indexes;
 pub(super) use self::skipped::Skipped;
@@ -39,20 +39,9 @@ use crate::keyspace::Rules;
 use crate::rdb::load::{ARGUMENTS_MAX, Command, Finding, Item, Loader, Reason, describe_key};
 
 /// Returns whether the command with this name in upper case changes nothing that is imported. Messages are
-/// not data, PFCOUNT and PFDEBUG change only the encoding of a value, and the last two serve the detection
-/// of duplicates in XADD.
+/// not data, and PFCOUNT and PFDEBUG change only the encoding of a value.
 pub(super) fn is_ignored(name: &str) -> bool {
-    matches!(
-        name,
-        "PING"
-            | "REPLCONF"
-            | "PUBLISH"
-            | "SPUBLISH"
-            | "PFCOUNT"
-            | "PFDEBUG"
-            | "XCFGSET"
-            | "XIDMPRECORD"
-    )
+    matches!(name, "PING" | "REPLCONF" | "PUBLISH" | "SPUBLISH" | "PFCOUNT" | "PFDEBUG")
 }
 
 /// The end of every error about a command that --skip-unsupported cannot leave out.
@@ -213,7 +202,11 @@ impl Translator {
                 command.args.truncate(at);
                 command.oversized_at = None;
             }
-            ("XADD", None) if is_refused_duplicate(&command.args) => return Ok(()),
+            ("XADD", None) if let Some(commands) = split_message(&command.args) => {
+                return commands.into_iter().try_for_each(|args| {
+                    self.add(&name_of(&args), Incoming { args, ..command }, find_keys)
+                });
+            }
             // Functions and scripts belong to no database.
             ("FUNCTION" | "SCRIPT", _) => command.database = 0,
             // An old source sends a script's text once, and only its hash afterwards.

@@ -4,6 +4,7 @@
 use bytes::Bytes;
 
 use crate::command::parse::{integer, is};
+use crate::command::stream::id_of_content;
 use crate::command::table;
 use crate::keyspace::V5;
 use crate::rdb::load::FIELD_DEADLINE_MS_MAX;
@@ -48,6 +49,11 @@ pub(super) fn rewrite(name: &str, args: &mut Vec<Bytes>, arrival_ms: Option<u64>
             lower_field_deadline(&mut args[3])
         }
         ("XADD" | "XTRIM", _) => _ = remove_stream_options(args),
+        // The entry may have been deleted, and the source may have forgotten an earlier message.
+        ("XIDMPRECORD", [_, _, _, _, _]) => {
+            args[0] = "AK.XPRODUCERS".into();
+            args.insert(2, "ADD".into());
+        }
         ("XNACK", _) => {
             if let Some(claim) = release_as_claim(args) {
                 *args = claim;
@@ -66,22 +72,29 @@ fn lower_field_deadline(deadline: &mut Bytes) {
     }
 }
 
-/// Returns whether a command is an XADD that its source has refused as a duplicate. Redis replicates that
-/// as it was sent, whereas an accepted one has an explicit id.
-pub(super) fn is_refused_duplicate(args: &[Bytes]) -> bool {
+/// Splits an XADD with IDMP or IDMPAUTO into a plain one and the record of its message. A duplicate
+/// becomes no command: Redis replicates that as it was sent, whereas an accepted one has an explicit id.
+pub(super) fn split_message(args: &[Bytes]) -> Option<Vec<Vec<Bytes>>> {
     // Only the options IDMP and IDMPAUTO make XADD need this cluster version.
     if table::find(&args[0]).is_none_or(|spec| spec.min_version(args) < V5) {
-        return false;
+        return None;
     }
     let mut args = args.to_vec();
-    remove_stream_options(&mut args).is_some_and(|at| args[at] == "*")
+    let (at, option) = remove_stream_options(&mut args)?;
+    let producer = option.get(1)?.clone();
+    if args[at] == "*" {
+        return Some(Vec::new());
+    }
+    let message = option.get(2).cloned().unwrap_or_else(|| id_of_content(&args[at + 1..]));
+    let (key, entry) = (args[1].clone(), args[at].clone());
+    Some(vec![args, vec!["AK.XPRODUCERS".into(), key, "ADD".into(), producer, message, entry]])
 }
 
 /// Removes the options of XADD and XTRIM that have no effect on a replica. The source has already
 /// detected duplicates, and has made its trimming exact, which excludes LIMIT. Returns the position
-/// of the id.
-fn remove_stream_options(args: &mut Vec<Bytes>) -> Option<usize> {
-    let mut at = 2;
+/// of the id, and the words of IDMP or IDMPAUTO.
+fn remove_stream_options(args: &mut Vec<Bytes>) -> Option<(usize, Vec<Bytes>)> {
+    let (mut at, mut message) = (2, Vec::new());
     while let Some(option) = args.get(at) {
         let (length, is_kept) =
             match option.get(..16).unwrap_or(option).to_ascii_uppercase().as_slice() {
@@ -92,12 +105,14 @@ fn remove_stream_options(args: &mut Vec<Bytes>) -> Option<usize> {
                 }
                 b"LIMIT" | b"IDMPAUTO" => (2, false),
                 b"IDMP" => (3, false),
-                _ => return Some(at),
+                _ => return Some((at, message)),
             };
         if is_kept || at + length > args.len() {
             at += length;
-        } else {
+        } else if is(option, "LIMIT") {
             args.drain(at..at + length);
+        } else {
+            message = args.drain(at..at + length).collect();
         }
     }
     None

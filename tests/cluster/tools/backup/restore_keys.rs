@@ -77,6 +77,9 @@ fn keys_of_every_type_and_size_return_with_their_expiry_times() {
              XGROUP CREATECONSUMER {stream} g idle; XDEL {stream} 3-1"
             ),
         );
+        let retry = format!("XADD {stream} IDMP producer message * f v");
+        run(&cluster, &format!("XCFGSET {stream} IDMP-DURATION 5000; {retry}"));
+        reads.push(retry);
         reads.push(format!(
             "LRANGE list{count} 0 -1; PEXPIRETIME list{count}; SORT set{count} ALPHA; PTTL set{count}; \
              ZRANGE zset{count} 0 -1 WITHSCORES; HLEN {hash}; HMGET {hash} f1 f{count}; \

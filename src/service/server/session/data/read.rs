@@ -82,6 +82,7 @@ pub fn run(
             key_use::record_of_scripts(cx, db, &scripts);
             scripts::keep_open_cursors(cx, call, scripts.take_open_cursors());
         }
+        key_use::record_reached(cx, db, &scripts);
         lookups = view.hits_and_misses();
         let mut observed = Observed::of(&view);
         if let Some(run) =

@@ -6,11 +6,12 @@ use resp::Reply;
 
 use super::refusal::{deny, reject};
 use super::{Stage, Stop, answer};
-use crate::command::admission::Admitted;
 use crate::command::admission::out_of_memory::OUT_OF_MEMORY;
+use crate::command::admission::{Admitted, Resolved};
 use crate::command::connection::Connection;
-use crate::command::spec::{Kind, Spec};
-use crate::keyspace::ChannelMessage;
+use crate::command::scripting;
+use crate::command::spec::{Behaviour, Kind, Spec};
+use crate::keyspace::{ChannelMessage, View};
 use crate::server::ClientRefusal;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::session::context::{Context, Wait};
@@ -33,18 +34,44 @@ pub fn users_are_known(cx: Context, state: &mut SessionState, call: Admitted) ->
 /// Makes a command wait while CLIENT PAUSE applies to it. A command that has already started is not
 /// paused.
 #[inline]
-pub fn wait_while_paused(cx: Context, state: &SessionState, spec: &Spec) -> Result<(), Wait> {
+pub fn wait_while_paused(cx: Context, state: &SessionState, call: Resolved) -> Result<(), Wait> {
     if state.parking.is_parked() || state.reader.is_retrying() {
         return Ok(());
     }
-    let is_write = |spec: &Spec| spec.is_write() || spec.publishes();
-    let is_exec = matches!(spec.kind, Kind::Connection(Connection::Exec));
-    let writes = is_write(spec) || is_exec && state.transaction.has_queued(is_write);
+    let writes = || match call.spec().kind {
+        Kind::Connection(Connection::Exec) => {
+            state.transaction.calls(0).any(|(_, call)| is_paused_as_write(cx, *call))
+        }
+        _ => is_paused_as_write(cx, call),
+    };
     let Some(left_ms) = cx.shared.pause.left_ms(writes, || cx.backend.stamp_ms()) else {
         return Ok(());
     };
     state.pipeline.require_empty()?;
     Err(Wait::Park(Some(Awaited::Unpaused), Some(Duration::from_millis(left_ms))))
+}
+
+/// Returns whether CLIENT PAUSE WRITE applies to a call. As in Redis, a client can still load and run a
+/// script with the flag `no-writes`.
+fn is_paused_as_write(cx: Context, call: Resolved) -> bool {
+    let spec = call.spec();
+    if !spec.is_write() || spec.does(Behaviour::LoadsScript) {
+        return spec.publishes();
+    }
+    !(spec.runs_lua() && declares_no_writes(cx, call))
+}
+
+fn declares_no_writes(cx: Context, call: Resolved) -> bool {
+    let (spec, args) = (call.spec(), call.args());
+    let cached =
+        spec.does(Behaviour::RunsNamedScript).then(|| cx.shared.scripts.cache.find(&args[1]));
+    let (cached, mut declares) = (cached.flatten(), false);
+    // If the store cannot tell, the script waits like any other.
+    let _ = cx.backend.with_rows(&mut |rows| {
+        declares = View::open(rows, 0, 0, 0)
+            .is_ok_and(|view| scripting::declares_no_writes(&view, call, cached.as_deref()));
+    });
+    declares
 }
 
 /// Makes EXEC wait for the cluster version that its commands need.

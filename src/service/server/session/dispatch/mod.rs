@@ -62,14 +62,16 @@ pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Reque
             admission::admit(&cx, &raised, user.as_deref(), state, &requests[0].arguments)?;
         audited = preparation::mark_for_audit(state, call);
         gates::users_are_known(cx, state, call)?;
-        gates::wait_while_paused(cx, state, call.spec())?;
+        gates::wait_while_paused(cx, state, *call)?;
         gates::raise_version_for_exec(cx, state, call)?;
         gates::resume_blocked(cx, state, call)?;
         gates::log_is_not_busy(cx, state, call)?;
         gates::memory_suffices(cx, state, call, once_id.is_some())?;
         gates::wait_for_messages(cx, state, call)?;
         gates::wait_for_resources(cx, state, call)?;
-        key_use::note(cx, &mut state.used_keys, cx.client.db(), call);
+        if !state.transaction.is_open() {
+            key_use::note(cx, &mut state.used_keys, cx.client.db(), call);
+        }
         state.accounting.begin_command(cx, *call);
         preparation::change_users(cx, state, call)?;
         let logged_form = preparation::logged_form(cx, call)?;
@@ -143,10 +145,7 @@ fn run(
             read::run(data, call, function, lookahead)
         }
         Action::Connection(Connection::Exec) => {
-            // When they were queued, the commands behind a SELECT counted in the wrong database.
-            for (db, queued) in
-                transaction.calls(cx.client.db()).filter(|it| it.0 != cx.client.db())
-            {
+            for (db, queued) in transaction.calls(cx.client.db()) {
                 key_use::note(cx, used_keys, db, queued);
             }
             transaction::exec::run(data, transaction, call, lookahead)

@@ -73,7 +73,7 @@ fn log_change(cx: Context, state: &mut SessionState, call: Admitted, change: Cha
         }
         Err(rejection) => return Err(Stop(handle_rejection(cx, state, rejection))),
     };
-    wait_while_paused(cx, state, logged.spec())?;
+    wait_while_paused(cx, state, *logged)?;
     if in_transaction {
         return answer(state.transaction.queue_change(cx, logged, settings));
     }

@@ -40,9 +40,9 @@ pub fn handle_rejection(cx: Context, state: &mut SessionState, rejection: Reject
             return Ok(response);
         }
         Reason::Subscribed => return Ok(reply.into()),
-        Reason::Forbidden => wait_while_paused(cx, state, call.spec())?,
+        Reason::Forbidden => wait_while_paused(cx, state, call)?,
         Reason::NeedsVersion(version) => {
-            wait_while_paused(cx, state, call.spec())?;
+            wait_while_paused(cx, state, call)?;
             reply = match busy_error(cx, &state.transaction, call.spec()) {
                 Some(busy) => busy,
                 None => match raising::raise(cx, state, call, version)? {

@@ -224,8 +224,9 @@ fn are_unchanged(watches: &[Watch], backend: &dyn Backend) -> bool {
     let mut same = true;
     let viewed = backend.with_rows(&mut |rows| {
         same = watches.iter().all(|watch| {
-            let version = View::open(rows, watch.db, 0, 0).map(|view| view.version(&watch.key));
-            matches!(version, Ok(Ok(version)) if version == watch.version)
+            View::open(rows, watch.db, 0, 0).is_ok_and(|view| {
+                view.is_as_watched(watch.db, &watch.key, watch.version).unwrap_or(false)
+            })
         });
     });
     viewed.is_ok() && same

@@ -345,7 +345,7 @@ impl TransactionState {
             let view = View::open(rows, db, now_ms, 0)?.until(cx.client.kill_flag());
             let view = view.with_quota(budget);
             let versions: Result<Vec<_>, _> =
-                new_keys.iter().map(|key| view.version(key)).collect();
+                new_keys.iter().map(|key| view.watch(db, key)).collect();
             match versions {
                 Ok(versions) => Ok((Some(versions), Observed::of(&view))),
                 Err(ReadError::Exceeded(_)) => Ok((None, Observed::of(&view))),

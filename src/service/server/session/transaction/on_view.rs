@@ -159,15 +159,23 @@ struct Job<'a> {
 }
 
 impl<'a> Job<'a> {
+    fn watches_hold(&self, views: &mut Views) -> Result<bool, ReadError> {
+        for (db, key, watched) in self.watches.iter() {
+            if !views.read(db, |view| Ok(view.is_as_watched(db, key, watched)))?? {
+                return Ok(false);
+            }
+        }
+        Ok(self.watches.count() == 0
+            || !views.read(0, |view| Ok(view.has_any_appeared(self.watches.iter())))??)
+    }
+
     fn run(&self, views: &mut Views) -> Result<Viewed<'a>, StoreError> {
         let budget = views.left;
-        for (db, key, watched) in self.watches.iter() {
-            match views.read(db, |view| Ok(view.version(key)))? {
-                Ok(version) if version == watched => (),
-                Ok(_) => return Ok(Viewed::Aborted(Reply::NullArray)),
-                Err(ReadError::Exceeded(_)) => return Ok(Viewed::Aborted(watches::TOO_LARGE)),
-                Err(ReadError::Store(error)) => return Err(error),
-            }
+        match self.watches_hold(views) {
+            Ok(true) => (),
+            Ok(false) => return Ok(Viewed::Aborted(Reply::NullArray)),
+            Err(ReadError::Exceeded(_)) => return Ok(Viewed::Aborted(watches::TOO_LARGE)),
+            Err(ReadError::Store(error)) => return Err(error),
         }
         let (mut db, mut scripts_before, mut published_bytes) = (self.cx.client.db(), 0, 0);
         let mut parts = Vec::with_capacity(self.scans.len());

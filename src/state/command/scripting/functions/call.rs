@@ -73,6 +73,10 @@ impl Found {
     }
 }
 
+pub(in super::super) fn has_no_writes(view: &View, name: &[u8]) -> bool {
+    matches!(view.function(name), Ok(Some((_, function))) if function.flags & NO_WRITES != 0)
+}
+
 pub(in super::super) fn fcall(context: &mut WriteContext, call: Call) -> Outcome {
     let found = Found::find(&context.view(), call.function)?;
     run_from_log(context, &found.job(&call))

@@ -10,6 +10,7 @@ mod library;
 use bytes::Bytes;
 use resp::Reply;
 
+pub(super) use self::call::has_no_writes;
 use self::call::{Call, fcall, fcall_ro, writes_nothing};
 use self::change::{
     Load, Restore, bytes_of_dump, delete, flush, flush_mode, library_name, load, restore,

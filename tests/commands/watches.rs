@@ -1,0 +1,80 @@
+//! WATCH of changes that are undone before EXEC.
+
+use resp::Reply;
+
+use crate::support::client::{Client, request};
+
+/// Returns whether a transaction runs, after `before`, WATCH of `k` and `between`. That must be the same
+/// for one that reads, and for one that writes in the same log entry as `between` or in a later one.
+fn commits(version: u16, before: &str, between: &str) -> bool {
+    let results = [("GET x", 1), ("SET x 1", 1), ("SET x 1", usize::MAX)].map(|(body, depth)| {
+        let (mut client, mut replies) = (Client::new(), Vec::new());
+        client.node.set_version(version);
+        let lines = format!("{before}; WATCH k; {between}; MULTI; {body}; EXEC");
+        for pipeline in lines.split("; ").collect::<Vec<_>>().chunks(depth) {
+            replies = client.send(pipeline.iter().map(|line| request(line)).collect()).1;
+        }
+        assert!(matches!(replies.last(), Some(Reply::Array(_) | Reply::NullArray)), "{replies:?}");
+        replies.last() != Some(&Reply::NullArray)
+    });
+    assert_eq!(results, [results[0]; 3], "{before}; {between}");
+    results[0]
+}
+
+/// Returns a command that creates `count` keys.
+fn create(prefix: &str, count: usize) -> String {
+    (0..count).fold("MSET".to_owned(), |line, number| line + &format!(" {prefix}{number} 1"))
+}
+
+#[test]
+fn an_undone_change_aborts_the_transaction_from_cluster_version_5_on() {
+    for (before, between) in [
+        ("PING", "SET k 1; DEL k"),
+        ("SET a 1", "RPUSH k 1; LPOP k"),
+        ("SET a 1", "RENAME a k; RENAME k a"),
+        ("SET a 1", "SET k 1; FLUSHALL"),
+        ("SET a 1", "SET k 1; PEXPIREAT k 1"),
+        ("SET a 1", "SET k 1; AK.DELRANGE - +"),
+        ("SET k 1; MOVE k 1", "SELECT 1; MOVE k 0; SELECT 0; DEL k"),
+        ("SET k 1", "SWAPDB 0 1; SWAPDB 0 1"),
+        ("SET k 1; MOVE k 1", "SWAPDB 0 1; SWAPDB 1 0"),
+        (&create("a", 63), &format!("SET k 1; DEL k; {}", create("b", 200))),
+        (&create("a", 64), &format!("{}; SET k 1; DEL k", create("b", 200))),
+    ] {
+        assert!(!commits(5, before, between), "{before}; {between}");
+        assert!(commits(4, before, between), "{before}; {between}");
+    }
+}
+
+#[test]
+fn other_changes_do_not_abort_it() {
+    for (before, between) in [
+        ("SET k 1; DEL k", "SET a 1; DEL a k; FLUSHALL"),
+        ("SET k 1; DEL k", &create("a", 1000)),
+        ("PING", "SELECT 1; SET k 1; DEL k"),
+        ("SET a 1", "SWAPDB 0 1"),
+        ("SET k 1; SWAPDB 0 1", "SET a 1"),
+        ("SWAPDB 0 1; SET k 1", "SWAPDB 0 0; SWAPDB 1 2"),
+    ] {
+        assert!(commits(5, before, between), "{before}; {between}");
+    }
+    let mut client = Client::new();
+    client.run("WATCH k");
+    client.run_with("EVAL", &["#!lua flags=atomic\nredis.call('set', 'k', 1) error('undo')", "0"]);
+    client.run("MULTI");
+    assert_eq!(client.run("EXEC"), Reply::Array(Vec::new()));
+}
+
+#[test]
+fn the_journal_of_created_keys_is_bounded() {
+    let (mut client, many) = (Client::new(), create("a", 10_000));
+    for (rounds, expected) in [(27, Reply::Array(vec![Reply::OK])), (26, Reply::NullArray)] {
+        for line in ["WATCH k", "SET k 1"].into_iter().chain([&*many, "FLUSHALL"].repeat(rounds)) {
+            assert_eq!(client.run(line), Reply::OK);
+        }
+        client.run("MULTI");
+        client.run("SET x 1");
+        assert_eq!(client.run("EXEC"), expected);
+        assert_eq!(client.node.0.lock().rows.count_of_journal(), 4096 + 1);
+    }
+}
