@@ -151,6 +151,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
 /// The modules of `server`, from the bottom. Each may import only those before it.
 const SERVER_ORDER: &[&str] = &[
     "secrets",
+    "log_level",
     "audit",
     "threads",
     "backend",
@@ -176,6 +177,7 @@ const SERVER_ORDER: &[&str] = &[
     "node_backend",
     "witness",
     "health_log",
+    "diagnosis",
     "session",
     "http",
     "startup",

@@ -110,12 +110,13 @@ async function watchOwnNodeDie() {
 /** Replaces every text of the node's replies with markup, which the page must show as it is. */
 async function showMarkup() {
   const real = await (await context.request.get(`${other.url}status.json`)).json();
-  // A master and a trouble are added, so that their texts are replaced too.
+  // A master, a finding and a trouble are added, so that their texts are replaced too.
   real.master = "";
+  real.findings.push({ cause: "", node: "", evidence: "", next_step: "" });
   real.nodes.forEach((/** @type {any} */ node) => node.report?.troubles.push(""));
   const body = JSON.stringify(real, (_, value) => (typeof value === "string" ? MARKUP : value));
   await page.route("**/status.json", (route) => route.fulfill({ contentType: "application/json", body }));
-  for (const selector of ["#cluster", "#master", "#nodes .health", "#events", "#throughput-legend"]) {
+  for (const selector of ["#cluster", "#master", "#nodes .health", "#events", "#findings", "#disks", "#throughput-legend"]) {
     await expectText(selector, MARKUP);
   }
   assert.equal(await page.locator("img.injected, a").count(), 0);

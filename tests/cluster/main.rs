@@ -7,6 +7,7 @@
 mod commands;
 mod connections;
 mod http;
+mod incidents;
 mod load;
 mod members;
 mod migration;

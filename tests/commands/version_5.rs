@@ -31,6 +31,8 @@ fn scripts_in_the_log_get_the_results_of_their_version() {
         ("tonumber(redis.call('hkeys', 'hash')[50]) == 98 and 1 or 0", ":0", ":1"),
         ("redis.call('wait', 1, 0) > 0 and 1 or 0", ":0", ":1"),
         ("redis.pcall('bitop', 'one', 'out', 'key:1', 'key:2')", "-ERR syntax error", ":5"),
+        ("redis.pcall('hotkeys', 'get').err:find('Unknown') and 1 or 0", ":1", ":0"),
+        ("redis.pcall('ak.top', 1).err:find('Unknown') and 1 or 0", ":1", ":0"),
     ] {
         let script = format!("redis.call('set', 'written', 1) return {expression}");
         for (version, expected) in [(V4, old), (CLUSTER_VERSION, new)] {
@@ -51,6 +53,8 @@ fn new_commands_and_options_wait_for_the_upgrade() {
         "XREADGROUP GROUP group consumer CLAIM 0 STREAMS stream >",
         "XNACK stream group FAIL IDS 1 1",
         "XCFGSET stream IDMP-MAXSIZE 5",
+        "ACL SETUSER oncall +hotkeys|get",
+        "ACL SETUSER oncall +ak.top",
     ] {
         for version in [V4, CLUSTER_VERSION] {
             let mut client = at_version(version);

@@ -100,7 +100,11 @@ impl Cluster {
     /// Writes the config of `count` nodes, but starts none. `settings` has further lines for the
     /// `[cluster]` table, and may end with other tables.
     pub fn stopped(count: u16, settings: &str) -> Cluster {
-        let dir = TempDir::new().expect("create a directory");
+        Cluster::stopped_in(TempDir::new().expect("create a directory"), count, settings)
+    }
+
+    /// Like [`Cluster::stopped`], with the data directories in `dir`.
+    pub fn stopped_in(dir: TempDir, count: u16, settings: &str) -> Cluster {
         Cluster::prepare(dir, count, settings, NodeConfig::engine_of, "test")
     }
 

@@ -316,6 +316,9 @@ pub trait Environment {
     /// Records the time at which an entry with client writes was proposed. During a write stall,
     /// the delay before the next such entry is counted from that time.
     fn note_writes_proposed(&self);
+    /// Follows [`Environment::note_writes_proposed`] with the entry's index and the arrival of its oldest
+    /// write, for the statistics.
+    fn time_proposal(&self, _index: Index, _arrived_us: u64) {}
     /// Returns the highest cluster version that another node supports, or `None` while it is not
     /// connected.
     fn peer_version(&self, node: NodeId) -> Option<u16>;

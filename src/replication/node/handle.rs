@@ -16,9 +16,11 @@ use super::refusal::Refusal;
 use super::reply_slot::ReplySlot;
 use super::status::{Role, Status};
 use super::submission::Submission;
+use super::timings::Timings;
 use crate::paxos::Index;
 use crate::planted::{Bug, plants};
 use crate::store::Store;
+use crate::transaction_log::Reader;
 
 /// How often reads tell the driver that they need the read lease. It renews it for much longer.
 const WANT_READ_LEASE_EVERY_US: u64 = 100_000;
@@ -79,13 +81,31 @@ pub struct Handle {
     clock: Clock,
     counts: Arc<AppliedCounts>,
     barriers: Arc<BarrierCounts>,
+    timings: Arc<Timings>,
+    log: Option<Reader>,
 }
 
 impl Handle {
     /// Creates a handle that sends its requests to the consensus loop through `inbox`.
     pub fn new(inbox: Arc<Inbox>, store: Store, clock: Clock) -> Handle {
         let published = Arc::new(Published::new());
-        Handle { published, inbox, store, clock, counts: Arc::default(), barriers: Arc::default() }
+        let (counts, barriers, timings) = Default::default();
+        Handle { published, inbox, store, clock, counts, barriers, timings, log: None }
+    }
+
+    /// Attaches what only a node with real threads and files has.
+    pub(super) fn with_runtime(self, timings: Arc<Timings>, log: Reader) -> Handle {
+        Handle { timings, log: Some(log), ..self }
+    }
+
+    /// Returns the timings of the stages of a write.
+    pub fn timings(&self) -> &Arc<Timings> {
+        &self.timings
+    }
+
+    /// Returns the size of the log from `index` on.
+    pub fn log_bytes_since(&self, index: Index) -> u64 {
+        self.log.as_ref().map_or(0, |log| log.bytes_since(index))
     }
 
     /// Attaches the counters kept by the thread that applies log entries.

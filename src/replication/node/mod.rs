@@ -13,6 +13,7 @@
 //! | [`snapshot`] | Writes, schedules, serves and fetches snapshots. |
 //! | [`clock`] | Provides the boot clock, the wall clock and the replicated clock. |
 //! | [`runtime`] | Runs the threads of a real node. |
+//! | [`timings`] | Measures the stages of a write. |
 //! | [`disaster_recovery`] | Starts a new cluster from one survivor (`arakoon recover`). |
 //! | [`backup`] | Serves, writes, verifies and restores backups. |
 //!
@@ -41,6 +42,7 @@ pub mod snapshot;
 pub mod startup;
 mod status;
 mod submission;
+pub mod timings;
 mod tracking;
 mod version_gate;
 

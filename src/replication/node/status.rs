@@ -139,6 +139,10 @@ pub struct Status {
     pub applied: Index,
     /// The log starts after this index.
     pub base: Index,
+    /// The first entry that this node's snapshots need, or `None` while they need the whole log.
+    pub log_needed_from: Option<Index>,
+    /// Of the nodes that catch up from a snapshot, the one that needs the oldest entry, with its index.
+    pub oldest_log_pin: Option<(Index, NodeId)>,
     /// The end of the lease on the boot clock; 0 without a lease.
     pub lease_until_us: u64,
     /// The leader's view of its followers; empty on other nodes.

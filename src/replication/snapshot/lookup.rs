@@ -55,6 +55,13 @@ impl<F: ReadAt> SnapshotLookup<F> {
         self.reader.footer()
     }
 
+    /// Returns the first row of each block, and the block's size in the file.
+    pub(crate) fn blocks(&self) -> impl Iterator<Item = (&[u8], u64)> {
+        let ends =
+            self.index.iter().skip(1).map(|it| it.offset).chain([self.footer().index_offset]);
+        self.index.iter().zip(ends).map(|(it, end)| (&it.first[..], end.saturating_sub(it.offset)))
+    }
+
     /// Returns the row's value, or `None` if the row does not exist.
     pub fn get(&self, row: &[u8]) -> Result<Option<Bytes>, SnapshotError> {
         let Some(number) = self.blocks_up_to(row).checked_sub(1) else { return Ok(None) };

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use serde::Serializer;
 
+use super::diagnosis::Finding;
 use super::{FollowerInfo, MemberInfo, NodeInfo, NodeRole, NodeState, SnapshotTransfer};
 use crate::keyspace::{ClusterOrigin, EventClasses, OriginKind, V1};
 use crate::paxos::Rank;
@@ -142,6 +143,11 @@ const OPTIONAL_FIELDS: &[Field] = &[
     field!("settings_differ", health.disagreements.settings),
     field!("address_problems", health.disagreements.addresses),
     field!("claimed_by", health.disagreements.claimed_by),
+    field!("disk_parts", disk_parts),
+    field!("log_held_by", log_held_by),
+    field!("log_held_bytes", log_held_bytes),
+    field!("write_stages_us", write_stages_us),
+    field!("findings", findings),
     field!("origin", origin),
 ];
 
@@ -372,6 +378,18 @@ impl InfoValue for ClusterOrigin {
             index: attribute(text, "index")?,
             ids_ms: attribute(text, "ids_ms")?,
         })
+    }
+}
+
+/// A JSON array. Libraries split a value that has an equals sign, so that is escaped.
+impl InfoValue for Vec<Finding> {
+    fn to_text(&self) -> String {
+        let json = serde_json::to_string(self).ok().filter(|_| !self.is_empty());
+        json.unwrap_or_default().replace('=', "\\u003d")
+    }
+
+    fn from_text(text: &str) -> Option<Self> {
+        serde_json::from_str(text).ok()
     }
 }
 

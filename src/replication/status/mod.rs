@@ -5,6 +5,7 @@
 //! of INFO, and decodes that section into the same type for `arakoon status`, `recover`, `dev` and
 //! `bench`.
 
+pub mod diagnosis;
 pub mod disagreements;
 pub mod exposure;
 pub mod hello;
@@ -13,6 +14,7 @@ pub mod modules;
 pub mod probes;
 pub mod process;
 pub mod tls;
+pub mod top;
 pub mod trouble;
 pub mod user_warnings;
 
@@ -153,6 +155,17 @@ pub struct NodeInfo {
     pub directory: String,
     /// The size of the data directory, in bytes.
     pub disk_used_bytes: u64,
+    /// How that size divides into `data`, `indexes`, `log`, `snapshots`, `awaiting_removal` and `other`.
+    /// Indexes that no snapshot has measured yet count as data, and their part is missing.
+    pub disk_parts: Vec<(String, u64)>,
+    /// What keeps the oldest entries in the log: `snapshots`, `log_keep`, `store`, or `replica NAME`.
+    pub log_held_by: String,
+    /// The size of the entries that it needs.
+    pub log_held_bytes: Option<u64>,
+    /// The mean time of each stage of a write in the last ten seconds, in microseconds.
+    pub write_stages_us: Vec<(String, u64)>,
+    /// The likely causes of an incident, without clients and keys.
+    pub findings: Vec<diagnosis::Finding>,
     /// The free space on the data directory's file system, in bytes.
     pub disk_free_bytes: u64,
 

@@ -10,6 +10,8 @@ use std::fmt::{self, Write as _};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
+use crate::command::audit::without_password;
+
 const TARGET: &str = "arakoon::audit";
 const WINDOW_US: u64 = 10_000_000;
 /// The most lines of one source in a window.
@@ -42,7 +44,7 @@ pub struct Event<'a> {
     pub outcome: &'a str,
     /// The client's host and port.
     pub address: &'a str,
-    /// The address of the connection, if `address` rests only on the word of a user.
+    /// The address of the connection, if `address` rests only on the word of a user, or names no machine.
     pub via: Option<&'a str>,
     pub user: &'a [u8],
     /// `toplevel`, `multi` or `lua`, as in ACL LOG.
@@ -105,8 +107,9 @@ impl Window {
     /// Counts an event, and returns whether it gets a line.
     fn admits(&mut self, event: &Event, now_us: u64) -> bool {
         self.began_us.get_or_insert(now_us);
-        let host = event.address.rsplit_once(':').map_or(event.address, |(host, _)| host);
-        let (source, sources) = (fields(event, host), &mut self.sources[event.kind as usize]);
+        let (mut source, sources) =
+            (fields(event, host(event.address)), &mut self.sources[event.kind as usize]);
+        source.extend(event.via.map(|via| format!(" via={}", Word(host(via).as_bytes()))));
         if sources.len() >= SOURCES_MAX && !sources.contains_key(&source) {
             self.others[event.kind as usize] += 1;
             return false;
@@ -130,6 +133,10 @@ impl Window {
     }
 }
 
+fn host(address: &str) -> &str {
+    address.rsplit_once(':').map_or(address, |(host, _)| host)
+}
+
 fn log(kind: Kind, line: &str) {
     match kind {
         Kind::Change => tracing::info!(target: TARGET, "{line}"),
@@ -143,7 +150,7 @@ fn fields(event: &Event, address: &str) -> String {
         event.kind.name(),
         Word(event.outcome.as_bytes()),
         Word(address.as_bytes()),
-        Word(event.user),
+        Word(&without_password(event.user)),
         Word(event.action.as_bytes())
     )
 }

@@ -11,7 +11,7 @@
 //! 1. [`backend`] has the trait.
 //! 2. The parts of [`Shared`], such as [`users`], [`clients`] and [`pubsub`], do not know it.
 //! 3. `info`, `isolation`, `logins` and [`events`] work on several of those parts.
-//! 4. [`node_backend`] implements the trait, and [`session`] and [`http`] serve requests.
+//! 4. [`node_backend`] implements the trait, `diagnosis` watches it, and [`session`] and [`http`] serve requests.
 //! 5. [`startup`] assembles everything.
 
 mod audit;
@@ -19,6 +19,7 @@ pub mod backend;
 pub mod blocking;
 pub mod clients;
 pub mod connection;
+mod diagnosis;
 pub mod discovery;
 pub mod events;
 mod exports;
@@ -26,6 +27,7 @@ mod health_log;
 pub mod http;
 mod info;
 mod isolation;
+pub mod log_level;
 mod logins;
 mod long_reads;
 pub mod node_backend;

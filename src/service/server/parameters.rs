@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use resp::Reply;
 
 use super::limits::SharedOutputLimits;
+use super::log_level;
 use super::registry::ClientRegistry;
 use crate::command::glob;
 use crate::command::parse::{PAIR_BYTES_LIMIT, SYNTAX, integer, is, shown};
@@ -171,6 +172,7 @@ enum Change {
     Percentiles,
     Clients,
     OutputLimits,
+    LogLevel,
 }
 
 struct Setting {
@@ -332,6 +334,7 @@ static SETTINGS: &[Setting] = &[
     encoding::<4>("list-max-listpack-size"),
     encoding::<4>("list-max-ziplist-size"),
     immutable("logfile", nothing),
+    Setting { name: "loglevel", value: |_| log_level::get(), change: Change::LogLevel },
     busy_threshold("lua-time-limit"),
     fixed("masterauth", nothing),
     fixed("masteruser", nothing),
@@ -462,6 +465,7 @@ enum Validated {
     Percentiles(Vec<f64>),
     Clients(usize),
     OutputLimits(OutputLimits),
+    LogLevel(String),
 }
 
 impl Parameters {
@@ -559,6 +563,7 @@ impl Parameters {
                 _ if is(value, "no") => Ok(Validated::Switch(setting, false)),
                 _ => Err("argument must be 'yes' or 'no'".to_owned()),
             },
+            Change::LogLevel => Ok(Validated::LogLevel(log_level::parse(value)?)),
             Change::Percentiles => percentiles(value).map(Validated::Percentiles),
             Change::OutputLimits => {
                 let limits = self.output_limits.get().with(&String::from_utf8_lossy(value))?;
@@ -584,6 +589,7 @@ impl Parameters {
     fn apply(&self, new: Validated, registry: Option<&ClientRegistry>) {
         match new {
             Validated::Same => (),
+            Validated::LogLevel(level) => log_level::set(level),
             Validated::Number(setting, value) => {
                 if let Change::Number(_, _, field) = setting.change {
                     field(self).store(value, Ordering::Relaxed);

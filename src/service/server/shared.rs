@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 
 use super::Backend;
-use super::audit::Audit;
+use super::audit::{Audit, Event};
 use super::blocking::deletion_queue::DeletionQueue;
 use super::blocking::queues::Blocked;
 use super::blocking::waiters::Waiters;
@@ -151,11 +151,17 @@ impl Shared {
     }
 
     /// Records a failed login or a denied command in the audit trail and in ACL LOG. `client` is the
-    /// line in CLIENT LIST of the client at `address`.
-    pub(super) fn log_failure(&self, denied: Denied, address: &str, client: String) {
+    /// line in CLIENT LIST of the client at `address`, and `via` the address of its proxy.
+    pub(super) fn log_failure(
+        &self,
+        denied: Denied,
+        address: &str,
+        via: Option<&str>,
+        client: String,
+    ) {
         let users = self.users.current();
         let event = denied.event(address, |name| users.table.get(name).is_some());
-        self.audit.record(&event, self.clock.now_us());
+        self.audit.record(&Event { via, ..event }, self.clock.now_us());
         let entries_max = self.parameters.acl_log_entries_max();
         self.stats.acl_log().add(denied, client, self.clock.wall_ms(), entries_max);
     }

@@ -1,5 +1,7 @@
 //! Describes the calls that the audit trail records: changes to users, members, settings and whole
-//! databases. A command takes part through [`More::audit`](super::spec::More::audit), which is one of
+//! databases, and copies of all data.
+//!
+//! A command takes part through [`More::audit`](super::spec::More::audit), which is one of
 //! the functions here. None of them returns a password or a value.
 
 use bytes::Bytes;
@@ -49,14 +51,35 @@ pub(super) fn after_subcommand(args: &[Bytes]) -> Option<Vec<Bytes>> {
     Some(args[2..].to_vec())
 }
 
-/// Shows the user and the rules of ACL SETUSER. Of a password or a hash, only its sign remains.
-pub(super) fn user_and_rules(args: &[Bytes]) -> Option<Vec<Bytes>> {
-    let shown = |rule: &Bytes| match rule.first() {
-        Some(b'>' | b'#') => Bytes::from_static(b">(redacted)"),
-        Some(b'<' | b'!') => Bytes::from_static(b"<(redacted)"),
-        _ => rule.clone(),
+/// Shows the users and the rules of ACL SETUSER or DELUSER.
+pub(super) fn users_and_rules(args: &[Bytes]) -> Option<Vec<Bytes>> {
+    Some(args[2..].iter().map(|word| without_password(word)).collect())
+}
+
+/// Cuts a user's name or a rule where a password or its hash could begin. A forgotten name or blank makes
+/// a password part of such a word, and the command still succeeds.
+pub fn without_password(word: &[u8]) -> Bytes {
+    const HASH_DIGITS: usize = 64;
+    let is_hash = |at: usize| {
+        let digits = word[at + 1..].first_chunk::<HASH_DIGITS>();
+        at == 0 || digits.is_some_and(|it| it.iter().all(u8::is_ascii_hexdigit))
     };
-    Some(std::iter::once(args[2].clone()).chain(args[3..].iter().map(shown)).collect())
+    let begins_secret =
+        |at: &usize| b"><".contains(&word[*at]) || b"#!".contains(&word[*at]) && is_hash(*at);
+    let Some(at) = (0..word.len()).find(begins_secret) else { return Bytes::copy_from_slice(word) };
+    let sign = if b">#".contains(&word[at]) { b">" } else { b"<" };
+    [&word[..at], sign, b"(redacted)"].concat().into()
+}
+
+/// Records AK.BACKUP where it begins to copy all data: at the start of a snapshot or of the log.
+pub(super) fn start_of_backup(args: &[Bytes]) -> Option<Vec<Bytes>> {
+    let copies = is(&args[1], "READ") || is(&args[1], "LOG");
+    let from: i64 = std::str::from_utf8(args.last()?).ok()?.parse().ok()?;
+    (copies && from == 0).then(Vec::new)
+}
+
+pub(super) fn start_of_export(args: &[Bytes]) -> Option<Vec<Bytes>> {
+    is(&args[1], "START").then(Vec::new)
 }
 
 pub(super) fn setting_names(args: &[Bytes]) -> Option<Vec<Bytes>> {

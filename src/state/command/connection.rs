@@ -73,6 +73,7 @@ pub enum Server {
     BgRewriteAof,
     BgSave,
     Debug,
+    HotKeys,
     LastSave,
     Latency,
     Lolwut,
@@ -82,4 +83,5 @@ pub enum Server {
     Save,
     Shutdown,
     Slowlog,
+    Top,
 }

@@ -17,6 +17,7 @@ use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
 
 use super::log_filter;
+use crate::server::log_level;
 use crate::server::shared::UnwrittenLog;
 use crate::terminal::background_writer::{BackgroundWriter, Unwritten};
 
@@ -44,7 +45,7 @@ pub fn start(level: Option<&str>) -> anyhow::Result<()> {
         File::from(io::stderr().as_fd().try_clone_to_owned().context("cannot access stderr")?);
     let writer = BackgroundWriter::start(stderr, gap).context("cannot start logging")?;
     let writer = LOG.get_or_init(|| writer);
-    tracing_subscriber::fmt()
+    let subscriber = tracing_subscriber::fmt()
         .compact()
         .with_env_filter(filter)
         .with_writer(|| writer.clone())
@@ -52,8 +53,17 @@ pub fn start(level: Option<&str>) -> anyhow::Result<()> {
         // stderr cannot be written.
         .log_internal_errors(false)
         .with_ansi(io::stderr().is_terminal())
-        .try_init()
-        .map_err(|error| anyhow::anyhow!("cannot start logging: {error}"))
+        .with_filter_reloading();
+    let handle = subscriber.reload_handle();
+    let at_start = level.map(str::to_owned).or_else(|| std::env::var("RUST_LOG").ok());
+    log_level::control_with(at_start.as_deref(), move |filter| {
+        // Of two directives for one target, the later one counts. No client may end the audit trail.
+        let filter = format!("{DEFAULT_FILTER},{},arakoon::audit=info", log_filter::expand(filter));
+        if let Err(error) = handle.reload(EnvFilter::new(filter)) {
+            tracing::error!(%error, "cannot change the log level");
+        }
+    });
+    subscriber.try_init().map_err(|error| anyhow::anyhow!("cannot start logging: {error}"))
 }
 
 /// Formats the log line that reports how many lines were dropped.

@@ -40,11 +40,13 @@ mod manual;
 mod member;
 mod proxy;
 mod recover;
+mod report;
 mod restore;
 mod restore_keys;
 mod serve;
 mod status;
 mod tls;
+mod top;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -125,6 +127,10 @@ enum Command {
     /// Show each node's role and progress. Exits with 0 only if there is a master with a quorum and
     /// no node's data differs.
     Status(status::StatusArgs),
+    /// Show the commands, scripts, clients and keys that cost the most.
+    Top(top::TopArgs),
+    /// Write a file about all nodes for a bug report, without passwords, keys or values.
+    Report(report::ReportArgs),
     /// List, add, remove, promote or replace the members of a running cluster.
     #[command(subcommand)]
     Member(member::MemberCommand),
@@ -260,6 +266,8 @@ pub fn main() -> ExitCode {
         Command::Init(args) => init::run(&args),
         Command::Check(args) => check::run(&args),
         Command::Status(args) => status::run(&args),
+        Command::Top(args) => top::run(&args),
+        Command::Report(args) => report::run(&args),
         Command::Member(command) => member::run(&command),
         Command::Failover(args) => failover::run(&args),
         Command::Recover(args) => {

@@ -10,4 +10,6 @@ pub mod members;
 pub mod new_cluster;
 pub mod recover;
 pub mod rejoin;
+pub mod report;
 pub mod status;
+pub mod top;

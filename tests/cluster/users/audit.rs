@@ -4,7 +4,9 @@ use std::io::Write;
 use std::net::TcpStream;
 
 use resp::Reply;
-use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually, free_ports, text};
+use test_support::{
+    Client, Cluster, WAIT_TIMEOUT, eventually, free_ports, isolated_command, program, run, text,
+};
 
 use super::{expect, log_in};
 use crate::http;
@@ -69,6 +71,15 @@ fn each_change_has_one_line_with_its_outcome_and_without_secrets() {
         ("CONFIG SET masterauth two-secret more-secret x", "ERR config|set toplevel 0"),
         ("ACL SETUSER other typo-secret", "ERR acl|setuser toplevel 0"),
         ("ACL DELUSER other", "ok acl|deluser toplevel 0 other"),
+        ("ACL SETUSER >nameless-secret", "ok acl|setuser toplevel 0 >(redacted)"),
+        (
+            "ACL SETUSER a>one-secret ~b>two-secret",
+            "ok acl|setuser toplevel 0 a>(redacted),~b>(redacted)",
+        ),
+        ("ACL DELUSER >nameless-secret", "ok acl|deluser toplevel 0 >(redacted)"),
+        ("FT.CREATE i SCHEMA f TAG; FT.DROPINDEX i DD", "ok ft.dropindex toplevel 0 i,DD"),
+        ("FUNCTION FLUSH", "ok function|flush toplevel 0"),
+        ("AK.FEED DROP changes", "ok ak.feed|drop toplevel 0 changes"),
         ("AK.MEMBER REMOVE nobody", "ERR ak.member toplevel 0"),
         ("MULTI; FLUSHDB; DISCARD; MULTI; CONFIG SET hz 12; EXEC", "ok config|set multi 0 hz"),
         (
@@ -113,6 +124,31 @@ fn each_change_has_one_line_with_its_outcome_and_without_secrets() {
 }
 
 #[test]
+fn every_copy_of_all_data_has_a_line() {
+    let (cluster, mut admin, _) = start();
+    let copy = |subcommand: &str, option: &str, name: &str| {
+        let mut command = isolated_command(program());
+        command.args([subcommand, "--connect", cluster.address(0), option]);
+        let output = run(command.arg(cluster.file().with_file_name(name)));
+        assert!(output.status.success(), "{output:?}");
+    };
+    let await_lines = |action: &str, count: usize| {
+        eventually(action, || {
+            (lines(&cluster).concat().matches(action).count() >= count).then_some(())
+        });
+    };
+    copy("backup", "--to", "of-log");
+    await_lines("action=ak.backup", 1);
+    admin.ask("SAVE");
+    copy("backup", "--to", "of-snapshot");
+    await_lines("action=ak.backup", 2);
+    copy("export", "--file", "dump.rdb");
+    await_lines("action=ak.export", 1);
+    cluster.redis_cli(0, &["--rdb", &cluster.file().with_file_name("sync.rdb").to_string_lossy()]);
+    await_lines("action=sync", 1);
+}
+
+#[test]
 fn failures_are_logged_from_every_port_and_cannot_forge_a_line() {
     let (mut cluster, _admin, proxy) = start();
     let mut app = log_in(&cluster, 0, "app");
@@ -152,6 +188,9 @@ fn failures_are_logged_from_every_port_and_cannot_forge_a_line() {
         &format!("event=change outcome=ok address={address} user=default action=flushdb"),
         "",
     );
+
+    let through_proxy = lines(&cluster).into_iter().filter(|it| it.contains(address));
+    assert_eq!(through_proxy.filter(|it| it.contains(" via=")).count(), 2);
 
     app.ask(&["AUTH admin wrong-secret"; 500].join("; "));
     cluster.stop(0);

@@ -53,6 +53,7 @@ pub struct Applier {
     users: Arc<UserTable>,
     /// What remains to be applied until the users are complete, if anything.
     users_needed: Option<UsersNeeded>,
+    times_items: bool,
 }
 
 impl Applier {
@@ -66,6 +67,7 @@ impl Applier {
             deferred: Vec::new(),
             users,
             users_needed: None,
+            times_items: false,
             counts: Arc::new(AppliedCounts { is_unconfirmed, ..AppliedCounts::default() }),
             cluster_known: None,
             on_node_event: None,
@@ -73,6 +75,11 @@ impl Applier {
             events: EventClasses::NONE,
             replayed_until: Position::default(),
         }
+    }
+
+    /// Measures from now on how long each item takes that a client waits for.
+    pub(in crate::node) fn time_items(&mut self) {
+        self.times_items = true;
     }
 
     /// Enables keyspace notifications for entries after `replayed_until`. The classes in
@@ -320,6 +327,7 @@ impl Applier {
         notes_reads: bool,
     ) -> Result<Effects, ApplyError> {
         let (mut mode, mut progress) = (self.mode(wanted, notes_reads), Progress::default());
+        progress.is_timed = self.times_items && wanted == Replies::Wanted;
         // If an attempt to apply the entry fails, all its changes are discarded. The next attempt
         // skips the command that panicked, or undoes the changes of the command that returned an
         // error.

@@ -54,6 +54,11 @@ struct Pin {
 }
 
 impl LogPins {
+    /// Returns the oldest pinned entry, and the node that needs it.
+    pub fn oldest(&self) -> Option<(Index, NodeId)> {
+        self.pins.iter().map(|(node, pin)| (pin.after.next(), *node)).min()
+    }
+
     /// Records that the log has grown by this much.
     pub fn logged(&mut self, bytes: u64) {
         self.pins.values_mut().for_each(|pin| pin.logged_bytes += bytes);
@@ -193,14 +198,18 @@ impl Driver {
         }
     }
 
-    /// Compacts the part of the log that is needed neither by this node's snapshots nor by a
-    /// follower that catches up from a snapshot. On a nearly full disk only the newest snapshot counts.
-    pub(super) fn compact_log(&self, environment: &mut dyn Environment) {
-        let needed_from = match self.conditions.disk.is_short() {
+    /// Returns the first entry that this node's snapshots need. On a nearly full disk only the newest counts.
+    pub(super) fn log_needed_from(&self) -> Option<Index> {
+        match self.conditions.disk.is_short() {
             true => self.snapshots.newest().map(|name| name.index.next()),
             false => self.snapshots.log_needed_from(),
-        };
-        if let Some(below) = needed_from {
+        }
+    }
+
+    /// Compacts the part of the log that is needed neither by this node's snapshots nor by a
+    /// follower that catches up from a snapshot.
+    pub(super) fn compact_log(&self, environment: &mut dyn Environment) {
+        if let Some(below) = self.log_needed_from() {
             let pinned = self.log_pins.pins.values().map(|pin| pin.after.next());
             environment.compact_log(pinned.fold(below, Ord::min));
         }

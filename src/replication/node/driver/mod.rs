@@ -239,6 +239,8 @@ impl Driver {
             chosen_in_cluster: Index(0),
             applied: applied.index,
             base: Index(0),
+            log_needed_from: None,
+            oldest_log_pin: None,
             lease_until_us: 0,
             followers: Vec::new(),
             queued: 0,

@@ -81,6 +81,10 @@ impl Proposals {
         self.queue.len()
     }
 
+    pub fn oldest_arrival_us(&self) -> Option<u64> {
+        self.queue.front().map(|submission| submission.read_at_us)
+    }
+
     pub fn queued_bytes(&self) -> usize {
         self.queue_bytes
     }

@@ -61,6 +61,7 @@ impl Driver {
                 true => batch::seal_in_us(stamp_us, seed, count, items),
                 false => batch::seal(stamp_us / 1000, seed, count, items),
             };
+            let Some(arrived_us) = self.proposals.oldest_arrival_us() else { break };
             let Some((payload, waiters, deadline_us)) = self.proposals.next_batch(seal) else {
                 break;
             };
@@ -72,6 +73,7 @@ impl Driver {
             let owed = self.applied.jobs.entries_owed();
             self.clock_entries.throttle.proposed(position.index, owed, self.now_us);
             environment.note_writes_proposed();
+            environment.time_proposal(position.index, arrived_us);
             self.flush(environment);
         }
         // A graceful stop waits until all entries are applied, so the master proposes no expiry,

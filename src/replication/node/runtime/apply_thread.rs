@@ -18,7 +18,7 @@ pub(super) fn run(mut applier: Applier, context: &ThreadContext) {
         super::prefetch::load_keys(&context.store, &jobs);
         for job in jobs.drain(..) {
             let done = match job {
-                StoreJob::Apply(job) => apply(&mut applier, job, context),
+                StoreJob::Apply(job, queued) => apply(&mut applier, job, queued, context),
                 StoreJob::Install(name) => install(&mut applier, name, context),
                 StoreJob::Reload(name) => (applier.reload(&context.snapshots, name))
                     .map(|()| context.inbox.push(Input::StoreReloaded))
@@ -38,13 +38,23 @@ pub(super) fn run(mut applier: Applier, context: &ThreadContext) {
     }
 }
 
-fn apply(applier: &mut Applier, job: ApplyJob, context: &ThreadContext) -> Result<(), String> {
+fn apply(
+    applier: &mut Applier,
+    job: ApplyJob,
+    queued: Instant,
+    context: &ThreadContext,
+) -> Result<(), String> {
     for (entry, waiters) in job.entries {
         let (began, before) = (Instant::now(), applier.applied());
+        let has_clients = !waiters.is_empty();
         let one = ApplyJob { entries: vec![(entry, waiters)] };
         let applied = timed("slow apply", || applier.apply(one));
         let (after, took_us) = (applier.applied(), began.elapsed().as_micros() as u64);
         context.applying_us.fetch_add(took_us, Ordering::Relaxed);
+        if has_clients {
+            context.timings.apply_queue.add((began - queued).as_micros() as u64);
+            context.timings.apply.add(took_us);
+        }
         let expired = |applied: &Applied| applied.expired_keys + applied.expired_fields;
         if expired(&after) > expired(&before) {
             applier.note_expiry(took_us);

@@ -5,14 +5,15 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 
 use super::job_queue::JobQueue;
-use super::report::{Fatal, timed};
+use super::report::{Fatal, measured, timed};
 use crate::node::environment::Input;
 use crate::node::inbox::Inbox;
+use crate::node::timings::Timings;
 use crate::paxos::{Index, Save};
 use crate::planted;
 use crate::store::Store;
@@ -35,6 +36,7 @@ pub(super) struct LogWriter {
     inbox: Arc<Inbox>,
     fatal: Fatal,
     on_sync: SyncListener,
+    pub timings: Arc<Timings>,
     keep_bytes: u64,
     /// See [`LogWriter::limit_kept_bytes`].
     keep_bytes_max: AtomicU64,
@@ -53,7 +55,17 @@ impl LogWriter {
     ) -> LogWriter {
         let (log, jobs, below) = (Mutex::new(log), JobQueue::default(), AtomicU64::new(0));
         let keep_bytes_max = AtomicU64::new(u64::MAX);
-        LogWriter { log, jobs, inbox, fatal, on_sync, keep_bytes, keep_bytes_max, below }
+        LogWriter {
+            log,
+            jobs,
+            inbox,
+            fatal,
+            on_sync,
+            timings: Arc::default(),
+            keep_bytes,
+            keep_bytes_max,
+            below,
+        }
     }
 
     /// Limits the tail that compaction keeps for lagging followers, while the disk lacks space.
@@ -135,12 +147,13 @@ impl LogWriter {
             self.inbox.push(Input::Saved(last));
             return Ok(());
         }
-        timed("slow log write", || log.append_all(&saves))?;
-        let began = Instant::now();
-        timed("slow log sync", || log.sync())?;
-        let took = began.elapsed();
+        let (written, writing) = measured("slow log write", || log.append_all(&saves));
+        written?;
+        let (synced, took) = measured("slow log sync", || log.sync());
+        synced?;
         self.inbox.push(Input::Saved(last));
         (self.on_sync)(took);
+        self.timings.sync.add((writing + took).as_micros() as u64);
         Ok(())
     }
 

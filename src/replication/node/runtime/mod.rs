@@ -147,6 +147,7 @@ impl Node {
         let users_needed = opened.users_needed(dependencies.last_users_change);
         let OpenedNode { log, snapshots, store, mut applier, mut start, .. } = opened;
         start.user_seed = dependencies.user_seed.clone();
+        applier.time_items();
         applier.set_cluster_listener(dependencies.cluster_known.clone());
         applier.set_event_listener(dependencies.on_node_event.clone());
         applier
@@ -163,6 +164,7 @@ impl Node {
         let log_writer = LogWriter::new(log, inbox.clone(), fatal.clone(), on_sync, keep_bytes);
         let context = ThreadContext {
             inbox,
+            timings: log_writer.timings.clone(),
             log_writer: Arc::new(log_writer),
             store_jobs: Arc::default(),
             read_jobs: Arc::default(),
@@ -177,8 +179,9 @@ impl Node {
             disk_watch: DiskWatch::default(),
             fatal,
         };
-        let handle =
-            Handle::new(context.inbox.clone(), store, Arc::new(clock::boot_us)).with_counts(counts);
+        let handle = Handle::new(context.inbox.clone(), store, Arc::new(clock::boot_us))
+            .with_counts(counts)
+            .with_runtime(context.timings.clone(), reader.clone());
         let outbox_mutex = Arc::new(parking_lot::Mutex::new(dependencies.outbox));
         let mut workers = Vec::new();
         let mut spawn = |name: &str, work: Box<dyn FnOnce() + Send>| {

@@ -48,7 +48,7 @@ pub(super) fn load_keys(store: &Store, jobs: &[StoreJob]) {
 
 fn batches(jobs: &[StoreJob]) -> impl Iterator<Item = Batch> {
     let entries = jobs.iter().flat_map(|job| match job {
-        StoreJob::Apply(job) => &job.entries[..],
+        StoreJob::Apply(job, _) => &job.entries[..],
         StoreJob::Install(_) | StoreJob::Reload(_) | StoreJob::Freeze(_) => &[],
     });
     entries.filter_map(|(entry, _)| match &entry.value {

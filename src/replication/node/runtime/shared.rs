@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use super::disk_watch::DiskWatch;
 use super::job_queue::JobQueue;
@@ -13,6 +13,7 @@ use crate::node::environment::{ApplyJob, ReadPurpose};
 use crate::node::inbox::Inbox;
 use crate::node::message::{SnapshotChunk, SnapshotId};
 use crate::node::snapshot::{FrozenState, SnapshotDirectory, SnapshotSize};
+use crate::node::timings::Timings;
 use crate::paxos::{NodeId, Position};
 use crate::store::Store;
 
@@ -25,7 +26,8 @@ pub(super) const IDLE_SLEEP: Duration = Duration::from_millis(20);
 pub(super) const SLEEP_MAX: Duration = Duration::from_millis(100);
 
 pub(super) enum StoreJob {
-    Apply(ApplyJob),
+    /// Entries, and when they were queued.
+    Apply(ApplyJob, Instant),
     Install(SnapshotId),
     Reload(SnapshotId),
     Freeze(Position),
@@ -46,6 +48,7 @@ pub(super) enum ReadJob {
 #[derive(Clone)]
 pub(super) struct ThreadContext {
     pub(super) inbox: Arc<Inbox>,
+    pub(super) timings: Arc<Timings>,
     pub(super) log_writer: Arc<LogWriter>,
     pub(super) store_jobs: Arc<JobQueue<StoreJob>>,
     pub(super) read_jobs: Arc<JobQueue<ReadJob>>,

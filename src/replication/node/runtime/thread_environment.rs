@@ -78,7 +78,7 @@ impl Environment for ThreadEnvironment {
     }
 
     fn apply(&mut self, job: ApplyJob) {
-        self.context.store_jobs.push(StoreJob::Apply(job));
+        self.context.store_jobs.push(StoreJob::Apply(job, std::time::Instant::now()));
     }
 
     fn snapshot(&mut self, job: SnapshotJob) {
@@ -179,6 +179,10 @@ impl Environment for ThreadEnvironment {
 
     fn apply_thread_has_computed(&mut self) -> bool {
         self.context.apply_time.has_grown()
+    }
+
+    fn time_proposal(&self, index: Index, arrived_us: u64) {
+        self.context.timings.note_proposal(index, arrived_us, self.proposed_at_us.get());
     }
 
     fn note_writes_proposed(&self) {

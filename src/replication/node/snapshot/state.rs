@@ -1,5 +1,7 @@
 //! Presents a snapshot file as [`Rows`], so that it can be read without holding up the store.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 
 use super::directory::SnapshotDirectory;
@@ -48,5 +50,18 @@ fn store_error(error: SnapshotError) -> StoreError {
     match error {
         SnapshotError::Io(error) => StoreError::Io(error),
         error => StoreError::Damaged(error.to_string()),
+    }
+}
+
+impl SnapshotState {
+    /// Returns the bytes that the rows of each space take in the file, to the nearest block.
+    pub fn bytes_by_space(&self) -> BTreeMap<u32, u64> {
+        let mut spaces = BTreeMap::new();
+        for (row, bytes) in self.0.blocks() {
+            *spaces
+                .entry(row.first_chunk().map_or(0, |it| u32::from_be_bytes(*it)))
+                .or_default() += bytes;
+        }
+        spaces
     }
 }

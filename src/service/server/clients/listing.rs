@@ -3,7 +3,9 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
 use super::state::{ClientFlag, ClientState, Labels};
+use crate::command::audit::without_password;
 use crate::command::table;
+use crate::status::diagnosis::printable;
 
 /// The parts of a session's own state that other clients can see.
 #[derive(Debug, Default)]
@@ -13,6 +15,29 @@ pub(super) struct Shown {
     /// 0 without CLIENT TRACKING, and otherwise one more than the id in REDIRECT.
     redirect: AtomicU64,
     is_broadcast: AtomicBool,
+}
+
+/// A total that only the client's own session adds to, which therefore needs no atomic addition.
+#[derive(Debug, Default)]
+pub(in crate::server) struct Total(AtomicU64);
+
+impl Total {
+    #[inline]
+    pub fn add(&self, more: usize) {
+        self.0.store(self.get() + more as u64, Ordering::Relaxed);
+    }
+
+    pub fn get(&self) -> u64 {
+        self.0.load(Ordering::Relaxed)
+    }
+}
+
+/// What a client has sent and received since it connected.
+#[derive(Debug, Default)]
+pub(in crate::server) struct Traffic {
+    pub commands: Total,
+    pub bytes_in: Total,
+    pub bytes_out: Total,
 }
 
 /// The sums and maxima over a node's clients.
@@ -58,6 +83,22 @@ impl ClientState {
         self.shown.is_broadcast.store(tracking.is_some_and(|(_, it)| it), Ordering::Relaxed);
     }
 
+    /// Returns those fields of CLIENT LIST that tell an operator who the client is, as printable text.
+    pub fn description(&self) -> String {
+        const TEXT_BYTES_MAX: usize = 64;
+        let short = |text: &[u8]| printable(&text[..text.len().min(TEXT_BYTES_MAX)]);
+        let mut text = ["addr=", self.address()].concat();
+        let name = short(self.labels().name.as_bytes());
+        if !name.is_empty() {
+            text.extend([" name=", &name]);
+        }
+        text.extend([" user=", &short(&without_password(&self.login().name()))]);
+        if self.is_proxied() {
+            text += &self.forwarded().list_field(&self.address);
+        }
+        text
+    }
+
     fn waits(&self) -> bool {
         self.is_blocked() || self.shown.is_paused.load(Ordering::Relaxed)
     }
@@ -92,12 +133,15 @@ impl ClientState {
         let watched = self.shown.watched_keys.load(Ordering::Relaxed);
         let redirect = self.shown.redirect.load(Ordering::Relaxed) as i64 - 1;
         let tls = is_tls.map_or("", |is_tls| if is_tls { " tls=yes" } else { " tls=no" });
+        let Traffic { commands, bytes_in, bytes_out } = &self.traffic;
+        let [commands, bytes_in, bytes_out] = [commands, bytes_in, bytes_out].map(Total::get);
         format!(
             "id={id} addr={address} laddr={local_address} fd=0 name={name} age={age} idle={idle} \
              flags={flags} db={db} sub={channels} psub={patterns} ssub={shard_channels} \
              multi={multi} watch={watched} qbuf={received} qbuf-free={free} argv-mem=0 multi-mem=0 \
              rbs=0 rbp=0 obl=0 oll=0 omem={output} tot-mem={total} events=r cmd={command} user={user} \
-             redir={redirect} resp={protocol} lib-name={library_name} lib-ver={library_version}{tls}{proxy}\n"
+             redir={redirect} resp={protocol} lib-name={library_name} lib-ver={library_version} \
+             tot-net-in={bytes_in} tot-net-out={bytes_out} tot-cmds={commands}{tls}{proxy}\n"
         )
     }
 

@@ -19,7 +19,7 @@ use super::mailbox::Mailbox;
 use super::registry::Client;
 use crate::proxy::control::Origin;
 use crate::server::ClientRefusal;
-use crate::server::clients::listing::Shown;
+use crate::server::clients::listing::{Shown, Traffic};
 
 /// A setting of a connection that is on or off. RESET turns all of them off.
 #[derive(Clone, Copy, Debug)]
@@ -109,6 +109,7 @@ pub(in crate::server) struct ClientState {
     first_redirect: FirstRedirect,
     forwarded: Forwarded,
     pub(super) shown: Shown,
+    pub traffic: Traffic,
 }
 
 impl ClientState {
@@ -192,10 +193,13 @@ impl ClientState {
         self.origin().map_or(&self.address, |origin| &origin.address)
     }
 
-    /// Returns the address of the connection, if a user and not a node has vouched for another one.
+    /// Returns the address of the connection, if a user and not a node has vouched for another one, or
+    /// if that one is local to the proxy's machine.
     pub fn vouching_address(&self) -> Option<&str> {
         let is_from_node = self.connection().is_some_and(|it| it.is_from_node());
-        (self.origin().is_some() && !is_from_node).then_some(self.address.as_str())
+        let address = self.origin()?.address.parse::<std::net::SocketAddr>();
+        let names_machine = address.is_ok_and(|it| !it.ip().to_canonical().is_loopback());
+        (!is_from_node || !names_machine).then_some(self.address.as_str())
     }
 
     /// Returns the address that the client connected to.

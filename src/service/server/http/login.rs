@@ -47,7 +47,7 @@ pub(super) fn check(
     }
     let log = |denied| {
         let address = visitor.address.to_string();
-        shared.log_failure(denied, &address, format!("addr={address} name=http"));
+        shared.log_failure(denied, &address, None, format!("addr={address} name=http"));
     };
     let credentials = authorization.and_then(basic_credentials);
     let user = match &credentials {

@@ -10,8 +10,10 @@ use prometheus_client::encoding::{DescriptorEncoder, NoLabelSet, prometheus_text
 use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::Registry;
 
+use crate::node::timings::Timing;
 use crate::paxos::MemberRole;
 use crate::proxy;
+use crate::server::diagnosis::CAUSES;
 use crate::server::http::reports::Reporter;
 use crate::server::statistics::histogram::{Histogram, coarse_bound_us};
 use crate::server::{Backend, Shared};
@@ -71,6 +73,7 @@ pub(super) fn text(node: &Reporter, elections: u64) -> Option<String> {
     metrics.add_clients(&info, &node.shared);
     metrics.add_storage(&info, node);
     metrics.add_backlogs(&info);
+    metrics.add_causes(&info, node);
     metrics.add_process(&info);
     let mut registry = Registry::with_prefix("arakoon");
     registry.register_collector(Box::new(metrics));
@@ -260,7 +263,13 @@ impl Metrics {
             "Commands that were refused before they ran.",
             each().map(|(name, it)| (name, count(it.rejected))),
         );
-        let sum_us = |name: &str| each().find(|it| it.0 == name).map_or(0, |(_, it)| it.us);
+        let sums = counters.latency_sums();
+        let sum_us = |name: &str| sums.get(name).copied().unwrap_or(0);
+        self.add_by(
+            ("command_execution_seconds", "command"),
+            "The time for which commands ran, without waiting.",
+            each().map(|(name, it)| (name, Value::Counter(it.us as f64 / 1e6))),
+        );
         self.add_by(
             ("command_duration_seconds", "command"),
             "The time that commands took, including the replication of writes.",
@@ -350,6 +359,46 @@ impl Metrics {
             "backup_stalled",
             "1 while a backup with --follow saves nothing.",
             flag(info.health.backup_stalled == Some(true)),
+        );
+    }
+
+    fn add_causes(&mut self, info: &NodeInfo, node: &Reporter) {
+        let total = |timing: &Timing| {
+            let (histogram, sum_us) = timing.total();
+            durations(histogram, sum_us)
+        };
+        self.add_by(
+            ("write_stage_duration_seconds", "stage"),
+            "The time of log entries in each stage on this node.",
+            node.backend.timings().stages().map(|(name, it)| (name, total(it))),
+        );
+        let peers = node.backend.peer_timings();
+        self.add_by(
+            ("peer_entry_duration_seconds", "peer"),
+            "The time from a proposal until a member has reported it as synced.",
+            peers.iter().map(|(name, it)| (name.as_str(), total(&it.entry))),
+        );
+        self.add_by(
+            ("peer_heartbeat_duration_seconds", "peer"),
+            "The round trip of the master's heartbeats, which need no disk.",
+            peers.iter().map(|(name, it)| (name.as_str(), total(&it.heartbeat))),
+        );
+        self.add_by(
+            ("disk_part_bytes", "part"),
+            "The parts of the data directory.",
+            info.disk_parts.iter().map(|(name, bytes)| (name.as_str(), gauge(*bytes))),
+        );
+        self.add_by(
+            ("log_held_bytes", "holder"),
+            "The log that cannot be removed, by what needs the most of it.",
+            info.log_held_bytes.map(|bytes| (info.log_held_by.as_str(), gauge(bytes))),
+        );
+        let findings = node.shared.stats.findings.anonymous();
+        let found = |cause| findings.iter().filter(|it| it.cause == cause).count() as u64;
+        self.add_by(
+            ("findings", "cause"),
+            "The likely causes of an incident that this node names now.",
+            CAUSES.map(|cause| (cause.0, gauge(found(cause.0)))),
         );
     }
 

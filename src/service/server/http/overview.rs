@@ -8,6 +8,7 @@ use super::Site;
 use super::history::Event;
 use crate::server::http::reports::{NodeReport, Reporter};
 use crate::server::statistics::histogram::{COARSE_BUCKETS, coarse_bound_us};
+use crate::status::diagnosis::{self, Finding};
 
 #[derive(Serialize)]
 struct Overview<'a> {
@@ -20,6 +21,7 @@ struct Overview<'a> {
     duration_bounds_us: Vec<u64>,
     nodes: Vec<Node<'a>>,
     events: Vec<Event>,
+    findings: Vec<Finding>,
 }
 
 #[derive(Serialize)]
@@ -40,6 +42,9 @@ pub(super) async fn json(site: &Site, node: Arc<Reporter>) -> Option<String> {
     let status = node.backend.observe()?.status;
     let (membership, own_id) = (&status.membership, status.membership.own_id());
     reports.insert(own_id, own_report);
+    let findings =
+        membership.iter().filter_map(|(id, it)| Some((&*it.name, &*reports.get(&id)?.findings)));
+    let findings = diagnosis::merge(&findings.collect::<Vec<_>>());
     let nodes = membership.iter().map(|(id, member)| Node {
         name: &member.name,
         address: &member.client_address,
@@ -54,6 +59,7 @@ pub(super) async fn json(site: &Site, node: Arc<Reporter>) -> Option<String> {
         suspended_zones: &status.suspended_zones,
         duration_bounds_us: (0..COARSE_BUCKETS).filter_map(coarse_bound_us).collect(),
         nodes: nodes.collect(),
+        findings,
         events: site.history.lock().events(),
     };
     serde_json::to_string(&overview).ok()

@@ -22,6 +22,7 @@ use crate::paxos::{Membership, NodeId};
 use crate::server::node_backend::NodeBackend;
 use crate::server::statistics::histogram::COARSE_BUCKETS;
 use crate::server::{Backend, Shared};
+use crate::status::diagnosis::Finding;
 use crate::status::probes;
 
 /// A larger report is dropped.
@@ -58,6 +59,8 @@ pub struct NodeReport {
     /// The age of the latest moment that a backup has reported to this node, if it has reported one.
     backup_age_ms: Option<u64>,
     is_backup_damaged: bool,
+    write_stages_us: Vec<(String, u64)>,
+    pub(super) findings: Vec<Finding>,
 }
 
 /// The requests and reports that have arrived. The consensus thread adds them without waiting.
@@ -146,6 +149,8 @@ impl Reporter {
             usage: self.usage.read(&self.backend),
             backup_age_ms: (backup.saved_ms > 0).then(|| wall_ms().saturating_sub(backup.saved_ms)),
             is_backup_damaged: backup.is_damaged,
+            write_stages_us: self.backend.write_stages_us(),
+            findings: self.shared.stats.findings.anonymous(),
         })
     }
 

@@ -19,7 +19,7 @@ const RENEW_AFTER: Duration = Duration::from_millis(500);
 const AGE_MAX: Duration = Duration::from_secs(10);
 
 /// What a node holds and uses.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Usage {
     keys: u64,
@@ -27,6 +27,8 @@ pub(super) struct Usage {
     memory_limit_bytes: u64,
     disk_used_bytes: u64,
     disk_free_bytes: u64,
+    disk_parts: Vec<(String, u64)>,
+    log_held_by: String,
 }
 
 /// Keeps the last [`Usage`] of a node. It measures only while it is asked.
@@ -39,8 +41,8 @@ pub(super) struct UsageMeter {
 impl UsageMeter {
     /// Returns the last result if it is recent, and starts the next measurement if one is due.
     pub(super) fn read(&self, backend: &Arc<NodeBackend>) -> Option<Usage> {
-        let (last, mut thread) = (*self.last.lock(), self.thread.lock());
-        let is_due = last.is_none_or(|(at, _)| at.elapsed() >= RENEW_AFTER);
+        let (last, mut thread) = (self.last.lock().clone(), self.thread.lock());
+        let is_due = last.as_ref().is_none_or(|(at, _)| at.elapsed() >= RENEW_AFTER);
         if is_due && thread.as_ref().is_none_or(JoinHandle::is_finished) {
             let (backend, last) = (backend.clone(), self.last.clone());
             let measure = move || {
@@ -51,6 +53,8 @@ impl UsageMeter {
                     memory_limit_bytes: info.memory_limit_bytes,
                     disk_used_bytes: info.disk_used_bytes,
                     disk_free_bytes: info.disk_free_bytes,
+                    disk_parts: info.disk_parts,
+                    log_held_by: info.log_held_by,
                 };
                 *last.lock() = Some((Instant::now(), usage));
             };

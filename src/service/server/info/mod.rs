@@ -419,6 +419,7 @@ fn arakoon(facts: &Facts, add: Add) {
         log_lines_dropped,
         tls,
         unauthenticated,
+        findings: facts.shared.stats.findings.anonymous(),
         user_warnings: *facts.shared.user_warnings.lock(),
         ..facts.node.clone()
     };

@@ -1,12 +1,13 @@
 //! Collects the [`NodeInfo`] of a running node from the status of its consensus loop (the driver),
 //! the store and the file system.
 
-use std::path::Path;
-use std::time::{Duration, Instant};
+use std::sync::Arc;
+use std::time::Duration;
 
 use super::NodeBackend;
 use crate::disk::{Disk, RealDisk};
 use crate::keyspace::{Backlog, CLUSTER_VERSION, ClusterOrigin, Meta};
+use crate::node::timings::{PeerTimings, Timings};
 use crate::node::{self, Role, Status};
 use crate::paxos::{FollowerStatus, NodeId};
 use crate::server::discovery::sentinel_events::Event;
@@ -17,12 +18,9 @@ use crate::status::{
     FollowerInfo, Health, NodeInfo, NodeRole, NodeState, PeerInfo, SnapshotTransfer, Versions,
 };
 
-/// How long the measured size of the data directory is reused.
-const DISK_USAGE_TTL: Duration = Duration::from_secs(1);
-
 impl NodeBackend {
     /// Returns the node's state for `maxmemory`.
-    pub fn eviction(&self) -> std::sync::Arc<crate::node::Eviction> {
+    pub fn eviction(&self) -> Arc<crate::node::Eviction> {
         self.handle.counts().eviction().clone()
     }
 
@@ -91,13 +89,16 @@ impl NodeBackend {
         let now_us = self.handle.boot_us();
         let status = self.handle.status();
         let (store, counts) = (self.handle.store(), self.handle.counts());
+        let disk_parts = self.disk_parts();
         let base = NodeInfo {
             lease_ms: self.config.cluster.lease.as_millis() as u64,
             master_lost_ms: self.last_master.lost_us(now_us) / 1000,
             started_ms: self.started_ms,
             uptime_ms: self.uptime_ms(),
             clients_max: self.clients_max as u64,
-            disk_used_bytes: self.disk_used_bytes(),
+            disk_used_bytes: disk_parts.iter().map(|(_, bytes)| bytes).sum(),
+            disk_parts,
+            write_stages_us: self.write_stages_us(),
             disk_free_bytes: RealDisk.bytes_free(&self.directory).unwrap_or(0),
             memory_limit_bytes: store.options().memory_bytes,
             cache_limit_bytes: store.options().cache_bytes,
@@ -117,6 +118,7 @@ impl NodeBackend {
         let keys = meta.map_or(0, |meta| meta.databases.iter().map(|database| database.keys).sum());
         let origin = ClusterOrigin::read(&store.read(), status.applied.0).unwrap_or_default();
         let (role, state) = self.role_and_state(&status);
+        let log_holder = self.log_holder(&status);
         let node = NodeInfo {
             origin,
             role,
@@ -136,6 +138,8 @@ impl NodeBackend {
             suspended_zones: status.suspended_zones.join(","),
             versions: self.versions(&status),
             log_base_index: status.base.0,
+            log_held_by: log_holder.map(|(holder, _)| holder.name(&status)).unwrap_or_default(),
+            log_held_bytes: log_holder.map(|(_, bytes)| bytes),
             last_index: status.last.0,
             chosen_index: status.chosen.0,
             applied_index: status.applied.0,
@@ -333,16 +337,27 @@ impl NodeBackend {
         status.versions.obstacles(version, names)
     }
 
-    fn disk_used_bytes(&self) -> u64 {
-        let mut cached = self.disk_used.lock();
-        if let Some((at, bytes)) = *cached
-            && at.elapsed() < DISK_USAGE_TTL
-        {
-            return bytes;
-        }
-        let bytes = directory_bytes(&self.directory);
-        *cached = Some((Instant::now(), bytes));
-        bytes
+    pub(in crate::server) fn timings(&self) -> &Timings {
+        self.handle.timings()
+    }
+
+    /// Returns the timings of the present members that have followed this node, by name.
+    pub(in crate::server) fn peer_timings(&self) -> Vec<(String, Arc<PeerTimings>)> {
+        let members = self.membership();
+        let named = |id| Some((members.name(id).to_owned(), self.timings().peer(id)?));
+        members.other_ids().filter_map(named).collect()
+    }
+
+    /// Returns [`NodeInfo::write_stages_us`], as of the last call of [`Timings::tick`].
+    pub(in crate::server) fn write_stages_us(&self) -> Vec<(String, u64)> {
+        let [queue, sync, rest @ ..] =
+            self.timings().stages().map(|(name, it)| (name.to_owned(), it.recent()));
+        let peers = self
+            .peer_timings()
+            .into_iter()
+            .map(|(name, it)| (format!("peer_{name}"), it.entry.recent()));
+        let all = [queue, sync].into_iter().chain(peers).chain(rest);
+        all.filter(|(_, it)| it.count > 0).map(|(name, it)| (name, it.mean_us)).collect()
     }
 }
 
@@ -355,17 +370,6 @@ fn follower(status: &Status, follower: &FollowerStatus) -> FollowerInfo {
         needs_snapshot: follower.behind,
         is_stalled: follower.is_stalled,
     }
-}
-
-/// Returns the size of all files below a directory. Unreadable files count as empty.
-fn directory_bytes(directory: &Path) -> u64 {
-    let Ok(entries) = std::fs::read_dir(directory) else { return 0 };
-    let bytes = |entry: std::fs::DirEntry| match entry.metadata() {
-        Ok(metadata) if metadata.is_dir() => directory_bytes(&entry.path()),
-        Ok(metadata) => metadata.len(),
-        Err(_) => 0,
-    };
-    entries.flatten().map(bytes).sum()
 }
 
 /// Returns the backlog of a job with its name in INFO.

@@ -4,6 +4,7 @@ mod collect_status;
 mod frozen_views;
 mod members;
 pub mod outcomes;
+pub(super) mod space;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -77,8 +78,7 @@ pub struct NodeBackend {
     started: Instant,
     /// When the node started, in ms since the epoch.
     started_ms: u64,
-    /// The last measured size of the data directory in bytes, with the time of the measurement.
-    disk_used: Mutex<Option<(Instant, u64)>>,
+    space: space::Space,
     last_master: LastMaster,
     observer: Mutex<Observer>,
     frozen_views: FrozenViews,
@@ -107,7 +107,7 @@ impl NodeBackend {
             clients_max,
             started: Instant::now(),
             started_ms: node::clock::wall_ms(),
-            disk_used: Mutex::new(None),
+            space: Default::default(),
             last_master: LastMaster::default(),
             observer: Mutex::default(),
             frozen_views: FrozenViews::default(),

@@ -5,8 +5,9 @@
 //! arguments. All other commands are timed one by one, and so is every command while the SLOWLOG
 //! threshold is low.
 //!
-//! A write is timed until its result arrives, so its duration includes disk syncs and replication.
-//! So is a read that is batched between pipelined writes.
+//! A write has two durations. The apply thread measures how long it runs, for SLOWLOG and `commandstats`.
+//! The histograms and LATENCY get the time until its result arrives, which includes disk syncs and
+//! replication. The same holds for a read that is batched between pipelined writes.
 //! A transaction's duration is attributed to EXEC, and its commands only add to their call counts.
 
 use bytes::Bytes;
@@ -14,13 +15,12 @@ use resp::Reply;
 
 use super::context::Context;
 use super::pipeline::Pending;
+use super::sampling::{SLOW_US, Sampler, add_to_slowlog, slowlog_us};
 use crate::command::admission::Resolved;
 use crate::command::apply::ItemOutcome;
-use crate::command::batch::{Item, Items};
 use crate::command::spec::Flag;
 use crate::command::table;
 use crate::server::clients::state::ClientState;
-use crate::server::secrets::redact;
 use crate::server::statistics::counters::Counters;
 use crate::server::{ClientSubmission, Shared};
 
@@ -77,6 +77,7 @@ pub struct Accounting {
     submission_us: u64,
     /// The number of requests in this turn that came from a proxy and did not run as commands.
     skipped: usize,
+    sampler: Sampler,
 }
 
 impl Accounting {
@@ -113,6 +114,7 @@ impl Accounting {
     pub fn begin_command(&mut self, cx: Context, call: Resolved) {
         let (index, has_few_arguments) = (call.stats_index(), call.args().len() <= ARGUMENTS_MAX);
         (self.index, self.status, self.is_fresh) = (index, Status::Ran, false);
+        self.sampler.draw(cx.shared, cx.client);
         if self.run_count > 0
             && !self.is_timed_alone
             && self.run_index == index
@@ -164,6 +166,7 @@ impl Accounting {
 
     /// Counts the reply to the current request, if it is an error.
     pub fn count_reply(&mut self, counters: &Counters, reply: &Reply) {
+        self.sampler.note_reply(reply);
         let Reply::Error(text) = reply else { return };
         if !self.was_counted {
             counters.error(text);
@@ -183,6 +186,7 @@ impl Accounting {
                     counters.failed(self.index);
                 }
                 self.run_count += 1;
+                self.sampler.note_call(cx.client, args);
                 if self.is_timed_alone || is_last {
                     self.end_run(cx, Some(args));
                 }
@@ -202,8 +206,16 @@ impl Accounting {
         let us = now_us.saturating_sub(self.since_us);
         let timed = cx.shared.parameters.latency_tracking();
         cx.shared.stats.counters().ran(self.run_index, self.run_count, us, timed);
-        if let (1, Some(args)) = (self.run_count, args) {
-            record_if_slow(cx.shared, cx.client, us, self.run_index, args);
+        let alone = args.filter(|_| self.run_count == 1);
+        if let Some(args) = alone {
+            if us >= slowlog_us(cx.shared) {
+                add_to_slowlog(cx.shared, cx.client, us, args);
+            }
+            record_latency_event(cx.shared, us, self.run_index);
+        }
+        let slow = alone.filter(|_| us >= SLOW_US);
+        if slow.is_some() || self.sampler.has_calls() {
+            self.sampler.end_run(cx, us * 1000 / self.run_count, slow);
         }
         (self.since_us, self.run_count) = (now_us, 0);
     }
@@ -221,6 +233,7 @@ impl Accounting {
         let us = shared.clock.now_us().saturating_sub(std::mem::take(&mut self.submission_us));
         let (counters, timed) = (shared.stats.counters(), shared.parameters.latency_tracking());
         let (mut run_index, mut run_count, protocol) = (0, 0, client.protocol());
+        let (mut run_ns, mut longest_ns) = (0, 0);
         let items = pending.iter().filter(|it| !matches!(it, Pending::Known(_)));
         for (position, item) in items.enumerate() {
             let (Pending::Command(index) | Pending::Transaction(_, index)) = *item else {
@@ -243,14 +256,25 @@ impl Accounting {
                 layout.count_applied(counters, replies, protocol);
             }
             if index != run_index && run_count > 0 {
-                counters.ran(run_index, run_count, us * run_count, timed);
-                run_count = 0;
+                counters.applied(run_index, run_count, run_ns, us * run_count, timed);
+                record_latency_event(shared, us, run_index);
+                (run_count, run_ns) = (0, 0);
             }
             (run_index, run_count) = (index, run_count + 1);
+            let ns = outcome.map_or(0, |all| all[position].execution.ns);
+            (run_ns, longest_ns) = (run_ns + ns, ns.max(longest_ns));
         }
         if run_count > 0 {
-            counters.ran(run_index, run_count, us * run_count, timed);
-            record_submission_if_slow(shared, client, us, submission);
+            counters.applied(run_index, run_count, run_ns, us * run_count, timed);
+            record_latency_event(shared, us, run_index);
+            if self.sampler.is_drawn() || longest_ns / 1000 >= SLOW_US.min(slowlog_us(shared)) {
+                self.sampler.end_submission(
+                    shared,
+                    client,
+                    submission,
+                    outcome.unwrap_or_default(),
+                );
+            }
         }
     }
 }
@@ -262,57 +286,13 @@ fn is_refusal(text: &str) -> bool {
     words.contains(&text.split(' ').next().unwrap_or_default())
 }
 
-/// Returns whether a duration reaches the thresholds of SLOWLOG and of the latency monitor.
-fn reached_thresholds(shared: &Shared, us: u64) -> (bool, bool) {
-    let slowlog_us = shared.parameters.slowlog_slower_than_us();
-    let latency_ms = shared.parameters.latency_threshold_ms();
-    (slowlog_us >= 0 && us >= slowlog_us as u64, latency_ms > 0 && us / 1000 >= latency_ms as u64)
-}
-
-/// Records a command in SLOWLOG and in the latency monitor if its duration, `us` microseconds,
-/// reaches their thresholds.
-fn record_if_slow(shared: &Shared, client: &ClientState, us: u64, index: usize, args: &[Bytes]) {
-    let (for_slowlog, for_latency) = reached_thresholds(shared, us);
-    if for_slowlog {
-        let entries_max = shared.parameters.slowlog_entries_max();
-        let sender = (client.address().to_owned(), client.labels().name.clone());
-        shared.stats.slowlog().push(shared.clock.wall_s(), us, &redact(args), sender, entries_max);
-    }
-    if for_latency {
+/// Records a command in the latency monitor if its duration, `us` microseconds, reaches the threshold.
+#[inline]
+fn record_latency_event(shared: &Shared, us: u64, index: usize) {
+    let threshold_ms = shared.parameters.latency_threshold_ms();
+    if threshold_ms > 0 && us / 1000 >= threshold_ms as u64 {
         let is_fast = table::at(index).is_some_and(|spec| spec.has(Flag::Fast));
         let event = if is_fast { "fast-command" } else { "command" };
         shared.stats.latency().add(event, shared.clock.wall_s(), us / 1000);
-    }
-}
-
-/// If a batch of writes was slow, records each of its commands as slow, because they all waited for
-/// the same log entry. While the slow log overflows, only the first command is recorded, because
-/// decoding them all would slow the node further.
-fn record_submission_if_slow(
-    shared: &Shared,
-    client: &ClientState,
-    us: u64,
-    submission: &ClientSubmission,
-) {
-    if reached_thresholds(shared, us) == (false, false) {
-        return;
-    }
-    let mut items = Items::new(submission.items.clone(), submission.count);
-    let entries_max = shared.parameters.slowlog_entries_max();
-    let is_flooded = shared.stats.slowlog().is_flooded(shared.clock.wall_s(), entries_max);
-    let mut left = if is_flooded { 1 } else { entries_max.max(1) };
-    while left > 0
-        && let Ok(Some(item)) = items.next_item()
-    {
-        let calls = match item {
-            Item::Command(call) => vec![call],
-            Item::Transaction { calls, .. } => calls,
-            _ => continue,
-        };
-        for call in calls.into_iter().take(left) {
-            left -= 1;
-            let index = table::find_with_index(&call.args[0]).map_or(0, |(index, _)| index);
-            record_if_slow(shared, client, us, index, &call.args);
-        }
     }
 }

@@ -42,7 +42,9 @@ impl<'a> Reporter<'a> {
     pub fn responded(self, call: Admitted, response: &Response) {
         match response {
             Response::Reply(reply) => self.answered(DeniedIn::TopLevel, call, reply),
-            Response::Close(None) => self.answered(DeniedIn::TopLevel, call, &Reply::OK),
+            Response::Close(None) | Response::Raw(_) => {
+                self.answered(DeniedIn::TopLevel, call, &Reply::OK)
+            }
             _ => {}
         }
     }

@@ -273,7 +273,7 @@ impl NodePolicy for Context<'_> {
 
 /// Records a client's failed login or denied command in ACL LOG and in the audit trail.
 pub fn log_failure(shared: &Shared, client: &ClientState, denied: Denied) {
-    shared.log_failure(denied, client.address(), client.list_line(None));
+    shared.log_failure(denied, client.address(), client.vouching_address(), client.list_line(None));
 }
 
 /// Returns the error for a refused command in database `db`, in a form that the client understands.

@@ -198,10 +198,12 @@ impl ConnectionHandler for SessionHandler {
 
     fn on_read(&self, bytes: usize) {
         self.shared.stats.counters().read(bytes);
+        self.session.client.traffic.bytes_in.add(bytes);
     }
 
     fn on_written(&self, bytes: usize) {
         self.shared.stats.counters().wrote(bytes);
+        self.session.client.traffic.bytes_out.add(bytes);
     }
 
     fn deliver(&mut self, out: &mut BytesMut) {

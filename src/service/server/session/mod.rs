@@ -47,6 +47,7 @@ mod respond;
 mod rewind;
 mod rights;
 mod round;
+mod sampling;
 mod state;
 mod transaction;
 mod turn;

@@ -30,7 +30,7 @@ pub struct SessionState {
     /// The cluster version that the queued commands need and did not find, or 0.
     pub queued_version: u16,
     pub parking: Parking,
-    /// The change of the members that the session awaits. It goes on if the client leaves.
+    /// The change of the members or the SYNC in progress, which is audited even if the client leaves.
     pub member_change: Option<Box<AuditedCall>>,
     pub deletion_slots: DeletionSlots,
     pub publisher: Publisher,

@@ -86,6 +86,7 @@ pub fn run(cx: Context, mut responder: Responder, requests: &mut VecDeque<Reques
     let skipped = state.accounting.take_skipped();
     let handled = new_before - state.pipeline.rewind.count_new(requests);
     cx.shared.stats.count_commands(handled.saturating_sub(skipped) as u64);
+    cx.client.traffic.commands.add(handled.saturating_sub(skipped));
     cx.client.set_queued(state.transaction.queued_count());
     cx.client.show_session(state.transaction.count_watched(), state.parking.is_paused());
     cx.client.show_tracking(state.tracking.shown());

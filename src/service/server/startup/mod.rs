@@ -40,6 +40,7 @@ use crate::server::Backend;
 use crate::server::Shared;
 use crate::server::connection::ImmediateHandler;
 use crate::server::connection::listener::ClientListener;
+use crate::server::diagnosis;
 use crate::server::discovery::probe;
 use crate::server::health_log;
 use crate::server::http::reports::Reporter;
@@ -225,6 +226,7 @@ impl Server {
         tracing::info!(address = options.node().client, "ready for clients");
         tasks::spawn(health_log::disagreements(backend.clone()));
         tasks::spawn(health_log::trouble(backend.clone()));
+        tasks::spawn(diagnosis::run(backend.clone(), shared.clone()));
 
         let (_http, _threads, _lock) = (loaded.http, threads, loaded.lock);
         Ok(Server {

@@ -218,6 +218,7 @@ impl PeerLinks {
         let (inbox, shared, reports) =
             (self.inbox.clone(), self.shared.clone(), self.reports.clone());
         let handle = self.handle.clone();
+        let timings = self.handle.timings().clone();
         Arc::new(move |from, incarnation, _channel, frame: Bytes| {
             match NodeMessage::decode(&frame) {
                 Some(message) if message.is_for_subscribers() => {
@@ -239,7 +240,10 @@ impl PeerLinks {
                 }
                 Some(NodeMessage::ReportRequest) => reports.add_request(from),
                 Some(NodeMessage::Report { json }) => reports.add_report(from, json),
-                Some(message) => inbox.push(Input::Message { from, incarnation, message }),
+                Some(message) => {
+                    timings.note_message(from, &message);
+                    inbox.push(Input::Message { from, incarnation, message });
+                }
                 None => {
                     tracing::warn!(%from, bytes = frame.len(), "dropped a peer message that cannot be decoded; check which release that peer runs")
                 }

@@ -6,9 +6,12 @@ use std::time::Duration;
 
 use super::acl_log::AclLog;
 use super::counters::Counters;
+use super::findings::Findings;
 use super::histogram::Histogram;
 use super::latency::LatencyMonitor;
+use super::long_calls::LongCalls;
 use super::monitors::{self, Monitors};
+use super::profile::Profile;
 use super::rates::{Rates, Totals};
 use super::slowlog::Slowlog;
 use crate::command::scripting::trace;
@@ -26,6 +29,9 @@ pub struct Statistics {
     commands: AtomicU64,
     log_syncs: Histogram,
     log_syncs_us: AtomicU64,
+    pub(in crate::server) profile: Profile,
+    pub(in crate::server) long_calls: LongCalls,
+    pub(in crate::server) findings: Findings,
 }
 
 impl Statistics {

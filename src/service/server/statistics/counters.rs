@@ -20,7 +20,11 @@ const ERROR_WORDS_MAX: usize = 128;
 #[derive(Debug, Default)]
 struct CommandCounters {
     calls: AtomicU64,
+    /// The time of the calls that ran without the log.
     us: AtomicU64,
+    /// The time for which the other calls ran, and the time until their replies.
+    applied_ns: AtomicU64,
+    logged_us: AtomicU64,
     rejected: AtomicU64,
     failed: AtomicU64,
     /// Allocated at the first call, because most commands are never called.
@@ -32,7 +36,7 @@ struct CommandCounters {
 pub struct CommandCount {
     /// The number of calls.
     pub calls: u64,
-    /// The total duration of the calls, in microseconds.
+    /// The time for which the calls ran, without waiting for the log, in microseconds.
     pub us: u64,
     /// The number of calls that were rejected before they ran.
     pub rejected: u64,
@@ -78,16 +82,45 @@ fn get(from: &AtomicU64) -> u64 {
     from.load(Ordering::Relaxed)
 }
 
+impl CommandCounters {
+    #[inline]
+    fn count(&self, calls: u64, us: u64, timed: bool) {
+        add(&self.calls, calls);
+        if timed && calls > 0 {
+            self.histogram.get_or_init(Box::default).add(us / calls, calls);
+        }
+    }
+}
+
 impl Counters {
     /// Records `calls` calls of a command that took `us` microseconds in total. If `timed` is true,
     /// each call is also added to the latency histogram, with the mean duration.
     pub(in crate::server) fn ran(&self, index: usize, calls: u64, us: u64, timed: bool) {
         let at = &self.by_command[index];
-        add(&at.calls, calls);
         add(&at.us, us);
-        if timed && calls > 0 {
-            at.histogram.get_or_init(Box::default).add(us / calls, calls);
-        }
+        at.count(calls, us, timed);
+    }
+
+    /// Like [`Counters::ran`] for calls in the log, which ran for only `ns` of that time.
+    pub(in crate::server) fn applied(
+        &self,
+        index: usize,
+        calls: u64,
+        ns: u64,
+        us: u64,
+        timed: bool,
+    ) {
+        let at = &self.by_command[index];
+        add(&at.applied_ns, ns);
+        add(&at.logged_us, us);
+        at.count(calls, us, timed);
+    }
+
+    /// Returns the sum of the durations in each command's histogram, in microseconds.
+    pub(in crate::server) fn latency_sums(&self) -> BTreeMap<String, u64> {
+        self.named(|it| it.histogram.get().map(|_| get(&it.us) + get(&it.logged_us)))
+            .into_iter()
+            .collect()
     }
 
     /// Records that a command was rejected before it ran.
@@ -138,7 +171,7 @@ impl Counters {
     pub(in crate::server) fn commands(&self) -> Vec<(String, CommandCount)> {
         let count = |command: &CommandCounters| CommandCount {
             calls: get(&command.calls),
-            us: get(&command.us),
+            us: get(&command.us) + get(&command.applied_ns) / 1000,
             rejected: get(&command.rejected),
             failed: get(&command.failed),
         };
@@ -190,7 +223,9 @@ impl Counters {
     /// Resets all counters, for CONFIG RESETSTAT.
     pub(in crate::server) fn reset(&self) {
         for command in &self.by_command {
-            for number in [&command.calls, &command.us, &command.rejected, &command.failed] {
+            let CommandCounters { calls, us, applied_ns, logged_us, rejected, failed, .. } =
+                command;
+            for number in [calls, us, applied_ns, logged_us, rejected, failed] {
                 number.store(0, Ordering::Relaxed);
             }
             if let Some(histogram) = command.histogram.get() {

@@ -83,7 +83,7 @@ impl LatencyMonitor {
         Reply::Verbatim(*b"txt", Bytes::from(event.graph(&name, now_s)))
     }
 
-    /// Returns the text of LATENCY DOCTOR.
+    /// Returns the part of LATENCY DOCTOR that sums up the events.
     pub(in crate::server) fn report(&self, threshold_ms: i64) -> String {
         let events = self.events.lock();
         if events.is_empty() && threshold_ms == 0 {
@@ -106,11 +106,6 @@ impl LatencyMonitor {
                 event.longest_ms
             );
         }
-        text.push_str(
-            "Reads are served from memory or the local disk. SLOWLOG GET lists the slow ones.\n\
-             Writes wait for the disks of a majority. INFO arakoon on each node shows which one \
-             lags.\n",
-        );
         text
     }
 }

@@ -1,12 +1,17 @@
-//! The counters, timings and logs behind INFO, SLOWLOG, LATENCY, ACL LOG and MONITOR.
+//! The counters, timings and logs behind INFO, SLOWLOG, LATENCY, HOTKEYS, AK.TOP, ACL LOG and MONITOR.
 
 pub(super) mod acl_log;
 mod collected;
+pub(super) mod costs;
 pub mod counters;
-pub mod histogram;
+pub(super) mod findings;
+pub(super) mod hot_keys;
 pub mod latency;
+pub(super) mod long_calls;
 pub(super) mod monitors;
+pub(super) mod profile;
 pub(super) mod rates;
 pub mod slowlog;
 
 pub use self::collected::Statistics;
+pub use crate::node::timings::histogram;

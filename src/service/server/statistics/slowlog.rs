@@ -47,13 +47,6 @@ impl Slowlog {
         entries.truncate(keep);
     }
 
-    /// Returns whether `keep` entries were all recorded in the second `time_s`, so that further
-    /// ones only displace each other.
-    pub(in crate::server) fn is_flooded(&self, time_s: u64, keep: usize) -> bool {
-        let entries = &self.entries.lock().0;
-        entries.len() >= keep && entries.back().is_none_or(|oldest| oldest.time_s == time_s)
-    }
-
     /// Keeps at most `keep` entries.
     pub(in crate::server) fn truncate(&self, keep: usize) {
         self.entries.lock().0.truncate(keep);

@@ -6,7 +6,7 @@
 
 use bytes::Bytes;
 
-use crate::command::connection::{Connection, Export};
+use crate::command::connection::{Connection, Export, Server};
 use crate::command::parse::is;
 use crate::command::spec::{AnyOf, Counterparts, Kind, Spec};
 
@@ -58,6 +58,7 @@ pub(super) fn of(spec: &Spec, args: &[Bytes]) -> &'static [AnyOf] {
         Connection::Member => &[&["cluster|meet"], &["cluster|forget"], SYNC, &["acl|setuser"]],
         Connection::Upgrade => &[&["config|set"]],
         Connection::Stats => &[&["info"]],
+        Connection::Server(Server::Top) => &[&["slowlog|get"], &["client|list"]],
         Connection::Sentinel if has_subcommand("FAILOVER") => &[&["failover"]],
         _ => &[],
     }

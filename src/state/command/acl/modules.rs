@@ -8,8 +8,9 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::rules::{Cause, RuleError, join_selectors};
+use crate::command::connection::Connection;
 use crate::command::parse::is;
-use crate::command::spec::Category;
+use crate::command::spec::{Category, Kind};
 use crate::command::table;
 use crate::keyspace::{Rules, V5};
 
@@ -44,6 +45,9 @@ pub(super) fn version_of_rule(rule: &[u8]) -> u16 {
             let command = name.split(|byte| *byte == b'|').next().and_then(table::find);
             command.map_or(0, |spec| match spec.min_version(&[spec.name.into()]) {
                 version @ V5.. if !spec.keys.is_empty() => version,
+                version @ V5.. if matches!(spec.kind, Kind::Connection(Connection::Server(_))) => {
+                    version
+                }
                 version if spec.group.module().is_some() => version,
                 _ => 0,
             })

@@ -57,6 +57,7 @@ impl Applying<'_> {
         Ok(ItemOutcome {
             ending: version_3::hide_record(ending),
             lookups: self.tentative.take_lookups(),
+            execution: Default::default(),
             details: has_details.then(|| Box::new(std::mem::take(&mut self.details))),
         })
     }

@@ -2,6 +2,7 @@
 
 use resp::Reply;
 
+use super::Execution;
 use crate::command::audit::ScriptCall;
 use crate::command::limits::Rollback;
 use crate::command::scripting::questions::Question;
@@ -15,6 +16,8 @@ pub struct ItemOutcome {
     pub ending: Ending,
     /// The keyspace hits and misses, if the item is a tentative read.
     pub lookups: (u64, u64),
+    /// What the item has cost. It differs between nodes.
+    pub execution: Execution,
     /// It is `None` for nearly all items.
     pub details: Option<Box<Details>>,
 }
@@ -129,7 +132,7 @@ impl Ending {
 
 impl From<Ending> for ItemOutcome {
     fn from(ending: Ending) -> ItemOutcome {
-        ItemOutcome { ending, lookups: (0, 0), details: None }
+        ItemOutcome { ending, lookups: (0, 0), execution: Execution::default(), details: None }
     }
 }
 

@@ -20,6 +20,7 @@ mod once;
 mod planted;
 mod rights;
 mod rounds;
+mod stopwatch;
 mod tentative;
 mod trace;
 mod transaction;
@@ -37,6 +38,8 @@ use self::once::Attempt;
 use self::rights::Rights;
 pub use self::rights::reset_users;
 pub use self::rounds::RecordedItem;
+pub use self::stopwatch::Execution;
+use self::stopwatch::Stopwatch;
 use self::tentative::Tentative;
 use self::trace::Tracer;
 pub use self::trace::trace_batch;
@@ -222,6 +225,8 @@ pub struct Progress {
     pub running: Cell<Option<usize>>,
     /// The positions of the commands and transactions to skip because they panicked.
     pub skipped: Vec<usize>,
+    /// Whether to measure the [`Execution`] of each item. That never affects data or replies.
+    pub is_timed: bool,
 }
 
 /// Follows the progress of an entry while it is applied.
@@ -341,6 +346,7 @@ struct Applying<'a> {
     /// counts against the entry's memory limit.
     held_bytes: u64,
     tentative: Tentative,
+    stopwatch: Option<Stopwatch>,
     /// The reads that a planted fault has postponed, with their positions.
     #[cfg(feature = "planted-bugs")]
     late_reads: Vec<(usize, Item)>,
@@ -374,6 +380,7 @@ impl<'a> Applying<'a> {
             details: Details::default(),
             held_bytes: 0,
             tentative: Tentative::default(),
+            stopwatch: observer.progress.is_timed.then(Stopwatch::start),
             #[cfg(feature = "planted-bugs")]
             late_reads: Vec::new(),
             shared: SharedLimits::new(mode.undo_each_command),
@@ -403,8 +410,14 @@ impl<'a> Applying<'a> {
                 }
                 self.position = outcomes.len();
                 outcomes.push(self.apply_item(item)?);
+                if let Some(stopwatch) = &mut self.stopwatch {
+                    let (steps, has_script) =
+                        (self.keyspace.meter().steps(), item.script_seed.is_some());
+                    stopwatch.end_item(&mut outcomes, steps, self.held_bytes, has_script);
+                }
             }
         }
+        self.stopwatch.iter_mut().for_each(|it| it.stop(&mut outcomes));
         #[cfg(feature = "planted-bugs")]
         self.run_late_reads(&mut outcomes)?;
         Ok(outcomes)

@@ -36,6 +36,9 @@ impl Applying<'_> {
         for (position, call) in calls.iter().enumerate() {
             let spec = spec_of(call).ok_or_else(|| unknown(call))?;
             self.part = position;
+            if let Some(stopwatch) = &mut self.stopwatch {
+                stopwatch.begin_part(position, self.keyspace.meter().steps());
+            }
             if position > 0 {
                 // Each command stamps the keys that it writes with a new version number. Otherwise,
                 // after SWAPDB, two keys with the same name in different databases could have the

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use crate::command::acl::counterparts;
+use crate::command::audit;
 use crate::command::context::{ReadContext, WriteContext};
 use crate::command::limits::limit_error;
 use crate::command::outcome::{Failure, Outcome, help_reply};
@@ -61,6 +62,7 @@ static SUBCOMMANDS: &[Spec] = &[
         complexity: "O(N) for N feeds",
         more: More {
             counterparts: counterparts::CREATE_FEED,
+            audit: Some(audit::after_subcommand),
             reach: Some(|args| Some(Reach { prefix: &args[4], flags: READ, option: None })),
             ..ABOUT_STREAMS
         },
@@ -74,7 +76,11 @@ static SUBCOMMANDS: &[Spec] = &[
         syntax: "key",
         summary: "Ends the feed of a stream, and keeps the stream.",
         complexity: "O(N) for N feeds",
-        more: More { counterparts: |_| &[&["xadd"]], ..ABOUT_STREAMS },
+        more: More {
+            counterparts: |_| &[&["xadd"]],
+            audit: Some(audit::after_subcommand),
+            ..ABOUT_STREAMS
+        },
         ..HELP
     },
     Spec {

@@ -30,6 +30,7 @@ const SCANS: More = More { behaviours: &[Behaviour::Scans, Behaviour::NeedsCalle
 const DROPS: More = More {
     behaviours: &[Behaviour::Deletes, Behaviour::Scans, Behaviour::NeedsCaller],
     categories: &[Category::Search, Category::Dangerous],
+    audit: Some(crate::command::audit::arguments),
     ..More::NONE
 };
 

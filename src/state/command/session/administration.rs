@@ -8,7 +8,8 @@ use crate::command::spec::Flag::{
     Admin, AllowBusy, Fast, Loading, NoAsyncLoading, NoMulti, NoScript, Protected, ReadOnly, Stale,
 };
 use crate::command::spec::access::INSPECT;
-use crate::command::spec::{Category, Flag, Group, KeySpec, Spec, Tip, read_kind};
+use crate::command::spec::{Category, Flag, Group, KeySpec, More, Spec, Tip, read_kind};
+use crate::keyspace::V5;
 
 const MODULE_FLAGS: &[Flag] = &[Admin, NoScript, NoAsyncLoading, Protected];
 const SLOWLOG_FLAGS: &[Flag] = &[Admin, Loading, Stale];
@@ -45,7 +46,7 @@ static ACL_SUBCOMMANDS: &[Spec] = &[
         "Deletes users, and closes their connections on all nodes.",
     )
     .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded])
-    .audited(audit::after_subcommand),
+    .audited(audit::users_and_rules),
     ACL.subcommand(
         "acl|dryrun",
         -4,
@@ -104,10 +105,55 @@ static ACL_SUBCOMMANDS: &[Spec] = &[
         "Creates or changes a user on all nodes.",
     )
     .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded])
-    .audited(audit::user_and_rules),
+    .audited(audit::users_and_rules),
     ACL.subcommand("acl|users", 2, "6.0.0", "", "Lists the names of all users."),
     ACL.subcommand("acl|whoami", 2, "6.0.0", "", "Returns the name of this connection's user.")
         .flags(PLAIN),
+];
+
+/// Makes a name unknown to scripts and access rules below version 5, as on an older node. A client's call
+/// has further arguments, and needs no version.
+const fn of_version_5(spec: Spec) -> Spec {
+    Spec {
+        more: More { min_version: |args| if args.len() == 1 { V5 } else { 0 }, ..spec.more },
+        ..spec
+    }
+}
+
+const HOTKEYS: Container =
+    Container(Connection::Server(Server::HotKeys), Group::Server, &[Admin, NoScript]);
+static HOTKEYS_SUBCOMMANDS: &[Spec] = &[
+    of_version_5(HOTKEYS.subcommand(
+        "hotkeys|get",
+        2,
+        "8.6.0",
+        "",
+        "Returns the tracked keys that have cost this node the most.",
+    ))
+    .tips(&[Tip::NondeterministicOutput, Tip::ResponseSpecial]),
+    of_version_5(HOTKEYS.help("hotkeys|help", "8.6.1")).flags(PLAIN),
+    of_version_5(HOTKEYS.subcommand(
+        "hotkeys|reset",
+        2,
+        "8.6.0",
+        "",
+        "Discards the results of a tracking that has stopped.",
+    )),
+    of_version_5(HOTKEYS.subcommand(
+        "hotkeys|start",
+        -4,
+        "8.6.0",
+        "METRICS count [CPU] [NET] [COUNT k:integer] [DURATION seconds] \
+         [SAMPLE ratio:integer] [SLOTS count slot ...]",
+        "Starts to track the time and the traffic of keys on this node.",
+    )),
+    of_version_5(HOTKEYS.subcommand(
+        "hotkeys|stop",
+        2,
+        "8.6.0",
+        "",
+        "Stops the tracking of keys, and keeps its results.",
+    )),
 ];
 
 const LATENCY: Container = Container(Connection::Server(Server::Latency), Group::Server, ADMIN);
@@ -119,7 +165,7 @@ static LATENCY_SUBCOMMANDS: &[Spec] = &[
             2,
             "2.8.13",
             "",
-            "Returns a readable report on the recorded latency events.",
+            "Names the likely causes of delays, and sums up the recorded latency events.",
         )
         .tips(&[Tip::NondeterministicOutput, Tip::RequestAllNodes, Tip::ResponseSpecial]),
     LATENCY
@@ -294,6 +340,17 @@ pub static COMMANDS: &[Spec] = &[
         "Groups the subcommands that describe and change users.",
     )
     .with_subcommands(ACL_SUBCOMMANDS),
+    of_version_5(Spec::of_session(
+        "ak.top",
+        2,
+        Connection::Server(Server::Top),
+        ADMIN,
+        (Group::Arakoon, "0.5.0"),
+        "seconds",
+        "Returns this node's recent costs and its findings as JSON, for `arakoon top`.",
+    ))
+    .in_categories(&[Category::Admin])
+    .tips(&[Tip::NondeterministicOutput]),
     spec(
         "bgrewriteaof",
         1,
@@ -321,6 +378,16 @@ pub static COMMANDS: &[Spec] = &[
         "subcommand [arg ...]",
         "Provides hooks for test suites; the config file must enable it.",
     ),
+    of_version_5(spec(
+        "hotkeys",
+        -2,
+        Server::HotKeys,
+        &[],
+        "8.6.0",
+        "",
+        "Groups the subcommands that find the keys which cost the most.",
+    ))
+    .with_subcommands(HOTKEYS_SUBCOMMANDS),
     spec(
         "lastsave",
         1,

@@ -68,6 +68,7 @@ pub static COMMANDS: &[Spec] = &[
             min_version: |args| if args.len() == 1 { V2 } else { 0 },
             // A backup holds the hashes of all passwords, so `+@keyspace` must not allow it.
             categories: &[Category::Admin],
+            audit: Some(audit::start_of_backup),
             ..More::NONE
         },
         ..Spec::of_session(

@@ -1,5 +1,6 @@
 //! The specs of the commands that export all data as an RDB file.
 
+use crate::command::audit;
 use crate::command::connection::{Connection, Export};
 use crate::command::spec::Flag::{
     Admin, AllowBusy, Loading, NoAsyncLoading, NoMulti, NoScript, Stale,
@@ -16,7 +17,7 @@ const WHOLE_EXPORT: &str = "O(N) for an export of N bytes";
 /// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
     Spec {
-        more: READS_ALL_KEYS,
+        more: More { audit: Some(audit::start_of_export), ..READS_ALL_KEYS },
         ..Spec::of_session(
             "ak.export",
             -2,
@@ -38,7 +39,7 @@ pub static COMMANDS: &[Spec] = &[
         "Sets the options of a following SYNC.",
     ),
     Spec {
-        more: READS_ALL_KEYS,
+        more: More { audit: Some(audit::nothing), ..READS_ALL_KEYS },
         ..Spec::of_session(
             "sync",
             1,

@@ -32,7 +32,7 @@ const SET_USER: Spec = Spec {
     syntax: "",
     summary: "Changes the users of the whole cluster.",
     complexity: "O(N) for N rules",
-    more: More { min_version: version_of_rules, audit: Some(audit::user_and_rules), ..More::NONE },
+    more: More { min_version: version_of_rules, audit: Some(audit::users_and_rules), ..More::NONE },
 };
 
 const DELETE_USERS: Spec = Spec {
@@ -41,7 +41,7 @@ const DELETE_USERS: Spec = Spec {
     more: More { behaviours: &[Behaviour::Deletes], min_version: |_| V2, ..More::NONE },
     ..SET_USER
 }
-.audited(audit::after_subcommand);
+.audited(audit::users_and_rules);
 
 const LOAD: Spec = Spec {
     name: "acl|load",

@@ -44,7 +44,7 @@ pub use self::vector_cache::limit_vector_cache;
 pub(super) use self::verify::verify_indexes;
 use super::limits::metered_rows::MeteredRows;
 use super::{Keyspace, Meta, Rules};
-use crate::store::StoreError;
+use crate::store::{Rows, StoreError};
 
 /// Write access to the indexes while a log entry is applied. It changes no key.
 pub struct Indexer<'k, 'a> {
@@ -76,6 +76,13 @@ impl<'a> Keyspace<'a> {
 impl Indexer<'_, '_> {
     fn selected_space(&self) -> u32 {
         self.meta.databases[self.selected].space
+    }
+}
+
+impl Meta {
+    /// Returns the spaces that hold the rows of indexes.
+    pub fn index_spaces(rows: &dyn Rows) -> Result<Vec<u32>, StoreError> {
+        Ok(Directory::read(rows)?.all().iter().map(|listed| listed.space.0).collect())
     }
 }
 

@@ -5,6 +5,7 @@
 
 mod members;
 mod security;
+mod usage;
 mod versions;
 
 use std::process::ExitCode;
@@ -14,6 +15,7 @@ use serde_json::{Map, Value, json};
 
 use super::cluster_args::ClusterArgs;
 use crate::admin::status::{ClusterStatus, QueriedNode, other_clusters};
+use crate::admin::top;
 use crate::client::{ClientError, Report};
 use crate::status::disagreements::describe_claim;
 use crate::status::{MemberInfo, NodeInfo, NodeState};
@@ -40,6 +42,9 @@ pub struct StatusArgs {
     /// Also show each node's ballot, log indexes and lease.
     #[arg(long)]
     protocol: bool,
+    /// Explain the disk space of every node, and not only the master's.
+    #[arg(long)]
+    disk: bool,
     /// Print the status as one JSON object, with all fields.
     #[arg(long)]
     json: bool,
@@ -50,11 +55,21 @@ pub struct StatusArgs {
 
 /// Prints the status. The exit code indicates success only if [`ClusterStatus::is_healthy`].
 pub fn run(args: &StatusArgs) -> anyhow::Result<ExitCode> {
-    let status = ClusterStatus::of(&args.cluster.find()?)?;
+    let cluster = args.cluster.find()?;
+    let status = ClusterStatus::of(&cluster)?;
+    let findings = top::findings(&status, &cluster.connector);
+    let explained = status.reachable().filter(|(_, node)| args.disk || node.is_master());
+    let mut causes: String = explained.map(|(_, node)| usage::disk(node)).collect();
+    causes.extend(status.master().and_then(|(_, master)| usage::write_stages(master)));
+    causes.extend(findings.iter().map(|finding| format!("\n{finding}")));
     let text = match (args.json, args.protocol) {
-        (true, _) => format!("{:#}\n", to_json(&status)),
-        (false, true) => to_table(&status, &[]) + &summary(&status) + LEGEND,
-        (false, false) => to_text(&status),
+        (true, _) => {
+            let mut all = to_json(&status);
+            all["findings"] = json!(findings);
+            format!("{all:#}\n")
+        }
+        (false, true) => to_table(&status, &[]) + &summary(&status) + &causes + LEGEND,
+        (false, false) => to_text(&status) + &causes,
     };
     print(&text)?;
     Ok(if status.is_healthy() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
@@ -255,7 +270,7 @@ fn note(status: &NodeInfo) -> String {
     }
 }
 
-fn bytes_text(bytes: u64) -> String {
+pub(super) fn bytes_text(bytes: u64) -> String {
     const UNITS: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
     let mut value = bytes as f64;
     let mut unit = 0;

@@ -18,6 +18,7 @@ import { SPANS_MS, draw } from "./charts.js";
  * @property {Usage | null} usage
  * @property {number | null} backup_age_ms
  * @property {boolean} is_backup_damaged
+ * @property {[string, number][]} write_stages_us
  *
  * @typedef {object} Usage What a node holds and uses; see usage.rs.
  * @property {number} keys
@@ -25,6 +26,8 @@ import { SPANS_MS, draw } from "./charts.js";
  * @property {number} memory_limit_bytes
  * @property {number} disk_used_bytes
  * @property {number} disk_free_bytes
+ * @property {[string, number][]} disk_parts
+ * @property {string} log_held_by
  *
  * @typedef {{name: string, address: string, zone: string | null, is_connected: boolean, report: Report | null}} Member
  *
@@ -36,6 +39,7 @@ import { SPANS_MS, draw } from "./charts.js";
  * @property {number[]} duration_bounds_us
  * @property {Member[]} nodes
  * @property {{time_ms: number, kind: string, text: string}[]} events
+ * @property {{cause: string, node: string, evidence: string, next_step: string}[]} findings
  *
  * @typedef {object} Sample What happened between two replies.
  * @property {number} timeMs
@@ -57,6 +61,10 @@ const SERIES_COLOURS = 7;
 /** @type {Record<string, string>} */
 const STATE_TONES = { master: "accent", replica: "neutral", witness: "neutral", learner: "neutral" };
 const NONE = "–";
+/** @type {Record<string, string>} */
+const STAGE_NAMES = { queue: "Queue", sync: "Master's sync", apply_queue: "Apply queue", apply: "Applying" };
+/** The parts of a node's directory, in the order of their colours. */
+const DISK_PARTS = ["data", "indexes", "log", "snapshots", "awaiting_removal", "other"];
 
 /** @type {Overview | null} The last reply. */
 let latest = null;
@@ -149,6 +157,7 @@ function show(overview) {
   setText("backup", ...backupAge(nodes));
   update(byId("nodes"), nodes.map(nodeRow));
   update(byId("events"), overview.events.map(eventItem));
+  showCauses(overview);
   showCharts(overview);
   byId("outage").hidden = true;
   document.querySelector("main")?.classList.remove("stale");
@@ -235,6 +244,64 @@ function usageCells(usage) {
       ]
     : [[NONE], [NONE], [NONE]];
   return contents.map((children) => element("td", "number detail", ...children));
+}
+
+/**
+ * Shows the findings, the stages of a write, and the parts of each disk.
+ * @param {Overview} overview
+ */
+function showCauses({ findings, master, nodes }) {
+  byId("diagnosis").hidden = findings.length === 0;
+  const causes = findings.map(({ cause, node, evidence, next_step }) => {
+    const title = element("span", "badge warning", `${cause.replaceAll("_", " ")} on ${node}`);
+    return element("li", "", title, evidence, element("p", "", next_step.replaceAll("`", "")));
+  });
+  update(byId("findings"), causes);
+
+  const stages = nodes.find(({ name }) => name === master)?.report?.write_stages_us ?? [];
+  const longestUs = Math.max(...stages.map(([, us]) => us));
+  const rows = stages.map(([stage, us]) => {
+    const label = element("span", "", STAGE_NAMES[stage] ?? stage.replace("peer_", "Peer "));
+    return element("li", "", label, bar([["accent", us]], longestUs), element("span", "number", formatDuration(us)));
+  });
+  update(byId("stages"), rows.length > 0 ? rows : [element("li", "", "No recent writes")]);
+
+  const largest = Math.max(...nodes.map(({ report }) => report?.usage?.disk_used_bytes ?? 0));
+  const disks = nodes.flatMap(({ name, report }) => (report?.usage?.disk_parts.length ? diskItem(name, report.usage, largest) : []));
+  update(byId("disks"), disks);
+}
+
+/**
+ * @param {string} name
+ * @param {Usage} usage
+ * @param {number} largest The size of a full bar.
+ */
+function diskItem(name, { disk_parts, disk_used_bytes, log_held_by }, largest) {
+  const hasIndexes = disk_parts.some(([part]) => part === "indexes");
+  const parts = disk_parts
+    .filter(([part, bytes]) => part === "data" || bytes * 1000 > disk_used_bytes)
+    .map(([part, bytes]) => ({
+      label: part === "data" && !hasIndexes ? "data and indexes" : part.replace("_", " "),
+      tone: seriesTone(DISK_PARTS.indexOf(part)),
+      bytes,
+    }));
+  const legend = parts.map(({ label, tone, bytes }) => element("li", `dot ${tone}`, `${label} ${formatBytes(bytes)}`));
+  const note = element("small", "", log_held_by && `log held by ${log_held_by}`);
+  const sizes = bar(parts.map(({ tone, bytes }) => [tone, bytes]), largest);
+  return element("li", "", element("strong", "", name), note, sizes, element("ul", "legend", ...legend));
+}
+
+/**
+ * @param {[string, number][]} parts The tone and the size of each.
+ * @param {number} whole
+ */
+function bar(parts, whole) {
+  const spans = parts.map(([tone, size]) => {
+    const span = element("span", tone);
+    span.style.width = `${(100 * size) / Math.max(whole, 1)}%`;
+    return span;
+  });
+  return element("div", "bar", ...spans);
 }
 
 /** @param {Overview["events"][number]} event */

@@ -86,10 +86,6 @@ pub fn latency(shared: &Shared, args: &[Bytes]) -> Reply {
         "history" => monitor.history(&rest[0]),
         "graph" => monitor.graph(&rest[0], shared.clock.wall_s()),
         "reset" => Reply::Integer(monitor.reset(rest) as i64),
-        "doctor" => {
-            let report = monitor.report(shared.parameters.latency_threshold_ms());
-            Reply::Verbatim(*b"txt", Bytes::from(report))
-        }
         "histogram" => histograms(shared.stats.counters(), rest),
         _ => help(help::LATENCY),
     }

@@ -176,6 +176,21 @@ pub(super) const MODULE: &[&str] = &[
     "    Print this help.",
 ];
 
+pub(super) const HOTKEYS: &[&str] = &[
+    "HOTKEYS <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+    "START METRICS <count> [CPU] [NET] [COUNT <k>] [DURATION <seconds>] [SAMPLE <ratio>]",
+    "      [SLOTS <count> <slot> ...]",
+    "    Find the <k> keys (default 10) with the most time or traffic, in one of <ratio> calls.",
+    "STOP",
+    "    End the tracking, and keep its results.",
+    "GET",
+    "    Return the results so far.",
+    "RESET",
+    "    Discard the results of a tracking that has ended.",
+    "HELP",
+    "    Print this help.",
+];
+
 pub(super) const SLOWLOG: &[&str] = &[
     "SLOWLOG <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
     "GET [<count>]",

@@ -4,6 +4,7 @@ pub mod acl;
 pub mod admin;
 mod arakoon;
 mod auth;
+mod causes;
 mod client;
 pub mod cluster;
 pub mod debug;
@@ -167,6 +168,9 @@ fn server_command(cx: Context, command: Server, args: &[Bytes]) -> Result<Reply,
         }
         Server::BgSave => admin::bgsave(cx, &args[1..]),
         Server::LastSave => Ok(Reply::Integer(cx.backend.info().last_save_s() as i64)),
+        Server::HotKeys => causes::hot_keys(cx, args),
+        Server::Top => causes::top(cx, &args[1]),
+        Server::Latency if is(&args[1], "DOCTOR") => causes::doctor(cx),
         Server::Latency => Ok(admin::latency(cx.shared, args)),
         Server::Lolwut => admin::lolwut(args),
         Server::Memory => Ok(memory::run(cx.backend, args)),

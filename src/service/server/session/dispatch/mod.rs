@@ -90,7 +90,7 @@ pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Reque
             state.member_change = None;
             Reporter::of(cx).responded(call, response);
         }
-        (Some(call), Err(_)) if state.parking.awaits_members() => {
+        (Some(call), Err(_)) if state.parking.awaits_members() || state.exporting.is_syncing() => {
             let change = AuditedCall::of(call.spec(), cx.client.db(), call.args());
             state.member_change = change.map(Box::new);
         }

@@ -16,6 +16,7 @@ use self::change::{
     Load, Restore, bytes_of_dump, delete, flush, flush_mode, library_name, load, restore,
 };
 pub use self::library::loads_in_redis;
+use crate::command::audit;
 use crate::command::connection::Connection;
 use crate::command::glob;
 use crate::command::legacy::v1_texts;
@@ -92,7 +93,11 @@ static SUBCOMMANDS: &[Spec] = &[
         syntax: "[REPLACE] function-code",
         summary: "Installs a library on all nodes, and returns its name.",
         complexity: "O(N) for a library of N bytes",
-        more: More { behaviours: &[Behaviour::LoadsFunctions], ..More::NONE },
+        more: More {
+            behaviours: &[Behaviour::LoadsFunctions],
+            audit: Some(audit::nothing),
+            ..More::NONE
+        },
     },
     Spec {
         name: "function|delete",
@@ -106,7 +111,7 @@ static SUBCOMMANDS: &[Spec] = &[
         syntax: "library-name",
         summary: "Removes a library and its functions from all nodes.",
         complexity: "O(N) for N installed functions",
-        more: More::NONE,
+        more: More { audit: Some(audit::after_subcommand), ..More::NONE },
     },
     Spec {
         name: "function|flush",
@@ -120,7 +125,7 @@ static SUBCOMMANDS: &[Spec] = &[
         syntax: "[ASYNC | SYNC]",
         summary: "Removes every library from all nodes.",
         complexity: "O(N) for N installed functions",
-        more: More::NONE,
+        more: More { audit: Some(audit::nothing), ..More::NONE },
     },
     Spec {
         name: "function|list",
@@ -176,7 +181,11 @@ static SUBCOMMANDS: &[Spec] = &[
         syntax: "serialized-value [FLUSH | APPEND | REPLACE]",
         summary: "Atomically installs the libraries from a FUNCTION DUMP of Arakoon or Redis.",
         complexity: "O(N) for N bytes of library code",
-        more: More { behaviours: &[Behaviour::LoadsFunctions], ..More::NONE },
+        more: More {
+            behaviours: &[Behaviour::LoadsFunctions],
+            audit: Some(audit::nothing),
+            ..More::NONE
+        },
     },
     Spec {
         name: "function|kill",

@@ -1,4 +1,4 @@
-//! A lock-free histogram of the durations of one command.
+//! A lock-free histogram of durations.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -41,7 +41,7 @@ const fn bucket_of(us: u64) -> usize {
 }
 
 /// Returns the highest value in a bucket.
-fn top_of(bucket: usize) -> u64 {
+pub(super) fn top_of(bucket: usize) -> u64 {
     let bucket = bucket as u64;
     if bucket < PARTS {
         return bucket;
@@ -56,7 +56,7 @@ impl Histogram {
         self.buckets[bucket_of(us.min(VALUE_MAX))].fetch_add(count, Ordering::Relaxed);
     }
 
-    fn counts(&self) -> impl Iterator<Item = u64> {
+    pub(super) fn counts(&self) -> impl Iterator<Item = u64> {
         self.buckets.iter().map(|bucket| bucket.load(Ordering::Relaxed))
     }
 

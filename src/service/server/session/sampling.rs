@@ -1,0 +1,217 @@
+//! Reports single calls of a session: the slow ones, and a random sample of the others.
+//!
+//! A sampled call stands for as many calls as its *weight* says. The time of a slow call counts once, because
+//! every slow call is reported. A submission is sampled as a whole, by the draw of its last request, because
+//! finding one of its items means decoding all before it.
+
+use bytes::Bytes;
+use resp::Reply;
+
+use super::context::Context;
+use crate::command::apply::ItemOutcome;
+use crate::command::batch::{Item, Items};
+use crate::command::spec::{Flag, Kind};
+use crate::command::table;
+use crate::server::clients::state::ClientState;
+use crate::server::secrets::redact;
+use crate::server::statistics::costs::Cost;
+use crate::server::statistics::long_calls::LONG_US;
+use crate::server::statistics::profile::Call;
+use crate::server::{ClientSubmission, Shared};
+
+/// A call is slow from this time on.
+pub const SLOW_US: u64 = 1000;
+/// If a write with less work took long, it has waited for a processor or the disk, and is not to blame.
+const MUCH_WORK: u32 = 5000;
+
+/// A sampled call whose time is not known yet.
+struct Sampled {
+    db: u8,
+    args: Vec<Bytes>,
+    weight: u32,
+    reply_bytes: usize,
+}
+
+/// The sampling of one session.
+#[derive(Default)]
+pub struct Sampler {
+    /// The state of a linear congruential generator, or 0 before the first request.
+    random: u64,
+    /// The weight of the current request, or 0 if it is not sampled.
+    weight: u32,
+    reply_bytes: usize,
+    /// The sampled ones of the calls that are being timed together.
+    calls: Vec<Sampled>,
+}
+
+impl Sampler {
+    /// Decides whether the current request is sampled.
+    #[inline]
+    pub fn draw(&mut self, shared: &Shared, client: &ClientState) {
+        const MULTIPLIER: u64 = 6_364_136_223_846_793_005;
+        if self.random == 0 {
+            self.random = fastrand::Rng::with_seed(shared.seed ^ client.id()).u64(..);
+        }
+        self.random = self.random.wrapping_mul(MULTIPLIER).wrapping_add(1);
+        self.weight = shared.stats.profile.weight((self.random >> 32) as u32);
+    }
+
+    #[inline]
+    pub fn is_drawn(&self) -> bool {
+        self.weight > 0
+    }
+
+    #[inline]
+    pub fn has_calls(&self) -> bool {
+        !self.calls.is_empty()
+    }
+
+    #[inline]
+    pub fn note_reply(&mut self, reply: &Reply) {
+        if self.is_drawn() {
+            self.reply_bytes = reply_bytes(reply);
+        }
+    }
+
+    /// Notes that the current request has run without the log.
+    #[inline]
+    pub fn note_call(&mut self, client: &ClientState, args: &[Bytes]) {
+        if self.is_drawn() {
+            self.keep_call(client.db(), args);
+        }
+    }
+
+    #[cold]
+    fn keep_call(&mut self, db: u8, args: &[Bytes]) {
+        let reply_bytes = std::mem::take(&mut self.reply_bytes);
+        self.calls.push(Sampled { db, args: args.to_vec(), weight: self.weight, reply_bytes });
+    }
+
+    /// Reports the calls that were timed together, and took `ns` each. `slow` is the only one, if it was slow.
+    #[cold]
+    pub fn end_run(&mut self, cx: Context, ns: u64, slow: Option<&[Bytes]>) {
+        let (stats, client) = (&cx.shared.stats, &cx.client.description());
+        let report = |db, args: &[Bytes], weight, reply_bytes| {
+            let Some(spec) = table::find_call(args) else { return };
+            let call = Call { spec, db, args, client };
+            stats
+                .profile
+                .record(call, cost(weight, slow.is_some(), ns, request_bytes(args) + reply_bytes));
+            // The meter makes a read long, so this one has not merely waited.
+            if cx.is_long_step
+                && slow.is_some()
+                && ns / 1000 >= LONG_US
+                && !matches!(spec.kind, Kind::Connection(_))
+            {
+                stats.long_calls.record(call, ns / 1000, false, cx.now_us());
+            }
+        };
+        if let Some(args) = slow.filter(|_| !self.has_calls()) {
+            report(cx.client.db(), args, 0, 0);
+        }
+        for it in std::mem::take(&mut self.calls) {
+            report(it.db, &it.args, it.weight, it.reply_bytes);
+        }
+    }
+
+    /// Reports the items of a submission. The time of a transaction goes to its costliest command.
+    #[cold]
+    pub fn end_submission(
+        &self,
+        shared: &Shared,
+        sender: &ClientState,
+        submission: &ClientSubmission,
+        outcomes: &[ItemOutcome],
+    ) {
+        let (client, slowlog_us) = (&sender.description(), slowlog_us(shared));
+        let mut items = Items::new(submission.items.clone(), submission.count);
+        // The items were drawn together, so only one of them counts as an independent sample.
+        let independent = (self.random >> 16) as u16 as usize % outcomes.len().max(1);
+        for (position, ItemOutcome { execution, ending, .. }) in outcomes.iter().enumerate() {
+            let Ok(Some(item)) = items.next_item() else { break };
+            let (calls, replies) = match (&item, ending.reply()) {
+                (Item::Command(call), Some(reply)) => {
+                    (std::slice::from_ref(call), std::slice::from_ref(reply))
+                }
+                (Item::Transaction { calls, .. }, Some(Reply::Array(all))) => {
+                    (&calls[..], &all[..])
+                }
+                (Item::Transaction { calls, .. }, Some(_)) => (&calls[..], &[][..]),
+                _ => continue,
+            };
+            for (part, call) in calls.iter().enumerate() {
+                let ns = if part == execution.costliest_part as usize { execution.ns } else { 0 };
+                let (db, args, us) = (call.db, &call.args[..], ns / 1000);
+                if us >= slowlog_us {
+                    add_to_slowlog(shared, sender, us, args);
+                }
+                if us < SLOW_US && !self.is_drawn() {
+                    continue;
+                }
+                let Some(spec) = table::find_call(args) else { continue };
+                let bytes = request_bytes(args) + replies.get(part).map_or(0, reply_bytes);
+                let (call, mut cost) =
+                    (Call { spec, db, args, client }, cost(self.weight, us >= SLOW_US, ns, bytes));
+                cost.samples *= u64::from(position == independent && ns > 0);
+                shared.stats.profile.record(call, cost);
+                // An import is administrative, and no other client can write during it.
+                if us >= LONG_US && execution.work >= MUCH_WORK && !spec.has(Flag::Admin) {
+                    shared.stats.long_calls.record(call, us, true, shared.clock.now_us());
+                }
+            }
+        }
+    }
+}
+
+fn cost(weight: u32, is_slow: bool, ns: u64, bytes: usize) -> Cost {
+    let calls = if is_slow { 1 } else { u64::from(weight) };
+    let (bytes, samples) = (bytes as u64 * u64::from(weight), u64::from(weight > 0));
+    Cost { calls, ns: ns.saturating_mul(calls), longest_ns: ns, bytes, samples }
+}
+
+/// Returns the time from which a command enters SLOWLOG. A negative setting becomes one that none reaches.
+#[inline]
+pub fn slowlog_us(shared: &Shared) -> u64 {
+    shared.parameters.slowlog_slower_than_us() as u64
+}
+
+#[cold]
+pub fn add_to_slowlog(shared: &Shared, client: &ClientState, us: u64, args: &[Bytes]) {
+    let entries_max = shared.parameters.slowlog_entries_max();
+    let sender = (client.address().to_owned(), client.labels().name.clone());
+    shared.stats.slowlog().push(shared.clock.wall_s(), us, &redact(args), sender, entries_max);
+}
+
+/// Returns the size of a line of RESP that holds a type and a number.
+fn header_bytes(number: usize) -> usize {
+    number.max(1).ilog10() as usize + 4
+}
+
+fn string_bytes(length: usize) -> usize {
+    header_bytes(length) + length + 2
+}
+
+fn request_bytes(args: &[Bytes]) -> usize {
+    header_bytes(args.len()) + args.iter().map(|it| string_bytes(it.len())).sum::<usize>()
+}
+
+/// Returns about the size of a reply in RESP2, without copying its strings.
+fn reply_bytes(reply: &Reply) -> usize {
+    match reply {
+        Reply::Simple(text) | Reply::Error(text) => text.len() + 3,
+        Reply::Integer(number) => header_bytes(number.unsigned_abs() as usize),
+        Reply::Null | Reply::NullArray | Reply::Boolean(_) => "$-1\r\n".len(),
+        Reply::Bulk(bytes) | Reply::Verbatim(_, bytes) => string_bytes(bytes.len()),
+        Reply::Pieces(pieces) => string_bytes(pieces.iter().map(Bytes::len).sum()),
+        Reply::Decimal(text) | Reply::BigNumber(text) => string_bytes(text.len()),
+        Reply::Double(number) => string_bytes(number.to_string().len()),
+        Reply::Array(all) | Reply::Set(all) | Reply::Push(all) => {
+            header_bytes(all.len()) + all.iter().map(reply_bytes).sum::<usize>()
+        }
+        Reply::Map(all) | Reply::Pairs(all) | Reply::Keyed(all) => {
+            header_bytes(2 * all.len())
+                + all.iter().map(|it| reply_bytes(&it.0) + reply_bytes(&it.1)).sum::<usize>()
+        }
+        Reply::ByProtocol(both) => reply_bytes(&both[0]),
+    }
+}

@@ -1,0 +1,40 @@
+//! What `arakoon status` says about disk space and about the time of a write.
+
+use super::bytes_text;
+use crate::status::NodeInfo;
+use crate::status::diagnosis::duration_text;
+
+/// Describes the parts of a node's directory and its log. Older releases report neither.
+pub fn disk(node: &NodeInfo) -> String {
+    if node.disk_parts.is_empty() {
+        return String::new();
+    }
+    let has_indexes = node.disk_parts.iter().any(|(name, _)| name == "indexes");
+    let shown = node.disk_parts.iter().filter(|(name, bytes)| name != "other" || *bytes >= 1 << 20);
+    let parts = shown.map(|(name, bytes)| {
+        let name = if name == "data" && !has_indexes { "data and indexes" } else { name };
+        format!("{} {}", name.replace('_', " "), bytes_text(*bytes))
+    });
+    let mut text = format!("Disk of {}: {}.\n", node.name, parts.collect::<Vec<_>>().join(", "));
+    let reason = match node.log_held_by.as_str() {
+        "snapshots" => "until two newer snapshots exist".to_owned(),
+        "log_keep" => "for nodes that fall behind (`log_keep`)".to_owned(),
+        "store" => "until the store has synced them".to_owned(),
+        other => format!("for the {other}"),
+    };
+    text.extend(
+        node.log_held_bytes
+            .map(|it| format!("  The log keeps {} of entries {reason}.\n", bytes_text(it))),
+    );
+    text
+}
+
+/// Describes the stages of the master's recent writes, if there were any.
+pub fn write_stages(master: &NodeInfo) -> Option<String> {
+    master.write_stages_us.first().filter(|(name, _)| name == "queue")?;
+    let stage = |(name, us): &(String, u64)| {
+        format!("{} {}", name.replacen('_', " ", 1), duration_text(*us))
+    };
+    let stages: Vec<_> = master.write_stages_us.iter().map(stage).collect();
+    Some(format!("A write's time: {}.\n", stages.join(", ")))
+}

@@ -1,0 +1,135 @@
+//! Stages incidents, and checks that the tools name the right cause and no other.
+//!
+//! The data is in memory and the lease is long, so that a loaded machine adds no incident of its own.
+
+mod causes;
+mod link;
+mod tools;
+
+use std::process::Output;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+use resp::Reply;
+use serde_json::Value;
+use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually, isolated_command, program, run};
+
+use crate::wire::Wire;
+
+/// Starts nodes with HTTP ports. `prepare` may change the cluster before.
+fn start(count: u16, settings: &str, prepare: impl FnOnce(&mut Cluster)) -> (Cluster, Wire) {
+    let dir = tempfile::tempdir_in("/dev/shm").expect("create a directory");
+    let settings =
+        format!("lease = \"3s\"\ndisk_reserve = \"16MiB\"\nlog_segment = \"1MiB\"\n{settings}");
+    let mut cluster = Cluster::stopped_in(dir, count, &settings);
+    let ports = Vec::from_iter(
+        (0..count.into()).map(|it| format!("http = \"{}\"", cluster.http_address(it))),
+    );
+    cluster.set_each_node_settings(&Vec::from_iter(ports.iter().map(String::as_str)));
+    prepare(&mut cluster);
+    cluster.start_all();
+    cluster.wait_until_healthy();
+    let wire = Wire::to_master(&cluster);
+    (cluster, wire)
+}
+
+fn single() -> (Cluster, Wire) {
+    start(1, "", |_| ())
+}
+
+/// Clients that repeat a pipeline until they are dropped.
+struct Load(Arc<AtomicBool>, Vec<JoinHandle<()>>);
+
+impl Load {
+    /// Each pipeline has `depth` times the `commands`, with a random number for each `#`.
+    fn start(
+        address: &str,
+        name: &str,
+        clients: u64,
+        commands: &'static [&str],
+        depth: usize,
+    ) -> Load {
+        let ends = Arc::new(AtomicBool::new(false));
+        let threads = (0..clients).map(|seed| {
+            let (ends, mut random) = (ends.clone(), fastrand::Rng::with_seed(seed));
+            let mut client = Client::connect(address, 3 * WAIT_TIMEOUT).expect("connect");
+            assert_eq!(client.call(&["CLIENT", "SETNAME", name]).expect("a reply"), Reply::OK);
+            thread::spawn(move || {
+                while !ends.load(Ordering::Relaxed) {
+                    let words = |command: &str| {
+                        let command = command.replace('#', &random.u32(..5000).to_string());
+                        command.split(' ').map(str::to_owned).collect()
+                    };
+                    let pipeline: Vec<Vec<_>> =
+                        commands.repeat(depth).into_iter().map(words).collect();
+                    client.pipeline(&pipeline).expect("replies");
+                    thread::sleep(Duration::from_millis(10));
+                }
+            })
+        });
+        Load(ends.clone(), threads.collect())
+    }
+
+    /// Starts the innocent clients.
+    fn sessions(cluster: &Cluster) -> Load {
+        Load::start(cluster.address(cluster.master()), "web", 6, &["SET session:# x"], 1)
+    }
+}
+
+impl Drop for Load {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::Relaxed);
+        let has_run = self.1.drain(..).all(|thread| thread.join().is_ok());
+        assert!(has_run || thread::panicking(), "a client has failed");
+    }
+}
+
+fn tool(cluster: &Cluster, arguments: &str) -> Output {
+    run(isolated_command(program()).args(arguments.split(' ')).arg("--config").arg(cluster.file()))
+}
+
+fn printed(cluster: &Cluster, arguments: &str) -> String {
+    String::from_utf8(tool(cluster, arguments).stdout).expect("UTF-8")
+}
+
+fn json(cluster: &Cluster, arguments: &str) -> Value {
+    let output = tool(cluster, arguments);
+    serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"))
+}
+
+fn page(cluster: &Cluster, path: &str) -> String {
+    crate::http::wait_for(cluster, cluster.master(), path, 200, "")
+}
+
+/// Waits until the master's LATENCY DOCTOR, `status`, the metrics and the page name `cause` on `node`. The first
+/// two must also show the `details`, and no other cause may appear.
+#[track_caller]
+fn expect_cause(cluster: &Cluster, cause: &str, node: usize, details: &[&str]) {
+    let title = format!("{} on n{}: ", cause.replace('_', " ").to_uppercase(), node + 1);
+    let master = cluster.master();
+    let doctor = || cluster.redis_cli(master, &["LATENCY", "DOCTOR"]);
+    for ask in [&doctor as &dyn Fn() -> String, &|| printed(cluster, "status")] {
+        let text = eventually(&format!("{title}{details:?}"), || {
+            thread::sleep(Duration::from_millis(200));
+            Some(ask())
+                .filter(|it| it.contains(&title) && details.iter().all(|part| it.contains(part)))
+        });
+        println!("{text}");
+        assert_eq!(text.matches("  Next: ").count(), 1, "{text}");
+    }
+    crate::http::wait_for(
+        cluster,
+        master,
+        "/metrics",
+        200,
+        &format!("findings{{cause=\"{cause}\"}} 1"),
+    );
+    crate::http::wait_for(cluster, master, "/status.json", 200, &format!("\"cause\":\"{cause}\""));
+}
+
+fn expect_no_cause(cluster: &Cluster) {
+    let master = cluster.master();
+    eventually("the finding ends", || (!cluster.report(master)?.has("findings")).then_some(()));
+}

@@ -1,0 +1,122 @@
+//! What the tools for incidents show, and what they must not.
+
+use std::collections::BTreeMap;
+
+use resp::Reply;
+use test_support::{eventually, text};
+
+use super::{Load, json, printed, single, tool};
+use crate::wire::Wire;
+
+#[test]
+fn key_names_need_the_right_to_read_them_and_stay_text() {
+    let (cluster, mut wire) = single();
+    wire.ask("ACL SETUSER ops on >pw ~open:* +@all; ACL SETUSER monitor on >pw +info");
+    wire.ask("HOTKEYS START METRICS 2 CPU NET");
+    let _load = Load::start(
+        cluster.address(0),
+        "web",
+        1,
+        &["GET closed:1", "SET open:\x1b[2J\n\u{9b} x"],
+        1,
+    );
+    assert!(printed(&cluster, "top --seconds 2").contains("closed:1"));
+    let shown = printed(&cluster, "top --seconds 2 --user ops --pass pw");
+    assert!(shown.contains(r"open:\x1b[2J\n\xc2\x9b") && !shown.contains("closed:"), "{shown}");
+    let hot = text::of(&wire.ask("AUTH ops pw; HOTKEYS GET"));
+    assert!(hot.contains("open:") && !hot.contains("closed:"), "{hot}");
+    let refused = tool(&cluster, "top --user monitor --pass pw");
+    assert!(
+        !refused.status.success() && String::from_utf8_lossy(&refused.stderr).contains("ak.top"),
+        "{refused:?}"
+    );
+}
+
+#[test]
+fn hotkeys_finds_one_key_among_more_than_it_keeps() {
+    let (_cluster, mut wire) = single();
+    wire.ask("HOTKEYS START METRICS 1 NET COUNT 1");
+    for round in 0..100 {
+        let cold: String = (0..100).map(|it| format!("GET {round}:{it}; ")).collect();
+        wire.ask(&(cold + "SET a b"));
+    }
+    // Redis counts 32 bytes for each of these writes.
+    let Reply::Array(all) = wire.ask("HOTKEYS GET") else { panic!("no results") };
+    let expected = Reply::Array(vec![Reply::bulk("a"), Reply::Integer(3200)]);
+    assert!(matches!(&all[0], Reply::Array(fields) if fields.last() == Some(&expected)), "{all:?}");
+}
+
+#[test]
+fn client_list_has_the_totals_of_redis() {
+    let (cluster, _) = single();
+    let mut wire = Wire::connect(&cluster, 0);
+    wire.ask("PING");
+    let line = text::of(&wire.ask("CLIENT INFO"));
+    assert!(line.contains("tot-net-in=19 tot-net-out=7 tot-cmds=1"), "{line}");
+}
+
+#[test]
+fn the_parts_of_the_disk_add_up_and_show_an_index() {
+    let (cluster, mut wire) = single();
+    let parts = || {
+        let report = cluster.report(0)?;
+        let pairs = report.text("disk_parts").split(',').filter_map(|it| it.split_once('='));
+        let parts: BTreeMap<String, u64> =
+            pairs.map(|it| (it.0.into(), it.1.parse().expect("a size"))).collect();
+        assert_eq!(Some(parts.values().sum()), report.number("disk_used_bytes"));
+        Some(parts)
+    };
+    assert_eq!(wire.ask("FT.CREATE texts SCHEMA body TEXT"), Reply::OK);
+    for key in 0..500 {
+        let words: String = (0..40).map(|it| format!("w{key}x{it},")).collect();
+        wire.ask(&format!("HSET text:{key} body {words}"));
+    }
+    eventually("the index is not measured", || {
+        printed(&cluster, "status").find("data and indexes")
+    });
+    assert_eq!(wire.ask("SAVE"), Reply::OK);
+    let parts =
+        eventually("the index is measured", || parts().filter(|it| it.contains_key("indexes")));
+    assert!(
+        parts["indexes"] > parts["data"] && parts["log"] > 0 && parts["snapshots"] > 0,
+        "{parts:?}"
+    );
+}
+
+#[test]
+fn a_report_has_no_password_key_or_value() {
+    let (cluster, mut wire) = single();
+    wire.ask(
+        "CONFIG SET slowlog-log-slower-than 0; AK.TOP 1; CLIENT SETNAME secret; SET secret secret",
+    );
+    wire.ask("EVAL \"return redis.error_reply('SECRET x')\" 0; CONFIG SET requirepass secret");
+    let report = json(&cluster, "report --file - --pass secret");
+    let node = &report["nodes"][0];
+    assert!(
+        node["slowlog"].to_string().contains("SET") && node["settings"]["hz"] == "10",
+        "{report}"
+    );
+    assert!(node["info"]["cmdstat_set"].is_string() && report["gaps"][0].is_null(), "{report}");
+    assert!(!report.to_string().to_lowercase().contains("secret"), "{report}");
+}
+
+#[test]
+fn the_log_level_changes_without_a_restart_and_keeps_the_audit_trail() {
+    for (level, shows_info) in [("warning", false), ("error,arakoon::server=info", true)] {
+        let (mut cluster, mut wire) = single();
+        assert!(matches!(wire.ask("CONFIG SET loglevel loud"), Reply::Error(_)));
+        assert_eq!(
+            wire.ask(&format!(
+                "CONFIG SET loglevel nothing; FLUSHALL; CONFIG SET loglevel {level}"
+            )),
+            Reply::OK
+        );
+        assert!(text::of(&wire.ask("CONFIG GET loglevel")).contains(level));
+        cluster.stop(0);
+        let log = cluster.log(0);
+        assert!(
+            log.contains("action=flushall") && log.contains("shutting down;") == shows_info,
+            "{log}"
+        );
+    }
+}
