@@ -35,6 +35,7 @@ use crate::server::clients::mailbox::Kind;
 use crate::server::clients::registry::Client;
 use crate::server::pubsub::census::{Census, Reporter};
 use crate::server::pubsub::interest::Interest;
+use crate::server::pubsub::receivers::{AwaitedCount, AwaitedCounts};
 use crate::server::pubsub::sequence::Sequence;
 use crate::server::pubsub::subscriptions::{Audience, Subscriptions};
 
@@ -71,6 +72,8 @@ pub struct Broker {
     reporter: Mutex<Reporter>,
     census: RwLock<Census>,
     interest: Mutex<Interest>,
+    /// It is locked before the subscriptions and the census.
+    awaited: AwaitedCounts,
 }
 
 /// The state of the messages sent to other nodes, including the subscriber counts that their
@@ -279,6 +282,11 @@ impl Broker {
         self.subscriptions().count_receivers(message) + self.census.read().count_receivers(message)
     }
 
+    /// Asks for the number of deliveries of a message that is about to enter the log.
+    pub(in crate::server) fn await_count(&self, message: &ChannelMessage) -> AwaitedCount {
+        self.awaited.insert(message)
+    }
+
     /// Returns all patterns and the channels that begin with `prefix`, with their subscribers on one node
     /// each. Returns `None` if they are too many for a log entry.
     pub(in crate::server) fn subscriptions_for(
@@ -324,6 +332,9 @@ impl Broker {
                 Published::Message(message) => Some(message),
                 _ => None,
             });
+            for message in messages.clone() {
+                self.awaited.record(message, || self.count_receivers(message));
+            }
             self.send_to_interested(&sent, messages);
         }
         self.sequence.add_entry(publication);

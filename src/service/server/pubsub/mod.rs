@@ -6,6 +6,7 @@ mod census;
 mod history;
 mod interest;
 mod lookup;
+pub(super) mod receivers;
 pub mod sequence;
 pub(super) mod subscriptions;
 pub(super) mod tracking;

@@ -21,6 +21,7 @@ use crate::keyspace::{ChannelMessage, Meter, Quota, V5};
 use crate::planted::{Bug, plants};
 use crate::server::Shared;
 use crate::server::clients::state::ClientState;
+use crate::server::pubsub::receivers::AwaitedCount;
 use crate::server::session::commands::{self, acl, cluster};
 use crate::server::session::context::Context;
 use crate::server::session::data::{ClientTracking, scan};
@@ -66,8 +67,8 @@ enum Source {
     /// keyspace, which must still be converted to a numeric cursor for the client.
     LogScan,
     /// A PUBLISH that runs as part of the transaction's log entry. Its reply is the number of the
-    /// channel's subscribers.
-    Publish(ChannelMessage),
+    /// channel's subscribers at the delivery, or the present one if the reply is recovered for a proxy.
+    Publish(ChannelMessage, Option<AwaitedCount>),
     /// A WAIT or WAITAOF, which reports the copies of the transaction's log entry.
     Wait {
         with_local: bool,
@@ -84,8 +85,13 @@ enum Source {
 }
 
 impl Source {
+    fn of_message(cx: Context, message: ChannelMessage) -> Source {
+        let awaited = cx.shared.pubsub.await_count(&message);
+        Source::Publish(ChannelMessage { payload: Bytes::new(), ..message }, Some(awaited))
+    }
+
     fn is_logged(&self) -> bool {
-        matches!(self, Source::Log | Source::LogScan | Source::Publish(_))
+        matches!(self, Source::Log | Source::LogScan | Source::Publish(..))
     }
 }
 
@@ -101,7 +107,7 @@ impl Layout {
         let mut logged = Vec::with_capacity(calls.size_hint().0);
         for (position, call) in calls.enumerate() {
             let source = match (call.message(), Wanted::of(call)) {
-                (Some(it), _) => Source::Publish(ChannelMessage { payload: Bytes::new(), ..it }),
+                (Some(it), _) => Source::of_message(cx, it),
                 (_, Some(Wanted { with_local, .. })) => {
                     let copies = BatchedWaits::of(cx, waits).of_majority();
                     Source::Wait { with_local, copies, stats_index: call.stats_index() }
@@ -147,7 +153,7 @@ impl Layout {
                 Source::Log => Reply::Null,
                 Source::LogScan => Reply::Boolean(true),
                 Source::Time => Reply::Boolean(false),
-                Source::Publish(message) => Reply::Array(vec![
+                Source::Publish(message, _) => Reply::Array(vec![
                     Reply::Boolean(message.sharded),
                     Reply::Bulk(message.channel.clone()),
                 ]),
@@ -180,7 +186,7 @@ impl Layout {
             Reply::Array(message)
                 if let [Reply::Boolean(sharded), Reply::Bulk(channel)] = &message[..] =>
             {
-                Some(Source::Publish(ChannelMessage::new(*sharded, channel, &[])))
+                Some(Source::Publish(ChannelMessage::new(*sharded, channel, &[]), None))
             }
             Reply::Set(known) => known.first().cloned().map(Source::Known),
             _ => None,
@@ -213,9 +219,7 @@ impl Layout {
             let source = match spec.kind {
                 Kind::Connection(Connection::Time) if cx.has_cluster_version(V5) => Source::Log,
                 Kind::Connection(command) => match call.message() {
-                    Some(message) => {
-                        Source::Publish(ChannelMessage { payload: Bytes::new(), ..message })
-                    }
+                    Some(message) => Source::of_message(cx, message),
                     None if !runs_early(command, call, earlier) => {
                         earlier.is_deferred = true;
                         Source::Deferred(OwnedCall::new(call))
@@ -339,9 +343,11 @@ impl Layout {
             Source::Wait { with_local, copies, .. } => wait::reply(with_local, copies),
             Source::Log => next(),
             Source::LogScan => scan::assign_cursor(shared, next()),
-            Source::Publish(message) => {
+            Source::Publish(message, awaited) => {
                 next();
-                Reply::Integer(shared.pubsub.count_receivers(&message) as i64)
+                let recorded = awaited.and_then(|it| it.get());
+                let count = recorded.unwrap_or_else(|| shared.pubsub.count_receivers(&message));
+                Reply::Integer(count as i64)
             }
             Source::Deferred(_) => unreachable!("the deferred commands have run"),
         });
