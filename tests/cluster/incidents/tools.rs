@@ -47,6 +47,21 @@ fn hotkeys_finds_one_key_among_more_than_it_keeps() {
 }
 
 #[test]
+fn repeated_keys_and_long_prefixes_do_not_add_up() {
+    let (cluster, mut wire) = single();
+    let prefix = "p".repeat(300);
+    wire.ask("HOTKEYS START METRICS 1 NET");
+    wire.ask(&format!("MGET a {prefix}1 a {prefix}2 a"));
+    let keys = eventually("the second has ended", || {
+        let top: serde_json::Value = cluster.redis_cli(0, &["AK.TOP", "60"]).parse().ok()?;
+        let mut keys = top["keys"].as_array()?.clone();
+        keys.retain(|it| it["name"] == "a" || it["name"].to_string().contains("ppp"));
+        (!keys.is_empty()).then_some(keys)
+    });
+    assert!(keys.len() == 3 && keys.iter().all(|it| it["calls"] == 1), "{keys:?}");
+}
+
+#[test]
 fn client_list_has_the_totals_of_redis() {
     let (cluster, _) = single();
     let mut wire = Wire::connect(&cluster, 0);

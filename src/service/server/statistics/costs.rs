@@ -3,7 +3,7 @@
 use std::borrow::Borrow;
 use std::cmp::Reverse;
 use std::collections::HashMap;
-use std::hash::Hash;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use std::ops::AddAssign;
 
 use crate::command::acl::User;
@@ -15,6 +15,8 @@ const NAMES_MAX: usize = 2048;
 const NAMES_KEPT: usize = 256;
 /// A longer name of a key or function is cut.
 pub const NAME_BYTES_MAX: usize = 256;
+/// Keys that were cut are told apart by their length and by this many of their last bytes.
+const HASHED_BYTES_MAX: usize = 4096;
 
 /// A number by which costs are ranked.
 pub type Measure = fn(&Cost) -> u64;
@@ -46,24 +48,28 @@ impl AddAssign for Cost {
 pub struct KeyName {
     db: u8,
     pub name: Vec<u8>,
-    is_cut: bool,
+    /// A hash of what was cut off, so that keys with a long common prefix do not add up to a hot one.
+    rest: Option<u64>,
 }
 
 impl KeyName {
     pub fn new(db: u8, key: &[u8]) -> KeyName {
-        let name = key[..key.len().min(NAME_BYTES_MAX)].to_vec();
-        KeyName { db, is_cut: name.len() < key.len(), name }
+        let (name, rest) = key.split_at(key.len().min(NAME_BYTES_MAX));
+        let hasher = BuildHasherDefault::<DefaultHasher>::default();
+        let rest =
+            rest.rchunks(HASHED_BYTES_MAX).next().map(|end| hasher.hash_one((key.len(), end)));
+        KeyName { db, name: name.to_vec(), rest }
     }
 
     /// A pattern cannot be checked against a name that was cut.
     pub fn is_visible_to(&self, user: &User) -> bool {
-        if self.is_cut { user.may_read_all_keys() } else { user.may_read_key(&self.name) }
+        if self.rest.is_some() { user.may_read_all_keys() } else { user.may_read_key(&self.name) }
     }
 
     /// Returns the name as printable text, if `user` may see it.
     pub fn text_for(&self, user: &User) -> Option<String> {
         let db = if self.db == 0 { String::new() } else { format!(" (db {})", self.db) };
-        let more = if self.is_cut { "..." } else { "" };
+        let more = if self.rest.is_some() { "..." } else { "" };
         self.is_visible_to(user).then(|| format!("{}{more}{db}", printable(&self.name)))
     }
 }

@@ -109,13 +109,18 @@ impl Profile {
     pub fn record(&self, call: Call, cost: Cost) {
         let (script, count) = (call.script(), call.keys().count().max(1) as u64);
         let share = Cost { ns: cost.ns / count, bytes: cost.bytes / count, ..cost };
+        let mut keys: Vec<&Bytes> = call.keys().take(KEYS_MAX).collect();
+        keys.sort_unstable();
         let State { current, hot_keys, .. } = &mut *self.state.lock();
         current.total += cost;
         current.commands.add(&call.spec.name, cost);
         current.clients.add(call.client, cost);
         script.iter().for_each(|script| current.scripts.add(script, cost));
         hot_keys.iter_mut().for_each(|it| it.add_call(cost));
-        for key in call.keys().take(KEYS_MAX) {
+        // A key that a call repeats is still in only one call.
+        for same in keys.chunk_by(|one, next| one == next) {
+            let (key, times) = (same[0], same.len() as u64);
+            let share = Cost { ns: share.ns * times, bytes: share.bytes * times, ..share };
             current.keys.add(&KeyName::new(call.db, key), share);
             hot_keys.iter_mut().for_each(|it| it.add_key(key, share));
         }
