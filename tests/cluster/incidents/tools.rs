@@ -62,6 +62,22 @@ fn repeated_keys_and_long_prefixes_do_not_add_up() {
 }
 
 #[test]
+fn the_commands_of_a_transaction_that_only_reads_are_named() {
+    let (_cluster, mut wire) = single();
+    let members: Vec<String> = (0..30_000).map(|it| it.to_string()).collect();
+    for some in members.chunks(1000) {
+        wire.ask(&format!("SADD players {}", some.join(" ")));
+    }
+    wire.ask("CONFIG SET slowlog-log-slower-than 0; HOTKEYS START METRICS 1 NET");
+    wire.ask("MULTI; GET banner; GET footer; EXEC");
+    wire.ask("MULTI; GET a; ZUNION 3 players players players; GET b; EXEC");
+    let slowlog = text::of(&wire.ask("SLOWLOG GET 128"));
+    assert!(slowlog.contains("ZUNION"), "{slowlog}");
+    let hot = text::of(&wire.ask("HOTKEYS GET"));
+    assert!(["banner", "footer", "players"].iter().all(|key| hot.contains(key)), "{hot}");
+}
+
+#[test]
 fn client_list_has_the_totals_of_redis() {
     let (cluster, _) = single();
     let mut wire = Wire::connect(&cluster, 0);

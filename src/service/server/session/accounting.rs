@@ -91,6 +91,11 @@ impl Accounting {
         matches!(self.status, Status::Ran | Status::Failed | Status::Batched)
     }
 
+    /// Returns the sampler, unless the current request has been counted before.
+    pub fn sampler(&mut self) -> Option<&mut Sampler> {
+        (!self.was_counted).then_some(&mut self.sampler)
+    }
+
     pub fn begin_turn(&mut self) {
         self.since_us = 0;
     }
@@ -209,6 +214,7 @@ impl Accounting {
         let alone = args.filter(|_| self.run_count == 1);
         if let Some(args) = alone {
             if us >= slowlog_us(cx.shared) {
+                let args = self.sampler.dominant_args().unwrap_or(args);
                 add_to_slowlog(cx.shared, cx.client, us, args);
             }
             record_latency_event(cx.shared, us, self.run_index);

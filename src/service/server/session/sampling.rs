@@ -42,6 +42,10 @@ pub struct Sampler {
     reply_bytes: usize,
     /// The sampled ones of the calls that are being timed together.
     calls: Vec<Sampled>,
+    /// The command that has done most of the work of the current EXEC, and is reported in its place.
+    dominant: Option<Sampled>,
+    /// The other commands of that EXEC, if it is sampled.
+    parts: Vec<Sampled>,
 }
 
 impl Sampler {
@@ -63,7 +67,48 @@ impl Sampler {
 
     #[inline]
     pub fn has_calls(&self) -> bool {
-        !self.calls.is_empty()
+        !self.calls.is_empty() || self.dominant.is_some()
+    }
+
+    pub fn dominant_args(&self) -> Option<&[Bytes]> {
+        self.dominant.as_ref().map(|it| it.args.as_slice())
+    }
+
+    /// Notes a command of a transaction that has run without the log.
+    pub fn note_part(&mut self, db: u8, args: &[Bytes], reply: Option<&Reply>, is_dominant: bool) {
+        let weight = self.weight;
+        let part = || Sampled {
+            db,
+            args: args.to_vec(),
+            weight,
+            reply_bytes: reply.map_or(0, reply_bytes),
+        };
+        if is_dominant {
+            self.dominant = Some(part());
+        } else if self.is_drawn() {
+            self.parts.push(part());
+        }
+    }
+
+    /// Reports the commands of an EXEC that took `ns`. They share that time, unless it must show as one call.
+    fn end_transaction(&mut self, shared: &Shared, client: &str, ns: u64, is_slow: bool) {
+        // Of a slow EXEC without a dominant command, `end_run` then reports only the time.
+        self.calls = Vec::from_iter(self.dominant.take());
+        let parts = std::mem::take(&mut self.parts);
+        let ns = if is_slow || self.has_calls() { 0 } else { ns / parts.len().max(1) as u64 };
+        let independent = self.independent_of(parts.len());
+        for (position, part) in parts.iter().enumerate() {
+            let (db, args) = (part.db, part.args.as_slice());
+            let Some(spec) = table::find_call(args) else { continue };
+            let mut cost = cost(part.weight, false, ns, request_bytes(args) + part.reply_bytes);
+            cost.samples *= u64::from(position == independent);
+            shared.stats.profile.record(Call { spec, db, args, client }, cost);
+        }
+    }
+
+    /// Of `count` calls that were drawn together, returns the only one that counts as an independent sample.
+    fn independent_of(&self, count: usize) -> usize {
+        (self.random >> 16) as u16 as usize % count.max(1)
     }
 
     #[inline]
@@ -91,6 +136,9 @@ impl Sampler {
     #[cold]
     pub fn end_run(&mut self, cx: Context, ns: u64, slow: Option<&[Bytes]>) {
         let (stats, client) = (&cx.shared.stats, &cx.client.description());
+        if self.dominant.is_some() || !self.parts.is_empty() {
+            self.end_transaction(cx.shared, client, ns, slow.is_some());
+        }
         let report = |db, args: &[Bytes], weight, reply_bytes| {
             let Some(spec) = table::find_call(args) else { return };
             let call = Call { spec, db, args, client };
@@ -125,8 +173,7 @@ impl Sampler {
     ) {
         let (client, slowlog_us) = (&sender.description(), slowlog_us(shared));
         let mut items = Items::new(submission.items.clone(), submission.count);
-        // The items were drawn together, so only one of them counts as an independent sample.
-        let independent = (self.random >> 16) as u16 as usize % outcomes.len().max(1);
+        let independent = self.independent_of(outcomes.len());
         for (position, ItemOutcome { execution, ending, .. }) in outcomes.iter().enumerate() {
             let Ok(Some(item)) = items.next_item() else { break };
             let (calls, replies) = match (&item, ending.reply()) {

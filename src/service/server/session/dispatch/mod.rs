@@ -148,7 +148,7 @@ fn run(
             for (db, queued) in transaction.calls(cx.client.db()) {
                 key_use::note(cx, used_keys, db, queued);
             }
-            transaction::exec::run(data, transaction, call, lookahead)
+            transaction::exec::run(data, transaction, call, lookahead, accounting.sampler())
         }
         Action::Connection(_) if spec.publishes() && data.pipeline.round.is_active() => {
             Ok(transaction::exec::publish_through_log(data, call))

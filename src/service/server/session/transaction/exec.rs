@@ -23,12 +23,14 @@ use crate::server::session::data::questions::Inquiry;
 use crate::server::session::data::write::{once_mark, unless_deleting};
 use crate::server::session::data::{DataContext, scripts, sort_rows, tentative};
 use crate::server::session::pipeline::TransactionItem;
+use crate::server::session::sampling::Sampler;
 
 pub fn run(
     data: &mut DataContext,
     state: &mut TransactionState,
     exec: Admitted,
     lookahead: Lookahead,
+    sampler: Option<&mut Sampler>,
 ) -> Handled {
     let Some(transaction) = &mut state.open else {
         return Ok(Reply::error("ERR EXEC without MULTI").into());
@@ -45,7 +47,7 @@ pub fn run(
         Ok(Response::Batched { is_last: false })
     } else {
         let checkpoints = data.pipeline.rewind.count_checkpoints();
-        let handled = run_queued(data, transaction, &state.watches, exec);
+        let handled = run_queued(data, transaction, &state.watches, exec, sampler);
         if data.pipeline.rewind.count_checkpoints() > checkpoints {
             data.pipeline.rewind.keep_transaction(std::mem::take(state));
         }
@@ -139,6 +141,7 @@ fn run_queued(
     transaction: &Transaction,
     watched: &Watches,
     exec: Admitted,
+    sampler: Option<&mut Sampler>,
 ) -> Handled {
     let cx = data.cx;
     let only_writes = is_like_write(cx, transaction) && transaction.failed.is_empty();
@@ -149,7 +152,7 @@ fn run_queued(
     if tries_view || !only_writes {
         data.pipeline.require_empty()?;
     }
-    if tries_view && let Some(handled) = on_view::run(data, transaction, watched) {
+    if tries_view && let Some(handled) = on_view::run(data, transaction, watched, sampler) {
         return handled;
     }
     if transaction.any(|spec| spec.does(Behaviour::Scans)) {

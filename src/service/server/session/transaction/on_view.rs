@@ -28,6 +28,7 @@ use crate::server::session::data::reader::{BRIEF, NoResult, Observed};
 use crate::server::session::data::tracking::ScriptReads;
 use crate::server::session::data::{DataContext, dry_run, questions, scan, scripts};
 use crate::server::session::key_use;
+use crate::server::session::sampling::Sampler;
 use crate::store::{Rows, StoreError};
 
 /// If a transaction's scripts publish more bytes than this in a dry run, the transaction goes
@@ -42,6 +43,8 @@ struct Part {
     /// Whether the reply is the error of a limit.
     has_hit_limit: bool,
     published: Vec<ChannelMessage>,
+    /// The work that the meter has counted for it.
+    steps: u64,
 }
 
 /// The result of running a transaction on a read-only view of the store.
@@ -60,6 +63,7 @@ pub(super) fn run(
     data: &mut DataContext,
     transaction: &Transaction,
     watches: &Watches,
+    sampler: Option<&mut Sampler>,
 ) -> Option<Handled> {
     let cx = data.cx;
     data.tracking.track(cx, transaction.calls().flat_map(|call| call.keys()));
@@ -96,13 +100,30 @@ pub(super) fn run(
         denials.iter().for_each(|denial| cx.log_denial(place, denial));
     }
     match viewed.and_then(|viewed| check_may_publish(cx, viewed)) {
-        Ok(Viewed::Parts(parts)) => Some(Ok(merge(data, transaction, parts))),
+        Ok(Viewed::Parts(parts)) => {
+            if let Some(sampler) = sampler.filter(|it| it.is_drawn() || cx.is_long_step) {
+                sample(cx, sampler, transaction, &parts);
+            }
+            Some(Ok(merge(data, transaction, parts)))
+        }
         Ok(Viewed::Aborted(reply)) => Some(Ok(reply.into())),
         Ok(Viewed::Writes(script)) => {
             scripts::remember_writer(cx, script);
             None
         }
         Err(no_result) => Some(no_result.handle(cx, transaction.first_key())),
+    }
+}
+
+/// Shows the commands to the statistics. In a long read, one that took most of the steps stands for EXEC.
+#[cold]
+fn sample(cx: Context, sampler: &mut Sampler, transaction: &Transaction, parts: &[Part]) {
+    let steps: u64 = parts.iter().map(|part| part.steps).sum();
+    let mut db = cx.client.db();
+    for (call, part) in transaction.calls().zip(parts) {
+        let is_dominant = cx.is_long_step && part.steps > steps / 2;
+        sampler.note_part(db, call.args(), part.reply.as_ref(), is_dominant);
+        db = db_after(db, call);
     }
 }
 
@@ -188,6 +209,7 @@ impl<'a> Job<'a> {
                 views.seed.wrapping_add(if is_write { scripts_before } else { !(position as u64) });
             scripts_before += u64::from(is_write);
             let args = scan.as_ref().map_or(Ok(call.args()), |scan| scan.as_deref());
+            let steps_before = views.left.steps;
             let part = match (call.action(), args) {
                 (Action::Connection(Connection::Select), _) => {
                     db = db_after(db, call);
@@ -214,7 +236,7 @@ impl<'a> Job<'a> {
                     key_use::record_of_scripts(self.cx, db, scripts);
                     let open = scripts.take_open_cursors();
                     let reply = reply.filter(|_| scripts::keep_open_cursors(self.cx, call, open));
-                    Ok(Part { reply, has_hit_limit, published: scripts.take_published() })
+                    Ok(Part { reply, has_hit_limit, published: scripts.take_published(), steps: 0 })
                 })?,
             };
             for message in &part.published {
@@ -226,7 +248,7 @@ impl<'a> Job<'a> {
             if is_write && (part.reply.is_none() || logs_messages) {
                 return Ok(Viewed::Writes(call));
             }
-            parts.push(part);
+            parts.push(Part { steps: steps_before.saturating_sub(views.left.steps), ..part });
             // The transaction has exceeded its small budget and will be rerun with a larger one.
             // Continuing would only hold the store's lock for longer.
             if budget == BRIEF && views.observed.exceeded == Some(Limit::Steps) {
