@@ -199,3 +199,18 @@ fn only_the_proxy_presents_a_standalone_server() {
     assert_eq!(cluster.ask(client, line), "[\"cluster-enabled\", \"no\"]");
     assert_eq!(cluster.direct(line), "[\"cluster-enabled\", \"yes\"]");
 }
+
+#[test]
+fn a_read_that_meets_a_damaged_store_is_repeated() {
+    for (lines, replies) in [
+        ("STRLEN damaged", ":1"),
+        ("WATCH damaged", "+OK"),
+        ("MULTI; STRLEN damaged; EXEC", "+OK +QUEUED [:1]"),
+    ] {
+        let mut cluster = Cluster::new();
+        let client = cluster.connect("SET damaged x");
+        cluster.store.0.lock().rows.is_damaged.set(true);
+        assert_eq!(cluster.ask(client, lines), replies);
+        assert!(!cluster.store.0.lock().rows.is_damaged.get(), "{lines}");
+    }
+}

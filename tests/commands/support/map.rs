@@ -1,5 +1,6 @@
 //! An implementation of the store's row traits on a `BTreeMap`.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use arakoon::store::{Rows, RowsMut, StoreError};
@@ -11,6 +12,8 @@ pub struct MapRows {
     rows: BTreeMap<Bytes, Bytes>,
     /// The index of the last applied entry.
     pub index: Option<u64>,
+    /// Whether the next read of the key `damaged` fails.
+    pub is_damaged: Cell<bool>,
     /// The undo log of the open savepoints: each changed row with its old value, in order.
     replaced: Vec<(Bytes, Option<Bytes>)>,
     /// For each open savepoint, the length that the undo list `replaced` had when the savepoint was
@@ -47,6 +50,9 @@ impl Rows for MapRows {
     }
 
     fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        if row.ends_with(b"damaged") && self.is_damaged.take() {
+            return Err(StoreError::Damaged("on purpose".into()));
+        }
         Ok(self.rows.get(row).cloned())
     }
 

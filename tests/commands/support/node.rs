@@ -253,7 +253,7 @@ impl Backend for OneNode {
     }
 
     fn store_failed(&self, error: StoreError) {
-        panic!("a map cannot fail: {error}");
+        assert!(error.to_string().contains("on purpose"), "a map cannot fail: {error}");
     }
 }
 

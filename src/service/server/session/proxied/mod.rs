@@ -22,6 +22,7 @@ use super::context::{Context, Response, Wait};
 use super::respond::Responder;
 use super::rewind::Recorded;
 use super::state::SessionState;
+use crate::command::connection::Connection;
 use crate::command::spec::{Kind, Spec};
 use crate::command::table;
 use crate::keyspace::{Meta, is_round_new};
@@ -54,6 +55,13 @@ pub struct Before {
 impl Before {
     fn is_about_connection(&self) -> bool {
         self.spec.is_some_and(|spec| matches!(spec.kind, Kind::Connection(_)))
+    }
+
+    fn uses_store(&self) -> bool {
+        let reads = |spec: &Spec| {
+            matches!(spec.kind, Kind::Connection(Connection::Watch | Connection::Exec))
+        };
+        !self.is_about_connection() || self.spec.is_some_and(reads)
     }
 }
 
@@ -136,10 +144,7 @@ pub fn intercept(
     let Some(attachment) = &mut state.attachment else { return false };
     // A data command ends without a reply if the store has failed. It must not count as answered, or
     // the client would wait forever or take the next reply for this one.
-    if matches!(response, Response::Close(None))
-        && !before.is_about_connection()
-        && !cx.client.is_killed()
-    {
+    if matches!(response, Response::Close(None)) && before.uses_store() && !cx.client.is_killed() {
         attachment.refuse(ClientRefusal::ClusterDown("the master's store has failed".into()));
         return true;
     }
