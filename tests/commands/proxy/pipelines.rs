@@ -104,6 +104,25 @@ fn a_blocked_worker_does_not_split_the_pipeline_that_feeds_it() {
 }
 
 #[test]
+fn an_idle_worker_does_not_split_a_pipeline_with_a_script_without_keys() {
+    let mut cluster = Cluster::new();
+    cluster.connect("BLPOP idle 0");
+    cluster.direct(&hundred("INCR a; EVAL redis.call('publish','news',ARGV[1]) 0 #"));
+    assert_eq!(cluster.store.0.lock().index, 1);
+}
+
+#[test]
+fn any_command_ends_the_effect_of_client_caching() {
+    for command in ["PUBLISH news x", "TIME", "PING"] {
+        let mut cluster = Cluster::new();
+        let client = cluster.connect("HELLO 3; CLIENT TRACKING ON OPTOUT");
+        cluster.ask(client, &format!("CLIENT CACHING NO; {command}; GET a"));
+        cluster.direct("INCR a");
+        assert_eq!(cluster.take(client), r#">["invalidate", ["a"]]"#, "{command}");
+    }
+}
+
+#[test]
 fn blocked_clients_are_served_before_later_pops_and_reads() {
     for (command, reply) in [
         ("BLPOP jobs 0", r#"["jobs", "b"]"#),

@@ -54,6 +54,11 @@ fn could_overtake_waiters(data: &DataContext, call: Admitted) -> bool {
     {
         return false;
     }
+    // A script with an access of its own shares its phase only with calls of the same script.
+    let own = [(data.cx.client.db(), spec, call.args())];
+    if spec.runs_lua() && data.cx.shared.blocked.access(own.into_iter()).is_some() {
+        return false;
+    }
     let names_all_keys =
         !spec.runs_lua() && spec.more.reach.is_none() && call.first_key().is_some();
     !names_all_keys || data.cx.shared.blocked.may_change_any(data.cx.client.db(), call.keys())

@@ -80,6 +80,7 @@ pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Reque
             None => call,
         };
         preparation::queue_in_transaction(cx, state, call)?;
+        preparation::end_caching(state, call);
         preparation::use_replica_cache(cx, state, call, once_id.is_some())?;
         preparation::join_submission(cx, state, call, requests.len() == 1)?;
         Err(Stop(run(cx, state, call, once_id, Lookahead::new(requests, origin))))

@@ -37,6 +37,16 @@ pub fn mark_for_audit<'a>(state: &mut SessionState, call: Admitted<'a>) -> Optio
     Some(call).filter(|call| is_audited(call.spec()))
 }
 
+/// Ends the effect of CLIENT CACHING at a command that reads no key. As in Redis, that effect outlasts
+/// CLIENT and covers a whole transaction.
+#[inline]
+pub fn end_caching(state: &mut SessionState, call: Admitted) {
+    use Connection::{Client, Exec, Multi};
+    if matches!(call.spec().kind, Kind::Connection(it) if !matches!(it, Client | Multi | Exec)) {
+        state.tracking.end_command();
+    }
+}
+
 /// Batches or queues the logged form of a request that changes users. A request that would change
 /// nothing passes.
 #[inline]
