@@ -71,11 +71,9 @@ pub fn without_password(word: &[u8]) -> Bytes {
     [&word[..at], sign, b"(redacted)"].concat().into()
 }
 
-/// Records AK.BACKUP where it begins to copy all data: at the start of a snapshot or of the log.
+/// Records AK.BACKUP where it copies data. A session reports only the first call that succeeds.
 pub(super) fn start_of_backup(args: &[Bytes]) -> Option<Vec<Bytes>> {
-    let copies = is(&args[1], "READ") || is(&args[1], "LOG");
-    let from: i64 = std::str::from_utf8(args.last()?).ok()?.parse().ok()?;
-    (copies && from == 0).then(Vec::new)
+    (is(&args[1], "READ") || is(&args[1], "LOG")).then(Vec::new)
 }
 
 pub(super) fn start_of_export(args: &[Bytes]) -> Option<Vec<Bytes>> {

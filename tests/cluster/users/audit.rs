@@ -142,6 +142,9 @@ fn every_copy_of_all_data_has_a_line() {
     admin.ask("SAVE");
     copy("backup", "--to", "of-snapshot");
     await_lines("action=ak.backup", 2);
+    let count = lines(&cluster).concat().matches("action=ak.backup").count();
+    admin.ask("AK.BACKUP LOG 1");
+    await_lines("action=ak.backup", count + 1);
     copy("export", "--file", "dump.rdb");
     await_lines("action=ak.export", 1);
     cluster.redis_cli(0, &["--rdb", &cluster.file().with_file_name("sync.rdb").to_string_lossy()]);

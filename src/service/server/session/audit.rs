@@ -7,10 +7,13 @@ use resp::Reply;
 
 use super::context::{Context, Response};
 use super::rights::Rights;
+use super::state::SessionState;
 use crate::command::admission::Admitted;
 use crate::command::apply::{Ending, ItemOutcome, NotRun};
 use crate::command::audit::AuditedCall;
 use crate::command::batch::{Item, Items};
+use crate::command::connection::Connection;
+use crate::command::spec;
 use crate::command::table;
 use crate::command::users::DeniedIn;
 use crate::node::SubmissionReplies;
@@ -148,4 +151,15 @@ impl<'a> Reporter<'a> {
 fn outcome_of(reply: &Reply) -> &str {
     let Reply::Error(text) = reply else { return OK };
     text.split(' ').next().unwrap_or_default()
+}
+
+/// Returns whether a call belongs to a backup that has been reported, and remembers the first that gets data.
+pub fn continues_backup(state: &mut SessionState, call: Admitted, response: &Response) -> bool {
+    if !matches!(call.spec().kind, spec::Kind::Connection(Connection::Backup)) {
+        return false;
+    }
+    let was_known = state.is_known_backup;
+    state.is_known_backup |= !matches!(response, Response::Reply(Reply::Error(_)))
+        && AuditedCall::of(call.spec(), 0, call.args()).is_some();
+    was_known
 }

@@ -32,6 +32,8 @@ pub struct SessionState {
     pub parking: Parking,
     /// The change of the members or the SYNC in progress, which is audited even if the client leaves.
     pub member_change: Option<Box<AuditedCall>>,
+    /// Whether the audit trail shows that this client copies data with AK.BACKUP.
+    pub is_known_backup: bool,
     pub deletion_slots: DeletionSlots,
     pub publisher: Publisher,
     pub exporting: Exporting,
@@ -55,6 +57,7 @@ impl SessionState {
             queued_version: 0,
             parking: Parking::default(),
             member_change: None,
+            is_known_backup: false,
             deletion_slots: DeletionSlots::default(),
             publisher: Publisher::default(),
             exporting: Exporting::default(),

@@ -25,7 +25,7 @@ use resp::Request;
 
 use self::admission::AdmittedRequest;
 pub use self::connection::reset;
-use super::audit::Reporter;
+use super::audit::{Reporter, continues_backup};
 use super::context::{Context, Handled, Lookahead, Response, Wait};
 use super::data::{DataContext, read, scripts, tentative, write};
 use super::parked::blocked;
@@ -89,7 +89,9 @@ pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Reque
     match (audited, &handled) {
         (Some(call), Ok(response)) => {
             state.member_change = None;
-            Reporter::of(cx).responded(call, response);
+            if !continues_backup(state, call, response) {
+                Reporter::of(cx).responded(call, response);
+            }
         }
         (Some(call), Err(_)) if state.parking.awaits_members() || state.exporting.is_syncing() => {
             let change = AuditedCall::of(call.spec(), cx.client.db(), call.args());
