@@ -78,6 +78,17 @@ fn the_commands_of_a_transaction_that_only_reads_are_named() {
 }
 
 #[test]
+fn no_cheap_command_is_blamed_for_its_long_transaction() {
+    let (cluster, mut wire) = single();
+    wire.ask("CONFIG SET slowlog-log-slower-than 1000");
+    let mut commands = vec![vec!["SET", "key", "value"]; 8000];
+    (commands[0], commands[7999]) = (vec!["MULTI"], vec!["EXEC"]);
+    wire.client().pipeline(&commands).expect("the replies");
+    let newest = cluster.redis_cli(0, &["SLOWLOG", "GET", "1"]);
+    assert!(newest.contains("EXEC"), "{newest}");
+}
+
+#[test]
 fn client_list_has_the_totals_of_redis() {
     let (cluster, _) = single();
     let mut wire = Wire::connect(&cluster, 0);

@@ -162,7 +162,8 @@ impl Sampler {
         }
     }
 
-    /// Reports the items of a submission. The time of a transaction goes to its costliest command.
+    /// Reports the items of a submission. The time of a transaction goes to its costliest command, or
+    /// to EXEC if none stands out.
     #[cold]
     pub fn end_submission(
         &self,
@@ -186,9 +187,13 @@ impl Sampler {
                 (Item::Transaction { calls, .. }, Some(_)) => (&calls[..], &[][..]),
                 _ => continue,
             };
-            for (part, call) in calls.iter().enumerate() {
-                let ns = if part == execution.costliest_part as usize { execution.ns } else { 0 };
-                let (db, args, us) = (call.db, &call.args[..], ns / 1000);
+            let (costliest, exec) =
+                (execution.costliest_part as usize, [Bytes::from_static(b"EXEC")]);
+            let whole = (costliest >= calls.len()).then_some((costliest, (sender.db(), &exec[..])));
+            let parts = calls.iter().map(|call| (call.db, &call.args[..])).enumerate();
+            for (part, (db, args)) in parts.chain(whole) {
+                let ns = if part == costliest { execution.ns } else { 0 };
+                let us = ns / 1000;
                 if us >= slowlog_us {
                     add_to_slowlog(shared, sender, us, args);
                 }

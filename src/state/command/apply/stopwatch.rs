@@ -24,7 +24,8 @@ pub struct Execution {
     /// The steps of the meter, and the KiB of changes and replies. Unlike the time, this does not grow
     /// while the thread waits for a processor.
     pub work: u32,
-    /// In a transaction, the position of the command with the most steps.
+    /// In a transaction, the position of the command with the most steps. If none has a quarter of all
+    /// steps, it is `u32::MAX`.
     pub costliest_part: u32,
 }
 
@@ -40,6 +41,8 @@ pub(super) struct Stopwatch {
     part: Option<(u32, u64)>,
     /// The steps and the position of the transaction's costliest command so far.
     costliest: (u64, u32),
+    /// The steps of all its commands so far.
+    parts_steps: u64,
 }
 
 impl Stopwatch {
@@ -52,6 +55,7 @@ impl Stopwatch {
             entry_work: 0,
             part: None,
             costliest: (0, 0),
+            parts_steps: 0,
         }
     }
 
@@ -63,7 +67,9 @@ impl Stopwatch {
 
     fn end_part(&mut self, steps: u64) {
         if let Some((position, first)) = self.part.take() {
-            self.costliest = self.costliest.max((steps.saturating_sub(first), position));
+            let own = steps.saturating_sub(first).max(1);
+            self.costliest = self.costliest.max((own, position));
+            self.parts_steps = self.parts_steps.saturating_add(own);
         }
     }
 
@@ -83,7 +89,9 @@ impl Stopwatch {
         self.lap_work += u64::from(execution.work);
         if self.part.is_some() {
             self.end_part(steps);
-            execution.costliest_part = std::mem::take(&mut self.costliest).1;
+            let (most, position) = std::mem::take(&mut self.costliest);
+            let stands_out = most >= std::mem::take(&mut self.parts_steps) / 4;
+            execution.costliest_part = if stands_out { position } else { u32::MAX };
         }
         let is_costly = has_script || execution.work >= COSTLY_WORK;
         if is_costly || outcomes.len() - self.lap_first >= LAP_ITEMS_MAX {
