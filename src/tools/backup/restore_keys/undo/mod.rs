@@ -33,6 +33,7 @@ use crate::client::Master;
 use crate::import::scratch::Scratch;
 use crate::keyspace::Version;
 use crate::paxos::Index;
+use crate::rdb::load::describe_key;
 use crate::terminal::progress::{Progress, Unit};
 
 /// What an undo does with a key that the writes have changed.
@@ -141,6 +142,13 @@ impl WriteUndo {
         }
         if tracer.applier.applied().skipped.is_some() && !replay.skips_failed_commands {
             return Err(BackupError::Skipped(tracer.reached()).into());
+        }
+        if let Some((db, name)) = &tracer.omitted {
+            warnings.push(format!(
+                "this undoes the writes only in part, because they have also changed keys that are not \
+                 selected, such as the {}; leave out --match and --db to set back all of them",
+                describe_key((*db).into(), name)
+            ));
         }
         warnings.extend(tracer.feeds.iter().map(|(db, it)| definitions::describe_feed(*db, it)));
         warnings.extend(definitions::missing_indexes(master, &tracer.indexes)?);

@@ -39,6 +39,8 @@ pub(super) struct Tracer<'a> {
     pub ledger: LedgerWriter,
     /// The number of selected writes.
     pub selected: u64,
+    /// The first key that they have changed outside of the selection, with its database.
+    pub omitted: Option<(u8, Bytes)>,
     /// The streams of feeds that they have changed.
     pub feeds: Names,
     /// The indexes that they have dropped.
@@ -62,6 +64,7 @@ impl<'a> Tracer<'a> {
             progress: Progress::start("tracing the writes", Unit::Items("entries"), None),
             ledger,
             selected: 0,
+            omitted: None,
             feeds: Names::new(),
             indexes: Names::new(),
         })
@@ -104,6 +107,9 @@ impl<'a> Tracer<'a> {
             }
             difference.each_key(&mut |key| {
                 if !self.selection.contains(key.db, key.name) {
+                    if is_selected && !key.is_feed && self.omitted.is_none() {
+                        self.omitted = Some((key.db, Bytes::copy_from_slice(key.name)));
+                    }
                     return Ok(());
                 }
                 if is_selected && key.is_feed {

@@ -108,6 +108,17 @@ fn feeds_see_the_restored_keys_and_lost_indexes_are_named() {
 }
 
 #[test]
+fn an_undo_of_half_a_rename_warns() {
+    let cluster = Cluster::single_node();
+    run(&cluster, "SET old 1; RENAME old new");
+    let undo = undo_of(&cluster, "--key new");
+    arakoon(&cluster, &format!("{undo} --dry-run"))
+        .succeeds_with(&["only in part", r#"key "old""#]);
+    assert!(!arakoon(&cluster, &format!("{undo} --match old")).has(&["only in part"]));
+    assert_eq!(shown(&cluster, "MGET old new"), r#"["1", null]"#);
+}
+
+#[test]
 fn wrong_selections_and_other_clusters_are_refused() {
     let mut cluster = Cluster::single_node();
     run(&cluster, "MSET a 1 b 1");
