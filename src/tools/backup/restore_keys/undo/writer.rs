@@ -36,12 +36,17 @@ impl WriteUndo {
         let (clock, tally) =
             (ClusterClock::read(master)?, Tally { counts: Counts::default(), progress });
         let mut writer = Writer { undo: self, master, clock, tally, db: 0 };
-        let mut announced = plan.announced.iter();
-        self.ledger.each_batch(&mut |db, mut keys| {
-            keys.retain(|_| announced.next() == Some(&true));
-            writer.db = db;
-            writer.write_all(keys)
-        })?;
+        // The created keys go first, because the old values may need their share of `maxmemory`.
+        for had_value in [false, true] {
+            let mut announced = plan.announced.iter();
+            self.ledger.each_batch(&mut |db, mut keys| {
+                keys.retain(|key| {
+                    announced.next() == Some(&true) && key.record.had_value() == had_value
+                });
+                writer.db = db;
+                writer.write_all(keys)
+            })?;
+        }
         Ok(writer.tally.counts)
     }
 }

@@ -119,6 +119,17 @@ fn an_undo_of_half_a_rename_warns() {
 }
 
 #[test]
+fn writes_that_have_filled_the_memory_are_undone() {
+    let cluster = Cluster::single_node();
+    run(&cluster, "SET a 1");
+    let junk = "x".repeat(2000);
+    let pairs: Vec<_> = (0..1000).map(|it| format!("junk{it} {junk}")).collect();
+    run(&cluster, &format!("MSET a 2 {}; CONFIG SET maxmemory 1mb", pairs.join(" ")));
+    arakoon(&cluster, &undo_of(&cluster, "--command mset")).succeeds_with(&["Restored 1,001 keys"]);
+    assert_eq!(shown(&cluster, "MGET a junk0"), r#"["1", null]"#);
+}
+
+#[test]
 fn wrong_selections_and_other_clusters_are_refused() {
     let mut cluster = Cluster::single_node();
     run(&cluster, "MSET a 1 b 1");
@@ -173,10 +184,10 @@ fn holding_relay(server: &str) -> (String, mpsc::Receiver<mpsc::Sender<bool>>) {
 fn a_write_in_the_last_moment_survives_and_a_lost_reply_does_no_harm() {
     let cluster = Cluster::single_node();
     for (elements, loses_reply) in [(2, false), (150, false), (2, true), (150, true)] {
-        run(&cluster, "FLUSHALL");
+        run(&cluster, "FLUSHALL; SET c 1");
         fill(&cluster, elements, |_, it| format!("RPUSH a {it}; RPUSH b {it}"));
         let since = last_index(&cluster) + 1;
-        run(&cluster, "LPOP a; LPOP b; SET c 1");
+        run(&cluster, "LPOP a; LPOP b; DEL c");
         let (relay, held) = holding_relay(cluster.address(0));
         let undo = undo_of(&cluster, &format!("--since {since}"));
         let running = Follower::start(
@@ -188,7 +199,7 @@ fn a_write_in_the_last_moment_survives_and_a_lost_reply_does_no_harm() {
         resume.send(loses_reply).expect("the relay waits");
         finish(running).succeeds_with(if loses_reply { &[] } else { &["was written meanwhile"] });
         let first = if loses_reply { elements } else { elements + 2 };
-        assert_eq!(shown(&cluster, "LLEN a; LLEN b; EXISTS c"), format!(":{first} :{elements} :0"));
+        assert_eq!(shown(&cluster, "LLEN a; LLEN b; EXISTS c"), format!(":{first} :{elements} :1"));
     }
 }
 
