@@ -56,7 +56,7 @@ pub fn fail_at_signal(farewell: &'static str) -> io::Result<()> {
 }
 
 /// Returns a new name by which the next run recognizes a leftover. It can also stand in
-/// `FILE.NAME.EXTENSION`. A process id would repeat in containers.
+/// `FILE.NAME.partial` and `FILE.NAME.store`. A process id would repeat in containers.
 pub fn new_name() -> String {
     format!("{PREFIX}{:016x}", fastrand::u64(..))
 }
@@ -135,13 +135,17 @@ fn open_lock(path: &Path) -> io::Result<File> {
 
 /// Removes what killed runs of this user have left in `directory`.
 fn remove_leftovers(directory: &Path) {
-    let is_temporary = |part: &str| {
+    let is_temporary = |name: &str| {
+        let part = match name.rsplit_once('.') {
+            Some((stem, "partial" | "store")) => stem.rsplit('.').next().unwrap_or_default(),
+            _ => name,
+        };
         let digits = part.strip_prefix(PREFIX).unwrap_or_default();
         digits.len() == 16 && digits.bytes().all(|byte| byte.is_ascii_hexdigit())
     };
     let user = rustix::process::geteuid().as_raw();
     for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
-        if entry.file_name().to_string_lossy().rsplit('.').take(2).any(is_temporary)
+        if is_temporary(&entry.file_name().to_string_lossy())
             && entry.metadata().is_ok_and(|it| it.uid() == user && (it.is_dir() || it.is_file()))
             && let Ok(lock) = open_lock(&entry.path())
             && lock.try_lock().is_ok()

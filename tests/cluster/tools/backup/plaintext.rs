@@ -71,6 +71,15 @@ fn a_signal_removes_the_decrypted_files_and_the_next_run_those_of_a_kill() {
 }
 
 #[test]
+fn files_that_are_only_named_after_a_leftover_stay() {
+    let (cluster, name) = (backed_up(), "arakoon-temporary-0123456789abcdef");
+    write(&cluster, &format!("{name}.tar"), "");
+    write(&cluster, &format!("dump.rdb.{name}.rdb"), "");
+    arakoon(&cluster, &format!("{RESTORE_KEYS} --dry-run")).succeeds_with(&[]);
+    assert_eq!(leftovers(&cluster).len(), 2);
+}
+
+#[test]
 fn an_interrupted_restore_leaves_no_data() {
     let cluster = backed_up();
     // The replay of these scripts takes long enough for a signal to arrive.
