@@ -15,7 +15,7 @@ use crate::config::{Config, parse_memory};
 use crate::directory::ServerOptions;
 use crate::directory::open;
 use crate::terminal::progress::Unit;
-use crate::terminal::{print, shell_word};
+use crate::terminal::{clean_up_at_signal, print, shell_word};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -72,6 +72,7 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<ExitCode> {
         print(&format!("Nothing was restored, because {objection}.\n"))?;
         return Ok(ExitCode::SUCCESS);
     }
+    clean_up_at_signal()?;
     let Restored { keys, moment, cluster_id, origin, has_users, is_importing } = restore::run(
         &args.from,
         &args.private_key.read()?,

@@ -24,8 +24,7 @@ pub struct Replay {
     pub memory_bytes: u64,
 }
 
-/// The state at a moment of a backup. Dropping it removes its files, and so does a signal, which then
-/// ends the process.
+/// The state at a moment of a backup. Dropping it removes its files.
 pub struct BackupState {
     /// The state. `replayed.store.freeze()` returns its rows.
     pub replayed: Replayed,

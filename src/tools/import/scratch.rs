@@ -4,13 +4,14 @@ use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
 
-use crate::terminal::temporary::{Temporary, new_name};
+use crate::terminal::temporary::{Temporary, clean_up_at_signal, new_name};
 
 /// A new directory below `--spool-dir`; see [`Temporary`].
 pub(crate) struct Scratch(Temporary);
 
 impl Scratch {
     pub fn create_in(parent: &Path) -> anyhow::Result<Scratch> {
+        clean_up_at_signal()?;
         let created = Temporary::directory(&parent.join(new_name()));
         created.map(Scratch).map_err(|error| spool_failure(parent, &error))
     }

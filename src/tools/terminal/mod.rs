@@ -11,6 +11,8 @@ use std::io::{IsTerminal, Write};
 
 use anyhow::Context;
 
+pub use self::temporary::clean_up_at_signal;
+
 /// Writes to stdout. A closed pipe is not an error, so the exit code still reflects the result.
 pub fn print(text: &str) -> anyhow::Result<()> {
     let mut stdout = std::io::stdout();

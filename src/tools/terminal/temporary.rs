@@ -1,6 +1,6 @@
 //! Temporary files and directories, which can hold all data in plaintext.
 //!
-//! They are removed when their owner is dropped, and at a signal, which then ends the process. After a
+//! They are removed when their owner is dropped, and at a signal after [`clean_up_at_signal`]. After a
 //! kill or a power cut, the next run that creates one in the same directory removes them. It recognizes
 //! them by their names, and because no process holds their locks.
 
@@ -48,6 +48,12 @@ impl Registry {
     }
 }
 
+/// Makes a signal remove the tools' temporary files, and end the process. This lasts until the process
+/// ends, so a program that handles signals itself must not call it.
+pub fn clean_up_at_signal() -> io::Result<()> {
+    REGISTRY.lock().watch()
+}
+
 /// Makes a signal print `farewell` and exit with 1, instead of 130.
 pub fn fail_at_signal(farewell: &'static str) -> io::Result<()> {
     let mut registry = REGISTRY.lock();
@@ -81,17 +87,14 @@ impl Temporary {
     }
 
     /// Takes charge of a path that the caller may create, and itself removes after a kill.
-    pub fn adopt(path: PathBuf) -> io::Result<Temporary> {
-        let mut registry = REGISTRY.lock();
-        registry.watch()?;
-        registry.paths.push(path.clone());
-        Ok(Temporary { path, lock: None })
+    pub fn adopt(path: PathBuf) -> Temporary {
+        REGISTRY.lock().paths.push(path.clone());
+        Temporary { path, lock: None }
     }
 
     fn create(path: &Path, create: impl Fn() -> io::Result<()>) -> io::Result<Temporary> {
         std::path::absolute(path)?.parent().into_iter().for_each(remove_leftovers);
         let mut registry = REGISTRY.lock();
-        registry.watch()?;
         // Until the path is locked, another run can take it for a leftover.
         for _ in 0..ATTEMPTS_MAX {
             create()?;

@@ -69,8 +69,7 @@ pub fn run(
     remove(directory, TEMPORARY.iter().chain(&WRITTEN))?;
     begin(&*disk, directory)?;
     let own = TEMPORARY.iter().chain(&WRITTEN).filter(|name| **name != SCRATCH);
-    let unfinished = own.map(|name| Temporary::adopt(directory.join(name)));
-    let unfinished = unfinished.collect::<Result<Vec<_>, _>>()?;
+    let unfinished: Vec<_> = own.map(|name| Temporary::adopt(directory.join(name))).collect();
 
     let (scratch, memory_bytes) = (directory.join(SCRATCH), open::memory_bytes(options));
     let replay = Replay { until, skips_failed_commands, memory_bytes };

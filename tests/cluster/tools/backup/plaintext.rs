@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
+use arakoon::backup::{BackupState, Location, PrivateKeys, Replay};
 use rustix::process::Signal;
 use test_support::{Cluster, eventually, program};
 
@@ -106,6 +107,22 @@ fn an_interrupted_restore_leaves_no_data() {
     names.sort();
     assert_eq!(names, ["lock", "restore-incomplete"]);
     arakoon(&cluster, line).succeeds_with(&["Restored 1 key"]);
+}
+
+#[test]
+fn a_replay_in_another_program_leaves_its_signals_alone() {
+    let cluster = backed_up();
+    let path = |name: &str| cluster.file().with_file_name(name);
+    let keys = PrivateKeys::read(Some(path("key0.txt").as_path())).expect("read the key");
+    let location = Location::Directory(path("backup"));
+    let mut backup = BackupState::open_backup(&location, &keys, None).expect("open the backup");
+    let replay = Replay { until: None, skips_failed_commands: false, memory_bytes: 256 << 20 };
+    let _state = BackupState::replay(&mut backup, replay, &path("scratch")).expect("replay");
+    let status = std::fs::read_to_string("/proc/self/status").expect("read the status");
+    let caught = status.lines().find_map(|it| it.strip_prefix("SigCgt:")).expect("a mask");
+    let caught = u128::from_str_radix(caught.trim(), 16).expect("a number");
+    // Only the handler that ends the process catches this signal.
+    assert_eq!(caught & (1 << (Signal::XCPU.as_raw() - 1)), 0);
 }
 
 #[test]
