@@ -145,15 +145,17 @@ fn limit_files(groups: &str) -> Vec<PathBuf> {
     for line in groups.lines() {
         let mut fields = line.splitn(3, ':').skip(1);
         let (Some(controllers), Some(group)) = (fields.next(), fields.next()) else { continue };
-        let (root, file) = match controllers {
-            "" => ("/sys/fs/cgroup", "memory.max"),
+        let (root, names) = match controllers {
+            // Above memory.high, the kernel throttles the process so much that it loses its lease.
+            "" => ("/sys/fs/cgroup", &["memory.max", "memory.high"][..]),
             _ if controllers.split(',').any(|it| it == "memory") => {
-                ("/sys/fs/cgroup/memory", "memory.limit_in_bytes")
+                ("/sys/fs/cgroup/memory", &["memory.limit_in_bytes"][..])
             }
             _ => continue,
         };
-        let ancestors = Path::new(group.trim_start_matches('/')).ancestors();
-        files.extend(ancestors.map(|group| Path::new(root).join(group).join(file)));
+        for group in Path::new(group.trim_start_matches('/')).ancestors() {
+            files.extend(names.iter().map(|name| Path::new(root).join(group).join(name)));
+        }
     }
     files
 }
@@ -207,8 +209,11 @@ mod tests {
             files("0::/system.slice/arakoon.service\n"),
             [
                 "/sys/fs/cgroup/system.slice/arakoon.service/memory.max",
+                "/sys/fs/cgroup/system.slice/arakoon.service/memory.high",
                 "/sys/fs/cgroup/system.slice/memory.max",
-                "/sys/fs/cgroup/memory.max"
+                "/sys/fs/cgroup/system.slice/memory.high",
+                "/sys/fs/cgroup/memory.max",
+                "/sys/fs/cgroup/memory.high"
             ]
         );
         assert_eq!(

@@ -12,11 +12,12 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use anyhow::Context;
+use tracing::Level;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
 
-use super::log_filter;
+use super::{journal, log_filter};
 use crate::server::log_level;
 use crate::server::shared::UnwrittenLog;
 use crate::terminal::background_writer::{BackgroundWriter, Unwritten};
@@ -53,6 +54,7 @@ pub fn start(level: Option<&str>) -> anyhow::Result<()> {
         // stderr cannot be written.
         .log_internal_errors(false)
         .with_ansi(io::stderr().is_terminal())
+        .map_event_format(journal::WithPriority)
         .with_filter_reloading();
     let handle = subscriber.reload_handle();
     let at_start = level.map(str::to_owned).or_else(|| std::env::var("RUST_LOG").ok());
@@ -71,10 +73,11 @@ fn gap(lines: u64) -> String {
     let mut time = String::new();
     // The line is useful even without a time.
     let _ = SystemTime.format_time(&mut Writer::new(&mut time));
-    format!(
+    let line = format!(
         "{time}  WARN {}: {lines} log lines were dropped here because the output was too slow or full\n",
         module_path!()
-    )
+    );
+    journal::mark(Level::WARN, &line)
 }
 
 /// Returns the counts of queued and dropped log lines.
@@ -86,6 +89,7 @@ pub fn unwritten() -> UnwrittenLog {
 
 /// Writes a final message after all queued log lines, and waits briefly until it is written.
 pub fn write_final_message(text: &str) {
+    let text = journal::mark(Level::ERROR, text);
     match LOG.get() {
         Some(log) => {
             log.push(format!("{text}\n").into_bytes());

@@ -33,6 +33,7 @@ mod failover;
 mod history;
 mod import;
 mod init;
+mod journal;
 mod listen;
 mod log_filter;
 mod logging;
@@ -285,11 +286,23 @@ pub fn main() -> ExitCode {
         Command::Man(args) => manual::write_pages(&args),
     };
     let code = result.unwrap_or_else(|error| {
-        logging::write_final_message(&format!("arakoon: {}", masked(&one_line(&error))));
+        let message = with_user(masked(&one_line(&error)));
+        logging::write_final_message(&format!("arakoon: {message}"));
         ExitCode::FAILURE
     });
     logging::finish();
     code
+}
+
+/// Adds the user to a message about a missing permission, because a container or a service does not
+/// run as the user who has started it.
+fn with_user(message: String) -> String {
+    // Many errors keep only the text of their cause.
+    if !message.contains(&std::io::Error::from(rustix::io::Errno::ACCESS).to_string()) {
+        return message;
+    }
+    let (user, group) = (rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw());
+    format!("{message}; this process runs as user {user} and group {group}, so give them access")
 }
 
 /// Closes all files that this process creates to other users, because they can hold all data and the
@@ -301,7 +314,10 @@ fn make_new_files_private() {
 /// Prints an error in the arguments, or the help text, and exits.
 fn exit_with_usage(error: &clap::Error) -> ! {
     let text = error.to_string();
-    let masked = masked(&text);
+    let mut masked = masked(&text);
+    if error.use_stderr() {
+        masked = journal::mark(tracing::Level::ERROR, &masked);
+    }
     if masked == text {
         error.exit();
     }

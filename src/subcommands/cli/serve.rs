@@ -75,7 +75,9 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<ExitCode> {
             tracing::warn!(
                 "this node has been removed from its cluster, and exits; keep its directory until `arakoon status` shows that the cluster is healthy"
             );
-            Ok(ExitCode::SUCCESS)
+            // This lets a supervisor restart the node after SHUTDOWN, but not after its removal.
+            let code = std::env::var("ARAKOON_REMOVED_EXIT_CODE").unwrap_or_default();
+            Ok(code.parse::<u8>().map_or(ExitCode::SUCCESS, ExitCode::from))
         }
         Ended::Superseded(above) => {
             notify::status("restarting");
