@@ -54,11 +54,19 @@ pub struct ProxyArgs {
     threads: u16,
     /// The certificate for clients, which then must use TLS on every TCP address. It is read again
     /// when it changes.
-    #[arg(long, value_name = "FILE", value_parser = path_parser())]
+    #[arg(long, value_name = "FILE", env = "ARAKOON_LISTEN_CERT", value_parser = path_parser())]
     listen_cert: Option<PathBuf>,
     /// The private key of --listen-cert, if that file does not hold it.
-    #[arg(long, value_name = "FILE", requires = "listen_cert", value_parser = path_parser())]
+    #[arg(long, value_name = "FILE", env = "ARAKOON_LISTEN_KEY", requires = "listen_cert", value_parser = path_parser())]
     listen_key: Option<PathBuf>,
+    /// Also accept clients without TLS, while the applications move to it.
+    #[arg(
+        long,
+        env = "ARAKOON_LISTEN_PLAIN",
+        requires = "listen_cert",
+        conflicts_with = "listen_cacert"
+    )]
+    listen_plain: bool,
     /// The authority of the certificates that clients must present.
     #[arg(long, value_name = "FILE", requires = "listen_cert", value_parser = path_parser())]
     listen_cacert: Option<PathBuf>,
@@ -152,7 +160,7 @@ fn client_tls(args: &ProxyArgs) -> anyhow::Result<Option<ClientSideTls>> {
     let endpoint = Endpoint::start(files(args.cluster.client.options().tls.ca), 1)
         .or_else(|_| Endpoint::start(files(None), 1));
     let endpoint = endpoint.context("cannot use TLS with clients")?;
-    Ok(Some(ClientSideTls { endpoint, is_required: true }))
+    Ok(Some(ClientSideTls { endpoint, is_required: !args.listen_plain }))
 }
 
 /// Returns the socket addresses of those nodes whose names resolve within a second. Slow DNS must not keep

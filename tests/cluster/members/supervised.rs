@@ -120,6 +120,19 @@ fn an_update_needs_the_cluster_only_if_it_changes_the_members() {
 }
 
 #[test]
+fn a_refused_login_is_not_taken_for_a_cluster_that_is_down() {
+    let cluster = Cluster::single_node();
+    let set = cluster.call(0, &["CONFIG", "SET", "requirepass", "right"]);
+    assert_eq!(set.expect("a reply"), Reply::OK);
+    let file = cluster.file().to_str().expect("a plain path");
+    let sync = |password: &str| {
+        arakoon(&["member", "sync", file, "--before-update", "--pass", password], cluster.file())
+    };
+    assert!(sync("right").status.success());
+    assert!(!sync("wrong").status.success());
+}
+
+#[test]
 fn only_the_first_start_of_a_cluster_restores_the_backup() {
     let source = Cluster::single_node();
     assert_eq!(source.call(0, &["SET", "key", "old"]).expect("a reply"), Reply::OK);

@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use anyhow::ensure;
+use anyhow::{Context, ensure};
 use clap::Args;
 
 use crate::admin::members;
 use crate::admin::members::listing::{self, Listed};
-use crate::admin::members::sync::{Plan, await_spare_votes};
+use crate::admin::members::sync::{Plan, await_spare_votes, check_without_master};
 use crate::cli::cluster_args::ClusterArgs;
 use crate::cli::path_parser;
 use crate::client::{Cluster, Master};
@@ -25,8 +25,8 @@ pub struct SyncArgs {
     #[arg(long)]
     yes: bool,
     /// For the hook before a rolling update from --config to FILE. Refuse if a member is down and the
-    /// restart of another would stop the cluster. Succeed without a cluster if both files list the same
-    /// nodes, or if --config does not exist yet.
+    /// restart of another would stop the cluster. Succeed without a master if the members need no change
+    /// and the login is not refused, or if --config does not exist yet.
     #[arg(long, requires = "config")]
     before_update: bool,
     /// Let the update begin although it will stop the cluster for a while.
@@ -45,10 +45,11 @@ pub fn run(args: &SyncArgs) -> anyhow::Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     let cluster = args.cluster.find()?;
-    let is_unchanged = cluster.config.as_ref().is_some_and(|it| it.members() == wanted);
     let (mut master, members) = match connect(&cluster) {
         // The update may be what repairs the cluster.
-        Err(error) if args.before_update && is_unchanged => {
+        Err(error) if args.before_update => {
+            check_without_master(&cluster, &wanted, args.allow_outage)
+                .with_context(|| one_line(&error))?;
             eprintln!("Warning: the members were not checked: {}.", one_line(&error));
             return Ok(ExitCode::SUCCESS);
         }

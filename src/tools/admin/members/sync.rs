@@ -1,18 +1,21 @@
 //! `arakoon member sync`: adds or removes members until they are the nodes of a config file.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use anyhow::{bail, ensure};
 
 use super::listing::{self, Listed};
 use super::{POLL_INTERVAL, change, remove};
-use crate::client::Master;
+use crate::client::{ClientError, Cluster, Master, Report};
 use crate::paxos::{Member, MemberRole};
+use crate::status::NodeInfo;
 use crate::terminal::print;
 
 /// How long a member may take to return before an update is refused.
 const RETURN_WITHIN: Duration = Duration::from_secs(30);
+/// How long each node of a cluster without a master may take to reply.
+const REPLY_WITHIN: Duration = Duration::from_secs(3);
 
 /// The changes that turn the present members into the wanted ones.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -110,6 +113,49 @@ impl Plan {
         }
         Ok(())
     }
+}
+
+/// Decides whether an update to the `wanted` nodes may begin although no master has answered.
+///
+/// # Errors
+/// The nodes refuse the connection's settings, so the cluster may well be serving. Or the members would
+/// have to change, which needs a master.
+pub fn check_without_master(
+    cluster: &Cluster,
+    wanted: &[Member],
+    allows_outage: bool,
+) -> anyhow::Result<()> {
+    let present = cluster.config.as_ref().map(|it| it.members()).unwrap_or_default();
+    let (mut answers, mut is_refused) = (Vec::new(), false);
+    for member in present.iter().filter(|it| !it.is_witness()) {
+        match Report::fetch(&cluster.connector, &member.client_address, REPLY_WITHIN) {
+            Ok(report) => answers.push(report.status),
+            Err(error) => is_refused |= matches!(error, ClientError::Refused(_)),
+        }
+    }
+    ensure!(
+        !is_refused || allows_outage,
+        "nothing was changed, because a node refuses the login or TLS. Correct that, or skip the check \
+         with --allow-outage"
+    );
+    let names =
+        |members: &[Member]| members.iter().map(|it| it.name.clone()).collect::<BTreeSet<_>>();
+    let (present_names, wanted_names) = (names(&present), names(wanted));
+    // The present config may be the mistake that this update takes back.
+    let lists_wanted = |node: &NodeInfo| {
+        node.members.iter().map(|it| it.name.clone()).collect::<BTreeSet<_>>() == wanted_names
+    };
+    let is_empty = |node: &NodeInfo| {
+        node.has_opened_log() && node.last_index == 0 && node.cluster_identity.is_none()
+    };
+    // A cluster that was installed with more nodes than there are machines has no members yet.
+    let has_never_started = answers.len() > present.len() / 2 && answers.iter().all(is_empty);
+    ensure!(
+        present_names == wanted_names || answers.iter().any(lists_wanted) || has_never_started,
+        "nothing was changed, because the members can change only with a master. First repair the \
+         cluster with the same nodes"
+    );
+    Ok(())
 }
 
 /// Waits until a rolling restart of the `wanted` nodes would keep the quorum.
