@@ -14,7 +14,7 @@ from kube import streams
 from kube.api import Api, Object
 from kube.pods import Container, Pod, resolver
 from kube.services import Services
-from machines import GATEWAY, Failure, Machine, Network, eventually, run
+from machines import GATEWAY, Failure, Machine, Network, eventually, expect, run
 
 ZONES = ["east", "west", "north"]
 MACHINES_PER_ZONE = 3
@@ -88,6 +88,7 @@ class Lab:
         self.api.call("POST", "/api/v1/nodes", {"metadata": {"name": name, "labels": labels}, "status": status})
 
     def program_of(self, image: str) -> Path:
+        expect(not image.endswith(":missing"), f"the image {image} cannot be pulled")
         return self.released if self.released and image.endswith(":0.3.0") else self.program
 
     def update_pod(self, pod: Object, exists: bool) -> None:

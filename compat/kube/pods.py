@@ -96,6 +96,8 @@ class Container:
         (work,) = containers.image("WORKDIR")
         steps = [["mkdir", "-p", work], ["touch", "/usr/local/bin/arakoon"]]
         steps.append(["mount", "--bind", str(self.pod.program_of(self.spec["image"])), "/usr/local/bin/arakoon"])
+        shared_memory = str(self.pod.directory / "volume-.shm")
+        steps += [["mkdir", "-p", "-m", "1777", shared_memory], ["mount", "--bind", shared_memory, "/dev/shm"]]
         for mount in self.spec.get("volumeMounts", []):
             path = os.path.normpath(mount["mountPath"])
             # Any other directory would be created on the real machine.
@@ -117,6 +119,8 @@ class Container:
         """Returns the command line that runs `command` in the running container."""
         if not self.process or self.process.poll() is not None:
             raise Failure(f"the container {self.spec['name']} is not running")
+        # Until the container has dropped its privileges, it still sees this machine's mounts.
+        expect(Path(f"/proc/{self.process.pid}").stat().st_uid != 0, f"the container {self.spec['name']} is starting")
         return ["nsenter", "--target", str(self.process.pid), "--mount", "--net", "--wd", *self.as_user(command)]
 
     def passes(self, action: Object, seconds: float) -> bool:

@@ -1,14 +1,12 @@
 """The files that are generated for and from the chart, and the checks that need only Helm."""
 
-import json
 import os
 import re
 import shutil
-import tempfile
 import tomllib
-from pathlib import Path
 
 from containers import DEPLOY, PROJECT, parse_yaml
+from kube.alerts import firing
 from kube.api import Object
 from machines import Failure, expect, run
 
@@ -24,10 +22,12 @@ MANIFEST_HEADING = """\
 ALERTS_HEADING = "# `compat/chart generate` copies this file from docs/deploy/monitoring.\n"
 
 ZONES = ["zones={east,west}", "replicaCount=4", "witness.enabled=true", "witness.zone=north"]
+MONITORED = [f"metrics.{it}.enabled=true" for it in ["serviceMonitor", "prometheusRule"]]
+EXTRAS = ["Env[0].name=EXTRA", "Volumes[0].name=extra", "VolumeMounts[0].name=extra", "Args={--extra}"]
 EVERYTHING = [
     *ZONES,
     *(f"{it}.enabled=true" for it in ["tls", "tls.certManager", "tools"]),
-    *(f"metrics.{it}.enabled=true" for it in ["serviceMonitor", "prometheusRule"]),
+    *MONITORED,
     "engine=fjall",
     "settings.redis_cluster=false",
     "backup.to=s3://backups/new",
@@ -39,11 +39,17 @@ EVERYTHING = [
     "networkPolicy.clients[0].podSelector.matchLabels.app=shop",
     "podAntiAffinity=preferred",
     "commonLabels.team=shop",
+    *(rf"commonLabels.app\.kubernetes\.io/{it}=mine" for it in ["part-of", "name", "instance", "component"]),
+    *(f"{pod}extra{it}" for pod in ["", "proxy.", "backup."] for it in EXTRAS),
 ]
 # Each set of values must be refused with an error that has these words.
 REFUSED = {
     "replicaCount=8": "replicaCount",
     "replicas=5": "replicas",
+    "resources.limits.memory=2G": "exceeds its limit",
+    "proxy.resources.limits.cpu=100m": "exceeds its limit",
+    "resources.limits.memory=4GB": "memory",
+    "commonLabels.team=a/b": "team",
     "engine=rocks": "engine",
     "backup.to=/backups": "backup",
     "backup.to=s3://a/b backup.encryptTo=AGE-SECRET-KEY-1": "encryptTo",
@@ -86,16 +92,43 @@ def manifest() -> str:
     return MANIFEST_HEADING + re.sub(r" +$", "", text, flags=re.MULTILINE) + "\n"
 
 
+def pods_of(rendered: list[Object]) -> list[Object]:
+    kinds = ["StatefulSet", "Deployment", "Job", "Pod"]
+    return [it["spec"].get("template", it) for it in rendered if it["kind"] in kinds]
+
+
+def check_pods(rendered: list[Object]) -> None:
+    """Checks a rendering of EVERYTHING: each pod may reach the nodes, and has the extras."""
+    policy = next(it for it in rendered if it["kind"] == "NetworkPolicy")
+    admitted = [it["podSelector"]["matchLabels"] for it in policy["spec"]["ingress"][0]["from"]]
+    for pod in pods_of(rendered):
+        container, labels = pod["spec"]["containers"][0], pod["metadata"]["labels"]
+        name = container["name"]
+        expect(any(it.items() <= labels.items() for it in admitted), f"the NetworkPolicy shuts out {name}")
+        if name in ["arakoon", "proxy", "backup", "tools"]:
+            has_volume = all({"name": "extra"} in it for it in [pod["spec"]["volumes"], container["volumeMounts"]])
+            expect(has_volume and {"name": "EXTRA"} in container["env"], f"{name} lacks an extra")
+            expect(name == "tools" or "--extra" in container["args"], f"{name} lacks the extra argument")
+
+
+def check_metadata(rendered: list[Object]) -> None:
+    for metadata in (it["metadata"] for it in rendered):
+        annotations = metadata.get("annotations", {})
+        expect(metadata.get("namespace") == "store", f"{metadata['name']} has no namespace")
+        is_hook = "pre-upgrade" in annotations.get("helm.sh/hook", "")
+        expect(is_hook == ("argocd.argoproj.io/hook" in annotations), f"Argo CD treats {metadata['name']} differently")
+
+
 def check_selectors(rendered: list[Object]) -> None:
     """Checks that each selector matches the pods that it is meant for, and none of another release."""
-    pods = [
-        it["spec"].get("template", it) for it in rendered if it["kind"] in ["StatefulSet", "Deployment", "Job", "Pod"]
-    ]
+    pods = pods_of(rendered)
     for it in rendered:
         selector = it.get("spec", {}).get("selector") or it.get("spec", {}).get("podSelector")
         if not selector:
             continue
-        wanted = selector.get("matchLabels", selector)
+        wanted = dict(selector.get("matchLabels", selector))
+        # Kubernetes adds this label.
+        wanted.pop("statefulset.kubernetes.io/pod-name", None)
         what = f"{it['kind']} {it['metadata']['name']}"
         expect(wanted.get("app.kubernetes.io/instance") == "shop", f"{what} also selects other releases")
         matches = [pod for pod in pods if wanted.items() <= pod["metadata"]["labels"].items()]
@@ -111,11 +144,24 @@ def check_alerts(rendered: list[Object]) -> None:
     for ours, theirs in zip(rules["groups"][0]["rules"], source["groups"][0]["rules"], strict=True):
         scopes = re.findall(r"\b(?:up|arakoon_\w+)\b(\{.*?\})?(\{)?", ours["expr"])
         expect(scopes and set(scopes) == {(f'{{job="{job}"}}', "")}, f"{ours['expr']} is not limited to the release")
+        theirs["labels"]["namespace"] = "store"
         expect({**ours, "expr": ""} == {**theirs, "expr": ""}, f"the alert {ours['alert']} has changed")
-    if shutil.which("promtool"):
-        with tempfile.NamedTemporaryFile("w") as file:
-            Path(file.name).write_text(json.dumps(rules))
-            run("promtool", "check", "rules", file.name)
+    if not shutil.which("promtool"):
+        print("chart, check: REDUCED: promtool is not installed")
+        return
+    node, proxy = (f'{{job="{it}{job}"}}' for it in ["", "proxy/"])
+    healthy = [f"up{node}", f"arakoon_master{node}", f"up{proxy}", f"arakoon_proxy_has_master{proxy}"]
+    # The series that contain the text get the value, or vanish.
+    for text, value, names in [
+        ("up", "1", []),
+        ("arakoon_master", "0", ["NoMaster"]),
+        (node, None, ["NodesAbsent"]),
+        (proxy, None, ["ServiceDown"]),
+        ("has_master", "0", ["ServiceDown", "ProxyDown"]),
+    ]:
+        series = {it: value if text in it else "1" for it in healthy}
+        found = firing(rendered, {name: it for name, it in series.items() if it})
+        expect(found == {f"Arakoon{it}" for it in names}, f"{text} = {value} raises {found}")
 
 
 def check() -> None:
@@ -126,7 +172,8 @@ def check() -> None:
     expect(chart["appVersion"] == version, f"the chart's appVersion is not {version}")
     for values in [[], EVERYTHING]:
         run("helm", "lint", "--strict", CHART, *options(values))
-        rendered = objects(values, release="shop")
+        rendered = objects(values, "--namespace=store", release="shop")
+        check_metadata(rendered)
         check_selectors(rendered)
         configs = [tomllib.loads(it["data"]["cluster.toml"]) for it in rendered if it["kind"] == "ConfigMap"]
         sets = [it for it in rendered if it["kind"] == "StatefulSet"]
@@ -134,6 +181,7 @@ def check() -> None:
         for config in configs:
             expect([node["name"] for node in config["node"]] == pods, f"the config does not list {pods}")
     check_alerts(rendered)
+    check_pods(rendered)
     for_nodes = ["replicaCount=5", "podAnnotations.a=b", "podLabels.a=b", f"image.digest=sha256:{'0' * 64}"]
     updates = [[], [*for_nodes, f"proxy.imageTag={version}"]]
     before, after = (render(values, "--show-only=templates/proxies.yaml") for values in updates)

@@ -3,13 +3,14 @@
 import contextlib
 import json
 import re
+import shutil
 import subprocess
 import time
 from collections.abc import Callable
 from datetime import UTC, datetime
 
 from containers import PROJECT, parse_yaml
-from kube import rendering
+from kube import alerts, rendering
 from kube.clients import Counters, Target
 from kube.lab import Lab
 from machines import Failure, eventually, expect, run
@@ -82,6 +83,25 @@ class Operator:
 
         eventually(f"{count} members are ready", is_settled)
 
+    def await_alerts(self, *names: str, values: tuple[str, ...] = ()) -> None:
+        """Waits until the release's metrics would raise these alerts. Without names, they must raise none."""
+        if not shutil.which("promtool"):
+            print(f"chart, {self.namespace}: REDUCED: promtool is not installed")
+            return
+        rendered = rendering.objects([*rendering.MONITORED, *values], "--namespace", self.namespace)
+        password = ""
+        with contextlib.suppress(Failure):
+            password = self.secret("arakoon", "password")
+
+        def has_alerts() -> bool:
+            time.sleep(1)
+            pods = json.loads(self.sh("kubectl get pods -o json"))["items"]
+            found = alerts.firing(rendered, alerts.scrape(rendered, pods, password))
+            expect(found >= set(names) if names else not found, f"the alerts are {found}")
+            return True
+
+        eventually(f"the alerts are {names}", has_alerts)
+
     def passed(self, what: str, counters: Counters | None = None) -> None:
         if counters:
             counters.check()
@@ -140,6 +160,9 @@ def test_lost_volume(operator: Operator, counters: Counters) -> None:
     operator.refusal(f"{UPGRADE} --set engine=fjall")
     expect("works without arakoon-0" in operator.sh("kubectl logs job/arakoon-members"), "the hook gives no reason")
     expect(all(operator.pods()[it] == before[it] for it in ["arakoon-1", "arakoon-2"]), "a node has restarted")
+    operator.await_alerts("ArakoonMemberUnreachable")
+    # This update restarts no node.
+    operator.sh(f"{UPGRADE} --set service.annotations.team=shop")
     operator.passed("was refused an update while a node was down", counters)
     operator.sh("kubectl uncordon -l topology.kubernetes.io/zone")
     operator.settle(3)
@@ -211,7 +234,7 @@ def test_backup(operator: Operator) -> None:
     if "AWS_ENDPOINT_URL" not in operator.lab.environment:
         print("chart, backup: SKIPPED: MinIO is not installed")
         return
-    operator.sh(f"{blocks('Use TLS')[0].strip()} {QUICK}")
+    operator.sh(f"{''.join(blocks('Use TLS')).strip()} {QUICK}")
     target = operator.target(has_tls=True)
     with Counters(target) as counters:
         operator.sh(blocks("Back up")[0])
@@ -324,10 +347,10 @@ PARTS: dict[str, Callable[[Operator], None]] = {
 }
 
 
-def run_part(lab: Lab, name: str) -> bool:
+def run_part(lab: Lab, name: str, test: Callable[[Operator], None]) -> bool:
     operator = Operator(lab, name)
     try:
-        PARTS[name](operator)
+        test(operator)
         print(f"chart, {name}: ok", flush=True)
         return True
     except (Failure, OSError, subprocess.TimeoutExpired) as failure:

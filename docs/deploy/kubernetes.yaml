@@ -23,6 +23,8 @@ spec:
     # The password does not protect the peer port, so only the nodes may reach it.
     - ports:
         - port: 4500
+        # The readiness probe asks the other nodes for a master.
+        - port: 8000
       from:
         - podSelector:
             matchLabels:
@@ -126,8 +128,8 @@ kind: Service
 metadata:
   name: arakoon-nodes
   labels:
-    app.kubernetes.io/name: arakoon
     app.kubernetes.io/component: nodes
+    app.kubernetes.io/name: arakoon
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -266,11 +268,12 @@ spec:
   template:
     metadata:
       labels:
+        app.kubernetes.io/component: node
         app.kubernetes.io/name: arakoon
         app.kubernetes.io/part-of: arakoon
-        app.kubernetes.io/component: node
       annotations:
         checksum/config: 2ed364a496899fadbdc45c5e7b3c8d1ada8bd50b9223670aa5d9d756a6e00ece
+        kubectl.kubernetes.io/default-container: arakoon
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -345,7 +348,7 @@ spec:
             # DNS may return a pod's previous address for a while, which updates and drains must wait out.
             initialDelaySeconds: 30
             periodSeconds: 2
-            timeoutSeconds: 2
+            timeoutSeconds: 5
           volumeMounts:
             - { name: config, mountPath: /etc/arakoon, readOnly: true }
             - { name: data, mountPath: /var/lib/arakoon }

@@ -21,6 +21,8 @@ auth:
   password: ""
   existingSecret: ""
   existingSecretKey: password
+  # Set this to the present password to confirm that you have given the cluster a new one. The README has the steps.
+  previousPassword: ""
 
 # The volume of each node. Kubernetes refuses a later change of these values.
 persistence:
@@ -65,6 +67,15 @@ podLabels: {}
 podAnnotations: {}
 nodeSelector: {}
 tolerations: []
+# Further arguments of `arakoon serve`, and further variables, volumes and mounts in the form of Kubernetes. The
+# restore has these mounts too.
+extraArgs: []
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
+# Stops the cluster, and keeps idle pods with its volumes, in which you can run `arakoon recover`.
+maintenance: false
 
 # DNS may return a pod's previous address for 30 s. Updates and drains wait until all pods can know the new one.
 readinessDelaySeconds: 30
@@ -81,6 +92,9 @@ proxy:
   # How long a stopping proxy still accepts connections, while the machines remove it from the Service.
   stopDelaySeconds: 5
   extraArgs: []
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
   resources:
     requests: { cpu: 250m, memory: 256Mi }
     limits: { memory: 1Gi }
@@ -123,9 +137,13 @@ backup:
   # An s3://BUCKET/PREFIX turns the continuous backup on.
   to: ""
   keep: 7d
-  # A public key, age1..., to which the backup is encrypted. Separate several by commas.
+  # A public key, age1..., to which the backup is encrypted. Separate several by commas. Other keys need a new prefix.
   encryptTo: ""
   extraArgs: []
+  # These also apply to the tools, for example for the authority of a private object store.
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
   resources:
     requests: { cpu: 100m, memory: 256Mi }
     limits: { memory: 1Gi }
@@ -152,7 +170,8 @@ tools:
 
 # The Job that runs before each upgrade and rollback.
 hook:
-  # Lets an update begin although a node is down and the restart of another will stop the cluster.
+  # Lets an update begin although it will stop the cluster. The number of a revision, which the refusal names, allows
+  # only that one. `true` allows all until you take it back.
   allowOutage: false
   resources:
     requests: { cpu: 50m, memory: 64Mi }

@@ -23,7 +23,7 @@ app.kubernetes.io/instance: {{ $root.Release.Name | quote }}
 {{- end }}
 {{- end -}}
 
-{{- define "arakoon.labels" -}}
+{{- define "arakoon.ownLabels" -}}
 {{- $root := index . 0 -}}
 {{ include "arakoon.selector" . }}
 {{- if not $root.Values.manifestCompatible }}
@@ -31,19 +31,28 @@ app.kubernetes.io/version: {{ $root.Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ $root.Release.Service }}
 helm.sh/chart: {{ $root.Chart.Name }}-{{ $root.Chart.Version | replace "+" "_" }}
 {{- end }}
-{{- with $root.Values.commonLabels }}
-{{ toYaml . }}
-{{- end }}
+{{- end -}}
+
+{{/* The user's labels replace the chart's, except those that selectors need. A third argument is the component's label. */}}
+{{- define "arakoon.labels" -}}
+{{- $fixed := include "arakoon.selector" . | fromYaml -}}
+{{- with slice . 2 | first }}{{ $_ := set $fixed "app.kubernetes.io/component" . }}{{ end -}}
+{{- merge $fixed (index . 0).Values.commonLabels (include "arakoon.ownLabels" . | fromYaml) | toYaml -}}
 {{- end -}}
 
 {{/* They hold no version, so that a new chart alone restarts no pod. */}}
 {{- define "arakoon.podLabels" -}}
 {{- $root := index . 0 -}}
-{{ include "arakoon.selector" . }}
-app.kubernetes.io/part-of: arakoon
-{{- $values := eq (index . 1) "node" | ternary $root.Values $root.Values.proxy }}
-{{- with merge (dict) $values.podLabels $root.Values.commonLabels }}
-{{ toYaml . }}
+{{- $fixed := include "arakoon.selector" . | fromYaml -}}
+{{- with slice . 2 | first }}{{ $_ := set $fixed "app.kubernetes.io/component" . }}{{ end -}}
+{{- $values := eq (index . 1) "node" | ternary $root.Values $root.Values.proxy -}}
+{{- merge $fixed $values.podLabels $root.Values.commonLabels (dict "app.kubernetes.io/part-of" "arakoon") | toYaml -}}
+{{- end -}}
+
+{{/* A line of an object's metadata. kubernetes.yaml has none, so that it suits any namespace. */}}
+{{- define "arakoon.namespace" -}}
+{{- if not .Values.manifestCompatible }}
+  namespace: {{ quote .Release.Namespace }}
 {{- end }}
 {{- end -}}
 
@@ -95,6 +104,12 @@ tolerations:
 {{- define "arakoon.container" -}}
 {{- $root := index . 0 -}}
 {{- $image := $root.Values.image -}}
+{{- $resources := index . 1 | default dict -}}
+{{- range $name, $request := $resources.requests }}{{ with get ($resources.limits | default dict) $name -}}
+  {{- if gt (include "arakoon.quantity" ($request | default 0) | float64) (include "arakoon.quantity" . | float64) -}}
+    {{- fail (printf "A request of %v %s exceeds its limit of %v. Change resources.requests and resources.limits together." $request $name .) -}}
+  {{- end -}}
+{{- end }}{{ end -}}
 {{- with slice . 2 | first }}{{ $image = mergeOverwrite (deepCopy $image) (dict "tag" . "digest" "") }}{{ end -}}
 image: {{ $image.repository }}{{ if $image.digest }}@{{ $image.digest }}{{ else }}:{{ $image.tag | default $root.Chart.AppVersion }}{{ end }}
 imagePullPolicy: {{ $image.pullPolicy }}
@@ -183,4 +198,25 @@ redis{{ if include "arakoon.requiresTls" . }}s{{ end }}
     # A missing key must not keep a node from starting long after its restore.
     optional: true
     defaultMode: 0440
+{{- end -}}
+
+{{/* Continues a YAML list. It takes the items, which may be missing, and their indentation. */}}
+{{- define "arakoon.more" -}}
+{{- with first . }}{{ toYaml . | nindent (last $) }}{{ end -}}
+{{- end -}}
+
+{{/*
+The command that runs a script of files/. It takes the root context, the script's name and its arguments. The text is
+part of the pod, so that a pod keeps its script while the release changes.
+*/}}
+{{- define "arakoon.script" -}}
+{{- $text := (first .).Files.Get (printf "files/%s.sh" (index . 1)) | replace "\r" "" -}}
+{{- concat (list "bash" "-c" (regexReplaceAll `(?m)^ *(#.*)?\n` $text "")) (rest . | toStrings) | toYaml -}}
+{{- end -}}
+
+{{/* A quantity of Kubernetes as a plain number. */}}
+{{- define "arakoon.quantity" -}}
+{{- $unit := regexFind "[a-zA-Z]*$" (toString .) -}}
+{{- $units := dict "" 1 "n" 1e-9 "u" 1e-6 "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 "Pi" 0x1p50 -}}
+{{- mulf (toString . | trimSuffix $unit) (get $units $unit) | printf "%.3f" -}}
 {{- end -}}

@@ -4,6 +4,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ include "arakoon.fullname" . }}-backup
+  {{- include "arakoon.namespace" $ }}
   labels:
     {{- include "arakoon.labels" $backup | nindent 4 }}
 spec:
@@ -39,8 +40,11 @@ spec:
             - {{ quote . }}
             {{- end }}
           {{- include "arakoon.storeEnv" . | nindent 10 }}
+            {{- include "arakoon.more" (list $.Values.backup.extraEnv 12) }}
           volumeMounts:
             {{- include "arakoon.toolMounts" . | nindent 12 }}
+            {{- include "arakoon.more" (list $.Values.backup.extraVolumeMounts 12) }}
       volumes:
         {{- include "arakoon.toolVolumes" . | nindent 8 }}
+        {{- include "arakoon.more" (list $.Values.backup.extraVolumes 8) }}
 {{- end }}

@@ -7,6 +7,7 @@ apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
   name: {{ $fullname }}-self-signed
+  {{- include "arakoon.namespace" $ }}
   labels:
     {{- $labels | nindent 4 }}
 spec:
@@ -17,6 +18,7 @@ apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
   name: {{ $fullname }}-{{ . }}
+  {{- include "arakoon.namespace" $ }}
   labels:
     {{- $labels | nindent 4 }}
 spec:
@@ -32,6 +34,7 @@ apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
   name: {{ $fullname }}-{{ . }}
+  {{- include "arakoon.namespace" $ }}
   labels:
     {{- $labels | nindent 4 }}
 spec:
@@ -42,6 +45,7 @@ apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
   name: {{ $fullname }}
+  {{- include "arakoon.namespace" $ }}
   labels:
     {{- $labels | nindent 4 }}
 spec:
@@ -65,6 +69,7 @@ apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
   name: {{ $fullname }}-peer
+  {{- include "arakoon.namespace" $ }}
   labels:
     {{- $labels | nindent 4 }}
 spec:

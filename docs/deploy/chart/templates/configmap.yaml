@@ -1,10 +1,16 @@
 {{- include "arakoon.validate" . -}}
+{{- include "arakoon.validateChange" . -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ include "arakoon.fullname" . }}
+  {{- include "arakoon.namespace" $ }}
   labels:
     {{- include "arakoon.labels" (list . "node") | nindent 4 }}
 data:
   cluster.toml: |
     {{- include "arakoon.config" . | nindent 4 }}
+  {{- if not .Values.manifestCompatible }}
+  facts: |
+    {{- include "arakoon.facts" . | nindent 4 }}
+  {{- end }}

@@ -6,30 +6,46 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $fullname }}-members
+  {{- include "arakoon.namespace" $ }}
   labels:
     {{- include "arakoon.labels" $hook | nindent 4 }}
   annotations:
-    helm.sh/hook: pre-upgrade,pre-rollback
-    helm.sh/hook-weight: "-1"
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    {{- include "arakoon.hookAnnotations" -1 | nindent 4 }}
 data:
   cluster.toml: |
     {{- include "arakoon.config" . | nindent 4 }}
+  facts: |
+    {{- include "arakoon.facts" . | nindent 4 }}
+    service={{ $fullname }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+    {{- if and .Values.tls.enabled (not .Values.tls.certManager.enabled) }}
+    needs_tls_secrets=true
+    {{- end }}
+    {{- if eq (toString .Values.hook.allowOutage) "true" }}
+    always_allows_outage=true
+    {{- else if eq (int .Values.hook.allowOutage) .Release.Revision }}
+    allows_outage=true
+    {{- end }}
+    {{- if include "arakoon.seesCluster" . }}
+    {{- $live := lookup "v1" "ConfigMap" .Release.Namespace $fullname | dig "data" dict }}
+    rendered_for={{ print (get $live "cluster.toml") (get $live "facts") | sha256sum }}
+    next_revision={{ add1 .Release.Revision }}
+    {{- end }}
 ---
 apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ $fullname }}-members
+  {{- include "arakoon.namespace" $ }}
   labels:
     {{- include "arakoon.labels" $hook | nindent 4 }}
   annotations:
-    helm.sh/hook: pre-upgrade,pre-rollback
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    {{- include "arakoon.hookAnnotations" 0 | nindent 4 }}
     helm.sh/hook-output-log-policy: hook-failed
 spec:
   backoffLimit: 0
   # The Job must not change the members after Helm has given up, which by default takes five minutes.
   activeDeadlineSeconds: 270
+  ttlSecondsAfterFinished: 3600
   template:
     metadata:
       {{- include "arakoon.podMetadata" $hook | nindent 6 }}
@@ -39,24 +55,21 @@ spec:
       containers:
         - name: members
           {{- include "arakoon.container" (list . .Values.hook.resources) | nindent 10 }}
-          args:
-            - member
-            - sync
-            - /etc/arakoon-wanted/cluster.toml
-            - --config=/etc/arakoon/cluster.toml
-            - --before-update
-            - --yes
-            {{- if .Values.hook.allowOutage }}
-            - --allow-outage
-            {{- end }}
+          command:
+            {{- include "arakoon.script" (list . "hook") | nindent 12 }}
           env:
             {{- include "arakoon.namespaceEnv" . | nindent 12 }}
             - name: ARAKOON_PASSWORD
+            {{- if include "arakoon.hookHasPassword" . }}
+              valueFrom: { secretKeyRef: { name: {{ $fullname }}-members, key: password } }
+            - name: STORED_PASSWORD
+            {{- end }}
               valueFrom: { secretKeyRef: { {{ include "arakoon.passwordRef" . }}, optional: true } }
           volumeMounts:
             - { name: wanted, mountPath: /etc/arakoon-wanted, readOnly: true }
             - { name: config, mountPath: /etc/arakoon, readOnly: true }
             - { name: tls, mountPath: /etc/arakoon-tls, readOnly: true }
+            - { name: peer-tls, mountPath: /etc/arakoon-peer-tls, readOnly: true }
       # The hook connects by the settings before the upgrade. Some tools also run it before the installation.
       volumes:
         - name: wanted
@@ -65,3 +78,5 @@ spec:
           configMap: { name: {{ $fullname }}, optional: true }
         - name: tls
           secret: { secretName: {{ include "arakoon.tlsSecret" . }}, items: [{ key: ca.crt, path: ca.crt }], optional: true }
+        - name: peer-tls
+          secret: { secretName: {{ include "arakoon.peerSecret" . }}, items: [{ key: ca.crt, path: ca.crt }], optional: true }

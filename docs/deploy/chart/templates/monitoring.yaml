@@ -10,6 +10,7 @@ apiVersion: v1
 kind: Secret
 metadata:
   name: {{ $fullname }}-metrics
+  {{- include "arakoon.namespace" $ }}
   labels:
     {{- $labels | nindent 4 }}
 data:
@@ -20,6 +21,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
   name: {{ $fullname }}
+  {{- include "arakoon.namespace" $ }}
   labels:
     {{- $labels | nindent 4 }}
 spec:
@@ -53,6 +55,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: {{ $fullname }}-proxy
+  {{- include "arakoon.namespace" $ }}
   labels:
     {{- $labels | nindent 4 }}
 spec:
@@ -73,11 +76,17 @@ spec:
 {{- $_ := regexReplaceAll `\b(up|arakoon_\w+)\b` $scoped (printf `${1}{job="%s"}` $job) | set . "expr" }}
 {{- end }}
 {{- end }}
+{{- $own := .Files.Get "files/release-alerts.yaml" | replace "JOB" $job | fromYaml }}
+{{- $rules := concat $own.nodes $own.proxies }}
+{{- $_ := dict "name" "arakoon-release" "rules" $rules | append $alerts.groups | set $alerts "groups" }}
+{{- /* An AlertmanagerConfig routes by this label, which an aggregation drops. */}}
+{{- range $alerts.groups }}{{ range .rules }}{{ $_ := set .labels "namespace" $.Release.Namespace }}{{ end }}{{ end }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   name: {{ $fullname }}
+  {{- include "arakoon.namespace" $ }}
   labels:
     {{- $labels | nindent 4 }}
 spec:

@@ -7,6 +7,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: {{ include "arakoon.fullname" $ }}{{ if not $isNode }}-proxy{{ end }}
+  {{- include "arakoon.namespace" $ }}
   labels:
     {{- include "arakoon.labels" $part | nindent 4 }}
 spec:
@@ -31,6 +32,12 @@ spec:
               {{- if not $.Values.manifestCompatible }}
               app.kubernetes.io/instance: {{ quote $.Release.Name }}
               {{- end }}
+        {{- /* The user may replace the label above, but not those of the selectors. */}}
+        {{- range list "node" "proxy" "backup" "tools" "hook" "test" }}
+        - podSelector:
+            matchLabels:
+              {{- include "arakoon.selector" (list $ .) | nindent 14 }}
+        {{- end }}
       {{- end }}
     - ports:
         - port: 8000
@@ -42,6 +49,8 @@ spec:
     # The password does not protect the peer port, so only the nodes may reach it.
     - ports:
         - port: 4500
+        # The readiness probe asks the other nodes for a master.
+        - port: 8000
       from:
         - podSelector:
             matchLabels:

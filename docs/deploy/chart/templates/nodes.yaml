@@ -1,14 +1,17 @@
 {{- $fullname := include "arakoon.fullname" . }}
 {{- $node := list . "node" }}
+{{- $domain := include "arakoon.nodeDomain" (list . .Release.Namespace) }}
+{{- /* kubernetes.yaml is edited by hand, and stays without the scripts. */}}
+{{- $hasScripts := not (or .Values.manifestCompatible .Values.maintenance) }}
 # Gives each pod its host name. A node becomes ready only after it has reached the others, so the names must
 # resolve before that.
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $fullname }}-nodes
+  {{- include "arakoon.namespace" $ }}
   labels:
-    {{- include "arakoon.labels" $node | nindent 4 }}
-    app.kubernetes.io/component: nodes
+    {{- include "arakoon.labels" (append $node "nodes") | nindent 4 }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -23,6 +26,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ $fullname }}
+  {{- include "arakoon.namespace" $ }}
   labels:
     {{- include "arakoon.labels" $node | nindent 4 }}
 spec:
@@ -32,13 +36,32 @@ spec:
       {{- include "arakoon.selector" $node | nindent 6 }}
 {{- range $group := include "arakoon.groups" . | fromJsonArray }}
 {{- $resources := ternary $.Values.witness.resources $.Values.resources $group.isWitness }}
-{{- $restores := and $.Values.restore.from (not $group.isWitness) }}
+{{- $restores := and $.Values.restore.from (not $group.isWitness) (not $.Values.maintenance) }}
 {{- $decrypts := and $restores $.Values.privateKey.existingSecret }}
+{{- $leaves := and $hasScripts (not $group.isWitness) }}
+{{- if $leaves }}
+---
+# Tells a stopping pod whether the release has shrunk.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $group.name }}-last
+  {{- include "arakoon.namespace" $ }}
+  labels:
+    {{- include "arakoon.labels" (append $node "last-node") | nindent 4 }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    {{- include "arakoon.selector" $node | nindent 4 }}
+    statefulset.kubernetes.io/pod-name: {{ $group.name }}-{{ sub $group.count 1 }}
+{{- end }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $group.name }}
+  {{- include "arakoon.namespace" $ }}
   labels:
     {{- include "arakoon.labels" $node | nindent 4 }}
 spec:
@@ -48,8 +71,10 @@ spec:
   # No node becomes ready alone, so the pods must not wait for each other.
   podManagementPolicy: Parallel
   {{- if $group.isWitness }}
-  # StatefulSets update at the same time, and the nodes need this vote while they restart.
-  updateStrategy: { type: OnDelete }
+  {{- $pod := lookup "v1" "Pod" $.Release.Namespace (printf "%s-0" $group.name) }}
+  {{- $isDown := and $pod (dig "status" "containerStatuses" list $pod | first | default dict | dig "state" "running" "" | not) }}
+  # StatefulSets update at the same time, and the nodes need the vote of a running witness while they restart.
+  updateStrategy: { type: {{ if $isDown }}RollingUpdate{{ else }}OnDelete{{ end }} }
   {{- end }}
   selector:
     matchLabels:
@@ -60,16 +85,13 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "arakoon.podLabels" $node | nindent 8 }}
-        app.kubernetes.io/component: {{ $group.component }}
+        {{- include "arakoon.podLabels" (append $node $group.component) | nindent 8 }}
       annotations:
-        checksum/config: {{ include "arakoon.config" $ | sha256sum }}
-        {{- with $.Values.podAnnotations }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+        {{- $own := dict "checksum/config" (include "arakoon.config" $ | sha256sum) }}
+        {{- merge $own $.Values.podAnnotations (dict "kubectl.kubernetes.io/default-container" "arakoon") | toYaml | nindent 8 }}
     spec:
       {{- include "arakoon.podSpec" $node | nindent 6 }}
-      terminationGracePeriodSeconds: 120
+      terminationGracePeriodSeconds: {{ if $.Values.maintenance }}1{{ else }}120{{ end }}
       {{- with merge (empty $group.zone | ternary (dict) (dict $.Values.zoneLabel $group.zone)) $.Values.nodeSelector }}
       nodeSelector:
         {{- toYaml . | nindent 8 }}
@@ -107,8 +129,10 @@ spec:
             matchLabels:
               {{- include "arakoon.selector" $node | nindent 14 }}
         {{- end }}
-      {{- if $restores }}
+      {{- if or $restores $hasScripts }}
       initContainers:
+      {{- end }}
+      {{- if $restores }}
         - name: restore
           {{- include "arakoon.container" (list $ $resources) | nindent 10 }}
           args:
@@ -136,11 +160,28 @@ spec:
             {{- if $decrypts }}
             - { name: private-key, mountPath: /etc/arakoon-key, readOnly: true }
             {{- end }}
+            {{- include "arakoon.more" (list $.Values.extraVolumeMounts 12) }}
+      {{- end }}
+      {{- if $hasScripts }}
+        - name: join
+          {{- include "arakoon.container" (list $ $resources) | nindent 10 }}
+          command:
+            {{- include "arakoon.script" (list $ "join") | nindent 12 }}
+          env:
+            {{- include "arakoon.env" $ | nindent 12 }}
+            - name: POD_NAME
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+          volumeMounts:
+            {{- include "arakoon.toolMounts" $ | nindent 12 }}
       {{- end }}
       containers:
         - name: arakoon
           {{- include "arakoon.container" (list $ $resources) | nindent 10 }}
-          args: [serve, --config, /etc/arakoon/cluster.toml]
+          {{- if $.Values.maintenance }}
+          command: [sleep, infinity]
+          {{- else }}
+          args: [serve, --config, /etc/arakoon/cluster.toml{{ range $.Values.extraArgs }}, {{ quote . }}{{ end }}]
+          {{- end }}
           env:
             - name: ARAKOON_NODE
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
@@ -148,6 +189,7 @@ spec:
             - name: ARAKOON_REJOIN
               value: "true"
             {{- include "arakoon.env" $ | nindent 12 }}
+            {{- include "arakoon.more" (list $.Values.extraEnv 12) }}
           ports:
             - { name: client, containerPort: 4000 }
             - { name: peer, containerPort: 4500 }
@@ -155,6 +197,14 @@ spec:
             - { name: proxy, containerPort: 6379 }
             {{- end }}
             - { name: http, containerPort: 8000 }
+          {{- if and $leaves (gt (int $group.count) 1) }}
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  {{- include "arakoon.script" (list $ "leave" $domain $group.count) | nindent 18 }}
+          {{- end }}
+          {{- if not $.Values.maintenance }}
           # /livez also succeeds while the node loads its data or lacks a quorum, so no startup probe is needed.
           livenessProbe:
             httpGet: { path: /livez, port: http }
@@ -162,18 +212,26 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
+            {{- if $hasScripts }}
+            exec:
+              command:
+                {{- include "arakoon.script" (list $ "ready" $domain) | nindent 16 }}
+            {{- else }}
             # A full disk must not hold up the update that makes room.
             httpGet: { path: "/readyz?exclude=disk", port: http }
+            {{- end }}
             # DNS may return a pod's previous address for a while, which updates and drains must wait out.
             initialDelaySeconds: {{ $.Values.readinessDelaySeconds }}
             periodSeconds: 2
-            timeoutSeconds: 2
+            timeoutSeconds: 5
+          {{- end }}
           volumeMounts:
             {{- include "arakoon.toolMounts" $ | nindent 12 }}
             - { name: data, mountPath: /var/lib/arakoon }
             {{- if $.Values.tls.enabled }}
             - { name: peer-tls, mountPath: /etc/arakoon-peer-tls, readOnly: true }
             {{- end }}
+            {{- include "arakoon.more" (list $.Values.extraVolumeMounts 12) }}
       volumes:
         - name: config
           configMap: { name: {{ $fullname }} }
@@ -186,6 +244,7 @@ spec:
         {{- if $decrypts }}
         {{- include "arakoon.privateKeyVolume" $ | nindent 8 }}
         {{- end }}
+        {{- include "arakoon.more" (list $.Values.extraVolumes 8) }}
   volumeClaimTemplates:
     - metadata:
         name: data

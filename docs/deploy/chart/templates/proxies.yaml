@@ -1,11 +1,13 @@
 {{- $fullname := include "arakoon.fullname" . }}
 {{- $proxy := list . "proxy" }}
 {{- $tls := include "arakoon.requiresTls" . }}
+{{- $acceptsBoth := and .Values.tls.enabled (eq .Values.tls.clients "accept") }}
 # The one address for applications.
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $fullname }}
+  {{- include "arakoon.namespace" $ }}
   labels:
     {{- include "arakoon.labels" (list . "node") | nindent 4 }}
   {{- with .Values.service.annotations }}
@@ -23,6 +25,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ $fullname }}-proxy
+  {{- include "arakoon.namespace" $ }}
   labels:
     {{- include "arakoon.labels" $proxy | nindent 4 }}
 spec:
@@ -38,6 +41,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ $fullname }}-proxy
+  {{- include "arakoon.namespace" $ }}
   labels:
     {{- include "arakoon.labels" $proxy | nindent 4 }}
 spec:
@@ -88,6 +92,13 @@ spec:
             # The proxy logs in only to ask for the members. Clients need their own password.
             - name: REDISCLI_AUTH
               valueFrom: { secretKeyRef: { {{ include "arakoon.passwordRef" . }} } }
+            {{- if $acceptsBoth }}
+            # Unlike flags, these leave a proxy of 0.4.0 working, without TLS.
+            - { name: ARAKOON_LISTEN_CERT, value: /etc/arakoon-tls/tls.crt }
+            - { name: ARAKOON_LISTEN_KEY, value: /etc/arakoon-tls/tls.key }
+            - { name: ARAKOON_LISTEN_PLAIN, value: "true" }
+            {{- end }}
+            {{- include "arakoon.more" (list $.Values.proxy.extraEnv 12) }}
           ports:
             - { name: proxy, containerPort: 6379 }
             - { name: http, containerPort: 8000 }
@@ -106,10 +117,16 @@ spec:
             timeoutSeconds: 2
             # All proxies lack a master during a failover, and must stay in the Service meanwhile.
             failureThreshold: 15
-          {{- if $tls }}
+          {{- if or $tls $acceptsBoth .Values.proxy.extraVolumes }}
           volumeMounts:
+            {{- if or $tls $acceptsBoth }}
             - { name: tls, mountPath: /etc/arakoon-tls, readOnly: true }
+            {{- end }}
+            {{- include "arakoon.more" (list $.Values.proxy.extraVolumeMounts 12) }}
       volumes:
+        {{- if or $tls $acceptsBoth }}
         - name: tls
           secret: { secretName: {{ include "arakoon.tlsSecret" . }}, defaultMode: 0440 }
+        {{- end }}
+        {{- include "arakoon.more" (list $.Values.proxy.extraVolumes 8) }}
           {{- end }}

@@ -4,6 +4,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: {{ include "arakoon.fullname" . }}-test
+  {{- include "arakoon.namespace" $ }}
   labels:
     {{- include "arakoon.podLabels" $test | nindent 4 }}
   annotations:

@@ -4,6 +4,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ include "arakoon.fullname" . }}-tools
+  {{- include "arakoon.namespace" $ }}
   labels:
     {{- include "arakoon.labels" $tools | nindent 4 }}
 spec:
@@ -26,14 +27,17 @@ spec:
           {{- include "arakoon.storeEnv" . | nindent 10 }}
             - name: TMPDIR
               value: /var/lib/arakoon
+            {{- include "arakoon.more" (list $.Values.backup.extraEnv 12) }}
           volumeMounts:
             {{- include "arakoon.toolMounts" . | nindent 12 }}
             - { name: scratch, mountPath: /var/lib/arakoon }
             {{- if .Values.privateKey.existingSecret }}
             - { name: private-key, mountPath: /etc/arakoon-key, readOnly: true }
             {{- end }}
+            {{- include "arakoon.more" (list $.Values.backup.extraVolumeMounts 12) }}
       volumes:
         {{- include "arakoon.toolVolumes" . | nindent 8 }}
+        {{- include "arakoon.more" (list $.Values.backup.extraVolumes 8) }}
         - name: scratch
           emptyDir: {}
         {{- if .Values.privateKey.existingSecret }}

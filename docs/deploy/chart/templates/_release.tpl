@@ -1,0 +1,128 @@
+{{/*
+Compares the values with the release that runs. `lookup` finds nothing in `helm template`, and a rollback renders nothing,
+so files/hook.sh checks those by the facts.
+*/}}
+
+{{/* It is empty unless `lookup` works. With a cluster, even an empty list has fields. */}}
+{{- define "arakoon.seesCluster" -}}
+{{- if lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}true{{ end -}}
+{{- end -}}
+
+{{/* The release's StatefulSets, as a JSON object by name. */}}
+{{- define "arakoon.liveSets" -}}
+{{- $found := dict -}}
+{{- $names := dict -}}
+{{- range include "arakoon.groups" . | fromJsonArray }}{{ $_ := set $names .name true }}{{ end -}}
+{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items -}}
+  {{- $isOfRelease := dig "annotations" "meta.helm.sh/release-name" "" .metadata | eq $.Release.Name -}}
+  {{- $isOfChart := dig "labels" "helm.sh/chart" "" .metadata | regexMatch (printf `^%s-\d+\.` $.Chart.Name) -}}
+  {{- if and $isOfRelease (or $isOfChart (hasKey $names .metadata.name)) (not .metadata.deletionTimestamp) -}}
+    {{- $_ := set $found .metadata.name .spec -}}
+  {{- end -}}
+{{- end -}}
+{{- toJson $found -}}
+{{- end -}}
+
+{{/* Takes the root context, and the `name` and `key` in a Secret. */}}
+{{- define "arakoon.secretValue" -}}
+{{- $ref := index . 1 -}}
+{{- lookup "v1" "Secret" (index . 0).Release.Namespace $ref.name | dig "data" $ref.key "" | b64dec -}}
+{{- end -}}
+
+{{/* The password that the pods use now, or that an earlier installation has left. It refuses to replace that. */}}
+{{- define "arakoon.storedPassword" -}}
+{{- $fullname := include "arakoon.fullname" . -}}
+{{- $own := dict "name" $fullname "key" "password" -}}
+{{- $ref := $own -}}
+{{- $sets := include "arakoon.liveSets" . | fromJson -}}
+{{- range $sets }}{{ range (first .template.spec.containers).env }}{{ if eq .name "ARAKOON_PASSWORD" -}}
+  {{- $ref = .valueFrom.secretKeyRef -}}
+{{- end }}{{ end }}{{ end -}}
+{{- $stored := include "arakoon.secretValue" (list . $ref) -}}
+{{- $wanted := .Values.auth.password -}}
+{{- with .Values.auth.existingSecret -}}
+  {{- $wanted = include "arakoon.secretValue" (list $ (dict "name" . "key" $.Values.auth.existingSecretKey)) -}}
+{{- else -}}
+  {{- $stored = $stored | default (include "arakoon.secretValue" (list $ $own)) -}}
+{{- end -}}
+{{- $claim := printf "data-%s-0" (include "arakoon.groups" . | fromJsonArray | first).name -}}
+{{- $claim = lookup "v1" "PersistentVolumeClaim" .Release.Namespace $claim | dig "metadata" dict -}}
+{{- /* A claim without the label was prepared by the operator, and is still empty. */ -}}
+{{- if or $sets (and (dig "labels" "app.kubernetes.io/name" "" $claim) (not $claim.deletionTimestamp)) -}}
+  {{- if and $stored $wanted (not (has (trim $stored) (list (trim $wanted) .Values.auth.previousPassword))) -}}
+    {{- fail (printf "The cluster has the password in the Secret %s, and a value does not change that. First add the new one with ACL SETUSER, and then also set auth.previousPassword; see 'Change the password' in the chart's README." $ref.name) -}}
+  {{- end -}}
+  {{- if and (not (or $stored $wanted .Values.auth.existingSecret)) (eq $ref.name $fullname) -}}
+    {{- fail (printf "The volumes exist, but the Secret %s with their password does not. Set auth.password to it, delete the claims, or see 'Recover' in the chart's README." $fullname) -}}
+  {{- end -}}
+{{- end -}}
+{{- $stored -}}
+{{- end -}}
+
+{{/* Refuses what Kubernetes would refuse halfway through an upgrade, and what would abandon the data or the backup. */}}
+{{- define "arakoon.validateChange" -}}
+{{- $sets := include "arakoon.liveSets" . | fromJson -}}
+{{- $keepsData := empty $sets -}}
+{{- range $group := include "arakoon.groups" . | fromJsonArray }}{{ with get $sets $group.name -}}
+  {{- $keepsData = or $keepsData (not $group.isWitness) -}}
+  {{- $selector := include "arakoon.selector" (list $ "node") | fromYaml -}}
+  {{- if ne (omit .selector.matchLabels "app.kubernetes.io/component" | toJson) (toJson $selector) -}}
+    {{- fail "nameOverride and manifestCompatible cannot change after the installation." -}}
+  {{- end -}}
+  {{- $claim := (first .volumeClaimTemplates).spec -}}
+  {{- $size := ternary $.Values.witness.size $.Values.persistence.size $group.isWitness -}}
+  {{- $hasSize := eq (include "arakoon.quantity" $size) (include "arakoon.quantity" $claim.resources.requests.storage) -}}
+  {{- if not (and $hasSize (eq (get $claim "storageClassName") ($.Values.persistence.storageClass | default ""))) -}}
+    {{- fail (printf "Kubernetes cannot change the volumes of the StatefulSet %s. Change its claims yourself, run `kubectl delete statefulset %s --cascade=orphan`, and repeat the upgrade." $group.name $group.name) -}}
+  {{- end -}}
+{{- end }}{{ end -}}
+{{- if not $keepsData -}}
+  {{- fail (printf "These values would replace the nodes of %s by empty ones. The names and zones cannot change after the installation." (keys $sets | sortAlpha | join ", ")) -}}
+{{- end -}}
+{{- $backup := lookup "apps/v1" "Deployment" .Release.Namespace (printf "%s-backup" (include "arakoon.fullname" .)) -}}
+{{- /* If the backup does not work, other keys may be what repairs it. */ -}}
+{{- if dig "status" "availableReplicas" 0 $backup -}}
+  {{- $args := (first $backup.spec.template.spec.containers).args -}}
+  {{- $to := printf "--to=%s" (trimSuffix "/" .Values.backup.to) -}}
+  {{- $keys := include "arakoon.publicKeys" (list .Values.backup.encryptTo .Values.backup.extraArgs) -}}
+  {{- if and (or (has $to $args) (has (print $to "/") $args)) (ne $keys (include "arakoon.publicKeys" $args)) -}}
+    {{- fail "A backup keeps its keys, so another backup.encryptTo needs another prefix in backup.to." -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The public keys of age that occur in a list, in a fixed order. */}}
+{{- define "arakoon.publicKeys" -}}
+{{- regexFindAll `\bage1[0-9a-z]+` (toJson .) -1 | uniq | sortAlpha | join "," | default "none" -}}
+{{- end -}}
+
+{{/* What the hook compares between two revisions. */}}
+{{- define "arakoon.facts" -}}
+{{- $forNodes := omit .Values "auth" "backup" "hook" "metrics" "networkPolicy" "proxy" "service" "tools" "witness" -}}
+{{- if not .Values.restore.from }}{{ $forNodes = omit $forNodes "objectStore" "privateKey" }}{{ end -}}
+nodes={{ list $forNodes .Chart.Version (include "arakoon.config" .) (include "arakoon.passwordRef" .) | toJson | sha256sum }}
+selector={{ include "arakoon.selector" (list . "node") | fromYaml | values | sortAlpha | join "," }}
+volume={{ include "arakoon.quantity" .Values.persistence.size }},{{ .Values.persistence.storageClass }}
+{{- if .Values.witness.enabled }}
+witness_volume={{ include "arakoon.quantity" .Values.witness.size }}
+{{- end }}
+{{- with .Values.backup.to }}
+backup={{ trimSuffix "/" . }}
+backup_keys={{ include "arakoon.publicKeys" (list $.Values.backup.encryptTo $.Values.backup.extraArgs) }}
+{{- end }}
+{{- end -}}
+
+{{/* It is empty unless the hook has its own copy of the password. A generated one is right only with `lookup`. */}}
+{{- define "arakoon.hookHasPassword" -}}
+{{- if and (not .Values.auth.existingSecret) (or .Values.auth.password (include "arakoon.seesCluster" .)) }}true{{ end -}}
+{{- end -}}
+
+{{/* Takes the position among the hook's objects. Argo CD ignores Helm's hooks in an application that has its own. */}}
+{{- define "arakoon.hookAnnotations" -}}
+helm.sh/hook: pre-upgrade,pre-rollback
+helm.sh/hook-weight: {{ quote . }}
+helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+argocd.argoproj.io/hook: PreSync
+argocd.argoproj.io/sync-wave: {{ quote . }}
+argocd.argoproj.io/hook-delete-policy: BeforeHookCreation
+{{- end -}}
