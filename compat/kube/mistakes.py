@@ -235,15 +235,33 @@ def test_refusals(operator: Operator) -> None:
     await_rollout(operator, 3)
     operator.passed("overrode the hook for one revision")
 
+    earlier = revision(operator)
+    operator.sh(f"kubectl delete statefulset arakoon --cascade=orphan; {UPGRADE} --set persistence.size=30Gi")
+    await_rollout(operator, 3)
+    expect_refusal(operator, f"helm rollback arakoon {earlier}", "other volumes")
+    operator.passed("was refused a rollback to smaller volumes")
+
 
 def test_template(operator: Operator) -> None:
     def apply(values: str) -> str:
         return blocks("Use helm template or Argo CD")[0].replace(" |", f" {SMALL},{values} |")
 
+    def run_hook(values: str) -> str:
+        """Returns the commands that run only the hook, as Argo CD does before a sync."""
+        get = "kubectl get job arakoon-members -o jsonpath={.status.conditions[*].type}"
+        return f"""
+            kubectl delete job arakoon-members --ignore-not-found --cascade foreground
+            {apply(values).replace("--no-hooks", "--show-only templates/hook.yaml")}
+            until [[ $({get}) =~ Complete|Failed ]]; do sleep 1; done
+            [[ $({get}) =~ Complete ]]
+        """
+
     operator.sh("kubectl create secret generic arakoon --from-literal=password=test-password")
-    operator.sh(apply("replicaCount=5"))
+    operator.sh(run_hook("replicaCount=5") + apply("replicaCount=5"))
     await_rollout(operator, 5)
     with Counters(operator.target()) as counters:
+        operator.sh(run_hook("replicaCount=5,engine=fjall"))
+        expect_refusal(operator, run_hook("replicaCount=3,persistence.size=30Gi"), "separate updates")
         for count in [3, 4]:
             operator.sh(apply(f"replicaCount={count}"))
             await_rollout(operator, count)
