@@ -7,6 +7,7 @@ import json
 import re
 import subprocess
 import tempfile
+import time
 from pathlib import Path
 
 from kube.api import Object
@@ -40,7 +41,9 @@ def scrape(rendered: list[Object], pods: list[Object], password: str) -> dict[st
             # Prometheus renames a label that the target has too.
             text = re.sub(r"\b(job|instance)=", r"exported_\1=", text)
             for name, labels, value in re.findall(r"^(\w+)(?:{(.*)})? (\S+)$", text, re.MULTILINE):
-                series[f"{name}{{{target},{labels}}}"] = value
+                # The clock of promtool begins at 0.
+                is_time = name.endswith("_timestamp_seconds") and value != "0"
+                series[f"{name}{{{target},{labels}}}"] = str(int(float(value) - time.time())) if is_time else value
     return series
 
 

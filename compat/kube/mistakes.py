@@ -325,11 +325,39 @@ def test_tls(operator: Operator) -> None:
     expect("requires TLS" in operator.sh(f"redis-cli -h {plain.host} ping || true"), "a plain client is served")
 
 
+def test_dead_backup(operator: Operator) -> None:
+    if "AWS_ENDPOINT_URL" not in operator.lab.environment:
+        print("chart, dead-backup: SKIPPED: MinIO is not installed")
+        return
+    to = "backup.to=s3://backups/plain"
+    store = ",".join(f"objectStore.env.{it}=${it}" for it in operator.lab.environment if it.startswith("AWS_"))
+
+    def expect_failure(what: str) -> None:
+        operator.await_alerts("ArakoonBackupNotSaving", values=(to,))
+        error = operator.refusal("helm test arakoon --logs")
+        expect("The backup: " in error, f"helm test gives no reason: {error}")
+        operator.refusal("kubectl wait --for=condition=Available deployment/arakoon-backup --timeout 1s")
+        operator.passed(f"noticed a backup that {what}")
+
+    operator.sh(f"{INSTALL},replicaCount=1,{to},{store},objectStore.env.AWS_SECRET_ACCESS_KEY=mistyped")
+    operator.target()
+    expect_failure("has never worked")
+    operator.sh(f"{UPGRADE} --set {store} --wait; helm test arakoon")
+    operator.await_alerts(values=(to,))
+    encrypt = f"{UPGRADE} --set backup.encryptTo=$(age-keygen 2>/dev/null | age-keygen -y)"
+    expect_refusal(operator, encrypt, "another prefix")
+    operator.sh(f"{encrypt},{to}-no-more --wait; helm test arakoon")
+    operator.passed("repaired the backup, and encrypted it under a new prefix")
+    operator.sh(f"{UPGRADE} --set backup.to=s3://absent/arakoon")
+    expect_failure("has lost its bucket")
+
+
 PARTS: dict[str, Callable[[Operator], None]] = {
     "refusals": test_refusals,
     "repairs": test_repairs,
     "template": test_template,
     "recover": test_recover,
     "tls": test_tls,
+    "dead-backup": test_dead_backup,
     "sequences": test_sequences,
 }

@@ -151,10 +151,13 @@ def check_alerts(rendered: list[Object]) -> None:
         return
     node, proxy = (f'{{job="{it}{job}"}}' for it in ["", "proxy/"])
     healthy = [f"up{node}", f"arakoon_master{node}", f"up{proxy}", f"arakoon_proxy_has_master{proxy}"]
+    healthy.append(f'arakoon_backup_ready{{job="backup/{job}"}}')
     # The series that contain the text get the value, or vanish.
     for text, value, names in [
         ("up", "1", []),
         ("arakoon_master", "0", ["NoMaster"]),
+        ("backup", "0", ["BackupNotSaving"]),
+        ("backup", None, ["BackupNotSaving"]),
         (node, None, ["NodesAbsent"]),
         (proxy, None, ["ServiceDown"]),
         ("has_master", "0", ["ServiceDown", "ProxyDown"]),
@@ -186,6 +189,8 @@ def check() -> None:
     updates = [[], [*for_nodes, f"proxy.imageTag={version}"]]
     before, after = (render(values, "--show-only=templates/proxies.yaml") for values in updates)
     expect(before == after, "an update of the nodes replaces the proxies")
+    old_image = render(["backup.to=s3://a/b", "image.tag=0.4.0"], "--show-only=templates/backup.yaml")
+    expect("--http" not in old_image, "the backup of 0.4.0 gets a flag that it lacks")
     for words, error in REFUSED.items():
         try:
             render(words.split())

@@ -139,6 +139,8 @@ backup:
   keep: 7d
   # A public key, age1..., to which the backup is encrypted. Separate several by commas. Other keys need a new prefix.
   encryptTo: ""
+  # The pod is ready only while it saves. Turn this off for an image of 0.4.0 whose tag does not show that.
+  probe: true
   extraArgs: []
   # These also apply to the tools, for example for the authority of a private object store.
   extraEnv: []
@@ -179,7 +181,7 @@ hook:
 
 # These need the Prometheus operator.
 metrics:
-  # A ServiceMonitor for the nodes, and a PodMonitor for the proxies.
+  # A ServiceMonitor for the nodes, and PodMonitors for the proxies and the backup.
   serviceMonitor:
     enabled: false
     interval: 15s

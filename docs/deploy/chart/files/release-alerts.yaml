@@ -26,3 +26,15 @@ proxies:
     annotations:
       summary: "The proxy {{ $labels.instance }} does not run, or reaches no master."
       description: Check its pod and its log.
+backup:
+  # It also fires if the backup has never run. The nodes' metric covers an image whose backup has no probe.
+  - alert: ArakoonBackupNotSaving
+    expr: >-
+      absent(arakoon_backup_ready{job="backup/JOB"} == 1)
+      unless on () time() - arakoon_backup_timestamp_seconds{job="JOB"} < 120
+    for: 2m
+    labels:
+      severity: critical
+    annotations:
+      summary: "The backup of JOB saves nothing."
+      description: Check the pod of the backup, and its log.

@@ -220,3 +220,9 @@ part of the pod, so that a pod keeps its script while the release changes.
 {{- $units := dict "" 1 "n" 1e-9 "u" 1e-6 "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 "Pi" 0x1p50 -}}
 {{- mulf (toString . | trimSuffix $unit) (get $units $unit) | printf "%.3f" -}}
 {{- end -}}
+
+{{/* It is empty unless there is a backup with a probe, which the images up to 0.4.0 lack. */}}
+{{- define "arakoon.probesBackup" -}}
+{{- $isOld := regexMatch `^v?0\.[0-4]\.` (toString .Values.image.tag) -}}
+{{- if and .Values.backup.to (dig "probe" true .Values.backup) (not $isOld) }}true{{ end -}}
+{{- end -}}

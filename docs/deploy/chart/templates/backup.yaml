@@ -1,5 +1,23 @@
 {{- if .Values.backup.to }}
 {{- $backup := list . "backup" }}
+{{- $hasProbe := include "arakoon.probesBackup" . }}
+{{- if $hasProbe }}
+# `helm test` finds the backup by this name.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "arakoon.fullname" . }}-backup
+  {{- include "arakoon.namespace" $ }}
+  labels:
+    {{- include "arakoon.labels" $backup | nindent 4 }}
+spec:
+  publishNotReadyAddresses: true
+  selector:
+    {{- include "arakoon.selector" $backup | nindent 4 }}
+  ports:
+    - { name: http, port: 8000 }
+---
+{{- end }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -31,6 +49,9 @@ spec:
           args:
             - backup
             - --follow
+            {{- if $hasProbe }}
+            - --http=0.0.0.0:8000
+            {{- end }}
             - {{ printf "--to=%s" .Values.backup.to | quote }}
             - --keep={{ .Values.backup.keep }}
             {{- with .Values.backup.encryptTo }}
@@ -41,6 +62,15 @@ spec:
             {{- end }}
           {{- include "arakoon.storeEnv" . | nindent 10 }}
             {{- include "arakoon.more" (list $.Values.backup.extraEnv 12) }}
+          {{- if $hasProbe }}
+          ports:
+            - { name: http, containerPort: 8000 }
+          # It passes only while the backup saves. A restart would not repair the storage, so there is no liveness probe.
+          readinessProbe:
+            httpGet: { path: /readyz, port: http }
+            periodSeconds: 5
+            timeoutSeconds: 5
+          {{- end }}
           volumeMounts:
             {{- include "arakoon.toolMounts" . | nindent 12 }}
             {{- include "arakoon.more" (list $.Values.backup.extraVolumeMounts 12) }}

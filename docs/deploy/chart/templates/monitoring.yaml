@@ -50,23 +50,25 @@ spec:
       relabelings:
         - { action: replace, targetLabel: job, replacement: {{ $job }} }
         - { action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name] }
+{{- range include "arakoon.probesBackup" . | empty | ternary (list "proxy") (list "proxy" "backup") }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: {{ $fullname }}-proxy
+  name: {{ $fullname }}-{{ . }}
   {{- include "arakoon.namespace" $ }}
   labels:
     {{- $labels | nindent 4 }}
 spec:
   selector:
     matchLabels:
-      {{- include "arakoon.selector" (list . "proxy") | nindent 6 }}
+      {{- include "arakoon.selector" (list $ .) | nindent 6 }}
   podMetricsEndpoints:
     - port: http
       interval: {{ $monitor.interval }}
       relabelings:
-        - { action: replace, targetLabel: job, replacement: proxy/{{ $job }} }
+        - { action: replace, targetLabel: job, replacement: {{ . }}/{{ $job }} }
+{{- end }}
 {{- end }}
 {{- if .Values.metrics.prometheusRule.enabled }}
 {{- $alerts := .Files.Get "files/alerts.yaml" | fromYaml }}
@@ -77,7 +79,7 @@ spec:
 {{- end }}
 {{- end }}
 {{- $own := .Files.Get "files/release-alerts.yaml" | replace "JOB" $job | fromYaml }}
-{{- $rules := concat $own.nodes $own.proxies }}
+{{- $rules := concat $own.nodes $own.proxies (empty .Values.backup.to | ternary (list) $own.backup) }}
 {{- $_ := dict "name" "arakoon-release" "rules" $rules | append $alerts.groups | set $alerts "groups" }}
 {{- /* An AlertmanagerConfig routes by this label, which an aggregation drops. */}}
 {{- range $alerts.groups }}{{ range .rules }}{{ $_ := set .labels "namespace" $.Release.Namespace }}{{ end }}{{ end }}

@@ -1,12 +1,12 @@
 {{- if .Values.networkPolicy.enabled }}
-{{- range $component := list "node" "proxy" }}
+{{- range $component := include "arakoon.probesBackup" . | empty | ternary (list) (list "backup") | concat (list "node" "proxy") }}
 {{- $part := list $ $component }}
 {{- $isNode := eq $component "node" }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: {{ include "arakoon.fullname" $ }}{{ if not $isNode }}-proxy{{ end }}
+  name: {{ include "arakoon.fullname" $ }}{{ if not $isNode }}-{{ $component }}{{ end }}
   {{- include "arakoon.namespace" $ }}
   labels:
     {{- include "arakoon.labels" $part | nindent 4 }}
@@ -16,6 +16,14 @@ spec:
       {{- include "arakoon.selector" $part | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
+    {{- if eq $component "backup" }}
+    - ports:
+        - port: 8000
+      from:
+        - podSelector:
+            matchLabels:
+              {{- include "arakoon.selector" (list $ "test") | nindent 14 }}
+    {{- else }}
     - ports:
         {{- if $isNode }}
         - port: 4000
@@ -39,6 +47,7 @@ spec:
               {{- include "arakoon.selector" (list $ .) | nindent 14 }}
         {{- end }}
       {{- end }}
+    {{- end }}
     - ports:
         - port: 8000
       {{- with $.Values.networkPolicy.monitoring }}

@@ -1,5 +1,5 @@
 {{- $test := list . "test" }}
-# `helm test` passes if the cluster has a master with a quorum, and no node's data differs.
+# `helm test` passes if the cluster has a master with a quorum, no node's data differs, and the backup saves.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -16,7 +16,12 @@ spec:
   containers:
     - name: status
       {{- include "arakoon.container" (list . .Values.hook.resources) | nindent 6 }}
+      {{- if include "arakoon.probesBackup" . }}
+      command:
+        {{- include "arakoon.script" (list . "test" (printf "%s-backup" (include "arakoon.fullname" .))) | nindent 8 }}
+      {{- else }}
       args: [status]
+      {{- end }}
       env:
         {{- include "arakoon.env" . | nindent 8 }}
       volumeMounts:
