@@ -104,8 +104,10 @@ fn open(path: &Path) -> io::Result<(File, Option<(Temporary, PathBuf)>)> {
         Err(error) if error.kind() == ErrorKind::NotFound => (std::path::absolute(path)?, None),
         Err(error) => return Err(error),
     };
-    let mut partial = path.clone().into_os_string();
-    partial.push(format!(".{}.partial", temporary::new_name()));
+    // A name has at most 255 bytes, and the suffix takes 43.
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let start = &name[..name.floor_char_boundary(200)];
+    let partial = path.with_file_name(format!("{start}.{}.partial", temporary::new_name()));
     let (partial, file) = Temporary::file(partial.as_ref())?;
     if let Some(permissions) = permissions {
         file.set_permissions(permissions)?;
