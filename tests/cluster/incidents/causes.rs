@@ -133,6 +133,7 @@ fn a_flooding_client_behind_a_proxy() {
     expect_cause(&cluster, "flooding_client", 0, &[&client]);
     let top = json(&cluster, "top --json --seconds 1 --sort calls");
     assert!(top["clients"][0]["name"].to_string().contains(&client), "{top}");
+    cluster.wait_for_log(0, "finding: FLOODING CLIENT on n1");
     drop(flood);
     expect_no_cause(&cluster);
 }

@@ -25,7 +25,8 @@ pub const HOT_KEY: Cause = Cause(
 );
 pub const FLOODING_CLIENT: Cause = Cause(
     "flooding_client",
-    "Slow that program down, or end its connection with CLIENT KILL ADDR.",
+    "Slow that program down, or end its connection with CLIENT KILL ADDR. \
+     `arakoon top --sort calls` lists all such connections.",
 );
 
 /// The long calls of one command or script are a cause if they took this long within a minute. One write is

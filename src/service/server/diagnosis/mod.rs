@@ -8,6 +8,7 @@ mod growth;
 mod load;
 mod machines;
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,6 +18,9 @@ use crate::server::Shared;
 use crate::server::node_backend::NodeBackend;
 use crate::server::statistics::findings::Found;
 use crate::status::diagnosis::Finding;
+
+/// A finding that lasts or returns is logged again after this time.
+const LOG_EVERY_US: u64 = 600_000_000;
 
 /// A kind of cause: its name, and the next step.
 #[derive(Clone, Copy)]
@@ -55,6 +59,7 @@ pub async fn run(backend: Arc<NodeBackend>, shared: Arc<Shared>) {
     };
     let mut last_us = shared.clock.now_us();
     let (mut growth, mut of_growth) = (examine_growth(Default::default(), last_us), Vec::new());
+    let mut logged = HashMap::<String, u64>::new();
     loop {
         tokio::time::sleep(Duration::from_secs(1)).await;
         let now_us = shared.clock.now_us();
@@ -71,6 +76,13 @@ pub async fn run(backend: Arc<NodeBackend>, shared: Arc<Shared>) {
         found.extend(clients.examine(&shared, node, elapsed_us).map(|it| (it, None)));
         found.extend(load::hot_key(&shared, node));
         found.extend(of_growth.iter().cloned());
+        logged.retain(|_, at_us| now_us < *at_us + LOG_EVERY_US);
+        for (finding, _) in &found {
+            logged.entry(finding.title()).or_insert_with_key(|title| {
+                tracing::info!("finding: {title}: {}", finding.evidence);
+                now_us
+            });
+        }
         shared.stats.findings.replace(found);
     }
 }

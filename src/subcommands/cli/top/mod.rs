@@ -15,7 +15,7 @@ use crate::admin::status::ClusterStatus;
 use crate::admin::top::Watcher;
 use crate::status::top::SECONDS_MAX;
 use crate::terminal::print;
-use crate::terminal::progress::{Progress, Unit};
+use crate::terminal::progress::print_line;
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
@@ -63,13 +63,11 @@ pub fn run(args: &TopArgs) -> anyhow::Result<ExitCode> {
         return screen::run(watcher, overview, args).map(|()| ExitCode::SUCCESS);
     }
     // The nodes report whole seconds, and the first has begun before the dense sample.
-    let progress = Progress::start("Watching", Unit::Items("seconds"), Some(args.seconds + 1));
+    print_line(&format!("Watching for {} seconds.", args.seconds + 1));
     for _ in 0..=args.seconds {
         std::thread::sleep(LOOK_EVERY);
         overview = look()?;
-        progress.add(1);
     }
-    drop(progress);
     let overview = layout::arranged(&overview, args.sort, args.rows.into());
     print(&match args.json {
         true => serde_json::to_string_pretty(&overview)? + "\n",
