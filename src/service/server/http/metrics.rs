@@ -406,18 +406,18 @@ impl Metrics {
         let all = || info.backlogs.iter().map(|(name, value)| (name.as_str(), *value));
         let with = |unit| all().filter_map(move |(name, it)| Some((name.strip_suffix(unit)?, it)));
         self.add_by(
-            ("backlog_seconds", "job"),
+            ("backlog_seconds", "kind"),
             "How long ago the oldest work of a background job became due.",
             with("_ms").map(|(job, ms)| (job, seconds(ms))),
         );
         self.add_by(
-            ("backlog_bytes", "job"),
+            ("backlog_bytes", "kind"),
             "The data that a background job has yet to delete.",
             with("_bytes").map(|(job, bytes)| (job, gauge(bytes))),
         );
         let counted = all().filter(|(name, _)| !name.ends_with("_ms") && !name.ends_with("_bytes"));
         self.add_by(
-            ("backlog_items", "job"),
+            ("backlog_items", "kind"),
             "The tasks or rows that wait for a background job.",
             counted.map(|(job, count)| (job, gauge(count))),
         );
