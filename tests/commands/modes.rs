@@ -302,7 +302,7 @@ pub fn compare_sequence(
         .collect();
     let is_unfit = |(spec, _, line): &(&Spec, &[Bytes], &String)| {
         spec.changes_subscriptions()
-            || [&FRAMING[..], &SENT_ONCE, &["cluster", "sentinel"]]
+            || [&FRAMING[..], &SENT_ONCE, &["cluster", "sentinel", "hotkeys start"]]
                 .iter()
                 .any(|it| begins_with(line, it))
     };
