@@ -34,6 +34,9 @@ struct Arguments {
     /// The storage engine of all nodes.
     #[arg(long, default_value = "sled", value_parser = ["sled", "fjall"])]
     engine: String,
+    /// Each node's `memory`, such as 1GiB. Smaller caches fill sooner, which makes a leak easier to see.
+    #[arg(long)]
+    memory: Option<String>,
     /// The subscribers, each with a connection and a channel of its own.
     #[arg(long, default_value_t = 5000)]
     subscribers: usize,
@@ -87,6 +90,9 @@ fn start_cluster(arguments: &Arguments) -> Cluster {
     let engine = if arguments.engine == "sled" { "sled" } else { "fjall" };
     let directory = tempfile::tempdir().expect("create a directory");
     let mut cluster = Cluster::start_custom(directory, 3, "", |_| engine, "endurance");
+    if let Some(memory) = &arguments.memory {
+        cluster.set_node_settings(&format!("memory = \"{memory}\""));
+    }
     if arguments.sync_ms > 0 {
         let library = cluster.file().with_file_name("slow_sync.so");
         let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/endurance/slow_sync.c");
@@ -94,8 +100,10 @@ fn start_cluster(arguments: &Arguments) -> Cluster {
         let built =
             run(Command::new("cc").args(["-shared", "-fPIC", &delay, source, "-o"]).arg(&library));
         assert!(built.status.success(), "{built:?}");
-        cluster.stop_all();
         cluster.set_environment(&[("LD_PRELOAD", library.to_str().expect("valid UTF-8"))]);
+    }
+    if arguments.memory.is_some() || arguments.sync_ms > 0 {
+        cluster.stop_all();
         cluster.start_all();
         cluster.wait_until_healthy();
     }
