@@ -27,8 +27,9 @@ const NEUTRAL: &str = "DEL modes";
 /// How the refusals of AK.ONCE begin, which treats every script as a write.
 const REFUSALS_OF_ONCE: [&str; 2] = ["-ERR AK.ONCE cannot run", "-IMPORTING"];
 /// The beginnings of expected errors: scripts refuse administrative commands, and the proxy refuses
-/// CLUSTER and SENTINEL.
-const REFUSALS_OF_NODE_COMMANDS: [&str; 3] = [
+/// CLUSTER, SENTINEL and slots.
+const REFUSALS_OF_NODE_COMMANDS: [&str; 4] = [
+    "-ERR SLOTS parameter cannot be used in non-cluster mode",
     "-ERR This Redis command is not allowed from script",
     "-ERR This instance has cluster support disabled",
     "-ERR unknown command 'sentinel'",
@@ -51,7 +52,9 @@ const FRAMING: [&str; 12] = [
 /// Those of [`FRAMING`] that may be part of a sequence.
 const OF_TRANSACTIONS: [&str; 5] = ["multi", "exec", "discard", "watch", "ak.once"];
 /// The commands that the proxy never sends again. They get UNCERTAIN if their reply is lost.
-const SENT_ONCE: [&str; 8] = [
+const SENT_ONCE: [&str; 10] = [
+    "hotkeys start",
+    "hotkeys stop",
     "shutdown",
     "failover",
     "debug",
@@ -302,7 +305,7 @@ pub fn compare_sequence(
         .collect();
     let is_unfit = |(spec, _, line): &(&Spec, &[Bytes], &String)| {
         spec.changes_subscriptions()
-            || [&FRAMING[..], &SENT_ONCE, &["cluster", "sentinel", "hotkeys start"]]
+            || [&FRAMING[..], &SENT_ONCE, &["cluster", "sentinel"]]
                 .iter()
                 .any(|it| begins_with(line, it))
     };

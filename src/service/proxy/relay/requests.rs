@@ -215,6 +215,9 @@ fn class_of(spec: &Spec, argument: &[u8]) -> Class {
             Member if !is(argument, "LIST") => Class::Unrepeatable,
             Failover | ScriptKill | FunctionKill => Class::Unrepeatable,
             Connection::Server(Server::Shutdown | Server::Debug) => Class::Unrepeatable,
+            Connection::Server(Server::HotKeys) if is_any(&["START", "STOP"]) => {
+                Class::Unrepeatable
+            }
             _ if spec.does(Behaviour::RunsOnce) => Class::MayWrite,
             _ => Class::Harmless,
         },
