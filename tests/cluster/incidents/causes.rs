@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use resp::Reply;
-use test_support::{Cluster, Proxy, eventually, run, text};
+use test_support::{Cluster, Proxy, eventually, run, run_alone, text};
 
 use super::link::Link;
 use super::{Load, expect_cause, expect_no_cause, json, page, printed, single, start};
@@ -39,6 +39,7 @@ fn with_links(settings: &str) -> (Cluster, Wire, Vec<Arc<Link>>) {
 
 #[test]
 fn a_costly_write() {
+    run_alone();
     let (cluster, mut wire) = single();
     // Small writes build the set, because large ones would be costly too.
     let add = |first: usize| {
@@ -112,6 +113,7 @@ fn a_long_script() {
 
 #[test]
 fn a_hot_key() {
+    run_alone();
     let (cluster, _) = single();
     let commands = &["GET banner", "GET banner", "GET banner", "GET session:#"];
     let _load = Load::start(cluster.address(0), "web", 4, commands, 50);
@@ -121,6 +123,7 @@ fn a_hot_key() {
 
 #[test]
 fn a_flooding_client_behind_a_proxy() {
+    run_alone();
     let (cluster, mut wire) = single();
     let proxy = Proxy::start_with(&["--connect", cluster.address(0)]);
     proxy.connect();
@@ -181,6 +184,7 @@ fn a_growing_feed() {
 
 #[test]
 fn a_replica_that_holds_back_the_log() {
+    run_alone();
     let (mut cluster, mut wire, links) = with_links("log_keep = \"0B\"\nsnapshot_every = \"1MiB\"");
     let (master, slow) = (cluster.master(), cluster.replica());
     cluster.kill(slow);
@@ -210,6 +214,7 @@ fn a_replica_that_holds_back_the_log() {
 
 #[test]
 fn a_healthy_busy_cluster_has_no_finding() {
+    run_alone();
     let (cluster, mut wire) = start(3, "", |_| ());
     wire.ask("AK.FEED CREATE changes PREFIX session: MAXLEN 1000");
     let commands = &[

@@ -20,7 +20,10 @@ use crate::wire::Wire;
 
 /// Starts nodes with HTTP ports. `prepare` may change the cluster before.
 fn start(count: u16, settings: &str, prepare: impl FnOnce(&mut Cluster)) -> (Cluster, Wire) {
-    let dir = tempfile::tempdir_in("/dev/shm").expect("create a directory");
+    // A container has only 64 MiB there by default.
+    let fits = rustix::fs::statvfs("/dev/shm").is_ok_and(|it| it.f_bavail * it.f_frsize >= 1 << 30);
+    let parent = if fits { "/dev/shm".into() } else { std::env::temp_dir() };
+    let dir = tempfile::tempdir_in(parent).expect("create a directory");
     let settings =
         format!("lease = \"3s\"\ndisk_reserve = \"16MiB\"\nlog_segment = \"1MiB\"\n{settings}");
     let mut cluster = Cluster::stopped_in(dir, count, &settings);
