@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from cluster import ask
-from speed import queries, texts
+from speed import queries, text_costs, texts
 from speed.experiments import KEYS, Setting, say
 from speed.processes import install
 from speed.queries import create_index, fill, running_cluster, wait_for_flushes
@@ -154,6 +154,7 @@ PARTS: dict[str, Callable[[Setting, float], dict[str, Any]]] = {
     "queries": queries.by_number_of_documents,
     "vectors": queries.beside_numpy,
     "words": texts.beside_fts5,
+    "text-costs": text_costs.beside_fts5,
     "growth": texts.by_number_of_texts,
     "vector-writes": texts.vectors_beside_writes,
 }

@@ -74,6 +74,15 @@ def timer(searcher: Searcher, *words: str | int) -> Callable[[], float]:
     return time_command
 
 
+def fts5_timer(database: sqlite3.Connection, query: str) -> Callable[[], float]:
+    def time_query() -> float:
+        began, select = time.perf_counter(), "SELECT rowid FROM texts WHERE texts MATCH ? ORDER BY rank"
+        database.execute(f"{select} LIMIT {HITS}", [query]).fetchall()
+        return time.perf_counter() - began
+
+    return time_query
+
+
 def store_bytes(node: Node) -> int:
     """Returns the disk space of the store, after a restart has flushed it."""
     node.restart()
@@ -110,13 +119,8 @@ def measure_corpus(setting: Setting, words: Sequence[str], count: int, length: i
                 [expected] = database.execute("SELECT count(*) FROM texts WHERE texts MATCH ?", [theirs]).fetchone()
                 if found != expected:
                     raise SystemExit(f"The query {ours} has {found} matches, and {expected} in FTS5.")
-
-                def time_fts5(query: str = theirs) -> float:
-                    began, select = time.perf_counter(), "SELECT rowid FROM texts WHERE texts MATCH ? ORDER BY rank"
-                    database.execute(f"{select} LIMIT {HITS}", [query]).fetchall()
-                    return time.perf_counter() - began
-
-                ms, base = median_times([timer(searcher, "FT.SEARCH", INDEX, ours, "NOCONTENT"), time_fts5])
+                sides = [timer(searcher, "FT.SEARCH", INDEX, ours, "NOCONTENT"), fts5_timer(database, theirs)]
+                ms, base = median_times(sides)
                 rows.append([name, f"{found:,}", *row(title, ms, base, WORD_TARGET)])
         fts5_bytes = (node.directory / "fts5").stat().st_size
     sizes = f"{index_bytes / 1e6:,.0f} MB beside {plain_bytes / 1e6:,.0f} MB of documents"

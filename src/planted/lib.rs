@@ -347,6 +347,8 @@ pub enum Bug {
     IndexMissesNewValue,
     /// While an index is converted, writes do not reach the old rows that still answer queries.
     ConvertedIndexMissesWrites,
+    /// A query reads the leaves of the tree of words without the changes that are buffered above them.
+    QueryIgnoresBuffers,
     /// A script with the flag `atomic` keeps its writes after an error.
     AtomicScriptKeepsWrites,
     /// A key that the master has chosen is evicted although it has lost its TTL since.

@@ -36,6 +36,7 @@ mod search_limits;
 mod search_model;
 mod search_ranking;
 mod search_results;
+mod search_words;
 mod sessions;
 mod streams;
 mod support;

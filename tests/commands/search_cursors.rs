@@ -76,6 +76,30 @@ fn a_node_keeps_a_limited_number_of_cursors() {
 }
 
 #[test]
+fn the_cursors_of_a_dropped_index_make_room_for_others() {
+    // Large rows reach the limit on files first.
+    for (bytes, count) in [(1, 256), (600_000, 64)] {
+        let mut client = with_documents(2);
+        let value = "x".repeat(bytes);
+        let open = |client: &mut Client, index: &str| {
+            let line = format!(
+                "FT.AGGREGATE {index} * WITHCURSOR COUNT 1 APPLY $p AS x DIALECT 2 PARAMS 2 p"
+            );
+            client.run_with(&line, &[&value])
+        };
+        let (_, kept) = page(open(&mut client, "i"));
+        for _ in 0..2 {
+            assert_eq!(client.run("FT.CREATE j SCHEMA n NUMERIC"), Reply::OK);
+            (1..count).for_each(|_| drop(page(open(&mut client, "j"))));
+            assert!(is_error(&open(&mut client, "i"), &format!("{count} cursors")));
+            assert_eq!(client.run("FT.DROPINDEX j"), Reply::OK);
+        }
+        assert_ne!(page(open(&mut client, "i")).1, 0);
+        assert_eq!(page(client.run(&format!("FT.CURSOR READ i {kept}"))).0.len(), 1);
+    }
+}
+
+#[test]
 fn a_cursor_is_read_only_through_an_index_of_the_same_keys() {
     let mut client = with_documents(3);
     let (_, id) = page(client.run("FT.AGGREGATE i * WITHCURSOR COUNT 1"));

@@ -254,11 +254,13 @@ fn the_postings_of_other_documents_do_not_count_as_written_by_a_script() {
     client.verify();
 }
 
-/// Repeats a query in a script that writes, whose queries share 200,000 steps, and returns its count.
+/// Returns the count of a query if it fits so many `times` into 200,000 steps. The lowest limit of a script
+/// has twice those steps.
 fn count_in_a_write(client: &mut Client, query: &str, times: usize) -> Reply {
+    assert_eq!(client.run("CONFIG SET script-max-instructions 10000000"), Reply::OK);
     let script = "redis.call('INCR', 'written') local found for _ = 1, tonumber(ARGV[2]) do
         found = redis.call('FT.SEARCH', 'i', ARGV[1], 'NOCONTENT', 'DIALECT', 2) end return found[1]";
-    client.run_with("EVAL", &[script, "0", query, &times.to_string()])
+    client.run_with("EVAL", &[script, "0", query, &(2 * times).to_string()])
 }
 
 #[test]

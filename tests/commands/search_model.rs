@@ -415,8 +415,14 @@ fn queries_agree_with_a_scan_while_a_field_is_added() {
 
 #[test]
 fn queries_agree_with_a_scan_while_the_index_is_converted() {
+    check_conversion::<3, 4>();
+    check_conversion::<3, 5>();
+    check_conversion::<4, 5>();
+}
+
+fn check_conversion<const FROM: u16, const TO: u16>() {
     let create = |run: &mut Run| {
-        run.client.node.set_version(3);
+        run.client.node.set_version(FROM);
         run.create_without_number();
         // With an even seed, FT.ALTER adds this field in the middle of the conversion.
         if !run.is_json {
@@ -424,7 +430,7 @@ fn queries_agree_with_a_scan_while_the_index_is_converted() {
         }
     };
     check_while_incomplete(create, |run| {
-        run.client.node.set_version(4);
+        run.client.node.set_version(TO);
         run.client.node.propose_clock();
         if run.is_json {
             run.add_number();

@@ -140,9 +140,10 @@ fn is_filling(client: &mut Client) -> bool {
 #[test]
 fn the_order_is_that_of_bm25_in_every_state_of_an_index() {
     // Rows without posting lists do not count the weights of fields in the mean length.
-    for (version, schema, weight) in
-        [(4, SCHEMA.to_owned(), 3.0), (3, SCHEMA.replace('3', "1"), 1.0)]
+    for (version, raised, weight) in
+        [(3, 4, 1.0), (3, 5, 1.0), (4, 4, 3.0), (4, 5, 3.0), (5, 5, 3.0)]
     {
+        let schema = SCHEMA.replace('3', &weight.to_string());
         let (mut client, rng, mut all) =
             (Client::new(), &mut Rng::with_seed(version.into()), BTreeMap::new());
         let mut change = |client: &mut Client, writes: usize| {
@@ -166,8 +167,8 @@ fn the_order_is_that_of_bm25_in_every_state_of_an_index() {
         client.node.propose_clock();
         assert!(!is_filling(&mut client));
         change(&mut client, 300);
-        if version == 3 {
-            client.node.set_version(4);
+        if version < raised {
+            client.node.set_version(raised);
             client.node.propose_clock();
         } else {
             client.run("FT.ALTER i SCHEMA ADD price NUMERIC");

@@ -181,6 +181,24 @@ fn the_queries_of_a_write_share_a_limit_from_version_4_on() {
 }
 
 #[test]
+fn from_version_5_on_a_script_has_only_its_own_limit_as_in_version_3() {
+    let query = format!("FT.SEARCH h *{} LIMIT 0 0", "\t".repeat(2_560_000));
+    let mut client = with_data(5);
+    for (queries, is_refused) in [(12, false), (13, true)] {
+        let lines =
+            [&["MULTI", "SET written 1"][..], &vec![&query[..]; queries], &["EXEC"]].concat();
+        let reply = client.send(lines.into_iter().map(request).collect()).1.pop().expect("a reply");
+        assert_eq!(is_error(&reply, "may take 1000000 steps"), is_refused, "{queries}");
+    }
+    let script =
+        "redis.call('SET', 'written', 1) for _ = 1, 20 do redis.call(unpack(ARGV)) end return 1";
+    let words: Vec<&str> = [script, "0"].into_iter().chain(query.split(' ')).collect();
+    assert_eq!(client.run_with("EVAL", &words), Reply::Integer(1));
+    client.run("CONFIG SET script-max-instructions 20000000");
+    assert!(is_error(&client.run_with("EVAL", &words), "script-max-instructions"));
+}
+
+#[test]
 fn that_limit_waits_until_the_indexes_are_converted() {
     let query = format!("FT.SEARCH h *{} LIMIT 0 0", "\t".repeat(7_000_000));
     let mut client = with_data(V3);

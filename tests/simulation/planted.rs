@@ -120,6 +120,7 @@ pub const BUGS: &[Bug] = &[
     Bug::RemovedSizeEstimated,
     Bug::IndexMissesNewValue,
     Bug::ConvertedIndexMissesWrites,
+    Bug::QueryIgnoresBuffers,
     Bug::HeartbeatsCountAsProgress,
     Bug::BlockedLeaderStays,
     Bug::HandoverUnproved,
@@ -390,7 +391,7 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
             Plan { member_count: 1, zones: Vec::new(), lease_us: 100_000, stall_us_max: 0, ..plan }
                 .only(&[])
         }
-        Bug::IndexMissesNewValue => crate::search::plan(seed),
+        Bug::IndexMissesNewValue | Bug::QueryIgnoresBuffers => crate::search::plan(seed),
         Bug::ConvertedIndexMissesWrites => crate::search::conversion_plan(seed),
         Bug::BackupTrustsReplica | Bug::BackupIgnoresLease => {
             let plan = Plan { member_count: 3, zones: Vec::new(), ..crate::backup::plan(seed) };

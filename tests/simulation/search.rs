@@ -27,6 +27,10 @@ const FILLERS: usize = 1000;
 const SLOW_CONVERSION: &str = "if\tredis.call('EXISTS','d.1')==0\tand\tredis.call('FT.INFO','i')then\t\
                                for\ti=1,4000\tdo\tredis.call('SET','d.'..i,'')end\tend";
 
+/// Writes so many words that their tree has inner nodes, which then buffer the changes of the colours.
+const MANY_WORDS: &str = "local\tt={}for\ti=1,700\tdo\tt[i]='w'..i\tend\t\
+                          redis.call('HSETNX','dy','colour',table.concat(t,'-'))";
+
 /// A connection with one pipeline in flight.
 struct Actor {
     link: Link,
@@ -43,7 +47,8 @@ pub fn plan(seed: u64) -> Plan {
 /// Returns the parameters of a run in which an upgrade converts the index while the clients use it.
 pub fn conversion_plan(seed: u64) -> Plan {
     // The clients raise the version themselves, so that their next queries meet the conversion.
-    Plan { oldest_version: arakoon::keyspace::V3, raise_after_us: 2_000_000, ..plan(seed) }
+    let oldest_version = [arakoon::keyspace::V3, arakoon::keyspace::V4][seed as usize / 2 % 2];
+    Plan { oldest_version, raise_after_us: 2_000_000, ..plan(seed) }
         .with_features(&[Feature::Search, Feature::Upgrade])
 }
 
@@ -196,6 +201,9 @@ impl World {
         } else if self.plan.seed.is_multiple_of(4) && self.rng.u8(..16) == 0 {
             let fillers: String = (0..FILLERS).map(|number| format!(" d.{number} 1")).collect();
             lines.splice(..0, [format!("MSETNX{fillers}"), "FT.DROPINDEX i".to_owned()]);
+        }
+        if swaps && (is_alone || converts) {
+            lines.insert(0, format!("EVAL {MANY_WORDS} 0"));
         }
         lines.insert(0, "SELECT 6".to_owned());
         link.send(self, &lines.iter().map(|line| words(line)).collect::<Vec<_>>(), TIMEOUT_US);

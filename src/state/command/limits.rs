@@ -18,8 +18,8 @@ pub const ENTRY_BYTES_MAX: u64 = 64 << 20;
 /// commands are deferred to a later entry. This is a few seconds of work. All nodes must use the
 /// same value.
 pub const ENTRY_STEPS_MAX: u64 = 1_000_000;
-/// The steps that the search queries of one logged command or transaction may take, during which all
-/// other writes wait. The slowest steps take about 3 µs.
+/// The steps that the search queries of one logged command or transaction may take in cluster version 4,
+/// during which all other writes wait. The slowest steps take about 3 µs.
 pub const QUERY_STEPS_MAX: u64 = 200_000;
 /// An entry whose queries have taken this many steps defers its remaining commands.
 pub const ENTRY_QUERY_STEPS_MAX: u64 = 50_000;

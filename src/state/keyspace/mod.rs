@@ -124,6 +124,7 @@ pub use effects::messages::ChannelMessage;
 pub use effects::recording::{EntryEffects, ReadyKey};
 pub use feeds::{Feed, FeedPosition, FeedWriter};
 pub use import::{ImportPosition, ImportRecord, ImportState};
+pub(crate) use indexes::IndexSizes;
 pub use indexes::{
     Evaluation, Index, IndexError, IndexState, IndexStatistics, Indexer, Match, Matches,
     limit_vector_cache,

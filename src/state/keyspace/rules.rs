@@ -81,6 +81,8 @@ rules! {
     // The results of queries and of JSON commands.
     /// The search queries of an item have a limit of their own, and can end their entry.
     bounds_queries: V4,
+    /// That limit is higher, and the queries of a script count only towards the script's own limits.
+    relaxes_query_bounds: V5,
     /// Expressions, groups, LIMIT, SORTBY and the fields of a result follow Redis 8.8.
     shapes_results_like_redis: V4,
     /// In a definition or a query, the JSONPath `$name` means `$.name`.
@@ -150,6 +152,8 @@ rules! {
     has_posting_lists: V4,
     /// The index rows of the first document that an item deletes do not count towards its limits.
     exempts_first_deleted_document: V4,
+    /// Indexes store their words by field and document number, and count the size of their rows.
+    numbers_documents: V5,
 
     // Streams.
     /// XREAD accepts the id `+`.

@@ -174,7 +174,7 @@ impl Keyspace<'_> {
         self.journal.roll_back(before.journal);
         self.effects.event_classes = before.events;
         self.feeds.roll_back(before.feeds);
-        self.indexes.directory = before.indexes;
+        self.indexes.roll_back(before.indexes);
     }
 
     /// Returns whether no range deletion was in progress when the current command or transaction

@@ -170,9 +170,7 @@ impl<'a> Keyspace<'a> {
         if raised.measures_removed_elements && !self.rules.measures_removed_elements {
             self.sizes().begin_remeasuring();
         }
-        if raised.has_posting_lists && !self.rules.has_posting_lists {
-            self.indexer().begin_conversions();
-        }
+        self.indexer().begin_conversions(raised);
         Ok(())
     }
 

@@ -70,11 +70,22 @@ impl Document {
     pub fn of_hash<E>(
         schema: &Schema,
         budget: &mut Budget,
+        get: impl FnMut(&[u8]) -> Result<Option<Bytes>, E>,
+    ) -> Result<Result<Document, Failure>, E> {
+        Document::of_hash_fields(schema, budget, get, |_| true)
+    }
+
+    /// Like [`Document::of_hash`]. The fields whose numbers `is_wanted` rejects count as missing.
+    pub(crate) fn of_hash_fields<E>(
+        schema: &Schema,
+        budget: &mut Budget,
         mut get: impl FnMut(&[u8]) -> Result<Option<Bytes>, E>,
+        is_wanted: impl Fn(usize) -> bool,
     ) -> Result<Result<Document, Failure>, E> {
         let mut fields = Vec::with_capacity(schema.fields.len());
-        for field in &schema.fields {
-            let values = get(&field.path)?.map(|value| of_string(field, value, budget));
+        for (number, field) in schema.fields.iter().enumerate() {
+            let value = if is_wanted(number) { get(&field.path)? } else { None };
+            let values = value.map(|value| of_string(field, value, budget));
             match tolerate(field, values.unwrap_or(Ok(Values::Missing))) {
                 Ok(values) => fields.push(values),
                 Err(failure) => return Ok(Err(failure)),
@@ -90,7 +101,20 @@ impl Document {
         text: &[u8],
         budget: &mut Budget,
     ) -> Result<Document, Failure> {
-        let fields = schema.fields.iter().zip(paths).map(|(field, path)| {
+        Document::of_json_fields((schema, paths), text, budget, |_| true)
+    }
+
+    /// Like [`Document::of_hash_fields`], for a JSON document.
+    pub(crate) fn of_json_fields(
+        (schema, paths): (&Schema, &[Path]),
+        text: &[u8],
+        budget: &mut Budget,
+        is_wanted: impl Fn(usize) -> bool,
+    ) -> Result<Document, Failure> {
+        let fields = schema.fields.iter().zip(paths).enumerate().map(|(number, (field, path))| {
+            if !is_wanted(number) {
+                return Ok(Values::Missing);
+            }
             let matches = path.select(json::Value::new(text), budget)?;
             tolerate(field, of_matches(field, &matches, budget))
         });

@@ -28,6 +28,27 @@ pub trait Evidence {
         visit: impl FnMut(f64, &[u8]),
     ) -> Result<(), Self::Error>;
 
+    /// Visits each word of the document that a leaf wants and has in its fields, at least once. With
+    /// `scores`, it passes the word's rarity and frequency, and the document's length. Returns false to
+    /// leave that to [`Evidence::postings`].
+    fn frequencies(
+        &mut self,
+        _leaf: usize,
+        _scores: bool,
+        _visit: impl FnMut(f64, u32, u32),
+    ) -> Result<bool, Self::Error> {
+        Ok(false)
+    }
+
+    /// Like [`Evidence::frequencies`], for the field and the position of each occurrence of those words.
+    fn positions(
+        &mut self,
+        _leaf: usize,
+        _visit: impl FnMut(u16, u32),
+    ) -> Result<bool, Self::Error> {
+        Ok(false)
+    }
+
     /// Returns whether `filter`, the condition of a leaf, holds for the document's values.
     fn holds(&mut self, leaf: usize, filter: &Filter) -> Result<bool, Self::Error>;
 
@@ -135,39 +156,53 @@ impl<'x, E: Evidence> Evaluator<'x, E> {
 
     /// Evaluates the union of some leaves.
     fn terms(&mut self, leaves: Range<usize>, formula: Option<&Formula>) -> Outcome<E> {
-        let (schema, takes_higher, mut total) = (self.schema, self.unions_take_higher(), None);
+        let (takes_higher, mut total) = (self.unions_take_higher(), None);
         for number in leaves {
-            let (leaf, norms) = (&self.tree.leaves[number], &mut self.norms);
-            let (is_tag, is_expansion) = match leaf.wanted {
-                Wanted::Terms(family, _) => (matches!(family, Family::Tag(_)), false),
-                Wanted::Expansion(family, _) => (matches!(family, Family::Tag(_)), true),
-                Wanted::Value(_) => continue,
-            };
-            let (mut found, mut work) = (None, NODE_WORK);
-            self.evidence.postings(number, formula.is_some(), |rarity, bytes| {
-                work += NODE_WORK;
-                let score = if is_tag {
-                    formula.map(|formula| formula.of_condition(rarity))
-                } else {
-                    let payload = Payload::decode(bytes);
-                    *norms = Some(payload.norms);
-                    if leaf.is_restricted() {
-                        work += OCCURRENCE_WORK * bytes.len();
-                        if !leaf.accepts(schema, bytes) {
-                            return;
-                        }
-                    }
-                    formula.map(|it| it.of_word(rarity, payload.frequency, payload.norms.length))
-                };
-                found = unite(found, Some(score.unwrap_or_default()), takes_higher || is_expansion);
-            })?;
-            self.evidence.spend(work)?;
-            total = unite(total, found, takes_higher);
+            total = unite(total, self.term(number, formula)?, takes_higher);
             if total.is_some() && formula.is_none() {
                 break;
             }
         }
         Ok(total)
+    }
+
+    #[inline(always)]
+    fn term(&mut self, number: usize, formula: Option<&Formula>) -> Outcome<E> {
+        let (schema, leaf, mut found) = (self.schema, &self.tree.leaves[number], None);
+        let (is_tag, takes_higher) = match leaf.wanted {
+            Wanted::Terms(family, _) => {
+                (matches!(family, Family::Tag(_)), self.unions_take_higher())
+            }
+            Wanted::Expansion(family, _) => (matches!(family, Family::Tag(_)), true),
+            Wanted::Value(_) => return Ok(None),
+        };
+        // A leaf wants one word, or the best of a pattern's words.
+        let add_word = |rarity, frequency, length| {
+            let score = formula.map(|formula| formula.of_word(rarity, frequency, length));
+            found = unite(found, Some(score.unwrap_or_default()), true);
+        };
+        if !is_tag && self.evidence.frequencies(number, formula.is_some(), add_word)? {
+            return Ok(found);
+        }
+        let (norms, mut work) = (&mut self.norms, NODE_WORK);
+        self.evidence.postings(number, formula.is_some(), |rarity, bytes| {
+            work += NODE_WORK;
+            let score = if is_tag {
+                formula.map(|formula| formula.of_condition(rarity))
+            } else {
+                let payload = Payload::decode(bytes);
+                *norms = Some(payload.norms);
+                if leaf.is_restricted() {
+                    work += OCCURRENCE_WORK * bytes.len();
+                    if !leaf.accepts(schema, bytes) {
+                        return;
+                    }
+                }
+                formula.map(|it| it.of_word(rarity, payload.frequency, payload.norms.length))
+            };
+            found = unite(found, Some(score.unwrap_or_default()), takes_higher);
+        })?;
+        self.evidence.spend(work).map(|()| found)
     }
 
     /// Returns the occurrences of the words of some leaves in order. It reuses the memory of `found`.
@@ -177,13 +212,19 @@ impl<'x, E: Evidence> Evaluator<'x, E> {
         leaves: Range<usize>,
         mut found: Vec<Occurrence>,
     ) -> Result<Vec<Occurrence>, E::Error> {
-        let (schema, mut payloads, mut work) = (self.schema, 0, 0);
+        let (schema, mut work) = (self.schema, 0);
         found.clear();
         for number in leaves {
             let leaf = &self.tree.leaves[number];
             work += NODE_WORK;
+            if self
+                .evidence
+                .positions(number, |field, position| found.push(Occurrence { position, field }))?
+            {
+                continue;
+            }
             self.evidence.postings(number, false, |_, bytes| {
-                (payloads, work) = (payloads + 1, work + OCCURRENCE_WORK * bytes.len());
+                work += OCCURRENCE_WORK * bytes.len();
                 let is_anywhere = !leaf.is_restricted();
                 for occurrence in Payload::decode(bytes).occurrences() {
                     if is_anywhere || leaf.covers(schema, occurrence.field.into()) {
@@ -193,7 +234,7 @@ impl<'x, E: Evidence> Evaluator<'x, E> {
             })?;
         }
         self.evidence.spend(work)?;
-        if payloads > 1 {
+        if !found.is_sorted() {
             found.sort_unstable();
         }
         Ok(found)

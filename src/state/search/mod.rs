@@ -33,6 +33,7 @@ pub use geo::Point;
 pub use matching::{Matcher, Probe};
 pub use pattern::Pattern;
 pub use postings::{Family, Norms, Posting, Postings};
+pub(crate) use postings::{Occurrence, Payload};
 pub use schema::{
     Algorithm, DIMENSIONS_MAX, Element, FIELDS_MAX, Field, FieldKind, Language, Metric, Schema,
     SchemaError, Source, VectorField,

@@ -50,6 +50,26 @@ impl Family {
         }
     }
 
+    /// Returns the family of a term, unless it is a tag.
+    pub(crate) fn of_word(term: &[u8]) -> Option<Family> {
+        match term {
+            [b'w', ..] => Some(Family::Word),
+            [b's', ..] => Some(Family::Stem),
+            _ => None,
+        }
+    }
+
+    /// Returns what an occurrence in a field adds to a frequency. Redis truncates it, and counts at least 1.
+    pub(crate) fn weight(self, schema: &Schema, field: usize) -> u32 {
+        let share = if self == Family::Stem { STEM_SHARE } else { 1.0 };
+        match schema.fields[field].kind {
+            FieldKind::Text { weight, .. } => {
+                ((f64::from(weight as f32) * share) as f32 as u32).max(1)
+            }
+            _ => 1,
+        }
+    }
+
     /// Returns the start of all terms whose texts start with `text`.
     pub fn prefix(self, text: &[u8]) -> Vec<u8> {
         let mut prefix = Vec::with_capacity(text.len().min(KEPT_BYTES) + 5);
@@ -96,13 +116,13 @@ pub struct Norms {
 
 /// One use of a word. Positions continue from one field to the next, and leave out stop words.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Occurrence {
+pub(crate) struct Occurrence {
     pub position: u32,
     pub field: u16,
 }
 
 /// The decoded payload of a word or stem.
-pub(super) struct Payload<'p> {
+pub(crate) struct Payload<'p> {
     /// The sum of the weights of the occurrences in all fields.
     pub frequency: u32,
     pub norms: Norms,
@@ -125,7 +145,7 @@ impl<'p> Payload<'p> {
 }
 
 /// Decodes the occurrences of a payload.
-pub(super) struct Occurrences<'p> {
+pub(crate) struct Occurrences<'p> {
     rest: &'p [u8],
     last: Occurrence,
 }
@@ -187,14 +207,9 @@ pub struct Postings {
     pub norms: Norms,
 }
 
-/// Returns the sum of the weights of some tokens. Redis truncates each, and counts at least 1.
+/// Returns the sum of the weights of some tokens.
 fn frequency(schema: &Schema, family: Family, tokens: &[Token]) -> u32 {
-    let share = if family == Family::Stem { STEM_SHARE } else { 1.0 };
-    let weight = |token: &Token| match schema.fields[usize::from(token.at.field)].kind {
-        FieldKind::Text { weight, .. } => ((f64::from(weight as f32) * share) as f32 as u32).max(1),
-        _ => 1,
-    };
-    tokens.iter().map(weight).fold(0, u32::saturating_add)
+    tokens.iter().map(|it| family.weight(schema, it.at.field.into())).fold(0, u32::saturating_add)
 }
 
 /// Returns the tokens of each text. They must have been passed to [`Postings::group`].
@@ -206,6 +221,16 @@ impl Postings {
     /// Returns the postings of those fields of a document whose numbers `is_wanted` accepts. It must
     /// accept all text fields or none, because they share their terms.
     pub fn of(schema: &Schema, document: &Document, is_wanted: impl Fn(usize) -> bool) -> Postings {
+        Postings::of_some_words(schema, document, &is_wanted, |_| true)
+    }
+
+    /// Like [`Postings::of`], for the words that `keeps` accepts. The norms count only those words.
+    pub(crate) fn of_some_words(
+        schema: &Schema,
+        document: &Document,
+        is_wanted: &dyn Fn(usize) -> bool,
+        mut keeps: impl FnMut(&[u8]) -> bool,
+    ) -> Postings {
         let (mut postings, mut tokens, mut position) = (Postings::default(), Vec::new(), 0_u32);
         let fields = schema.fields.iter().enumerate();
         for (number, field) in fields.filter(|(number, it)| it.is_indexed && is_wanted(*number)) {
@@ -223,7 +248,9 @@ impl Postings {
                         for word in words_of(field, text).filter(|it| !schema.is_stop_word(it)) {
                             position = position.saturating_add(1);
                             let at = Occurrence { position, field: number as u16 };
-                            tokens.push(Token { text: postings.push(&word), at });
+                            if keeps(&word) {
+                                tokens.push(Token { text: postings.push(&word), at });
+                            }
                         }
                     }
                     _ => {}
@@ -333,19 +360,20 @@ impl Postings {
         &'p self,
         new: &'p Postings,
     ) -> impl Iterator<Item = (&'p [u8], Option<&'p [u8]>)> {
+        self.beside(new).filter(|(_, [old, new])| old != new).map(|(term, [_, new])| (term, new))
+    }
+
+    /// Returns each term of these postings or of `new`, with its payload in both.
+    pub(crate) fn beside<'p>(
+        &'p self,
+        new: &'p Postings,
+    ) -> impl Iterator<Item = (&'p [u8], [Option<&'p [u8]>; 2])> {
         let (mut old, mut new) = (self.iter().peekable(), new.iter().peekable());
         std::iter::from_fn(move || {
-            loop {
-                let term = new.peek().map(|it| it.term);
-                if let Some(lost) = old.next_if(|it| term.is_none_or(|term| it.term < term)) {
-                    return Some((lost.term, None));
-                }
-                let after = new.next()?;
-                let before = old.next_if(|it| it.term == after.term);
-                if before.is_none_or(|before| before.payload != after.payload) {
-                    return Some((after.term, Some(after.payload)));
-                }
-            }
+            let order = old.peek().zip(new.peek()).map(|(old, new)| old.term.cmp(new.term));
+            let before = old.next_if(|_| order.is_none_or(|order| order.is_le()));
+            let after = new.next_if(|_| order.is_none_or(|order| order.is_ge()));
+            Some((before.or(after)?.term, [before, after].map(|it| it.map(|it| it.payload))))
         })
     }
 }

@@ -42,7 +42,7 @@ impl Leaf<'_> {
         Payload::decode(payload).occurrences().any(|it| self.covers(schema, it.field.into()))
     }
 
-    pub(super) fn covers(&self, schema: &Schema, field: usize) -> bool {
+    pub(crate) fn covers(&self, schema: &Schema, field: usize) -> bool {
         self.fields.is_none_or(|fields| fields.binary_search(&field).is_ok())
             && (!self.needs_stemming || schema.is_stemmed(field))
     }
@@ -90,6 +90,17 @@ impl<'f> Tree<'f> {
         let has_unstemmed = text_fields.iter().any(|field| !schema.is_stemmed(*field));
         let mut builder = Builder { schema, text_fields, has_unstemmed, leaves: Vec::new() };
         Tree { root: builder.node(filter, false), leaves: builder.leaves }
+    }
+
+    /// Returns whether a leaf looks for a word.
+    pub(crate) fn has_words(&self) -> bool {
+        let is_word = |leaf: &Leaf| {
+            matches!(
+                leaf.wanted,
+                Wanted::Terms(Family::Word, _) | Wanted::Expansion(Family::Word, _)
+            )
+        };
+        self.leaves.iter().any(is_word)
     }
 }
 

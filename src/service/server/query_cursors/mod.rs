@@ -56,7 +56,18 @@ impl QueryCursors {
     /// Returns the id for a new cursor, unless the table is full. It is below 2^53, so that every
     /// client can hold it in a floating-point number.
     pub fn new_id(&self) -> Option<u64> {
-        (self.open.lock().len() < CURSORS_MAX).then(|| self.random.lock().u64(1..1 << 53))
+        (!self.is_full()).then(|| self.random.lock().u64(1..1 << 53))
+    }
+
+    pub fn is_full(&self) -> bool {
+        self.open.lock().len() >= CURSORS_MAX
+    }
+
+    /// Ends the cursors whose sources `ends` accepts, which may wait for the disk.
+    pub fn end_where(&self, ends: impl Fn(&CursorSource) -> bool) {
+        // Their files are closed after the lock is released.
+        let ended: Vec<_> = self.open.lock().extract_if(|_, cursor| ends(&cursor.source)).collect();
+        drop(ended);
     }
 
     pub fn put(&self, id: u64, cursor: Cursor) {

@@ -49,6 +49,7 @@ fn run(context: &ReadContext, args: &[Bytes], call: &Call, budget: &mut Budget) 
     let scoring = needs_scores.then(|| search.scoring()).transpose()?;
     let mut pipeline = Pipeline::new(&plan.steps, search.edition());
     let (naming, cursor) = (Naming::new(&plan, search.edition()), call.cursor.zip(context.pager()));
+    cursor.map_or(Ok(()), |(_, pager)| cursors::note_orphans(pager, view))?;
     let keep = |pager, rows: Vec<Row>| {
         rows.into_iter().try_for_each(|row| cursors::keep(pager, &naming.fields(row)))
     };

@@ -10,6 +10,10 @@ use crate::command::outcome::Outcome;
 use crate::json::Budget;
 use crate::keyspace::View;
 
+/// The steps that the queries of a transaction may take from cluster version 5 on. It leaves room for
+/// every query of version 4, in which looking up a rare word took fewer steps.
+const TRANSACTION_STEPS_MAX: u64 = 1_000_000;
+
 /// Runs `query` with a budget that charges `view`.
 pub(super) fn bounded(
     view: &View,
@@ -31,9 +35,17 @@ pub(super) fn bounded(
     if !view.rules().bounds_queries || view.item_meter().is_none() || view.has_old_indexes()? {
         return run();
     }
-    meter.run_query(QUERY_STEPS_MAX, run).unwrap_or_else(|| {
+    let steps_max = match (view.rules().relaxes_query_bounds, view.is_for_script()) {
+        (false, _) => QUERY_STEPS_MAX,
+        (true, false) => TRANSACTION_STEPS_MAX,
+        // Scripts that were written for release 0.3.0 rely on all the work that their own limit allows.
+        (true, true) => u64::MAX,
+    };
+    let what =
+        if view.rules().relaxes_query_bounds { "transaction" } else { "transaction or script" };
+    meter.run_query(steps_max, run).unwrap_or_else(|| {
         Err(limit_error(format!(
-            "the queries of a transaction or script that writes may take {QUERY_STEPS_MAX} steps \
+            "the queries of a {what} that writes may take {steps_max} steps \
              (narrow the query, run it before the write, or wait while FT.INFO shows indexing)"
         )))
     })

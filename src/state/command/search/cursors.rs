@@ -11,7 +11,7 @@ use crate::command::context::ReadContext;
 use crate::command::outcome::{Failure, Outcome, help_reply};
 use crate::command::parse::{integer, shown};
 use crate::command::spec::access::READ;
-use crate::keyspace::Index;
+use crate::keyspace::{Index, View};
 use crate::search::aggregate::Value;
 
 /// The default and limit of MAXIDLE, as in Redis.
@@ -23,14 +23,24 @@ pub trait Pager {
     fn keep(&self, row: &[u8]) -> Result<(), Failure>;
     /// Asks the server to act once the read has succeeded. The server then words the reply.
     fn ask(&self, request: CursorRequest);
+    /// Offers a test for the cursors whose index was dropped or rebuilt before this read. They must not
+    /// keep it from opening its own.
+    fn note_orphans(&self, _is_orphan: Box<dyn Fn(&CursorSource) -> bool>) {}
 }
 
 /// The index that a cursor reads from. A user who may read these prefixes may read the cursor's rows,
 /// even if the index has been created again.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Eq)]
 pub struct CursorSource {
     name: Bytes,
     prefixes: Vec<Bytes>,
+    space: u32,
+}
+
+impl PartialEq for CursorSource {
+    fn eq(&self, other: &CursorSource) -> bool {
+        self.name == other.name && self.prefixes == other.prefixes
+    }
 }
 
 /// What a command wants from the cursors.
@@ -97,9 +107,19 @@ impl CursorOptions {
 }
 
 fn ask(pager: &dyn Pager, index: &Index, action: CursorAction) -> Outcome {
-    let source = CursorSource { name: index.name.clone(), prefixes: index.schema.prefixes.clone() };
+    let source = CursorSource {
+        name: index.name.clone(),
+        prefixes: index.schema.prefixes.clone(),
+        space: index.space_number(),
+    };
     pager.ask(CursorRequest { source, action });
     Ok(Reply::Null)
+}
+
+pub(super) fn note_orphans(pager: &dyn Pager, view: &View) -> Result<(), Failure> {
+    let is_retired = view.retired_index_spaces()?;
+    pager.note_orphans(Box::new(move |source| is_retired(source.space)));
+    Ok(())
 }
 
 pub(super) fn keep(pager: &dyn Pager, fields: &[(Bytes, Value)]) -> Result<(), Failure> {

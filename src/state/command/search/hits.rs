@@ -72,7 +72,7 @@ impl Search<'_, '_> {
         }
         let (evaluation, mut highest) = (self.evaluation(true)?, 0.0_f64);
         if self.scorer == Some(Scorer::Bm25Normalized) && self.has_cursor() {
-            let mut matches = evaluation.matches(false)?;
+            let mut matches = evaluation.matches_in_any_order()?;
             while matches.advance()? {
                 highest = highest.max(matches.score());
             }
@@ -93,13 +93,13 @@ impl Search<'_, '_> {
         let (index, filter) = (&self.index, &self.query.filter);
         if let Some((count, at)) = self.query.nearest {
             let Distance { field, vector, .. } = &self.query.distances[at];
-            let nearest = self.view.nearest(index, *field, vector, count, filter)?;
+            let nearest = self.view.nearest_values(index, (*field, vector), count, filter)?;
             return nearest.iter().try_for_each(|(found, distance)| {
                 visit(&Hit { found, distance: Some(*distance), score: None })
             });
         }
         let mut outcome = Ok(());
-        self.view.matches(index, filter, &mut |found| {
+        self.view.matching_values(index, filter, &mut |found| {
             outcome = visit(&Hit { found, distance: None, score: None });
             Ok(outcome.is_ok())
         })?;
@@ -133,7 +133,7 @@ impl Search<'_, '_> {
         let mut seen = 0;
         while seen < wanted && matches.advance()? {
             let score = scores.map(|_| matches.score());
-            visit(&Hit { found: matches.load()?, distance: None, score })?;
+            visit(&Hit { found: matches.load_values()?, distance: None, score })?;
             seen += 1;
         }
         if seen == wanted {

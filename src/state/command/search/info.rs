@@ -13,11 +13,12 @@ use crate::command::context::ReadContext;
 use crate::command::outcome::Outcome;
 use crate::command::parse::{integer, shown};
 use crate::command::spec::access::READ;
-use crate::keyspace::Metering;
+use crate::keyspace::{IndexSizes, Metering};
 use crate::search::{Field, FieldKind, Filter, Schema, Source, Values, VectorField, tags};
 
-/// Statistics of Redis' own data structures, which clients expect to be present. They are 0 here.
-const ABSENT_STATISTICS: [&str; 20] = [
+/// Statistics of Redis' own data structures, which clients expect to be present. They are 0 here,
+/// except for those of [`size_named`].
+const STRUCTURE_STATISTICS: [&str; 20] = [
     "num_terms",
     "inverted_sz_mb",
     "vector_index_sz_mb",
@@ -99,7 +100,7 @@ fn distinct_tags(context: &ReadContext, args: &[Bytes]) -> Outcome {
         return Err(invalid("Not a tag field"));
     }
     let mut found = BTreeSet::<Bytes>::new();
-    context.matches(&index, &Filter::All, &mut |hit| {
+    context.matching_values(&index, &Filter::All, &mut |hit| {
         let Values::Strings(texts) = hit.document.values(number) else { return Ok(true) };
         context.spend(texts.iter().map(|text| text.len() as u64).sum::<u64>() / 64)?;
         for tag in texts.iter().flat_map(|text| tags(field, text)) {
@@ -138,12 +139,26 @@ pub(super) fn info(context: &ReadContext, args: &[Bytes]) -> Outcome {
     ];
     let stop_words = schema.stop_words.as_ref();
     entries.extend(stop_words.map(|words| ("stopwords_list", Reply::Array(strings(words)))));
-    entries.extend(zeros(&ABSENT_STATISTICS));
+    let sizes = context.index_sizes(&index)?;
+    let size = |name| sizes.and_then(|sizes| size_named(name, sizes)).unwrap_or(Reply::Integer(0));
+    entries.extend(STRUCTURE_STATISTICS.map(|name| (name, size(name))));
     entries.push(("gc_stats", map(zeros(&ABSENT_GC_STATISTICS))));
     entries.push(("cursor_stats", map(zeros(&ABSENT_CURSOR_STATISTICS))));
     let reply = map(entries);
     context.charge_element(reply.memory_bytes())?;
     Ok(reply)
+}
+
+/// Returns a size in MiB, as Redis reports it.
+fn size_named(name: &str, IndexSizes { terms, documents, vectors }: IndexSizes) -> Option<Reply> {
+    let bytes = match name {
+        "inverted_sz_mb" => terms,
+        "doc_table_size_mb" => documents,
+        "vector_index_sz_mb" => vectors,
+        "total_index_memory_sz_mb" => terms + documents + vectors,
+        _ => return None,
+    };
+    Some(Reply::Double(bytes as f64 / f64::from(1 << 20)))
 }
 
 fn definition(schema: &Schema) -> Reply {

@@ -29,7 +29,7 @@ pub(super) struct Candidate {
     pub key: Bytes,
     /// The value of SORTBY, or the score if that decides the order.
     rank: Value,
-    /// The position among the matches, which orders equal ranks.
+    /// The position among the matches, which orders equal ranks. It is 0 if their keys order them.
     position: usize,
     pub score: f64,
     pub distances: Vec<Value>,
@@ -49,7 +49,10 @@ struct Best<'b> {
 
 fn order(is_descending: bool) -> impl Fn(&Candidate, &Candidate) -> Ordering {
     move |one, other| {
-        one.rank.sort_order(&other.rank, is_descending).then(one.position.cmp(&other.position))
+        one.rank
+            .sort_order(&other.rank, is_descending)
+            .then(one.position.cmp(&other.position))
+            .then_with(|| one.key.cmp(&other.key))
     }
 }
 
@@ -82,7 +85,8 @@ impl Best<'_> {
         let distances = (0..self.search.query.distances.len()).map(Property::Distance);
         let distances = distances.map(value).collect::<Result<Vec<_>, _>>()?;
         let bytes = size_of::<Candidate>() + key.len() + rank.bytes() + size_of_val(&*distances);
-        let candidate = Candidate { key, rank, position: self.seen, score, distances };
+        let position = if self.by_score { 0 } else { self.seen };
+        let candidate = Candidate { key, rank, position, score, distances };
         let order = order(self.is_descending());
         Ok(self.top.push(candidate, bytes, order, budget)?)
     }
@@ -129,6 +133,7 @@ impl Best<'_> {
             (None, Some(Property::Field(field))) if self.end > 0 => {
                 evaluation.matches_for_order((*field, *is_descending), self.end)?
             }
+            (None, _) if self.by_score => (evaluation.matches_in_any_order()?, None),
             (None, _) => (evaluation.matches(false)?, None),
         };
         if self.by_score && self.end > 0 {
@@ -140,9 +145,13 @@ impl Best<'_> {
                 return Ok(total.unwrap_or(self.seen));
             }
             let score = matches.score() / divisor;
-            if !self.by_score || self.top.cutoff().is_none_or(|cutoff| score > cutoff.score) {
-                let key = Bytes::copy_from_slice(matches.key());
-                let found = if needs_document { Some(matches.load()?) } else { None };
+            let is_admitted = match self.top.cutoff().filter(|_| self.by_score) {
+                Some(cutoff) if score == cutoff.score => *matches.load_key()? < *cutoff.key,
+                cutoff => cutoff.is_none_or(|cutoff| score > cutoff.score),
+            };
+            if is_admitted {
+                let key = Bytes::copy_from_slice(matches.load_key()?);
+                let found = if needs_document { Some(matches.load_values()?) } else { None };
                 let hit = found.map(|found| Hit { found, distance: None, score: None });
                 self.push(key, score, hit.as_ref(), budget)?;
             }

@@ -220,7 +220,7 @@ impl<'v, 'a> Search<'v, 'a> {
             Property::Field(number) => {
                 let field = &self.index.schema.fields[number];
                 let is_normalized = field.is_sortable && !field.is_unnormalized;
-                match hit.found.document.values(number) {
+                match &*self.view.field_values(&self.index, hit.found, number)? {
                     Values::Numbers(numbers) => numbers.first().copied().map(Value::number),
                     // A copy does not keep the document's whole row in memory.
                     Values::Strings(texts) => texts.first().map(|text| match is_normalized {

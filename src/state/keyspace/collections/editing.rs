@@ -463,6 +463,10 @@ impl<'k, 'a> Collection<'k, 'a> {
         let fields = self.field_deadlines()?;
         let Collection { key, old, kind, count, replaces, appended, .. } = self;
         let (space, events) = (self.cache.location().space, std::mem::take(&mut self.events));
+        if kind == Type::Hash && !replaces && old.is_some() {
+            let database = self.keyspace.database;
+            self.keyspace.indexer().keep_texts(database, key)?;
+        }
         let (keyspace, content) = self.write_nodes();
         if appended > 0 {
             keyspace.effects.note_ready(keyspace.database, key, Type::Stream, appended);

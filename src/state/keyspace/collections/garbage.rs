@@ -15,7 +15,7 @@ use crate::keyspace::debts::Account;
 use crate::keyspace::row_keys::key_row;
 use crate::keyspace::strings::PageTable;
 use crate::keyspace::tree::{Content, Location, NODE_BYTES_MAX, NodeList};
-use crate::keyspace::{Keyspace, Stored};
+use crate::keyspace::{Keyspace, Stored, Type};
 use crate::planted::{Bug, plants};
 use crate::store::{Rows, RowsMut, StoreError};
 
@@ -37,6 +37,9 @@ impl Keyspace<'_> {
         let space = self.meta.databases[database].space;
         let Some(row) = self.rows.get(&key_row(space, key))? else { return Ok(()) };
         let stored = Stored::decode(row)?;
+        if stored.header.kind == Type::Hash {
+            self.indexer().keep_texts(database, key)?;
+        }
         if !stored.header.is_paged {
             return self.free_nodes(space, &Content::decode(&stored.content())?);
         }

@@ -13,12 +13,15 @@ use super::statistics::Statistics;
 use super::{Match, damaged};
 use crate::keyspace::ReadError;
 use crate::search::{
-    Evidence, Family, FieldKind, Filter, Leaf, Norms, Posting, Postings, Tree, Values, Wanted,
+    Evidence, Family, FieldKind, Filter, Leaf, Norms, Pattern, Posting, Postings, Tree, Values,
+    Wanted,
 };
 
 /// The work and the memory of finding the postings in one byte of a text.
 const TEXT_WORK: usize = 64;
 const TEXT_BYTES: usize = 8;
+/// The work of only splitting one byte of a text into words.
+const SPLIT_WORK: usize = 4;
 /// The work of searching a document's postings.
 const SEARCH_WORK: usize = 64;
 
@@ -44,6 +47,11 @@ impl Candidate {
         self.postings.clear();
     }
 
+    pub fn move_to(&mut self, key: &[u8]) {
+        self.unload();
+        key.clone_into(&mut self.key);
+    }
+
     /// Returns the record, if the key has one.
     pub fn record(&mut self, documents: &Documents) -> Result<Option<&Bytes>, ReadError> {
         if self.record.is_none() {
@@ -54,13 +62,40 @@ impl Candidate {
         Ok(self.record.as_ref())
     }
 
-    /// Returns the document. Unless it has been loaded, the index must have its values.
+    /// Returns the document, which may lack its texts. Unless it has been loaded, the index must have
+    /// its values.
     pub fn load(&mut self, documents: &Documents) -> Result<&Match, ReadError> {
         if self.found.is_none() {
             let record = self.record(documents)?.ok_or_else(damaged)?.clone();
             self.found = documents.of_record(Bytes::copy_from_slice(&self.key), record)?;
         }
         Ok(self.found.as_ref().ok_or_else(damaged)?)
+    }
+
+    /// Like [`Candidate::load`], with the texts.
+    pub fn load_whole(&mut self, documents: &Documents) -> Result<&Match, ReadError> {
+        self.load(documents)?;
+        let found = self.found.as_mut().ok_or_else(damaged)?;
+        documents.view.load_texts(documents.index, found).map(|()| &*found)
+    }
+
+    /// Returns the postings of the document's words that match a pattern. Their norms mean nothing.
+    pub fn matching_words(
+        &mut self,
+        documents: &Documents,
+        pattern: &Pattern,
+    ) -> Result<Postings, ReadError> {
+        let (rows, document) = (documents.index.serving(), &self.load_whole(documents)?.document);
+        documents.spend(SPLIT_WORK * document.bytes())?;
+        let (is_text, mut spent) = (|field| rows.has_words_in(field), Ok(()));
+        let postings = Postings::of_some_words(&rows.schema, document, &is_text, |word| {
+            let is_found = spent.is_ok() && pattern.finds(word);
+            if spent.is_ok() {
+                spent = documents.spend(pattern.work(word) + usize::from(is_found) * SEARCH_WORK);
+            }
+            is_found
+        });
+        spent.map(|()| postings)
     }
 
     /// Returns the postings of the document's own values that include a family.
@@ -74,7 +109,8 @@ impl Candidate {
         if let Some(at) = self.postings.iter().position(|(known, _)| *known == part) {
             return Ok(&self.postings[at].1);
         }
-        let (schema, document) = (&documents.index.schema, &self.load(documents)?.document);
+        let found = if part.is_some() { self.load(documents) } else { self.load_whole(documents) };
+        let (schema, document) = (&documents.index.schema, &found?.document);
         let is_wanted = |field: usize| match part {
             Some(wanted) => field == wanted,
             None => matches!(schema.fields[field].kind, FieldKind::Text { .. }),
@@ -133,7 +169,7 @@ pub(super) struct Examination<'x> {
 
 impl Examination<'_> {
     /// Works like [`Evidence::postings`] on the document's own values.
-    fn own_postings(
+    pub fn own_postings(
         &mut self,
         leaf: usize,
         scores: bool,

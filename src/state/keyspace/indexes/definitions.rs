@@ -5,9 +5,9 @@ use std::cell::OnceCell;
 use bytes::Bytes;
 
 use super::directory::{Listed, encode};
-use super::layout::{Counts, IndexSpace};
+use super::layout::{Counts, IndexSpace, Layout};
 use super::{Indexer, vector_cache};
-use crate::keyspace::{IndexState, Keyspace, Metering, ReadError};
+use crate::keyspace::{IndexState, Keyspace, Metering, ReadError, Rules};
 use crate::search::{Field, Filter, Schema, SchemaError};
 use crate::store::{RowsMut, StoreError};
 
@@ -99,7 +99,7 @@ impl Indexer<'_, '_> {
             source: schema.source,
             prefixes: disjoint(&schema.prefixes),
             is_filling: true,
-            has_lists: self.rules.has_posting_lists,
+            layout: Layout::of(self.rules),
             is_replaced: false,
             opened: OnceCell::new(),
         });
@@ -126,29 +126,34 @@ impl Indexer<'_, '_> {
         Ok(Ok(()))
     }
 
-    /// Makes clock entries convert the indexes, after a raise to a version with posting lists.
-    pub(in crate::keyspace) fn begin_conversions(&mut self) {
-        self.indexes.is_raised = true;
-        if self.indexes.directory.all().iter().any(|listed| !listed.has_lists) {
-            self.meta.indexes = IndexState::Filling;
+    /// Makes clock entries convert the indexes, if the cluster is `raised` to a version with a new layout.
+    pub(in crate::keyspace) fn begin_conversions(&mut self, raised: &Rules) {
+        let layout = Layout::of(raised);
+        if layout > Layout::of(self.rules) {
+            self.indexes.raised_layout = layout;
+            if self.indexes.directory.all().iter().any(|listed| listed.layout < layout) {
+                self.meta.indexes = IndexState::Filling;
+            }
         }
     }
 
-    /// Starts to build posting lists for the complete index at this position in the directory.
+    /// Starts to build the current layout for the index at this position in the directory.
     pub(super) fn convert_index(&mut self, position: usize) -> Result<(), StoreError> {
         let old = self.indexes.directory.all()[position].open(&*self.rows.unmetered)?;
         let mut all = self.listed_indexes();
-        self.replace_listed(&mut all, position);
+        if let Some(unused) = self.replace_listed(&mut all, position) {
+            self.retire_index(unused);
+        }
         self.build_index(position, all, &old.schema)
     }
 
     /// Gives the index at `position` the next unused space. Its present rows stay in the list to
     /// answer queries, or else their space is returned.
     fn replace_listed(&self, all: &mut Vec<Listed>, position: usize) -> Option<IndexSpace> {
-        let (has_lists, space) = (self.rules.has_posting_lists, IndexSpace(self.meta.next_space));
-        let new = Listed { space, is_filling: true, has_lists, ..all[position].clone() };
+        let (layout, space) = (Layout::of(self.rules), IndexSpace(self.meta.next_space));
+        let new = Listed { space, is_filling: true, layout, ..all[position].clone() };
         let old = std::mem::replace(&mut all[position], new);
-        if old.is_filling || !has_lists {
+        if old.is_filling || !layout.has_lists() {
             return Some(old.space);
         }
         all.push(Listed { is_replaced: true, aliases: Vec::new(), ..old });
@@ -176,7 +181,7 @@ impl Indexer<'_, '_> {
         let cursor = self.first_cursor(&all[position])?;
         let space = IndexSpace(self.meta.take_space());
         self.rows.put(&space.schema_row(), encode(schema));
-        self.rows.put(&space.counts_row(), Counts::default().encode());
+        self.rows.put(&space.counts_row(), Counts::default().encode(all[position].layout));
         self.rows.put(&space.cursor_row(), encode(&cursor));
         self.store_directory(all);
         *self.changes += 1;
@@ -258,7 +263,7 @@ impl Keyspace<'_> {
         if deletes_documents {
             let index = self.indexes.directory.all()[position].open(&*self.rows.unmetered)?;
             let view = self.view();
-            view.matches(&index, &Filter::All, &mut |found| {
+            view.matching_values(&index, &Filter::All, &mut |found| {
                 self.charge_element(found.key.len())?;
                 keys.push(found.key.clone());
                 Ok(true)

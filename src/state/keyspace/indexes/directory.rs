@@ -3,7 +3,8 @@
 //! ```text
 //! row:    space 0, tag `J`; absent while there are no indexes
 //! value:  format u8 = 1, then the list of `Listed` in postcard's encoding, then unless all
-//!         are 0, a byte of flags for each: 1 it has posting lists, 2 it is being replaced
+//!         are 0, a byte of flags for each: 1 it has posting lists, 2 it is being replaced,
+//!         4 it has the layout of cluster version 5
 //! ```
 //!
 //! The format of the metadata row says whether this row exists, so a cluster without indexes never
@@ -15,11 +16,12 @@ use std::rc::Rc;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::layout::IndexSpace;
+use super::layout::{IndexSpace, Layout};
+use super::texts::FormerTexts;
 use super::{Indexer, damaged};
 use crate::json::Path;
 use crate::keyspace::limits::meter::steps_of;
-use crate::keyspace::{ReadError, Type, View};
+use crate::keyspace::{Meta, ReadError, Type, View};
 use crate::search::{Schema, Source};
 use crate::store::{Rows, RowsMut, StoreError};
 
@@ -27,6 +29,7 @@ const ROW: [u8; 5] = [0, 0, 0, 0, b'J'];
 const FORMAT: u8 = 1;
 const HAS_LISTS: u8 = 1;
 const IS_REPLACED: u8 = 2;
+const HAS_NUMBERS: u8 = 4;
 /// This many bytes of a definition count as one step when they are decoded.
 const DECODED_BYTES_PER_STEP: usize = 256;
 /// The bytes of changed index rows at which background work stops. It has no budget, and one key can
@@ -58,10 +61,11 @@ pub struct Index {
     /// See [`Listed::prefixes`].
     pub(super) prefixes: Vec<Bytes>,
     pub(super) is_filling: bool,
-    /// See [`Listed::has_lists`].
-    pub(super) has_lists: bool,
+    pub(super) layout: Layout,
+    /// The fields whose words are stored by document number, in ascending order.
+    pub(super) word_fields: Vec<usize>,
     /// The complete index that this one will replace once it is filled. Only a view sets it.
-    predecessor: Option<Box<Index>>,
+    pub(super) predecessor: Option<Box<Index>>,
     /// The result of [`Schema::paths`].
     pub(super) paths: Vec<Path>,
 }
@@ -70,6 +74,20 @@ impl Index {
     /// Returns the index whose rows queries read. Its fields are the first ones of this index.
     pub(super) fn serving(&self) -> &Index {
         self.predecessor.as_deref().unwrap_or(self)
+    }
+
+    /// Returns the space of the rows, which no other index ever has.
+    pub(crate) fn space_number(&self) -> u32 {
+        self.space.0
+    }
+
+    /// Returns whether the documents have numbers. Only words need them.
+    pub(super) fn has_numbers(&self) -> bool {
+        !self.word_fields.is_empty()
+    }
+
+    pub(super) fn has_words_in(&self, field: usize) -> bool {
+        self.word_fields.binary_search(&field).is_ok()
     }
 
     /// Returns the type of the documents' keys.
@@ -105,9 +123,8 @@ pub(super) struct Listed {
     /// The prefixes in byte order, without those that start with another one.
     pub prefixes: Vec<Bytes>,
     pub is_filling: bool,
-    /// Whether words and tags are in posting lists. Cluster version 3 writes a row for each posting.
     #[serde(skip)]
-    pub has_lists: bool,
+    pub layout: Layout,
     /// Whether these are the former rows of the index with the same name, which is being filled.
     /// Writes keep them up to date until then, and no command can name them.
     #[serde(skip)]
@@ -136,11 +153,16 @@ impl Listed {
             name: self.name.clone(),
             aliases: self.aliases.clone(),
             paths: schema.paths().map_err(|_| damaged())?,
+            word_fields: if self.layout == Layout::Numbers {
+                schema.text_fields()
+            } else {
+                Vec::new()
+            },
             schema,
             space: self.space,
             prefixes: self.prefixes.clone(),
             is_filling: self.is_filling,
-            has_lists: self.has_lists,
+            layout: self.layout,
             predecessor: None,
         };
         Ok((index, row.len()))
@@ -157,8 +179,11 @@ impl Listed {
 }
 
 fn encode_list(all: &[Listed]) -> Bytes {
-    let flags_of =
-        |it: &Listed| u8::from(it.has_lists) * HAS_LISTS + u8::from(it.is_replaced) * IS_REPLACED;
+    let flags_of = |it: &Listed| {
+        u8::from(it.layout.has_lists()) * HAS_LISTS
+            + u8::from(it.layout == Layout::Numbers) * HAS_NUMBERS
+            + u8::from(it.is_replaced) * IS_REPLACED
+    };
     let flags: Vec<u8> = all.iter().map(flags_of).collect();
     match flags.iter().all(|flags| *flags == 0) {
         true => encode(&all),
@@ -170,7 +195,12 @@ fn decode_list(row: &[u8]) -> Result<Vec<Listed>, StoreError> {
     let rest = row.strip_prefix(&[FORMAT]).ok_or_else(damaged)?;
     let (mut all, flags) = postcard::take_from_bytes::<Vec<Listed>>(rest).map_err(|_| damaged())?;
     for (listed, flags) in all.iter_mut().zip(flags) {
-        (listed.has_lists, listed.is_replaced) = (flags & HAS_LISTS != 0, flags & IS_REPLACED != 0);
+        listed.is_replaced = flags & IS_REPLACED != 0;
+        listed.layout = match flags & !IS_REPLACED {
+            0 => Layout::Rows,
+            HAS_LISTS => Layout::Lists,
+            _ => Layout::Numbers,
+        };
     }
     Ok(all)
 }
@@ -209,8 +239,9 @@ pub(in crate::keyspace) struct Indexes {
     pub directory: Directory,
     /// The work on indexes that no budget has limited, as bytes of rows.
     pub(super) background_bytes: u64,
-    /// Whether this entry has raised the cluster to a version with posting lists.
-    pub(super) is_raised: bool,
+    /// The layout of the version to which this entry has raised the cluster, if it has.
+    pub(super) raised_layout: Layout,
+    pub(super) former: FormerTexts,
 }
 
 impl Indexes {
@@ -219,6 +250,11 @@ impl Indexes {
             return Ok(Indexes::default());
         }
         Ok(Indexes { directory: Directory::read(rows)?, ..Indexes::default() })
+    }
+
+    /// Returns to the list of a savepoint.
+    pub fn roll_back(&mut self, directory: Directory) {
+        (self.directory, self.former) = (directory, FormerTexts::default());
     }
 
     /// Returns whether so many rows have changed that background work must leave its remaining keys
@@ -238,8 +274,8 @@ impl Indexer<'_, '_> {
     }
 
     pub(super) fn store_directory(&mut self, all: Vec<Listed>) {
-        let converts = self.rules.has_posting_lists || self.indexes.is_raised;
-        self.meta.indexes = match all.iter().any(|it| it.is_filling || converts && !it.has_lists) {
+        let layout = Layout::of(self.rules).max(self.indexes.raised_layout);
+        self.meta.indexes = match all.iter().any(|it| it.is_filling || it.layout < layout) {
             true => IndexState::Filling,
             false if all.is_empty() => IndexState::None,
             false => IndexState::Complete,
@@ -274,7 +310,14 @@ impl View<'_> {
 
     /// Returns whether the database has an index that has not been converted to posting lists yet.
     pub fn has_old_indexes(&self) -> Result<bool, ReadError> {
-        Ok(self.listed_indexes()?.iter().any(|listed| !listed.has_lists))
+        Ok(self.listed_indexes()?.iter().any(|listed| !listed.layout.has_lists()))
+    }
+
+    /// Returns a test for the spaces that indexes of any database no longer have. It is false for an index
+    /// that is newer than the view.
+    pub(crate) fn retired_index_spaces(&self) -> Result<impl Fn(u32) -> bool + use<>, ReadError> {
+        let (used, next) = (Meta::index_spaces(self.rows)?, Meta::read(self.rows)?.next_space);
+        Ok(move |space| space < next && !used.contains(&space))
     }
 
     fn listed_indexes(&self) -> Result<Vec<Listed>, ReadError> {

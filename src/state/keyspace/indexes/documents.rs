@@ -3,13 +3,14 @@
 //! A record cannot be used for an oversized document, or for a hash with an expired field. Those
 //! *exceptions* are read from their keys.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 
 use bytes::Bytes;
 
-use super::layout::Counts;
+use super::layout::{Counts, IndexSpace};
 use super::record::Record;
+use super::words::TreeReader;
 use super::{Index, damaged};
 use crate::json::{self, Budget, PathCredit};
 use crate::keyspace::limits::meter::steps_of;
@@ -93,6 +94,7 @@ pub(super) struct Documents<'e> {
     /// The memory of the query's cursors.
     pub held: Cell<usize>,
     path_credit: Cell<PathCredit>,
+    pub words: RefCell<TreeReader>,
 }
 
 /// Gives a [`Matcher`] access to the meter and to the vectors of one document.
@@ -126,8 +128,13 @@ impl json::Meter for Account<'_, '_> {
 
 impl<'e> Documents<'e> {
     pub fn new(view: &'e View<'e>, index: &'e Index) -> Documents<'e> {
-        let (work, held, path_credit) = Default::default();
-        Documents { view, index, work, held, path_credit }
+        let (work, held, path_credit, words) = Default::default();
+        Documents { view, index, work, held, path_credit, words }
+    }
+
+    /// Returns the space of the rows that serve the index.
+    pub fn space(&self) -> IndexSpace {
+        self.index.serving().space
     }
 
     /// See [`Probe::spend`].

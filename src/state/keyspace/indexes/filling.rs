@@ -5,7 +5,7 @@
 
 use super::Indexer;
 use super::directory::{Listed, encode};
-use super::layout::{Cursor, KEY_BYTES_MAX};
+use super::layout::{Cursor, KEY_BYTES_MAX, Layout};
 use crate::keyspace::limits::meter::steps_of;
 use crate::keyspace::row_keys::PREFIX_BYTES;
 use crate::keyspace::{KeyRange, Stored, after_prefix, next_key};
@@ -20,14 +20,17 @@ const STEPS_MAX: u64 = 10_000;
 
 impl Indexer<'_, '_> {
     /// Does one step of filling the oldest incomplete index. If there is none, it starts to convert
-    /// the oldest one without posting lists, so only one index at a time takes twice its space.
+    /// the oldest one of an earlier layout, so only one index at a time takes twice its space.
     pub fn continue_filling(&mut self) -> Result<(), StoreError> {
         let all = self.indexes.directory.all();
         if let Some(position) = all.iter().position(|listed| listed.is_filling) {
-            return self.fill_some(position);
+            // Finishing an earlier layout would take far more time and space than starting again.
+            return match self.rules.numbers_documents && all[position].layout < Layout::Numbers {
+                true => self.convert_index(position),
+                false => self.fill_some(position),
+            };
         }
-        let oldest =
-            all.iter().position(|listed| !listed.has_lists && self.rules.has_posting_lists);
+        let oldest = all.iter().position(|listed| listed.layout < Layout::of(self.rules));
         oldest.map_or(Ok(()), |position| self.convert_index(position))
     }
 

@@ -6,11 +6,14 @@
 //! | `C` | | [`Cursor`], while the index is being filled |
 //! | `D` | | the definition |
 //! | `F` | | the key and the reason of the latest failure |
+//! | `I` | first number u64 | the keys of eight documents (`words/tables.rs`) |
 //! | `K` | key | a document's record (`record.rs`) |
+//! | `M` | first number u64 | the norms of 64 documents |
+//! | `N` | id u64 | a node of the tree of words (`words/node.rs`) |
 //! | `O` | key | empty: the document is oversized |
 //! | `P` | term, level u8, then 0 and a bound, or 1 | a node of a posting list (`lists/`) |
 //! | `S` | | [`Counts`] |
-//! | `T` | term, key | empty: the document has the term (`search::Terms`) |
+//! | `T` | term, key | the document has the term (`search::Terms`); its number as a varint, if it has one |
 //! | `V` | field u16, bucket u8, key | the document's vectors |
 //! | `W` | term | the head of a posting list (`search::Postings`) |
 //! | `Z` | BLAKE3 of a long key | the record of an oversized document |
@@ -22,11 +25,42 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::directory::decode;
 use super::{Index, damaged};
 use crate::keyspace::row_keys::{PREFIX_BYTES, TAG_KEY, prefix};
-use crate::keyspace::{KeyRange, ReadError, View};
+use crate::keyspace::{KeyRange, Rules};
 use crate::store::{Rows, StoreError};
 
 /// The longest key that the rows of an index repeat.
 pub(super) const KEY_BYTES_MAX: usize = 4096;
+
+/// How an index stores its words and tags. It is that of the cluster version which began to fill it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Layout {
+    /// Version 3: each word and tag of a document is a row.
+    #[default]
+    Rows,
+    /// Version 4: each word and tag has a list of keys.
+    Lists,
+    /// Version 5: each tag has a list of keys, and the words are in `words/`.
+    Numbers,
+}
+
+impl Layout {
+    pub fn of(rules: &Rules) -> Layout {
+        match (rules.numbers_documents, rules.has_posting_lists) {
+            (true, _) => Layout::Numbers,
+            (_, true) => Layout::Lists,
+            _ => Layout::Rows,
+        }
+    }
+
+    pub fn has_lists(self) -> bool {
+        self >= Layout::Lists
+    }
+}
+
+/// Returns the size of a row that is absent if its value is empty.
+pub(super) fn row_bytes(row: &[u8], value: &[u8]) -> i64 {
+    if value.is_empty() { 0 } else { (row.len() + value.len()) as i64 }
+}
 
 /// The space that holds the rows of an index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -69,6 +103,17 @@ impl IndexSpace {
             true => self.row(b'Z', blake3::hash(key).as_bytes()),
             false => self.row(TAG_KEY, key),
         }
+    }
+
+    pub fn numbered_row(self, tag: u8, number: u64) -> [u8; 13] {
+        let mut row = [0; 13];
+        row[..PREFIX_BYTES].copy_from_slice(&prefix(self.0, tag));
+        row[PREFIX_BYTES..].copy_from_slice(&number.to_be_bytes());
+        row
+    }
+
+    pub fn words_row(self, id: u64) -> [u8; 13] {
+        self.numbered_row(b'N', id)
     }
 
     pub fn oversized_row(self, key: &[u8]) -> Vec<u8> {
@@ -170,31 +215,59 @@ pub(super) struct Counts {
     /// The words of all texts. With posting lists, each counts with the weight of its field.
     pub words: u64,
     pub terms: u64,
+    /// The size of the rows `I`, `K`, `M`, `O` and `Z`. Only [`Layout::Numbers`] stores this and the rest.
+    pub document_bytes: u64,
+    /// The size of the rows `P`, `T` and `W`.
+    pub term_bytes: u64,
+    /// The highest number that a document has had, and the highest id of a row `N`.
+    pub last_number: u64,
+    pub last_node: u64,
 }
 
 impl Counts {
-    fn numbers(self) -> [u64; 6] {
-        [self.documents, self.failures, self.oversized, self.long_keys, self.words, self.terms]
-    }
+    /// The number of counts that every layout stores.
+    const COMMON: usize = 6;
 
-    fn of([documents, failures, oversized, long_keys, words, terms]: [u64; 6]) -> Counts {
-        Counts { documents, failures, oversized, long_keys, words, terms }
+    /// Returns the counts in the order of their encoding.
+    fn numbers(&mut self) -> [&mut u64; 10] {
+        let Counts { documents, failures, oversized, long_keys, words, terms, .. } = self;
+        let (document_bytes, term_bytes) = (&mut self.document_bytes, &mut self.term_bytes);
+        let (number, node) = (&mut self.last_number, &mut self.last_node);
+        [
+            documents,
+            failures,
+            oversized,
+            long_keys,
+            words,
+            terms,
+            document_bytes,
+            term_bytes,
+            number,
+            node,
+        ]
     }
 
     pub fn read(rows: &dyn Rows, space: IndexSpace) -> Result<Counts, StoreError> {
-        let row = rows.get(&space.counts_row())?.ok_or_else(damaged)?;
-        let numbers: [[u8; 8]; 6] = row.as_chunks().0.try_into().map_err(|_| damaged())?;
-        Ok(Counts::of(numbers.map(u64::from_be_bytes)))
+        let row = rows.get(&space.counts_row())?.filter(|row| row.len() >= 8 * Counts::COMMON);
+        let (row, mut counts) = (row.ok_or_else(damaged)?, Counts::default());
+        for (count, bytes) in counts.numbers().into_iter().zip(row.as_chunks().0) {
+            *count = u64::from_be_bytes(*bytes);
+        }
+        Ok(counts)
     }
 
-    pub fn encode(self) -> Bytes {
-        Bytes::copy_from_slice(self.numbers().map(u64::to_be_bytes).as_flattened())
+    pub fn encode(mut self, layout: Layout) -> Bytes {
+        let all = self.numbers().map(|count| count.to_be_bytes());
+        let stored = if layout == Layout::Numbers { &all } else { &all[..Counts::COMMON] };
+        Bytes::copy_from_slice(stored.as_flattened())
     }
 
     /// Returns the totals after the share of a document has changed from `old` to `new`.
-    pub fn replace(self, old: Counts, new: Counts) -> Counts {
-        let [all, old, new] = [self, old, new].map(Counts::numbers);
-        Counts::of(std::array::from_fn(|at| (all[at] + new[at]).saturating_sub(old[at])))
+    pub fn replace(mut self, mut old: Counts, mut new: Counts) -> Counts {
+        for ((all, old), new) in self.numbers().into_iter().zip(old.numbers()).zip(new.numbers()) {
+            *all = all.saturating_add(*new).saturating_sub(*old);
+        }
+        self
     }
 }
 
@@ -223,46 +296,5 @@ impl Cursor {
 
     pub fn read(rows: &dyn Rows, space: IndexSpace) -> Result<Cursor, StoreError> {
         decode(&rows.get(&space.cursor_row())?.ok_or_else(damaged)?)
-    }
-}
-
-/// What FT.INFO reports about an index. The counts are partial while it is first being filled.
-/// Like DBSIZE, they include expired keys until those are deleted.
-#[derive(Clone, Debug, PartialEq)]
-pub struct IndexStatistics {
-    /// The number of documents.
-    pub documents: u64,
-    /// The number of keys that are left out because of an invalid value.
-    pub failures: u64,
-    /// The number of words in all text fields.
-    pub words: u64,
-    /// The number of pairs of a term and a document.
-    pub rows: u64,
-    /// Whether the index is being filled.
-    pub is_filling: bool,
-    /// A lower bound on the share of the documents that are in the index.
-    pub filled_share: f64,
-    /// The key and the reason of the latest failure.
-    pub last_failure: Option<(Bytes, String)>,
-}
-
-impl View<'_> {
-    /// Returns the statistics of an index.
-    pub fn index_statistics(&self, index: &Index) -> Result<IndexStatistics, ReadError> {
-        self.spend(3)?;
-        let Counts { documents, failures, words, terms, .. } =
-            Counts::read(self.rows, index.serving().space)?;
-        let cursor = index.is_filling.then(|| Cursor::read(self.rows, index.space)).transpose()?;
-        let share = |cursor: Cursor| (cursor.examined as f64 / self.keys().max(1) as f64).min(0.99);
-        let failure = self.rows.get(&index.serving().space.failure_row())?;
-        Ok(IndexStatistics {
-            documents,
-            failures,
-            words,
-            rows: terms,
-            is_filling: index.is_filling,
-            filled_share: cursor.map_or(1.0, share),
-            last_failure: failure.map(|row| decode(&row)).transpose()?,
-        })
     }
 }

@@ -9,15 +9,17 @@
 use bytes::Bytes;
 
 use super::directory::{encode, has_prefix_of, kind_of};
-use super::layout::{Bucket, Counts, bucket_of};
+use super::layout::{Bucket, Counts, Layout, bucket_of, row_bytes};
 use super::lists::{BLOCK_BYTES, set_posting};
 use super::record::{Footprint, ROW_OVERHEAD_BYTES, Record, Summary};
+use super::texts::FormerTexts;
 use super::vector_cache::{self, Change, Shelf};
+use super::words::replace_words;
 use super::{Index, Indexer, damaged};
 use crate::keyspace::limits::meter::steps_of;
 use crate::keyspace::{Header, Stored, Type};
 use crate::planted::{Bug, plants};
-use crate::search::Values;
+use crate::search::{Family, Values};
 use crate::store::{Rows, RowsMut, StoreError};
 
 /// Testing a key against this many indexes counts as one step.
@@ -67,7 +69,10 @@ impl Indexer<'_, '_> {
             if old_kind != kind && new_kind != kind || !has_prefix_of(&listed.prefixes, key) {
                 continue;
             }
-            if listed.is_replaced && plants(Bug::ConvertedIndexMissesWrites) && !listed.has_lists {
+            if listed.is_replaced
+                && plants(Bug::ConvertedIndexMissesWrites)
+                && listed.layout < Layout::Numbers
+            {
                 continue;
             }
             if may_be_exempt && left.is_none() {
@@ -77,6 +82,7 @@ impl Indexer<'_, '_> {
             let new = new.filter(|_| new_kind == kind).cloned().map(Stored::decode).transpose()?;
             self.update_index(&index, space, key, old_kind == kind, new.as_ref())?;
         }
+        self.indexes.former = FormerTexts::default();
         if let Some(left) = left {
             self.rows.meter.end_exemption(left);
         }
@@ -125,64 +131,120 @@ impl Indexer<'_, '_> {
         self.rows.meter.spend(steps_of(key) + new.as_ref().map_or(0, |(_, steps)| *steps));
         let new = new.map(|(record, _)| record);
         let stored = old_row.as_deref().map(Summary::of).unwrap_or_default();
-        if new.as_ref().map(|new| new.encode(stored)).as_deref() == old_row.as_deref() {
+        let old =
+            old_row.clone().map(|row| self.former_record(index, space, key, Record::decode(row)?));
+        let old = old.transpose()?;
+        let has_same_text = |field: &usize| {
+            old.as_ref().map(|it| it.values(*field)) == new.as_ref().map(|it| it.values(*field))
+        };
+        if index.word_fields.iter().all(has_same_text)
+            && new.as_ref().map(|new| new.encode(index, stored)).as_deref() == old_row.as_deref()
+        {
             self.update_vectors(index, key, new.as_ref(), new.as_ref())?;
         } else {
-            let old = old_row.map(Record::decode).transpose()?;
-            let [old, new] = Footprint::of_change(index, key, (old, stored), new);
+            let [mut old, new] = Footprint::of_change(index, key, (old, stored), new);
+            old.summary.number = stored.number;
             self.rows.meter.spend(old.steps + new.steps);
-            self.replace_rows(index, key, &old, &new)?;
-            match &new.record {
-                Some(record) => self.rows.put(&row, record.encode(new.summary).into()),
-                None => self.rows.delete(&row),
-            }
+            self.replace_rows(
+                index,
+                key,
+                (&row, old_row.as_deref().unwrap_or_default()),
+                [old, new],
+            )?;
         }
         if !self.rows.meter.is_enforced() {
             // With posting lists, about every other step writes a block.
-            let block_bytes = if index.has_lists { BLOCK_BYTES / 2 } else { 0 };
+            let block_bytes = if index.layout.has_lists() { BLOCK_BYTES / 2 } else { 0 };
             let row_bytes = (ROW_OVERHEAD_BYTES + key.len() + block_bytes) as u64;
             self.indexes.background_bytes += (self.rows.meter.steps() - steps_before) * row_bytes;
         }
         Ok(())
     }
 
-    /// Changes all rows of a document except for its record.
+    /// Changes all rows of a document, whose record is at `row` and was `old_record`.
     fn replace_rows(
         &mut self,
         index: &Index,
         key: &[u8],
-        old: &Footprint,
-        new: &Footprint,
+        (row, old_record): (&[u8], &[u8]),
+        [old, mut new]: [Footprint; 2],
     ) -> Result<(), StoreError> {
-        let space = index.space;
-        for term in old.terms.without(&new.terms) {
-            self.rows.delete(&space.term_row(term, key));
+        // Earlier layouts read the totals last, and only if the document's share changes. Their charges
+        // depend on that.
+        let (space, counts_sizes) = (index.space, index.layout == Layout::Numbers);
+        let stored = counts_sizes.then(|| Counts::read(&*self.rows, space)).transpose()?;
+        let mut counts = stored.unwrap_or_default();
+        if index.has_numbers() && matches!(new.record, Some(Record::Indexed(_))) {
+            let is_new = old.summary.number == 0;
+            counts.last_number += u64::from(is_new);
+            new.summary.number = if is_new { counts.last_number } else { old.summary.number };
         }
-        let adds = old.record.is_none() || !plants(Bug::IndexMissesNewValue);
-        for term in new.terms.without(&old.terms).filter(|_| adds) {
-            self.rows.put(&space.term_row(term, key), Bytes::new());
-        }
-        // A block is mostly other documents' postings, so it is not among the bytes that a script writes.
-        let script_rows = self.rows.script_rows.take();
-        let changed = old.postings.changes_to(&new.postings).try_for_each(|(term, payload)| {
-            set_posting(&mut *self.rows, (space, term), key, payload.filter(|_| adds))
-        });
-        self.rows.script_rows = script_rows;
-        changed?;
-        match (old.counts.oversized, new.counts.oversized) {
-            (0, 1) => self.rows.put(&space.oversized_row(key), Bytes::new()),
-            (1, 0) => self.rows.delete(&space.oversized_row(key)),
-            _ => {}
+        self.replace_terms((index, &mut counts), key, [&old, &new])?;
+        let record =
+            new.record.as_ref().map(|it| it.encode(index, new.summary)).unwrap_or_default();
+        let mut grown = row_bytes(row, &record) - row_bytes(row, old_record);
+        if old.counts.oversized != new.counts.oversized {
+            let (row, is_oversized) = (space.oversized_row(key), new.counts.oversized > 0);
+            grown += if is_oversized { row.len() as i64 } else { -(row.len() as i64) };
+            if is_oversized { self.rows.put(&row, Bytes::new()) } else { self.rows.delete(&row) }
         }
         if let Some(Record::Invalid(reason)) = &new.record {
             let key = &key[..key.len().min(FAILED_KEY_BYTES_MAX)];
             self.rows.put(&space.failure_row(), encode(&(key, reason)));
         }
-        if old.counts != new.counts {
-            let counts = Counts::read(&*self.rows, space)?.replace(old.counts, new.counts);
-            self.rows.put(&space.counts_row(), counts.encode());
+        counts.document_bytes = counts.document_bytes.saturating_add_signed(grown);
+        if old.counts != new.counts || stored.is_some_and(|stored| stored != counts) {
+            let counts = if counts_sizes { counts } else { Counts::read(&*self.rows, space)? };
+            self.rows.put(
+                &space.counts_row(),
+                counts.replace(old.counts, new.counts).encode(index.layout),
+            );
         }
-        self.update_vectors(index, key, old.record.as_ref(), new.record.as_ref())
+        self.update_vectors(index, key, old.record.as_ref(), new.record.as_ref())?;
+        match record.is_empty() {
+            true => self.rows.delete(row),
+            false => self.rows.put(row, record.into()),
+        }
+        Ok(())
+    }
+
+    /// Changes the terms, tags and words of a document, and the sizes of their rows in `counts`.
+    fn replace_terms(
+        &mut self,
+        (index, counts): (&Index, &mut Counts),
+        key: &[u8],
+        [old, new]: [&Footprint; 2],
+    ) -> Result<(), StoreError> {
+        let summary = if old.summary.number > 0 { old.summary } else { new.summary };
+        let (space, number, mut grown) = (index.space, summary.encoded_number(), 0);
+        for row in old.terms.without(&new.terms).map(|term| space.term_row(term, key)) {
+            grown -= (row.len() + number.len()) as i64;
+            self.rows.delete(&row);
+        }
+        let adds = old.record.is_none() || !plants(Bug::IndexMissesNewValue);
+        for row in new.terms.without(&old.terms).filter(|_| adds).map(|it| space.term_row(it, key))
+        {
+            grown += (row.len() + number.len()) as i64;
+            self.rows.put(&row, Bytes::copy_from_slice(&number));
+        }
+        // A block is mostly other documents' postings, so it is not among the bytes that a script writes.
+        let script_rows = self.rows.script_rows.take();
+        let mut changed = old.postings.changes_to(&new.postings).try_for_each(|(term, payload)| {
+            let payload = match Family::of_word(term) {
+                Some(_) if index.has_numbers() => return Ok(()),
+                Some(_) => payload,
+                None => payload.and(Some(&number[..])),
+            };
+            set_posting(&mut *self.rows, (space, term), key, payload.filter(|_| adds))
+                .map(|bytes| grown += bytes)
+        });
+        if summary.number > 0 {
+            changed = changed
+                .and_then(|()| replace_words(&mut *self.rows, (index, counts), key, [old, new]));
+        }
+        self.rows.script_rows = script_rows;
+        counts.term_bytes = counts.term_bytes.saturating_add_signed(grown);
+        changed
     }
 
     fn update_vectors(

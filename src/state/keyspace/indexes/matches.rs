@@ -15,10 +15,11 @@ use super::lists::Head;
 use super::plan::{Plan, Planner};
 use super::record::has_values;
 use super::statistics::Statistics;
+use super::words::{NumberWalk, SortedWalk, stored_count};
 use super::{Index, Match};
 use crate::keyspace::row_keys::TAG_DEADLINE;
 use crate::keyspace::{ReadError, View};
-use crate::search::scoring::Scorer;
+use crate::search::scoring::{Formula, Scorer};
 use crate::search::{Buffers, Evaluator, Filter, Node, Tree, Wanted};
 
 /// The first page of a scan of all records. It is enough for the usual page of results.
@@ -28,15 +29,15 @@ const FIRST_PAGE_ROWS: usize = 16;
 pub struct Evaluation<'e> {
     pub(super) documents: Documents<'e>,
     filter: &'e Filter,
-    tree: Tree<'e>,
+    pub(super) tree: Tree<'e>,
     /// The totals of the serving rows.
     pub(super) counts: Counts,
     /// The result of [`exceptions`] for those rows.
     pub(super) exceptions: Option<Vec<Bytes>>,
     /// Whether the records have the values of all fields.
-    has_records: bool,
+    pub(super) has_records: bool,
     /// It is `None` unless the matches are scored.
-    statistics: Option<Statistics>,
+    pub(super) statistics: Option<Statistics>,
 }
 
 /// Where the candidates come from.
@@ -46,6 +47,9 @@ enum Walk {
     Listed(std::vec::IntoIter<Bytes>),
     /// The cursors of the plan.
     Merged,
+    /// These two return matches instead of candidates. Only the second has the order of keys.
+    Numbers(Box<NumberWalk>),
+    Sorted(Box<SortedWalk>),
 }
 
 /// A cursor over the matches, in the order of their keys.
@@ -82,6 +86,10 @@ impl<'e> Evaluation<'e> {
 
     /// Returns all matches. `loads_all` says that the caller will load the document of each.
     pub fn matches(&self, loads_all: bool) -> Result<Matches<'_>, ReadError> {
+        if self.walks_numbers() {
+            let walk = SortedWalk::new(NumberWalk::new(self, u64::MAX)?, loads_all);
+            return self.begin(Walk::Sorted(walk.into()), None);
+        }
         let size = self.counts.documents;
         let keys_max = if loads_all && self.has_records { worth_listing(size) } else { usize::MAX };
         let (walk, plan) = self.narrow(keys_max)?;
@@ -92,8 +100,39 @@ impl<'e> Evaluation<'e> {
         self.begin(walk, plan)
     }
 
-    /// Returns all matches, unless the index cannot narrow them down to `keys_max` candidates.
+    /// Returns all matches in the order that is cheapest. Their keys need [`Matches::load_key`].
+    pub(crate) fn matches_in_any_order(&self) -> Result<Matches<'_>, ReadError> {
+        match self.walks_numbers() {
+            true => self.begin(Walk::Numbers(NumberWalk::new(self, u64::MAX)?.into()), None),
+            false => self.matches(false),
+        }
+    }
+
+    /// Returns whether the candidates come from the lists of words, which hold document numbers.
+    fn walks_numbers(&self) -> bool {
+        self.exceptions.is_some()
+            && self.documents.index.serving().has_numbers()
+            && self.tree.has_words()
+    }
+
+    #[inline]
+    pub(super) fn formula(&self) -> Option<&Formula> {
+        self.statistics.as_ref().map(|statistics| &statistics.formula)
+    }
+
+    pub(super) fn planner(&self) -> Planner<'_> {
+        let (documents, size, tree) = (&self.documents, self.counts.documents, &self.tree);
+        let (rows, mean_length) = (documents.index.serving(), self.counts.words / size.max(1));
+        Planner { documents, rows, size, mean_length, tree, formula: self.formula() }
+    }
+
+    /// Returns all matches in any order, unless the index cannot narrow them down to `keys_max` candidates.
     pub(super) fn few_matches(&self, keys_max: usize) -> Result<Option<Matches<'_>>, ReadError> {
+        if self.walks_numbers() {
+            let walk = NumberWalk::new(self, keys_max as u64)?;
+            let is_narrow = walk.candidates() <= keys_max as u64;
+            return is_narrow.then(|| self.begin(Walk::Numbers(walk.into()), None)).transpose();
+        }
         let (walk, plan) = self.narrow(keys_max)?;
         walk.map(|walk| self.begin(walk, plan)).transpose()
     }
@@ -110,7 +149,7 @@ impl<'e> Evaluation<'e> {
         let (documents, size) = (&self.documents, self.counts.documents);
         let rows = documents.index.serving();
         let Some(exceptions) = &self.exceptions else { return Ok((None, None)) };
-        if !rows.has_lists {
+        if !rows.layout.has_lists() {
             let limit = keys_max.min(worth_listing(size));
             let keys =
                 documents.view.candidates(rows, self.filter, size, limit)?.map(|mut keys| {
@@ -121,28 +160,27 @@ impl<'e> Evaluation<'e> {
                 });
             return Ok((keys, None));
         }
-        let formula = self.statistics.as_ref().map(|statistics| &statistics.formula);
-        let mean_length = self.counts.words / size.max(1);
-        let planner = Planner { documents, rows, size, mean_length, tree: &self.tree, formula };
-        let plan = planner.plan(exceptions, keys_max as u64)?;
+        let plan = self.planner().plan(exceptions, keys_max as u64)?;
         let is_narrow = plan.candidates.is_some_and(|keys| keys <= keys_max as u64);
         Ok((is_narrow.then_some(Walk::Merged), Some(plan)))
     }
 
     fn begin(&self, walk: Walk, plan: Option<Plan>) -> Result<Matches<'_>, ReadError> {
         let candidates = match &walk {
-            Walk::Merged => plan.as_ref().and_then(|plan| plan.candidates).unwrap_or(0),
-            Walk::Listed(keys) => keys.len() as u64,
+            Walk::Merged => Some(plan.as_ref().and_then(|plan| plan.candidates).unwrap_or(0)),
+            Walk::Listed(keys) => Some(keys.len() as u64),
             // A scan may end after its first page.
-            Walk::Keys(_) | Walk::Records(_) => FIRST_PAGE_ROWS.pow(2) as u64,
+            Walk::Keys(_) | Walk::Records(_) => Some(FIRST_PAGE_ROWS.pow(2) as u64),
+            Walk::Numbers(_) | Walk::Sorted(_) => None,
         };
-        let (doubtful, (buffers, current)) = (self.doubtful_keys(candidates)?, Default::default());
+        let doubtful = candidates.map_or(Ok(None), |candidates| self.doubtful_keys(candidates))?;
+        let (buffers, current) = Default::default();
         Ok(Matches { evaluation: self, walk, plan, doubtful, buffers, current, score: 0.0 })
     }
 
     /// Returns the keys that may have expired, in byte order. Returns `None` if any key may be hidden,
     /// or if that takes more than `rows_max` rows, which are as many as looking up each match.
-    fn doubtful_keys(&self, mut rows_max: u64) -> Result<Option<Vec<Bytes>>, ReadError> {
+    pub(super) fn doubtful_keys(&self, mut rows_max: u64) -> Result<Option<Vec<Bytes>>, ReadError> {
         let Documents { view, index, .. } = self.documents;
         if view.has_range_deletions() {
             return Ok(None);
@@ -176,7 +214,7 @@ impl<'e> Evaluation<'e> {
 
     /// Returns the score of a candidate if it is a visible document that matches.
     #[inline]
-    fn examine(
+    pub(super) fn examine(
         &self,
         candidate: &mut Candidate,
         plan: Option<&mut Plan>,
@@ -199,8 +237,18 @@ impl<'e> Evaluation<'e> {
             return Ok(None);
         }
         let Some(score) = self.evaluate(candidate, plan, buffers)? else { return Ok(None) };
-        let is_doubtful = doubtful.is_none_or(|keys| has_key(keys, &candidate.key));
-        Ok((!is_doubtful || documents.view.look_up(&candidate.key)?.is_some()).then_some(score))
+        Ok(self.is_visible(&candidate.key, doubtful)?.then_some(score))
+    }
+
+    /// Returns whether a key of the index is neither expired nor hidden.
+    #[inline]
+    pub(super) fn is_visible(
+        &self,
+        key: &[u8],
+        doubtful: Option<&[Bytes]>,
+    ) -> Result<bool, ReadError> {
+        let is_doubtful = doubtful.is_none_or(|keys| has_key(keys, key));
+        Ok(!is_doubtful || self.documents.view.look_up(key)?.is_some())
     }
 
     /// Returns the document at a key that the index covers, if it matches.
@@ -248,9 +296,12 @@ impl<'e> Evaluation<'e> {
             Node::All => {
                 return Ok(Some(self.counts.documents.saturating_sub(self.counts.oversized)));
             }
-            Node::Terms(leaves) if rows.has_lists => &self.tree.leaves[leaves.clone()],
+            Node::Terms(leaves) if rows.layout.has_lists() => &self.tree.leaves[leaves.clone()],
             _ => return Ok(None),
         };
+        if self.walks_numbers() {
+            return stored_count(&self.documents, leaves);
+        }
         let mut found = None;
         for leaf in leaves {
             let Wanted::Terms(_, terms) = &leaf.wanted else { return Ok(None) };
@@ -269,6 +320,16 @@ impl<'e> Evaluation<'e> {
 impl Matches<'_> {
     /// Moves to the next match, and returns whether there is one.
     pub fn advance(&mut self) -> Result<bool, ReadError> {
+        let score = match &mut self.walk {
+            Walk::Numbers(walk) => walk.advance(self.evaluation, &mut self.current)?,
+            Walk::Sorted(walk) => walk.advance(self.evaluation, &mut self.current)?,
+            _ => return self.examine_candidates(),
+        };
+        self.score = score.unwrap_or(0.0);
+        Ok(score.is_some())
+    }
+
+    fn examine_candidates(&mut self) -> Result<bool, ReadError> {
         let Matches { evaluation, walk, plan, doubtful, buffers, current, .. } = self;
         let documents = &evaluation.documents;
         loop {
@@ -277,7 +338,7 @@ impl Matches<'_> {
                 (Walk::Merged, Some(plan)) => {
                     plan.advance(documents, &mut current.key)?.then_some(None)
                 }
-                (Walk::Merged, None) => None,
+                (Walk::Merged | Walk::Numbers(_) | Walk::Sorted(_), _) => None,
                 (Walk::Keys(scan), _) => scan.next(documents.view, documents.index)?.map(Some),
                 (Walk::Listed(keys), _) => keys.next().map(Some),
                 (Walk::Records(scan), _) => scan.next(documents.view)?.map(|(key, record)| {
@@ -300,12 +361,19 @@ impl Matches<'_> {
 
     /// Announces that all matches will be read. A brief read gives up if that would take too long.
     pub fn expect_all(&self) -> Result<(), ReadError> {
-        let steps = self.plan.as_ref().map_or(0, |plan| plan.steps);
+        let steps = match &self.walk {
+            Walk::Numbers(walk) => walk.steps(),
+            _ => self.plan.as_ref().map_or(0, |plan| plan.steps),
+        };
         self.evaluation.documents.view.meter().try_expect(steps)
     }
 
     /// Returns the number of all matches, of which `passed` have been read.
     pub fn count(mut self, mut passed: usize) -> Result<usize, ReadError> {
+        if let Walk::Sorted(sorted) = &mut self.walk {
+            let Some(walk) = sorted.first_pass.take() else { return Ok(sorted.total) };
+            self.walk = Walk::Numbers(walk.into());
+        }
         if !matches!(self.walk, Walk::Listed(_))
             && let Some(count) = self.evaluation.known_count()?
         {
@@ -330,7 +398,22 @@ impl Matches<'_> {
 
     /// Returns its document.
     pub fn load(&mut self) -> Result<&Match, ReadError> {
+        self.load_key()?;
+        self.current.load_whole(&self.evaluation.documents)
+    }
+
+    /// Like [`Matches::load`], but the document may lack its texts; see [`View::field_values`].
+    pub(crate) fn load_values(&mut self) -> Result<&Match, ReadError> {
+        self.load_key()?;
         self.current.load(&self.evaluation.documents)
+    }
+
+    /// Like [`Matches::key`], for matches in any order.
+    pub(crate) fn load_key(&mut self) -> Result<&[u8], ReadError> {
+        if let Walk::Numbers(walk) = &mut self.walk {
+            walk.load_key(self.evaluation, &mut self.current)?;
+        }
+        Ok(self.key())
     }
 }
 
@@ -343,12 +426,25 @@ impl View<'_> {
         filter: &Filter,
         visit: &mut dyn FnMut(&Match) -> Result<bool, ReadError>,
     ) -> Result<(), ReadError> {
+        self.matching_values(index, filter, &mut |found| {
+            let mut whole = found.clone();
+            self.load_texts(index, &mut whole).and_then(|()| visit(&whole))
+        })
+    }
+
+    /// Like [`View::matches`], but the documents may lack their texts; see [`View::field_values`].
+    pub(crate) fn matching_values(
+        &self,
+        index: &Index,
+        filter: &Filter,
+        visit: &mut dyn FnMut(&Match) -> Result<bool, ReadError>,
+    ) -> Result<(), ReadError> {
         if !self.rules().has_posting_lists {
             return self.matches_in_version_3(index, filter, visit);
         }
         let evaluation = Evaluation::new(self, index, filter, None)?;
         let mut matches = evaluation.matches(true)?;
-        while matches.advance()? && visit(matches.load()?)? {}
+        while matches.advance()? && visit(matches.load_values()?)? {}
         Ok(())
     }
 }

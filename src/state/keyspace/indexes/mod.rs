@@ -5,10 +5,13 @@
 //!
 //! - `definitions.rs` creates, changes and drops indexes and aliases.
 //! - `maintenance.rs` updates the rows of a document, which `record.rs` derives from its key's row.
-//! - `lists/` stores the postings of each word and tag.
+//!   `texts.rs` reads the texts that a record leaves out.
+//! - `lists/` stores the keys of each tag.
+//! - `words/` stores the words by document number, and evaluates the queries that have words.
 //! - `filling.rs` adds the documents that existed before the index, and converts older indexes.
-//! - `matches.rs` evaluates a query. `plan.rs` merges the cursors of `sources.rs`, `candidate.rs`
-//!   examines one document, `documents.rs` loads it, and `statistics.rs` counts for its score.
+//! - `matches.rs` evaluates a query. Without words, `plan.rs` opens the cursors of `sources.rs`, and
+//!   combines them as `merge.rs` says. `candidate.rs` examines one document,
+//!   `documents.rs` loads it, and `statistics.rs` counts for its score.
 //! - `ordered.rs` finds the first matches in the order of a field.
 //! - `nearest.rs` searches vectors, which `vector_cache.rs` keeps in memory.
 //!
@@ -25,21 +28,26 @@ mod legacy;
 mod lists;
 mod maintenance;
 mod matches;
+mod merge;
 mod nearest;
 mod ordered;
 mod plan;
 mod record;
+mod report;
 mod sources;
 mod statistics;
+mod texts;
 mod vector_cache;
 mod verify;
+mod words;
 
 pub use self::definitions::IndexError;
 pub(super) use self::directory::{Directory, Indexes};
 pub use self::directory::{Index, IndexState};
 pub use self::documents::Match;
-pub use self::layout::IndexStatistics;
 pub use self::matches::{Evaluation, Matches};
+pub(crate) use self::report::IndexSizes;
+pub use self::report::IndexStatistics;
 pub use self::vector_cache::limit_vector_cache;
 pub(super) use self::verify::verify_indexes;
 use super::limits::metered_rows::MeteredRows;

@@ -90,6 +90,23 @@ impl View<'_> {
         count: usize,
         filter: &Filter,
     ) -> Result<Vec<(Match, f64)>, ReadError> {
+        let mut nearest = self.nearest_values(index, (field, vector), count, filter)?;
+        for (found, _) in &mut nearest {
+            let bytes = found.document.bytes();
+            self.load_texts(index, found)?;
+            self.charge(found.document.bytes().saturating_sub(bytes) as u64)?;
+        }
+        Ok(nearest)
+    }
+
+    /// Like [`View::nearest`], but the documents may lack their texts; see [`View::field_values`].
+    pub(crate) fn nearest_values(
+        &self,
+        index: &Index,
+        (field, vector): (usize, &Vector),
+        count: usize,
+        filter: &Filter,
+    ) -> Result<Vec<(Match, f64)>, ReadError> {
         if count == 0 || index.schema.fields.get(field).is_none_or(|field| !field.is_indexed) {
             return Ok(Vec::new());
         }
@@ -133,7 +150,7 @@ impl View<'_> {
             }
         };
         while matches.advance()? {
-            let found = matches.load()?;
+            let found = matches.load_values()?;
             if let Some(distance) = self.distance(index, found, field, vector)?
                 && nearest.admits(distance, &found.key)
             {
@@ -157,12 +174,7 @@ impl View<'_> {
         let Some(definition) = index.schema.fields.get(field).and_then(|it| it.vector()) else {
             return Ok(());
         };
-        let (first, mut buckets) = (index.space.buckets(field), Vec::new());
-        let end = after_prefix(&first).ok_or_else(damaged)?;
-        self.scan_plain_rows(&first, &end, &mut |row, value| {
-            buckets.push((*row.last().ok_or_else(damaged)?, Bucket::decode(value)?));
-            Ok(true)
-        })?;
+        let buckets = self.buckets(index, field)?;
         for (_, bucket) in &buckets {
             let bytes = bucket.vector_bytes.saturating_add(bucket.key_bytes);
             let vectors = bucket.vector_bytes / definition.stored_bytes() as u64;
@@ -189,6 +201,21 @@ impl View<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Returns the buckets of a field that have vectors, with their numbers.
+    pub(super) fn buckets(
+        &self,
+        index: &Index,
+        field: usize,
+    ) -> Result<Vec<(u8, Bucket)>, ReadError> {
+        let (first, mut buckets) = (index.space.buckets(field), Vec::new());
+        let end = after_prefix(&first).ok_or_else(damaged)?;
+        self.scan_plain_rows(&first, &end, &mut |row, value| {
+            buckets.push((*row.last().ok_or_else(damaged)?, Bucket::decode(value)?));
+            Ok(true)
+        })?;
+        Ok(buckets)
     }
 
     /// Reads the vectors whose rows start with `prefix`.

@@ -62,9 +62,11 @@ impl Walk<'_> {
                     && let Some(found) = self.evaluation.test(key)?
                 {
                     // A document has a row for each of its numbers, but is sorted by the first.
-                    let (field, values) =
-                        (&index.schema.fields[self.field], found.document.values(self.field));
-                    if Terms::of_order(self.field, field, values).iter().eq([term]) {
+                    let (field, values) = (
+                        &index.schema.fields[self.field],
+                        view.field_values(index, &found, self.field)?,
+                    );
+                    if Terms::of_order(self.field, field, &values).iter().eq([term]) {
                         self.keys.push(key);
                     }
                 }
@@ -100,7 +102,7 @@ impl Evaluation<'_> {
         let rows = self.documents.index.serving();
         let definition = rows.schema.fields.get(field).filter(|_| self.exceptions.is_some());
         if let Some(range) =
-            definition.and_then(|it| TermRange::of_order(field, it, rows.has_lists))
+            definition.and_then(|it| TermRange::of_order(field, it, rows.layout.has_lists()))
             && (wanted as u64) < self.counts.documents / 2
         {
             let total = match self.known_count()? {

@@ -1,12 +1,10 @@
-//! Opens a cursor for the leaves of a query, and merges them into the keys that may match.
+//! Opens a cursor for the leaves of a query, and merges them into the keys that may match. A query with
+//! words has the plan of `words/` instead, unless its index is of cluster version 4.
 //!
 //! The list of a term opens at once, and its head says how long it is. A pattern must first scan the
 //! dictionary, and a range must collect its keys. Those scans advance in turns, and stop once testing
 //! the remaining candidates one by one is cheaper. The work of an AND is therefore proportional to its
 //! most selective part. A leaf without a cursor is tested on each candidate's own values.
-//!
-//! A word has one posting list for all text fields, so its length overestimates the matches of
-//! `@field:word`. Once a scan has cost as much as reading that list, the planner filters it by field.
 
 use std::cmp::Ordering::Equal;
 use std::ops::Range;
@@ -15,22 +13,19 @@ use bytes::Bytes;
 
 use super::documents::{Documents, worth_testing};
 use super::lists::{Head, ListCursor};
+use super::merge::{Merge, merge_of, unite};
 use super::sources::{KeyList, List, Source, Union};
 use super::{Index, damaged};
 use crate::keyspace::row_keys::PREFIX_BYTES;
 use crate::keyspace::{ReadError, after_prefix, next_key};
 use crate::search::scoring::Formula;
-use crate::search::{Family, Filter, Leaf, Node, TermRange, Terms, Tree, Wanted};
+use crate::search::{Family, Filter, Leaf, TermRange, Terms, Tree, Wanted};
 
 /// The rows that each scan reads in its first turn, and the factor by which that grows.
-const FIRST_ROWS: u64 = 32;
-const GROWTH: u64 = 4;
+pub(super) const FIRST_ROWS: u64 = 32;
+pub(super) const GROWTH: u64 = 4;
 /// Loading a document takes as long as scanning this many rows. Splitting a text adds one per word.
-const ROWS_PER_DOCUMENT: u64 = 8;
-/// Scanning a row is charged about as much as reading this many postings.
-const POSTINGS_PER_ROW: u64 = 16;
-/// The planner gives up filtering a list if more than one posting in this many passes the filter.
-const POSTINGS_PER_KEPT: u64 = 4;
+pub(super) const ROWS_PER_DOCUMENT: u64 = 8;
 /// Up to this mean number of words, the length of a document hardly adds to the time of loading it.
 const SHORT_DOCUMENT_WORDS: u64 = 256;
 /// No scan continues once the cursors of a query take this much memory.
@@ -38,83 +33,35 @@ const SCANNED_BYTES_MAX: usize = 64 << 20;
 /// The memory of a list's cursor in addition to its term and blocks.
 const CURSOR_BYTES: usize = 256;
 /// The work of asking a leaf for its key, in the unit of [`Documents::spend`].
-const LEAF_WORK: usize = 24;
+pub(super) const LEAF_WORK: usize = 24;
 /// For [`Plan::steps`]: a cursor skips whole blocks if it has more postings than this for each candidate,
 /// and about this many postings take one step.
 const POSTINGS_PER_CANDIDATE: u64 = 16;
 const POSTINGS_PER_STEP: u64 = 7;
 
 /// The cursor of one leaf, while it is being opened.
-struct Opening {
+pub(super) struct Opening {
     /// It is `None` if the leaf gets no cursor.
     source: Option<Source>,
     /// The rows that must still be scanned.
     unread: Option<Range<Vec<u8>>>,
     rows_read: u64,
     /// An upper bound on the number of keys.
-    keys: u64,
-    bytes: usize,
-    /// The position of the cursor with the result of [`Planner::filter_list`]. It is the leaf's own
+    pub keys: u64,
+    pub bytes: usize,
+    /// The position of the cursor with the result of [`Planner::filter_lists`]. It is the leaf's own
     /// position if filtering was given up, and `None` if it has not been tried.
-    filtered: Option<usize>,
+    pub filtered: Option<usize>,
 }
 
 impl Opening {
-    fn of(source: Option<Source>, unread: Option<Range<Vec<u8>>>) -> Opening {
+    pub fn of(source: Option<Source>, unread: Option<Range<Vec<u8>>>) -> Opening {
         Opening { source, unread, rows_read: 0, keys: 0, bytes: 0, filtered: None }
     }
 
     fn is_open(&self) -> bool {
         self.source.is_some() && self.unread.is_none()
     }
-}
-
-/// How the keys of the cursors combine into a superset of the matches.
-enum Merge {
-    Leaf(usize),
-    /// The parts are in the order of their sizes.
-    Intersection(Vec<Merge>),
-    Union(Vec<Merge>),
-}
-
-/// Returns the merge for a node and an upper bound on its keys, unless any document may match.
-fn merge_of(node: &Node, leaves: &[Opening]) -> Option<(Merge, u64)> {
-    let leaf = |at: usize| {
-        let at = leaves[at].filtered.unwrap_or(at);
-        leaves[at].is_open().then(|| (Merge::Leaf(at), leaves[at].keys))
-    };
-    match node {
-        Node::All | Node::Not(_) | Node::Optional(_) => None,
-        Node::None => unite(std::iter::empty()),
-        Node::And(parts) => intersect(parts.iter().map(|part| merge_of(part, leaves))),
-        Node::Or(parts) => unite(parts.iter().map(|part| merge_of(part, leaves))),
-        Node::Weighted(part, _) => merge_of(part, leaves),
-        Node::Terms(range) => unite(range.clone().map(leaf)),
-        Node::Phrase { words, .. } => {
-            intersect(words.iter().map(|it| unite(it.0.clone().map(leaf))))
-        }
-        Node::Value { leaf: at, .. } => leaf(*at),
-    }
-}
-
-fn unite(parts: impl Iterator<Item = Option<(Merge, u64)>>) -> Option<(Merge, u64)> {
-    let mut parts: Vec<_> = parts.collect::<Option<_>>()?;
-    parts.retain(|(_, keys)| *keys > 0);
-    if parts.len() == 1 {
-        return parts.pop();
-    }
-    let keys = parts.iter().map(|(_, keys)| keys).sum();
-    Some((Merge::Union(parts.into_iter().map(|(part, _)| part).collect()), keys))
-}
-
-fn intersect(parts: impl Iterator<Item = Option<(Merge, u64)>>) -> Option<(Merge, u64)> {
-    let mut parts: Vec<_> = parts.flatten().collect();
-    if parts.len() <= 1 {
-        return parts.pop();
-    }
-    parts.sort_by_key(|(_, keys)| *keys);
-    let keys = parts[0].1;
-    Some((Merge::Intersection(parts.into_iter().map(|(part, _)| part).collect()), keys))
 }
 
 /// What the cursors of a query are opened on.
@@ -158,14 +105,14 @@ impl Planner<'_> {
             }
             let unfinished = all.iter().filter(|it| it.unread.is_some()).map(|it| it.rows_read);
             if has_scanned && let Some(rows) = unfinished.max() {
-                self.filter_lists(&mut all, candidates.min(rows * POSTINGS_PER_ROW))?;
+                self.filter_lists(&mut all, candidates, rows)?;
             }
             turn_rows = turn_rows.saturating_mul(GROWTH);
         }
         if self.candidates(&all)? > worth_testing(self.size) as u64 {
             leaves.iter().zip(&mut all).try_for_each(|(leaf, it)| self.search_vectors(leaf, it))?;
         }
-        let mut merge = merge_of(&self.tree.root, &all);
+        let mut merge = self.merge(&all);
         let candidates = self.candidates(&all)?;
         let passed_max = candidates.saturating_mul(POSTINGS_PER_CANDIDATE);
         let postings: u64 = all.iter().map(|opening| opening.keys.min(passed_max)).sum();
@@ -186,20 +133,21 @@ impl Planner<'_> {
         Ok(Plan { sources, merge, candidates, steps, is_started: false })
     }
 
+    fn merge(&self, all: &[Opening]) -> Option<(Merge, u64)> {
+        merge_of(&self.tree.root, &|at| {
+            let at = all[at].filtered.unwrap_or(at);
+            all[at].is_open().then(|| (at, all[at].keys))
+        })
+    }
+
     fn candidates(&self, all: &[Opening]) -> Result<u64, ReadError> {
         self.documents.spend(4 * LEAF_WORK * all.len())?;
-        Ok(merge_of(&self.tree.root, all).map_or(self.size, |(_, keys)| keys.min(self.size)))
+        Ok(self.merge(all).map_or(self.size, |(_, keys)| keys.min(self.size)))
     }
 
     fn open(&self, leaf: &Leaf) -> Result<Opening, ReadError> {
         let (view, space) = (self.documents.view, self.rows.space);
         let lists = || Some(Source::Lists(Union::default()));
-        let rows =
-            |first: Vec<u8>, last: &[u8]| Some(first..after_prefix(last).unwrap_or_default());
-        let keys = |range: TermRange, is_exact| {
-            let unread = rows(space.term_row(&range.first, &[]), &space.term_row(&range.last, &[]));
-            Opening::of(Some(Source::Keys(KeyList::default(), is_exact)), unread)
-        };
         Ok(match &leaf.wanted {
             _ if leaf.last_field >= self.rows.schema.fields.len() => Opening::of(None, None),
             Wanted::Terms(_, terms) => {
@@ -214,17 +162,32 @@ impl Planner<'_> {
             }
             Wanted::Expansion(family, pattern) => {
                 let prefix = space.head_row(&family.prefix(pattern.fixed_start()));
-                Opening::of(lists(), rows(prefix.clone(), &prefix))
+                Opening::of(
+                    lists(),
+                    Some(prefix.clone()..after_prefix(&prefix).unwrap_or_default()),
+                )
             }
-            Wanted::Value(Filter::Numeric { field, range }) => {
-                keys(TermRange::of_numbers(*field, *range), true)
-            }
-            Wanted::Value(Filter::GeoRadius { field, centre, radius_m }) => {
-                keys(TermRange::of_numbers(*field, centre.latitudes_within(*radius_m)), false)
-            }
-            Wanted::Value(Filter::Missing { field }) => keys(TermRange::of_missing(*field), true),
-            Wanted::Value(_) => Opening::of(None, None),
+            Wanted::Value(filter) => match self.rows_of(filter) {
+                Some((rows, is_exact)) => {
+                    Opening::of(Some(Source::Keys(KeyList::default(), is_exact)), Some(rows))
+                }
+                None => Opening::of(None, None),
+            },
         })
+    }
+
+    /// Returns the rows of the values for which a condition may hold, and whether it holds for all of them.
+    pub fn rows_of(&self, filter: &Filter) -> Option<(Range<Vec<u8>>, bool)> {
+        let (terms, is_exact) = match filter {
+            Filter::Numeric { field, range } => (TermRange::of_numbers(*field, *range), true),
+            Filter::GeoRadius { field, centre, radius_m } => {
+                (TermRange::of_numbers(*field, centre.latitudes_within(*radius_m)), false)
+            }
+            Filter::Missing { field } => (TermRange::of_missing(*field), true),
+            _ => return None,
+        };
+        let [first, last] = [terms.first, terms.last].map(|it| self.rows.space.term_row(&it, &[]));
+        Some((first..after_prefix(&last).unwrap_or_default(), is_exact))
     }
 
     fn add_list(
@@ -244,14 +207,14 @@ impl Planner<'_> {
         self.documents.hold(0, bytes)
     }
 
-    fn add_key(&self, opening: &mut Opening, key: &[u8]) -> Result<(), ReadError> {
+    pub fn add_key(&self, opening: &mut Opening, key: &[u8]) -> Result<(), ReadError> {
         let Some(Source::Keys(list, _)) = &mut opening.source else { return Ok(()) };
         let bytes = list.push(key);
         (opening.keys, opening.bytes) = (opening.keys + 1, opening.bytes + bytes);
         self.documents.hold(0, bytes)
     }
 
-    fn is_full(&self) -> bool {
+    pub fn is_full(&self) -> bool {
         self.documents.held.get() > SCANNED_BYTES_MAX
     }
 
@@ -287,49 +250,6 @@ impl Planner<'_> {
             Ok(!stops)
         })?;
         self.finish(opening)
-    }
-
-    /// Filters the lists of up to `postings_max` postings whose words count only in some fields. Each
-    /// result is a further cursor, because the leaf's own one must still supply the scores.
-    fn filter_lists(&self, all: &mut Vec<Opening>, postings_max: u64) -> Result<(), ReadError> {
-        for (at, leaf) in self.tree.leaves.iter().enumerate() {
-            if leaf.is_restricted()
-                && all[at].filtered.is_none()
-                && (FIRST_ROWS..=postings_max).contains(&all[at].keys)
-                && let Wanted::Terms(_, terms) = &leaf.wanted
-                && let [term] = &terms[..]
-            {
-                let held = self.documents.held.get();
-                let kept = self.filter_list(leaf, term)?;
-                self.documents.held.set(held + kept.as_ref().map_or(0, |it| it.bytes));
-                all[at].filtered = Some(if kept.is_some() { all.len() } else { at });
-                all.extend(kept);
-            }
-        }
-        Ok(())
-    }
-
-    /// Returns the keys that have a word in the fields of a leaf, unless they are too many.
-    fn filter_list(&self, leaf: &Leaf, term: &[u8]) -> Result<Option<Opening>, ReadError> {
-        let (documents, space) = (self.documents, self.rows.space);
-        documents.view.spend(1)?;
-        let Some(head) = Head::read(documents.view.rows, space, term)? else { return Ok(None) };
-        let mut cursor = ListCursor::new(space, term, head);
-        let mut kept = Opening::of(Some(Source::Keys(KeyList::default(), false)), None);
-        let (mut target, mut postings) = (Vec::new(), 0);
-        while cursor.seek(documents, &target)?.is_some() {
-            documents.spend(LEAF_WORK + cursor.payload().len())?;
-            if leaf.accepts(&documents.index.schema, cursor.payload()) {
-                self.add_key(&mut kept, cursor.key())?;
-            }
-            postings += 1;
-            if kept.keys > FIRST_ROWS + postings / POSTINGS_PER_KEPT || self.is_full() {
-                return Ok(None);
-            }
-            cursor.key().clone_into(&mut target);
-            target.push(0);
-        }
-        Ok(Some(kept))
     }
 
     /// Opens the cursor of a range of vectors, which examines all of them.

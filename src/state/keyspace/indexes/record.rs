@@ -1,13 +1,15 @@
 //! What an index holds about one document.
 //!
-//! The record has the values of the indexed fields, except for vectors. A query tests it without
-//! reading the key, and a write derives the document's old terms from it.
+//! The record has the values of the indexed fields, except for vectors and for the texts of a numbered
+//! document (`texts.rs`). A query tests it without reading the key, and a write derives the document's
+//! old terms from it.
 //!
 //! ```text
 //! record: 0 and the memory for its other rows u32, or with posting lists 3, that memory, the length
-//!         u32 and the highest frequency u32; then for each field:
+//!         u32 and the highest frequency u32, or for a numbered document 4, then those three and
+//!         its number as varints; then for each field:
 //!            0 missing; 1, count u32, strings with their lengths as varints;
-//!            2, count u32, numbers f64; 3 has vectors
+//!            2, count u32, numbers f64; 3 has vectors; 4 has texts that are left out
 //!         1: a value is invalid
 //!         2: the document is oversized
 //! ```
@@ -27,7 +29,7 @@ use crate::keyspace::tree::{
     Content, Location, Node, Nodes, Reader, put_string, read_node, string_at,
 };
 use crate::keyspace::{Stored, Type};
-use crate::search::{Document, Failure, FieldKind, Norms, Postings, Terms, Values};
+use crate::search::{Document, Failure, Family, FieldKind, Norms, Postings, Terms, Values, varint};
 use crate::store::{Rows, StoreError};
 
 /// The most memory for the values of a document.
@@ -40,11 +42,16 @@ const ROWS_BYTES_MAX: usize = 4 << 20;
 pub(super) const ROW_OVERHEAD_BYTES: usize = 72;
 /// Finding the terms in this many bytes of a record counts as one step.
 const RECORD_BYTES_PER_STEP: usize = 64;
+/// Changing this many postings of words in their tree counts as one step.
+const WORDS_PER_STEP: usize = 2;
+/// The record of a numbered document keeps the texts of a sortable field up to this size.
+const KEPT_TEXT_BYTES_MAX: usize = 256;
 
 const INDEXED: u8 = 0;
 const INVALID: u8 = 1;
 const OVERSIZED: u8 = 2;
 const INDEXED_WITH_NORMS: u8 = 3;
+const NUMBERED: u8 = 4;
 
 /// The state of a document in an index.
 #[derive(Debug)]
@@ -89,13 +96,29 @@ impl Record {
         key: &[u8],
         stored: &Stored,
     ) -> Result<(Record, u64), StoreError> {
+        Record::of_fields(index, (rows, space), key, stored, |_| true)
+    }
+
+    /// Like [`Record::of`], as if the document had only the fields whose numbers `is_wanted` accepts.
+    pub fn of_fields(
+        index: &Index,
+        (rows, space): (&dyn Rows, u32),
+        key: &[u8],
+        stored: &Stored,
+        is_wanted: impl Fn(usize) -> bool,
+    ) -> Result<(Record, u64), StoreError> {
         if key.len() > KEY_BYTES_MAX {
             return Ok((Record::Oversized, 0));
         }
         let meter = DocumentMeter::default();
         let budget = &mut Budget::new(&meter);
         let document = if stored.header.kind == Type::Json {
-            Document::of_json(&index.schema, &index.paths, &stored.content(), budget)
+            Document::of_json_fields(
+                (&index.schema, &index.paths),
+                &stored.content(),
+                budget,
+                is_wanted,
+            )
         } else {
             let content = Content::decode(&stored.content())?;
             let id = content.allocation.map(|allocation| allocation.id).unwrap_or_default();
@@ -103,7 +126,7 @@ impl Record {
             let (tree, layout) = (&content.trees[0], layouts_of(Type::Hash, 1)[0]);
             let hash = Reader { nodes, layout, level: tree.level, root: tree.node.as_node() };
             let get = |name: &[u8]| hash.find(name).map(|found| found.map(|found| found.value));
-            Document::of_hash(&index.schema, budget, get)?
+            Document::of_hash_fields(&index.schema, budget, get, is_wanted)?
         };
         let record = match document {
             Ok(document) => Record::Indexed(document),
@@ -113,22 +136,23 @@ impl Record {
         Ok((record, meter.0.get() + index.schema.fields.len() as u64 / 4))
     }
 
-    pub fn encode(&self, Summary { rows_bytes, norms }: Summary) -> Vec<u8> {
+    pub fn encode(&self, index: &Index, summary: Summary) -> Vec<u8> {
         let document = match self {
             Record::Indexed(document) => document,
             Record::Invalid(_) => return vec![INVALID],
             Record::Oversized => return vec![OVERSIZED],
         };
         let mut row = Vec::with_capacity(128);
-        row.push(if norms.is_some() { INDEXED_WITH_NORMS } else { INDEXED });
-        row.put_u32(rows_bytes as u32);
-        if let Some(Norms { length, highest }) = norms {
-            row.put_u32(length);
-            row.put_u32(highest);
-        }
-        for values in &document.fields {
+        summary.encode(&mut row);
+        for (field, values) in document.fields.iter().enumerate() {
+            let keeps = |texts: &[Bytes]| {
+                let bytes = || texts.iter().map(|text| 1 + text.len()).sum::<usize>();
+                !index.has_words_in(field)
+                    || index.schema.fields[field].is_sortable && bytes() <= KEPT_TEXT_BYTES_MAX
+            };
             match values {
                 Values::Missing => row.push(0),
+                Values::Strings(texts) if !keeps(texts) => row.push(4),
                 Values::Strings(texts) => {
                     row.push(1);
                     row.put_u32(texts.len() as u32);
@@ -146,12 +170,13 @@ impl Record {
     }
 
     pub fn decode(mut row: Bytes) -> Result<Record, StoreError> {
-        let record = match row.try_get_u8() {
-            Ok(INDEXED) => decode_document(row, 4).map(Record::Indexed),
-            Ok(INDEXED_WITH_NORMS) => decode_document(row, 12).map(Record::Indexed),
-            Ok(INVALID) => Some(Record::Invalid(String::new())),
-            Ok(OVERSIZED) => Some(Record::Oversized),
-            _ => None,
+        let record = match row[..] {
+            [INVALID, ..] => Some(Record::Invalid(String::new())),
+            [OVERSIZED, ..] => Some(Record::Oversized),
+            _ => Summary::decode(&row).and_then(|(_, bytes)| {
+                row.advance(bytes);
+                decode_document(row).map(Record::Indexed)
+            }),
         };
         record.ok_or_else(damaged)
     }
@@ -165,8 +190,7 @@ impl Record {
     }
 }
 
-fn decode_document(mut row: Bytes, summary_bytes: usize) -> Option<Document> {
-    (summary_bytes <= row.len()).then(|| row.advance(summary_bytes))?;
+fn decode_document(mut row: Bytes) -> Option<Document> {
     let mut fields = Vec::new();
     while let Ok(kind) = row.try_get_u8() {
         let count = if matches!(kind, 1 | 2) { row.try_get_u32().ok()? } else { 0 };
@@ -182,6 +206,7 @@ fn decode_document(mut row: Bytes, summary_bytes: usize) -> Option<Document> {
                 Values::Numbers((0..count).map(|_| row.try_get_f64().ok()).collect::<Option<_>>()?)
             }
             3 => Values::Vectors(None),
+            4 => Values::Strings(Vec::new()),
             _ => return None,
         });
     }
@@ -190,7 +215,7 @@ fn decode_document(mut row: Bytes, summary_bytes: usize) -> Option<Document> {
 
 /// Returns whether an encoded record is that of a valid document that is not oversized.
 pub(super) fn has_values(record: &[u8]) -> bool {
-    matches!(record, [INDEXED | INDEXED_WITH_NORMS, ..])
+    matches!(record, [INDEXED | INDEXED_WITH_NORMS | NUMBERED, ..])
 }
 
 /// What a record stores about all of its fields together.
@@ -200,15 +225,52 @@ pub(super) struct Summary {
     pub rows_bytes: usize,
     /// Only an index with posting lists stores them.
     pub norms: Option<Norms>,
+    /// It is 0 unless the document has a number.
+    pub number: u64,
 }
 
 impl Summary {
     /// Returns the summary in an encoded record.
     pub fn of(record: &[u8]) -> Summary {
-        let mut rest = if has_values(record) { &record[1..] } else { &[] };
-        let mut next = || rest.try_get_u32().unwrap_or(0);
-        let (rows_bytes, has_norms) = (next() as usize, record.starts_with(&[INDEXED_WITH_NORMS]));
-        Summary { rows_bytes, norms: has_norms.then(|| Norms { length: next(), highest: next() }) }
+        Summary::decode(record).unwrap_or_default().0
+    }
+
+    /// Returns the summary in a record with values, and the offset of those.
+    fn decode(record: &[u8]) -> Option<(Summary, usize)> {
+        let (&kind, mut rest) = record.split_first().filter(|_| has_values(record))?;
+        let mut next = || match kind {
+            NUMBERED => varint::take(&mut rest),
+            _ => rest.try_get_u32().ok().map(u64::from),
+        };
+        let mut summary = Summary { rows_bytes: next()? as u32 as usize, ..Summary::default() };
+        if kind != INDEXED {
+            summary.norms = Some(Norms { length: next()? as u32, highest: next()? as u32 });
+        }
+        if kind == NUMBERED {
+            summary.number = next()?;
+        }
+        Some((summary, record.len() - rest.len()))
+    }
+
+    fn encode(self, row: &mut Vec<u8>) {
+        let norms = self.norms.iter().flat_map(|norms| [norms.length, norms.highest]);
+        let measures = [self.rows_bytes as u32].into_iter().chain(norms);
+        if self.number > 0 {
+            row.push(NUMBERED);
+            measures.map(u64::from).chain([self.number]).for_each(|it| varint::put(row, it));
+        } else {
+            row.push(if self.norms.is_some() { INDEXED_WITH_NORMS } else { INDEXED });
+            measures.for_each(|measure| row.put_u32(measure));
+        }
+    }
+
+    /// Returns what the postings of the document's tags and the rows of its terms hold.
+    pub fn encoded_number(self) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        if self.number > 0 {
+            varint::put(&mut bytes, self.number);
+        }
+        bytes
     }
 }
 
@@ -264,7 +326,7 @@ impl Footprint {
             };
             // The posting of a word depends on all texts of its document.
             let texts_differ =
-                index.has_lists && (0..fields.len()).any(|at| is_text(at) && differs(at));
+                index.layout.has_lists() && (0..fields.len()).any(|at| is_text(at) && differs(at));
             let is_wanted = |field| texts_differ && is_text(field) || differs(field);
             let [lost, gained] =
                 [before, after].map(|it| Footprint::of_fields(index, key, it, is_wanted));
@@ -274,7 +336,11 @@ impl Footprint {
                 let norms = if texts_differ { gained.summary.norms } else { stored.norms };
                 return [
                     Footprint { record: old, summary: stored, ..lost },
-                    Footprint { record: new, summary: Summary { rows_bytes, norms }, ..gained },
+                    Footprint {
+                        record: new,
+                        summary: Summary { rows_bytes, norms, ..stored },
+                        ..gained
+                    },
                 ];
             }
         }
@@ -289,7 +355,7 @@ impl Footprint {
         is_wanted: impl Fn(usize) -> bool,
     ) -> Footprint {
         let (schema, mut postings) = (&index.schema, Postings::default());
-        let (terms, words) = if index.has_lists {
+        let (terms, words) = if index.layout.has_lists() {
             postings = Postings::of(schema, document, &is_wanted);
             (Terms::of(schema, document, &is_wanted), postings.norms.length.into())
         } else {
@@ -309,14 +375,22 @@ impl Footprint {
         let count = terms.iter().len() + postings.iter().len();
         let term_bytes: usize =
             terms.iter().chain(postings.iter().map(|it| it.term)).map(<[u8]>::len).sum();
-        let rows_bytes = term_bytes + (count + vectors) * (ROW_OVERHEAD_BYTES + key.len());
+        let is_numbered = |term| index.has_numbers() && Family::of_word(term).is_some();
+        let numbered = postings.iter().filter(|it| is_numbered(it.term)).count();
+        let rows_bytes = term_bytes
+            + (count + vectors) * ROW_OVERHEAD_BYTES
+            + (count + vectors - numbered) * key.len();
         Footprint {
             record: None,
             counts: Counts { documents: 1, words, terms: count as u64, ..Counts::default() },
-            summary: Summary { rows_bytes, norms: index.has_lists.then_some(postings.norms) },
+            summary: Summary {
+                rows_bytes,
+                norms: index.layout.has_lists().then_some(postings.norms),
+                number: 0,
+            },
             terms,
             postings,
-            steps: (bytes / RECORD_BYTES_PER_STEP) as u64,
+            steps: (bytes / RECORD_BYTES_PER_STEP + numbered / WORDS_PER_STEP) as u64,
         }
     }
 }

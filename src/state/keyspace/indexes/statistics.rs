@@ -7,6 +7,7 @@ use super::candidate::Candidate;
 use super::documents::{Documents, KeyScan};
 use super::layout::Counts;
 use super::lists::Head;
+use super::words::count_holders;
 use crate::keyspace::ReadError;
 use crate::search::scoring::{Formula, Scorer};
 use crate::search::{Family, Posting, Tree, Wanted};
@@ -62,7 +63,10 @@ impl Statistics {
             None if self.is_complete => 0,
             None => {
                 view.spend(1)?;
-                let count = match rows.has_lists {
+                let count = match rows.layout.has_lists() {
+                    true if rows.has_numbers() && !matches!(family, Family::Tag(_)) => {
+                        count_holders(documents, posting.term)?
+                    }
                     true => {
                         Head::read(view.rows, rows.space, posting.term)?.map_or(0, |it| it.count)
                     }

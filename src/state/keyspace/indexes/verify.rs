@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 
 use super::directory::{Directory, Index, IndexState, Listed};
-use super::layout::{Bucket, Counts, Cursor, bucket_of};
+use super::layout::{Bucket, Counts, Cursor, Layout, bucket_of};
 use super::lists::Head;
-use super::record::{Footprint, Record};
+use super::record::{Footprint, Record, Summary};
+use super::words::Contents;
 use crate::keyspace::row_keys::PREFIX_BYTES;
 use crate::keyspace::{KeyRange, Meta, Stored, after_prefix};
-use crate::search::{Posting, Values};
+use crate::search::{Family, Posting, Values};
 use crate::store::{Rows, StoreError};
 
 type RowMap = BTreeMap<Vec<u8>, Bytes>;
@@ -18,7 +19,7 @@ type RowMap = BTreeMap<Vec<u8>, Bytes>;
 pub(in crate::keyspace) fn verify_indexes(rows: &dyn Rows, meta: &Meta) -> Result<(), StoreError> {
     let directory = Directory::read(rows)?;
     let is_filling = directory.all().iter().any(|listed| listed.is_filling);
-    let may_convert = directory.all().iter().any(|listed| !listed.has_lists);
+    let may_convert = directory.all().iter().any(|listed| listed.layout < Layout::Numbers);
     if directory.all().is_empty() != (meta.indexes == IndexState::None)
         || is_filling != (meta.indexes == IndexState::Filling) && (is_filling || !may_convert)
     {
@@ -35,8 +36,15 @@ pub(in crate::keyspace) fn verify_indexes(rows: &dyn Rows, meta: &Meta) -> Resul
         }
         let (index, first) = (listed.open(rows)?, listed.space.0.to_be_bytes());
         let mut found = load(rows, &first, after_prefix(&first).as_deref())?;
+        let sizes = measure(&found);
+        let words = Contents::read(rows, index.space, &mut found)
+            .map_err(|_| wrong("has a damaged tree of words".to_owned()))?;
         flatten_lists(&index, &mut found).map_err(|_| wrong("has a damaged list".to_owned()))?;
-        let expected = expected_rows(rows, &index, listed.database_space, &found)?;
+        let (expected, expected_words) =
+            expected_rows(rows, &index, listed.database_space, (&found, sizes))?;
+        if words != expected_words {
+            return Err(wrong("has other words than its documents".to_owned()));
+        }
         found.remove(&index.space.schema_row()[..]);
         found.remove(&index.space.failure_row()[..]);
         if let Some((row, _)) = expected.iter().find(|(row, value)| found.get(*row) != Some(value))
@@ -58,6 +66,21 @@ fn load(rows: &dyn Rows, first: &[u8], end: Option<&[u8]>) -> Result<RowMap, Sto
     Ok(all)
 }
 
+/// Returns the totals that have the sizes of these rows.
+fn measure(rows: &RowMap) -> Counts {
+    let bytes_with = |tags: &[u8]| {
+        let rows = rows
+            .iter()
+            .filter(|(row, _)| row.get(PREFIX_BYTES - 1).is_some_and(|it| tags.contains(it)));
+        rows.map(|(row, value)| (row.len() + value.len()) as u64).sum()
+    };
+    Counts {
+        document_bytes: bytes_with(b"IKMOZ"),
+        term_bytes: bytes_with(b"PTW"),
+        ..Counts::default()
+    }
+}
+
 /// Replaces the rows of the posting lists by one for each posting: the head's row and the key.
 fn flatten_lists(index: &Index, rows: &mut RowMap) -> Result<(), StoreError> {
     let prefix = index.space.head_row(&[]);
@@ -75,14 +98,16 @@ fn flatten_lists(index: &Index, rows: &mut RowMap) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Returns the rows that an index should have. `found` supplies what depends on its history.
+/// Returns the rows and words that an index should have. `found` and `sizes` supply what depends on its history.
 fn expected_rows(
     rows: &dyn Rows,
     index: &Index,
     database_space: u32,
-    found: &RowMap,
-) -> Result<RowMap, StoreError> {
-    let (space, mut expected, mut counts) = (index.space, RowMap::new(), Counts::default());
+    (found, sizes): (&RowMap, Counts),
+) -> Result<(RowMap, Contents), StoreError> {
+    let (space, mut expected, mut words) = (index.space, RowMap::new(), Contents::default());
+    let Counts { last_number, last_node, .. } = Counts::read(rows, space)?;
+    let mut counts = Counts { last_number, last_node, ..sizes };
     let cursor = index.is_filling.then(|| Cursor::read(rows, space)).transpose()?;
     let remaining: Vec<_> = cursor.iter().flat_map(|cursor| cursor.remaining(index)).collect();
     let cursor_row = found.get_key_value(&space.cursor_row()[..]).filter(|_| index.is_filling);
@@ -97,16 +122,28 @@ fn expected_rows(
             continue;
         }
         let (record, _) = Record::of(index, (rows, database_space), key, &stored)?;
-        let Footprint { record, terms, postings, counts: own, summary, .. } =
+        let Footprint { record, terms, postings, counts: own, mut summary, .. } =
             Footprint::of(index, key, record);
         counts = counts.replace(Counts::default(), own);
-        expected.extend(terms.iter().map(|term| (space.term_row(term, key), Bytes::new())));
+        if index.has_numbers() && summary.norms.is_some() {
+            summary.number =
+                found.get(&space.record_row(key)).map_or(0, |it| Summary::of(it).number);
+            counts.last_number = counts.last_number.max(summary.number);
+            words.add_document(&index.schema, key, summary, &postings)?;
+        }
+        let number = Bytes::from(summary.encoded_number());
+        expected.extend(terms.iter().map(|term| (space.term_row(term, key), number.clone())));
         for Posting { term, payload, .. } in postings.iter() {
-            expected.insert([&space.head_row(term), key].concat(), Bytes::copy_from_slice(payload));
+            let payload = match Family::of_word(term) {
+                Some(_) if index.has_numbers() => continue,
+                Some(_) => Bytes::copy_from_slice(payload),
+                None => number.clone(),
+            };
+            expected.insert([&space.head_row(term), key].concat(), payload);
         }
         expected.extend((own.oversized > 0).then(|| (space.oversized_row(key), Bytes::new())));
         let Some(record) = record else { continue };
-        expected.insert(space.record_row(key), record.encode(summary).into());
+        expected.insert(space.record_row(key), record.encode(index, summary).into());
         for field in 0..index.schema.fields.len() {
             if let Values::Vectors(Some(vectors)) = record.values(field) {
                 expected.insert(space.vector_row(field, key), vectors.clone());
@@ -121,6 +158,6 @@ fn expected_rows(
         }
         expected.insert(row, bucket.encode());
     }
-    expected.insert(space.counts_row().to_vec(), counts.encode());
-    Ok(expected)
+    expected.insert(space.counts_row().to_vec(), counts.encode(index.layout));
+    Ok((expected, words))
 }

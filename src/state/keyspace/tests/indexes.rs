@@ -9,7 +9,7 @@ use super::{Map, change, set};
 use crate::json::Budget;
 use crate::keyspace::{
     ClusterRecord, EntryEffects, Evaluation, EvictionPolicy, Identity, Index, IndexError,
-    IndexState, KeyRange, Keyspace, Meta, ReadError, Rules, Type, V3, V4, View, verify,
+    IndexState, KeyRange, Keyspace, Meta, ReadError, Rules, Type, V3, V4, V5, View, verify,
 };
 use crate::search::{
     Algorithm, Document, Element, Field, FieldKind, Filter, Language, Matcher, Metric, Pattern,
@@ -20,18 +20,23 @@ const NAMES: [&str; 5] = ["tag", "number", "text", "vector", "place"];
 const WORDS: [&str; 7] = ["run", "running", "Runs", "red", "the", "r\0d", ""];
 
 /// Rows, and the index and time of the latest log entry.
-#[derive(Default)]
 struct Log {
     rows: Map,
     index: u64,
     clock_ms: u64,
-    is_version_3: bool,
+    version: u16,
+}
+
+impl Default for Log {
+    fn default() -> Log {
+        Log { rows: Map::default(), index: 0, clock_ms: 0, version: V5 }
+    }
 }
 
 impl Log {
     fn apply(&mut self, apply: impl FnOnce(&mut Keyspace)) -> Meta {
         (self.index, self.clock_ms) = (self.index + 1, self.clock_ms + 10);
-        let version = if self.is_version_3 { V3 } else { V4 };
+        let version = self.version;
         change(&mut self.rows, self.index, self.clock_ms, |keyspace| {
             keyspace.set_cluster_version(version);
             keyspace.bound(true);
@@ -296,7 +301,7 @@ fn check_query(view: &View, index: &Index, rng: &mut Rng) -> usize {
 #[test]
 fn queries_equal_a_scan_after_every_kind_of_change() {
     let mut matches = 0;
-    for seed in 0..4 {
+    for seed in 0..8 {
         let (mut log, rng) = (Log::default(), &mut Rng::with_seed(seed));
         let policy = EvictionPolicy::all().find(|it| it.name() == "allkeys-random").unwrap();
         if seed % 2 == 1 {
@@ -305,7 +310,9 @@ fn queries_equal_a_scan_after_every_kind_of_change() {
             log.apply(|keyspace| keyspace.sizes().set_maxmemory(40_000, policy).unwrap());
         }
         for step in 0..200 {
-            log.is_version_3 = step < [0, 0, 100, 200][seed as usize];
+            let versions =
+                [[V5, V5], [V5, V5], [V3, V4], [V3, V3], [V4, V4], [V4, V5], [V3, V5], [V5, V5]];
+            log.version = versions[seed as usize][step / 100];
             log.apply(|keyspace| {
                 keyspace.begin_item(None);
                 (0..4).for_each(|_| random_change(keyspace, rng));
@@ -318,7 +325,7 @@ fn queries_equal_a_scan_after_every_kind_of_change() {
                 }
             });
             verify(&log.rows).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
-            let rules = Rules::of(if log.is_version_3 && rng.bool() { V3 } else { V4 });
+            let rules = Rules::of(if rng.bool() { log.version } else { V5 });
             for view in [log.view(0), log.view(1)].map(|view| view.with_rules(rules)) {
                 for index in view.indexes().unwrap() {
                     matches += check_query(&view, &index, rng);
@@ -341,7 +348,7 @@ fn add_numbered(keyspace: &mut Keyspace, numbers: std::ops::Range<u32>) {
 
 #[test]
 fn an_index_is_filled_in_steps_and_is_never_partial() {
-    let mut log = Log { is_version_3: true, ..Log::default() };
+    let mut log = Log { version: V3, ..Log::default() };
     log.apply(|keyspace| add_numbered(keyspace, 0..2500));
     let (mut meta, mut steps) = (log.apply(|keyspace| create(keyspace, "i", "k").unwrap()), 1);
     while meta.earliest_deadline_ms().is_some() {
@@ -413,14 +420,20 @@ fn counts_first_pages_and_patterns_do_not_grow_with_the_index() {
 
 #[test]
 fn a_raise_converts_every_index_while_its_old_rows_answer() {
-    let mut log = Log { is_version_3: true, ..Log::default() };
+    for (from, to) in [(V3, V4), (V3, V5), (V4, V5)] {
+        check_conversion(from, to);
+    }
+}
+
+fn check_conversion(from: u16, to: u16) {
+    let mut log = Log { version: from, ..Log::default() };
     log.apply(|keyspace| {
         ["i", "j"].into_iter().for_each(|name| create(keyspace, name, "k").unwrap());
         add_numbered(keyspace, 0..1100);
     });
-    let record = ClusterRecord { version: V4, identity: Identity(0), members: Vec::new() };
+    let record = ClusterRecord { version: to, identity: Identity(0), members: Vec::new() };
     let (mut meta, mut steps) = (log.apply(|keyspace| keyspace.adopt_cluster(&record).unwrap()), 0);
-    log.is_version_3 = false;
+    log.version = to;
     while meta.indexes == IndexState::Filling {
         meta = log.apply(|keyspace| {
             set_fields(keyspace, b"k00000", &[("tag", &format!("step{steps}"))], 0);
@@ -443,7 +456,7 @@ fn a_raise_converts_every_index_while_its_old_rows_answer() {
 
 #[test]
 fn oversized_documents_and_long_keys_are_found_and_have_few_rows() {
-    let words: String = (0..2000).map(|number| format!("w{number} ")).collect();
+    let words: String = (0..60_000).map(|number| format!("w{number} ")).collect();
     let (many_terms, long_key) = (vec![b'b'; 4000], vec![b'c'; 5000]);
     let mut log = Log::default();
     log.apply(|keyspace| create(keyspace, "i", "").unwrap());
@@ -475,8 +488,8 @@ fn oversized_documents_and_long_keys_are_found_and_have_few_rows() {
 #[test]
 fn background_deletion_changes_a_bounded_number_of_index_rows() {
     let words: String = (0..900).map(|number| format!("w{number} ")).collect();
-    for (expires, is_version_3) in [(true, true), (false, true), (true, false), (false, false)] {
-        let mut log = Log { is_version_3, ..Log::default() };
+    for (expires, version) in [V3, V4, V5].into_iter().flat_map(|it| [(true, it), (false, it)]) {
+        let mut log = Log { version, ..Log::default() };
         log.apply(|keyspace| {
             create(keyspace, "i", "").unwrap();
             for key in (0..8).map(|byte| vec![byte; 4000]) {
@@ -494,7 +507,7 @@ fn background_deletion_changes_a_bounded_number_of_index_rows() {
             assert!(log.search(&tag("w1")).0.is_empty());
             meta.databases[0].keys
         });
-        assert_eq!(left, if is_version_3 { [3, 0] } else { [6, 4] });
+        assert_eq!(left, if version == V3 { [3, 0] } else { [6, 4] });
         verify(&log.rows).unwrap();
     }
 }

@@ -10,7 +10,9 @@ use resp::Reply;
 
 use crate::command::limits::{limit_error, limit_reply};
 use crate::command::outcome::Failure;
-use crate::command::search::cursors::{CursorAction, CursorRequest, Pager, page_reply};
+use crate::command::search::cursors::{
+    CursorAction, CursorRequest, CursorSource, Pager, page_reply,
+};
 use crate::server::query_cursors::spool::Spool;
 use crate::server::query_cursors::{CURSORS_MAX, Cursor};
 use crate::server::session::context::{Context, Wait};
@@ -19,6 +21,8 @@ use crate::store::StoreError;
 /// A page ends early once its rows have this size.
 const PAGE_BYTES_MAX: usize = 16 << 20;
 
+type SourceTest = Box<dyn Fn(&CursorSource) -> bool>;
+
 /// What one attempt of a read wants from the cursors.
 pub struct Paging<'a> {
     cx: Context<'a>,
@@ -26,6 +30,7 @@ pub struct Paging<'a> {
     may_block: bool,
     spool: RefCell<Spool>,
     request: Cell<Option<CursorRequest>>,
+    is_orphan: Cell<Option<SourceTest>>,
 }
 
 impl Pager for Paging<'_> {
@@ -38,7 +43,13 @@ impl Pager for Paging<'_> {
             return Err(StoreError::NotInMemory.into());
         }
         let (directory, reserve_bytes) = self.cx.backend.scratch_space();
-        spool.write_out(&directory, reserve_bytes).map_err(|error| {
+        let mut written = spool.write_out(&directory, reserve_bytes);
+        // Only a limit gives this kind of error, and it leaves the rows in memory.
+        if written.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::Other) {
+            self.end_orphans();
+            written = spool.write_out(&directory, reserve_bytes);
+        }
+        written.map_err(|error| {
             limit_error(format!("the rows of the cursor cannot be stored ({error})"))
         })
     }
@@ -46,18 +57,31 @@ impl Pager for Paging<'_> {
     fn ask(&self, request: CursorRequest) {
         self.request.set(Some(request));
     }
+
+    fn note_orphans(&self, is_orphan: SourceTest) {
+        self.is_orphan.set(Some(is_orphan));
+    }
 }
 
 impl<'a> Paging<'a> {
     pub fn new(cx: Context<'a>, may_block: bool) -> Paging<'a> {
         let spool = RefCell::new(cx.shared.query_cursors.spool());
-        Paging { cx, may_block, spool, request: Cell::new(None) }
+        Paging { cx, may_block, spool, request: Cell::new(None), is_orphan: Cell::new(None) }
+    }
+
+    /// Makes room for this read's cursor.
+    fn end_orphans(&self) {
+        self.is_orphan.take().into_iter().for_each(|it| self.cx.shared.query_cursors.end_where(it));
     }
 
     /// Does what the handler has asked for, and returns the reply that replaces the handler's.
     pub fn finish(self) -> Result<Option<Reply>, Wait> {
-        let Paging { cx, spool, request, .. } = self;
-        let Some(CursorRequest { source, action }) = request.take() else { return Ok(None) };
+        let Some(CursorRequest { source, action }) = self.request.take() else { return Ok(None) };
+        if matches!(action, CursorAction::Open { .. }) && self.cx.shared.query_cursors.is_full() {
+            self.cx.require_long_step()?;
+            self.end_orphans();
+        }
+        let Paging { cx, spool, .. } = self;
         let (cursors, db, read_at_us) = (&cx.shared.query_cursors, cx.client.db(), cx.now_us());
         let take = |id| {
             if cursors.has_file(id) {

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use super::block::{self, Changed, Whole};
 use super::{BLOCK_BYTES, Head};
 use crate::keyspace::indexes::damaged;
-use crate::keyspace::indexes::layout::IndexSpace;
+use crate::keyspace::indexes::layout::{IndexSpace, row_bytes};
 use crate::search::varint;
 use crate::store::{RowsMut, StoreError};
 
@@ -25,18 +25,22 @@ struct List<'l, R> {
     rows: &'l mut R,
     space: IndexSpace,
     term: &'l [u8],
+    /// By how many bytes the rows below the head have grown.
+    grown: i64,
 }
 
-/// Gives `key` this payload in the list of a term, or removes it from the list.
+/// Gives `key` this payload in the list of a term, or removes it from the list. Returns by how many
+/// bytes the list has grown.
 pub(in crate::keyspace::indexes) fn set_posting(
     rows: &mut impl RowsMut,
     (space, term): (IndexSpace, &[u8]),
     key: &[u8],
     payload: Option<&[u8]>,
-) -> Result<(), StoreError> {
+) -> Result<i64, StoreError> {
     let row = space.head_row(term);
-    let head = rows.get(&row)?.as_ref().map(Head::decode).transpose()?.unwrap_or_default();
-    let mut list = List { rows: &mut *rows, space, term };
+    let stored = rows.get(&row)?;
+    let head = stored.as_ref().map(Head::decode).transpose()?.unwrap_or_default();
+    let mut list = List { rows: &mut *rows, space, term, grown: 0 };
     let (mut path, mut node) =
         (Vec::new(), Node { level: head.height, bound: None, block: head.root.clone() });
     while let Some(level) = node.level.checked_sub(1) {
@@ -52,7 +56,10 @@ pub(in crate::keyspace::indexes) fn set_posting(
     let changed = list.store_upwards(path, node, block, is_appended)?;
     let (height, root) =
         changed.as_ref().map_or((head.height, &head.root[..]), |it| (it.0, &it.1[..]));
+    let (mut grown, old_bytes) =
+        (list.grown, row_bytes(&row, stored.as_deref().unwrap_or_default()));
     if count == 0 && head.count > 0 {
+        grown -= old_bytes;
         rows.delete(&row);
     } else if count > 0 && (count != head.count || changed.is_some()) {
         let count_bytes = (count.ilog2() / 7 + 1) as usize;
@@ -60,9 +67,10 @@ pub(in crate::keyspace::indexes) fn set_posting(
         varint::put(&mut value, count);
         value.push(height);
         value.extend_from_slice(root);
+        grown += row_bytes(&row, &value) - old_bytes;
         rows.put(&row, value.into());
     }
-    Ok(())
+    Ok(grown)
 }
 
 impl<R: RowsMut> List<'_, R> {
@@ -70,8 +78,9 @@ impl<R: RowsMut> List<'_, R> {
         self.rows.get(&self.space.node_row(self.term, level, bound))
     }
 
-    fn put(&mut self, level: u8, bound: Option<&[u8]>, block: &[u8]) {
+    fn put(&mut self, level: u8, bound: Option<&[u8]>, [old, block]: [&[u8]; 2]) {
         let row = self.space.node_row(self.term, level, bound);
+        self.grown += row_bytes(&row, block) - row_bytes(&row, old);
         match block.is_empty() {
             true => self.rows.delete(&row),
             false => self.rows.put(&row, Bytes::copy_from_slice(block)),
@@ -113,7 +122,7 @@ impl<R: RowsMut> List<'_, R> {
                 }
             };
             if *block != *node.block {
-                self.put(node.level, node.bound.as_deref(), &block);
+                self.put(node.level, node.bound.as_deref(), [&node.block, &block]);
             }
             if pieces.is_empty() && !(block.is_empty() && self.is_empty_below(&node)?) {
                 return Ok(None);
@@ -124,7 +133,7 @@ impl<R: RowsMut> List<'_, R> {
                 None => parent.block.to_vec(),
             };
             for (bound, piece) in pieces {
-                self.put(node.level, Some(&bound), &piece);
+                self.put(node.level, Some(&bound), [&[], &piece]);
                 block = block::set(&block, &bound, Some(&[]))?.block;
             }
             node = parent;

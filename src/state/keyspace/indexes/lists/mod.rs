@@ -1,4 +1,6 @@
-//! The posting lists. Each term has one, which maps the keys of its documents to their payloads.
+//! The posting lists of tags. Each maps the keys of its documents to their payloads, which are their
+//! numbers if they have any. In the order of keys, the first page of a common tag needs no other posting.
+//! An index of cluster version 4 has such a list for each word too.
 //!
 //! A list is a B-tree of small blocks. Its *head* row has the number of documents and the root, so a
 //! rare term takes one row, and the heads are the dictionary of all terms. Every other node is a row

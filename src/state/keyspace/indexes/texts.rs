@@ -1,0 +1,155 @@
+//! The texts that the record of a numbered document leaves out, and that are read from its key instead.
+//!
+//! Such a record has an empty list for the field. A write needs the old texts to remove their postings.
+//! The key's row still has its old value then, but the tree nodes of a hash have already changed, so its
+//! texts are read before that.
+
+use std::borrow::Cow;
+
+use super::directory::has_prefix_of;
+use super::layout::IndexSpace;
+use super::record::Record;
+use super::{Index, Indexer, Match, damaged};
+use crate::keyspace::row_keys::with_key_row;
+use crate::keyspace::{ReadError, Stored, View};
+use crate::search::{Document, Source, Values};
+use crate::store::{Rows, StoreError};
+
+/// The values of some text fields of a key, unless it is no valid document, and the steps of reading them.
+type Texts = (Option<Document>, u64);
+
+/// The texts of the hash whose tree nodes are being changed, for each of its indexes.
+#[derive(Default)]
+pub(super) struct FormerTexts {
+    key: Vec<u8>,
+    texts: Vec<(IndexSpace, Texts)>,
+}
+
+fn read_texts(
+    index: &Index,
+    (rows, space): (&dyn Rows, u32),
+    key: &[u8],
+    is_wanted: impl Fn(usize) -> bool,
+) -> Result<Texts, StoreError> {
+    let stored = with_key_row(space, key, |row| rows.get(row))?.map(Stored::decode).transpose()?;
+    let Some(stored) = stored.filter(|it| it.header.kind == index.kind()) else {
+        return Ok((None, 1));
+    };
+    let (record, steps) = Record::of_fields(index, (rows, space), key, &stored, is_wanted)?;
+    Ok((if let Record::Indexed(texts) = record { Some(texts) } else { None }, steps + 1))
+}
+
+fn is_omitted(index: &Index, document: &Document, field: usize) -> bool {
+    matches!(document.values(field), Values::Strings(texts) if texts.is_empty())
+        && index.has_words_in(field)
+}
+
+fn lacks_texts(index: &Index, document: &Document) -> bool {
+    index.word_fields.iter().any(|field| is_omitted(index, document, *field))
+}
+
+fn insert_texts(index: &Index, document: &mut Document, texts: Document) {
+    for (field, values) in texts.fields.into_iter().enumerate() {
+        if is_omitted(index, document, field) {
+            document.fields[field] = values;
+        }
+    }
+}
+
+impl Indexer<'_, '_> {
+    /// Reads the texts of a hash whose tree nodes are about to change. [`Indexer::update_key`] must follow.
+    #[inline]
+    pub(in crate::keyspace) fn keep_texts(
+        &mut self,
+        database: usize,
+        key: &[u8],
+    ) -> Result<(), StoreError> {
+        let Some(all) = &self.indexes.directory.0 else { return Ok(()) };
+        let (rows, space) = (&*self.rows.unmetered, self.meta.databases[database].space);
+        let FormerTexts { key: kept_key, texts } = &mut self.indexes.former;
+        texts.clear();
+        key.clone_into(kept_key);
+        for listed in
+            all.iter().filter(|it| it.database_space == space && it.source == Source::Hash)
+        {
+            if has_prefix_of(&listed.prefixes, key)
+                && let index = listed.open(rows)?
+                && index.has_numbers()
+            {
+                texts.push((
+                    index.space,
+                    read_texts(&index, (rows, space), key, |it| index.has_words_in(it))?,
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the texts to the old record of a key that is being changed in the database with this space.
+    pub(super) fn former_record(
+        &mut self,
+        index: &Index,
+        space: u32,
+        key: &[u8],
+        mut record: Record,
+    ) -> Result<Record, StoreError> {
+        let FormerTexts { key: kept_key, texts } = &mut self.indexes.former;
+        let kept = texts.iter().position(|(it, _)| *it == index.space && kept_key == key);
+        let mut found = kept.map(|at| texts.swap_remove(at).1);
+        if let Record::Indexed(document) = &mut record
+            && lacks_texts(index, document)
+        {
+            let rows = (&*self.rows.unmetered as &dyn Rows, space);
+            let read = || read_texts(index, rows, key, |field| index.has_words_in(field));
+            let (texts, steps) = found.take().map_or_else(read, Ok)?;
+            self.rows.meter.spend(steps);
+            insert_texts(index, document, texts.ok_or_else(damaged)?);
+        }
+        self.rows.meter.spend(found.map_or(0, |(_, steps)| steps));
+        Ok(record)
+    }
+}
+
+impl View<'_> {
+    fn read_texts(
+        &self,
+        index: &Index,
+        key: &[u8],
+        is_wanted: impl Fn(usize) -> bool,
+    ) -> Result<Option<Document>, ReadError> {
+        let (texts, steps) = read_texts(index, (self.rows, self.database.space), key, is_wanted)?;
+        self.spend(steps).map(|()| texts)
+    }
+
+    /// Gives a document the texts that its record has left out.
+    pub(super) fn load_texts(
+        &self,
+        index: &Index,
+        Match { key, document }: &mut Match,
+    ) -> Result<(), ReadError> {
+        let index = index.serving();
+        if lacks_texts(index, document)
+            && let Some(texts) =
+                self.read_texts(index, key, |it| is_omitted(index, document, it))?
+        {
+            insert_texts(index, document, texts);
+        }
+        Ok(())
+    }
+
+    /// Returns the values of one field of a document that may lack its texts.
+    pub(crate) fn field_values<'m>(
+        &self,
+        index: &Index,
+        found: &'m Match,
+        field: usize,
+    ) -> Result<Cow<'m, Values>, ReadError> {
+        if is_omitted(index.serving(), &found.document, field)
+            && let Some(mut texts) =
+                self.read_texts(index.serving(), &found.key, |it| it == field)?
+        {
+            return Ok(Cow::Owned(texts.fields.swap_remove(field)));
+        }
+        Ok(Cow::Borrowed(found.document.values(field)))
+    }
+}
