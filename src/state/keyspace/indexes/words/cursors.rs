@@ -178,6 +178,13 @@ impl Lists {
 
     fn seek_in_many(&mut self, documents: &Documents, target: u64) -> Result<u64, ReadError> {
         let Lists { all, current, waiting } = self;
+        // Most postings of a word are usually in one field, whose list then stays out of the heap.
+        if let [at] = current[..] {
+            let number = all[at].seek(documents, target)?;
+            if waiting.peek().is_none_or(|Reverse((next, _))| number < *next) {
+                return Ok(number);
+            }
+        }
         let work = HEAP_WORK * (all.len() + 1).ilog2() as usize;
         for at in current.drain(..) {
             documents.spend(work)?;
