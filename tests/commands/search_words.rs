@@ -189,6 +189,30 @@ fn a_selective_query_costs_no_more_with_many_other_documents() {
     }
 }
 
+/// Returns whether a script that writes can repeat a command so often within 400,000 steps.
+fn repeats(client: &mut Client, command: &str, times: usize) -> bool {
+    assert_eq!(client.run("CONFIG SET script-max-instructions 10000000"), Reply::OK);
+    let script = format!(
+        "redis.call('INCR', 'written') for _ = 1, {times} do redis.call(unpack(ARGV)) end return 1"
+    );
+    let words: Vec<&str> = [script.as_str(), "0"].into_iter().chain(command.split(' ')).collect();
+    client.run_with("EVAL", &words[..]) == Reply::Integer(1)
+}
+
+#[test]
+fn reading_a_text_from_its_key_is_charged_for_the_whole_row() {
+    let mut client = Client::new();
+    assert_eq!(client.run("FT.CREATE i ON JSON SCHEMA $.title AS title TEXT"), Reply::OK);
+    for (bytes, is_allowed) in [(1, true), (8 << 20, false)] {
+        let document = format!(r#"{{"title":"word","other":"{}"}}"#, "x".repeat(bytes));
+        assert_eq!(client.run_with("JSON.SET d $", &[document]), Reply::OK);
+        assert_eq!(
+            repeats(&mut client, "FT.SEARCH i word SORTBY title NOCONTENT", 1000),
+            is_allowed
+        );
+    }
+}
+
 #[test]
 fn the_size_follows_the_texts_whatever_their_keys_and_however_often_they_change() {
     let sizes = [4, 64].map(|key_bytes| {

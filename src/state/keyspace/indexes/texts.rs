@@ -5,11 +5,15 @@
 //! texts are read before that.
 
 use std::borrow::Cow;
+use std::cell::Cell;
+
+use bytes::Bytes;
 
 use super::directory::has_prefix_of;
 use super::layout::IndexSpace;
 use super::record::Record;
 use super::{Index, Indexer, Match, damaged};
+use crate::keyspace::limits::meter::steps_of;
 use crate::keyspace::row_keys::with_key_row;
 use crate::keyspace::{ReadError, Stored, View};
 use crate::search::{Document, Source, Values};
@@ -25,18 +29,54 @@ pub(super) struct FormerTexts {
     texts: Vec<(IndexSpace, Texts)>,
 }
 
+/// Counts the steps of reading rows. A short text can share its row with megabytes of other values.
+struct CountedRows<'r> {
+    rows: &'r dyn Rows,
+    steps: Cell<u64>,
+}
+
+impl CountedRows<'_> {
+    fn count(&self, value: &[u8]) {
+        self.steps.set(self.steps.get() + steps_of(value));
+    }
+}
+
+impl Rows for CountedRows<'_> {
+    fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        let value = self.rows.get(row)?;
+        self.count(value.as_deref().unwrap_or_default());
+        Ok(value)
+    }
+
+    fn scan(
+        &self,
+        first: &[u8],
+        end: Option<&[u8]>,
+        reverse: bool,
+        visit: &mut dyn FnMut(&[u8], &Bytes) -> bool,
+    ) -> Result<(), StoreError> {
+        self.rows.scan(first, end, reverse, &mut |row, value| {
+            self.count(value);
+            visit(row, value)
+        })
+    }
+}
+
 fn read_texts(
     index: &Index,
     (rows, space): (&dyn Rows, u32),
     key: &[u8],
     is_wanted: impl Fn(usize) -> bool,
 ) -> Result<Texts, StoreError> {
+    let counted = CountedRows { rows, steps: Cell::new(0) };
+    let rows: &dyn Rows = &counted;
     let stored = with_key_row(space, key, |row| rows.get(row))?.map(Stored::decode).transpose()?;
     let Some(stored) = stored.filter(|it| it.header.kind == index.kind()) else {
-        return Ok((None, 1));
+        return Ok((None, counted.steps.get()));
     };
     let (record, steps) = Record::of_fields(index, (rows, space), key, &stored, is_wanted)?;
-    Ok((if let Record::Indexed(texts) = record { Some(texts) } else { None }, steps + 1))
+    let texts = if let Record::Indexed(texts) = record { Some(texts) } else { None };
+    Ok((texts, steps + counted.steps.get()))
 }
 
 fn is_omitted(index: &Index, document: &Document, field: usize) -> bool {
