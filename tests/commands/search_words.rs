@@ -214,6 +214,25 @@ fn reading_a_text_from_its_key_is_charged_for_the_whole_row() {
 }
 
 #[test]
+fn the_first_matches_of_a_common_word_need_no_pass_over_all() {
+    let mut clients = [4, 5].map(|version| at_version(version, "w TEXT"));
+    for number in 0..6000_usize {
+        let words = ["common", "common other", "other"][number % 3];
+        ask_both(&mut clients, &format!("HSET;d:{};w;{words}", number * 7919 % 6000));
+    }
+    // The longer page begins with tested documents, and ends with those of a pass.
+    for query in ["common", "common other", "-other"] {
+        for rows in [2, 500] {
+            let line = format!("FT.AGGREGATE;i;{query};ADDSCORES;LOAD;1;__key;LIMIT;0;{rows}");
+            assert!(
+                matches!(ask_both(&mut clients, &line), Reply::Array(all) if all.len() == rows + 1)
+            );
+        }
+    }
+    assert!(repeats(&mut clients[1], "FT.AGGREGATE i common LIMIT 0 1", 2000));
+}
+
+#[test]
 fn the_size_follows_the_texts_whatever_their_keys_and_however_often_they_change() {
     let sizes = [4, 64].map(|key_bytes| {
         let (mut client, rng) = (at_version(5, "body TEXT"), &mut Rng::with_seed(1));

@@ -87,7 +87,7 @@ impl<'e> Evaluation<'e> {
     /// Returns all matches. `loads_all` says that the caller will load the document of each.
     pub fn matches(&self, loads_all: bool) -> Result<Matches<'_>, ReadError> {
         if self.walks_numbers() {
-            let walk = SortedWalk::new(NumberWalk::new(self, u64::MAX)?, loads_all);
+            let walk = SortedWalk::new(self, NumberWalk::new(self, u64::MAX)?, loads_all);
             return self.begin(Walk::Sorted(walk.into()), None);
         }
         let size = self.counts.documents;
@@ -372,7 +372,8 @@ impl Matches<'_> {
     pub fn count(mut self, mut passed: usize) -> Result<usize, ReadError> {
         if let Walk::Sorted(sorted) = &mut self.walk {
             let Some(walk) = sorted.first_pass.take() else { return Ok(sorted.total) };
-            self.walk = Walk::Numbers(walk.into());
+            // This walk also finds the matches that have been read.
+            (self.walk, passed) = (Walk::Numbers(walk.into()), 0);
         }
         if !matches!(self.walk, Walk::Listed(_))
             && let Some(count) = self.evaluation.known_count()?
