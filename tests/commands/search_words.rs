@@ -112,10 +112,13 @@ fn ask_both(clients: &mut [Client; 2], line: &str) -> Reply {
 fn results_and_scores_are_those_of_version_4_during_and_after_a_conversion() {
     const SCHEMA: &str = "title TEXT WEIGHT 10 body TEXT SORTABLE code TEXT NOSTEM tag TAG n NUMERIC \
                           v VECTOR FLAT 6 TYPE UINT8 DIM 2 DISTANCE_METRIC L2";
-    for seed in (env_number("ARAKOON_SEED", 1)..).take(env_number("ARAKOON_SEARCH_SEEDS", 1)) {
+    for seed in (env_number("ARAKOON_SEED", 1)..).take(env_number("ARAKOON_SEARCH_SEEDS", 2)) {
         println!("ARAKOON_SEED={seed}");
+        // With so many fields, the index has a dictionary, and some names of lists are longer.
+        let unused: String = (0..seed % 2 * 127).map(|field| format!("f{field} TEXT ")).collect();
+        let schema = unused + SCHEMA;
         let (clients, rng) =
-            (&mut [(); 2].map(|()| at_version(4, SCHEMA)), &mut Rng::with_seed(seed as u64));
+            (&mut [(); 2].map(|()| at_version(4, &schema)), &mut Rng::with_seed(seed as u64));
         (0..900).for_each(|_| drop(ask_both(clients, &write(rng))));
         clients[1].node.set_version(5);
         let (mut converting, mut found) = (0, 0);
@@ -132,7 +135,7 @@ fn results_and_scores_are_those_of_version_4_during_and_after_a_conversion() {
                 clients[1].verify();
             }
         }
-        assert!((2..12).contains(&converting) && found > 500, "{converting}, {found}");
+        assert!((2..16).contains(&converting) && found > 500, "{converting}, {found}");
     }
 }
 
@@ -203,8 +206,12 @@ fn repeats(client: &mut Client, command: &str, times: usize) -> bool {
 fn reading_a_text_from_its_key_is_charged_for_the_whole_row() {
     let mut client = Client::new();
     assert_eq!(client.run("FT.CREATE i ON JSON SCHEMA $.title AS title TEXT"), Reply::OK);
-    for (bytes, is_allowed) in [(1, true), (8 << 20, false)] {
-        let document = format!(r#"{{"title":"word","other":"{}"}}"#, "x".repeat(bytes));
+    // The record of a large document has a copy of a short text.
+    for (title_bytes, bytes, is_allowed) in
+        [(300, 1, true), (300, 8 << 20, false), (4, 8 << 20, true)]
+    {
+        let document =
+            format!(r#"{{"title":"{:title_bytes$}","other":"{}"}}"#, "word", "x".repeat(bytes));
         assert_eq!(client.run_with("JSON.SET d $", &[document]), Reply::OK);
         assert_eq!(
             repeats(&mut client, "FT.SEARCH i word SORTBY title NOCONTENT", 1000),
@@ -230,6 +237,19 @@ fn the_first_matches_of_a_common_word_need_no_pass_over_all() {
         }
     }
     assert!(repeats(&mut clients[1], "FT.AGGREGATE i common LIMIT 0 1", 2000));
+}
+
+#[test]
+fn a_word_is_not_looked_up_in_the_fields_that_lack_it() {
+    let fields: Vec<String> = (0..100).map(|field| format!("f{field} TEXT")).collect();
+    let mut client = at_version(5, &fields.join(" "));
+    for number in 0..5000 {
+        client.run(&format!("HSET d:{number} f{} w{number}", number % 100));
+    }
+    assert!(fits(&mut client, "w77 | lacking | missing", 100));
+    client.verify();
+    (0..5000).for_each(|number| drop(client.run(&format!("DEL d:{number}"))));
+    assert_eq!(info(&mut client, "total_index_memory_sz_mb"), 0.0);
 }
 
 #[test]

@@ -10,8 +10,8 @@ use crate::command::outcome::Outcome;
 use crate::json::Budget;
 use crate::keyspace::View;
 
-/// The steps that the queries of a transaction may take from cluster version 5 on. It leaves room for
-/// every query of version 4, in which looking up a rare word took fewer steps.
+/// The steps that the queries of a transaction may take from cluster version 5 on. It is above that of
+/// version 4, in which looking up a rare word took fewer steps.
 const TRANSACTION_STEPS_MAX: u64 = 1_000_000;
 
 /// Runs `query` with a budget that charges `view`.

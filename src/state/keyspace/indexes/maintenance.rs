@@ -11,7 +11,7 @@ use bytes::Bytes;
 use super::directory::{encode, has_prefix_of, kind_of};
 use super::layout::{Bucket, Counts, Layout, bucket_of, row_bytes};
 use super::lists::{BLOCK_BYTES, set_posting};
-use super::record::{Footprint, ROW_OVERHEAD_BYTES, Record, Summary};
+use super::record::{Footprint, ROW_OVERHEAD_BYTES, Record, Summary, is_large};
 use super::texts::FormerTexts;
 use super::vector_cache::{self, Change, Shelf};
 use super::words::replace_words;
@@ -127,10 +127,11 @@ impl Indexer<'_, '_> {
         self.rows.meter.check()?;
         let (steps_before, row) = (self.rows.meter.steps(), index.space.record_row(key));
         let old_row = if may_be_indexed { self.rows.get(&row)? } else { None };
+        let is_large = new.is_some_and(is_large);
         let new = new.map(|new| Record::of(index, (&*self.rows, space), key, new)).transpose()?;
         self.rows.meter.spend(steps_of(key) + new.as_ref().map_or(0, |(_, steps)| *steps));
         let new = new.map(|(record, _)| record);
-        let stored = old_row.as_deref().map(Summary::of).unwrap_or_default();
+        let stored = Summary { is_large, ..Summary::of(old_row.as_deref().unwrap_or_default()) };
         let old =
             old_row.clone().map(|row| self.former_record(index, space, key, Record::decode(row)?));
         let old = old.transpose()?;
@@ -142,8 +143,8 @@ impl Indexer<'_, '_> {
         {
             self.update_vectors(index, key, new.as_ref(), new.as_ref())?;
         } else {
-            let [mut old, new] = Footprint::of_change(index, key, (old, stored), new);
-            old.summary.number = stored.number;
+            let [mut old, mut new] = Footprint::of_change(index, key, (old, stored), new);
+            (old.summary.number, new.summary.is_large) = (stored.number, is_large);
             self.rows.meter.spend(old.steps + new.steps);
             self.replace_rows(
                 index,

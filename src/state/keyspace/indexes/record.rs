@@ -44,8 +44,10 @@ pub(super) const ROW_OVERHEAD_BYTES: usize = 72;
 const RECORD_BYTES_PER_STEP: usize = 64;
 /// Changing this many postings of words in their tree counts as one step.
 const WORDS_PER_STEP: usize = 2;
-/// The record of a numbered document keeps the texts of a sortable field up to this size.
+/// The record of a numbered document keeps the texts of a field up to this size, if the field is sortable
+/// or the key's row has at least the second size. Sorting would otherwise read far more than it needs.
 const KEPT_TEXT_BYTES_MAX: usize = 256;
+const LARGE_ROW_BYTES_MIN: usize = 4096;
 
 const INDEXED: u8 = 0;
 const INVALID: u8 = 1;
@@ -148,7 +150,8 @@ impl Record {
             let keeps = |texts: &[Bytes]| {
                 let bytes = || texts.iter().map(|text| 1 + text.len()).sum::<usize>();
                 !index.has_words_in(field)
-                    || index.schema.fields[field].is_sortable && bytes() <= KEPT_TEXT_BYTES_MAX
+                    || (index.schema.fields[field].is_sortable || summary.is_large)
+                        && bytes() <= KEPT_TEXT_BYTES_MAX
             };
             match values {
                 Values::Missing => row.push(0),
@@ -227,6 +230,12 @@ pub(super) struct Summary {
     pub norms: Option<Norms>,
     /// It is 0 unless the document has a number.
     pub number: u64,
+    /// The result of [`is_large`]. It decides what the record keeps, and is not stored.
+    pub is_large: bool,
+}
+
+pub(super) fn is_large(document: &Stored) -> bool {
+    document.content().len() >= LARGE_ROW_BYTES_MIN
 }
 
 impl Summary {
@@ -386,7 +395,7 @@ impl Footprint {
             summary: Summary {
                 rows_bytes,
                 norms: index.layout.has_lists().then_some(postings.norms),
-                number: 0,
+                ..Summary::default()
             },
             terms,
             postings,

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::directory::{Directory, Index, IndexState, Listed};
 use super::layout::{Bucket, Counts, Cursor, Layout, bucket_of};
 use super::lists::Head;
-use super::record::{Footprint, Record, Summary};
+use super::record::{Footprint, Record, Summary, is_large};
 use super::words::Contents;
 use crate::keyspace::row_keys::PREFIX_BYTES;
 use crate::keyspace::{KeyRange, Meta, Stored, after_prefix};
@@ -129,7 +129,7 @@ fn expected_rows(
             summary.number =
                 found.get(&space.record_row(key)).map_or(0, |it| Summary::of(it).number);
             counts.last_number = counts.last_number.max(summary.number);
-            words.add_document(&index.schema, key, summary, &postings)?;
+            words.add_document(index, key, summary, &postings)?;
         }
         let number = Bytes::from(summary.encoded_number());
         expected.extend(terms.iter().map(|term| (space.term_row(term, key), number.clone())));
@@ -143,7 +143,10 @@ fn expected_rows(
         }
         expected.extend((own.oversized > 0).then(|| (space.oversized_row(key), Bytes::new())));
         let Some(record) = record else { continue };
-        expected.insert(space.record_row(key), record.encode(index, summary).into());
+        expected.insert(
+            space.record_row(key),
+            record.encode(index, Summary { is_large: is_large(&stored), ..summary }).into(),
+        );
         for field in 0..index.schema.fields.len() {
             if let Values::Vectors(Some(vectors)) = record.values(field) {
                 expected.insert(space.vector_row(field, key), vectors.clone());

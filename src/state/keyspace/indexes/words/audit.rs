@@ -8,10 +8,10 @@ use super::block::{self, Entry, Holders, Place};
 use super::changes::changes;
 use super::node::{Node, ROOT};
 use super::tables::{KEYS, NORMS, encode_norms, take_slot};
-use crate::keyspace::indexes::damaged;
 use crate::keyspace::indexes::layout::IndexSpace;
 use crate::keyspace::indexes::record::Summary;
-use crate::search::{Postings, Schema};
+use crate::keyspace::indexes::{Index, damaged};
+use crate::search::Postings;
 use crate::store::{Rows, StoreError};
 
 type RowMap = BTreeMap<Vec<u8>, Bytes>;
@@ -63,7 +63,7 @@ impl Contents {
     /// Adds a document, whose number must be new.
     pub fn add_document(
         &mut self,
-        schema: &Schema,
+        index: &Index,
         key: &[u8],
         summary: Summary,
         postings: &Postings,
@@ -71,7 +71,7 @@ impl Contents {
         let Summary { number, norms, .. } = summary;
         require(number > 0 && self.slots.insert((KEYS.tag, number), key.to_vec()).is_none())?;
         self.slots.extend(norms.map(|norms| ((NORMS.tag, number), encode_norms(norms))));
-        self.apply(&changes(schema, number, &Postings::default(), postings), EVERYTHING)
+        self.apply(&changes(index, number, &Postings::default(), postings), EVERYTHING)
     }
 
     fn add_subtree(

@@ -15,6 +15,7 @@ use std::cmp::Ordering;
 
 use bytes::Bytes;
 
+use super::postings::DICTIONARY;
 use crate::keyspace::ReadError;
 use crate::keyspace::indexes::damaged;
 use crate::search::varint;
@@ -309,13 +310,17 @@ pub(super) fn middle(block: &[u8]) -> Result<Option<Place<'_>>, Malformed> {
     Ok(best.map(|(_, place)| place))
 }
 
-/// Returns how many more postings a block adds than it deletes.
+/// Returns how many more postings a block adds than it deletes. An entry of the dictionary counts like
+/// the postings that it describes.
 pub(super) fn added_postings(mut block: &[u8]) -> Result<i64, Malformed> {
-    let mut added = 0;
+    let mut added = 0_i64;
     while let Some(entry) = Entry::take(&mut block)? {
-        let (_, mut run) = entry.open()?;
-        while let Some(posting) = run.take()? {
-            added += i64::from(!posting.payload.is_empty()) - i64::from(posting.replaces);
+        let (holders, mut run) = entry.open()?;
+        if entry.name.first() == Some(&DICTIONARY) {
+            added = added.wrapping_add(holders.all);
+        }
+        while let Some(Posting { payload, replaces, .. }) = run.take()? {
+            added = added.wrapping_add(i64::from(!payload.is_empty()) - i64::from(replaces));
         }
     }
     Ok(added)

@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 
 use super::block::{EntryWriter, Holders, Posting};
+use super::counts::has_dictionary;
 use super::editing::Editor;
-use super::postings::{write_name, write_payload};
+use super::postings::{dictionary_start, write_name, write_payload};
 use super::tables::{KEYS, NORMS, encode_norms};
 use crate::keyspace::indexes::Index;
 use crate::keyspace::indexes::layout::Counts;
 use crate::keyspace::indexes::record::Footprint;
-use crate::search::{Family, Occurrence, Payload, Postings, Schema};
+use crate::search::{Family, Occurrence, Payload, Postings};
 use crate::store::{RowsMut, StoreError};
 
 /// Removes the occurrences in a field from the start of `all`, and returns them.
@@ -22,10 +23,10 @@ fn take_field<'o>(all: &mut &'o [Occurrence], field: u16) -> &'o [Occurrence] {
 }
 
 /// Returns the block that changes the words of the document `number` from `old` to `new`.
-pub(super) fn changes(schema: &Schema, number: u64, old: &Postings, new: &Postings) -> Bytes {
+pub(super) fn changes(index: &Index, number: u64, old: &Postings, new: &Postings) -> Bytes {
     let (mut by_field, mut occurrences) =
         (BTreeMap::<u16, Vec<u8>>::new(), [Vec::new(), Vec::new()]);
-    let (mut name, mut payload) = (Vec::new(), Vec::new());
+    let (mut name, mut payload, mut dictionary) = (Vec::new(), Vec::new(), Vec::new());
     for (term, payloads) in old.beside(new) {
         let Some(family) = Family::of_word(term) else { continue };
         let payloads = payloads.map(|it| Payload::decode(it.unwrap_or_default()));
@@ -48,16 +49,21 @@ pub(super) fn changes(schema: &Schema, number: u64, old: &Postings, new: &Postin
             };
             payload.clear();
             if !gained.is_empty() {
-                let measures = (payloads[1].frequency, family.weight(schema, field.into()));
+                let measures = (payloads[1].frequency, family.weight(&index.schema, field.into()));
                 write_payload(&mut payload, measures, gained.iter().map(|it| it.position));
             }
             write_name(&mut name, field.into(), term);
             let mut entry = EntryWriter::new(by_field.entry(field).or_default(), &name, holders);
             entry.push(Posting { number, payload: &payload, replaces: !lost.is_empty() });
             entry.finish();
+            if has_dictionary(index) {
+                let mut name = dictionary_start(term);
+                name.extend(field.to_be_bytes());
+                EntryWriter::new(&mut dictionary, &name, holders).finish();
+            }
         }
     }
-    by_field.into_values().collect::<Vec<_>>().concat().into()
+    by_field.into_values().chain([dictionary]).collect::<Vec<_>>().concat().into()
 }
 
 /// Replaces the words, norms and key of a document that has a number before or after a change. It updates
@@ -69,7 +75,7 @@ pub(in crate::keyspace::indexes) fn replace_words(
     [old, new]: [&Footprint; 2],
 ) -> Result<(), StoreError> {
     let (space, number) = (index.space, old.summary.number.max(new.summary.number));
-    let changes = changes(&index.schema, number, &old.postings, &new.postings);
+    let changes = changes(index, number, &old.postings, &new.postings);
     if !changes.is_empty() {
         Editor { rows, space, last_id: &mut counts.last_node }.apply(changes)?;
     }

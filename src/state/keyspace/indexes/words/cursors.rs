@@ -7,11 +7,9 @@ use std::collections::binary_heap::PeekMut;
 use std::ops::Range;
 
 use super::block::{Entry, Holders, Place, Run};
-use super::postings::name_of;
 use super::reading::Page;
 use crate::keyspace::indexes::documents::Documents;
 use crate::keyspace::{ReadError, next_key};
-use crate::search::{Leaf, Wanted};
 
 /// The number of a cursor that has passed its last document.
 pub(super) const END: u64 = u64::MAX;
@@ -28,44 +26,6 @@ pub(super) fn read_page(
     let page =
         documents.words.borrow_mut().page((documents.view.rows, documents.space()), first, end)?;
     documents.spend(page.work).map(|()| page)
-}
-
-fn read_holders(documents: &Documents, field: usize, term: &[u8]) -> Result<Holders, ReadError> {
-    let name = name_of(field, term);
-    let page = read_page(documents, (&name, 0), &next_key(&name))?;
-    let entry = Entry::take(&mut &page.block[..])?.map(Entry::open).transpose()?;
-    Ok(entry.unwrap_or_default().0)
-}
-
-/// Returns the number of documents that have a word or stem in any field.
-pub(in crate::keyspace::indexes) fn count_holders(
-    documents: &Documents,
-    term: &[u8],
-) -> Result<u64, ReadError> {
-    documents.index.serving().word_fields.iter().try_fold(0_u64, |sum, field| {
-        Ok(sum.wrapping_add_signed(read_holders(documents, *field, term)?.first))
-    })
-}
-
-/// Returns the number of documents with one of the forms of a word, if the counts of the lists tell it.
-pub(in crate::keyspace::indexes) fn stored_count(
-    documents: &Documents,
-    forms: &[Leaf],
-) -> Result<Option<u64>, ReadError> {
-    let (rows, mut counts) = (documents.index.serving(), Vec::new());
-    for leaf in forms {
-        let Wanted::Terms(_, terms) = &leaf.wanted else { return Ok(None) };
-        let [term] = &terms[..] else { return Ok(None) };
-        if !leaf.is_restricted() {
-            counts.push(count_holders(documents, term)?);
-            continue;
-        }
-        for field in rows.word_fields.iter().filter(|it| leaf.covers(&rows.schema, **it)) {
-            counts.push(read_holders(documents, *field, term)?.all as u64);
-        }
-    }
-    counts.retain(|count| *count > 0);
-    Ok((counts.len() <= 1).then(|| counts.iter().sum()))
 }
 
 /// A position in the list of one term in one field.

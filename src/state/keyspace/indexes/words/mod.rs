@@ -7,7 +7,7 @@
 //!
 //! - `block.rs` and `node.rs` encode the tree, `editing.rs` changes it, and `reading.rs` reads it.
 //! - `changes.rs` turns a changed document into changes of the lists, which `postings.rs` encodes.
-//! - `tables.rs` maps a number to the document's key and norms.
+//! - `tables.rs` maps a number to the document's key and norms, and `counts.rs` a word to its fields.
 //! - `cursors.rs` reads the lists, `plan.rs` opens and merges the cursors of a query, `walk.rs` evaluates
 //!   the documents that they find, and `sorting.rs` returns the matches in the order of their keys.
 //! - `audit.rs` checks the tree.
@@ -15,6 +15,7 @@
 mod audit;
 mod block;
 mod changes;
+mod counts;
 mod cursors;
 mod editing;
 mod node;
@@ -29,7 +30,7 @@ mod walk;
 
 pub(super) use self::audit::Contents;
 pub(super) use self::changes::replace_words;
-pub(super) use self::cursors::{count_holders, stored_count};
+pub(super) use self::counts::{count_holders, stored_count};
 pub(super) use self::reading::{TreeReader, tree_bytes};
 pub(super) use self::sorting::SortedWalk;
 pub(super) use self::walk::NumberWalk;

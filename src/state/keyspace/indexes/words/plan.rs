@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::block::{Entry, take_number};
+use super::counts::{has_dictionary, holders_by_field};
 use super::cursors::{Cursor, END, List, read_page};
 use super::postings::{name_of, term_in, text_in};
 use crate::keyspace::indexes::damaged;
@@ -148,10 +149,8 @@ impl Planner<'_> {
     fn begin_opening(&self, leaf: &Leaf) -> Result<Opening, ReadError> {
         let (documents, schema) = (self.documents, &self.rows.schema);
         let mut opening = Opening { cursor: Some(Cursor::default()), ..Opening::default() };
-        let fields =
-            self.rows.word_fields.iter().copied().filter(|field| leaf.covers(schema, *field));
+        let is_wanted = |field: &usize| leaf.covers(schema, *field);
         let starting = |start: Vec<u8>| start.clone()..after_prefix(&start).unwrap_or_default();
-        documents.spend(self.rows.word_fields.len())?;
         match &leaf.wanted {
             _ if leaf.last_field >= schema.fields.len() => opening.cursor = None,
             Wanted::Terms(Family::Tag(_), terms) => {
@@ -163,12 +162,16 @@ impl Planner<'_> {
                 }
             }
             Wanted::Terms(_, terms) => {
-                for (field, term) in
-                    fields.flat_map(|field| terms.iter().map(move |it| (field, it)))
-                {
-                    let name = name_of(field, term);
-                    let end = next_key(&name);
-                    self.read_names(leaf, &mut opening, (field, name..end))?;
+                for term in terms {
+                    let fields = match has_dictionary(self.rows) {
+                        true => holders_by_field(documents, term)?.iter().map(|it| it.0).collect(),
+                        false => self.rows.word_fields.clone(),
+                    };
+                    for field in fields.into_iter().filter(is_wanted) {
+                        let name = name_of(field, term);
+                        let end = next_key(&name);
+                        self.read_names(leaf, &mut opening, (field, name..end))?;
+                    }
                 }
             }
             Wanted::Expansion(family @ Family::Tag(_), pattern) => {
@@ -177,6 +180,8 @@ impl Planner<'_> {
             }
             Wanted::Expansion(family, pattern) => {
                 let start = family.prefix(pattern.fixed_start());
+                documents.spend(NAME_WORK * self.rows.word_fields.len())?;
+                let fields = self.rows.word_fields.iter().copied().filter(is_wanted);
                 opening.names = fields.map(|it| (it, starting(name_of(it, &start)))).collect();
                 opening.add(documents, 0, opening.names.len() * (HEAD_BYTES + 2 * start.len()))?;
             }

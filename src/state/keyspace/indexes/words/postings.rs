@@ -3,6 +3,7 @@
 //! ```text
 //! name:     the field as u8, or from 128 on as u16 with its high bit set; then the term
 //!           (`search::Postings`), without the two zeros that end a whole text
+//!           in the dictionary (`counts.rs`): 254, the term in that form, 0, 0, the field u16
 //! payload:  0 and the term's frequency in the whole document, unless that is the field's weight for
 //!           each position; then the distance of each position from the previous one, as varints
 //! ```
@@ -11,19 +12,24 @@
 
 use crate::search::varint;
 
-/// Replaces `name` by the start of the names of a field's lists.
-fn begin_name(name: &mut Vec<u8>, field: usize) {
-    name.clear();
-    name.extend((field >= 0x80).then_some(0x80 | (field >> 8) as u8));
-    name.push(field as u8);
+/// The first byte of the names in the dictionary, whose entries have counts and no postings.
+pub(super) const DICTIONARY: u8 = 254;
+
+fn shortened(term: &[u8]) -> &[u8] {
+    term.strip_suffix(&[0, 0]).filter(|it| !it.contains(&0)).unwrap_or(term)
+}
+
+/// Returns the start of a term's names in the dictionary.
+pub(super) fn dictionary_start(term: &[u8]) -> Vec<u8> {
+    [&[DICTIONARY], shortened(term), &[0, 0]].concat()
 }
 
 /// Replaces `name` by that of a term's list. The start of a term gives the start of names.
 pub(super) fn write_name(name: &mut Vec<u8>, field: usize, term: &[u8]) {
-    begin_name(name, field);
-    name.extend_from_slice(
-        term.strip_suffix(&[0, 0]).filter(|it| !it.contains(&0)).unwrap_or(term),
-    );
+    name.clear();
+    name.extend((field >= 0x80).then_some(0x80 | (field >> 8) as u8));
+    name.push(field as u8);
+    name.extend_from_slice(shortened(term));
 }
 
 pub(super) fn name_of(field: usize, term: &[u8]) -> Vec<u8> {

@@ -13,7 +13,7 @@ use crate::store::{Rows, StoreError};
 /// A query forgets the nodes that it has read once they have this size.
 const KEPT_BYTES_MAX: u64 = 1 << 20;
 /// The work of reading a node's row, and of passing through a node. Its unit takes a nanosecond or two.
-const ROW_WORK: usize = 2048;
+const ROW_WORK: usize = 1024;
 const NODE_WORK: usize = 128;
 
 /// The current postings of a range that lies in one leaf.
@@ -72,7 +72,7 @@ impl TreeReader {
                     children[at].buffer.clone()
                 }
             };
-            page.work += NODE_WORK + older.len() / 2;
+            page.work += NODE_WORK + older.len() / 4;
             block::split_below(&mut older, first)?;
             page.block = block::merge(block::split_below(&mut older, (end, 0))?, page.block)?;
         }

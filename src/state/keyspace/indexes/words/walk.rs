@@ -3,7 +3,8 @@
 
 use bytes::Bytes;
 
-use super::cursors::{Cursor, END, count_holders};
+use super::counts::count_holders;
+use super::cursors::{Cursor, END};
 use super::plan::{NumberPlan, first_number};
 use super::postings::{frequency_in, term_in, visit_positions};
 use super::tables::{KEYS, NORMS, TableReader, decode_norms};
