@@ -90,12 +90,13 @@ impl Actor {
                     add(&line, popped.map_or(Expected::Timeout, Expected::Exactly));
                 }
                 7 => add("WAIT 1 0", Expected::Copies),
-                8 => add("WAITAOF 1 1 0", Expected::Copies),
+                8 => add(&format!("WAITAOF 1 1 {}", self.counter % 3 * 600_000), Expected::Copies),
                 9 => add("TIME", Expected::Success),
                 10 => add("SPUBLISH room x", Expected::Exactly(Reply::Integer(0))),
                 11 => {
                     self.counter += 1;
-                    add(&format!("EVAL {SCRIPT} 1 {counter}"), Expected::Incremented(self.counter));
+                    let script = SCRIPT.replace("room", &format!("{}room", self.counter % 5));
+                    add(&format!("EVAL {script} 1 {counter}"), Expected::Incremented(self.counter));
                 }
                 _ => {
                     self.counter += 1;

@@ -49,7 +49,9 @@ fn check_forms(set_up: &str, write: &str, command: &str) {
 
 #[test]
 fn messages_times_and_waits_share_the_entry() {
-    for command in ["PUBLISH news #", "SPUBLISH shard #", "TIME", "WAIT 1 0", "WAITAOF 1 1 0"] {
+    for command in
+        ["PUBLISH news #", "SPUBLISH shard #", "TIME", "WAIT 1 0", "WAITAOF 1 1 0", "WAITAOF 1 1 #"]
+    {
         check_forms("PING", "HSET h f #", command);
         check("PING", &format!("{command}; INCR a"));
     }
@@ -75,6 +77,39 @@ fn scripts_that_publish_share_the_entry() {
         "return(redis.call('publish','room:'..redis.call('incr','n'),ARGV[1]))",
     ] {
         check_forms("PING", "INCR a", &format!("EVAL {script} 0 #"));
+    }
+}
+
+#[test]
+fn different_scripts_that_use_counts_share_the_entry() {
+    for script in [
+        "return(#+redis.call('publish','news','x'))",
+        "return(redis.call('publish','room:#','x'))",
+        "return(redis.call('incr','n')+redis.call('publish','room:#','x'))",
+        "return{redis.call('incr','n'),redis.call('publish','#a','x'),redis.call('spublish','shard','x')}",
+    ] {
+        check_forms("PING", "INCR a", &format!("EVAL {script} 0"));
+    }
+    let eval = |channel: &str| {
+        format!("EVAL return(redis.call('incr','n')+redis.call('publish',{channel},'x')) 0 #")
+    };
+    check("PING", &eval("'room:#'"));
+    check("PING", &["'room:'..ARGV[1]", "'news'", "'user:'..ARGV[1]"].map(eval).join("; "));
+}
+
+#[test]
+fn different_scripts_get_true_counts_however_many_subscriptions_exist() {
+    let pipeline = hundred("EVAL redis.call('incr','n')return(redis.call('publish','1:#','x')) 0");
+    for hundreds in [20, 21] {
+        let mut cluster = Cluster::new();
+        (0..hundreds).for_each(|it| _ = cluster.connect(&hundred(&format!("SUBSCRIBE {it}:#"))));
+        // The node learns the channels of more scripts with each pipeline.
+        for _ in 0..if hundreds == 20 { 20 } else { 1 } {
+            let before = cluster.store.0.lock().index;
+            assert_eq!(cluster.direct_all(&pipeline), [":1"; 100]);
+            let entries = cluster.store.0.lock().index - before;
+            assert_eq!(entries <= 3, hundreds == 20, "{entries} entries");
+        }
     }
 }
 
@@ -181,6 +216,22 @@ fn waitaof_waits_for_the_disk_of_the_master_or_for_its_timeout() {
         assert_eq!(cluster.ask(client, "INCR a; WAITAOF 1 1 50; INCR a"), "");
         cluster.store.0.lock().unsynced_entries = lag;
         cluster.store.0.lock().stamp_ms += later_ms;
+        assert_eq!(cluster.take(client), replies);
+    }
+}
+
+#[test]
+fn no_waitaof_of_a_pipeline_gives_up_before_its_timeout() {
+    for (first, second) in [(50, 90), (90, 50), (50, 0), (0, 50)] {
+        let mut cluster = Cluster::new();
+        let client = cluster.connect("PING");
+        cluster.store.0.lock().unsynced_entries = 1;
+        let lines = format!("INCR a; WAITAOF 1 1 {first}; WAITAOF 1 1 {second}; INCR a");
+        assert_eq!(cluster.ask(client, &lines), "");
+        cluster.store.0.lock().stamp_ms += 50;
+        assert_eq!(cluster.take(client), "");
+        cluster.store.0.lock().stamp_ms += 40;
+        let replies = if first == 0 || second == 0 { "" } else { ":1 [:0, :1] [:0, :1] :2" };
         assert_eq!(cluster.take(client), replies);
     }
 }

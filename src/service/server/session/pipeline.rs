@@ -247,7 +247,8 @@ impl Pipeline {
 
     fn supply_counts(&mut self, cx: Context) {
         if let Some(script) = self.returnable_script {
-            self.counts.get_or_insert_default().supply(cx, script, &mut self.items);
+            let returns = self.rewind.count_rejoins();
+            self.counts.get_or_insert_default().supply(cx, script, returns, &mut self.items);
         }
     }
 

@@ -110,6 +110,11 @@ impl Rewind {
         true
     }
 
+    /// Returns how often [`Rewind::rejoin`] has succeeded in this pipeline.
+    pub fn count_rejoins(&self) -> u8 {
+        REJOINS_MAX - self.rejoins_left
+    }
+
     /// Returns how many of the queued requests have never been handled.
     pub fn count_new(&self, requests: &VecDeque<Request>) -> usize {
         requests.len().saturating_sub(self.repeated.len())

@@ -5,7 +5,8 @@
 //! not known to ask shares a submission, and the log returns it if it asks after all.
 //!
 //! The count of a PUBLISH does not depend on the client's earlier writes. So the scripts of a pipeline
-//! share the counts that they have needed recently ([`SharedCounts`]), and need not be alone.
+//! share the counts that they have needed recently ([`SharedCounts`]), and need not be alone. Where
+//! those do not predict their questions, they get the counts of all subscriptions.
 
 use std::collections::BTreeSet;
 
@@ -179,23 +180,51 @@ fn is_about_receivers(question: &Question) -> bool {
     ["PUBLISH", "SPUBLISH", RECEIVERS].iter().any(|name| question[0] == name)
 }
 
+/// Appends the counts of all subscriptions to `items`. Returns false instead if they are too many.
+fn supply_all_counts(cx: Context, items: &mut BytesMut) -> bool {
+    let all = answers_to(cx, vec![RECEIVERS.into(), Bytes::new()]);
+    if matches!(all[..], [(_, Reply::Null)]) {
+        return false;
+    }
+    let mut answers = Answers::default();
+    all.into_iter().for_each(|(question, answer)| answers.insert(question, answer));
+    batch::encode_answers(items, &answers);
+    true
+}
+
 /// The counts of receivers that the scripts of one submission share.
 #[derive(Default)]
 pub struct SharedCounts {
     /// The hashes of the scripts whose recent questions are answered.
     scripts: BTreeSet<u64>,
+    /// Those questions.
+    questions: BTreeSet<Question>,
     answered: Answered,
+    /// Whether the submission has the counts of all subscriptions, once that has been tried.
+    has_all: Option<bool>,
 }
 
 impl SharedCounts {
     /// Appends all counts to `items`, if `script` is new in the submission and will probably ask. A
-    /// script whose counts find no room is returned.
-    pub fn supply(&mut self, cx: Context, script: u64, items: &mut BytesMut) {
-        if items.len() > IN_LOG_BYTES_MAX - SHARED_BYTES_MAX || !self.scripts.insert(script) {
+    /// script whose counts find no room is returned. `returns` says how often the log has returned a
+    /// script of this pipeline for a count.
+    pub fn supply(&mut self, cx: Context, script: u64, returns: u8, items: &mut BytesMut) {
+        if self.has_all == Some(true)
+            || items.len() > IN_LOG_BYTES_MAX - SHARED_BYTES_MAX
+            || !self.scripts.insert(script)
+        {
             return;
         }
         let mut recent = cx.shared.scripts.questions.questions(script, cx.now_us());
         recent.retain(is_about_receivers);
+        // All counts may be large, so a pipeline that repeats one script first tries that script's own.
+        let is_unpredictable = returns > 1 || returns == 1 && recent.is_empty();
+        if (is_unpredictable || self.answered.rounds >= ROUNDS_MAX)
+            && *self.has_all.get_or_insert_with(|| supply_all_counts(cx, items))
+        {
+            return;
+        }
+        recent.retain(|question| self.questions.insert(question.clone()));
         if !recent.is_empty() && self.answered.add(cx, recent, SHARED_BYTES_MAX).is_ok() {
             batch::encode_answers(items, &self.answered.answers);
         }

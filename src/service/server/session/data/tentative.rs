@@ -75,10 +75,13 @@ pub fn is_possible(data: &DataContext) -> bool {
         && cx.has_cluster_version(V2)
 }
 
-/// Returns whether the current request has pipelined writes before and behind it. A read behind the
-/// last write costs no further round if it waits, and then runs on this node only.
-pub fn is_between_writes(data: &mut DataContext, lookahead: Lookahead) -> bool {
-    data.pipeline.has_items() && is_before_write(data, lookahead)
+/// Returns whether a request that may only read should join the pipelined writes before it. A read behind
+/// the last write costs no further round if it waits, and then runs on this node only. But a script whose
+/// pipeline has lacked counts would need two rounds alone, if it writes and lacks one too.
+pub fn belongs_with_writes(data: &mut DataContext, has_script: bool, lookahead: Lookahead) -> bool {
+    data.pipeline.has_items()
+        && (is_before_write(data, lookahead)
+            || has_script && data.pipeline.rewind.count_rejoins() > 0)
 }
 
 /// Returns whether a write is queued behind the current request.
@@ -92,7 +95,7 @@ fn saves_round(data: &mut DataContext, call: Admitted, lookahead: Lookahead) -> 
     let spec = call.spec();
     let pops = spec.is_write() && spec.more.waits.is_some();
     if data.pipeline.has_items() {
-        return pops || spec.publishes() || is_before_write(data, lookahead);
+        return pops || spec.publishes() || belongs_with_writes(data, spec.runs_lua(), lookahead);
     }
     // A command that was blocked on an earlier connection of its proxy keeps its place and its timeout.
     let round = &data.pipeline.round;

@@ -79,7 +79,8 @@ impl Wanted {
 pub struct BatchedWaits {
     /// The number of other nodes that have any applied entry.
     others: i64,
-    /// The timeout of those that ask for this node's copy, which a majority need not include.
+    /// The longest timeout of those that ask for this node's copy, which a majority need not include. The
+    /// replies of a batch are sent together, and none of them may give up early. 0 is the longest.
     local_timeout_ms: Option<u64>,
     /// The outcome of the batch, until the commands have their replies.
     pub outcome: Option<SubmissionReplies>,
@@ -94,11 +95,15 @@ impl BatchedWaits {
         })
     }
 
-    /// Adds a command, unless it needs more than a majority or a timeout of its own.
+    /// Adds a command, unless it needs more than a majority.
     pub fn admit(&mut self, wanted: &Wanted) -> bool {
         let Wanted { here, others, timeout_ms, .. } = *wanted;
-        others <= self.others
-            && (!here || *self.local_timeout_ms.get_or_insert(timeout_ms) == timeout_ms)
+        let is_admitted = others <= self.others;
+        if is_admitted && here {
+            let both = self.local_timeout_ms.into_iter().chain([timeout_ms]);
+            self.local_timeout_ms = both.max_by_key(|ms| (*ms == 0, *ms));
+        }
+        is_admitted
     }
 
     /// Returns the copies of a majority. The next master reports these to a proxy, whose client cannot

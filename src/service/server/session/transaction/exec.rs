@@ -114,7 +114,7 @@ fn is_tentative(data: &mut DataContext, transaction: &Transaction, lookahead: Lo
         return false;
     }
     let saves_round = match may_only_read(data.cx, transaction) {
-        true => tentative::is_between_writes(data, lookahead),
+        true => tentative::belongs_with_writes(data, transaction.any(Spec::runs_lua), lookahead),
         false => {
             !is_like_write(data.cx, transaction)
                 && (data.pipeline.has_items() || tentative::is_before_write(data, lookahead))
