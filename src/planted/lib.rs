@@ -27,6 +27,8 @@ pub enum Bug {
     ResumedSubscriberMissesMessage,
     /// A proxy's subscriber gets the messages of the entry at its position again.
     ResumedSubscriberGetsMessageTwice,
+    /// A replica delivers an unlogged message at once, although an earlier one waits for its log entry.
+    MessageOvertakesLoggedOne,
     /// A proxy takes the master for another node when it answers at a second address.
     MasterKnownByAddress,
     /// A node whose snapshot differs from the majority's goes on as before.

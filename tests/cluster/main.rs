@@ -8,6 +8,7 @@ mod commands;
 mod connections;
 mod http;
 mod incidents;
+mod link;
 mod load;
 mod members;
 mod migration;

@@ -18,6 +18,7 @@ pub const BUGS: &[Bug] = &[
     Bug::RoundBeginsBeforeLogin,
     Bug::ResumedSubscriberMissesMessage,
     Bug::ResumedSubscriberGetsMessageTwice,
+    Bug::MessageOvertakesLoggedOne,
     Bug::MasterKnownByAddress,
     Bug::GateIgnoresLearner,
     Bug::GateTrustsClosedLink,
@@ -384,6 +385,7 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         Bug::EmptyPopNotReturned | Bug::WaitIgnoresOutcome | Bug::InvalidationsOvertakeReads => {
             crate::pipelines::plan(seed)
         }
+        Bug::MessageOvertakesLoggedOne => crate::publish::plan(seed),
         Bug::RollbackKeepsMessages => crate::mixed::plan_with(seed, &[Feature::Publish]),
         Bug::OnceStoresOutOfMemory => {
             let plan = crate::mixed::plan_with(seed, &[Feature::Retries, Feature::Eviction]);

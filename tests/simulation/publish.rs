@@ -9,15 +9,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use arakoon::node::NodeMessage;
-use arakoon::paxos::NodeId;
+use arakoon::paxos::{Incarnation, NodeId};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use resp::Reply;
 
 use crate::checker::Response;
-use crate::features::{FeatureTest, Next};
+use crate::features::{Feature, FeatureTest, Next};
 use crate::link::{Link, Received, Request, classify, words};
-use crate::world::World;
+use crate::plan::{Fault, Plan};
+use crate::runner::{run, run_seeds};
+use crate::world::{Event, World};
 
 /// This is also the delay of a message between two nodes.
 const POLL_US: u64 = 5_000;
@@ -28,6 +30,21 @@ const READ: &str = "return redis.call('publish', 'news', ARGV[1])";
 const WRITE: &str = "redis.call('incr', 'sent') return redis.call('publish', 'news', ARGV[1])";
 const FAIL: &str = "#!lua flags=atomic
 redis.call('incr', 'sent') redis.call('publish', 'news', ARGV[1]) return redis.call('nosuchcommand')";
+
+/// Returns the parameters of a run in which replicas lag and masters change.
+pub fn plan(seed: u64) -> Plan {
+    let plan = Plan {
+        member_count: 3,
+        zones: Vec::new(),
+        ..crate::mixed::plan_with(seed, &[Feature::Publish])
+    };
+    plan.only(&[
+        (Fault::Kill, 0.5),
+        (Fault::HandOver, 1.0),
+        (Fault::Partition, 0.5),
+        (Fault::DiskStall, 0.5),
+    ])
+}
 
 /// The frames that a node's broker has sent to other nodes.
 type Outbox = Arc<Mutex<Vec<(NodeId, Bytes)>>>;
@@ -54,8 +71,8 @@ struct Publisher {
 
 #[derive(Default)]
 pub struct PublishTest {
-    /// The outbox of each node, with the generation of its process.
-    outboxes: BTreeMap<usize, (u64, Outbox)>,
+    /// The outbox of each node, with the generation and the incarnation of its process.
+    outboxes: BTreeMap<usize, (u64, Incarnation, Outbox)>,
     publishers: [Option<Publisher>; 2],
     subscribers: [Option<Link>; 3],
     /// All messages by their number.
@@ -125,7 +142,10 @@ impl PublishTest {
             let (shared, members) = (process.sessions.shared(), &process.status.membership);
             if self.outboxes.get(&machine.node).is_none_or(|it| it.0 != machine.generation) {
                 let outbox = Outbox::default();
-                self.outboxes.insert(machine.node, (machine.generation, outbox.clone()));
+                self.outboxes.insert(
+                    machine.node,
+                    (machine.generation, process.incarnation, outbox.clone()),
+                );
                 let send = move |to, frame| {
                     outbox.lock().push((to, frame));
                     true
@@ -140,7 +160,7 @@ impl PublishTest {
 
     /// Delivers the brokers' frames. Like TCP, a link may lose them, but never repeats or reorders any.
     fn carry_frames(&self, world: &mut World) {
-        for (from, (_, outbox)) in &self.outboxes {
+        for (from, (_, incarnation, outbox)) in &self.outboxes {
             let frames = std::mem::take(&mut *outbox.lock());
             for (NodeId(to), frame) in frames {
                 let (to, now_us) = (usize::from(to), world.now_us);
@@ -148,7 +168,16 @@ impl PublishTest {
                 let Some(process) = awake.and_then(|it| it.process.as_ref()) else { continue };
                 if world.blocked_until_us[*from][to][0] <= now_us {
                     let message = NodeMessage::decode(&frame).expect("the frame is valid");
-                    process.sessions.shared().pubsub.receive(NodeId(*from as u8), message);
+                    let (from, incarnation) = (*from, *incarnation);
+                    process.sessions.shared().pubsub.receive(NodeId(from as u8), message.clone());
+                    match message {
+                        NodeMessage::PublishLogged { .. } => {
+                            world.tally("entry announced");
+                            world.after(0, Event::Deliver { to, from, incarnation, message });
+                        }
+                        NodeMessage::LoggedReply { .. } => world.tally("messages fetched"),
+                        _ => (),
+                    }
                     world.wake_parked(to);
                 }
             }
@@ -258,4 +287,19 @@ fn number_in(reply: &Reply) -> Option<usize> {
     let [Reply::Bulk(kind), .., Reply::Bulk(text)] = &parts[..] else { return None };
     let digits = text.split(|byte| *byte == b'.').next().filter(|_| kind.ends_with(b"message"))?;
     Some(String::from_utf8_lossy(digits).parse().expect("a message begins with its number"))
+}
+
+#[test]
+fn replicas_keep_the_order_of_logged_and_other_messages_through_failovers() {
+    let Some(counts) = run_seeds(8, plan) else { return };
+    for what in ["entry announced", "messages fetched", "message passed on"] {
+        assert!(counts.get(what).is_some_and(|count| *count > 0), "never: {what}");
+    }
+}
+
+#[test]
+fn a_message_that_overtakes_a_logged_one_is_found() {
+    let planted = Some(arakoon::planted::Bug::MessageOvertakesLoggedOne);
+    let failure = (0..8).find_map(|seed| run(Plan { planted, ..plan(seed) }).failure);
+    assert_eq!(failure.map(|it| it.check), Some("messages"));
 }

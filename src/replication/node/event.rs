@@ -8,6 +8,7 @@ use super::tracking::TrackingClients;
 use crate::command::scripting::LuaCall;
 use crate::command::users::UserTable;
 use crate::keyspace::{Changed, Published, ReadyKey};
+use crate::paxos::Ballot;
 
 /// An event that client sessions may be waiting for.
 pub enum NodeEvent {
@@ -27,6 +28,10 @@ pub enum NodeEvent {
     /// An entry has been applied. An index is left out if a snapshot has covered it, or if the node
     /// cannot vouch for its effects.
     Published(Publication),
+    /// This node has proposed the entry of the next [`NodeEvent::Published`] under this ballot. It is
+    /// left out if that entry has published nothing.
+    #[doc(hidden)]
+    ProposedUnder(Ballot),
     /// The leader has logged these scripts repeatedly.
     RepeatedScripts(Vec<Bytes>),
     /// A log entry changed these keys, so client-side caches must be invalidated. The second field

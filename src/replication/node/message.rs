@@ -176,6 +176,27 @@ pub enum NodeMessage {
         /// The database and the XXH3 of each key, and its number of uses.
         keys: Vec<((u8, u64), u8)>,
     },
+    /// From the master: it has applied this entry, whose pub/sub messages are the next ones for the
+    /// receiver's subscribers. The receiver's consensus loop gets it too, and so learns that the entry is
+    /// chosen. It needs cluster version 5.
+    PublishLogged {
+        /// The ballot under which the sender has proposed the entry.
+        ballot: paxos::Ballot,
+        /// The index of the entry.
+        index: paxos::Index,
+    },
+    /// Asks for the messages of a [`NodeMessage::PublishLogged`], because the sender lags.
+    LoggedRequest {
+        /// The index of the entry.
+        index: paxos::Index,
+    },
+    /// The reply to [`NodeMessage::LoggedRequest`], if its receiver still has the messages.
+    LoggedReply {
+        /// The index of the entry.
+        index: paxos::Index,
+        /// The messages, as in [`NodeMessage::PublishBatch`].
+        messages: Vec<(bool, Bytes, Bytes)>,
+    },
 }
 
 /// Identifies a snapshot. Snapshots of the same index have the same hash on all nodes.
@@ -215,8 +236,7 @@ impl NodeMessage {
         postcard::to_stdvec(self).expect("writing to memory cannot fail").into()
     }
 
-    /// Returns whether this is a pub/sub message. Those go to the client-facing server, not to the
-    /// consensus loop.
+    /// Returns whether this is a pub/sub message. Those go to the client-facing server.
     pub fn is_for_subscribers(&self) -> bool {
         matches!(
             self,
@@ -228,6 +248,9 @@ impl NodeMessage {
                 | NodeMessage::ReceivedBatch { .. }
                 | NodeMessage::WantsMessages { .. }
                 | NodeMessage::SendsMessages { .. }
+                | NodeMessage::PublishLogged { .. }
+                | NodeMessage::LoggedRequest { .. }
+                | NodeMessage::LoggedReply { .. }
         )
     }
 

@@ -45,6 +45,7 @@ pub fn route(shared: &Arc<Shared>, event: NodeEvent) {
             shared.relay.run(move || for_relay.pubsub.send_to_all_again());
         }
         NodeEvent::Swapped => shared.blocked.swapped(),
+        NodeEvent::ProposedUnder(ballot) => shared.pubsub.note_ballot(ballot),
         NodeEvent::Published(publication) => {
             if publication.items.contains(&Published::ScriptsFlushed) {
                 shared.scripts.note_flush(publication.index, publication.is_replayed);

@@ -1,9 +1,13 @@
 //! Pub/sub across nodes, during failovers, and with slow or many subscribers.
 
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use resp::Reply;
 use test_support::{Client, Cluster, REPLY_TIMEOUT, WAIT_TIMEOUT, eventually};
+
+use crate::link::Link;
+use crate::wire::Wire;
 
 const CHANNEL: &str = "news";
 
@@ -224,4 +228,30 @@ fn the_first_subscriber_of_a_replica_gets_the_very_next_messages_in_order() {
         subscriber.call(&["SUBSCRIBE", "other"]).expect("a reply");
         kept.push(subscriber);
     }
+}
+
+#[test]
+fn a_logged_message_travels_to_a_replica_once_and_keeps_its_place() {
+    const MESSAGE_BYTES: u64 = 32 << 10;
+    const MESSAGES: u64 = 20;
+    let mut cluster = Cluster::stopped(3, "");
+    let links = [0, 1, 2].map(|node| Link::to(&cluster, node));
+    cluster.start_all();
+    cluster.wait_until_healthy();
+    let (mut publisher, replica) = (Wire::to_master(&cluster), cluster.replica());
+    let (mut subscriber, mut random) = (subscriber(&cluster, replica), fastrand::Rng::with_seed(1));
+    // A replica that a busy machine holds up requests the content, so the count may need another try.
+    eventually("the replica receives little more than the messages", || {
+        let before = links[replica].received_bytes.load(Relaxed);
+        for _ in 0..MESSAGES {
+            let text: String = (0..MESSAGE_BYTES).map(|_| random.alphanumeric()).collect();
+            publisher.ask(&format!("MULTI; INCR sent; PUBLISH {CHANNEL} {text}; EXEC"));
+            publisher.ask(&format!("PUBLISH {CHANNEL} unlogged"));
+            expect(&mut subscriber, &text);
+            expect(&mut subscriber, "unlogged");
+        }
+        let bytes = (links[replica].received_bytes.load(Relaxed) - before) / MESSAGES;
+        println!("{bytes} bytes for a message of {MESSAGE_BYTES}");
+        (MESSAGE_BYTES..MESSAGE_BYTES * 11 / 10).contains(&bytes).then_some(())
+    });
 }

@@ -7,8 +7,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use resp::Reply;
 use test_support::{Cluster, Proxy, eventually, run, run_alone, text};
 
-use super::link::Link;
 use super::{Load, expect_cause, expect_no_cause, json, page, printed, single, start};
+use crate::link::Link;
 use crate::wire::Wire;
 
 /// Repeats `commands` until the only node has a finding, however fast the machine is.

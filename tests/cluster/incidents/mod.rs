@@ -3,7 +3,6 @@
 //! The data is in memory and the lease is long, so that a loaded machine adds no incident of its own.
 
 mod causes;
-mod link;
 mod tools;
 
 use std::process::Output;

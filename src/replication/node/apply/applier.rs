@@ -293,6 +293,9 @@ impl Applier {
                     &mut effects.repeated_scripts,
                 )));
             }
+            if wanted == Replies::Wanted && !effects.published.is_empty() {
+                self.emit(NodeEvent::ProposedUnder(entry.ballot));
+            }
             self.emit(NodeEvent::Published(Publication {
                 index: entry.index.0,
                 items: std::mem::take(&mut effects.published),

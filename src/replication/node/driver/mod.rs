@@ -642,19 +642,13 @@ impl Driver {
             }
             NodeMessage::ReadIndexRequest { id } => self.on_read_index_request(from, id),
             NodeMessage::ReadIndexReply { id, granted } => self.on_read_index(id, granted),
-            // The server layer handles these messages, so the driver ignores them.
-            NodeMessage::Publish { .. }
-            | NodeMessage::Received { .. }
-            | NodeMessage::Subscribers { .. }
-            | NodeMessage::SubscribersMissed
-            | NodeMessage::PublishBatch { .. }
-            | NodeMessage::ReceivedBatch { .. }
-            | NodeMessage::WantsMessages { .. }
-            | NodeMessage::SendsMessages { .. }
-            | NodeMessage::KeysUsed { .. }
+            NodeMessage::PublishLogged { ballot, index } => self.replica.note_chosen(ballot, index),
+            // The server layer handles the remaining messages, so the driver ignores them.
+            NodeMessage::KeysUsed { .. }
             | NodeMessage::HasUsers
             | NodeMessage::ReportRequest
             | NodeMessage::Report { .. } => {}
+            other => debug_assert!(other.is_for_subscribers(), "{other:?} has no handler"),
         }
     }
 

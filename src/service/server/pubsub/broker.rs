@@ -6,8 +6,9 @@
 //! for a majority. With neither a majority nor the read lease, this node may no longer be the
 //! master, and the publisher gets UNCERTAIN.
 //!
-//! The messages of one pipeline or log entry travel in batches, each with one frame and at most one
-//! acknowledgement. A node without subscribers gets only the batches that it must acknowledge
+//! The messages of one pipeline travel in batches, each with one frame and at most one acknowledgement.
+//! Those of a log entry travel in the log, and the master only announces their place in its order
+//! (`forwarded.rs`). A node without subscribers gets only the batches that it must acknowledge
 //! (`interest.rs`).
 //!
 //! Publishers wait while the window of unacknowledged messages is full, which limits them to the
@@ -30,10 +31,12 @@ use parking_lot::{Mutex, RwLock};
 
 use crate::keyspace::{ChannelMessage, Published, V5};
 use crate::node::{NodeMessage, Publication, Role, Status};
-use crate::paxos::NodeId;
+use crate::paxos::{Ballot, Index, NodeId};
 use crate::server::clients::mailbox::Kind;
 use crate::server::clients::registry::Client;
 use crate::server::pubsub::census::{Census, Reporter};
+use crate::server::pubsub::forwarded::{Batch, Forwarded};
+use crate::server::pubsub::history::{History, messages_in};
 use crate::server::pubsub::interest::Interest;
 use crate::server::pubsub::receivers::{AwaitedCount, AwaitedCounts};
 use crate::server::pubsub::sequence::Sequence;
@@ -72,6 +75,8 @@ pub struct Broker {
     reporter: Mutex<Reporter>,
     census: RwLock<Census>,
     interest: Mutex<Interest>,
+    /// It is locked before the sequence, and never together with `sent`.
+    forwarded: Mutex<Forwarded>,
     /// It is locked before the subscriptions and the census.
     awaited: AwaitedCounts,
 }
@@ -86,8 +91,10 @@ struct Sent {
     silent: HashSet<NodeId>,
     /// The nodes that want only the messages that they must acknowledge.
     uninterested: HashSet<NodeId>,
-    /// Whether all nodes know batches of several messages.
+    /// Whether all nodes know batches of several messages, and announcements of entries.
     has_batches: bool,
+    /// The ballot of the entry whose messages are about to be published.
+    ballot: Option<Ballot>,
     /// The sent batches, starting with the oldest that is unacknowledged.
     window: VecDeque<InFlight>,
     window_bytes: usize,
@@ -111,9 +118,17 @@ fn size_bytes(message: &ChannelMessage) -> usize {
     MESSAGE_OVERHEAD_BYTES + message.channel.len() + message.payload.len()
 }
 
+fn parts(message: &ChannelMessage) -> (bool, Bytes, Bytes) {
+    (message.sharded, message.channel.clone(), message.payload.clone())
+}
+
+fn from_parts(messages: Vec<(bool, Bytes, Bytes)>) -> Vec<ChannelMessage> {
+    let join = |(sharded, channel, payload)| ChannelMessage { sharded, channel, payload };
+    messages.into_iter().map(join).collect()
+}
+
 /// Encodes a batch. One message has the form that all releases know.
 fn encode(number: Option<u64>, batch: &[ChannelMessage]) -> Bytes {
-    let parts = |it: &ChannelMessage| (it.sharded, it.channel.clone(), it.payload.clone());
     if let [message] = batch {
         let (sharded, channel, payload) = parts(message);
         return NodeMessage::Publish { number, sharded, channel, payload }.encode();
@@ -227,10 +242,16 @@ impl Broker {
     /// Does the periodic work for a node with this status. `now_us` is the time on the monotonic clock.
     #[doc(hidden)]
     pub fn tick(&self, status: &Status, now_us: u64) {
+        // A node that lags may get announcements before it has applied the change of the version.
+        self.check_forwarded(now_us);
         if status.cluster.is_some_and(|(_, version)| version >= V5) {
             let leads = matches!(status.role, Role::Master | Role::Leader);
             self.tick_in_version_5(status.master.filter(|_| !leads), now_us);
         }
+    }
+
+    fn check_forwarded(&self, now_us: u64) {
+        self.deliver_forwarded(|it| it.check(self.sequence.position().entry, now_us));
     }
 
     /// `master` is the other node that takes this one's reports.
@@ -321,23 +342,41 @@ impl Broker {
         self.sequence.add_direct(messages).into_iter().chain(elsewhere).sum()
     }
 
+    /// Records the ballot of this node's entry that [`Broker::publish_applied`] gets next.
+    pub(in crate::server) fn note_ballot(&self, ballot: Ballot) {
+        self.sent.lock().ballot = Some(ballot);
+    }
+
     /// Publishes the messages and keyspace notifications of an applied entry, in order.
     pub(in crate::server) fn publish_applied(&self, publication: Publication) {
         if self.sequence.pass(&publication) {
             return;
         }
-        let sent = self.sent.lock();
+        let mut sent = self.sent.lock();
         if publication.is_proposer {
-            let messages = publication.items.iter().filter_map(|item| match item {
-                Published::Message(message) => Some(message),
-                _ => None,
-            });
-            for message in messages.clone() {
+            for message in messages_in(&publication.items) {
                 self.awaited.record(message, || self.count_receivers(message));
             }
-            self.send_to_interested(&sent, messages);
+            self.announce(&mut sent, &publication);
         }
         self.sequence.add_entry(publication);
+        drop(sent);
+        self.deliver_forwarded(|_| ());
+    }
+
+    /// Tells the nodes with subscribers that the messages of an entry are the next ones.
+    fn announce(&self, sent: &mut Sent, publication: &Publication) {
+        let (index, items) = (Index(publication.index), &publication.items);
+        let Some(ballot) =
+            sent.ballot.take().filter(|_| sent.has_batches && History::can_keep(items))
+        else {
+            return self.send_to_interested(sent, messages_in(items));
+        };
+        if messages_in(items).next().is_some() {
+            for node in self.interested_nodes(sent) {
+                self.send(node, NodeMessage::PublishLogged { ballot, index }.encode());
+            }
+        }
     }
 
     /// Publishes the first batch of `messages`, which must not be empty, and counts its receivers until
@@ -376,14 +415,19 @@ impl Broker {
         self.others.get().map(|others| others.members.read().0.clone()).unwrap_or_default()
     }
 
+    fn interested_nodes(&self, sent: &Sent) -> Vec<NodeId> {
+        let mut nodes = self.other_nodes();
+        nodes.retain(|node| !sent.uninterested.contains(node));
+        nodes
+    }
+
     /// Sends messages that need no acknowledgement to the nodes that want them.
     fn send_to_interested<'m>(
         &self,
         sent: &Sent,
         messages: impl Iterator<Item = &'m ChannelMessage>,
     ) {
-        let mut nodes = self.other_nodes();
-        nodes.retain(|node| !sent.uninterested.contains(node));
+        let nodes = self.interested_nodes(sent);
         if nodes.is_empty() {
             return;
         }
@@ -429,17 +473,26 @@ impl Broker {
     pub fn receive(&self, from: NodeId, message: NodeMessage) {
         match message {
             NodeMessage::Publish { number, sharded, channel, payload } => {
-                let receivers = self.deliver_forwarded([(sharded, channel, payload)])[0];
-                // If the acknowledgement is lost, the publisher waits until its timeout.
-                if let Some(number) = number {
-                    self.send(from, NodeMessage::Received { number, receivers }.encode());
-                }
+                let messages = vec![ChannelMessage { sharded, channel, payload }];
+                self.deliver_forwarded(|it| it.add_batch(Batch { from, number, messages }));
             }
             NodeMessage::PublishBatch { number, messages } => {
-                let receivers = self.deliver_forwarded(messages);
-                if let Some(number) = number {
-                    self.send(from, NodeMessage::ReceivedBatch { number, receivers }.encode());
+                let messages = from_parts(messages);
+                self.deliver_forwarded(|it| it.add_batch(Batch { from, number, messages }));
+            }
+            NodeMessage::PublishLogged { index, .. } if self.subscriptions().awaits_clients() => {
+                self.deliver_forwarded(|it| it.add_entry(from, index.0));
+            }
+            NodeMessage::LoggedRequest { index } => {
+                // An entry is announced and then added to the history under this lock.
+                drop(self.sent.lock());
+                if let Some(messages) = self.sequence.messages_of(index.0) {
+                    let messages = messages.iter().map(parts).collect();
+                    self.send(from, NodeMessage::LoggedReply { index, messages }.encode());
                 }
+            }
+            NodeMessage::LoggedReply { index, messages } => {
+                self.deliver_forwarded(|it| it.supply(index.0, from_parts(messages)));
             }
             NodeMessage::Received { number, receivers } => self.count(from, number, &[receivers]),
             NodeMessage::ReceivedBatch { number, receivers } => {
@@ -466,19 +519,31 @@ impl Broker {
         }
     }
 
-    /// Delivers the master's messages, and returns the number of deliveries of each.
-    fn deliver_forwarded(
-        &self,
-        messages: impl IntoIterator<Item = (bool, Bytes, Bytes)>,
-    ) -> Vec<u64> {
+    /// Applies `change` to the queue of the master's messages, and delivers those that are ready.
+    fn deliver_forwarded(&self, change: impl FnOnce(&mut Forwarded)) {
+        let mut forwarded = self.forwarded.lock();
+        change(&mut forwarded);
+        while let Some(batch) = forwarded.pop(|index| self.sequence.messages_of(index)) {
+            self.deliver_batch(batch);
+        }
+        forwarded.request_missing(|to, index| {
+            self.send(to, NodeMessage::LoggedRequest { index: Index(index) }.encode());
+        });
+    }
+
+    fn deliver_batch(&self, Batch { from, number, messages }: Batch) {
         let mut delivery = self.subscriptions().begin_delivery();
-        let post = |(sharded, channel, payload)| {
-            let item = Published::Message(ChannelMessage { sharded, channel, payload });
-            delivery.post_item(&item, Audience::NotResumable)
-        };
-        let receivers = messages.into_iter().map(post).collect();
+        let post = |it| delivery.post_item(&Published::Message(it), Audience::NotResumable);
+        let receivers: Vec<_> = messages.into_iter().map(post).collect();
         delivery.finish(Default::default());
-        receivers
+        let Some(number) = number else { return };
+        // One message gets the form that all releases know.
+        let acknowledgement = match receivers[..] {
+            [receivers] => NodeMessage::Received { number, receivers },
+            _ => NodeMessage::ReceivedBatch { number, receivers },
+        };
+        // If it is lost, the publisher waits until its timeout.
+        self.send(from, acknowledgement.encode());
     }
 
     fn count(&self, from: NodeId, number: u64, receivers: &[u64]) {

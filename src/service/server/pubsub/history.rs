@@ -10,7 +10,7 @@ use bytes::Bytes;
 
 use super::lookup::Lookup;
 use crate::command::users::UserTable;
-use crate::keyspace::Published;
+use crate::keyspace::{ChannelMessage, Published};
 use crate::planted::{Bug, plants};
 use crate::proxy::resumption::{Place, Position};
 use crate::server::clients::mailbox::Kind;
@@ -87,17 +87,42 @@ pub struct History {
     user_changes: HashMap<Bytes, u64>,
 }
 
+fn record_bytes(items: &[Published]) -> usize {
+    let text_bytes = |item: &Published| match item {
+        Published::Message(message) => message.channel.len() + message.payload.len(),
+        Published::Event(event) => event.key().len(),
+        Published::ScriptsFlushed => 0,
+    };
+    items.iter().map(text_bytes).sum::<usize>()
+        + size_of_val(items)
+        + (1 + items.len()) * OVERHEAD_BYTES
+}
+
+/// Returns the messages of clients among `items`.
+pub fn messages_in(items: &[Published]) -> impl Iterator<Item = &ChannelMessage> + Clone {
+    items.iter().filter_map(|item| match item {
+        Published::Message(message) => Some(message),
+        _ => None,
+    })
+}
+
 impl History {
+    /// Returns whether the items of an entry are small enough to stay while a few more such entries follow.
+    pub fn can_keep(items: &[Published]) -> bool {
+        record_bytes(items) <= BYTES_MAX / 4
+    }
+
+    /// Returns what the entry at `index` has published, if that is kept.
+    pub fn of_entry(&self, index: u64) -> Option<&[Published]> {
+        let records = &self.logged.records;
+        let found = records.binary_search_by_key(&index, |record| record.place.index).ok()?;
+        Some(&records[found].items)
+    }
+
     /// Adds the items at `place`, which must follow all earlier places. Returns their size.
     pub fn add(&mut self, place: Place, items: Vec<Published>) -> usize {
-        let text_bytes = |item: &Published| match item {
-            Published::Message(message) => message.channel.len() + message.payload.len(),
-            Published::Event(event) => event.key().len(),
-            Published::ScriptsFlushed => 0,
-        };
-        let bytes = items.iter().map(text_bytes).sum::<usize>()
-            + items.capacity() * size_of::<Published>()
-            + (1 + items.len()) * OVERHEAD_BYTES;
+        let bytes =
+            record_bytes(&items) + (items.capacity() - items.len()) * size_of::<Published>();
         let is_logged = place == Place::of_entry(place.index);
         let queue = if is_logged { &mut self.logged } else { &mut self.direct };
         queue.records.push_back(Record { place, items, bytes, added_us: self.now_us });

@@ -3,6 +3,7 @@
 
 pub mod broker;
 mod census;
+mod forwarded;
 mod history;
 mod interest;
 mod lookup;

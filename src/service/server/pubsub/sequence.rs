@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use super::history::History;
+use super::history::{History, messages_in};
 use super::lookup::literal_prefix;
 use super::subscriptions::{Audience, Subscriptions};
 use crate::command::users::UserTable;
@@ -86,7 +86,7 @@ impl Sequence {
         }
         let mut delivery = self.subscriptions.begin_delivery();
         for item in &items {
-            // The other subscribers get a message from its proposer.
+            // The other subscribers get a message in the order of its proposer (`forwarded.rs`).
             let is_for_all =
                 if let Published::Message(_) = item { is_proposer } else { !is_replayed };
             delivery.post_item(item, if is_for_all { Audience::All } else { Audience::Resumable });
@@ -94,6 +94,11 @@ impl Sequence {
         delivery.finish(Position { entry: index, ..Position::default() });
         self.position.lock().entry = index;
         self.record(recent, Place::of_entry(index), items);
+    }
+
+    /// Returns the messages of the entry at `index`, if this node has applied it and still has them.
+    pub(super) fn messages_of(&self, index: u64) -> Option<Vec<ChannelMessage>> {
+        Some(messages_in(self.recent.lock().history.of_entry(index)?).cloned().collect())
     }
 
     /// Delivers messages that this master has taken without the log. Returns the deliveries of each.

@@ -222,6 +222,9 @@ impl PeerLinks {
         Arc::new(move |from, incarnation, _channel, frame: Bytes| {
             match NodeMessage::decode(&frame) {
                 Some(message) if message.is_for_subscribers() => {
+                    if matches!(message, NodeMessage::PublishLogged { .. }) {
+                        inbox.push(Input::Message { from, incarnation, message: message.clone() });
+                    }
                     let receiver = shared.clone();
                     let deliver = move || receiver.pubsub.receive(from, message);
                     shared.relay.run_for_message(frame.len(), deliver);

@@ -1,4 +1,4 @@
-//! A relay in front of a node's peer port, which can delay or throttle what the node receives.
+//! A relay in front of a node's peer port, which counts, delays or throttles what the node receives.
 
 use std::io::{Read, Write, copy};
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -14,6 +14,7 @@ pub struct Link {
     pub delay_ms: AtomicU64,
     /// The time that each connection needs for a byte.
     pub us_per_byte: AtomicU64,
+    pub received_bytes: AtomicU64,
 }
 
 impl Link {
@@ -52,6 +53,7 @@ impl Link {
                         .saturating_sub(arrived.elapsed()),
                 );
                 sleep(Duration::from_micros(self.us_per_byte.load(Relaxed) * chunk.len() as u64));
+                self.received_bytes.fetch_add(chunk.len() as u64, Relaxed);
                 far.write_all(&chunk)?;
             }
             far.shutdown(Shutdown::Both)
