@@ -424,6 +424,12 @@ impl World {
                 let (name, size_bytes) = (chunk.name, chunk.size_bytes);
                 self.input(node, Input::SnapshotChunkStored { name, kept_bytes, size_bytes });
             }
+            SnapshotWork::Job(SnapshotJob::KeepNewest) => {
+                if process.snapshots.keep_newest()? {
+                    self.input(node, Input::NewestSnapshotKept);
+                }
+            }
+            SnapshotWork::Job(SnapshotJob::MarkPeak(bytes)) => process.snapshots.mark_peak(bytes),
             SnapshotWork::Job(SnapshotJob::ConfirmCopy) => process.snapshots.confirm_copy()?,
             SnapshotWork::Job(SnapshotJob::MarkDisputed(by)) => {
                 process.snapshots.mark_disputed(by)?
@@ -448,7 +454,9 @@ impl World {
         }
         let is_witness = self.machines[node].runs_witness();
         let Some(process) = self.process(node) else { return };
-        let in_store = if is_witness { u64::MAX } else { process.store.synced() + 1 };
+        // A store that has no space to flush does not hold the log back.
+        let released = if process.status.disk.is_short() { process.store.applied() } else { 0 };
+        let in_store = if is_witness { u64::MAX } else { process.store.synced().max(released) + 1 };
         let safe = below.0.min(in_store).saturating_sub(kept);
         match process.log.compact(Index(safe)) {
             Ok(()) => {

@@ -81,6 +81,11 @@ pub enum SnapshotJob {
     /// Loads this node's own snapshot into the store, which must be at its index, so that the store
     /// gets new and smaller files. The result is [`Input::StoreReloaded`].
     Reload(SnapshotId),
+    /// Verifies the newest snapshot. If it is intact, removes the older one and reports
+    /// [`Input::NewestSnapshotKept`].
+    KeepNewest,
+    /// Records the largest size in bytes of the rows that the store's files have held.
+    MarkPeak(u64),
     /// Records durably that this node's snapshot differs from the majority's, and keeps it as evidence.
     MarkDiverged {
         /// This node's snapshot.
@@ -157,6 +162,8 @@ pub enum Input {
         /// The size of the store's files and of its unflushed changes.
         store_bytes: u64,
     },
+    /// A [`SnapshotJob::KeepNewest`] has found the snapshot intact.
+    NewestSnapshotKept,
     /// A [`SnapshotJob::Reload`] has ended.
     StoreReloaded,
     /// Whether the log is about to run out of space, so that even deletions must be refused.

@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::Write;
+use std::os::unix::fs::FileExt;
 
 use resp::Reply;
 use test_support::{Cluster, eventually};
@@ -24,7 +25,11 @@ struct Nodes {
 
 impl Nodes {
     fn start(count: usize) -> Option<Nodes> {
-        let disks: Vec<_> = (0..count).map(|_| SmallDisk::mount(256)).collect::<Option<_>>()?;
+        Nodes::on_disks(count, 256)
+    }
+
+    fn on_disks(count: usize, mib: usize) -> Option<Nodes> {
+        let disks: Vec<_> = (0..count).map(|_| SmallDisk::mount(mib)).collect::<Option<_>>()?;
         let mut cluster = http::stopped(SETTINGS, &vec![""; count]);
         for (node, disk) in disks.iter().enumerate() {
             std::os::unix::fs::symlink(disk.path(), cluster.dir(node)).expect("create the link");
@@ -34,16 +39,55 @@ impl Nodes {
         Some(Nodes { cluster, disks })
     }
 
-    /// Fills a node's disk until `free_mib` are left, although the node frees what it can.
-    fn fill(&self, node: usize, free_mib: u64) {
+    /// Leaves `free_mib` of a node's disk free, and returns the number of bytes that this has taken.
+    fn take_space(&self, node: usize, free_mib: u64) -> u64 {
         let path = self.disks[node].path();
         let mut file = File::options().append(true).create(true).open(path.join("other")).unwrap();
+        let space = rustix::fs::statvfs(path).expect("query the disk");
+        let excess = (space.f_bavail * space.f_frsize).saturating_sub(free_mib << 20);
+        file.write_all(&vec![0; excess as usize]).expect("fill the disk");
+        excess
+    }
+
+    /// Starts a single node whose log has `mib` writes of 1 MiB to `keys` keys, and whose only snapshot
+    /// covers them all.
+    fn with_snapshot(mib: usize, keys: usize) -> Option<Nodes> {
+        let nodes = Nodes::on_disks(1, 384)?;
+        let value = random_value(&mut fastrand::Rng::with_seed(1), 1 << 20);
+        for write in 0..mib {
+            let set = ["SET", &(write % keys).to_string(), &value];
+            assert_eq!(nodes.cluster.call(0, &set).ok(), Some(Reply::OK));
+        }
+        assert_eq!(nodes.cluster.redis_cli(0, &["SAVE"]), "OK");
+        assert_eq!(nodes.number("log_base_index"), Some(0));
+        Some(nodes)
+    }
+
+    /// Returns a field of the first node's report.
+    fn number(&self, field: &str) -> Option<u64> {
+        self.cluster.report(0)?.number(field)
+    }
+
+    /// Deletes the keys whose names are the numbers below `count`.
+    fn delete(&self, count: usize) {
+        let keys: Vec<String> = (0..count).map(|it| it.to_string()).collect();
+        let delete: Vec<&str> =
+            ["DEL"].into_iter().chain(keys.iter().map(String::as_str)).collect();
+        eventually("the keys are deleted", || {
+            matches!(self.cluster.call(0, &delete).ok()?, Reply::Integer(_)).then_some(())
+        });
+    }
+
+    fn await_compaction(&self) {
+        eventually("the log is compacted", || self.number("log_base_index").filter(|it| *it > 8));
+    }
+
+    /// Fills a node's disk until `free_mib` are left, although the node frees what it can.
+    fn fill(&self, node: usize, free_mib: u64) {
         let applied = || self.cluster.report(node)?.number("applied_index");
         let mut settled = 0;
         eventually("the disk stays full", || {
-            let space = rustix::fs::statvfs(path).expect("query the disk");
-            let excess = (space.f_bavail * space.f_frsize).saturating_sub(free_mib << 20);
-            file.write_all(&vec![0; excess as usize]).expect("fill the disk");
+            let excess = self.take_space(node, free_mib);
             let report = self.cluster.report(node)?;
             let is_idle =
                 ["head_index", "drained_index"].iter().all(|it| report.number(it) == applied());
@@ -157,6 +201,30 @@ fn deleting_data_frees_the_disks_of_all_nodes() {
     deleting_half_of_the_keys_brings_writes_back(3);
 }
 
+#[test]
+fn a_restart_does_not_forget_that_the_data_has_shrunk() {
+    let Some(mut nodes) = Nodes::start(1) else { return };
+    let script = "for i = 0, 39 do redis.call('set', i, string.rep('v', 1000000)) end return 1";
+    assert_eq!(nodes.cluster.redis_cli(0, &["EVAL", script, "0"]), "1");
+    nodes.cluster.stop_all();
+    nodes.cluster.start_all();
+    nodes.cluster.wait_until_healthy();
+    nodes.fill(0, NEARLY_FULL_MIB);
+    let before = nodes.number("applied_index");
+    // The engine keeps a file of which less than half is garbage, so only a rebuild frees the space.
+    nodes.delete(16);
+    let deleted = eventually("the node reports the deletion", || {
+        nodes.number("applied_index").filter(|it| Some(*it) > before)
+    });
+    eventually("a snapshot is written", || nodes.number("head_index").filter(|it| *it >= deleted));
+    nodes.cluster.stop_all();
+    nodes.cluster.start_all();
+    eventually("the store is rebuilt", || {
+        nodes.cluster.log(0).contains("rebuilding the store to free").then_some(())
+    });
+    nodes.await_writes();
+}
+
 fn random_value(random: &mut fastrand::Rng, bytes: usize) -> String {
     std::iter::repeat_with(|| random.alphanumeric()).take(bytes).collect()
 }
@@ -186,6 +254,55 @@ fn a_node_that_has_filled_its_own_disk_restarts_and_frees_the_space_of_a_deletio
         matches!(nodes.cluster.call(0, &delete).ok()?, Reply::Integer(_)).then_some(())
     });
     nodes.await_writes();
+}
+
+/// A node that stops between a snapshot and the compaction of its log leaves the same files.
+#[test]
+fn a_restarted_node_compacts_its_log_to_make_room_for_a_snapshot() {
+    let Some(mut nodes) = Nodes::with_snapshot(40, 40) else { return };
+    nodes.cluster.stop_all();
+    nodes.take_space(0, EXHAUSTED_MIB);
+    nodes.cluster.start_all();
+    nodes.delete(20);
+    nodes.await_writes();
+}
+
+#[test]
+fn an_idle_node_frees_the_log_that_its_snapshot_covers() {
+    let Some(nodes) = Nodes::with_snapshot(40, 1) else { return };
+    nodes.take_space(0, 20);
+    nodes.await_compaction();
+    nodes.await_writes();
+}
+
+#[test]
+fn the_log_makes_room_for_a_store_that_cannot_flush() {
+    let Some(mut nodes) = Nodes::with_snapshot(16, 16) else { return };
+    // Unlike a stop, a kill does not flush.
+    nodes.cluster.kill(0);
+    nodes.take_space(0, 4);
+    nodes.cluster.start_all();
+    nodes.await_compaction();
+    nodes.cluster.kill(0);
+    nodes.free(0);
+    nodes.cluster.start_all();
+    nodes.await_writes();
+    assert_eq!(nodes.cluster.redis_cli(0, &["DBSIZE"]), "17");
+}
+
+#[test]
+fn a_damaged_snapshot_does_not_replace_the_log() {
+    let Some(mut nodes) = Nodes::with_snapshot(32, 32) else { return };
+    let name = format!("heads/{:016x}.head", nodes.number("head_index").expect("a snapshot"));
+    nodes.cluster.stop_all();
+    let file = File::options().write(true).open(nodes.disks[0].path().join(name));
+    file.and_then(|it| it.write_all_at(&[0; 64], 12 << 20)).expect("damage the snapshot");
+    nodes.take_space(0, EXHAUSTED_MIB);
+    nodes.cluster.start_all();
+    eventually("the next snapshot fails", || {
+        nodes.cluster.log(0).contains("not enough disk space for a snapshot").then_some(())
+    });
+    assert_eq!(nodes.number("log_base_index"), Some(0));
 }
 
 #[test]

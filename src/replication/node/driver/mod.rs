@@ -109,6 +109,8 @@ pub struct DriverSetup {
     pub has_diverged: bool,
     /// The node that disputed the data when this node last ran.
     pub disputed_by: Option<NodeId>,
+    /// The size of the last [`SnapshotJob::MarkPeak`](crate::node::SnapshotJob::MarkPeak), or 0.
+    pub peak_bytes: u64,
     /// The index of the newest snapshot, if the data is a copy that not all nodes have confirmed.
     pub copied_at: Option<Index>,
     /// The number of bytes that are appended to the log between two snapshots.
@@ -296,6 +298,7 @@ impl Driver {
             reclaim: Reclaim::new(
                 start.snapshots.iter().map(|(_, size)| *size),
                 start.log_bytes_since_snapshot,
+                start.peak_bytes,
             ),
             snapshots: SnapshotSchedule::new(
                 start.snapshots,
@@ -524,6 +527,7 @@ impl Driver {
                 }
                 self.make_way_for_space();
             }
+            Input::NewestSnapshotKept => self.compact_log(environment),
             Input::StoreReloaded => self.on_store_reloaded(environment),
             Input::LogFull(full) => self.log_full = full,
             Input::SkipFailedCommands => self.skips.confirms_any = true,

@@ -2,7 +2,8 @@
 //!
 //! Deleted keys still take space in the snapshots, the log and the store's files. So a node without
 //! space writes a snapshot of its own whenever entries have been applied. That snapshot replaces both
-//! older ones and the log before it.
+//! older ones and the log before it. Before the first, the node removes what its newest snapshot already
+//! replaces: that one may be from before the shortage or a restart, and the next may not fit otherwise.
 //!
 //! If this is not enough and the data has shrunk, the node *reloads* its store from a snapshot of the
 //! present state. Unlike a copy, that needs no free space, but the node serves nothing meanwhile. A
@@ -16,6 +17,8 @@ use crate::paxos::{Index, NodeSet};
 
 /// The first snapshot waits this long, so that a handover comes first.
 const START_US: u64 = 1_000_000;
+/// The time that the log gets for its compaction before the first snapshot.
+const COMPACTION_US: u64 = 200_000;
 /// The pause after a snapshot, unless writing it took longer. The log is compacted meanwhile.
 const PAUSE_US: u64 = 3_000_000;
 /// The pause after a snapshot that has failed, or that has not helped a node for which no write waits.
@@ -57,6 +60,11 @@ pub(super) struct Reclaim {
     attempted: Index,
     /// The largest size that the rows may have had since the last reload.
     peak_bytes: u64,
+    /// The `peak_bytes` that is recorded on disk. A restart needs it once the snapshots and the log of the
+    /// larger data are gone.
+    marked_bytes: u64,
+    /// Whether [`SnapshotJob::KeepNewest`] is still to be requested in this shortage.
+    may_have_surplus: bool,
     /// How much the log has grown since the last snapshot, and so the rows may have.
     logged_bytes: u64,
     /// The size of the store when the disk became nearly full.
@@ -64,9 +72,13 @@ pub(super) struct Reclaim {
 }
 
 impl Reclaim {
-    pub fn new(snapshots: impl Iterator<Item = SnapshotSize>, logged_bytes: u64) -> Reclaim {
-        let peak_bytes = snapshots.map(|size| size.state_bytes).max().unwrap_or(0);
-        Reclaim { peak_bytes, logged_bytes, ..Reclaim::default() }
+    pub fn new(
+        snapshots: impl Iterator<Item = SnapshotSize>,
+        logged_bytes: u64,
+        marked_bytes: u64,
+    ) -> Reclaim {
+        let peak_bytes = snapshots.map(|size| size.state_bytes).fold(marked_bytes, u64::max);
+        Reclaim { peak_bytes, marked_bytes, logged_bytes, ..Reclaim::default() }
     }
 
     /// Returns whether the node applies no entries and serves no clients, because of a reload.
@@ -88,6 +100,7 @@ impl Reclaim {
     pub fn begin(&mut self, store_bytes: u64, newest: SnapshotSize) {
         let rows_bytes = newest.state_bytes.saturating_add(self.logged_bytes.min(store_bytes));
         self.peak_bytes = self.peak_bytes.max(rows_bytes);
+        self.may_have_surplus = true;
         (self.store_bytes, self.attempted, self.unhurried_due_us) = (store_bytes, Index(0), 0);
     }
 
@@ -117,8 +130,18 @@ impl Driver {
         if !self.conditions.disk.is_short() || !has_own_state || self.stopping() {
             (self.reclaim.due_us, self.reclaim.waits_since_us) = (self.now_us + START_US, None);
         }
-        if self.reclaim.step != Step::Idle || self.now_us < self.reclaim.due_us {
+        let is_due = self.reclaim.step == Step::Idle && self.now_us >= self.reclaim.due_us;
+        let Reclaim { peak_bytes, marked_bytes, .. } = self.reclaim;
+        if peak_bytes < marked_bytes || is_due && peak_bytes > marked_bytes {
+            self.reclaim.marked_bytes = peak_bytes;
+            environment.snapshot(SnapshotJob::MarkPeak(peak_bytes));
+        }
+        if !is_due {
             return;
+        }
+        if std::mem::take(&mut self.reclaim.may_have_surplus) && self.snapshots.newest().is_some() {
+            self.reclaim.due_us = self.now_us + COMPACTION_US;
+            return environment.snapshot(SnapshotJob::KeepNewest);
         }
         let (newest, attempted) =
             (self.snapshots.newest().map(|name| name.index), self.reclaim.attempted);

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use super::report::timed;
-use super::shared::{StoreJob, ThreadContext};
+use super::shared::{SnapshotWork, StoreJob, ThreadContext};
 use crate::node::apply::Applier;
 use crate::node::environment::{Applied, ApplyJob, Input};
 use crate::node::message::SnapshotId;
@@ -25,7 +25,7 @@ pub(super) fn run(mut applier: Applier, context: &ThreadContext) {
                     .map_err(|error| error.to_string()),
                 StoreJob::Freeze(position) => {
                     match applier.freeze(position) {
-                        Some(frozen) => context.frozen.replace(frozen),
+                        Some(frozen) => context.snapshot_work.replace(SnapshotWork::Write(frozen)),
                         None => context.inbox.push(Input::SnapshotFailed(position.index)),
                     }
                     Ok(())
@@ -63,7 +63,7 @@ fn apply(
             // Replace any older view of the data that is still queued for the snapshot thread. The
             // older view would keep its memtables in memory, but would never be written as a
             // snapshot.
-            context.frozen.replace(frozen);
+            context.snapshot_work.replace(SnapshotWork::Write(frozen));
         }
         for submission in applier.take_deferred() {
             context.inbox.push(Input::Deferred(submission));

@@ -26,6 +26,8 @@ const KEPT_FREE_DIVISOR: u64 = 4;
 const EXHAUSTED_BYTES_MAX: u64 = 8 << 30;
 /// Background jobs leave half of the reserve to writes, but no more than this.
 const LEFT_TO_WRITES_BYTES_MAX: u64 = 128 << 20;
+/// A flush in progress pauses while the disk has fewer than this many bytes available for it.
+pub(super) const FLUSH_BUDGET_BYTES_MIN: u64 = 1 << 20;
 /// Flushed rows can take this many times their size in the engine's files.
 const ENGINE_FACTOR: u64 = 3;
 
@@ -78,6 +80,12 @@ impl DiskUsage {
     /// should be removed. This happens well before writes are refused.
     pub fn is_scarce(&self) -> bool {
         self.lacks(self.reserve_bytes.saturating_mul(2).saturating_add(self.snapshot_bytes))
+    }
+
+    /// Returns whether the flush of the memtables may have to wait for space.
+    pub fn blocks_flush(&self) -> bool {
+        let step_bytes = self.unflushed_bytes.max(FLUSH_BUDGET_BYTES_MIN);
+        flush_budget_bytes(self.free_bytes, self.reserve_bytes) < step_bytes
     }
 
     /// Returns whether less than `bytes` would be free after flushing the memtables.

@@ -112,6 +112,8 @@ pub(super) fn run(
             let store_bytes = context.store.disk_bytes() + unflushed_bytes;
             context.inbox.push(Input::DiskSpace { space, store_bytes });
         }
+        let is_blocked = usage.blocks_flush() && context.disk_watch.is_nearly_full();
+        context.log_writer.release_unflushed(if is_blocked { context.store.applied() } else { 0 });
         let is_log_full = lacks_segment && preparer.is_active_nearly_full();
         if std::mem::replace(&mut was_log_full, is_log_full) != is_log_full {
             context.inbox.push(Input::LogFull(is_log_full));

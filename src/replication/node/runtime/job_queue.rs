@@ -1,5 +1,7 @@
 //! A worker thread's queue. Many threads push, and the worker takes all queued jobs at once.
 
+use std::mem::discriminant;
+
 use parking_lot::{Condvar, Mutex};
 
 /// An unbounded queue. The producers' own flow control limits its size.
@@ -31,9 +33,9 @@ impl<T> JobQueue<T> {
         }
     }
 
-    /// Replaces all queued jobs with `job`.
+    /// Replaces the queued jobs of the same variant with `job`.
     pub fn replace(&self, job: T) {
-        self.state.lock().queue.clear();
+        self.state.lock().queue.retain(|queued| discriminant(queued) != discriminant(&job));
         self.push(job);
     }
 

@@ -42,6 +42,8 @@ pub(super) struct LogWriter {
     keep_bytes_max: AtomicU64,
     /// The highest log index for which compaction was requested. Entries below it may be dropped.
     below: AtomicU64,
+    /// See [`LogWriter::release_unflushed`].
+    released: AtomicU64,
 }
 
 impl LogWriter {
@@ -65,12 +67,23 @@ impl LogWriter {
             keep_bytes,
             keep_bytes_max,
             below,
+            released: AtomicU64::new(0),
         }
     }
 
     /// Limits the tail that compaction keeps for lagging followers, while the disk lacks space.
     pub fn limit_kept_bytes(&self, keep_bytes_max: u64) {
         self.keep_bytes_max.store(keep_bytes_max, Ordering::SeqCst);
+    }
+
+    /// Lets compaction drop the entries up to `applied` although the store has not synced them; 0 ends
+    /// that. Otherwise a flush that lacks space and the log that takes it would wait for each other. A
+    /// restart before the next flush then rebuilds the store from the snapshot.
+    pub fn release_unflushed(&self, applied: u64) {
+        let before = self.released.swap(applied, Ordering::SeqCst);
+        if before < applied.min(self.below.load(Ordering::SeqCst)) {
+            self.retry_compaction();
+        }
     }
 
     /// Returns the last index in the log. Call it after [`LogWriter::run`] has returned.
@@ -158,7 +171,7 @@ impl LogWriter {
     }
 
     /// Compacts the log by dropping entries before index `below`. Keeps the entries that the store
-    /// has not synced yet, and at least `keep_bytes` for lagging followers.
+    /// has neither synced nor released, and at least `keep_bytes` for lagging followers.
     fn drop_below(
         &self,
         log: &mut TransactionLog,
@@ -166,8 +179,11 @@ impl LogWriter {
         store: Option<&Store>,
     ) -> Result<(), LogError> {
         let before = log.base().index;
-        let (mut low, mut high) =
-            (before.0, store.map_or(below.0, |store| below.0.min(store.synced() + 1)));
+        let released = self.released.load(Ordering::SeqCst);
+        let (mut low, mut high) = (
+            before.0,
+            store.map_or(below.0, |store| below.0.min(store.synced().max(released) + 1)),
+        );
         let keep_bytes = self.keep_bytes.min(self.keep_bytes_max.load(Ordering::SeqCst));
         // Binary search for the highest index from which the log still holds `keep_bytes`.
         while low < high {

@@ -168,7 +168,7 @@ impl Node {
             log_writer: Arc::new(log_writer),
             store_jobs: Arc::default(),
             read_jobs: Arc::default(),
-            frozen: Arc::default(),
+            snapshot_work: Arc::default(),
             stopping: Arc::default(),
             applied_is_awaited: Arc::new(AtomicBool::new(true)),
             apply_time: Arc::default(),
@@ -275,7 +275,7 @@ impl Node {
         self.context.log_writer.close();
         self.context.store_jobs.close();
         self.context.read_jobs.close();
-        self.context.frozen.close();
+        self.context.snapshot_work.close();
         self.context.store.stop_loading();
         for worker in self.workers {
             worker.thread().unpark();

@@ -51,6 +51,7 @@ fn read(
         }
         ReadJob::Release(node) => context.snapshots.release(node),
         ReadJob::Keep(chunk) => keep(&chunk, context).map_err(|error| error.to_string())?,
+        ReadJob::MarkPeak(bytes) => context.snapshots.mark_peak(bytes),
         ReadJob::ConfirmCopy => {
             context.snapshots.confirm_copy().map_err(|error| error.to_string())?
         }

@@ -33,6 +33,11 @@ pub(super) enum StoreJob {
     Freeze(Position),
 }
 
+pub(super) enum SnapshotWork {
+    Write(FrozenState),
+    KeepNewest,
+}
+
 pub(super) enum ReadJob {
     Log(ReadPurpose),
     Serve { to: NodeId, partial: Option<SnapshotId>, offset_bytes: u64 },
@@ -40,6 +45,7 @@ pub(super) enum ReadJob {
     Keep(SnapshotChunk),
     MarkDiverged { name: SnapshotId, report: String },
     ConfirmCopy,
+    MarkPeak(u64),
     MarkDisputed(Option<NodeId>),
     SnapshotWritten(SnapshotId, SnapshotSize),
 }
@@ -52,7 +58,8 @@ pub(super) struct ThreadContext {
     pub(super) log_writer: Arc<LogWriter>,
     pub(super) store_jobs: Arc<JobQueue<StoreJob>>,
     pub(super) read_jobs: Arc<JobQueue<ReadJob>>,
-    pub(super) frozen: Arc<JobQueue<FrozenState>>,
+    /// Only the newest state waits to be written. Older ones would keep memtables from being flushed.
+    pub(super) snapshot_work: Arc<JobQueue<SnapshotWork>>,
     pub(super) stopping: Arc<AtomicBool>,
     /// Whether the consensus loop is waiting for the apply thread to make progress, and must be
     /// woken when it does.

@@ -6,7 +6,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use super::flush::memory_urgency;
-use super::shared::{ReadJob, SLEEP_MAX, ThreadContext};
+use super::shared::{ReadJob, SLEEP_MAX, SnapshotWork, ThreadContext};
 use crate::node::environment::Input;
 use crate::node::snapshot::SnapshotFileError;
 use crate::store::StoreError;
@@ -28,16 +28,18 @@ const LONG: Duration = Duration::from_secs(30);
 
 pub(super) fn run(context: &ThreadContext) {
     let mut waiting = Vec::new();
-    while context.frozen.take(&mut waiting) {
-        // If several point-in-time states are waiting to be written as snapshots, write only the
-        // newest. Holding on to the older ones would keep memtables from being flushed.
-        let Some(frozen) = waiting.drain(..).next_back() else { continue };
-        // The next snapshot then has room unless the data has grown.
-        if context.disk_watch.is_nearly_full()
-            && let Err(error) = context.snapshots.remove_older()
-        {
+    while context.snapshot_work.take(&mut waiting) {
+        let (mut frozen, mut keeps_newest) = (None, false);
+        for work in waiting.drain(..) {
+            match work {
+                SnapshotWork::Write(state) => frozen = Some(state),
+                SnapshotWork::KeepNewest => keeps_newest = true,
+            }
+        }
+        if let Err(error) = free_space(keeps_newest, context) {
             return (context.fatal)(&format!("cannot remove a snapshot: {error}"));
         }
+        let Some(frozen) = frozen else { continue };
         let (mut next_sleep_bytes, free_bytes) = (PIECE_BYTES, context.disk_watch.free_bytes());
         let (mut began, mut applied) = (Instant::now(), context.store.applied());
         let long_at = began + LONG;
@@ -90,4 +92,18 @@ pub(super) fn run(context: &ThreadContext) {
             Err(error) => return (context.fatal)(&format!("cannot write a snapshot: {error}")),
         }
     }
+}
+
+/// Removes the older snapshot from a nearly full disk. The next one then fits unless the data has grown.
+fn free_space(keeps_newest: bool, context: &ThreadContext) -> Result<(), SnapshotFileError> {
+    if !context.disk_watch.is_nearly_full() {
+        return Ok(());
+    }
+    if !keeps_newest {
+        return context.snapshots.remove_older();
+    }
+    if context.snapshots.keep_newest()? {
+        context.inbox.push(Input::NewestSnapshotKept);
+    }
+    Ok(())
 }

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use super::MembersListener;
 use super::flush::write_delay;
 use super::outbox::Outbox;
-use super::shared::{ReadJob, StoreJob, ThreadContext};
+use super::shared::{ReadJob, SnapshotWork, StoreJob, ThreadContext};
 use crate::node::clock;
 use crate::node::clock::{DisruptionMarker, PauseDetector};
 use crate::node::environment::{ApplyJob, Environment, ReadPurpose, SnapshotJob};
@@ -97,6 +97,8 @@ impl Environment for ThreadEnvironment {
             SnapshotJob::MarkDiverged { name, report } => {
                 self.context.read_jobs.push(ReadJob::MarkDiverged { name, report });
             }
+            SnapshotJob::KeepNewest => self.context.snapshot_work.replace(SnapshotWork::KeepNewest),
+            SnapshotJob::MarkPeak(bytes) => self.context.read_jobs.push(ReadJob::MarkPeak(bytes)),
             SnapshotJob::ConfirmCopy => self.context.read_jobs.push(ReadJob::ConfirmCopy),
             SnapshotJob::MarkDisputed(by) => self.context.read_jobs.push(ReadJob::MarkDisputed(by)),
         }

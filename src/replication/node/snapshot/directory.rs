@@ -15,6 +15,7 @@ use parking_lot::Mutex;
 use super::divergence::{COPIED, DISPUTED_PREFIX, DIVERGED};
 use super::error::{SnapshotFileError, io_at, snapshot_at};
 use super::file_io::{FileSink, FileSource, append};
+use super::markers::PEAK_PREFIX;
 use crate::disk::{Disk, DiskFile, Open};
 use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, Meta, NewerVersion};
 use crate::node::members_row::{member_list, members};
@@ -143,7 +144,8 @@ impl SnapshotDirectory {
         };
         let mut snapshots = Vec::new();
         for name in this.disk.list(directory).map_err(at)? {
-            if name == DIVERGED || name == COPIED || name.starts_with(DISPUTED_PREFIX) {
+            let is_number = [DISPUTED_PREFIX, PEAK_PREFIX].iter().any(|it| name.starts_with(it));
+            if name == DIVERGED || name == COPIED || is_number {
                 continue;
             }
             if !name.ends_with(".head") {
@@ -242,10 +244,13 @@ impl SnapshotDirectory {
 
     /// Removes the older snapshot if the newer one is intact.
     pub(in crate::node) fn remove_older(&self) -> Result<(), SnapshotFileError> {
-        match &self.list()[..] {
-            [_, newest] if self.verify(newest.name).is_ok() => self.keep_only(newest.name),
-            _ => Ok(()),
-        }
+        if self.list().len() > 1 { self.keep_newest().map(drop) } else { Ok(()) }
+    }
+
+    /// Returns whether the newest snapshot is intact, and removes the others if so.
+    pub fn keep_newest(&self) -> Result<bool, SnapshotFileError> {
+        let intact = self.newest().filter(|newest| self.verify(newest.name).is_ok());
+        intact.map_or(Ok(false), |newest| self.keep_only(newest.name).map(|()| true))
     }
 
     /// Ensures that `bytes` are free before a snapshot is fetched, or fails with

@@ -26,25 +26,12 @@ pub(super) const DISPUTED_PREFIX: &str = "disputed.";
 impl SnapshotDirectory {
     /// Returns the node that has been recorded as disputing the data.
     pub fn disputant(&self) -> Result<Option<NodeId>, SnapshotFileError> {
-        let names = self.disk.list(&self.directory).map_err(io_at(&self.directory))?;
-        Ok(names
-            .iter()
-            .find_map(|name| name.strip_prefix(DISPUTED_PREFIX)?.parse().ok())
-            .map(NodeId))
+        Ok(self.marked_number(DISPUTED_PREFIX)?.map(NodeId))
     }
 
     /// Records which node disputes the data, if any.
     pub fn mark_disputed(&self, by: Option<NodeId>) -> Result<(), SnapshotFileError> {
-        let marker = by.map(|node| format!("{DISPUTED_PREFIX}{}", node.0));
-        marker.iter().try_for_each(|marker| self.create_marker(marker))?;
-        let names = self.disk.list(&self.directory).map_err(io_at(&self.directory))?;
-        let is_outdated =
-            |it: &&String| it.starts_with(DISPUTED_PREFIX) && Some(*it) != marker.as_ref();
-        names
-            .iter()
-            .filter(is_outdated)
-            .try_for_each(|it| self.remove_if_there(&self.directory.join(it)))?;
-        self.disk.sync_directory(&self.directory).map_err(io_at(&self.directory))
+        self.mark_number(DISPUTED_PREFIX, by.map(|node| node.0.into()))
     }
 
     /// Returns whether the data is a copy of another node's that not all nodes have agreed with.
@@ -60,19 +47,6 @@ impl SnapshotDirectory {
     /// Returns whether the data is known to differ from the majority's.
     pub fn has_diverged(&self) -> Result<bool, SnapshotFileError> {
         self.has_marker(DIVERGED)
-    }
-
-    fn has_marker(&self, marker: &str) -> Result<bool, SnapshotFileError> {
-        let names = self.disk.list(&self.directory).map_err(io_at(&self.directory))?;
-        Ok(names.iter().any(|name| name == marker))
-    }
-
-    pub(super) fn create_marker(&self, marker: &str) -> Result<(), SnapshotFileError> {
-        let path = self.directory.join(marker);
-        if !self.has_marker(marker)? {
-            self.disk.open(&path, Open::CreateNew).map_err(io_at(&path))?;
-        }
-        self.disk.sync_directory(&self.directory).map_err(io_at(&path))
     }
 
     /// Records that the snapshot `name` differs from the majority's, and keeps it with `report`.

@@ -9,6 +9,7 @@ mod divergence;
 mod error;
 mod fetch;
 mod file_io;
+mod markers;
 mod schedule;
 mod serve;
 mod state;

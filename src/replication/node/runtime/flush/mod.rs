@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use self::capacity_watch::CapacityWatch;
 use self::governor::{Backlog, Decision, Governor};
-use super::disk_watch::DataDirectory;
+use super::disk_watch::{DataDirectory, FLUSH_BUDGET_BYTES_MIN};
 use super::report::timed;
 use super::shared::{IDLE_SLEEP, SLEEP_MAX, ThreadContext};
 use crate::paxos::Index;
@@ -19,8 +19,6 @@ use crate::transaction_log::Reader;
 
 pub(super) use governor::{memory_urgency, write_delay};
 
-/// A flush in progress pauses while the disk has fewer than this many bytes available for it.
-const FREE_BYTES_MIN: u64 = 1 << 20;
 /// The delay before retrying a flush that ran out of disk space. It is also the minimum interval
 /// between syncs of the storage engine.
 const RETRY: Duration = Duration::from_secs(1);
@@ -170,8 +168,11 @@ impl Flusher<'_> {
         if !sleep.is_zero() && !must_continue() {
             thread::sleep(sleep.min(SLEEP_MAX));
         }
-        let lacks_space =
-            || self.data_directory.flush_budget_bytes().is_ok_and(|usage| usage < FREE_BYTES_MIN);
+        let lacks_space = || {
+            self.data_directory
+                .flush_budget_bytes()
+                .is_ok_and(|usage| usage < FLUSH_BUDGET_BYTES_MIN)
+        };
         if lacks_space() && !must_continue() {
             tracing::warn!(
                 "not enough disk space to flush; the current flush waits until space is freed"

@@ -1,0 +1,62 @@
+//! Empty files among the snapshots, whose names record facts for the next start.
+
+use std::str::FromStr;
+
+use super::directory::SnapshotDirectory;
+use super::error::{SnapshotFileError, io_at};
+use crate::disk::Open;
+
+pub(super) const PEAK_PREFIX: &str = "peak.";
+
+impl SnapshotDirectory {
+    /// Returns what [`SnapshotDirectory::mark_peak`] has recorded, or 0.
+    pub(in crate::node) fn peak_bytes(&self) -> Result<u64, SnapshotFileError> {
+        Ok(self.marked_number(PEAK_PREFIX)?.unwrap_or(0))
+    }
+
+    /// Records the largest size of the rows that the store's files have held. A failure is only logged,
+    /// because no data depends on it.
+    pub fn mark_peak(&self, bytes: u64) {
+        if let Err(error) = self.mark_number(PEAK_PREFIX, Some(bytes)) {
+            tracing::warn!(%error, "cannot record the size of the data for the next start");
+        }
+    }
+
+    pub(super) fn marked_number<T: FromStr>(
+        &self,
+        prefix: &str,
+    ) -> Result<Option<T>, SnapshotFileError> {
+        let names = self.disk.list(&self.directory).map_err(io_at(&self.directory))?;
+        Ok(names.iter().find_map(|name| name.strip_prefix(prefix)?.parse().ok()))
+    }
+
+    /// Replaces the markers that begin with `prefix`. A crash may leave both the old and the new one.
+    pub(super) fn mark_number(
+        &self,
+        prefix: &str,
+        number: Option<u64>,
+    ) -> Result<(), SnapshotFileError> {
+        let marker = number.map(|number| format!("{prefix}{number}"));
+        marker.iter().try_for_each(|marker| self.create_marker(marker))?;
+        let names = self.disk.list(&self.directory).map_err(io_at(&self.directory))?;
+        let is_outdated = |it: &&String| it.starts_with(prefix) && Some(*it) != marker.as_ref();
+        names
+            .iter()
+            .filter(is_outdated)
+            .try_for_each(|it| self.remove_if_there(&self.directory.join(it)))?;
+        self.disk.sync_directory(&self.directory).map_err(io_at(&self.directory))
+    }
+
+    pub(super) fn has_marker(&self, marker: &str) -> Result<bool, SnapshotFileError> {
+        let names = self.disk.list(&self.directory).map_err(io_at(&self.directory))?;
+        Ok(names.iter().any(|name| name == marker))
+    }
+
+    pub(super) fn create_marker(&self, marker: &str) -> Result<(), SnapshotFileError> {
+        let path = self.directory.join(marker);
+        if !self.has_marker(marker)? {
+            self.disk.open(&path, Open::CreateNew).map_err(io_at(&path))?;
+        }
+        self.disk.sync_directory(&self.directory).map_err(io_at(&path))
+    }
+}
