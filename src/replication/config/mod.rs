@@ -124,6 +124,8 @@ pub struct ClusterConfig {
     pub on_zone_loss: OnZoneLoss,
     /// The zone to which the master returns whenever it can.
     pub preferred_zone: Option<String>,
+    /// How many backups with `--follow` should be saving, or 0 if that is not known.
+    pub expected_backups: u8,
 }
 
 impl ClusterConfig {
@@ -144,6 +146,7 @@ impl ClusterConfig {
             replica_reads: ReplicaReads::default(),
             on_zone_loss: OnZoneLoss::default(),
             preferred_zone: None,
+            expected_backups: 0,
         }
     }
 }

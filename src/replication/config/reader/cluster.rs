@@ -90,6 +90,12 @@ const KEYS: &[Key] = &[
         read: |it, config| it.name("dc1").map(Some).map(|value| config.preferred_zone = value),
         write: |config| config.preferred_zone.as_deref().map(Value::from),
     },
+    Key {
+        name: "expected_backups",
+        read: |it, config| it.count(16).map(|value| config.expected_backups = value),
+        // A node of an older release refuses a file with this key.
+        write: |config| (config.expected_backups > 0).then(|| config.expected_backups.into()),
+    },
 ];
 
 fn duration(duration: Duration) -> Option<Value> {
@@ -135,6 +141,18 @@ impl Entry<'_, '_> {
 
     fn size(&self, allowed: RangeInclusive<u64>) -> Checked<u64> {
         self.reader.bytes(self.table, self.key, 0, allowed)
+    }
+
+    fn count(&self, most: u8) -> Checked<u8> {
+        let value = self.table.get(self.key).expect("the table has the key");
+        let count = value
+            .get_ref()
+            .as_integer()
+            .and_then(|it| u8::from_str_radix(it.as_str(), it.radix()).ok());
+        count.filter(|count| *count <= most).ok_or_else(|| {
+            let message = format!("{} must be a number from 0 to {most}, without quotes", self.key);
+            self.reader.error(value.span(), message)
+        })
     }
 
     fn flag(&self) -> Checked<bool> {

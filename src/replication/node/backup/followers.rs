@@ -8,6 +8,8 @@ use std::collections::BTreeMap;
 const REPLACED_AFTER_US: u64 = 60_000_000;
 /// A silent backup is forgotten in any case after this time, when the alert about old backups begins.
 const FORGOTTEN_AFTER_US: u64 = 26 * 3_600_000_000;
+/// Every running backup has reported this long after the node's start.
+pub(super) const ALL_REPORTED_US: u64 = 30_000_000;
 const FOLLOWERS_MAX: usize = 64;
 
 /// The backups that have sent `AK.BACKUP FOLLOWING`, by their numbers.
@@ -34,6 +36,11 @@ impl Followers {
         if self.0.len() < FOLLOWERS_MAX {
             self.0.insert(id, Follower { reported_us: now_us, due_us, saved_ms });
         }
+    }
+
+    /// Returns the number of backups whose next save is not late.
+    pub fn working(&self, now_us: u64) -> usize {
+        self.0.values().filter(|it| now_us <= it.due_us).count()
     }
 
     /// Returns whether any backup is stalled, or `None` if none is known.

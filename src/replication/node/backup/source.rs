@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use resp::Reply;
 
 use super::confirmation::Confirmations;
-use super::followers::Followers;
+use super::followers::{ALL_REPORTED_US, Followers};
 use super::protocol::real_ms;
 use super::protocol::{
     self, CHUNK_BYTES, DISPUTED, NO_SNAPSHOT, Offer, Request, SourceStatus, ballot_text, hash_text,
@@ -52,6 +52,7 @@ pub struct Source {
     /// The damaged backups with the times of their last reports, the oldest report first.
     damaged: Mutex<Vec<(u64, u64)>>,
     followers: Mutex<Followers>,
+    started_us: u64,
     confirmations: Arc<Confirmations>,
 }
 
@@ -75,7 +76,18 @@ impl Source {
     /// Creates the source of a running node.
     pub fn new(handle: Handle, log: Reader, snapshots: SnapshotDirectory) -> Source {
         let (open, saved_ms, damaged, followers, confirmations) = Default::default();
-        Source { handle, log, snapshots, open, saved_ms, damaged, followers, confirmations }
+        let started_us = handle.boot_us();
+        Source {
+            handle,
+            log,
+            snapshots,
+            open,
+            saved_ms,
+            damaged,
+            followers,
+            started_us,
+            confirmations,
+        }
     }
 
     /// Continues with the barriers of an earlier source of the same process.
@@ -89,9 +101,15 @@ impl Source {
         BackupReport { saved_ms, is_damaged: !self.damaged.lock().is_empty() }
     }
 
-    /// Returns whether a backup that follows the cluster saves nothing, or `None` if none is known.
-    pub fn is_stalled(&self) -> Option<bool> {
-        self.followers.lock().is_stalled(self.handle.boot_us())
+    /// Returns whether a backup that follows the cluster saves nothing, or fewer than `expected`
+    /// save. Returns `None` if the node cannot tell.
+    pub fn is_stalled(&self, expected: u8) -> Option<bool> {
+        let (followers, now_us) = (self.followers.lock(), self.handle.boot_us());
+        let is_stalled = followers.is_stalled(now_us);
+        if is_stalled != Some(true) && followers.working(now_us) < expected.into() {
+            return (now_us >= self.started_us + ALL_REPORTED_US).then_some(true);
+        }
+        is_stalled
     }
 
     /// Replies to a request. [`Request::Read`] and [`Request::Log`] read from the disk.

@@ -352,7 +352,7 @@ impl Metrics {
         );
         self.add(
             "backup_following",
-            "1 if a backup with --follow has reported to this node within 26 hours.",
+            "1 if a backup with --follow is expected, or has reported to this node within 26 hours.",
             flag(info.health.backup_stalled.is_some()),
         );
         self.add(

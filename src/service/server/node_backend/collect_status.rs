@@ -250,7 +250,11 @@ impl NodeBackend {
             cache_warning: self.handle.store().cache_shortage().map(|it| it.to_string()),
             engine_warning: self.handle.store().outgrown().map(|it| it.to_string()),
             job_warning: job_warning(status),
-            backup_stalled: self.services.backups.as_ref().and_then(|it| it.is_stalled()),
+            backup_stalled: self
+                .services
+                .backups
+                .as_ref()
+                .and_then(|it| it.is_stalled(self.config.cluster.expected_backups)),
             disagreements: self.disagreements(status),
         }
     }

@@ -158,8 +158,7 @@ fn is_backup_stalled(cluster: &ClusterStatus) -> Option<bool> {
 }
 
 fn backup_warning(cluster: &ClusterStatus) -> Option<String> {
-    let text =
-        "the backup saves nothing; check that `arakoon backup --follow` runs, and read its output";
+    let text = "the backup saves nothing; check that each `arakoon backup --follow` runs, and read its output";
     is_backup_stalled(cluster)?.then(|| text.to_owned())
 }
 

@@ -40,9 +40,13 @@ pub fn call(nodes: &mut Nodes, command: &[String]) -> Result<Reply, ClientError>
 
 /// Returns a number that tells this backup from the others of its cluster, also after a restart.
 pub fn target_id(storage: &dyn Storage) -> u64 {
-    let mut place = storage.location().to_path_buf();
+    place_id(storage.location().to_path_buf(), *storage.medium() == Medium::Files)
+}
+
+/// Returns a checksum of `place`. Directories with the same path on two machines get different ones.
+pub fn place_id(mut place: std::path::PathBuf, is_directory: bool) -> u64 {
     let mut host = Vec::new();
-    if *storage.medium() == Medium::Files {
+    if is_directory {
         place = std::path::absolute(&place).unwrap_or(place);
         host = std::fs::read("/proc/sys/kernel/hostname").unwrap_or_default();
     }

@@ -63,7 +63,10 @@ impl Watchdog {
         nodes: &Nodes,
         location: &Location,
     ) -> anyhow::Result<()> {
-        let id = crc32c::crc32c(format!("{location:?}").as_bytes()).into();
+        let id = match location {
+            Location::Directory(path) => requests::place_id(path.clone(), true),
+            Location::Bucket(url) => requests::place_id(format!("{url:?}").into(), false),
+        };
         let (connector, weak) = (nodes.connector().clone(), Arc::downgrade(self));
         let (pause, mut was_stalled) = (REPORT_EVERY.min(self.patience / 4), false);
         self.note_nodes(nodes);

@@ -97,3 +97,27 @@ fn a_backup_outlasts_signals_and_follows_a_new_authority_and_password() {
     wait_until_saved(&cluster, "password");
     follower.stop();
 }
+
+#[test]
+fn an_expected_backup_that_has_never_logged_in_or_has_died_shows_beside_a_working_one() {
+    let mut cluster = stopped("expected_backups = 2", &[""]);
+    cluster.start_all();
+    cluster.wait_until_healthy();
+    let follow = |to: &str| {
+        let line = format!(
+            "backup --config cluster.toml --to {to} --follow --commit-every 100ms --stall-after 10s"
+        );
+        Follower::spawn(
+            command(&cluster, &line),
+            cluster.file().with_file_name(format!("{to}.log")),
+        )
+    };
+    let _first = follow("first");
+    wait_for(&cluster, 0, "/metrics", 200, "\narakoon_backup_stalled 1");
+    wait_for(&cluster, 0, "/metrics", 200, "\narakoon_backup_following 1");
+    wait_for_status(&cluster, true);
+    let second = follow("second");
+    wait_for_status(&cluster, false);
+    drop(second);
+    wait_for_status(&cluster, true);
+}
