@@ -3,6 +3,7 @@
 use std::io::{self, Write as _};
 use std::ops::ControlFlow;
 use std::os::unix::ffi::OsStringExt;
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -10,9 +11,12 @@ use anyhow::Context;
 use clap::Args;
 
 use super::backup::{KeyArgs, location_parser};
+use super::import::spool_dir;
+use super::path_parser;
 use crate::backup::restore_keys::Pattern;
 use crate::backup::restore_keys::undo::Writes;
-use crate::backup::{self, Backup, Filter, Location, Until, listing};
+use crate::backup::{self, Backup, Filter, Location, LoggedWrite, Moment, Until, listing};
+use crate::directory::open::usable_bytes;
 use crate::terminal::progress::{Progress, Unit, print_line};
 use crate::terminal::shell_word;
 
@@ -58,6 +62,14 @@ pub struct HistoryArgs {
     /// Show all keys of a write, instead of the first ten.
     #[arg(long)]
     all_keys: bool,
+    /// With --key, trust the keys that scripts declare. Otherwise the backup is replayed to find the
+    /// others, which takes as long as a restore.
+    #[arg(long, requires = "key")]
+    no_replay: bool,
+    /// The directory for that replay, which needs the space of a node's store. Defaults to TMPDIR, or
+    /// else /var/tmp.
+    #[arg(long, value_name = "DIR", value_parser = path_parser())]
+    spool_dir: Option<PathBuf>,
 }
 
 /// Prints one line for each write to stdout, and how to undo them to stderr.
@@ -79,7 +91,7 @@ pub fn run(args: &HistoryArgs) -> anyhow::Result<ExitCode> {
     let print = |text: &mut String| {
         progress.suspend(|| io::stdout().write_all(std::mem::take(text).as_bytes()))
     };
-    let read = backup.history(&filter, &mut |moment, writes| {
+    let mut visit = |moment: Moment, writes: &[LoggedWrite]| {
         progress.add(1);
         undo.add(moment, writes);
         if first.is_none() && !writes.is_empty() {
@@ -94,13 +106,23 @@ pub fn run(args: &HistoryArgs) -> anyhow::Result<ExitCode> {
             (printed, printed_at) = (print(&mut text), Instant::now());
         }
         if printed.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
-    });
+    };
+    let spool = spool_dir(args.spool_dir.clone());
+    let read = match args.no_replay {
+        true => backup.history(&filter, &mut visit).map(|()| None),
+        false => backup.history_with_replay(&filter, &spool, usable_bytes(), &mut visit),
+    };
     match printed.and_then(|()| print(&mut text)) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return Ok(ExitCode::SUCCESS),
         printed => printed.context("cannot write the output")?,
     }
     drop(progress);
-    read?;
+    if let Some(error) = read? {
+        print_line(&format!(
+            "WARNING: the list may lack scripts that have changed undeclared keys, because the replay has \
+             failed: {error:#}"
+        ));
+    }
     let ranges = backup.describe_coverage();
     print_line(&match first {
         None => format!("No write matches. The backup covers {ranges}."),

@@ -249,7 +249,7 @@ pub fn main() -> ExitCode {
         Command::RestoreKeys(args) => allocator::configure(Some(restore_keys::memory_bytes(args))),
         Command::Export(args) => allocator::configure(Some(export::memory_bytes(args))),
         Command::Proxy(_) => allocator::configure_frugally(),
-        Command::Backup(_) => allocator::configure(Some(usable_bytes())),
+        Command::Backup(_) | Command::History(_) => allocator::configure(Some(usable_bytes())),
         _ => {}
     }
     // Only these commands write files that are meant for other users.

@@ -9,7 +9,7 @@ use super::manifest::Chain;
 use super::moment::{Moment, Until};
 use super::reader::Backup;
 use super::replay::{Marks, snapshot_for, undecodable};
-use crate::command::logged_writes::{LoggedWrite, writes_of};
+use crate::command::logged_writes::{LoggedWrite, WritePosition, positioned_writes_of};
 use crate::command::{glob, table};
 use crate::node::backup::protocol::real_ms;
 use crate::paxos::{Entry, Value};
@@ -42,17 +42,25 @@ impl Filter {
     }
 
     pub(super) fn matches(&self, write: &LoggedWrite) -> bool {
-        let parent = write.command.split('|').next().unwrap_or_default();
         let reaches_key = |pattern: &Bytes| {
             let literal = glob::literal_prefix(pattern);
             let overlaps = |it: &Bytes| it.starts_with(&literal) || literal.starts_with(it);
             write.prefix.as_ref().is_some_and(overlaps)
                 || write.keys.iter().any(|key| self.matches_key(key))
         };
+        self.matches_command_and_user(write) && self.key.as_ref().is_none_or(reaches_key)
+    }
+
+    /// Returns whether `write` is a script that matches only if it has changed an undeclared key.
+    pub(super) fn depends_on_effects(&self, write: &LoggedWrite) -> bool {
+        write.script.is_some() && self.matches_command_and_user(write) && !self.matches(write)
+    }
+
+    fn matches_command_and_user(&self, write: &LoggedWrite) -> bool {
+        let parent = write.command.split('|').next().unwrap_or_default();
         (self.commands.is_empty()
             || self.commands.iter().any(|it| [write.command, parent].contains(it)))
             && self.user.as_ref().is_none_or(|user| *user == write.user)
-            && self.key.as_ref().is_none_or(reaches_key)
     }
 
     /// Returns whether `moment` lies between `since` and `until`.
@@ -72,11 +80,25 @@ impl Filter {
 /// Is called for each entry that is read, with those of its writes that match.
 pub type Visit<'a> = &'a mut dyn FnMut(Moment, &[LoggedWrite]) -> ControlFlow<()>;
 
+pub(super) type PositionedWrite = (WritePosition, LoggedWrite);
+
+/// Is called for each entry that is read, and may add keys to its writes before they are filtered.
+type Amend<'a> = &'a mut dyn FnMut(&Entry, &mut [PositionedWrite]);
+
 impl Backup {
     /// Passes the writes that match `filter` to `visit`, oldest first, until that returns `Break`.
     pub fn history(&self, filter: &Filter, visit: Visit) -> Result<(), BackupError> {
+        self.amended_history(filter, &mut |_, _| (), visit)
+    }
+
+    pub(super) fn amended_history(
+        &self,
+        filter: &Filter,
+        amend: Amend,
+        visit: Visit,
+    ) -> Result<(), BackupError> {
         for chain in &self.manifest.chains {
-            if self.history_of(chain, filter, visit)?.is_break() {
+            if self.history_of(chain, filter, amend, visit)?.is_break() {
                 break;
             }
         }
@@ -87,6 +109,7 @@ impl Backup {
         &self,
         chain: &Chain,
         filter: &Filter,
+        amend: Amend,
         visit: Visit,
     ) -> Result<ControlFlow<()>, BackupError> {
         let Some(range) = chain.coverage() else { return Ok(ControlFlow::Continue(())) };
@@ -115,11 +138,13 @@ impl Backup {
             }
             let mut writes = match &entry.value {
                 Value::Batch(batch) if filter.spans(moment) => {
-                    writes_of(batch).map_err(|error| undecodable(entry.index, error))?
+                    positioned_writes_of(batch).map_err(|error| undecodable(entry.index, error))?
                 }
                 _ => Vec::new(),
             };
-            writes.retain(|write| filter.matches(write));
+            amend(&entry, &mut writes);
+            let writes: Vec<_> =
+                writes.into_iter().map(|(_, it)| it).filter(|it| filter.matches(it)).collect();
             flow = visit(moment, &writes);
             Ok(flow)
         })?;

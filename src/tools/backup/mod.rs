@@ -37,6 +37,7 @@ mod replay;
 pub mod restore;
 pub mod restore_keys;
 mod salvage;
+mod script_keys;
 mod segment_reader;
 mod snapshot_file;
 mod state;

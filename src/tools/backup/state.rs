@@ -68,7 +68,11 @@ impl BackupState {
         }
     }
 
-    fn replay_once(backup: &Backup, replay: Replay, scratch: &Path) -> anyhow::Result<BackupState> {
+    pub(super) fn replay_once(
+        backup: &Backup,
+        replay: Replay,
+        scratch: &Path,
+    ) -> anyhow::Result<BackupState> {
         let Replay { until, skips_failed_commands, memory_bytes } = replay;
         let scratch = Temporary::directory(scratch)
             .with_context(|| format!("cannot create {}", scratch.display()))?;

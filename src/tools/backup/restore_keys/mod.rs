@@ -47,6 +47,12 @@ const COLLECTION_BYTES_MAX: usize = 512 << 10;
 const VALUE_BYTES_MAX: usize = (16 << 20) + (64 << 10);
 /// The first words of the errors that other keys would get too.
 const FATAL: [&str; 5] = ["NOPERM", "NOAUTH", "OOM", "MISCONF", IMPORTING];
+/// What the operator can do about an error that begins with this word.
+const REMEDIES: [(&str, &str); 3] = [
+    ("OOM", "Raise the limit with `CONFIG SET maxmemory`, or delete other keys"),
+    ("MISCONF", "`arakoon status` shows what keeps the cluster from writing"),
+    ("NOPERM", "Grant that right, or pass another --user"),
+];
 
 /// Which keys are restored, and how.
 #[derive(Clone, Debug)]
@@ -305,7 +311,10 @@ impl Tally {
 }
 
 fn refused(db: u8, name: &[u8], reason: &str) -> anyhow::Error {
-    let reason = reason.replace(char::is_control, " ");
+    let mut reason = reason.replace(char::is_control, " ");
+    if let Some((_, remedy)) = REMEDIES.iter().find(|(code, _)| has_code(&reason, &[code])) {
+        reason = format!("{}. {remedy}", reason.trim_end_matches('.'));
+    }
     anyhow::anyhow!("cannot restore the {}: {reason}", describe_key(db.into(), name))
 }
 

@@ -70,14 +70,14 @@ pub struct Plan {
     pub databases: BTreeMap<u8, BTreeMap<Action, u64>>,
     /// What the operator should know before the undo.
     pub warnings: Vec<String>,
-    /// Whether each key of the ledger is written.
-    announced: Vec<bool>,
+    /// How each key of the ledger is changed, if at all.
+    announced: Vec<Option<Action>>,
 }
 
 impl Plan {
     /// Returns the number of keys that would be written or deleted.
     pub fn changes(&self) -> u64 {
-        self.announced.iter().filter(|it| **it).count() as u64
+        self.announced.iter().flatten().count() as u64
     }
 }
 
@@ -195,7 +195,7 @@ impl WriteUndo {
                     (false, true) => Some(Action::Delete),
                 };
                 let is_change = !matches!(action, None | Some(Action::Leave | Action::Expired));
-                plan.announced.push(is_change);
+                plan.announced.push(action.filter(|_| is_change));
                 let Some(action) = action else { continue };
                 overwritten += u64::from(is_change && is_written);
                 expired += u64::from(action == Action::Delete && key.record.had_value());

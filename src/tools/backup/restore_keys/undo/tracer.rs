@@ -13,6 +13,7 @@ use crate::backup::Replayed;
 use crate::backup::replay::undecodable;
 use crate::backup::restore_keys::Selection;
 use crate::backup::restore_keys::definitions::Names;
+use crate::backup::script_keys::add_undeclared_keys;
 use crate::client::Master;
 use crate::command::apply::trace_batch;
 use crate::command::logged_writes::{WritePosition, positioned_writes_of};
@@ -95,6 +96,7 @@ impl<'a> Tracer<'a> {
         let mut selected = Vec::new();
         if self.writes.includes(index.0) {
             selected = positioned_writes_of(batch).map_err(|error| undecodable(index, error))?;
+            add_undeclared_keys(&mut selected, &self.writes.filter, batch, &self.store)?;
             selected.retain(|(_, write)| self.writes.filter.matches(write));
             self.selected += selected.len() as u64;
         }

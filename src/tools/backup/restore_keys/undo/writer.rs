@@ -10,7 +10,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::ledger::Recorded;
-use super::{Plan, WriteUndo, versions_of};
+use super::{Action, Plan, WriteUndo, versions_of};
 use crate::backup::restore_keys::staging::{self, Overwrites};
 use crate::backup::restore_keys::transaction::{self, ASSERT_FAILED, Stop};
 use crate::backup::restore_keys::{
@@ -25,8 +25,8 @@ use crate::terminal::progress::{Progress, Unit};
 /// How long one transaction is repeated.
 const PATIENCE: Duration = Duration::from_secs(120);
 
-/// A key with the command that sets it back.
-type Write = (Recorded, Vec<Bytes>);
+/// A key with the command that sets it back, and its fate if that succeeds.
+type Write = (Recorded, Vec<Bytes>, Fate);
 
 impl WriteUndo {
     /// Sets back the keys that `plan` has announced, and returns what has become of those. It prints
@@ -39,12 +39,11 @@ impl WriteUndo {
         // The created keys go first, because the old values may need their share of `maxmemory`.
         for had_value in [false, true] {
             let mut announced = plan.announced.iter();
-            self.ledger.each_batch(&mut |db, mut keys| {
-                keys.retain(|key| {
-                    announced.next() == Some(&true) && key.record.had_value() == had_value
-                });
+            self.ledger.each_batch(&mut |db, keys| {
+                let keys = keys.into_iter().zip(&mut announced);
+                let keys = keys.filter(|(key, _)| key.record.had_value() == had_value);
                 writer.db = db;
-                writer.write_all(keys)
+                writer.write_all(keys.filter_map(|(key, action)| Some((key, (*action)?))))
             })?;
         }
         Ok(writer.tally.counts)
@@ -60,10 +59,10 @@ struct Writer<'a> {
 }
 
 impl Writer<'_> {
-    fn write_all(&mut self, keys: Vec<Recorded>) -> anyhow::Result<()> {
+    fn write_all(&mut self, keys: impl Iterator<Item = (Recorded, Action)>) -> anyhow::Result<()> {
         let WriteUndo { ledger, options, .. } = self.undo;
         let (mut writes, mut bytes) = (Vec::new(), 0);
-        for key in keys {
+        for (key, action) in keys {
             let command =
                 ledger.with_old_value(&key, self.clock.now_ms(), options.renews_ttls, |old| {
                     let command = restore_command(old, true)?;
@@ -72,10 +71,12 @@ impl Writer<'_> {
                     }
                     Ok(command)
                 })?;
+            let has_expired = command.is_none() && action != Action::Delete;
+            let fate = if has_expired { Fate::Expired } else { Fate::Restored };
             let deletion = || Some(vec!["DEL".into(), key.name.clone()]);
             let Some(command) = command.unwrap_or_else(deletion) else { continue };
             bytes += command.iter().map(Bytes::len).sum::<usize>();
-            writes.push((key, command));
+            writes.push((key, command, fate));
             if bytes >= PIPELINE_BYTES {
                 self.write_together(std::mem::take(&mut writes))?;
                 bytes = 0;
@@ -106,13 +107,13 @@ impl Writer<'_> {
                 return Ok(());
             }
             let assertions = commands.len();
-            commands.extend(writes.iter().map(|(_, command)| command.clone()));
+            commands.extend(writes.iter().map(|(_, command, _)| command.clone()));
             match transaction::run(self.master, self.db, commands) {
                 Ok(replies) => {
                     let mut results = writes.iter().zip(&replies[assertions..]);
-                    return results.try_for_each(|((key, _), reply)| match reply {
+                    return results.try_for_each(|((key, _, fate), reply)| match reply {
                         Reply::Error(text) => self.count(key, Err(text.to_string())),
-                        _ => self.count(key, Ok(Fate::Restored)),
+                        _ => self.count(key, Ok(*fate)),
                     });
                 }
                 Err(Stop::Failed(error)) => return Err(error),
@@ -143,13 +144,13 @@ impl Writer<'_> {
         if self.undo.options.replaces {
             return Ok(assertions);
         }
-        let versions = versions_of(self.master, self.db, writes.iter().map(|(key, _)| key))?;
-        for ((key, command), version) in std::mem::take(writes).into_iter().zip(versions) {
+        let versions = versions_of(self.master, self.db, writes.iter().map(|(key, ..)| key))?;
+        for ((key, command, fate), version) in std::mem::take(writes).into_iter().zip(versions) {
             if key.record.is_written_since(version, self.clock.now_ms()) {
                 self.count(&key, Ok(if_written))?;
             } else {
                 assertions.push(transaction::assertion(&key.name, version));
-                writes.push((key, command));
+                writes.push((key, command, fate));
             }
         }
         Ok(assertions)

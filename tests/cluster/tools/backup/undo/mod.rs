@@ -2,8 +2,10 @@
 
 mod model;
 
+use std::fs::File;
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
+use std::process::Stdio;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
@@ -11,7 +13,7 @@ use resp::Reply;
 use test_support::{Cluster, WAIT_TIMEOUT, env_number, eventually, peak_memory_mib};
 
 use super::restore_keys::{fill, finish, run, shown};
-use super::{BACK_UP, Follower, arakoon, ask, last_index, restore};
+use super::{BACK_UP, Follower, arakoon, ask, command, last_index, restore};
 
 /// A script without blanks that deletes the keys which match its argument.
 const DELETE_MATCHING: &str = "redis.call('del','none',unpack(redis.call('keys',ARGV[1])))";
@@ -231,4 +233,58 @@ fn a_large_range_and_a_flush_are_undone_in_bounded_memory() {
             [Reply::Integer(count as i64), Reply::bulk(command), Reply::bulk(value(999))];
         assert_eq!(run(&cluster, "DBSIZE; GET k0; GET k999"), expected);
     }
+}
+
+#[test]
+fn a_key_that_expires_during_the_question_does_not_count_as_restored() {
+    let cluster = Cluster::single_node();
+    run(&cluster, "SET lasting 1; SET brief 1 EX 15; SET timer 1 EX 16; DEL lasting brief");
+    let undo = undo_of(&cluster, "--command del").replace(" --yes", "");
+    let log = cluster.file().with_file_name("undo.log");
+    let (output, mut tool) =
+        (File::create(&log).expect("create the log"), command(&cluster, &undo));
+    tool.stdin(Stdio::piped()).stdout(output.try_clone().expect("a descriptor")).stderr(output);
+    let mut running = Follower { process: tool.spawn().expect("start the undo"), log };
+    running.wait_for("Write 2 keys");
+    eventually("the key expires", || (shown(&cluster, "EXISTS timer") == ":0").then_some(()));
+    running.process.stdin.take().expect("a pipe").write_all(b"y\n").expect("answer");
+    finish(running).succeeds_with(&["Restored 1 key.", "Expired meanwhile: 1 key."]);
+    assert_eq!(shown(&cluster, "MGET lasting brief"), r#"["1", null]"#);
+}
+
+#[test]
+fn an_undo_that_exceeds_maxmemory_names_the_remedy() {
+    let cluster = Cluster::single_node();
+    let large = "x".repeat(2 << 20);
+    run(&cluster, &format!("MSET a 1 large {large}; DEL a; CONFIG SET maxmemory 1mb"));
+    let undo = undo_of(&cluster, "--command del");
+    arakoon(&cluster, &undo).fails_with(&[
+        "OOM",
+        "`CONFIG SET maxmemory`",
+        "run the command again",
+    ]);
+    run(&cluster, "CONFIG SET maxmemory 10mb");
+    arakoon(&cluster, &undo).succeeds_with(&["Restored 1 key."]);
+}
+
+#[test]
+fn a_script_is_found_and_undone_by_a_key_that_it_has_not_declared() {
+    let cluster = Cluster::single_node();
+    run(&cluster, "MSET cart:1 a cart:2 b other c more d");
+    let eval = format!("EVAL {DELETE_MATCHING} 1 declared");
+    run(&cluster, &format!("{eval} cart:1; {eval} other; MULTI; {eval} cart:2; {eval} more; EXEC"));
+    let undo = undo_of(&cluster, "--key cart:* --command eval");
+    let history = "history --from backup --key cart:* --command eval";
+    arakoon(&cluster, history).succeeds_with(&[
+        "cart:1 declared",
+        "cart:2 declared",
+        "Listed 2 writes",
+    ]);
+    arakoon(&cluster, &format!("{history} --no-replay")).succeeds_with(&["No write matches"]);
+    arakoon(&cluster, &format!("{history} --spool-dir cluster.toml"))
+        .succeeds_with(&["WARNING: the list may lack scripts"]);
+    let outcome = arakoon(&cluster, &undo);
+    outcome.succeeds_with(&["2 writes changed 2 keys"]);
+    assert!(!outcome.has(&["only in part"]));
+    assert_eq!(shown(&cluster, "MGET cart:1 cart:2 other more"), r#"["a", "b", null, null]"#);
 }
