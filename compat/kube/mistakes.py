@@ -235,6 +235,12 @@ def test_refusals(operator: Operator) -> None:
     await_rollout(operator, 3)
     operator.passed("overrode the hook for one revision")
 
+    operator.sh(f"{UPGRADE} --set tls.enabled=true,hook.allowOutage=true")
+    operator.sh(f"{UPGRADE} --set tls.enabled=false")
+    await_rollout(operator, 3)
+    expect_refusal(operator, f"{UPGRADE} --set tls.enabled=true", "To accept an outage once")
+    operator.passed("did not reuse hook.allowOutage=true")
+
     earlier = revision(operator)
     operator.sh(f"kubectl delete statefulset arakoon --cascade=orphan; {UPGRADE} --set persistence.size=30Gi")
     await_rollout(operator, 3)
@@ -244,7 +250,7 @@ def test_refusals(operator: Operator) -> None:
 
 def test_template(operator: Operator) -> None:
     def apply(values: str) -> str:
-        return blocks("Use helm template or Argo CD")[0].replace(" |", f" {SMALL},{values} |")
+        return blocks("Use helm template or Argo CD")[0].replace(" >", f" {SMALL},{values} >")
 
     def run_hook(values: str) -> str:
         """Returns the commands that run only the hook, as Argo CD does before a sync."""
@@ -271,9 +277,15 @@ def test_template(operator: Operator) -> None:
     expect(operator.target().call("GET steady") == str(counters.counts["steady"]), "the data is gone")
     operator.passed("applied one node")
 
-    operator.sh(apply("replicaCount=1,auth.existingSecret=,auth.password=test-password"))
-    error = operator.refusal(apply("replicaCount=1,auth.existingSecret="))
-    expect("immutable" in error and operator.target().password == "test-password", error)
+    own = "replicaCount=1,auth.existingSecret="
+    for port in [6380, 6379]:
+        operator.sh(apply(f"{own},auth.password=test-password,service.port={port}"))
+        expect(operator.secret("arakoon", "url").endswith(f":{port}"), "the URL has the old port")
+    await_rollout(operator, 1)
+    operator.passed("changed the port with a given password")
+    for password in ["", "another"]:
+        expect_refusal(operator, apply(f"{own},auth.password={password}"), "immutable")
+    expect(operator.target().password == "test-password", "the Secret has another password")
     operator.passed("kept the password when a rendering had another")
 
 

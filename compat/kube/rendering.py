@@ -191,6 +191,10 @@ def check() -> None:
     expect(before == after, "an update of the nodes replaces the proxies")
     old_image = render(["backup.to=s3://a/b", "image.tag=0.4.0"], "--show-only=templates/backup.yaml")
     expect("--http" not in old_image, "the backup of 0.4.0 gets a flag that it lacks")
+    for password in ["", "given"]:
+        secrets = objects([f"auth.password={password}"], "--show-only=templates/secret.yaml")
+        (secret,) = (it for it in secrets if it["metadata"]["name"] == "arakoon")
+        expect(secret.get("immutable", False) == (not password), "only a generated password must be immutable")
     for words, error in REFUSED.items():
         try:
             render(words.split())

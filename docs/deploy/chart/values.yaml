@@ -173,7 +173,7 @@ tools:
 # The Job that runs before each upgrade and rollback.
 hook:
   # Lets an update begin although it will stop the cluster. The number of a revision, which the refusal names, allows
-  # only that one. `true` allows all until you take it back.
+  # only that one. `true` allows the upgrade that first sets it, or with `helm template` each rendering that has it.
   allowOutage: false
   resources:
     requests: { cpu: 50m, memory: 64Mi }

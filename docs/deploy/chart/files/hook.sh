@@ -35,15 +35,14 @@ fi
 
 # The templates have checked an upgrade against the release as it is now. A rollback repeats an older rendering, and
 # `helm template` sees no release.
-allows_outage=$(fact $wanted always_allows_outage)
+allows_outage=$(fact $wanted allows_outage)
 case $(fact $wanted rendered_for) in
 "$(cat $present/cluster.toml $present/facts 2>/dev/null | sha256sum | cut -c-64)")
     kind=upgrade override="To accept an outage once, add --set hook.allowOutage=$(fact $wanted next_revision)."
-    allows_outage+=$(fact $wanted allows_outage)
     ;;
 "") kind=template override="To accept an outage, set hook.allowOutage=true for this update." ;;
 *)
-    kind=rollback override="To accept an outage, add --no-hooks."
+    kind=rollback allows_outage='' override="To accept an outage, add --no-hooks."
     trap '(($?)) && echo "Helm leaves this rollback pending. Roll back to the revision that helm history shows as deployed."' EXIT
     ;;
 esac

@@ -112,6 +112,14 @@ backup_keys={{ include "arakoon.publicKeys" (list $.Values.backup.encryptTo $.Va
 {{- end }}
 {{- end -}}
 
+{{/* It is empty unless this update may stop the cluster. Helm reuses values, so `true` counts only where it is new. */}}
+{{- define "arakoon.allowsOutage" -}}
+{{- if eq (toString .Values.hook.allowOutage) "true" -}}
+  {{- $live := lookup "v1" "ConfigMap" .Release.Namespace (include "arakoon.fullname" .) -}}
+  {{- if not (dig "metadata" "annotations" "arakoon/outage-allowed" "" $live) }}true{{ end -}}
+{{- else if and .Release.IsUpgrade (eq (int .Values.hook.allowOutage) .Release.Revision) }}true{{ end -}}
+{{- end -}}
+
 {{/* It is empty unless the hook has its own copy of the password. A generated one is right only with `lookup`. */}}
 {{- define "arakoon.hookHasPassword" -}}
 {{- if and (not .Values.auth.existingSecret) (or .Values.auth.password (include "arakoon.seesCluster" .)) }}true{{ end -}}

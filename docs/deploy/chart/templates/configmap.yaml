@@ -7,6 +7,10 @@ metadata:
   {{- include "arakoon.namespace" $ }}
   labels:
     {{- include "arakoon.labels" (list . "node") | nindent 4 }}
+  {{- if eq (toString .Values.hook.allowOutage) "true" }}
+  annotations:
+    arakoon/outage-allowed: "true"
+  {{- end }}
 data:
   cluster.toml: |
     {{- include "arakoon.config" . | nindent 4 }}

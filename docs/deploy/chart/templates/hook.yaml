@@ -20,9 +20,7 @@ data:
     {{- if and .Values.tls.enabled (not .Values.tls.certManager.enabled) }}
     needs_tls_secrets=true
     {{- end }}
-    {{- if eq (toString .Values.hook.allowOutage) "true" }}
-    always_allows_outage=true
-    {{- else if eq (int .Values.hook.allowOutage) .Release.Revision }}
+    {{- if include "arakoon.allowsOutage" . }}
     allows_outage=true
     {{- end }}
     {{- if include "arakoon.seesCluster" . }}
