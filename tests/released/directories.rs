@@ -8,13 +8,14 @@
 //! - `cluster-version-2-sled`: likewise for the release 5fb7eb9c and `cluster-version-2.txt`.
 //! - `cluster-version-3-*`: likewise for the release 047b05e6 and `cluster-version-3.txt`, which has
 //!   documents, indexes and a memory limit.
-//! - `cluster-version-4-*`: see `version_4/`.
+//! - `cluster-version-4-*` and `cluster-version-5-*`: see `version_4/` and `version_5/`.
 
 use arakoon::keyspace::CLUSTER_VERSION;
 use test_support::eventually;
 
 use crate::common::{ask, open, start, unpack_node};
-use crate::raising::wait_for_version;
+use crate::raising::{raise_and_convert, wait_for_version};
+use crate::reopening::snapshot_hash;
 
 const VERSION_1: &str = "cluster-version-1-fjall";
 /// The index and the hash of the last snapshot in the fixture for cluster version 1, as the old
@@ -97,10 +98,7 @@ fn a_log_of_an_earlier_cluster_version_replays_to_the_same_state() {
             std::fs::remove_file(snapshot).expect("remove the snapshot");
         }
         let cluster = start(dir, engine, "");
-        let report = eventually("the last snapshot is written again", || {
-            cluster.report(0).filter(|report| report.number("head_index") == Some(index))
-        });
-        assert_eq!(report.text("head_hash"), hash, "{fixture} without {removed:?}");
+        assert_eq!(snapshot_hash(&cluster, index), hash, "{fixture} without {removed:?}");
     }
 }
 
@@ -138,7 +136,9 @@ fn data_of_cluster_version_3_keeps_its_documents_indexes_and_limit_through_the_r
                 [ask("llen list"), ask("scard union"), ask("xlen changes")],
                 ["390", "200", "2"]
             );
-            assert_eq!(ask("ak.upgrade"), CLUSTER_VERSION.to_string());
+            raise_and_convert(&cluster, || {
+                assert_eq!(ask("ft.search users ada nocontent"), "1\nuser:1");
+            });
             cluster.stop(0);
             cluster.start_node(0);
         }
@@ -154,7 +154,7 @@ fn the_indexes_of_cluster_version_3_are_converted_and_keep_their_answers() {
         let queries = ["foxes|dog", "run*", "@tags:{red}", "@price:[0 20]", "\"quick fox\""];
         queries.map(|query| ask(&format!("ft.search documents '{query}' nocontent withscores")))
     };
-    // The newest index is converted last, and then has a further row for each sortable value.
+    // A converted index has a further row for each sortable value.
     assert_eq!(ask("ft.create last prefix 1 user: schema name tag sortable"), "OK");
     let before = answers();
     assert!(
@@ -162,12 +162,8 @@ fn the_indexes_of_cluster_version_3_are_converted_and_keep_their_answers() {
         "{before:?}"
     );
     eventually("the filling", || ask("ft.info last").contains("num_records\n2\n").then_some(()));
-    assert_eq!(ask("ak.upgrade"), CLUSTER_VERSION.to_string());
-    eventually("the conversion", || {
-        let is_converted = ask("ft.info last").contains("num_records\n4\n");
-        assert_eq!(answers(), before);
-        is_converted.then_some(())
-    });
+    raise_and_convert(&cluster, || assert_eq!(answers(), before));
+    assert!(ask("ft.info last").contains("num_records\n4\n"));
     assert_eq!(ask("json.del doc:1"), "1");
     assert_eq!(ask("ft.search documents fox nocontent"), "1\ndoc:2");
 }

@@ -7,5 +7,8 @@ mod backups;
 mod common;
 mod directories;
 mod raising;
+mod reopening;
+mod rows;
 mod tool;
 mod version_4;
+mod version_5;

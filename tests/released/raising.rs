@@ -20,6 +20,21 @@ pub fn wait_for_version(cluster: &Cluster, expected: u16) {
     eventually(&condition, || (version(cluster) == u64::from(expected)).then_some(()));
 }
 
+/// Raises the cluster version, and waits until all indexes have been converted. Calls `check` during
+/// that wait and after it.
+pub fn raise_and_convert(cluster: &Cluster, check: impl Fn()) {
+    assert_eq!(ask(cluster, "AK.UPGRADE"), CLUSTER_VERSION.to_string());
+    eventually("the conversion", || {
+        // The layouts of cluster versions 3 and 4 report no size.
+        let is_converted = ask(cluster, "FT._LIST").lines().all(|index| {
+            let info = ask(cluster, &format!("FT.INFO {index}"));
+            info.contains("\nindexing\n0\n") && !info.contains("\ninverted_sz_mb\n0\n")
+        });
+        check();
+        is_converted.then_some(())
+    });
+}
+
 #[test]
 fn a_refused_request_does_not_raise_the_version() {
     let cluster = open("collections-1-sled", "sled");

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use test_support::{Client, Cluster};
 
 use crate::common::{ask, call, connect, plain};
+use crate::reopening::Expected;
 
 const FAR_FUTURE: &str = "4102444800000";
 /// The script that the first snapshot has in a slot.
@@ -68,7 +69,13 @@ fn read_keys(cluster: &Cluster) -> BTreeMap<String, String> {
 }
 
 impl Contents {
-    pub fn released() -> Contents {
+    fn value(&mut self, name: &str) -> &mut String {
+        self.keys.get_mut(name).expect("the key exists")
+    }
+}
+
+impl Expected for Contents {
+    fn released() -> Contents {
         let mut text: String = (0..200).map(|it| format!("{it:07},").repeat(128)).collect();
         text.replace_range(65530..65546, "across two pages");
         // Each bit that is set is the second of its byte.
@@ -109,7 +116,7 @@ impl Contents {
     }
 
     /// Compares all keys, the indexes and the settings.
-    pub fn check(&self, cluster: &Cluster) {
+    fn check(&self, cluster: &Cluster) {
         let found = read_keys(cluster);
         assert_eq!(Vec::from_iter(found.keys()), Vec::from_iter(self.keys.keys()));
         for (name, expected) in &self.keys {
@@ -137,12 +144,8 @@ impl Contents {
         assert!(ask("AUTH reader secret\nGET text").starts_with("NOPERM"));
     }
 
-    fn value(&mut self, name: &str) -> &mut String {
-        self.keys.get_mut(name).expect("the key exists")
-    }
-
     /// Runs both scripts, and changes pages of both sizes and the documents of both indexes.
-    pub fn change(&mut self, cluster: &Cluster) {
+    fn change(&mut self, cluster: &Cluster) {
         let ask = |line: &str| ask(cluster, line);
         // The second run of a script gives it a slot, and the third refers to that. In this order, each
         // script takes the slot that the other has in the fixture.

@@ -1,31 +1,15 @@
 //! The fixtures hold each feature in the form of cluster version 4, so the other tests read those forms.
 //! `docs/internals/formats.md` specifies the bytes.
 
-use std::collections::BTreeMap;
-use std::fs::File;
 use std::path::{Path, PathBuf};
 
-use arakoon::snapshot::SnapshotReader;
 use memchr::memmem;
 use tempfile::TempDir;
 
 use super::FIXTURES;
 use super::contents::{EARLY_SCRIPT, LATE_SCRIPT};
 use crate::common::{extract, files, unpack_node};
-
-type Rows = BTreeMap<Vec<u8>, Vec<u8>>;
-
-fn rows(snapshot: &Path) -> Rows {
-    let reader = SnapshotReader::open(File::open(snapshot).expect("open")).expect("a snapshot");
-    let rows = reader.rows().map(|row| row.expect("a row"));
-    rows.map(|(row, value)| (row.to_vec(), value.to_vec())).collect()
-}
-
-/// Returns the values of the rows that start with `prefix` after their space. Those of space 0 are global.
-fn values<'a>(rows: &'a Rows, is_global: bool, prefix: &[u8]) -> Vec<&'a [u8]> {
-    let matches = |row: &[u8]| (row[..4] == [0; 4]) == is_global && row[4..].starts_with(prefix);
-    rows.iter().filter(|(row, _)| matches(row)).map(|(_, value)| &value[..]).collect()
-}
+use crate::rows::{Rows, rows, values};
 
 /// Returns the tags of the metadata row's optional fields.
 fn metadata_tags(rows: &Rows) -> Vec<u8> {

@@ -12,13 +12,13 @@
 mod contents;
 mod forms;
 
-use std::path::Path;
-
-use test_support::{Cluster, eventually};
+use test_support::Cluster;
 
 use self::contents::Contents;
 use crate::common::keys::{KEYS, write_keys};
-use crate::common::{extract, files, lose, open, start, unpack_node};
+use crate::common::{ask, extract, files, lose, open, start, unpack_node};
+use crate::raising::raise_and_convert;
+use crate::reopening::{Expected, open_without_rebuild, remove_store, snapshot_hash};
 use crate::tool::succeeds;
 
 const FIXTURES: [(&str, &str); 2] =
@@ -29,30 +29,11 @@ const STATE: (u64, &str) = (1_798_684_565_425_430, "ddf9816b6f609dbe");
 const BACKUPS: [(&str, Option<&str>, &str); 2] =
     [("backup", None, ""), ("encrypted", Some(KEYS[0].0), " --decrypt-with key0.txt")];
 
-fn remove_store(node: &Path) {
-    std::fs::remove_dir_all(node.join("store")).expect("remove the store");
-}
-
-/// Checks the released contents, writes on top of them, and checks that the log replays those writes.
-fn check_and_continue(cluster: &mut Cluster) {
-    let mut contents = Contents::released();
-    contents.check(cluster);
-    contents.change(cluster);
-    contents.check(cluster);
-    cluster.kill(0);
-    remove_store(cluster.dir(0));
-    cluster.start_node(0);
-    contents.check(cluster);
-}
-
 #[test]
 fn the_store_of_each_engine_opens_as_it_is() {
     for (fixture, engine) in FIXTURES {
-        let mut cluster = open(fixture, engine);
-        cluster.wait_for_log(0, "ready for");
-        let log = cluster.log(0);
-        assert!(!log.contains("rebuil"), "{log}");
-        check_and_continue(&mut cluster);
+        let mut cluster = open_without_rebuild(fixture, engine);
+        Contents::check_and_continue(&mut cluster);
     }
 }
 
@@ -65,11 +46,19 @@ fn a_rebuild_from_the_first_snapshot_and_the_log_gives_the_same_state() {
         let last = files(&node.join("heads"), "head").pop().expect("a snapshot");
         std::fs::remove_file(last).expect("remove the snapshot");
         let mut cluster = start(dir, engine, "");
-        let report = eventually("the last snapshot is written again", || {
-            cluster.report(0).filter(|report| report.number("head_index") == Some(STATE.0))
+        assert_eq!(snapshot_hash(&cluster, STATE.0), STATE.1, "{fixture}");
+        Contents::check_and_continue(&mut cluster);
+    }
+}
+
+#[test]
+fn the_indexes_are_converted_and_keep_their_answers() {
+    for (fixture, engine) in FIXTURES {
+        let mut cluster = open(fixture, engine);
+        raise_and_convert(&cluster, || {
+            assert_eq!(ask(&cluster, "FT.SEARCH articles fox LIMIT 0 0"), "100");
         });
-        assert_eq!(report.text("head_hash"), STATE.1, "{fixture}");
-        check_and_continue(&mut cluster);
+        Contents::check_and_continue(&mut cluster);
     }
 }
 
@@ -94,7 +83,7 @@ fn each_backup_is_restored() {
     for (fixture, (backup, _, key)) in FIXTURES.into_iter().zip(BACKUPS) {
         let mut cluster = open_with_backups(fixture);
         restore(&mut cluster, backup, key);
-        check_and_continue(&mut cluster);
+        Contents::check_and_continue(&mut cluster);
     }
 }
 

@@ -1,0 +1,52 @@
+//! The steps that the tests of each cluster version share.
+
+use std::path::Path;
+
+use test_support::{Cluster, eventually};
+
+use crate::common::open;
+
+/// The expected state of a fixture's node.
+pub trait Expected: Sized {
+    /// Returns the state that the release has left.
+    fn released() -> Self;
+
+    /// Asserts that the node has this state.
+    fn check(&self, cluster: &Cluster);
+
+    /// Makes the same changes to the node and to this state.
+    fn change(&mut self, cluster: &Cluster);
+
+    /// Checks the released contents, writes on top of them, and checks that the log replays those writes.
+    fn check_and_continue(cluster: &mut Cluster) {
+        let mut contents = Self::released();
+        contents.check(cluster);
+        contents.change(cluster);
+        contents.check(cluster);
+        cluster.kill(0);
+        remove_store(cluster.dir(0));
+        cluster.start_node(0);
+        contents.check(cluster);
+    }
+}
+
+pub fn remove_store(node: &Path) {
+    std::fs::remove_dir_all(node.join("store")).expect("remove the store");
+}
+
+/// Starts the fixture's node, and asserts that it uses the fixture's store.
+pub fn open_without_rebuild(fixture: &str, engine: &'static str) -> Cluster {
+    let cluster = open(fixture, engine);
+    cluster.wait_for_log(0, "ready for");
+    let log = cluster.log(0);
+    assert!(!log.contains("rebuil"), "{log}");
+    cluster
+}
+
+/// Waits until the replay of the log has written the snapshot at `index`, and returns its hash.
+pub fn snapshot_hash(cluster: &Cluster, index: u64) -> String {
+    let report = eventually("the last snapshot is written again", || {
+        cluster.report(0).filter(|report| report.number("head_index") == Some(index))
+    });
+    report.text("head_hash").to_owned()
+}

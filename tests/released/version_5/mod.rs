@@ -1,0 +1,81 @@
+//! The data of the release 0.5.0, which has cluster version 5. Its backups have no new format.
+//!
+//! `tests/fixtures/make-version-5` has made these node directories:
+//!
+//! - `cluster-version-5-sled` and `-fjall` have the first paragraph of `cluster-version-5.txt` in their
+//!   store and in a snapshot. The other paragraphs are only in the log, and the last was one pipeline.
+//! - `cluster-version-5-from-3` and `-from-4` continue the fixtures of those versions, and have no store.
+//!   Their logs raise the version and convert the indexes.
+//!
+//! Each log ends with a request for a snapshot. In place of that snapshot, `last-snapshot.txt` has its
+//! index and its hash, as the release reported them.
+
+mod contents;
+mod forms;
+
+use std::path::Path;
+
+use test_support::Cluster;
+
+use self::contents::Contents;
+use crate::common::{ask, open, start, unpack_node};
+use crate::reopening::{Expected, open_without_rebuild, remove_store, snapshot_hash};
+
+const FIXTURES: [(&str, &str); 2] =
+    [("cluster-version-5-sled", "sled"), ("cluster-version-5-fjall", "fjall")];
+
+/// Returns the index and the hash of the release's last snapshot.
+fn last_snapshot(node: &Path) -> (u64, String) {
+    let text = std::fs::read_to_string(node.join("last-snapshot.txt")).expect("read");
+    let field = |name: &str| {
+        text.lines().find_map(|line| line.strip_prefix(name)).expect("the field").to_owned()
+    };
+    (field("head_index:").parse().expect("a number"), field("head_hash:"))
+}
+
+fn check_replay(cluster: &Cluster, fixture: &str) {
+    let (index, hash) = last_snapshot(cluster.dir(0));
+    assert_eq!(snapshot_hash(cluster, index), hash, "{fixture}");
+}
+
+#[test]
+fn the_store_of_each_engine_opens_and_gets_the_unflushed_entries() {
+    for (fixture, engine) in FIXTURES {
+        let mut cluster = open_without_rebuild(fixture, engine);
+        check_replay(&cluster, fixture);
+        Contents::check_and_continue(&mut cluster);
+    }
+}
+
+#[test]
+fn a_rebuild_from_the_snapshot_and_the_log_gives_the_same_state() {
+    for (fixture, engine) in FIXTURES {
+        let dir = unpack_node(fixture);
+        remove_store(&dir.path().join("n1"));
+        check_replay(&start(dir, engine, ""), fixture);
+    }
+}
+
+#[test]
+fn the_conversion_of_each_earlier_layout_replays_to_the_same_state() {
+    for (fixture, engine) in
+        [("cluster-version-5-from-3", "fjall"), ("cluster-version-5-from-4", "sled")]
+    {
+        let cluster = open(fixture, engine);
+        check_replay(&cluster, fixture);
+        assert_eq!(ask(&cluster, "DEL doc:1\nFT.SEARCH documents fox NOCONTENT"), "1\ndoc:2");
+    }
+}
+
+/// A deletion must find the postings that the release has written, in leaves and in buffers.
+#[test]
+fn every_document_can_be_deleted() {
+    let (fixture, engine) = FIXTURES[0];
+    let (cluster, mut contents) = (open(fixture, engine), Contents::released());
+    for remainder in 0..3 {
+        contents.delete_articles(&cluster, |number| number % 3 == remainder);
+        contents.check(&cluster);
+    }
+    let info = ask(&cluster, "FT.INFO articles");
+    assert!(info.contains("\nnum_docs\n0\nnum_records\n0\n"), "{info}");
+}
