@@ -127,8 +127,8 @@ fn damaged_rows_give_errors_instead_of_panics() {
     let (mut whole, rng, mut errors) = (Model::default(), &mut Rng::with_seed(1), 0);
     (1..200).for_each(|number| whole.write(number, random_words(rng, 6)).unwrap());
     for _ in 0..200 {
-        let mut model =
-            Model { rows: Map(whole.rows.0.clone()), last_id: whole.last_id, ..Model::default() };
+        let mut model = Model { last_id: whole.last_id, ..Model::default() };
+        model.rows.0.clone_from(&whole.rows.0);
         let value = model.rows.0.values_mut().nth(rng.usize(..whole.rows.0.len())).unwrap();
         let mut bytes = value.to_vec();
         let reach = if rng.bool() { 16 } else { bytes.len() };
