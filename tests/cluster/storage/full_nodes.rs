@@ -55,10 +55,9 @@ impl Nodes {
         let nodes = Nodes::on_disks(1, 384)?;
         let value = random_value(&mut fastrand::Rng::with_seed(1), 1 << 20);
         for write in 0..mib {
-            let set = ["SET", &(write % keys).to_string(), &value];
-            assert_eq!(nodes.cluster.call(0, &set).ok(), Some(Reply::OK));
+            nodes.write(&["SET", &(write % keys).to_string(), &value]);
         }
-        assert_eq!(nodes.cluster.redis_cli(0, &["SAVE"]), "OK");
+        nodes.write(&["SAVE"]);
         assert_eq!(nodes.number("log_base_index"), Some(0));
         Some(nodes)
     }
@@ -68,14 +67,20 @@ impl Nodes {
         self.cluster.report(0)?.number(field)
     }
 
+    /// Repeats a command until it succeeds, because a master on a busy machine can lose its leadership.
+    fn write(&self, command: &[&str]) {
+        eventually(&format!("{} succeeds", command[0]), || {
+            let reply = self.cluster.call(self.cluster.master_now()?, command).ok()?;
+            (!matches!(reply, Reply::Error(_))).then_some(())
+        });
+    }
+
     /// Deletes the keys whose names are the numbers below `count`.
     fn delete(&self, count: usize) {
         let keys: Vec<String> = (0..count).map(|it| it.to_string()).collect();
         let delete: Vec<&str> =
             ["DEL"].into_iter().chain(keys.iter().map(String::as_str)).collect();
-        eventually("the keys are deleted", || {
-            matches!(self.cluster.call(0, &delete).ok()?, Reply::Integer(_)).then_some(())
-        });
+        self.write(&delete);
     }
 
     fn await_compaction(&self) {
@@ -124,12 +129,14 @@ fn a_full_master_hands_over_and_no_handover_chooses_a_full_node() {
     let (cluster, first) = (&nodes.cluster, nodes.cluster.master());
     let (second, spared) = ((first + 1) % 3, (first + 2) % 3);
     nodes.fill(second, NEARLY_FULL_MIB);
+    let elections = || cluster.log(second).matches("elected leader").count();
+    let elections_with_space = elections();
     nodes.fill(first, NEARLY_FULL_MIB);
     let load = Load::start(cluster);
     load.wait_for(50);
     load.stop().check(cluster);
     assert_eq!(cluster.master(), spared);
-    assert!(!cluster.log(second).contains("elected leader"));
+    assert_eq!(elections(), elections_with_space);
 
     wait_for(cluster, first, "/readyz", 503, "disk is nearly full");
     wait_for(cluster, first, "/readyz?exclude=disk", 200, "replica");
@@ -205,7 +212,7 @@ fn deleting_data_frees_the_disks_of_all_nodes() {
 fn a_restart_does_not_forget_that_the_data_has_shrunk() {
     let Some(mut nodes) = Nodes::start(1) else { return };
     let script = "for i = 0, 39 do redis.call('set', i, string.rep('v', 1000000)) end return 1";
-    assert_eq!(nodes.cluster.redis_cli(0, &["EVAL", script, "0"]), "1");
+    nodes.write(&["EVAL", script, "0"]);
     nodes.cluster.stop_all();
     nodes.cluster.start_all();
     nodes.cluster.wait_until_healthy();
@@ -314,10 +321,7 @@ fn a_replica_waits_for_room_to_fetch_a_snapshot() {
     nodes.fill(lagging, EXHAUSTED_MIB);
     nodes.cluster.stop(lagging);
     for key in 0..12 {
-        assert_eq!(
-            nodes.cluster.call(master, &["SET", &key.to_string(), &value]).ok(),
-            Some(Reply::OK)
-        );
+        nodes.write(&["SET", &key.to_string(), &value]);
     }
     // The log is compacted after a flush, which a graceful stop does, and two snapshots.
     let others = [master, (master + 2) % 3];
