@@ -298,6 +298,34 @@ fn the_log_makes_room_for_a_store_that_cannot_flush() {
 }
 
 #[test]
+fn the_log_stays_if_a_restart_would_have_no_room_to_rebuild_the_store() {
+    let Some(mut nodes) = Nodes::on_disks(1, 384) else { return };
+    let value = random_value(&mut fastrand::Rng::with_seed(1), 1 << 20);
+    // The copies make the rows much larger than their log.
+    for key in 0..24 {
+        let name = key.to_string();
+        let write: [&str; 3] = if key < 6 {
+            ["SET", name.as_str(), value.as_str()]
+        } else {
+            ["COPY", "0", name.as_str()]
+        };
+        nodes.cluster.call(0, &write).expect("write the key");
+    }
+    assert_eq!(nodes.cluster.redis_cli(0, &["SAVE"]), "OK");
+    nodes.cluster.kill(0);
+    nodes.take_space(0, 4);
+    nodes.cluster.start_all();
+    eventually("the next snapshot fails", || {
+        nodes.cluster.log(0).contains("not enough disk space for a snapshot").then_some(())
+    });
+    nodes.cluster.kill(0);
+    nodes.cluster.start_all();
+    eventually("the node serves its keys", || {
+        (nodes.cluster.call(0, &["DBSIZE"]).ok()? == Reply::Integer(24)).then_some(())
+    });
+}
+
+#[test]
 fn a_damaged_snapshot_does_not_replace_the_log() {
     let Some(mut nodes) = Nodes::with_snapshot(32, 32) else { return };
     let name = format!("heads/{:016x}.head", nodes.number("head_index").expect("a snapshot"));

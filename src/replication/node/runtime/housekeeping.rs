@@ -9,7 +9,8 @@ use super::disk_watch::{DataDirectory, DiskUsage};
 use super::shared::{IDLE_SLEEP, ThreadContext};
 use crate::node::condition::DiskSpace;
 use crate::node::environment::Input;
-use crate::transaction_log::{LogError, SegmentPreparer};
+use crate::paxos::Index;
+use crate::transaction_log::{LogError, Reader, SegmentPreparer};
 
 /// Spare log segments are preallocated once nothing has been appended for this long.
 const IDLE_AFTER: Duration = Duration::from_millis(300);
@@ -37,7 +38,19 @@ impl FirstSnapshot {
     }
 }
 
+/// Returns the index up to which the log may drop entries that the store has not synced. A restart must
+/// then rebuild the store, so the rows of the newest snapshot must fit in the space that it would have.
+fn releasable_index(log: &Reader, free_bytes: u64, context: &ThreadContext) -> Option<u64> {
+    let store = &context.store;
+    let newest = context.snapshots.newest().filter(|it| it.name.index.0 > store.synced())?;
+    let index = newest.name.index;
+    let freed_bytes = log.bytes_since(Index(0)).saturating_sub(log.bytes_since(index.next()));
+    let room_bytes = free_bytes.saturating_add(freed_bytes + store.disk_bytes());
+    (newest.size.state_bytes <= room_bytes).then(|| index.0.min(store.applied()))
+}
+
 pub(super) fn run(
+    log: &Reader,
     preparer: &SegmentPreparer,
     data_directory: &DataDirectory,
     context: &ThreadContext,
@@ -113,7 +126,8 @@ pub(super) fn run(
             context.inbox.push(Input::DiskSpace { space, store_bytes });
         }
         let is_blocked = usage.blocks_flush() && context.disk_watch.is_nearly_full();
-        context.log_writer.release_unflushed(if is_blocked { context.store.applied() } else { 0 });
+        let released = if is_blocked { releasable_index(log, free_bytes, context) } else { None };
+        context.log_writer.release_unflushed(released.unwrap_or(0));
         let is_log_full = lacks_segment && preparer.is_active_nearly_full();
         if std::mem::replace(&mut was_log_full, is_log_full) != is_log_full {
             context.inbox.push(Input::LogFull(is_log_full));

@@ -155,6 +155,7 @@ impl Node {
             .map_err(std::io::Error::other)?;
         applier.report_users(users_needed).map_err(std::io::Error::other)?;
         let (reader, flush_reader, preparer) = (log.reader(), log.reader(), log.preparer());
+        let space_reader = log.reader();
         let counts = applier.counts();
         let (inbox, fatal) = (Arc::<Inbox>::default(), dependencies.fatal);
         let log_durable = Arc::new(AtomicU64::new(start.recovered.last.0));
@@ -216,7 +217,7 @@ impl Node {
         let shared = context.clone();
         spawn(
             "housekeeping",
-            Box::new(move || housekeeping::run(&preparer, &data_directory, &shared)),
+            Box::new(move || housekeeping::run(&space_reader, &preparer, &data_directory, &shared)),
         )?;
         let engine_watch = EngineWatch::start(context.store.clone(), context.fatal.clone())?;
         // A master that restarts has stepped down, but clients may still get its address.
