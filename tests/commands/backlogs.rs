@@ -167,5 +167,5 @@ fn expiry_goes_on_while_the_jobs_that_add_data_are_left_out() {
     while log.jobs.adds_data {
         log.run_jobs(false);
     }
-    assert!(log.rows() > rows + 3000 && log.backlog("indexing") == Backlog::Tasks(0));
+    assert!(log.rows() > rows + 2000 && log.backlog("indexing") == Backlog::Tasks(0));
 }

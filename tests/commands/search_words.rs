@@ -171,7 +171,7 @@ fn fits(client: &mut Client, query: &str, steps: usize) -> bool {
 fn a_selective_query_costs_no_more_with_many_other_documents() {
     let mut client = at_version(5, "title TEXT body TEXT tag TAG");
     client.run_with(
-        "HSET d:one tag rare title invoice body",
+        "HSET d:one tag rare,common title invoice body",
         &["invoices ".to_owned() + &"other ".repeat(300)],
     );
     for number in 0..20_000 {
