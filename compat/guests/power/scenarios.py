@@ -136,7 +136,7 @@ class SnapshotCatchUp(CatchUp):
         expect(all(steps), "n1 has not caught up from a snapshot")
         began, received, installed = (flushes[0] for flushes in steps)
         return [
-            Stage("the transfer", range(began, installed), lambda: has_partial_snapshot(self)),
+            Stage("the transfer", range(began, installed), lambda: self.files("heads/*.part")),
             Stage("the installation", range(received, installed), self.has_new_snapshot),
             Stage("writes after the catch-up", range(min(installed, caught_up), guest.now())),
         ]
