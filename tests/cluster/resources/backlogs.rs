@@ -1,11 +1,13 @@
 //! Background work beside clients at full speed, and on a small disk.
 
+use std::path::PathBuf;
+use std::process::Command;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use resp::Reply;
 use tempfile::TempDir;
 use test_support::{
-    Cluster, WAIT_TIMEOUT, eventually, released_program, report_skipped, run_alone,
+    Cluster, WAIT_TIMEOUT, eventually, released_program, report_skipped, run, run_alone,
 };
 
 use crate::storage::full_disk::SmallDisk;
@@ -88,7 +90,8 @@ fn fjall_compacts_the_tombstones_of_a_mass_deletion() {
     assert_eq!(cluster.redis_cli(0, &["DBSIZE"]), "0");
 }
 
-/// Starts a node on `disk`, and has it build an index that does not fit there.
+/// Starts a node on `disk`, and has it build an index that does not fit there. Each of its tags repeats
+/// a long key.
 fn build_large_index(disk: &SmallDisk, engine: &'static str, program: &std::path::Path) -> Cluster {
     let settings = "lease = \"2s\"\nsnapshot_every = \"16MiB\"\nlog_segment = \"4MiB\"\nlog_keep = \"4MiB\"\n\
                     disk_reserve = \"32MiB\"";
@@ -106,7 +109,7 @@ fn build_large_index(disk: &SmallDisk, engine: &'static str, program: &std::path
         let name: String = std::iter::repeat_with(|| random.alphanumeric()).take(64).collect();
         format!("HSET doc:{name} body {}", words.join(","))
     };
-    send(&cluster, (0..7000).map(document).chain(["FT.CREATE texts SCHEMA body TEXT".to_owned()]));
+    send(&cluster, (0..7000).map(document).chain(["FT.CREATE texts SCHEMA body TAG".to_owned()]));
     cluster
 }
 
@@ -132,7 +135,10 @@ fn an_index_that_does_not_fit_pauses_and_leaves_room_for_writes() {
 
 #[test]
 fn a_disk_that_an_earlier_release_has_filled_with_an_index_takes_deletions() {
-    let Some(released) = released_program() else {
+    let has_the_fault = |program: &PathBuf| {
+        run(Command::new(program).arg("--version")).stdout.starts_with(b"arakoon 0.4.")
+    };
+    let Some(released) = released_program().filter(has_the_fault) else {
         return report_skipped("set ARAKOON_RELEASED to the program of release 0.4.0");
     };
     run_alone();
