@@ -15,7 +15,8 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
 # How long each step may take. It is generous, because other tests may be using the processors.
-STEP_SECONDS_MAX = 90
+STEP_SECONDS_MAX = int(os.environ.get("ARAKOON_STEP_SECONDS", "90"))
+COMMAND_SECONDS_MAX = max(600, STEP_SECONDS_MAX)
 # The address of this process on the machines' network, at which it also serves DNS.
 GATEWAY = "10.0.255.254"
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -50,13 +51,15 @@ def expect(condition: object, problem: str) -> None:
 
 def run(*command: str | Path, stdin: str = "", environment: Mapping[str, str] | None = None) -> str:
     """Runs a command that must succeed, and returns its output."""
-    result = subprocess.run(command, input=stdin, env=environment, capture_output=True, text=True, timeout=600)
+    result = subprocess.run(
+        command, input=stdin, env=environment, capture_output=True, text=True, timeout=COMMAND_SECONDS_MAX
+    )
     words = " ".join(map(str, command))
     expect(result.returncode == 0, f"{words} exits with {result.returncode}:\n{result.stdout}{result.stderr}")
     return result.stdout
 
 
-def eventually(what: str, condition: Callable[[], object]) -> None:
+def eventually(what: str, condition: Callable[[], object], pause_seconds: float = 0.1) -> None:
     """Polls until `condition` returns a true value. An error counts as false."""
     deadline = time.monotonic() + STEP_SECONDS_MAX
     last: object = None
@@ -66,7 +69,7 @@ def eventually(what: str, condition: Callable[[], object]) -> None:
                 return
         except (Failure, OSError) as error:
             last = error
-        time.sleep(0.1)
+        time.sleep(pause_seconds)
     raise Failure(f"timed out waiting until {what}; the last result was: {last}")
 
 

@@ -58,8 +58,8 @@ class Connection:
 class Counters:
     """One client counts on a single connection, and another connects for each request. Each checks every reply."""
 
-    def __init__(self, target: Target) -> None:
-        self.target = target
+    def __init__(self, target: Target, pause_seconds: float = PAUSE_SECONDS) -> None:
+        self.target, self.pause_seconds = target, pause_seconds
         self.counts = {key: int(target.call(f"GET {key}") or 0) for key in ["steady", "fresh"]}
         self.problem: str | None = None
         # While this is set, a proxy may close a connection, but not with a request that it has run.
@@ -98,7 +98,7 @@ class Counters:
 
     def count(self, key: str, call: Callable[[str], str]) -> None:
         try:
-            while not self.stopping.wait(PAUSE_SECONDS):
+            while not self.stopping.wait(self.pause_seconds):
                 reply = call(f"INCR {key}")
                 expect(reply == str(self.counts[key] + 1), f"{self.counts[key]} was followed by {reply}")
                 self.counts[key] += 1
