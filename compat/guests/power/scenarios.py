@@ -180,16 +180,14 @@ class Upgrade(Scenario):
             self.cluster.wait("the index is converted", has_converted)
             self.ledger.wait_for(30)
             guest.kill()
-        stages = [
+        expect(converting > self.raised, "n1 has reported no conversion of the index, so no cut can fall inside one")
+        return [
             Stage("the stop of the old program", range(stopping, stopped)),
             Stage("the start of the new program", range(stopped, raising)),
             Stage("the raise", range(raising, self.raised)),
+            Stage("the conversion of the index", range(self.raised, converting)),
             Stage("writes after the raise", range(converting, guest.now())),
         ]
-        if converting == self.raised:
-            print("  The node has reported no conversion of the index, so no cut falls inside one.")
-            return stages
-        return [*stages, Stage("the conversion of the index", range(self.raised, converting))]
 
     def raise_version(self) -> None:
         self.cluster.wait("AK.UPGRADE succeeds", lambda: is_raised() or ask("n1", ["AK.UPGRADE"]))
