@@ -5,7 +5,7 @@ import os
 import re
 import shutil
 import subprocess
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from pathlib import Path
 
 CACHE = Path(__file__).resolve().parents[2] / os.environ.get("CARGO_TARGET_DIR", "target") / "guests"
@@ -62,12 +62,3 @@ def command(memory_mib: int, processors: int = 1) -> list[str]:
     """Returns the command for an emulated machine without devices. The caller adds a kernel, disks and a console."""
     machine = f"-accel tcg -cpu Westmere -smp {processors} -m {memory_mib} -nodefaults -display none"
     return [*program(), *machine.split()]
-
-
-def closed_network(forwards: Mapping[int, int]) -> list[str]:
-    """Returns the options for a network card through which the guest, at 10.0.2.15/24, can open no connection.
-
-    `forwards` maps ports of the host's loopback address to ports of the guest.
-    """
-    rules = "".join(f",hostfwd=tcp:127.0.0.1:{host}-:{guest}" for host, guest in forwards.items())
-    return ["-netdev", f"user,id=net,restrict=on,ipv6=off{rules}", "-device", "virtio-net-pci,netdev=net,romfile="]
