@@ -104,7 +104,10 @@ impl Nodes {
     /// Sends a command to the master until it succeeds.
     pub fn command(&mut self, arguments: &[&str]) {
         self.wait_for(arguments[0], REPLY_TIMEOUT, |cluster| {
-            let reply = cluster.call(cluster.master_now()?, arguments).ok()?;
+            let mut client = cluster.connect(cluster.master_now()?).ok()?;
+            // Repeating a slow script too soon would queue more work than the master gets done.
+            client.set_timeout(test_support::WAIT_TIMEOUT);
+            let reply = client.call(arguments).ok()?;
             (!matches!(reply, Reply::Error(_))).then_some(())
         });
     }
