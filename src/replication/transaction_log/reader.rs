@@ -46,6 +46,15 @@ impl Reader {
         self.index.read().bytes_since(index)
     }
 
+    /// Returns the size of the segment files that hold only entries before `below`, without the largest,
+    /// which can stay on the disk as a spare.
+    pub(crate) fn removable_bytes(&self, below: Index) -> u64 {
+        let index = self.index.read();
+        let ids = index.droppable(below);
+        let sizes = ids.iter().map(|id| index.segments[id].length_bytes);
+        sizes.clone().sum::<u64>() - sizes.max().unwrap_or(0)
+    }
+
     /// Returns as many of the entries `from..=to` as fit in `bytes_max`, but at least one. The
     /// result is empty if the range is empty or starts after the end of the log. All entries come
     /// from one state of the log, even if it is truncated concurrently.

@@ -9,7 +9,6 @@ use super::disk_watch::{DataDirectory, DiskUsage};
 use super::shared::{IDLE_SLEEP, ThreadContext};
 use crate::node::condition::DiskSpace;
 use crate::node::environment::Input;
-use crate::paxos::Index;
 use crate::transaction_log::{LogError, Reader, SegmentPreparer};
 
 /// Spare log segments are preallocated once nothing has been appended for this long.
@@ -44,7 +43,7 @@ fn releasable_index(log: &Reader, free_bytes: u64, context: &ThreadContext) -> O
     let store = &context.store;
     let newest = context.snapshots.newest().filter(|it| it.name.index.0 > store.synced())?;
     let index = newest.name.index;
-    let freed_bytes = log.bytes_since(Index(0)).saturating_sub(log.bytes_since(index.next()));
+    let freed_bytes = context.log_writer.freeable_bytes(log, index.next());
     let room_bytes = free_bytes.saturating_add(freed_bytes + store.disk_bytes());
     (newest.size.state_bytes <= room_bytes).then(|| index.0.min(store.applied()))
 }

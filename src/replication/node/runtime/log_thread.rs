@@ -17,7 +17,7 @@ use crate::node::timings::Timings;
 use crate::paxos::{Index, Save};
 use crate::planted;
 use crate::store::Store;
-use crate::transaction_log::{LogError, TransactionLog};
+use crate::transaction_log::{LogError, Reader, TransactionLog};
 
 /// Called on the log thread with the duration of each sync.
 pub type SyncListener = Arc<dyn Fn(Duration) + Send + Sync>;
@@ -84,6 +84,11 @@ impl LogWriter {
         if before < applied.min(self.below.load(Ordering::SeqCst)) {
             self.retry_compaction();
         }
+    }
+
+    /// Returns the least disk space that a compaction of the entries before `below` frees.
+    pub fn freeable_bytes(&self, log: &Reader, below: Index) -> u64 {
+        log.removable_bytes(self.first_kept(log, below))
     }
 
     /// Returns the last index in the log. Call it after [`LogWriter::run`] has returned.
@@ -180,12 +185,21 @@ impl LogWriter {
     ) -> Result<(), LogError> {
         let before = log.base().index;
         let released = self.released.load(Ordering::SeqCst);
-        let (mut low, mut high) = (
-            before.0,
-            store.map_or(below.0, |store| below.0.min(store.synced().max(released) + 1)),
-        );
+        let below = store.map_or(below, |store| below.min(Index(store.synced().max(released) + 1)));
+        let first = self.first_kept(&log.reader(), below);
+        if first > before {
+            log.compact(first)?;
+            if log.base().index > before {
+                self.inbox.push(Input::Compacted(log.base().index));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the highest index up to `below` from which the log still holds `keep_bytes`, or 0.
+    fn first_kept(&self, log: &Reader, below: Index) -> Index {
         let keep_bytes = self.keep_bytes.min(self.keep_bytes_max.load(Ordering::SeqCst));
-        // Binary search for the highest index from which the log still holds `keep_bytes`.
+        let (mut low, mut high) = (0_u64, below.0);
         while low < high {
             let middle = low.midpoint(high) + 1;
             match log.bytes_since(Index(middle)) >= keep_bytes {
@@ -193,13 +207,7 @@ impl LogWriter {
                 false => high = middle - 1,
             }
         }
-        if low > before.0 {
-            log.compact(Index(low))?;
-            if log.base().index > before {
-                self.inbox.push(Input::Compacted(log.base().index));
-            }
-        }
-        Ok(())
+        Index(low)
     }
 }
 
@@ -232,6 +240,34 @@ mod tests {
         }
         log.sync().unwrap();
         log
+    }
+
+    #[test]
+    fn a_compaction_frees_the_space_that_was_predicted() {
+        let fatal: Fatal = Arc::new(|error: &str| panic!("{error}"));
+        for (keep_kib, below, frees) in
+            [(0, 3, false), (0, 80, true), (0, 101, true), (50, 101, true), (200, 101, false)]
+        {
+            let writer = LogWriter::new(
+                log(),
+                Arc::default(),
+                fatal.clone(),
+                Arc::new(drop),
+                keep_kib << 10,
+            );
+            let mut log = writer.log.lock();
+            let predicted = writer.freeable_bytes(&log.reader(), Index(below));
+            let without_spares = |log: &TransactionLog| {
+                log.preparer().remove_spares().unwrap();
+                log.bytes_on_disk()
+            };
+            let before = without_spares(&log);
+            writer.drop_below(&mut log, Index(below), None).unwrap();
+            let freed = before - without_spares(&log);
+            let is_close = (predicted..=predicted + (16 << 10)).contains(&freed);
+            assert!(is_close, "{keep_kib} KiB, below {below}: {predicted} for {freed} bytes");
+            assert_eq!(predicted > 0, frees, "{keep_kib} KiB, below {below}");
+        }
     }
 
     #[test]
