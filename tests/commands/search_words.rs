@@ -140,6 +140,24 @@ fn results_and_scores_are_those_of_version_4_during_and_after_a_conversion() {
 }
 
 #[test]
+fn results_stay_while_a_fourth_text_field_adds_the_dictionary() {
+    const SCHEMA: &str = "title TEXT body TEXT SORTABLE code TEXT tag TAG n NUMERIC \
+                          v VECTOR FLAT 6 TYPE UINT8 DIM 2 DISTANCE_METRIC L2";
+    let (clients, rng) = (&mut [4, 5].map(|it| at_version(it, SCHEMA)), &mut Rng::with_seed(1));
+    (0..600).for_each(|_| drop(ask_both(clients, &write(rng))));
+    assert_eq!(clients[1].run("FT.ALTER i SCHEMA ADD unused TEXT"), Reply::OK);
+    for _ in 0..20 {
+        for _ in 0..15 {
+            ask_both(clients, &write(rng));
+            ask_both(clients, &query(rng));
+        }
+        clients.iter().for_each(|client| client.node.propose_clock());
+    }
+    assert_eq!(info(&mut clients[1], "indexing") as u32, 0);
+    clients[1].verify();
+}
+
+#[test]
 fn matches_that_need_several_passes_come_in_the_order_of_their_keys() {
     let mut clients = [4, 5].map(|version| at_version(version, "w TEXT"));
     for number in 0..600_u32 {
