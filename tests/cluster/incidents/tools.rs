@@ -1,12 +1,47 @@
 //! What the tools for incidents show, and what they must not.
 
 use std::collections::BTreeMap;
+use std::io::Write;
+use std::process::Stdio;
 
 use resp::Reply;
-use test_support::{eventually, text};
+use test_support::{eventually, isolated_command, program, text};
 
 use super::{Load, json, printed, single, tool};
 use crate::wire::Wire;
+
+#[test]
+fn the_screen_covers_only_the_time_that_it_has_watched_and_obeys_keys() {
+    let (cluster, _) = single();
+    let _sessions = Load::sessions(&cluster);
+    let output = tempfile::NamedTempFile::new().expect("create a file");
+    // `script` provides the terminal, and `timeout` ends the program if the test fails.
+    let line =
+        r#"stty rows 50 cols 120; exec timeout --foreground 90 "$PROGRAM" top --config "$FILE""#;
+    let mut terminal = isolated_command("script")
+        .args(["--quiet", "--return", "--command", line, "/dev/null"])
+        .envs([("TERM", "xterm"), ("SHELL", "/bin/sh")])
+        .env("PROGRAM", program())
+        .env("FILE", cluster.file())
+        .stdin(Stdio::piped())
+        .stdout(output.reopen().expect("open the file"))
+        .spawn()
+        .expect("run script");
+    let mut keyboard = terminal.stdin.take().expect("a pipe");
+    let shown_before = |part: &str| {
+        eventually(part, || {
+            let screen = std::fs::read_to_string(output.path()).ok()?;
+            Some(screen.split_once(part)?.0.to_owned())
+        })
+    };
+    assert!(!shown_before("The last 1 s").contains("CALLS/S"));
+    assert!(shown_before("The last 3 s").contains("name=web"));
+    keyboard.write_all(b"c").expect("press a key");
+    shown_before("Sorted by calls");
+    keyboard.write_all(b"q").expect("press a key");
+    assert!(terminal.wait().expect("the program ends").success());
+    shown_before("\x1b[?1049l");
+}
 
 #[test]
 fn key_names_need_the_right_to_read_them_and_stay_text() {

@@ -10,7 +10,7 @@ use crate::status::diagnosis::{Finding, duration_text};
 
 pub const SLOW_DISK: Cause = Cause(
     "slow_disk",
-    "Check the disk of that node's directory (iostat -x 1). If it is the master and has replicas, run `arakoon failover`.",
+    "Check the disk of that node's directory (iostat -x 1). If it is the master and its replicas have fast disks, run `arakoon failover`.",
 );
 pub const SLOW_LINK: Cause = Cause(
     "slow_link",

@@ -32,10 +32,12 @@ pub fn arranged(overview: &Overview, order: Order, rows: usize) -> Overview {
     all
 }
 
+/// Returns the text for figures that cover `seconds`. With 0, it has no lists.
 pub fn text(overview: &Overview, seconds: u64) -> String {
     let Overview { nodes, errors, findings, commands, scripts, clients, keys } = overview;
     let mut text = match nodes.is_empty() {
         true => "No node answers.\n".to_owned(),
+        false if seconds == 0 => format!("Taking samples on {}.\n", nodes.join(", ")),
         false => {
             format!("The last {seconds} s on {}. A TIME of 100% is one core.\n", nodes.join(", "))
         }
@@ -45,7 +47,7 @@ pub fn text(overview: &Overview, seconds: u64) -> String {
     for (title, rows) in
         [("COMMAND", commands), ("SCRIPT", scripts), ("CLIENT", clients), ("KEY", keys)]
     {
-        if !rows.is_empty() {
+        if seconds > 0 && !rows.is_empty() {
             text += &format!("\n{COLUMNS}  {title}\n");
             text.extend(rows.iter().map(line));
         }

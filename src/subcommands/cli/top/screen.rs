@@ -18,7 +18,8 @@ const ENTER_ALTERNATE_SCREEN: &str = "\x1b[?1049h";
 const LEAVE_ALTERNATE_SCREEN: &str = "\x1b[?1049l";
 
 enum Event {
-    Looked(Box<Overview>),
+    /// The figures, and the seconds that they cover.
+    Looked(Box<Overview>, u64),
     Sort(Order),
     Pause,
     Quit,
@@ -28,8 +29,14 @@ pub fn run(mut watcher: Watcher, first: Overview, args: &TopArgs) -> anyhow::Res
     let (signals, (events, received)) = (stop_signals::watch()?, mpsc::channel());
     let (looks, seconds) = (events.clone(), args.seconds);
     thread::spawn(move || {
-        while looks.send(Event::Looked(Box::new(watcher.look(seconds)))).is_ok() {
+        // The figures cover only whole seconds of the dense sample. The thin one misses low rates.
+        for dense in 0.. {
             thread::sleep(LOOK_EVERY);
+            let seconds = seconds.min(dense);
+            let overview = Box::new(watcher.look(seconds.max(1)));
+            if looks.send(Event::Looked(overview, seconds)).is_err() {
+                break;
+            }
         }
     });
     let term = Term::buffered_stdout();
@@ -63,10 +70,10 @@ fn show(
     mut overview: Overview,
     args: &TopArgs,
 ) -> io::Result<()> {
-    let (mut order, mut is_paused, mut drawn) = (args.sort, false, None);
+    let (mut order, mut is_paused, mut drawn, mut seconds) = (args.sort, false, None, 0);
     loop {
         let (height, width) = term.size();
-        let text = |rows| layout::text(&layout::arranged(&overview, order, rows), args.seconds);
+        let text = |rows| layout::text(&layout::arranged(&overview, order, rows), seconds);
         let mut texts =
             (2..=usize::from(args.rows)).rev().map(|rows| fitted(&text(rows), width.into()));
         let lines = texts.find(|it| it.len() < usize::from(height));
@@ -85,8 +92,8 @@ fn show(
             term.flush()?;
         }
         match events.recv() {
-            Ok(Event::Looked(_)) if is_paused => {}
-            Ok(Event::Looked(new)) => overview = *new,
+            Ok(Event::Looked(..)) if is_paused => {}
+            Ok(Event::Looked(new, covered)) => (overview, seconds) = (*new, covered),
             Ok(Event::Sort(new)) => order = new,
             Ok(Event::Pause) => is_paused = !is_paused,
             Ok(Event::Quit) | Err(_) => return Ok(()),
