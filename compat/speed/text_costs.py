@@ -36,7 +36,7 @@ QUERIES = {
 Text = tuple[str, str]
 
 
-def download_texts(parent: str) -> list[Text]:
+def download_texts(parent: Path) -> list[Text]:
     """Returns titles and bodies in a random order."""
     say(f"Downloading {' and '.join(PACKAGES)}")
     with tempfile.TemporaryDirectory(dir=parent) as directory:
