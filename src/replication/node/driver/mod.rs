@@ -109,7 +109,7 @@ pub struct DriverSetup {
     pub has_diverged: bool,
     /// The node that disputed the data when this node last ran.
     pub disputed_by: Option<NodeId>,
-    /// The size of the last [`SnapshotJob::MarkPeak`](crate::node::SnapshotJob::MarkPeak), or 0.
+    /// The size of the last `SnapshotJob::MarkPeak`, or 0.
     pub peak_bytes: u64,
     /// The index of the newest snapshot, if the data is a copy that not all nodes have confirmed.
     pub copied_at: Option<Index>,
