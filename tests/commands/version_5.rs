@@ -158,6 +158,25 @@ fn a_new_option_fails_in_an_old_entry_as_it_did_in_the_old_release() {
 }
 
 #[test]
+fn a_logged_command_with_a_new_option_changes_nothing_at_any_old_version() {
+    for line in [
+        "ZUNIONSTORE out 1 integers AGGREGATE COUNT",
+        "ZINTERSTORE out 1 integers AGGREGATE COUNT",
+        "BITOP ONE out key:1 key:2",
+        "XADD out IDMP producer id * field value",
+    ] {
+        // Only a node of version 5 still proposes what an earlier release has logged.
+        let (submissions, _) = at_version(CLUSTER_VERSION).send(vec![request(line)]);
+        for version in 1..=CLUSTER_VERSION {
+            let mut client = at_version(version);
+            client.node.propose(submissions[0].clone()).expect("the node takes writes");
+            let expected = Reply::Integer(i64::from(version > V4));
+            assert_eq!(client.run("EXISTS out"), expected, "{line} at version {version}");
+        }
+    }
+}
+
+#[test]
 fn a_script_on_a_view_sees_the_version_that_it_would_see_in_the_log() {
     let reply = at_version(V4).run_with("EVAL", &["return redis.REDIS_VERSION", "0"]);
     assert_eq!(reply, Reply::bulk("7.2.6"));

@@ -14,6 +14,7 @@ use crate::command::apply::{
 };
 use crate::command::batch::{Call, LEVEL_BOUNDED, Watch};
 use crate::command::context::{ReadContext, WriteContext};
+use crate::command::legacy::v4_options;
 use crate::command::outcome::{FAILED_AFTER_CHANGE, Failure, NOT_COUNTED, Outcome};
 use crate::command::scripting::LuaCall;
 use crate::command::size_estimate::{ENTRY_ESTIMATE_MAX, of_values};
@@ -175,6 +176,8 @@ impl Applying<'_> {
         keyspace.select(call.db);
         let (rules, scripts) = (keyspace.rules(), &self.scripts);
         let reply_of = |outcome: Outcome| outcome.or_else(|failure| failure.into_reply(rules));
+        let disabled = v4_options::disabled(&call.args, rules);
+        let args = disabled.as_deref().unwrap_or(&call.args);
         match admitted.action() {
             Action::Write { apply, .. } => {
                 if self.level >= LEVEL_BOUNDED {
@@ -189,7 +192,7 @@ impl Applying<'_> {
                 if let Some(script) = LuaCall::of(spec, &call.args) {
                     (self.observer.on_script)(Some(script));
                     let reply =
-                        reply_of(WriteContext::new(keyspace, None, scripts).run(apply, &call.args));
+                        reply_of(WriteContext::new(keyspace, None, scripts).run(apply, args));
                     (self.observer.on_script)(None);
                     let reply = reply?;
                     // The size of a script's result is known only after the script has run, so the
@@ -202,8 +205,7 @@ impl Applying<'_> {
                     return Ok(CommandResult::Replied(reply));
                 }
                 let changes = keyspace.changes();
-                let reply =
-                    reply_of(WriteContext::new(keyspace, None, scripts).run(apply, &call.args))?;
+                let reply = reply_of(WriteContext::new(keyspace, None, scripts).run(apply, args))?;
                 panic_if_planted(&call.args);
                 self.note_awaited_deletion();
                 match matches!(reply, Reply::Error(_)) && self.keyspace.changes() != changes {
@@ -232,7 +234,7 @@ impl Applying<'_> {
                 keyspace.effects().note_read(spec.keys_of(&call.args));
                 let view = keyspace.view().with_quota(*read_quota);
                 let context = ReadContext::new(&view, None, scripts);
-                let reply = reply_of(context.run_sharing_quota(read, &call.args))?;
+                let reply = reply_of(context.run_sharing_quota(read, args))?;
                 *read_quota = view.meter().left();
                 Ok(CommandResult::Replied(reply))
             }
