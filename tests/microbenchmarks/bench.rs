@@ -1,6 +1,6 @@
 //! Microbenchmarks of the individual steps of a command, without threads or sockets.
 //!
-//! `cargo bench` runs all of them, and `cargo bench -- apply` those whose name contains that word.
+//! `cargo bench -p microbenchmarks` runs all of them. Add `-- apply` for those whose name contains that word.
 //! `compat/bench` measures a whole cluster.
 
 use bytes::{Bytes, BytesMut};
