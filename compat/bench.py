@@ -2,6 +2,7 @@
 """Measures three replicated nodes on this machine beside one Redis that syncs every write.
 
     compat/bench                            all loads beside Redis
+    compat/bench --fixed-rate [--help]      waits with data of real size on limited disks, as root; not part of --all
     compat/bench --overview [PART...]       the manual's main tables and the chart in ten minutes; not part of --all
     compat/bench --load redis-benchmark     the same with another load generator
     compat/bench --etcd                     puts and linearizable gets beside three nodes of etcd
@@ -52,6 +53,7 @@ from cluster import build, target_directory
 from speed import (by_size, by_type, cliffs, compared_calls, compared_loads, comparison, documents, experiments,
                    failover, features, held_up, instructions, large, memory, pipelines, plot, real_programs, report,
                    resources, security, sustained, through_proxy, transfer)
+from speed.fixed_rate import main as fixed_rate
 from speed.load import WORKLOADS, ArakoonBench, RedisBenchmark, syncs_per_second
 from speed.overview import parts as overview
 
@@ -63,7 +65,8 @@ OVERVIEW_OPTIONS = {"overview", "engine", "node_memory", "repetitions", "seconds
 
 def parse():
     parser = argparse.ArgumentParser(
-        description=__doc__.splitlines()[0], epilog="Without any of those up to --all: --redis.")
+        description=__doc__.splitlines()[0], epilog="Without any of those up to --all: --redis. "
+        "See also: compat/bench --fixed-rate --help.")
     add = parser.add_argument
     add("--overview", nargs="*", choices=overview.PARTS, metavar="PART",
         help=f"only this: the manual's main tables, in under ten minutes; the parts are {', '.join(overview.PARTS)}")
@@ -307,6 +310,8 @@ def measure(arguments):
 
 
 def main():
+    if sys.argv[1:2] == ["--fixed-rate"]:
+        return fixed_rate.main(sys.argv[2:])
     arguments = parse()
     # So that servers are stopped and data is removed then, too.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("stopped"))
