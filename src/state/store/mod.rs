@@ -77,4 +77,4 @@ pub use recovery::{Opened, StoreLocation};
 pub use rows::{RowList, Rows, RowsMut, StoreError};
 pub use shared::Store;
 pub use small_file::{MemoryFile, RealFile, SmallFile};
-pub use view::{FrozenView, ReadView};
+pub use view::{FlushBarrier, FrozenView, ReadView};

@@ -154,8 +154,9 @@ pub struct FrozenView {
     generation: u64,
     /// The memtables that this view reads, newest first.
     memtables: Vec<Arc<FrozenMemtable>>,
-    /// The rows below the memtables. Without it, the view pins the engine at its index.
+    /// The rows below the memtables. Without it, `barrier` keeps the engine as it is.
     snapshot: Option<Box<dyn EngineRows>>,
+    barrier: Option<FlushBarrier>,
 }
 
 impl Store {
@@ -185,31 +186,51 @@ impl Store {
         if !memtables.ready {
             return None;
         }
-        memtables.freeze();
-        let applied = memtables.applied;
-        *memtables.pins.entry(applied).or_default() += 1;
+        let barrier = FlushBarrier::within(&self.shared, &mut memtables);
         // The engine may make a snapshot wait, which must not block readers. The read lock keeps a
         // rebuild from starting, and the view's memtables hide any rows of a half-done flush.
         let memtables = RwLockWriteGuard::downgrade(memtables);
-        let view = FrozenView {
+        let mut view = FrozenView {
             shared: self.shared.clone(),
-            applied,
+            applied: barrier.applied,
             generation: memtables.generation,
             memtables: memtables.frozen.iter().rev().cloned().collect(),
             snapshot: self.shared.engine.snapshot(),
+            barrier: Some(barrier),
         };
         drop(memtables);
-        if view.snapshot.is_some() {
-            view.unpin();
-        }
+        view.barrier.take_if(|_| view.snapshot.is_some());
         Some(view)
     }
 }
 
-impl Drop for FrozenView {
+/// Keeps the entries that are applied from now on out of the engine, until it is dropped.
+pub struct FlushBarrier {
+    shared: Arc<Shared>,
+    applied: u64,
+}
+
+impl FlushBarrier {
+    /// Sets the barrier after the last applied entry.
+    pub fn new(store: &Store) -> FlushBarrier {
+        FlushBarrier::within(&store.shared, &mut store.shared.memtables.write())
+    }
+
+    fn within(shared: &Arc<Shared>, memtables: &mut Memtables) -> FlushBarrier {
+        memtables.freeze();
+        *memtables.pins.entry(memtables.applied).or_default() += 1;
+        FlushBarrier { shared: shared.clone(), applied: memtables.applied }
+    }
+}
+
+impl Drop for FlushBarrier {
     fn drop(&mut self) {
-        if self.snapshot.is_none() {
-            self.unpin();
+        let mut memtables = self.shared.memtables.write();
+        let count =
+            memtables.pins.get_mut(&self.applied).expect("this barrier's own pin is counted");
+        *count -= 1;
+        if *count == 0 {
+            memtables.pins.remove(&self.applied);
         }
     }
 }
@@ -271,15 +292,6 @@ impl FrozenView {
 
     fn engine(&self) -> &dyn EngineRows {
         self.snapshot.as_deref().unwrap_or(&*self.shared.engine)
-    }
-
-    fn unpin(&self) {
-        let mut memtables = self.shared.memtables.write();
-        let count = memtables.pins.get_mut(&self.applied).expect("this view's own pin is counted");
-        *count -= 1;
-        if *count == 0 {
-            memtables.pins.remove(&self.applied);
-        }
     }
 
     /// Fails if the store was rebuilt, because the engine no longer holds this view's state.

@@ -34,7 +34,7 @@ use crate::paxos::{
     Value,
 };
 use crate::planted::{Bug, plants};
-use crate::store::{FlushProgress, FrozenView, Store, StoreError};
+use crate::store::{FlushBarrier, FlushProgress, Store, StoreError};
 use crate::transaction_log::{self, LogError, Reader, TransactionLog};
 
 pub use self::origin::{Reached, is_ahead_of_clock};
@@ -314,18 +314,18 @@ pub fn stage(
 ///
 /// The lost nodes may have acknowledged entries that this node does not know to be chosen, so those
 /// entries are applied too. They must not reach the storage engine, because after an interruption
-/// the node would treat them as chosen. While the returned view is held, they are spilled to files
+/// the node would treat them as chosen. While the returned barrier is held, they are spilled to files
 /// instead of being flushed to the engine.
 fn replay(
     opened: &mut OpenedNode,
     progress: &mut dyn FnMut(Progress),
-) -> Result<Option<FrozenView>, RecoverError> {
+) -> Result<Option<FlushBarrier>, RecoverError> {
     let OpenedNode { log, applier, store, start, .. } = opened;
     let (reader, last, mut at_chosen) = (log.reader(), log.last().index, None);
     while applier.applied().index < last {
         for mut entry in reader.read(applier.applied().index.next(), last, READ_BYTES)? {
             if entry.index > start.recovered.chosen {
-                at_chosen.get_or_insert_with(|| store.freeze());
+                at_chosen.get_or_insert_with(|| FlushBarrier::new(store));
                 if plants(Bug::RecoveryDropsTail) {
                     entry.value = Value::Establish { members: Vec::new() };
                 }

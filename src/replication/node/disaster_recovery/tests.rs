@@ -183,10 +183,16 @@ fn an_interruption_at_any_step_leaves_the_old_node_or_the_recovered_one() {
 }
 
 #[test]
-fn memory_stays_within_the_stores_bound() {
+fn memory_stays_bounded_and_only_chosen_entries_reach_any_engine() {
+    [None, Some(1000)].into_iter().for_each(recover_a_long_log);
+}
+
+/// An engine that ingests also has snapshots, so a view of it does not block flushes.
+fn recover_a_long_log(ingests: Option<usize>) {
     let spilled = tempfile::tempdir().unwrap();
     let spill_directory = Some(spilled.path().join("spill"));
     let machine = Machine { spill_directory, ..Machine::with_log(1, 400, 300) };
+    machine.engine.set_ingests(ingests);
     let opened = machine.open().unwrap();
     let (store, mut most_bytes, mut replayed) = (opened.store.clone(), 0, Index(0));
     let mut progress = |progress| {
