@@ -1,6 +1,6 @@
 //! A merging scan over the memtables and the engine. The newest version of each row wins.
 
-use std::mem;
+use std::cmp::Ordering;
 
 use bytes::Bytes;
 
@@ -10,60 +10,56 @@ use super::engine::checksum::verify_checksum;
 use super::memtable::{ChangeIterator, MemtableRef};
 use super::rows::StoreError;
 
-struct Source<'a> {
-    next: Option<Change>,
-    rest: ChangeIterator<'a>,
-}
-
-impl Source<'_> {
-    fn advance(&mut self) -> Result<Option<Change>, StoreError> {
-        Ok(mem::replace(&mut self.next, self.rest.next().transpose()?))
-    }
-}
-
-/// Merges the scans of several memtables.
-struct Merged<'a> {
-    /// The sources of the rows to merge, newest first.
-    sources: Vec<Source<'a>>,
+/// Merges several scans of changes.
+pub(super) struct Merged<I> {
+    /// Newest first.
+    sources: Vec<I>,
+    /// The next change of each source that has one, with the source's position. The last comes first.
+    next: Vec<(Change, usize)>,
     reverse: bool,
 }
 
-impl<'a> Merged<'a> {
-    fn new(
-        memtables: impl Iterator<Item = MemtableRef<'a>>,
-        first: &[u8],
-        end: Option<&[u8]>,
-        reverse: bool,
-    ) -> Result<Self, StoreError> {
-        let mut sources = Vec::new();
-        for memtable in memtables {
-            let mut rest = memtable.scan(first, end, reverse);
-            if let Some(next) = rest.next() {
-                sources.push(Source { next: Some(next?), rest });
-            }
-        }
-        Ok(Merged { sources, reverse })
+impl<I: Iterator<Item = Result<Change, StoreError>>> Merged<I> {
+    pub fn new(sources: Vec<I>, reverse: bool) -> Result<Self, StoreError> {
+        let mut merged = Merged { sources, next: Vec::new(), reverse };
+        (0..merged.sources.len()).try_for_each(|source| merged.advance(source))?;
+        Ok(merged)
     }
 
-    /// Returns the next row without consuming it, and the newest source that has it.
-    fn peek(&self) -> Option<(usize, &[u8])> {
-        let sources = self.sources.iter().enumerate();
-        let rows = sources.filter_map(|(at, source)| Some((at, &source.next.as_ref()?.0[..])));
-        // Of equal rows, `min_by` returns the first.
-        rows.min_by(
-            |(_, one), (_, other)| if self.reverse { other.cmp(one) } else { one.cmp(other) },
-        )
+    fn order(&self, one: &[u8], other: &[u8]) -> Ordering {
+        if self.reverse { other.cmp(one) } else { one.cmp(other) }
     }
 
-    /// Consumes the next row of the source that [`Merged::peek`] returned, and its older versions.
-    fn take(&mut self, newest: usize) -> Result<Change, StoreError> {
-        let change = self.sources[newest].advance()?.expect("the source has a next row");
-        for older in &mut self.sources[newest + 1..] {
-            if older.next.as_ref().is_some_and(|(row, _)| *row == change.0) {
-                older.advance()?;
-            }
+    fn advance(&mut self, source: usize) -> Result<(), StoreError> {
+        let Some(change) = self.sources[source].next().transpose()? else { return Ok(()) };
+        let is_later = |((row, _), other): &(Change, usize)| {
+            self.order(row, &change.0).then(other.cmp(&source)).is_gt()
+        };
+        let at = self.next.partition_point(is_later);
+        self.next.insert(at, (change, source));
+        Ok(())
+    }
+
+    /// Returns the next change, unless it comes after `row` in scan order.
+    pub fn next_through(&mut self, row: &[u8]) -> Result<Option<Change>, StoreError> {
+        match self.next.last() {
+            Some(((next, _), _)) if self.order(next, row).is_le() => self.next().transpose(),
+            _ => Ok(None),
         }
-        Ok(change)
+    }
+}
+
+impl<I: Iterator<Item = Result<Change, StoreError>>> Iterator for Merged<I> {
+    type Item = Result<Change, StoreError>;
+
+    /// Returns the newest change of the next row, and skips the older ones.
+    fn next(&mut self) -> Option<Self::Item> {
+        let (change, newest) = self.next.pop()?;
+        let mut advanced = self.advance(newest);
+        while let Some((_, older)) = self.next.pop_if(|((row, _), _)| *row == change.0) {
+            advanced = advanced.and_then(|()| self.advance(older));
+        }
+        Some(advanced.map(|()| change))
     }
 }
 
@@ -92,7 +88,8 @@ pub(super) fn scan_merged<'a>(
     if end.is_some_and(|end| end <= first) {
         return Ok(());
     }
-    let mut merged = Merged::new(memtables, first, end, reverse)?;
+    let mut merged =
+        Merged::new(memtables.map(|it| it.scan(first, end, reverse)).collect(), reverse)?;
     let mut visitor = Visitor { visit, stopped: false };
     let mut result = Ok(());
     engine.scan(first, end, reverse, &mut |row, checksummed| {
@@ -101,9 +98,8 @@ pub(super) fn scan_merged<'a>(
     })?;
     result?;
     while !visitor.stopped
-        && let Some((source, _)) = merged.peek()
+        && let Some((next, value)) = merged.next().transpose()?
     {
-        let (next, value) = merged.take(source)?;
         visitor.call(&next, value.as_ref());
     }
     Ok(())
@@ -112,19 +108,14 @@ pub(super) fn scan_merged<'a>(
 /// Visits the memtable rows that precede `row` in scan order, and then the newest version of `row`.
 /// `row` is the next row from the storage engine.
 fn visit_through(
-    merged: &mut Merged<'_>,
+    merged: &mut Merged<ChangeIterator<'_>>,
     row: &[u8],
     checksummed: &Bytes,
     visitor: &mut Visitor<'_>,
 ) -> Result<(), StoreError> {
-    while let Some((source, next)) = merged.peek() {
-        let order = next.cmp(row);
-        if order.is_ne() && order.is_lt() == merged.reverse {
-            break;
-        }
-        let (next, value) = merged.take(source)?;
+    while let Some((next, value)) = merged.next_through(row)? {
         visitor.call(&next, value.as_ref());
-        if order.is_eq() || visitor.stopped {
+        if next == row || visitor.stopped {
             return Ok(());
         }
     }

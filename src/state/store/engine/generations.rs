@@ -18,7 +18,7 @@ use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 
 use super::{Engine, EngineRows, Ingest, Rewrite, delete_directory, guard};
-use crate::store::change::Change;
+use crate::store::change::{Change, change_bytes};
 use crate::store::rows::StoreError;
 use crate::store::small_file::{RealFile, SmallFile};
 
@@ -123,8 +123,7 @@ fn allocated_bytes(path: &Path) -> u64 {
 }
 
 fn bytes_of(changes: &[Change]) -> u64 {
-    let bytes = |(row, value): &Change| row.len() + value.as_ref().map_or(0, Bytes::len);
-    changes.iter().map(bytes).sum::<usize>() as u64
+    changes.iter().map(change_bytes).sum::<usize>() as u64
 }
 
 fn abandoned() -> StoreError {
