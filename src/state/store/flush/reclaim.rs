@@ -37,6 +37,8 @@ pub(in crate::store) struct Reclaimer {
     /// The spaces that `phase` works on. Those that are retired meanwhile wait for the next round.
     spaces: BTreeSet<u32>,
     phase: Phase,
+    /// The rest of the space that is being purged. A scan from its start would pass all tombstones again.
+    purged: Option<RowReader>,
 }
 
 #[derive(Default)]
@@ -162,10 +164,14 @@ impl Reclaimer {
         all_retired: &mut BTreeSet<u32>,
     ) -> Result<(), StoreError> {
         let Some(&space) = self.spaces.first() else { return Ok(()) };
-        let (first, end) = space_range(space);
-        let rows_max = shared.options.flush_batch_rows;
-        let end = end.as_ref().map(|end| &end[..]);
-        if shared.engine.delete_range(&first, end, rows_max)? < rows_max {
+        let mut rest = self.purged.take().unwrap_or_else(|| RowReader::within(&[space].into()));
+        let deleted: Vec<Change> =
+            rest.read(shared)?.into_iter().map(|(row, _)| (row, None)).collect();
+        if !deleted.is_empty() {
+            shared.engine.apply(&deleted)?;
+        }
+        self.purged = Some(rest).filter(|rest| !rest.is_done());
+        if self.purged.is_none() {
             shared.engine.apply(&[(retired(space), None)])?;
             self.spaces.remove(&space);
             all_retired.remove(&space);
