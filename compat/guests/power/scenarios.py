@@ -31,16 +31,22 @@ class Writes(Scenario):
             began, ended = guest.logged_at("Compacting tables")[0], guest.logged_at("Compaction done")[0]
             compaction = Stage("a compaction", range(began, ended + 1))
         else:
-            compaction = Stage("a compaction", load[len(load) // 2 :], lambda: len(self.files("store/values/*")) > 1)
+            compaction = Stage("a compaction", between(guest, "merging runs", "runs merged"))
         snapshots = [flush for end in guest.logged_at("snapshot written") for flush in range(end - 10, end)]
         return [
             Stage("the first start", range(booted, started)),
             Stage("writes", load),
-            Stage("a store flush", load, lambda: self.files("store.journal")),
+            Stage("a store flush", between(guest, "flushing memtables", "memtables flushed")),
             Stage("a snapshot", snapshots, lambda: has_partial_snapshot(self)),
             compaction,
             Stage("writes after all background work", range(compacted, guest.now())),
         ]
+
+
+def between(guest: Guest, begin: str, end: str) -> list[int]:
+    """Returns the disk's flushes from each log line with `begin` to the next with `end`."""
+    spans = zip(guest.logged_at(begin), guest.logged_at(end), strict=False)
+    return [flush for first, last in spans for flush in range(first, last + 1)]
 
 
 def has_partial_snapshot(scenario: Scenario) -> bool:

@@ -70,7 +70,7 @@ impl MemoryPlan {
             (EngineKind::Fjall, _) => (FJALL_CACHE_BYTES_MAX, left_bytes / 6),
         };
         let store = match engine {
-            // A flush writes to sled block by block, so larger memtables would not help.
+            // sled's runs collect the changes of several flushes, so the memtables need not grow.
             EngineKind::Sled => StoreOptions {
                 cache_bytes: rows_bytes,
                 keys_max: Some(total_bytes / MIB * SLED_KEYS_PER_GIB / 1024),

@@ -212,7 +212,7 @@ impl ControlState {
         if !self.mark.is_empty() {
             return Some(RebuildReason::Marked(self.mark.clone()));
         }
-        if engine.name() != self.engine {
+        if !engine.opens(&self.engine) {
             return Some(RebuildReason::OtherEngine { before: self.engine.clone() });
         }
         let has_rebooted = self.boot_id != boot_id || self.boot_clock_ms > boot_clock_ms;

@@ -5,15 +5,15 @@
 //! changes become visible atomically in the *active memtable*. A full memtable is *frozen* (made
 //! immutable), and frozen memtables are *flushed* to the engine, oldest first, by the caller of
 //! [`Store::flush_step`]; the store starts no threads. A long-lived read view uses a snapshot
-//! of the engine. If the engine has none, the view blocks flushing, and memtables are spilled to
-//! files when memory runs low.
+//! of the engine. A [`FlushBarrier`] blocks flushing, and so does a view of an engine without
+//! snapshots. Memtables are then spilled to files when memory runs low.
 //!
 //! Reads check the memtables from newest to oldest, then the row cache, then the engine. While the
 //! engine waits for a disk, other threads load its rows (see [`Loads`]).
 //!
 //! Invariants:
-//! - A metadata row in the engine holds the engine's applied log index. During a flush, a redo
-//!   journal holds all changes until the engine has written them.
+//! - A metadata row in the engine holds the engine's applied log index. A flush is atomic, or a redo
+//!   journal holds all its changes until the engine has written them.
 //! - The engine's applied index never exceeds the durable index of the local transaction log, as
 //!   reported by the caller, or the index of a live [`FrozenView`] without a snapshot.
 //! - The row cache agrees with the engine for every row that no memtable holds. Memtables are read
@@ -28,6 +28,7 @@ mod cache_watch;
 mod capacity;
 mod change;
 mod control_file;
+mod disk_budget;
 mod engine;
 mod engine_reads;
 mod entry;
@@ -54,6 +55,7 @@ pub use cache_watch::CacheShortage;
 pub use capacity::{Outgrown, SLED_KEYS_PER_GIB};
 pub use change::Change;
 pub use control_file::{RebuildReason, boot_clock_ms, boot_id};
+pub use disk_budget::{DiskBudget, Pacer};
 pub use engine::choice::EngineChoice;
 pub use engine::fjall::FjallEngine;
 pub use engine::guard::engine_panic_is_caught;

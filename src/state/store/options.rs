@@ -31,7 +31,7 @@ pub struct StoreOptions {
     /// The maximum number of rows in one atomic write to the engine.
     pub flush_batch_rows: usize,
     /// A flush of at least this many rows writes them directly to new engine files (bulk
-    /// ingestion), if the engine supports that.
+    /// ingestion), if the engine supports that. So does one of large rows, and any flush to sled.
     pub ingest_rows_min: usize,
 }
 
@@ -77,7 +77,7 @@ impl StoreOptions {
         StoreOptions {
             memtable_bytes: self.memtable_bytes.min(bytes / MEMTABLES),
             memtables_bytes_max: self.memtables_bytes_max.min(bytes),
-            combined_bytes_max: self.combined_bytes_max.min(bytes / 4),
+            combined_bytes_max: self.combined_bytes_max.min(bytes / 2),
             loaded_bytes_max: self.loaded_bytes_max.min(bytes / 4),
             ..self
         }

@@ -9,6 +9,7 @@ use parking_lot::{Mutex, RwLock};
 
 use super::cache_watch::CacheWatch;
 use super::control_file::{ControlState, RebuildProgress};
+use super::disk_budget::DiskBudget;
 use super::engine::checksum::verify_checksum;
 use super::engine::watchdog::Calls;
 use super::engine::{Engine, EngineRows};
@@ -28,6 +29,9 @@ use super::small_file::{SmallFile, is_full_disk};
 pub(super) struct Shared {
     pub options: StoreOptions,
     pub engine: Box<dyn Engine>,
+    /// See [`super::EngineChoice::ingests_into_runs`].
+    pub ingests_into_runs: bool,
+    pub budget: DiskBudget,
     pub engine_calls: Arc<Calls>,
     pub journal: Box<dyn SmallFile>,
     pub control_file: Box<dyn SmallFile>,

@@ -8,6 +8,7 @@ use super::generations::{Generations, Opener, current_directory};
 use super::memory::MemoryEngine;
 use super::sled::SledEngine;
 use super::{Engine, delete_directory};
+use crate::store::disk_budget::DiskBudget;
 use crate::store::rows::StoreError;
 use crate::store::small_file::at;
 
@@ -55,13 +56,26 @@ impl EngineChoice {
     }
 
     /// Returns the name of the engine's file format, which the store records in its control file.
-    /// A store that was written under another name is rebuilt, also by earlier releases.
+    /// A program rebuilds a store whose format it does not know.
     pub fn name(&self) -> &'static str {
         match self {
-            EngineChoice::Sled { .. } => "sled with a digest",
+            EngineChoice::Sled { .. } => "sled with runs",
             EngineChoice::Fjall { .. } => "fjall without its journal",
             EngineChoice::Memory(_) => "memory",
         }
+    }
+
+    /// Returns whether the engine can open files of the format `name`.
+    pub(in crate::store) fn opens(&self, name: &str) -> bool {
+        // That format has no runs, and all its blocks are in sled itself.
+        name == self.name()
+            || matches!((self, name), (EngineChoice::Sled { .. }, "sled with a digest"))
+    }
+
+    /// Returns whether the engine writes ingested rows a second time later. An ingestion then replaces the
+    /// journal of a flush at no cost, but would only slow down a rebuild.
+    pub(in crate::store) fn ingests_into_runs(&self) -> bool {
+        matches!(self, EngineChoice::Sled { .. })
     }
 
     /// Returns whether a power failure leaves the engine with a prefix of its batches that includes
@@ -80,15 +94,27 @@ impl EngineChoice {
     }
 
     /// Opens or creates the engine. A panic inside the engine is returned as an error.
-    pub(in crate::store) fn open(&self) -> Result<Box<dyn Engine>, StoreError> {
+    pub(in crate::store) fn open(
+        &self,
+        budget: &DiskBudget,
+    ) -> Result<Box<dyn Engine>, StoreError> {
+        let budget = budget.clone();
         let (directory, open): (_, Opener) = match *self {
             EngineChoice::Sled { ref directory, cache_capacity_bytes, flush_every_ms } => {
-                let open = move |path| SledEngine::open(path, cache_capacity_bytes, flush_every_ms);
+                let open = move |path| {
+                    SledEngine::open_within(
+                        path,
+                        cache_capacity_bytes,
+                        flush_every_ms,
+                        budget.clone(),
+                    )
+                };
                 (directory, Box::new(move |path| Ok(Box::new(open(path)?))))
             }
             EngineChoice::Fjall { ref directory, cache_capacity_bytes, write_buffers_bytes } => {
                 let open = move |path| {
-                    let engine = FjallEngine::open(path, cache_capacity_bytes);
+                    let engine =
+                        FjallEngine::open_within(path, cache_capacity_bytes, budget.clone());
                     engine.map(|engine| engine.with_write_buffers(write_buffers_bytes))
                 };
                 (directory, Box::new(move |path| Ok(Box::new(open(path)?))))

@@ -11,6 +11,7 @@
 mod long_keys;
 mod opening;
 mod snapshot;
+mod table_files;
 mod tombstones;
 
 use std::fs::{self, File};
@@ -30,10 +31,12 @@ use rustix::fs::statvfs;
 
 use self::long_keys::{PLAIN_BYTES, is_long, join, stored};
 use self::snapshot::Snapshot;
+use self::table_files::TableFiles;
 use self::tombstones::TombstoneCompactor;
 use super::guard;
 use super::{Engine, EngineRows, Ingest, delete_directory, sync_tree};
-use crate::store::change::Change;
+use crate::store::change::{Change, change_bytes};
+use crate::store::disk_budget::DiskBudget;
 use crate::store::rows::StoreError;
 
 /// A fjall database with a single keyspace that holds the rows.
@@ -52,6 +55,7 @@ pub struct FjallEngine {
     /// The number of batches and ingestions that have begun.
     writes: Arc<AtomicU64>,
     compactor: Mutex<TombstoneCompactor>,
+    tables: Arc<TableFiles>,
 }
 
 #[derive(Clone)]
@@ -99,6 +103,15 @@ impl FjallEngine {
 
     /// Opens or creates the database in `directory`.
     pub fn open(directory: PathBuf, cache_capacity_bytes: u64) -> Result<Self, StoreError> {
+        FjallEngine::open_within(directory, cache_capacity_bytes, DiskBudget::default())
+    }
+
+    /// Like [`FjallEngine::open`], for a node with this budget.
+    pub(super) fn open_within(
+        directory: PathBuf,
+        cache_capacity_bytes: u64,
+        budget: DiskBudget,
+    ) -> Result<Self, StoreError> {
         let engine = FjallEngine {
             directory,
             cache_capacity_bytes,
@@ -108,6 +121,7 @@ impl FjallEngine {
             buffered_bytes: AtomicU64::new(0),
             writes: Arc::default(),
             compactor: Mutex::default(),
+            tables: TableFiles::new(budget),
         };
         *engine.files.write() = Some(engine.open_files()?);
         Ok(engine)
@@ -147,12 +161,15 @@ impl FjallEngine {
         fs::create_dir_all(&self.directory)?;
         opening::prepare(&self.directory)?;
         self.guarded(|| {
+            let filters = self.tables.filters();
             let database = Database::builder(&self.directory)
+                .with_compaction_filter_factories(Arc::new(move |_| Some(filters.clone())))
                 .cache_size(self.cache_capacity_bytes)
                 .max_cached_files(Some(FjallEngine::OPEN_FILES_MAX))
                 .worker_threads(WORKERS)
                 .open()?;
             let rows = database.keyspace("rows", table_options)?;
+            self.tables.follow(rows.path().join("tables"));
             // fjall does not sync the names of the directories that it has just created.
             for parent in ["keyspaces", ".."] {
                 File::open(self.directory.join(parent))?.sync_all()?;
@@ -176,9 +193,17 @@ impl FjallEngine {
         rows.rotate_memtable().map(drop)
     }
 
+    /// Tells the budget how far compaction has fallen behind. It pauses no more well before writes stall.
+    fn publish_urgency(&self, rows: &Keyspace) {
+        let trigger = f64::from(L0_COMPACTION_TRIGGER);
+        self.tables.budget.set_engine_urgency(rows.l0_table_count() as f64 / trigger - 1.0);
+    }
+
     fn drop_files(&self) -> Result<(), StoreError> {
-        let compacted = self.compactor.lock().finish();
+        // Closing waits for the compactions.
+        self.tables.budget.set_engine_urgency(1.0);
         let files = self.files.write().take();
+        let compacted = self.compactor.lock().finish();
         self.guarded(|| {
             drop(files);
             Ok(())
@@ -232,8 +257,8 @@ fn is_full(directory: &Path) -> bool {
 }
 
 /// Returns the approximate size of a change in a write buffer.
-fn buffered_bytes((row, value): &Change) -> u64 {
-    (row.len() + value.as_ref().map_or(0, Bytes::len) + BUFFERED_ROW_BYTES) as u64
+fn buffered_bytes(change: &Change) -> u64 {
+    (change_bytes(change) + BUFFERED_ROW_BYTES) as u64
 }
 
 /// The thread of a compaction would keep the files locked.
@@ -252,14 +277,19 @@ impl Ingest for FjallEngine {
         let Files { rows, database } = self.files()?;
         self.guarded(|| {
             let mut ingestion = rows.start_ingestion()?;
-            for (row, value) in changes {
+            let mut sync = self.tables.syncer();
+            for (row, value) in changes.inspect(|change| sync(change_bytes(change) as u64)) {
                 match value {
                     Some(value) => ingestion.write(&row[..], &value[..])?,
-                    None => ingestion.write_tombstone(&row[..])?,
+                    None => {
+                        self.compactor.lock().note_tombstone(&rows, &row)?;
+                        ingestion.write_tombstone(&row[..])?;
+                    }
                 }
             }
             self.writes.fetch_add(1, Ordering::SeqCst);
             ingestion.finish()?;
+            self.publish_urgency(&rows);
             self.reclaim_rounds.store(RECLAIM_ROUNDS, Ordering::Relaxed);
             let journal_grows = database.journal_disk_space()? > JOURNAL_BYTES_MAX;
             if journal_grows || rows.l0_table_count() >= L0_BACKLOG {
@@ -303,7 +333,10 @@ impl Engine for FjallEngine {
                 match value {
                     Some(value) if is_long(&key) => batch.insert(rows, &key[..], join(rest, value)),
                     Some(value) => batch.insert(rows, &key[..], &value[..]),
-                    None => batch.remove(rows, &key[..]),
+                    None => {
+                        self.compactor.lock().note_tombstone(rows, &key)?;
+                        batch.remove(rows, &key[..]);
+                    }
                 }
             }
             self.writes.fetch_add(1, Ordering::SeqCst);
@@ -337,7 +370,7 @@ impl Engine for FjallEngine {
         }
         let Files { rows, database } = self.files()?;
         // Tables that a running compaction replaces can be deleted only after it ends.
-        if database.active_compactions() > 0 {
+        if database.active_compactions() > 0 || self.compactor.lock().is_running() {
             return Ok(false);
         }
         self.reclaim_rounds.store(left - 1, Ordering::Relaxed);
@@ -353,12 +386,12 @@ impl Engine for FjallEngine {
     }
 
     fn check(&self) -> Result<(), StoreError> {
-        match &*self.files.read() {
-            // Use `persist` as a health check. It is the only fjall call that reports a failed
-            // background thread without changing any data.
-            Some(files) => self.guarded(|| files.database.persist(PersistMode::Buffer)),
-            None => Ok(()),
-        }
+        self.tables.close_deleted();
+        let Some(files) = &*self.files.read() else { return Ok(()) };
+        self.publish_urgency(&files.rows);
+        // Use `persist` as a health check. It is the only fjall call that reports a failed
+        // background thread without changing any data.
+        self.guarded(|| files.database.persist(PersistMode::Buffer))
     }
 
     fn ingest(&self) -> Option<&dyn Ingest> {

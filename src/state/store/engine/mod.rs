@@ -95,7 +95,7 @@ pub trait Engine: EngineRows {
         Ok(true)
     }
 
-    /// Does one bounded step of freeing the space of replaced and deleted data. Returns `false` if
+    /// Does one bounded step of compacting, or of freeing the space of old data. Returns `false` if
     /// there was nothing to do.
     fn collect_garbage(&self) -> Result<bool, StoreError> {
         Ok(false)

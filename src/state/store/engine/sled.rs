@@ -1,6 +1,6 @@
 //! The engine adapter for sled 0.34.
 //!
-//! The adapter works around seven behaviours of sled:
+//! The adapter works around these behaviours of sled:
 //! - Its `flush` does not fsync, so [`Engine::sync`] also syncs the file `db`.
 //! - It panics on corruption, both when opening and later, so every call is guarded.
 //! - It can recover outdated pages from a damaged file, so [`digest`] verifies the whole state.
@@ -9,6 +9,7 @@
 //! - It deadlocks if too many of its disk writes are queued, so [`blocks`] flushes it regularly.
 //! - Its memory grows with the size of the values, so [`large_values`] and [`long_rows`] store
 //!   those elsewhere.
+//! - It has no snapshots and no large atomic writes, so changes reach it through [`runs`].
 //!
 //! Background flushing is enabled and compression is disabled.
 //!
@@ -16,14 +17,17 @@
 //! reports a failed writeback once to each descriptor that was open at the time, and sled's
 //! background thread only logs the error that it receives.
 
+mod appender;
 mod block;
 mod blocks;
 mod digest;
 mod large_values;
 mod long_rows;
+mod runs;
 #[cfg(test)]
 mod tests;
 mod value_files;
+mod value_log;
 
 use std::fs::{self, File};
 use std::io;
@@ -35,32 +39,32 @@ use bytes::Bytes;
 use parking_lot::RwLock;
 
 use self::blocks::{BLOCK_BYTES, Blocks, SEGMENT_BYTES};
-use self::large_values::{FILE_BYTES, LIVE_BYTES_PREFIX, LargeValues};
+use self::large_values::LargeValues;
+use self::runs::Runs;
+use self::value_log::{FILE_BYTES, LogOptions};
 use super::guard;
-use super::{Engine, EngineRows, delete_directory, sync_tree};
+use super::{Engine, EngineRows, Ingest, delete_directory, sync_tree};
 use crate::store::change::Change;
+use crate::store::disk_budget::DiskBudget;
 use crate::store::rows::StoreError;
 
 /// How long to retry when the database is locked. A dropped database keeps its file lock briefly,
 /// until sled's threads exit. After this time, the lock is assumed to belong to another process.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// With a smaller cache, blocks have half the size. sled keeps thousands of pages whatever its limit,
-/// and a node with so little memory has no room for that many large ones.
-const SMALL_CACHE_BYTES: u64 = 16 << 20;
-
 /// A sled database whose default tree holds the blocks of rows.
 pub struct SledEngine {
     directory: PathBuf,
     cache_capacity_bytes: u64,
     flush_every_ms: u64,
+    budget: DiskBudget,
     /// The open database. It is `None` after closing, or if reopening it after a wipe failed.
     files: RwLock<Option<Files>>,
 }
 
 #[derive(Clone)]
 struct Files {
-    rows: Arc<LargeValues>,
+    rows: Arc<Runs>,
     /// A separate descriptor for syncing sled's data file. It is opened before sled writes
     /// anything, so that it sees every writeback error.
     data: Arc<File>,
@@ -73,10 +77,26 @@ impl SledEngine {
         cache_capacity_bytes: u64,
         flush_every_ms: u64,
     ) -> Result<Self, StoreError> {
+        SledEngine::open_within(
+            directory,
+            cache_capacity_bytes,
+            flush_every_ms,
+            DiskBudget::default(),
+        )
+    }
+
+    /// Like [`SledEngine::open`], for a node with this budget.
+    pub(super) fn open_within(
+        directory: PathBuf,
+        cache_capacity_bytes: u64,
+        flush_every_ms: u64,
+        budget: DiskBudget,
+    ) -> Result<Self, StoreError> {
         let engine = SledEngine {
             directory,
             cache_capacity_bytes,
             flush_every_ms,
+            budget,
             files: RwLock::new(None),
         };
         *engine.files.write() = Some(engine.open_files()?);
@@ -90,10 +110,14 @@ impl SledEngine {
             .truncate(false)
             .write(true)
             .open(self.directory.join("db"))?;
-        let is_small = self.cache_capacity_bytes < SMALL_CACHE_BYTES;
-        let block_bytes = if is_small { BLOCK_BYTES / 2 } else { BLOCK_BYTES };
-        let blocks = Blocks::open(self.open_db()?, block_bytes)?;
-        let rows = LargeValues::open(blocks, self.directory.join("values"), FILE_BYTES)?;
+        let files = |name| LogOptions {
+            directory: self.directory.join(name),
+            file_bytes: FILE_BYTES,
+            budget: self.budget.clone(),
+        };
+        let blocks = Blocks::open(self.open_db()?, BLOCK_BYTES, files("blocks"))?;
+        let sled = LargeValues::open(blocks, files("values"))?;
+        let rows = Runs::open(sled, self.directory.join("runs"), self.budget.clone())?;
         Ok(Files { rows: Arc::new(rows), data: Arc::new(data) })
     }
 
@@ -128,11 +152,6 @@ impl SledEngine {
     }
 }
 
-/// Limits the end of a scan so that it excludes the adapter's own rows.
-fn clamp(end: Option<&[u8]>) -> Option<&[u8]> {
-    Some(end.map_or(LIVE_BYTES_PREFIX, |end| end.min(LIVE_BYTES_PREFIX)))
-}
-
 /// Returns whether the database is locked by another process or by a recently dropped instance.
 fn is_locked(error: &io::Error) -> bool {
     error.to_string().starts_with("could not acquire lock")
@@ -157,10 +176,7 @@ impl EngineRows for SledEngine {
     fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
         let guard = self.files.read();
         let files = guard.as_ref().ok_or_else(|| StoreError::Engine("sled is closed".into()))?;
-        match files.rows.blocks().get(row)? {
-            Some(stored) => files.rows.resolve(row, stored),
-            None => Ok(None),
-        }
+        files.rows.current().get(row)
     }
 
     fn scan(
@@ -170,11 +186,17 @@ impl EngineRows for SledEngine {
         reverse: bool,
         visit: &mut dyn FnMut(&[u8], Bytes) -> bool,
     ) -> Result<(), StoreError> {
-        let Files { rows, .. } = self.files()?;
-        rows.blocks().scan(first, clamp(end), reverse, &mut |row, stored| {
-            let value = rows.resolve(row, Bytes::copy_from_slice(stored))?;
-            Ok(value.is_none_or(|value| visit(row, value)))
-        })
+        self.files()?.rows.current().scan(first, end, reverse, visit)
+    }
+}
+
+impl Ingest for SledEngine {
+    fn row_bytes_max(&self) -> usize {
+        usize::MAX
+    }
+
+    fn ingest(&self, changes: &mut dyn Iterator<Item = Change>) -> Result<(), StoreError> {
+        self.files()?.rows.ingest(changes)
     }
 }
 
@@ -183,37 +205,30 @@ impl Engine for SledEngine {
         self.files()?.rows.apply(changes)
     }
 
-    /// Unlike the default, this reads no large values.
-    fn delete_range(
-        &self,
-        first: &[u8],
-        end: Option<&[u8]>,
-        rows_max: usize,
-    ) -> Result<usize, StoreError> {
-        let Files { rows, .. } = self.files()?;
-        let mut changes = Vec::new();
-        rows.blocks().scan(first, clamp(end), false, &mut |row, _| {
-            changes.push((Bytes::copy_from_slice(row), None));
-            Ok(changes.len() < rows_max)
-        })?;
-        if !changes.is_empty() {
-            rows.apply(&changes)?;
-        }
-        Ok(changes.len())
+    fn snapshot(&self) -> Option<Box<dyn EngineRows>> {
+        Some(Box::new(self.files().ok()?.rows.snapshot()))
+    }
+
+    fn deleted_rows(&self) -> u64 {
+        self.files().map_or(0, |files| files.rows.tombstones())
+    }
+
+    fn ingest(&self) -> Option<&dyn Ingest> {
+        Some(self)
     }
 
     fn flush(&self) -> Result<(), StoreError> {
-        self.files()?.rows.blocks().flush()
+        self.files()?.rows.sled.blocks().flush()
     }
 
     fn collect_garbage(&self) -> Result<bool, StoreError> {
-        self.files()?.rows.collect_garbage()
+        self.files()?.rows.compact()
     }
 
     fn sync(&self) -> Result<(), StoreError> {
         let Files { rows, data } = self.files()?;
         rows.sync()?;
-        let flushed = rows.blocks().flush();
+        let flushed = rows.sled.blocks().flush();
         // If a sync fails, even because the disk is full, data that sled considers written has been
         // lost.
         data.sync_all().map_err(|error| {

@@ -10,7 +10,7 @@
 //! 4. The journal is removed and the memtables are dropped.
 //!
 //! If the engine supports [`Ingest`], a large flush is a single atomic ingestion that includes the
-//! new applied index.
+//! new applied index. With sled, a flush of any size is.
 
 pub(super) mod journal;
 mod reclaim;
@@ -27,6 +27,7 @@ use self::spilling::spill_blocked;
 use self::state::{ActiveFlush, Flusher, Progress};
 use crate::planted::{Bug, plants};
 use crate::store::change::Change;
+use crate::store::disk_budget::DiskBudget;
 use crate::store::engine::checksum::add_checksum;
 use crate::store::engine::{Engine, Ingest};
 use crate::store::local_rows::{FLUSHING, MARKER, retired_space};
@@ -188,7 +189,6 @@ impl Store {
 impl Flusher {
     fn step(&mut self, shared: &Shared, limits: &FlushLimits) -> Result<FlushProgress, StoreError> {
         let Some(mut current) = self.current.take() else {
-            self.spend_spill_credit(shared, limits)?;
             if self.owed_rows > 0 && !self.retired.is_empty() {
                 self.owed_rows = self.owed_rows.saturating_sub(shared.options.flush_batch_rows);
                 return self.reclaimer.step(shared, &mut self.retired, limits.bytes_max);
@@ -214,7 +214,7 @@ impl Flusher {
         shared.engine.flush()?;
         shared.journal.remove()?;
         let rows = current.changes.iter().map(|(row, _)| &row[..]);
-        Ok(self.finish(shared, rows, current.memtables, current.progress, current.end))
+        Ok(self.finish(shared, rows, current.memtables, current.end))
     }
 
     /// Drops the `count` oldest memtables, which the engine now holds.
@@ -223,7 +223,6 @@ impl Flusher {
         shared: &Shared,
         rows: impl Iterator<Item = &'a [u8]>,
         count: usize,
-        progress: Progress,
         end: u64,
     ) -> FlushProgress {
         // While retired rows wait, the flushes must not add rows faster than those are deleted.
@@ -233,10 +232,10 @@ impl Flusher {
         // Freeing the memtables is slow, so they are dropped after the lock is released.
         let mut memtables = shared.memtables.write();
         let gone: Vec<_> = (0..count).map_while(|_| memtables.pop_oldest()).collect();
-        self.spill_credit_bytes += progress.earned_bytes();
-        shared.unflushed.releasing.store(self.spill_credit_bytes, Ordering::Relaxed);
+        shared.unflushed.releasing.store(0, Ordering::Relaxed);
         drop(memtables);
         drop(gone);
+        tracing::debug!(end, "memtables flushed");
         FlushProgress::Flushed(end)
     }
 
@@ -272,6 +271,7 @@ impl Flusher {
             return Ok(FlushProgress::Idle);
         };
         assert!(from < end, "a flush must advance the marker: from {from} to {end}");
+        tracing::debug!(from, end, "flushing memtables");
         let spilled: Vec<_> =
             memtables.iter().map(|memtable| memtable.read_spilled()).collect::<Result<_, _>>()?;
         let sorted = memtables.iter().zip(&spilled).map(|(memtable, spilled)| match spilled {
@@ -280,11 +280,8 @@ impl Flusher {
         });
         let changes: Vec<ChangeRef> = sorted.reduce(merged).unwrap_or_default();
         let in_memory = memtables.iter().filter(|memtable| memtable.changes.in_memory().is_some());
-        let progress = Progress {
-            changes_bytes: memtables.iter().map(|memtable| memtable.changes_bytes).sum(),
-            memory_bytes: in_memory.map(|memtable| memtable.changes_bytes).sum(),
-            credit_bytes: self.spill_credit_bytes,
-        };
+        let progress =
+            Progress { memory_bytes: in_memory.map(|memtable| memtable.changes_bytes).sum() };
         if let Some(engine) = ingester_for(shared, &changes) {
             match ingest(shared, engine, &changes, (end, progress), limits.pause) {
                 Err(StoreError::Io(error)) if is_full_disk(&error) => {
@@ -294,7 +291,7 @@ impl Flusher {
                 ingested => ingested?,
             }
             let rows = changes.iter().map(|change| change.row);
-            return Ok(self.finish(shared, rows, memtables.len(), progress, end));
+            return Ok(self.finish(shared, rows, memtables.len(), end));
         }
         let changes: Vec<Change> = changes.iter().map(ChangeRef::copy).collect();
         match shared.journal.write(&journal::encode(from, end, &changes)) {
@@ -344,8 +341,10 @@ impl ActiveFlush {
 /// are enough of them to make it worthwhile.
 fn ingester_for<'a>(shared: &'a Shared, changes: &[ChangeRef]) -> Option<&'a dyn Ingest> {
     let engine = shared.engine.ingest()?;
-    let longest = changes.iter().map(|change| change.row.len()).max()?;
-    let many = changes.len() >= shared.options.ingest_rows_min;
+    let longest = changes.iter().map(|change| change.row.len()).max().unwrap_or(0);
+    let many = shared.ingests_into_runs
+        || changes.len() >= shared.options.ingest_rows_min
+        || changes.iter().map(ChangeRef::bytes).sum::<usize>() >= BATCH_BYTES_MAX;
     (many && longest <= engine.row_bytes_max()).then_some(engine)
 }
 
@@ -371,7 +370,9 @@ fn ingest(
     let (all, mut bytes) = (changes.len(), 0);
     let before = before.chunks(PREFETCH_ROWS).enumerate().flat_map(|(number, changes)| {
         bytes += changes.iter().map(ChangeRef::bytes).sum::<usize>();
-        if number % (INGEST_CHUNK_ROWS / PREFETCH_ROWS) == 0 || bytes >= BATCH_BYTES_MAX {
+        if number % (INGEST_CHUNK_ROWS / PREFETCH_ROWS) == 0
+            || bytes as u64 >= DiskBudget::SLICE_BYTES_MIN
+        {
             bytes = 0;
             progress.report(&shared.unflushed, number * PREFETCH_ROWS, all);
             pause();

@@ -21,8 +21,6 @@ pub(in crate::store) struct Flusher {
     pub(super) reclaimer: Reclaimer,
     /// How many retired rows must be deleted before the next flush begins.
     pub(in crate::store) owed_rows: usize,
-    /// The size of the memtables that may be spilled because older spilled ones have been flushed.
-    pub(super) spill_credit_bytes: usize,
 }
 
 /// A memtable flush whose changes are already in the journal and are being written to the storage
@@ -39,29 +37,19 @@ pub(super) struct ActiveFlush {
     pub(super) done: usize,
 }
 
-/// The sizes from which a flush computes its progress.
+/// The size from which a flush computes its progress.
 #[derive(Clone, Copy)]
 pub(super) struct Progress {
-    /// The in-memory size of the memtables being flushed, including the spilled ones.
-    pub(super) changes_bytes: usize,
-    /// The size of those memtables that are not spilled.
+    /// The size of the memtables being flushed, without the spilled ones.
     pub(super) memory_bytes: usize,
-    /// [`Flusher::spill_credit_bytes`] before the flush.
-    pub(super) credit_bytes: usize,
 }
 
 impl Progress {
-    /// Returns the size of the memtables that may be spilled in return for this flush. It is half
-    /// of the spilled bytes that the flush writes, so that the spilled backlog keeps shrinking.
-    pub fn earned_bytes(&self) -> usize {
-        (self.changes_bytes - self.memory_bytes) / 2
-    }
-
     /// Publishes that `rows` out of `all` rows have been written to the engine.
     pub fn report(&self, usage: &UsageCounters, rows: usize, all: usize) {
         let part = rows as f64 / all.max(1) as f64;
-        let bytes = ((self.memory_bytes + self.earned_bytes()) as f64 * part) as usize;
-        usage.releasing.store(self.credit_bytes + bytes, Ordering::Relaxed);
+        let bytes = (self.memory_bytes as f64 * part) as usize;
+        usage.releasing.store(bytes, Ordering::Relaxed);
     }
 }
 

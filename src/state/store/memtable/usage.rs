@@ -14,7 +14,7 @@ pub struct MemtableUsage {
     /// approximates their size on disk.
     pub changes_bytes: usize,
     /// The part of [`MemtableUsage::memory_bytes`] that will soon be freed: the rows that the
-    /// running flush has already written, and those that may be spilled in return for its work.
+    /// running flush has already written.
     pub releasing_bytes: usize,
 }
 

@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize};
 use parking_lot::{Mutex, RwLock};
 
 use super::control_file::{ControlRead, ControlState, RebuildReason};
+use super::disk_budget::DiskBudget;
 use super::engine::choice::EngineChoice;
 use super::engine::watchdog::WatchedEngine;
 use super::flush::state::Flusher;
@@ -100,7 +101,7 @@ impl Store {
     ) -> Result<(Store, Opened), StoreError> {
         assert!(options.flush_batch_rows > 0, "the batch size must be positive");
         let StoreLocation { engine: choice, journal, control_file, boot_id, boot_clock_ms } = place;
-        let now_ms = boot_clock_ms();
+        let (now_ms, budget) = (boot_clock_ms(), DiskBudget::default());
         drop_journal_if_disk_is_full(&*control_file, &*journal)?;
         let (found, mut reason_to_rebuild, missing) = match ControlState::read(&*control_file)? {
             ControlRead::Missing => (ControlState::default(), None, true),
@@ -140,7 +141,13 @@ impl Store {
             if !missing {
                 opening.write(&*control_file)?;
             }
-            match validate::open_and_validate(&choice, &*journal, running.synced_index, missing) {
+            match validate::open_and_validate(
+                &choice,
+                &budget,
+                &*journal,
+                running.synced_index,
+                missing,
+            ) {
                 Ok(Ok(validated)) => opened = Some(validated),
                 Ok(Err(rebuild_reason)) => reason_to_rebuild = Some(rebuild_reason),
                 Err(error) => {
@@ -151,7 +158,7 @@ impl Store {
                 }
             }
         }
-        let half = rebuild::reopen(&choice, &*control_file, &found, &running)?;
+        let half = rebuild::reopen(&choice, &budget, &*control_file, &found, &running)?;
         let (half, rebuild_progress) = half.unzip();
         let (control, engine, flusher, applied) = match (opened, half, &reason_to_rebuild) {
             (Some((engine, flusher, applied)), ..) => (opening, engine, flusher, applied),
@@ -163,7 +170,7 @@ impl Store {
                 marked.write(&*control_file)?;
                 choice.delete_files()?;
                 journal.remove()?;
-                let engine = choice.open()?;
+                let engine = choice.open(&budget)?;
                 // An empty engine is the valid state at index 0, so reset the synced index to 0.
                 let empty = ControlState { synced_index: 0, ..running };
                 empty.write(&*control_file)?;
@@ -178,6 +185,8 @@ impl Store {
         let shared = Arc::new(Shared {
             options,
             engine: Box::new(engine),
+            ingests_into_runs: choice.ingests_into_runs(),
+            budget,
             engine_calls,
             journal,
             control_file,

@@ -11,9 +11,10 @@ use bytes::Bytes;
 
 use crate::store::change::Change;
 use crate::store::control_file::{ControlState, REBUILD_MARK, RebuildProgress};
-use crate::store::engine::Engine;
+use crate::store::disk_budget::DiskBudget;
 use crate::store::engine::checksum::{add_checksum, verify_checksum};
 use crate::store::engine::choice::EngineChoice;
+use crate::store::engine::{Engine, Ingest};
 use crate::store::flush::index_changes;
 use crate::store::rows::StoreError;
 use crate::store::shared::{Shared, Store};
@@ -32,6 +33,7 @@ const ROW_OVERHEAD_BYTES: usize = 100;
 #[allow(clippy::type_complexity)]
 pub(super) fn reopen(
     choice: &EngineChoice,
+    budget: &DiskBudget,
     control_file: &dyn SmallFile,
     found: &ControlState,
     running: &ControlState,
@@ -45,7 +47,7 @@ pub(super) fn reopen(
         ControlState { mark: REBUILD_MARK.to_owned(), synced_index: 0, ..running.clone() };
     control.write(control_file)?;
     // Ignore the error: the caller falls back to an empty engine.
-    let Ok(engine) = choice.open() else { return Ok(None) };
+    let Ok(engine) = choice.open(budget) else { return Ok(None) };
     let last = engine.get(&partial.last).ok().flatten();
     let is_intact =
         last.is_some_and(|checksummed| verify_checksum(&partial.last, &checksummed).is_ok());
@@ -151,7 +153,7 @@ impl Rebuild {
         self.batch.push((row, Some(checksummed)));
         self.rows += 1;
         let shared = &self.store.shared;
-        let (rows_max, bytes_max) = match shared.engine.ingest() {
+        let (rows_max, bytes_max) = match self.ingester() {
             Some(_) => (usize::MAX, INGESTED_BYTES),
             None => (shared.options.flush_batch_rows, BATCH_BYTES),
         };
@@ -185,6 +187,11 @@ impl Rebuild {
         self.rows
     }
 
+    fn ingester(&self) -> Option<&dyn Ingest> {
+        let shared = &self.store.shared;
+        if shared.ingests_into_runs { None } else { shared.engine.ingest() }
+    }
+
     /// Writes the buffered rows to the engine.
     fn write_buffered(&mut self) -> Result<(), StoreError> {
         let engine = &*self.store.shared.engine;
@@ -192,7 +199,7 @@ impl Rebuild {
         // Ordinary writes would also stay in the engine's journal, and so take twice the space.
         let is_large = std::mem::take(&mut self.batch_bytes) >= BATCH_BYTES;
         let many = is_large || batch.len() >= self.store.shared.options.ingest_rows_min;
-        if let Some(ingesting) = engine.ingest().filter(|_| many) {
+        if let Some(ingesting) = self.ingester().filter(|_| many) {
             let row_bytes_max = ingesting.row_bytes_max();
             let long = batch.extract_if(.., |(row, _)| row.len() > row_bytes_max).collect();
             let others = std::mem::replace(&mut batch, long);

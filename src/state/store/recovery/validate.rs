@@ -1,6 +1,7 @@
 //! Validates an engine at startup and completes an interrupted flush from its journal.
 
 use crate::store::control_file::RebuildReason;
+use crate::store::disk_budget::DiskBudget;
 use crate::store::engine::Engine;
 use crate::store::engine::checksum::verify_checksum;
 use crate::store::engine::choice::EngineChoice;
@@ -17,11 +18,12 @@ type Validated = Result<(Box<dyn Engine>, Flusher, u64), RebuildReason>;
 /// rebuilt.
 pub(super) fn open_and_validate(
     choice: &EngineChoice,
+    budget: &DiskBudget,
     journal: &dyn SmallFile,
     synced_index: u64,
     control_file_missing: bool,
 ) -> Result<Validated, StoreError> {
-    let result = choice.open().and_then(|engine| {
+    let result = choice.open(budget).and_then(|engine| {
         let mut empty = true;
         engine.scan(&[], None, false, &mut |_, _| {
             empty = false;

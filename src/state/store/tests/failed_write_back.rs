@@ -74,12 +74,13 @@ fn sled_reports_a_failed_write_back() {
     let other = File::open(directory.join("db")).expect("the data file exists");
     let mut random = fastrand::Rng::with_seed(1);
     let change = |number: u32| {
-        let value: Vec<u8> = std::iter::repeat_with(|| random.u8(..)).take(500).collect();
-        (Bytes::copy_from_slice(&number.to_be_bytes()), Some(Bytes::from(value)))
+        // Long rows are in sled's own file.
+        let row: Vec<u8> = std::iter::repeat_with(|| random.u8(..)).take(20_000).collect();
+        (Bytes::from(row), Some(Bytes::copy_from_slice(&number.to_be_bytes())))
     };
-    let changes: Vec<_> = (0..80_000).map(change).collect();
+    let changes: Vec<_> = (0..2000).map(change).collect();
     // Whether sled sees the error here depends on the timing of the writeback.
-    let _ = changes.chunks(1000).try_for_each(|changes| engine.apply(changes));
+    let _ = changes.chunks(10).try_for_each(|changes| engine.apply(changes));
     let _ = engine.flush();
     let deadline = Instant::now() + TIMEOUT;
     while other.sync_all().is_ok() {

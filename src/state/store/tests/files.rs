@@ -272,9 +272,29 @@ fn readers_see_whole_entries(engine: Choice) {
 }
 
 #[test]
-fn a_frozen_view_of_fjall_blocks_no_flush_and_keeps_its_state() {
-    let directory = synced(fjall);
-    let (store, _) = open(fjall, directory.path());
+fn a_barrier_keeps_later_entries_out_of_the_engine() {
+    for engine in BOTH {
+        let directory = synced(engine);
+        let (store, _) = open(engine, directory.path());
+        apply(&store, &["before"]);
+        let barrier = crate::store::FlushBarrier::new(&store);
+        apply(&store, &["after"]);
+        flush(&store);
+        assert_eq!(store.flushed(), 4);
+        drop(barrier);
+        flush(&store);
+        assert_eq!(store.flushed(), 5);
+    }
+}
+
+#[test]
+fn a_frozen_view_blocks_no_flush_and_keeps_its_state() {
+    BOTH.into_iter().for_each(frozen_views_keep_their_state);
+}
+
+fn frozen_views_keep_their_state(engine: Choice) {
+    let directory = synced(engine);
+    let (store, _) = open(engine, directory.path());
     let (mut random, mut views) = (fastrand::Rng::with_seed(1), Vec::new());
     for step in 0..60 {
         let mut entry = store.entry();
@@ -305,8 +325,12 @@ fn a_frozen_view_of_fjall_blocks_no_flush_and_keeps_its_state() {
 
 #[test]
 fn a_view_that_outlives_a_rebuild_deletes_no_new_file() {
-    let directory = synced(fjall);
-    let (store, _) = open(fjall, directory.path());
+    BOTH.into_iter().for_each(view_outlives_a_rebuild);
+}
+
+fn view_outlives_a_rebuild(engine: Choice) {
+    let directory = synced(engine);
+    let (store, _) = open(engine, directory.path());
     let ingest = |names: &[&str]| {
         apply(&store, names);
         flush(&store);
@@ -321,7 +345,7 @@ fn a_view_that_outlives_a_rebuild_deletes_no_new_file() {
     drop(view);
     let state = all(&store.read());
     drop(store);
-    let (store, opened) = open(fjall, directory.path());
+    let (store, opened) = open(engine, directory.path());
     assert_eq!(opened, Opened { applied: 56, rebuild_reason: None });
     assert_eq!(all(&store.read()), state);
 }

@@ -162,41 +162,6 @@ fn a_retired_space_is_never_exported_and_is_purged_despite_kills() {
 }
 
 #[test]
-fn writes_continue_while_spilled_memtables_are_flushed_and_the_backlog_still_ends() {
-    let directory = tempfile::tempdir().expect("a directory");
-    let spill_directory = Some(directory.path().to_owned());
-    let options =
-        StoreOptions { spill_directory, ..StoreOptions::default() }.with_memtables_at_most(160_000);
-    let options = StoreOptions { flush_batch_rows: 8, ..options };
-    let (store, _) = Persistent::default().open_with(options, "boot 1");
-    let write = || apply(&store, &[&format!("row {}", store.applied())]);
-    let view = store.freeze();
-    for _ in 0..4_000 {
-        write();
-        while store.flush_step(&|| u64::MAX).expect("spills").worked() {}
-    }
-    drop(view);
-    // The writer takes all the memory that the flush thread would let it have.
-    let mut written_meanwhile = 0;
-    for step in 0.. {
-        let usage = store.unflushed();
-        assert!(!usage.is_full() && step < 10_000, "{usage:?} at step {step}");
-        if usage.changes_bytes <= usage.memory_bytes {
-            break;
-        } else if usage.memory_bytes.saturating_sub(usage.releasing_bytes) < 100_000 {
-            write();
-            written_meanwhile += u64::from(store.flushed() < 4_000);
-        } else {
-            store.flush_step(&|| u64::MAX).expect("flushes");
-        }
-    }
-    assert!((1_500..2_500).contains(&written_meanwhile), "{written_meanwhile} writes");
-    flush(&store);
-    assert_eq!(store.unflushed().releasing_bytes, 0);
-    assert_eq!(all(&store.read()).len() as u64, store.applied());
-}
-
-#[test]
 fn memtables_blocked_by_a_view_are_spilled() {
     let directory = tempfile::tempdir().expect("a directory");
     let persistent = Persistent::default();

@@ -280,3 +280,20 @@ fn a_read_that_misses_the_cache_loads_only_a_few_blocks() {
     let bytes = (bytes_read() - before) / 100;
     assert!(bytes < 20 << 10, "each read loaded {bytes} bytes");
 }
+
+#[test]
+fn only_deletions_of_much_of_the_data_rewrite_all_tables() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let fjall = FjallEngine::open(directory.path().into(), 1 << 20).expect("opens");
+    let compacts_after = |prefix: &str, value: Option<Bytes>| {
+        let row = |number: u32| Bytes::from(format!("{prefix} {number:05}"));
+        let mut changes = (0..11_000).map(|number| (row(number), value.clone()));
+        Ingest::ingest(&fjall, &mut changes).expect("ingests");
+        fjall.compact_tombstones(u64::MAX).expect("decides");
+        fjall.compactor.lock().is_running()
+    };
+    assert!(!compacts_after("document", Some(vec![1; 3000].into())));
+    assert!(!compacts_after("session", Some(vec![1; 100].into())));
+    assert!(!compacts_after("session", None));
+    assert!(compacts_after("document", None));
+}

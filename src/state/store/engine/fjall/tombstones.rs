@@ -1,4 +1,4 @@
-//! Compacts the tables when many of their rows are tombstones.
+//! Compacts the tables when tombstones make much of them useless.
 //!
 //! fjall compacts by the number and the size of its tables. Tombstones are small, so they can stay for
 //! ever after a mass deletion: every scan passes over them, and the deleted rows keep their space. The
@@ -9,6 +9,7 @@ use std::io;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+use fjall::Keyspace;
 use lsm_tree::AbstractTree;
 
 use super::{Files, FjallEngine, TABLE_WAIT, classify};
@@ -17,8 +18,13 @@ use crate::store::rows::StoreError;
 
 /// Fewer tombstones delay a scan by at most a few milliseconds.
 const TOMBSTONES_MIN: u64 = 10_000;
-/// No compaction is worthwhile if the tables have more rows than this for each tombstone.
-const ROWS_PER_TOMBSTONE_MAX: u64 = 64;
+/// No compaction is worthwhile if it rewrites more than this many bytes for each useless one.
+const REWRITTEN_PER_USELESS_MAX: u64 = 4;
+/// A tombstone itself counts as this many useless bytes, because scans pass over it.
+const TOMBSTONE_BYTES: u64 = 256;
+/// The size of the deleted row is looked up for one in this many tombstones. A prime keeps a regular
+/// pattern of rows from skewing the sample.
+const SAMPLED_EVERY: u64 = 61;
 /// A larger store would take so long to merge that writes would stall.
 const TABLES_BYTES_MAX: u64 = 2 << 30;
 /// The shortest pause after a compaction.
@@ -28,8 +34,8 @@ const PAUSE_MIN: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy)]
 struct Tables {
     tombstones: u64,
-    /// The rows, including the tombstones and the rows that those hide.
-    rows: u64,
+    /// The average size of the row that a tombstone hides.
+    hidden_bytes: u64,
     bytes: u64,
 }
 
@@ -38,32 +44,51 @@ pub(super) struct TombstoneCompactor {
     running: Option<(JoinHandle<Result<(), StoreError>>, Instant)>,
     /// When the last compaction ended, and how long it took.
     last: Option<(Instant, Duration)>,
+    /// The tombstones that have been written since, and an estimate of all bytes that they hide.
+    written: (u64, u64),
 }
 
 impl Tables {
     /// Returns whether to compact, `paused` after a compaction that `took` this long.
     fn are_due(self, paused: Duration, took: Duration, spare_bytes: u64) -> bool {
-        let rows_per_tombstone = self.rows / self.tombstones.max(1);
+        let useless_bytes = self.tombstones.saturating_mul(TOMBSTONE_BYTES + self.hidden_bytes);
+        let rewritten_per_useless = self.bytes.div_ceil(useless_bytes.max(1));
         self.tombstones >= TOMBSTONES_MIN
-            && rows_per_tombstone <= ROWS_PER_TOMBSTONE_MAX
+            && rewritten_per_useless <= REWRITTEN_PER_USELESS_MAX
             && self.bytes <= TABLES_BYTES_MAX
-            && paused >= PAUSE_MIN.max(took * rows_per_tombstone.max(2) as u32)
+            && paused >= PAUSE_MIN.max(took * 2 * rewritten_per_useless as u32)
             // The old tables stay until the new ones are complete, and flushes go on meanwhile.
             && spare_bytes >= self.bytes + 4 * super::FREE_BYTES_MIN
     }
 }
 
 impl TombstoneCompactor {
+    /// Counts a tombstone that is about to be written.
+    pub fn note_tombstone(&mut self, rows: &Keyspace, key: &[u8]) -> fjall::Result<()> {
+        let (tombstones, hidden_bytes) = &mut self.written;
+        *tombstones += 1;
+        if tombstones.is_multiple_of(SAMPLED_EVERY) {
+            *hidden_bytes += SAMPLED_EVERY * u64::from(rows.size_of(key)?.unwrap_or(0));
+        }
+        Ok(())
+    }
+
+    pub fn is_running(&self) -> bool {
+        self.running.is_some()
+    }
+
     /// Begins a compaction in the background if one is due. Returns whether one has ended.
     pub fn poll(&mut self, files: &Files, spare_bytes: u64) -> Result<bool, StoreError> {
         if let Some((thread, _)) = &self.running {
             return if thread.is_finished() { self.finish().map(|()| true) } else { Ok(false) };
         }
         let tree = &files.rows.tree;
-        let (tombstones, rows) = (tree.tombstone_count(), tree.approximate_len() as u64);
+        let tombstones = tree.tombstone_count();
+        // The tombstones of an earlier process count as hiding nothing.
+        let hidden_bytes = self.written.1 / self.written.0.max(tombstones).max(1);
         let (paused, took) =
             self.last.map_or((Duration::MAX, Duration::ZERO), |it| (it.0.elapsed(), it.1));
-        if (Tables { tombstones, rows, bytes: tree.disk_space() }).are_due(
+        if (Tables { tombstones, hidden_bytes, bytes: tree.disk_space() }).are_due(
             paused,
             took,
             spare_bytes,
@@ -71,7 +96,7 @@ impl TombstoneCompactor {
             let files = files.clone();
             let run = move || guard::guarded("fjall", || compact(&files).map_err(classify));
             let thread = thread::Builder::new().name("tombstones".to_owned()).spawn(run)?;
-            self.running = Some((thread, Instant::now()));
+            (self.running, self.written) = (Some((thread, Instant::now())), (0, 0));
         }
         Ok(false)
     }
@@ -107,13 +132,13 @@ mod tests {
     #[test]
     fn the_pause_grows_as_tombstones_get_rarer() {
         let is_due = |tombstones, bytes, paused_s, spare_bytes| {
-            let tables = Tables { tombstones, rows: 1_000_000, bytes };
+            let tables = Tables { tombstones, hidden_bytes: 2000, bytes };
             tables.are_due(Duration::from_secs(paused_s), Duration::from_secs(2), spare_bytes)
         };
         let plenty = u64::MAX;
         assert!(is_due(500_000, 1 << 30, 4, plenty) && !is_due(500_000, 1 << 30, 3, plenty));
-        assert!(is_due(20_000, 1 << 30, 100, plenty) && !is_due(20_000, 1 << 30, 99, plenty));
-        assert!(!is_due(15_000, 1 << 30, 9999, plenty), "too rare");
+        assert!(is_due(150_000, 1 << 30, 16, plenty) && !is_due(150_000, 1 << 30, 15, plenty));
+        assert!(!is_due(100_000, 1 << 30, 9999, plenty), "too rare");
         assert!(!is_due(500_000, 3 << 30, 9999, plenty), "too large");
         assert!(!is_due(500_000, 1 << 30, 9999, 1 << 30), "no room for a copy");
     }

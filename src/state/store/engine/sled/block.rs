@@ -4,18 +4,28 @@
 //! single byte 1. The value is a CRC32C of the key and the rest of the value, then `low`, and then
 //! each row and its value in ascending order. `low`, rows and values begin with their length. The
 //! integers are little-endian u32.
+//!
+//! For a block in a file, sled has a *reference* instead: a checksum as above, four bytes 0xff, the
+//! [`Pointer`], and the block's own checksum.
 
 use std::iter;
 
+use bytes::Bytes;
 use sled::IVec;
+
+use super::value_files::Pointer;
 
 const CHECKSUM_BYTES: usize = 4;
 const LENGTH_BYTES: usize = 4;
+/// No lower bound has this length.
+const REFERENCE: [u8; LENGTH_BYTES] = [u8::MAX; LENGTH_BYTES];
 
 /// A block whose checksum has been verified.
+#[derive(Clone)]
 pub(super) struct Block {
     key: IVec,
-    value: IVec,
+    stored: IVec,
+    value: Bytes,
     /// The offset of the first row in `value`.
     rows_at: usize,
 }
@@ -82,13 +92,33 @@ pub(super) fn encode(low: &[u8], high: Option<&[u8]>, rows: &[u8]) -> (IVec, IVe
     (key.into(), value)
 }
 
+/// Returns the shortest bound with `left < bound <= right`.
+pub(super) fn separator<'a>(left: &[u8], right: &'a [u8]) -> &'a [u8] {
+    let shared = left.iter().zip(right).take_while(|(left, right)| left == right).count();
+    &right[..=shared]
+}
+
+/// Returns sled's value for the block `value`, which is at `pointer`.
+pub(super) fn reference(key: &[u8], pointer: Pointer, value: &[u8]) -> IVec {
+    with_checksum(key, &[&REFERENCE, &pointer.encode(key), &value[..CHECKSUM_BYTES]])
+}
+
+/// Returns where the block is, if sled's value is a reference.
+pub(super) fn pointer_in(key: &[u8], stored: &[u8]) -> Option<Pointer> {
+    let fields = stored.get(CHECKSUM_BYTES..)?.strip_prefix(&REFERENCE)?;
+    Pointer::decode(key, fields.split_last_chunk::<CHECKSUM_BYTES>()?.0)
+}
+
 impl Block {
-    /// Returns `None` if the block is damaged.
-    pub fn decode(key: IVec, value: IVec) -> Option<Block> {
+    /// Returns `None` if the block `value` is damaged, or is not the one that sled has `stored`.
+    pub fn decode(key: IVec, stored: IVec, value: Bytes) -> Option<Block> {
         let mut contents = checked(&key, &value)?;
+        if *stored != *value && !stored.ends_with(&value[..CHECKSUM_BYTES]) {
+            return None;
+        }
         take_field(&mut contents)?;
         let rows_at = value.len() - contents.len();
-        Some(Block { key, value, rows_at })
+        Some(Block { key, stored, value, rows_at })
     }
 
     pub fn key(&self) -> &IVec {
@@ -97,6 +127,11 @@ impl Block {
 
     /// Returns the value in sled.
     pub fn stored(&self) -> &[u8] {
+        &self.stored
+    }
+
+    /// Returns the encoded block.
+    pub fn value(&self) -> &[u8] {
         &self.value
     }
 

@@ -1,4 +1,7 @@
-//! An ordered map of rows that stores neighbouring rows together, as one value of sled.
+//! An ordered map of rows that stores neighbouring rows together, under one key of sled.
+//!
+//! sled writes a value several times as its pages change, and keeps about 16,000 pages in memory whatever
+//! its cache's capacity. So all but small blocks are in a [`ValueLog`], and sled holds references to them.
 //!
 //! Invariant: the blocks' ranges cover all possible rows without a gap or an overlap. A write
 //! either replaces one block, or splits and merges blocks in one atomic batch. The invariant
@@ -13,6 +16,7 @@
 //! fixed in 0.34). At least one whole segment is filled between these two steps, so a flush for each
 //! segment empties the queue in time.
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::{iter, mem};
@@ -21,20 +25,25 @@ use bytes::Bytes;
 use sled::transaction::TransactionError;
 use sled::{IVec, Transactional};
 
-use super::block::{Block, block_key, encode, key_above, push_row, take_row};
+use super::block::{
+    Block, block_key, encode, key_above, pointer_in, push_row, reference, separator, take_row,
+};
 use super::digest::{DigestRecord, share_of};
 use super::guarded;
 use super::long_rows::{self, LONG_ROW, STUB_BYTES, is_long, stub_of};
+use super::value_log::{LogOptions, ValueLog};
 use crate::store::change::Change;
 use crate::store::rows::StoreError;
 
 /// A block is split when its rows exceed this size, and merged below a quarter of it. Larger blocks
-/// make the index smaller, but sled reads and caches up to 16 of them as one page.
-pub(super) const BLOCK_BYTES: usize = 2048;
+/// make the index smaller, but a lookup reads a whole block, and a change rewrites it.
+pub(super) const BLOCK_BYTES: usize = 8192;
+/// The size of the largest block that is written to sled itself.
+const INLINE_BYTES_MAX: usize = 1024;
 
 /// The size of the segments of sled's file. It cannot be changed for an existing file.
 pub(super) const SEGMENT_BYTES: usize = 2 << 20;
-/// sled is flushed after this many bytes of blocks. It writes them up to four times as its pages split.
+/// sled is flushed after this many bytes of values. It writes them up to four times as its pages split.
 const UNFLUSHED_BYTES_MAX: usize = SEGMENT_BYTES / 8;
 
 /// Receives a row and its value, and returns whether the scan continues.
@@ -47,20 +56,27 @@ pub(super) type Write = (IVec, Option<IVec>);
 #[derive(Default)]
 struct Step {
     writes: Vec<Write>,
-    /// The digest of the blocks and long rows that they replace or remove.
+    /// The blocks that they replace or remove.
+    blocks: Vec<Block>,
+    /// The digest of the long rows that they replace or remove.
     replaced: u64,
 }
 
 impl Step {
     fn append(&mut self, mut other: Step) {
         self.writes.append(&mut other.writes);
+        self.blocks.append(&mut other.blocks);
         self.replaced = self.replaced.wrapping_add(other.replaced);
     }
 
     /// Returns the digest after this step.
     fn applied_to(&self, digest: u64) -> u64 {
         let added = self.writes.iter().filter_map(|(_, value)| value.as_deref()).map(share_of);
-        added.fold(digest.wrapping_sub(self.replaced), u64::wrapping_add)
+        let blocks = self.blocks.iter().map(|block| share_of(block.stored()));
+        added.fold(
+            digest.wrapping_sub(blocks.fold(self.replaced, u64::wrapping_add)),
+            u64::wrapping_add,
+        )
     }
 }
 
@@ -70,6 +86,9 @@ pub(super) struct Blocks {
     long_rows: sled::Tree,
     digest_record: DigestRecord,
     digest: AtomicU64,
+    files: ValueLog,
+    /// The size of all blocks.
+    bytes: AtomicU64,
     block_bytes: usize,
     unflushed_bytes: AtomicUsize,
 }
@@ -89,15 +108,8 @@ fn batch_of(writes: Vec<Write>) -> sled::Batch {
     batch
 }
 
-/// Returns `None` at the end, and for a damaged block.
-fn next_block(blocks: &mut sled::Iter) -> Result<Option<Block>, StoreError> {
-    Ok(guarded(|| blocks.next().transpose())?.and_then(|(key, value)| Block::decode(key, value)))
-}
-
-/// Returns the shortest bound with `left < bound <= right`.
-fn separator<'a>(left: &[u8], right: &'a [u8]) -> &'a [u8] {
-    let shared = left.iter().zip(right).take_while(|(left, right)| left == right).count();
-    &right[..=shared]
+fn damaged() -> StoreError {
+    StoreError::Damaged("sled: a block is missing or damaged".into())
 }
 
 /// Appends the rows of `block` to the encoded `rows`, with the sorted `changes` applied.
@@ -118,14 +130,32 @@ fn merge(block: &Block, changes: &[Change], rows: &mut Vec<u8>) {
 
 impl Blocks {
     /// Opens and verifies the rows in `db`. A new database gets one empty block.
-    pub fn open(db: sled::Db, block_bytes: usize) -> Result<Blocks, StoreError> {
+    pub fn open(db: sled::Db, block_bytes: usize, files: LogOptions) -> Result<Blocks, StoreError> {
         let long_rows = guarded(|| db.open_tree(long_rows::TREE))?;
-        let (digest_record, digest) = DigestRecord::verify(&db, [&db, &long_rows])?;
-        let (digest, unflushed_bytes) = (AtomicU64::new(digest), AtomicUsize::new(0));
-        let blocks = Blocks { db, long_rows, digest_record, digest, block_bytes, unflushed_bytes };
+        let (mut live, mut bytes) = (BTreeMap::new(), 0);
+        let count = |key: &[u8], stored: &[u8]| match pointer_in(key, stored) {
+            _ if key.starts_with(&[LONG_ROW]) => {}
+            None => bytes += stored.len() as u64,
+            Some(pointer) => {
+                bytes += u64::from(pointer.length);
+                *live.entry(pointer.file).or_default() += pointer.record_bytes(key);
+            }
+        };
+        let (digest_record, digest) = DigestRecord::verify(&db, [&db, &long_rows], count)?;
+        let blocks = Blocks {
+            db,
+            long_rows,
+            digest_record,
+            digest: digest.into(),
+            files: ValueLog::open(files, live)?,
+            bytes: bytes.into(),
+            block_bytes,
+            unflushed_bytes: AtomicUsize::new(0),
+        };
         if guarded(|| blocks.db.first())?.is_none() {
             let (key, value) = encode(&[], None, &[]);
-            blocks.commit_steps(vec![Step { writes: vec![(key, Some(value))], replaced: 0 }])?;
+            blocks
+                .commit_steps(vec![Step { writes: vec![(key, Some(value))], ..Step::default() }])?;
         }
         Ok(blocks)
     }
@@ -133,6 +163,25 @@ impl Blocks {
     #[cfg(test)]
     pub fn db(&self) -> &sled::Db {
         &self.db
+    }
+
+    /// Returns the size of all blocks.
+    pub fn bytes(&self) -> u64 {
+        self.bytes.load(Relaxed)
+    }
+
+    /// Makes the files of the blocks durable.
+    pub fn sync(&self) -> Result<(), StoreError> {
+        self.files.sync()
+    }
+
+    /// Returns the block for which sled has `stored`, or `None` if its file has been removed since.
+    fn load(&self, key: IVec, stored: IVec) -> Result<Option<Block>, StoreError> {
+        let value = match pointer_in(&key, &stored) {
+            Some(pointer) => self.files.read(pointer)?,
+            None => Some(Bytes::from_owner(stored.clone())),
+        };
+        value.map(|value| Block::decode(key, stored, value).ok_or_else(damaged)).transpose()
     }
 
     /// Writes sled's buffers to the operating system.
@@ -148,11 +197,18 @@ impl Blocks {
 
     /// Like [`Blocks::block_before`] for the [`block_key`] of a bound. It also returns the blocks that follow.
     fn blocks_from(&self, key: &[u8]) -> Result<(Block, sled::Iter), StoreError> {
-        let (end, mut following) = (key.strip_prefix(&[0]), self.db.range(key..));
-        let block = next_block(&mut following)?
-            .filter(|block| end.is_none_or(|end| block.low() < end))
-            .ok_or_else(|| StoreError::Damaged("sled: a block is missing or damaged".into()))?;
-        Ok((block, following))
+        let (end, mut outdated) = (key.strip_prefix(&[0]), None);
+        loop {
+            let mut following = self.db.range(key..);
+            let (key, stored) = guarded(|| following.next().transpose())?.ok_or_else(damaged)?;
+            match self.load(key, stored.clone())? {
+                Some(block) if end.is_none_or(|end| block.low() < end) => {
+                    return Ok((block, following));
+                }
+                None if outdated.as_ref() != Some(&stored) => outdated = Some(stored),
+                _ => return Err(damaged()),
+            }
+        }
     }
 
     /// Returns the block whose range contains `row`.
@@ -167,8 +223,10 @@ impl Blocks {
         row: &[u8],
         following: &mut Option<sled::Iter>,
     ) -> Result<Block, StoreError> {
-        let next = following.as_mut().map(next_block).transpose()?.flatten();
-        if let Some(block) = next.filter(|block| block.low() == row) {
+        if let Some((key, stored)) =
+            guarded(|| following.as_mut().and_then(Iterator::next).transpose())?
+            && let Some(block) = self.load(key, stored)?.filter(|block| block.low() == row)
+        {
             return Ok(block);
         }
         let (block, rest) = self.blocks_from(&key_above(row))?;
@@ -177,10 +235,24 @@ impl Blocks {
     }
 
     pub fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        self.get_near(row, &mut None)
+    }
+
+    /// Like [`Blocks::get`], for neighbouring rows between two writes. `near` keeps the last block.
+    pub fn get_near(
+        &self,
+        row: &[u8],
+        near: &mut Option<Block>,
+    ) -> Result<Option<Bytes>, StoreError> {
         if is_long(row) {
             return long_rows::get(&self.long_rows, row);
         }
-        let block = self.block_of(row)?;
+        let block = match near {
+            Some(block) if block.low() <= row && block.high().is_none_or(|high| row < high) => {
+                block
+            }
+            _ => near.insert(self.block_of(row)?),
+        };
         let found = block.rows().find(|(other, _)| *other == row);
         Ok(found.map(|(_, value)| Bytes::copy_from_slice(value)))
     }
@@ -244,7 +316,7 @@ impl Blocks {
             stubs.sort_unstable_by(|one, other| one.0.cmp(&other.0));
         }
         self.write_blocks(&changes, false, Step::default())?;
-        self.write_blocks(&stubs, true, Step { writes, replaced })
+        self.write_blocks(&stubs, true, Step { writes, replaced, blocks: Vec::new() })
     }
 
     /// Applies the sorted changes in `left`, and the writes in `batch`. An atomic batch of sled
@@ -263,7 +335,8 @@ impl Blocks {
                 steps.push(step);
                 continue;
             }
-            batch_bytes += bytes_of(&step.writes);
+            batch_bytes +=
+                step.writes.iter().map(|(key, _)| key.len() + INLINE_BYTES_MAX).sum::<usize>();
             batch.append(step);
             if !is_atomic && batch_bytes >= UNFLUSHED_BYTES_MAX / 2 {
                 steps.push(mem::take(&mut batch));
@@ -271,7 +344,23 @@ impl Blocks {
             }
         }
         steps.extend(Some(batch).filter(|batch| !batch.writes.is_empty()));
-        if steps.is_empty() { Ok(()) } else { self.commit_steps(steps) }
+        self.files.bound_garbage(self.commit_steps(steps)?, || self.collect())
+    }
+
+    /// Copies the next live blocks of a file that is mostly garbage. See [`ValueLog::examine`].
+    pub fn collect(&self) -> Result<u64, StoreError> {
+        let mut steps = Vec::new();
+        let examined_bytes = self.files.examine(|key, pointer| {
+            let stored = guarded(|| self.db.get(key))?;
+            let Some(stored) = stored.filter(|it| pointer_in(key, it) == Some(pointer)) else {
+                return Ok(false);
+            };
+            let block = self.load(key.into(), stored)?.ok_or_else(damaged)?;
+            let writes = vec![(key.into(), Some(block.value().into()))];
+            steps.push(Step { writes, blocks: vec![block], replaced: 0 });
+            Ok(true)
+        })?;
+        self.commit_steps(steps).map(|_| examined_bytes)
     }
 
     /// Applies the leading `changes` that belong to `block`, removes them from the list, and returns
@@ -284,7 +373,7 @@ impl Blocks {
             let (own, later) = changes.split_at(changes.partition_point(is_own));
             merge(&block, own, &mut rows);
             *changes = later;
-            step.replaced += share_of(block.stored());
+            step.blocks.push(block.clone());
             let Some(high) = block.high().filter(|_| rows.len() < self.block_bytes / 4) else {
                 self.split(&low, block.high(), &rows, &mut step.writes);
                 return Ok(step);
@@ -320,8 +409,34 @@ impl Blocks {
         push(encode(low, high, &rows[start..]));
     }
 
+    /// Writes the blocks of `steps` to their file, and then the steps to sled. Returns the number of bytes
+    /// that it has appended to the file.
+    fn commit_steps(&self, mut steps: Vec<Step>) -> Result<u64, StoreError> {
+        if steps.is_empty() {
+            return Ok(0);
+        }
+        let (mut edit, mut bytes) = (self.files.edit()?, self.bytes());
+        for step in &mut steps {
+            for block in step.blocks.iter() {
+                bytes = bytes.saturating_sub(block.value().len() as u64);
+                if let Some(pointer) = pointer_in(block.key(), block.stored()) {
+                    edit.release(block.key(), pointer)?;
+                }
+            }
+            for (key, value) in step.writes.iter_mut().filter(|(key, _)| key[0] != LONG_ROW) {
+                let Some(value) = value else { continue };
+                bytes += value.len() as u64;
+                if value.len() > INLINE_BYTES_MAX {
+                    *value = reference(key, edit.push(key, value)?, value);
+                }
+            }
+        }
+        self.bytes.store(bytes, Relaxed);
+        edit.commit(|| self.write_steps(steps), || self.flush())
+    }
+
     /// Records the digests that `steps` lead through, and then applies them in order.
-    fn commit_steps(&self, steps: Vec<Step>) -> Result<(), StoreError> {
+    fn write_steps(&self, steps: Vec<Step>) -> Result<(), StoreError> {
         let before = self.digest.load(Relaxed);
         let digests = steps.iter().scan(before, |digest, step| {
             *digest = step.applied_to(*digest);

@@ -6,7 +6,7 @@
 //!
 //! The *digest* of a state is the sum of the checksums of all blocks and long rows. A write changes
 //! it in several atomic steps, and a kill can keep any prefix of them. So each write first stores the
-//! digest before it and after each of its steps. Opening reads everything, and must find one of those.
+//! digest before it and after each of its steps. Opening reads all of sled, and must find one of those.
 //!
 //! The record is the only row of its tree: a CRC32C and the digests as little-endian u64.
 
@@ -31,8 +31,12 @@ pub(super) struct DigestRecord(sled::Tree);
 
 impl DigestRecord {
     /// Opens the record, and returns it with the digest of `trees` if it lists that. Empty trees
-    /// need no record.
-    pub fn verify(db: &sled::Db, trees: [&sled::Tree; 2]) -> Result<(Self, u64), StoreError> {
+    /// need no record. `visit` gets each key with its value.
+    pub fn verify(
+        db: &sled::Db,
+        trees: [&sled::Tree; 2],
+        mut visit: impl FnMut(&[u8], &[u8]),
+    ) -> Result<(Self, u64), StoreError> {
         let record = guarded(|| db.open_tree(TREE))?;
         let (mut digest, mut bytes, mut logged_at) = (0, 0, Instant::now());
         for tree in trees {
@@ -41,6 +45,7 @@ impl DigestRecord {
                 checked(&key, &stored).ok_or_else(|| damaged("a block fails its checksum"))?;
                 digest = share_of(&stored).wrapping_add(digest);
                 bytes += stored.len();
+                visit(&key, &stored);
                 if logged_at.elapsed() >= PROGRESS_INTERVAL {
                     tracing::info!(bytes, "verifying the store");
                     logged_at = Instant::now();

@@ -11,15 +11,21 @@ use super::*;
 const SMALL_FILE_BYTES: u64 = 64 << 10;
 
 /// Opens an engine with small value files, so that little data exercises garbage collection.
-fn open(directory: &Path) -> Result<SledEngine, StoreError> {
+pub(super) fn open(directory: &Path) -> Result<SledEngine, StoreError> {
     open_with_blocks(directory, BLOCK_BYTES)
+}
+
+pub(super) fn small_files(directory: PathBuf) -> LogOptions {
+    LogOptions { directory, file_bytes: SMALL_FILE_BYTES, budget: DiskBudget::default() }
 }
 
 fn open_with_blocks(directory: &Path, block_bytes: usize) -> Result<SledEngine, StoreError> {
     let engine = SledEngine::open(directory.to_owned(), 1 << 20, 500)?;
     let Files { rows, data } = engine.files()?;
-    let blocks = Blocks::open(rows.blocks().db().clone(), block_bytes)?;
-    let rows = LargeValues::open(blocks, directory.join("values"), SMALL_FILE_BYTES)?;
+    let db = rows.sled.blocks().db().clone();
+    let blocks = Blocks::open(db, block_bytes, small_files(directory.join("blocks")))?;
+    let sled = LargeValues::open(blocks, small_files(directory.join("values")))?;
+    let rows = Runs::open(sled, directory.join("runs"), DiskBudget::default())?;
     *engine.files.write() = Some(Files { rows: Arc::new(rows), data });
     Ok(engine)
 }

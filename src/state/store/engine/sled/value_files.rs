@@ -1,4 +1,4 @@
-//! The append-only files that hold sled's large values.
+//! The append-only files that hold sled's large values and blocks.
 //!
 //! A file is named by its number and consists of records: row length u32, value length u32, row,
 //! value. The integers are little-endian. A record has no checksum of its own, because its value
@@ -14,9 +14,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::RwLock;
 
+use super::appender::Appender;
+use crate::store::rows::StoreError;
+
 const HEADER_BYTES: usize = 8;
-/// The most files that are kept open for reading.
-const OPEN_FILES_MAX: usize = 192;
+/// The most files of one directory that are kept open for reading.
+const OPEN_FILES_MAX: usize = 80;
 
 /// Where a value is stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -86,8 +89,8 @@ impl Records {
         self.bytes.len() as u64
     }
 
-    pub fn write(&self, file: &File) -> io::Result<()> {
-        file.write_all_at(&self.bytes, self.start)
+    pub fn write(&self, file: &mut Appender) -> Result<(), StoreError> {
+        file.write(&self.bytes, self.start)
     }
 }
 
@@ -131,7 +134,7 @@ impl ValueFiles {
         Ok(ValueFiles { directory, open: RwLock::default() })
     }
 
-    fn path(&self, file: u64) -> PathBuf {
+    pub fn path(&self, file: u64) -> PathBuf {
         self.directory.join(file.to_string())
     }
 

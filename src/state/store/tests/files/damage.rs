@@ -58,7 +58,7 @@ fn fill(engine: Choice, directory: &Path) {
         entry.commit(index);
         if index == ENTRIES {
             store.freeze_for_flush();
-            store.flush_step(&|| index).expect("writes the journal");
+            store.flush_step(&|| index).expect("writes the journal or a run");
             break;
         }
         flush(&store);
@@ -183,7 +183,14 @@ fn damage_every_kind(test: &str, engine: Choice, expected_kinds: &[&str]) {
 
 #[test]
 fn sled_has_all_rows_or_is_rebuilt() {
-    let kinds = ["engine/db", "engine/conf", "engine/snap.", "engine/values/", "drain.journal"];
+    let kinds = [
+        "engine/db",
+        "engine/conf",
+        "engine/snap.",
+        "engine/values/",
+        "engine/blocks/",
+        "engine/runs/",
+    ];
     damage_every_kind("sled_has_all_rows_or_is_rebuilt", sled, &kinds);
 }
 
@@ -197,6 +204,7 @@ fn fjall_has_all_rows_or_is_rebuilt() {
         "engine/meta/v",
         "engine/meta/tables/",
         "store.trust",
+        "drain.journal",
     ];
     damage_every_kind("fjall_has_all_rows_or_is_rebuilt", fjall, &kinds);
 }

@@ -65,10 +65,13 @@ fn writes_during_a_rewrite_are_kept() {
             entry.commit(store.applied() + 1);
             flush_only(&store);
             assert_eq!(exported(&store.freeze()), model);
-            if !store.flush_step(&|| u64::MAX).expect("reclaims").worked() {
+            store.flush_step(&|| u64::MAX).expect("reclaims");
+            if store.backlogs().contains(&("flushed_spaces", 0)) {
                 break;
             }
+            assert!(number < 1000, "the rewrite does not end");
         }
+        flush(&store);
         assert_eq!(all(&store.read()), model);
         assert!(directory.path().join("engine/generation-1").exists());
         assert!(disk_bytes(directory.path()) < FREED_BYTES);

@@ -7,12 +7,24 @@ use std::path::Path;
 use fastrand::Rng;
 
 use super::*;
+use crate::store::engine::sled::tests::small_files;
 
 type Model = BTreeMap<Bytes, Bytes>;
 
 fn open(directory: &Path, block_bytes: usize) -> Blocks {
     let config = sled::Config::new().path(directory).cache_capacity(4096).flush_every_ms(None);
-    Blocks::open(config.open().expect("opens"), block_bytes).expect("opens")
+    Blocks::open(config.open().expect("opens"), block_bytes, files(directory)).expect("opens")
+}
+
+fn files(directory: &Path) -> LogOptions {
+    small_files(directory.join("blocks"))
+}
+
+fn copy_block_files(from: &Path, to: &Path) {
+    fs::create_dir_all(to.join("blocks")).expect("creates");
+    for file in fs::read_dir(from.join("blocks")).expect("lists").map(Result::unwrap) {
+        fs::copy(file.path(), to.join("blocks").join(file.file_name())).expect("copies");
+    }
 }
 
 /// Returns a row that may be empty, a prefix of other rows, longer than a block, or a long row.
@@ -72,7 +84,7 @@ fn checked_rows(blocks: &Blocks) -> Model {
     let (mut rows, mut next) = (Model::new(), Some(Vec::new()));
     for found in blocks.db.iter() {
         let (key, value) = found.expect("reads");
-        let block = Block::decode(key, value).expect("is valid");
+        let block = blocks.load(key, value).expect("reads").expect("is valid");
         assert_eq!(Some(block.low()), next.as_deref());
         assert!(block.rows().count() > 0 || block.high().is_none());
         let mut bytes = 0;
@@ -140,12 +152,15 @@ fn a_kill_during_a_write_loses_no_other_row_and_splits_no_atomic_batch() {
         let (blocks, mut before) = (open(directory.path(), 100), Model::new());
         let mut changes = Vec::new();
         let mut file_before = Vec::new();
+        // A file is removed only after the write that a kill would have interrupted.
+        let all_files = tempfile::tempdir().expect("a directory");
         for step in [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 45 + round] {
             apply(&mut before, &changes);
             file_before = fs::read(directory.path().join("db")).expect("reads");
             let batches = std::iter::repeat_with(|| random_changes(&mut random, &before, step));
             changes = batches.take(4).max_by_key(Vec::len).expect("a batch");
             blocks.write(changes.clone(), round % 2 == 0).expect("writes");
+            copy_block_files(directory.path(), all_files.path());
             blocks.flush().expect("flushes");
         }
         let mut after = before.clone();
@@ -159,6 +174,7 @@ fn a_kill_during_a_write_loses_no_other_row_and_splits_no_atomic_batch() {
             let mut torn = file[..random.usize(earliest..=used(&file))].to_vec();
             torn.resize(file.len(), 0);
             fs::write(copy.path().join("db"), torn).expect("writes");
+            copy_block_files(all_files.path(), copy.path());
             let found = checked_rows(&open(copy.path(), 100));
             for row in [&before, &after, &found].into_iter().flat_map(Model::keys) {
                 assert!([before.get(row), after.get(row)].contains(&found.get(row)), "{round}");
@@ -180,7 +196,7 @@ fn a_lost_or_changed_block_is_damage() {
     let stored: Vec<_> = blocks.db.iter().collect::<Result<_, _>>().expect("reads");
     assert!(stored.len() > 3);
     for (key, value) in stored {
-        let block = Block::decode(key.clone(), value.clone()).expect("is valid");
+        let block = blocks.load(key.clone(), value.clone()).expect("reads").expect("is valid");
         let (row, _) = block.rows().next().expect("has a row");
         for damaged in [None, Some(value[..value.len() - 10].into()), Some(IVec::default())] {
             blocks.commit(vec![(key.clone(), damaged)]).expect("damages");
@@ -207,7 +223,7 @@ fn an_outdated_block_or_long_row_is_found_when_the_database_opens() {
     let old = trees.map(|tree| tree.iter().next().expect("has a row").expect("reads"));
     write(0..40, "new");
     write(20..21, "later");
-    let reopened = || Blocks::open(blocks.db.clone(), 100).map(drop);
+    let reopened = || Blocks::open(blocks.db.clone(), 100, files(directory.path())).map(drop);
     for (tree, (key, value)) in trees.into_iter().zip(old) {
         reopened().expect("is intact");
         let current = tree.insert(&key, value).expect("reverts").expect("exists");
@@ -246,4 +262,17 @@ fn a_long_row_is_not_written_again_with_its_neighbours() {
     blocks.long_rows.insert([&[LONG_ROW], &long[..]].concat(), &[0; 104][..]).expect("damages");
     assert!(matches!(blocks.get(&long), Err(StoreError::Damaged(_))));
     assert!(matches!(scan(&blocks, (&[], None), true, 30), Err(StoreError::Damaged(_))));
+}
+
+#[test]
+fn an_outdated_block_in_a_file_is_damage() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let blocks = open(directory.path(), BLOCK_BYTES);
+    for byte in [1, 2] {
+        blocks.write(vec![("row".into(), Some(vec![byte; 2000].into()))], false).expect("writes");
+    }
+    let path = directory.path().join("blocks/0");
+    let both = fs::read(&path).expect("reads");
+    fs::write(&path, both[..both.len() / 2].repeat(2)).expect("writes");
+    assert!(matches!(blocks.get(b"row"), Err(StoreError::Damaged(_))));
 }
