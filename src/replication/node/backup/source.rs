@@ -6,6 +6,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::time::Instant;
 
 use parking_lot::Mutex;
 use resp::Reply;
@@ -23,6 +24,7 @@ use crate::node::snapshot::{SnapshotDirectory, SnapshotInfo};
 use crate::node::{Handle, SnapshotId, Status};
 use crate::paxos::{Ballot, Index, NodeId};
 use crate::planted::{Bug, plants};
+use crate::store::DiskBudget;
 use crate::transaction_log::{LogError, Reader};
 
 /// The approximate size of the entries in one reply. A reply holds at least one entry.
@@ -142,9 +144,9 @@ impl Source {
             }
             (Request::Snapshot(oldest), None) => Ok(self.offer(&status, *oldest)),
             (Request::Read { index, hash, offset_bytes }, None) => {
-                self.read(*index, hash, *offset_bytes)
+                self.within_budget(|| self.read(*index, hash, *offset_bytes))
             }
-            (Request::Log(after), None) => self.entries(&status, *after),
+            (Request::Log(after), None) => self.within_budget(|| self.entries(&status, *after)),
         };
         served.unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot read a file for a backup; check the disk");
@@ -153,6 +155,12 @@ impl Source {
                 _ => "ERR this node cannot read its files; see its log".to_owned(),
             })
         })
+    }
+
+    fn within_budget<T>(&self, read: impl FnOnce() -> T) -> T {
+        let (began, result) = (Instant::now(), read());
+        DiskBudget::of(self.handle.store()).pause(began.elapsed(), DiskBudget::AWAITED);
+        result
     }
 
     /// Closes the snapshot files of backups that have stopped reading. Call it periodically.

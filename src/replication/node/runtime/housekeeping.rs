@@ -1,14 +1,16 @@
-//! The housekeeping thread: prepares log segments, and monitors the free space on the disk and the
-//! row cache.
+//! The housekeeping thread: prepares log segments, and monitors the free space on the disk, the
+//! row cache and the work of a replay.
 
 use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use super::disk_watch::{DataDirectory, DiskUsage};
+use super::replay_watch::ReplayWatch;
 use super::shared::{IDLE_SLEEP, ThreadContext};
 use crate::node::condition::DiskSpace;
 use crate::node::environment::Input;
+use crate::store::DiskBudget;
 use crate::transaction_log::{LogError, Reader, SegmentPreparer};
 
 /// Spare log segments are preallocated once nothing has been appended for this long.
@@ -48,6 +50,16 @@ fn releasable_index(log: &Reader, free_bytes: u64, context: &ThreadContext) -> O
     (newest.size.state_bytes <= room_bytes).then(|| index.0.min(store.applied()))
 }
 
+fn bound_replay(watch: &mut ReplayWatch, context: &ThreadContext) {
+    let [work, saved] = [&context.applying_us, &context.snapshot_began_us]
+        .map(|us| Duration::from_micros(us.load(Ordering::Relaxed)));
+    let state_bytes = context.snapshots.newest().map_or(0, |it| it.size.state_bytes);
+    // The driver has its own schedule for the retries of a snapshot that does not fit.
+    if watch.is_due(work, saved, state_bytes) && !context.snapshots.last_failed() {
+        context.inbox.push(Input::WriteSnapshot);
+    }
+}
+
 pub(super) fn run(
     log: &Reader,
     preparer: &SegmentPreparer,
@@ -58,7 +70,9 @@ pub(super) fn run(
     let mut was_log_full = false;
     let mut first_snapshot = FirstSnapshot::default();
     let mut cache_warned_at: Option<Instant> = None;
+    let mut replay = ReplayWatch::default();
     while !context.stopping.load(Ordering::SeqCst) {
+        bound_replay(&mut replay, context);
         context.store.watch_cache(Instant::now());
         if let Some(shortage) = context.store.cache_shortage()
             && cache_warned_at.is_none_or(|at| at.elapsed() >= CACHE_WARNING_INTERVAL)
@@ -72,12 +86,15 @@ pub(super) fn run(
         let is_idle = !is_scarce && since.elapsed() >= IDLE_AFTER;
         let mut worked = false;
         let mut lacks_segment = false;
+        let began = Instant::now();
         match preparer.prepare_step(is_idle) {
             Ok(more) => worked = more,
             // There is no space for the next segment. Appends continue in the current segment.
             Err(LogError::Full { .. }) => lacks_segment = true,
             Err(error) => return (context.fatal)(&format!("the transaction log failed: {error}")),
         }
+        // The preparer fills the next file no faster than the log will need it.
+        DiskBudget::of(&context.store).charge(began.elapsed());
         let free_bytes = match data_directory.free_bytes() {
             Ok(free_bytes) => free_bytes,
             Err(error) => return (context.fatal)(&error),
@@ -89,7 +106,7 @@ pub(super) fn run(
             free_bytes,
             reserve_bytes,
             unflushed_bytes,
-            // A flush takes no more than about this share of the memtables' limit.
+            // A flush can make progress with this share of the memtables' limit.
             journal_bytes: unflushed_bytes.min(memtables.memory_bytes_max as u64 / 4),
             is_writing_snapshot: context.snapshots.is_writing(),
             snapshot_bytes: match context.snapshots.bytes_on_disk() {

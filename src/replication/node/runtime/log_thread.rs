@@ -16,7 +16,7 @@ use crate::node::inbox::Inbox;
 use crate::node::timings::Timings;
 use crate::paxos::{Index, Save};
 use crate::planted;
-use crate::store::Store;
+use crate::store::{DiskBudget, Store};
 use crate::transaction_log::{LogError, Reader, TransactionLog};
 
 /// Called on the log thread with the duration of each sync.
@@ -152,11 +152,16 @@ impl LogWriter {
         }
         let mut log = self.log.lock();
         log.require_cluster_version(cluster_version)?;
-        self.append(&mut log, saves)?;
+        self.append(&mut log, saves, store.map(DiskBudget::of))?;
         compact.map_or(Ok(()), |below| self.drop_below(&mut log, below, store))
     }
 
-    fn append(&self, log: &mut TransactionLog, mut saves: Vec<Save>) -> Result<(), LogError> {
+    fn append(
+        &self,
+        log: &mut TransactionLog,
+        mut saves: Vec<Save>,
+        budget: Option<&DiskBudget>,
+    ) -> Result<(), LogError> {
         let Some(last) = saves.last().map(|save| save.id) else { return Ok(()) };
         planted::hang_disk_if_planted();
         saves.retain(|save| !save.is_probe());
@@ -171,6 +176,7 @@ impl LogWriter {
         synced?;
         self.inbox.push(Input::Saved(last));
         (self.on_sync)(took);
+        budget.iter().for_each(|budget| budget.note_log_sync(writing + took));
         self.timings.sync.add((writing + took).as_micros() as u64);
         Ok(())
     }

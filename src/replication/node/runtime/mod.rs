@@ -7,11 +7,12 @@
 //! | apply | writes to the store and replies to clients | `StoreJob` | `Applied`, `SnapshotInstalled`, `StoreReloaded` |
 //! | read | reads old log entries; serves and stores snapshot chunks | `ReadJob` | `Read`, `SnapshotChunkStored` |
 //! | load | 16 threads that read rows from a slow disk for clients and the apply thread | the store's queue | |
-//! | snapshot | writes snapshots at a throttled pace | `FrozenState` | `SnapshotWritten`, `SnapshotFailed` |
-//! | flush | flushes memtables to the engine | a timer | |
-//! | writeback | syncs the engine's files while they grow, and frees deleted ones | a timer | |
+//! | snapshot | writes snapshots | `FrozenState` | `SnapshotWritten`, `SnapshotFailed` |
+//! | flush | flushes memtables to the engine, and merges sled's runs | a timer | |
 //! | housekeeping | prepares log segments and monitors free space | a timer | `DiskSpace`, `LogFull` |
 //! | engine watch | checks the health of the store's engine | a timer | |
+//!
+//! Background work yields to the log by the one rule of the [`DiskBudget`].
 //!
 //! A disk failure ends the process immediately ([`Fatal`]) and is never retried.
 
@@ -26,11 +27,11 @@ mod outbox;
 mod prefetch;
 mod processor_time;
 mod read_thread;
+mod replay_watch;
 mod report;
 mod shared;
 mod snapshot_thread;
 mod thread_environment;
-mod writeback;
 
 use std::cell::Cell;
 use std::future::poll_fn;
@@ -64,6 +65,7 @@ use crate::node::inbox::Inbox;
 use crate::node::refusal::Refusal;
 use crate::node::startup::OpenedNode;
 use crate::paxos::{Incarnation, Index, Membership, NodeId};
+use crate::store::DiskBudget;
 
 pub use self::log_thread::SyncListener;
 pub use self::outbox::{Outbox, PeerOutbox};
@@ -155,7 +157,7 @@ impl Node {
             .map_err(std::io::Error::other)?;
         applier.report_users(users_needed).map_err(std::io::Error::other)?;
         let (reader, flush_reader, preparer) = (log.reader(), log.reader(), log.preparer());
-        let space_reader = log.reader();
+        let (space_reader, snapshot_reader) = (log.reader(), log.reader());
         let counts = applier.counts();
         let (inbox, fatal) = (Arc::<Inbox>::default(), dependencies.fatal);
         let log_durable = Arc::new(AtomicU64::new(start.recovered.last.0));
@@ -174,9 +176,10 @@ impl Node {
             applied_is_awaited: Arc::new(AtomicBool::new(true)),
             apply_time: Arc::default(),
             applying_us: Arc::default(),
+            snapshot_began_us: Arc::default(),
             log_durable,
             store: store.clone(),
-            snapshots,
+            snapshots: snapshots.within(DiskBudget::of(&store)),
             disk_watch: DiskWatch::default(),
             fatal,
         };
@@ -199,20 +202,19 @@ impl Node {
             spawn("load", Box::new(move || store.serve_loads()))?;
         }
         let shared = context.clone();
-        spawn("snapshot", Box::new(move || snapshot_thread::run(&shared)))?;
-        let shared = context.clone();
         let snapshot_every_bytes = start.snapshot_every_bytes;
+        let snapshot =
+            move || snapshot_thread::run(&snapshot_reader, snapshot_every_bytes, &shared);
+        spawn("snapshot", Box::new(snapshot))?;
+        let shared = context.clone();
         let NodeDependencies { directory, disk, disk_reserve_bytes: reserve_bytes, .. } =
             dependencies;
-        let (engine_directory, engine_context) = (directory.join("store"), context.clone());
         let data_directory = DataDirectory { disk, directory, reserve_bytes };
         let flush_directory = data_directory.clone();
         let flush =
             move || flush::run(&flush_reader, snapshot_every_bytes, &flush_directory, &shared);
         if has_store {
             spawn("flush", Box::new(flush))?;
-            let writeback = move || writeback::run(&engine_directory, &engine_context);
-            spawn("writeback", Box::new(writeback))?;
         }
         let shared = context.clone();
         spawn(
@@ -279,7 +281,6 @@ impl Node {
         self.context.snapshot_work.close();
         self.context.store.stop_loading();
         for worker in self.workers {
-            worker.thread().unpark();
             worker.join().expect("a panic ends the process");
         }
         // The log thread has finished all its jobs, so every applied entry is durable in the log.

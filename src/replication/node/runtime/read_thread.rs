@@ -1,10 +1,13 @@
 //! The read thread: reads old log entries, and serves and stores snapshot chunks.
 
+use std::time::Instant;
+
 use super::outbox::Outbox;
 use super::shared::{ReadJob, ThreadContext};
-use crate::node::environment::Input;
+use crate::node::environment::{Input, ReadPurpose};
 use crate::node::message::{NodeMessage, SnapshotChunk};
 use crate::node::snapshot::SnapshotFileError;
+use crate::store::DiskBudget;
 use crate::transaction_log::{LogError, Reader};
 
 /// The approximate number of bytes that one read of the log returns.
@@ -18,8 +21,20 @@ pub(super) fn run(
     let mut jobs = Vec::new();
     while context.read_jobs.take(&mut jobs) {
         for job in jobs.drain(..) {
+            let (began, is_catch_up) = (
+                Instant::now(),
+                matches!(
+                    job,
+                    ReadJob::Log(ReadPurpose::Replica(_))
+                        | ReadJob::Serve { .. }
+                        | ReadJob::Keep(_)
+                ),
+            );
             if let Err(error) = read(job, reader, context, outbox) {
                 return (context.fatal)(&error);
+            }
+            if is_catch_up {
+                DiskBudget::of(&context.store).pause(began.elapsed(), DiskBudget::AWAITED);
             }
         }
     }

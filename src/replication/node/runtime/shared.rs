@@ -22,9 +22,6 @@ use crate::store::Store;
 /// space.
 pub(super) const IDLE_SLEEP: Duration = Duration::from_millis(20);
 
-/// The longest single sleep of a throttled thread.
-pub(super) const SLEEP_MAX: Duration = Duration::from_millis(100);
-
 pub(super) enum StoreJob {
     /// Entries, and when they were queued.
     Apply(ApplyJob, Instant),
@@ -58,7 +55,7 @@ pub(super) struct ThreadContext {
     pub(super) log_writer: Arc<LogWriter>,
     pub(super) store_jobs: Arc<JobQueue<StoreJob>>,
     pub(super) read_jobs: Arc<JobQueue<ReadJob>>,
-    /// Only the newest state waits to be written. Older ones would keep memtables from being flushed.
+    /// Only the newest state waits to be written. Older ones would keep their memtables in memory.
     pub(super) snapshot_work: Arc<JobQueue<SnapshotWork>>,
     pub(super) stopping: Arc<AtomicBool>,
     /// Whether the consensus loop is waiting for the apply thread to make progress, and must be
@@ -67,6 +64,8 @@ pub(super) struct ThreadContext {
     pub(super) apply_time: Arc<ProcessorTime>,
     /// The time that the apply thread has spent on entries.
     pub(super) applying_us: Arc<AtomicU64>,
+    /// The value of `applying_us` when the latest snapshot began.
+    pub(super) snapshot_began_us: Arc<AtomicU64>,
     /// The index up to which the log on disk is durable and matches the Paxos replica's log. The
     /// store may flush up to this index. The consensus loop updates it before passing entries to
     /// the apply thread. So when the end of the log is overwritten, the index drops before the new

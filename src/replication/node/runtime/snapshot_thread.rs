@@ -1,32 +1,19 @@
-//! The snapshot thread: writes snapshots, throttled so that client writes get most of the disk's
-//! bandwidth.
+//! The snapshot thread: writes snapshots within the [`DiskBudget`].
 
 use std::sync::atomic::Ordering;
-use std::thread;
 use std::time::{Duration, Instant};
 
-use super::flush::memory_urgency;
-use super::shared::{ReadJob, SLEEP_MAX, SnapshotWork, ThreadContext};
+use super::shared::{ReadJob, SnapshotWork, ThreadContext};
 use crate::node::environment::Input;
 use crate::node::snapshot::SnapshotFileError;
-use crate::store::StoreError;
+use crate::store::{DiskBudget, Pacer, StoreError};
+use crate::transaction_log::Reader;
 
-/// The snapshot thread sleeps for at least [`SLEEP_MIN`] each time it has written this many bytes
-/// of a snapshot.
-const PIECE_BYTES: u64 = 1 << 20;
-
-const SLEEP_MIN: Duration = Duration::from_millis(1);
-
-/// Throttles snapshot writing. While client writes arrive, the snapshot thread sleeps this many
-/// times as long as it has just worked. The factor shrinks as memtables fill memory, because sled
-/// cannot flush them until the snapshot is written.
-const SLEEP_FACTOR: f64 = 4.0;
-/// The factor for a snapshot that has already taken [`LONG`]. The log cannot be compacted meanwhile,
-/// and a backup or a new member may be waiting for it.
-const LONG_SLEEP_FACTOR: f64 = 0.5;
+/// A snapshot that has taken this long counts as awaited, by a client, a backup or a new member.
 const LONG: Duration = Duration::from_secs(30);
 
-pub(super) fn run(context: &ThreadContext) {
+pub(super) fn run(log: &Reader, every_bytes: u64, context: &ThreadContext) {
+    let budget = DiskBudget::of(&context.store);
     let mut waiting = Vec::new();
     while context.snapshot_work.take(&mut waiting) {
         let (mut frozen, mut keeps_newest) = (None, false);
@@ -40,23 +27,20 @@ pub(super) fn run(context: &ThreadContext) {
             return (context.fatal)(&format!("cannot remove a snapshot: {error}"));
         }
         let Some(frozen) = frozen else { continue };
-        let (mut next_sleep_bytes, free_bytes) = (PIECE_BYTES, context.disk_watch.free_bytes());
-        let (mut began, mut applied) = (Instant::now(), context.store.applied());
-        let long_at = began + LONG;
+        let (index, free_bytes) = (frozen.position.index, context.disk_watch.free_bytes());
+        context
+            .snapshot_began_us
+            .store(context.applying_us.load(Ordering::Relaxed), Ordering::Relaxed);
+        let (began, mut pacer, mut paced_bytes) = (Instant::now(), Pacer::new(budget), 0);
+        // Neither the log nor sled's new runs can be compacted until the snapshot is complete.
+        let urgency = || {
+            let interval_bytes = every_bytes.max(context.snapshots.bytes_on_disk() / 4).max(1);
+            let logged = log.bytes_since(index.next()) as f64 / interval_bytes as f64;
+            let awaited = began.elapsed().div_duration_f64(LONG).min(1.0) * DiskBudget::AWAITED;
+            logged.max(awaited).max(budget.engine_urgency())
+        };
         let written = context.snapshots.write(&frozen, |done_bytes| {
-            if done_bytes >= next_sleep_bytes {
-                next_sleep_bytes = done_bytes + PIECE_BYTES;
-                let before = std::mem::replace(&mut applied, context.store.applied());
-                let factor = match (applied > before, began >= long_at) {
-                    (false, _) => 0.0,
-                    (true, false) => SLEEP_FACTOR,
-                    (true, true) => LONG_SLEEP_FACTOR,
-                };
-                let urgency = memory_urgency(&context.store.unflushed());
-                let sleep = began.elapsed().mul_f64(factor * (1.0 - urgency));
-                thread::sleep(sleep.clamp(SLEEP_MIN, SLEEP_MAX));
-                began = Instant::now();
-            }
+            pacer.advance(done_bytes - std::mem::replace(&mut paced_bytes, done_bytes), urgency);
             if context.stopping.load(Ordering::SeqCst) {
                 return Err(SnapshotFileError::Stopped);
             }
@@ -65,7 +49,6 @@ pub(super) fn run(context: &ThreadContext) {
                 false => Ok(()),
             }
         });
-        let index = frozen.position.index;
         drop(frozen);
         let written = written.and_then(|snapshot| match context.disk_watch.is_nearly_full() {
             true => context.snapshots.keep_only(snapshot.name).map(|()| snapshot),

@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 
 use super::divergence::{COPIED, DISPUTED_PREFIX, DIVERGED};
 use super::error::{SnapshotFileError, io_at, snapshot_at};
-use super::file_io::{FileSink, FileSource, append};
+use super::file_io::{FileSink, FileSource, PacedSource, append};
 use super::markers::PEAK_PREFIX;
 use crate::disk::{Disk, DiskFile, Open};
 use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, Meta, NewerVersion};
@@ -25,7 +25,7 @@ use crate::planted::{Bug, plants};
 use crate::snapshot::{
     SnapshotBallot, SnapshotError, SnapshotMeta, SnapshotReader, SnapshotWriter,
 };
-use crate::store::{FrozenView, Store, StoreError};
+use crate::store::{DiskBudget, FrozenView, Pacer, Store, StoreError};
 
 /// The number of rows that are loaded between two checks for a stop request.
 const ROWS_PER_STOP_CHECK: u64 = 1024;
@@ -94,6 +94,7 @@ pub struct SnapshotDirectory {
     pub(super) disk: Arc<dyn Disk>,
     pub(super) directory: PathBuf,
     cluster_id: String,
+    budget: DiskBudget,
     /// Snapshots of a cluster version above this one are not loaded.
     highest_version: u16,
     /// The complete snapshots, oldest first.
@@ -132,6 +133,7 @@ impl SnapshotDirectory {
             disk,
             directory: directory.to_path_buf(),
             cluster_id: cluster_id.to_string(),
+            budget: DiskBudget::default(),
             highest_version: CLUSTER_VERSION,
             snapshots: Arc::default(),
             writing: Arc::default(),
@@ -174,6 +176,11 @@ impl SnapshotDirectory {
     /// Sets the highest cluster version whose snapshots are loaded.
     pub fn supporting(self, highest_version: u16) -> SnapshotDirectory {
         SnapshotDirectory { highest_version, ..self }
+    }
+
+    /// Makes this handle write and verify snapshots within `budget`.
+    pub(in crate::node) fn within(self, budget: &DiskBudget) -> SnapshotDirectory {
+        SnapshotDirectory { budget: budget.clone(), ..self }
     }
 
     /// Returns the snapshot with the highest index.
@@ -316,7 +323,7 @@ impl SnapshotDirectory {
         };
         self.remove_if_there(&path)?;
         let file = self.disk.open(&path, Open::CreateNew).map_err(io_at(&path))?;
-        let sink = FileSink::new(file.clone());
+        let sink = FileSink::new(file.clone(), &self.budget);
         let mut writer = SnapshotWriter::new(sink, meta).map_err(snapshot_at(&path))?;
         let mut result = Ok(());
         let mut paced = Ok(());
@@ -331,7 +338,8 @@ impl SnapshotDirectory {
         paced?;
         writer.finish().map_err(snapshot_at(&path))?;
         file.sync().map_err(io_at(&path))?;
-        self.reader(&path)?.verify().map_err(snapshot_at(&path))?;
+        let source = PacedSource(FileSource(file), Pacer::new(&self.budget).into());
+        SnapshotReader::open(source).and_then(|it| it.verify()).map_err(snapshot_at(&path))?;
         self.commit_file(&path)
     }
 
@@ -346,10 +354,11 @@ impl SnapshotDirectory {
         snapshots.retain(|snapshot| snapshot.name.index != info.name.index);
         snapshots.push(info.clone());
         snapshots.sort_by_key(|snapshot| snapshot.name.index);
-        while snapshots.len() > 2 {
-            let oldest = self.path(snapshots.remove(0).name.index);
-            self.remove_if_there(&oldest)?;
-        }
+        let obsolete = snapshots.len().saturating_sub(2);
+        let obsolete: Vec<_> = snapshots.drain(..obsolete).collect();
+        // Removing a large file is slow.
+        drop(snapshots);
+        obsolete.iter().try_for_each(|it| self.remove_if_there(&self.path(it.name.index)))?;
         Ok(info)
     }
 
@@ -369,7 +378,7 @@ impl SnapshotDirectory {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(0),
             Err(error) => return Err(io_at(&path)(error)),
         };
-        append(&*file, &chunk.bytes, chunk.offset_bytes).map_err(io_at(&path))
+        append(&*file, &chunk.bytes, chunk.offset_bytes, &self.budget).map_err(io_at(&path))
     }
 
     /// Verifies a fetched snapshot and adds it to this node's snapshots. If it is damaged or does

@@ -1,23 +1,23 @@
 //! Adapts a [`DiskFile`] to the reader and the writer of the snapshot format.
 
+use std::cell::RefCell;
 use std::io::{self, Write};
 use std::sync::Arc;
 
 use crate::disk::DiskFile;
 use crate::snapshot::ReadAt;
+use crate::store::{DiskBudget, Pacer};
 
-/// The size of the write buffer.
-const BUFFER_BYTES: usize = 256 << 10;
-
-/// A snapshot is synced whenever it has grown by this much. A single sync at its end would hold up the
-/// log's syncs for as long as the disk takes to write all of it.
-const UNSYNCED_BYTES_MAX: u64 = 4 << 20;
-
-/// Appends to a snapshot file whose first `offset` bytes were written in the same way.
-pub(super) fn append(file: &dyn DiskFile, bytes: &[u8], offset: u64) -> io::Result<u64> {
+/// Appends to a snapshot file whose first `offset` bytes were written in the same way, and syncs each slice.
+pub(super) fn append(
+    file: &dyn DiskFile,
+    bytes: &[u8],
+    offset: u64,
+    budget: &DiskBudget,
+) -> io::Result<u64> {
     file.write_at(bytes, offset)?;
-    let end = offset + bytes.len() as u64;
-    if end / UNSYNCED_BYTES_MAX > offset / UNSYNCED_BYTES_MAX {
+    let (end, slice_bytes) = (offset + bytes.len() as u64, budget.slice_bytes());
+    if end / slice_bytes > offset / slice_bytes {
         file.sync()?;
     }
     Ok(end)
@@ -36,29 +36,44 @@ impl ReadAt for FileSource {
     }
 }
 
+/// Reads a whole file within the budget.
+pub(super) struct PacedSource(pub FileSource, pub RefCell<Pacer>);
+
+impl ReadAt for PacedSource {
+    fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
+        self.1.borrow_mut().advance(buffer.len() as u64, || DiskBudget::AWAITED);
+        self.0.read_at(buffer, offset)
+    }
+
+    fn length(&self) -> io::Result<u64> {
+        self.0.length()
+    }
+}
+
 pub(super) struct FileSink {
+    budget: DiskBudget,
     file: Arc<dyn DiskFile>,
     offset: u64,
     buffer: Vec<u8>,
 }
 
 impl FileSink {
-    pub fn new(file: Arc<dyn DiskFile>) -> FileSink {
-        FileSink { file, offset: 0, buffer: Vec::new() }
+    pub fn new(file: Arc<dyn DiskFile>, budget: &DiskBudget) -> FileSink {
+        FileSink { budget: budget.clone(), file, offset: 0, buffer: Vec::new() }
     }
 }
 
 impl Write for FileSink {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.buffer.extend_from_slice(bytes);
-        if self.buffer.len() >= BUFFER_BYTES {
+        if self.buffer.len() as u64 >= DiskBudget::SLICE_BYTES_MIN {
             self.flush()?;
         }
         Ok(bytes.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.offset = append(&*self.file, &self.buffer, self.offset)?;
+        self.offset = append(&*self.file, &self.buffer, self.offset, &self.budget)?;
         self.buffer.clear();
         Ok(())
     }

@@ -77,7 +77,7 @@ impl SnapshotSchedule {
 
     /// Requests a snapshot now, if this node is the leader and has no request outstanding. Only one
     /// request may be outstanding, to limit memory use: each snapshot freezes a memtable on every
-    /// node, and no memtable is flushed while an older snapshot is being written.
+    /// node, and keeps it in memory until the snapshot is written.
     pub fn want(&mut self, leads: bool) {
         self.wanted = leads && self.outstanding.is_none();
     }

@@ -1,8 +1,8 @@
-//! Decides when memtables are flushed, how fast, and when writes are stalled.
+//! Decides when memtables are flushed, how urgently, and when writes are stalled.
 //!
 //! Flushes are delayed, so that a row that changes repeatedly is written only once. The threshold
-//! for starting a flush falls with the time since the last flush. While writes arrive, a flush is
-//! throttled, but less so as the backlog grows. The write stall is the last resort: it delays each
+//! for starting a flush falls with the time since the last flush. A flush yields to the log, but less
+//! so as the backlog grows. The write stall is the last resort: it delays each
 //! entry, and more as memory fills, so that writes slow to the engine's pace instead of waiting for
 //! a whole memtable.
 
@@ -12,8 +12,7 @@ use crate::store::MemtableUsage;
 
 /// A flush starts once the memtables, the unflushed log or its work reach this fraction of their limit.
 const FLUSH_THRESHOLD: f64 = 3.0 / 8.0;
-/// Once the memtables fill this fraction of their memory limit, writes are throttled and the flush
-/// thread no longer sleeps.
+/// Once the memtables fill this fraction of their memory limit, writes are throttled.
 const STALL_THRESHOLD: f64 = 0.5;
 /// The fraction of the memtables' memory limit at which the delay between writes reaches
 /// [`DELAY_MAX`]. The remaining memory is for memtables that are being flushed, because they are
@@ -47,9 +46,6 @@ const INTERVAL_PAUSED: Duration = Duration::from_secs(30);
 const INTERVAL_DISK_FULL: Duration = Duration::from_secs(1);
 /// Writes count as paused when no entry was applied for this long.
 const PAUSE: Duration = Duration::from_secs(1);
-/// While writes are arriving, the flush thread sleeps between steps, for up to this multiple of the
-/// time that it just worked.
-const SLEEP_FACTOR: f64 = 15.0;
 /// How often the storage engine releases unused disk space while writes are arriving. This is
 /// infrequent because deleting files can delay the log's syncs.
 const RELEASE_INTERVAL: Duration = Duration::from_secs(60);
@@ -139,11 +135,10 @@ impl Governor {
         }
     }
 
-    /// Returns how long the flush thread should sleep after flushing for the duration `worked`.
-    pub fn sleep_time(&mut self, worked: Duration, backlog: &Backlog, now: Instant) -> Duration {
-        self.note_updates(backlog.applied, now);
-        let times = if self.is_paused(now) { 1.0 } else { SLEEP_FACTOR };
-        worked.mul_f64(times * (1.0 - urgency(self.filled(backlog))))
+    /// Returns the urgency of flushing: 0 where a flush is due, and 1 halfway from there to a write stall.
+    pub fn urgency(&self, backlog: &Backlog) -> f64 {
+        let excess = (self.filled(backlog) - FLUSH_THRESHOLD) / (STALL_THRESHOLD - FLUSH_THRESHOLD);
+        (2.0 * excess).clamp(0.0, 1.0)
     }
 
     /// Returns whether flushing can be put off without affecting clients: no writes are arriving,
@@ -187,17 +182,6 @@ impl Governor {
 
 fn memory_filled(memtables: &MemtableUsage) -> f64 {
     memtables.memory_bytes as f64 / memtables.memory_bytes_max.max(1) as f64
-}
-
-/// Converts `filled`, the used fraction of a limit on unflushed data, to the urgency of flushing.
-/// The result ranges from 0 (nothing to flush) to 1 (flush without sleeping).
-fn urgency(filled: f64) -> f64 {
-    (filled / STALL_THRESHOLD).min(1.0)
-}
-
-/// Returns how urgent it is to finish work that pins memtables in memory, from 0 to 1.
-pub fn memory_urgency(memtables: &MemtableUsage) -> f64 {
-    urgency(memory_filled(memtables))
 }
 
 /// Returns the minimum time between two log entries with client writes. This delay slows writes
@@ -315,28 +299,12 @@ mod tests {
     }
 
     #[test]
-    fn sleeps_shrink_as_the_backlog_grows() {
-        let start = Instant::now();
-        let mut governor = Governor::new(5, SNAPSHOT_EVERY_BYTES, start);
-        let worked = Duration::from_millis(1);
-        let mut rests = |applied, part, second| {
-            let (backlog, now) = (
-                Backlog { memtables: memtables(part), ..backlog(applied) },
-                start + Duration::from_secs(second),
-            );
-            governor.sleep_time(worked, &backlog, now).as_secs_f64() / worked.as_secs_f64()
-        };
-        let half = STALL_THRESHOLD / 2.0;
-        for (applied, part, second, expected) in [
-            (6, 0.0, 1, SLEEP_FACTOR),
-            (7, half, 1, SLEEP_FACTOR / 2.0),
-            (8, STALL_THRESHOLD, 1, 0.0),
-            // No entry was applied since the previous case, so writes count as paused.
-            (8, half, 3, 0.5),
-        ] {
-            let times = rests(applied, part, second);
-            assert!((times - expected).abs() < 0.01, "{part}: {times}, not {expected}");
-        }
+    fn a_flush_stops_pausing_before_writes_stall() {
+        let governor = Governor::new(5, SNAPSHOT_EVERY_BYTES, Instant::now());
+        let urgency =
+            |part| governor.urgency(&Backlog { memtables: memtables(part), ..backlog(6) });
+        assert_eq!([0.1, FLUSH_THRESHOLD, 13.0 / 32.0, 0.45].map(urgency), [0.0, 0.0, 0.5, 1.0]);
+        assert!(write_delay(&memtables(0.45)).is_zero());
     }
 
     #[test]

@@ -1,9 +1,8 @@
-//! The flush thread: writes memtables to the engine at the pace that the [`Governor`] sets.
+//! The flush thread: writes memtables to the engine when the [`Governor`] says so, and compacts it.
 
 mod capacity_watch;
 mod governor;
 
-use std::cell::RefCell;
 use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -12,12 +11,12 @@ use self::capacity_watch::CapacityWatch;
 use self::governor::{Backlog, Decision, Governor};
 use super::disk_watch::{DataDirectory, FLUSH_BUDGET_BYTES_MIN};
 use super::report::timed;
-use super::shared::{IDLE_SLEEP, SLEEP_MAX, ThreadContext};
+use super::shared::{IDLE_SLEEP, ThreadContext};
 use crate::paxos::Index;
-use crate::store::{FlushLimits, FlushProgress, StoreError};
+use crate::store::{DiskBudget, FlushLimits, FlushProgress, StoreError};
 use crate::transaction_log::Reader;
 
-pub(super) use governor::{memory_urgency, write_delay};
+pub(super) use governor::write_delay;
 
 /// The delay before retrying a flush that ran out of disk space. It is also the minimum interval
 /// between syncs of the storage engine.
@@ -31,7 +30,7 @@ pub(super) fn run(
     context: &ThreadContext,
 ) {
     let now = Instant::now();
-    let governor = RefCell::new(Governor::new(context.store.applied(), snapshot_every_bytes, now));
+    let governor = Governor::new(context.store.applied(), snapshot_every_bytes, now);
     let mut flusher =
         Flusher { log, data_directory, context, governor, sync_at: now, lacks_space: false };
     let mut capacity = CapacityWatch::default();
@@ -47,7 +46,7 @@ struct Flusher<'a> {
     log: &'a Reader,
     data_directory: &'a DataDirectory,
     context: &'a ThreadContext,
-    governor: RefCell<Governor>,
+    governor: Governor,
     /// The earliest time at which the storage engine may be synced again.
     sync_at: Instant,
     lacks_space: bool,
@@ -76,7 +75,7 @@ impl Flusher<'_> {
     fn step(&mut self) -> Result<(), String> {
         let store = &self.context.store;
         let backlog = self.backlog()?;
-        let decision = self.governor.get_mut().decide(&backlog, Instant::now());
+        let decision = self.governor.decide(&backlog, Instant::now());
         if decision == Decision::Freeze {
             store.freeze_for_flush();
         }
@@ -84,7 +83,7 @@ impl Flusher<'_> {
         // A flush slows down a snapshot's scan of the engine, and a client may be waiting for it.
         if self.context.snapshots.is_writing()
             && !self.context.disk_watch.is_scarce()
-            && self.governor.get_mut().can_wait(&backlog, Instant::now())
+            && self.governor.can_wait(&backlog, Instant::now())
         {
             thread::sleep(IDLE_SLEEP);
             return Ok(());
@@ -93,6 +92,13 @@ impl Flusher<'_> {
         let has_space = backlog.budget_bytes >= store.flush_step_bytes() as u64;
         let progress = match has_space {
             true => self.flush_step(decision != Decision::Wait, backlog.budget_bytes)?,
+            // The end of a compaction frees space.
+            false
+                if backlog.budget_bytes >= FLUSH_BUDGET_BYTES_MIN
+                    && self.flush_step(false, 0)?.worked() =>
+            {
+                return Ok(());
+            }
             false => FlushProgress::DiskFull,
         };
         let lacked_space =
@@ -115,13 +121,8 @@ impl Flusher<'_> {
                 let spare_bytes = disk.free_bytes().saturating_sub(disk.needed_bytes());
                 store.compact_tombstones(spare_bytes).map_err(failed)?;
                 let is_scarce = disk.is_scarce();
-                if self.governor.get_mut().should_release_space(is_scarce, Instant::now()) {
+                if self.governor.should_release_space(is_scarce, Instant::now()) {
                     store.reclaim_space().map_err(failed)?;
-                }
-                if decision != Decision::Wait {
-                    // An open read view may block the flush for a long time. Sort the memtables
-                    // now, so that scans do not have to sort them.
-                    store.sort_frozen_memtables();
                 }
                 thread::sleep(IDLE_SLEEP);
             }
@@ -155,18 +156,16 @@ impl Flusher<'_> {
         Ok(())
     }
 
-    /// Sleeps for the time that the flush policy prescribes, and then until the disk has free
-    /// space.
+    /// Pauses as the budget demands, and then until the disk has free space.
     fn throttle(&self, worked: Duration) {
         let store = &self.context.store;
         // An error can be ignored here, because the next iteration of the flush loop reports it.
-        let sleep = self.backlog().map_or(Duration::ZERO, |backlog| {
-            self.governor.borrow_mut().sleep_time(worked, &backlog, Instant::now())
-        });
+        let urgency = self.backlog().map_or(1.0, |backlog| self.governor.urgency(&backlog));
         let must_continue =
             || self.context.stopping.load(Ordering::SeqCst) || store.flush_is_awaited();
-        if !sleep.is_zero() && !must_continue() {
-            thread::sleep(sleep.min(SLEEP_MAX));
+        if !must_continue() {
+            let budget = DiskBudget::of(store);
+            budget.pause(worked, urgency.max(budget.engine_urgency()));
         }
         let lacks_space = || {
             self.data_directory
