@@ -1,11 +1,11 @@
-"""Writes the tables of docs/develop/client-libraries.md, and the snippets of docs/reference/client-settings.md."""
+"""Writes the tables of compat/results.md, and the snippets of docs/reference/client-settings.md."""
 
 import re
 import textwrap
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-PAGE = HERE.parent / "docs" / "develop" / "client-libraries.md"
+PAGE = HERE / "results.md"
 SETTINGS_PAGE = HERE.parent / "docs" / "reference" / "client-settings.md"
 LANGUAGES = {".py": "python", ".mjs": "js", ".rs": "rust", ".go": "go", ".java": "java", ".cfg": "haproxy", ".php": "php"}
 COLUMNS = ["basics", "8 MiB value", "pipeline", "MULTI and WATCH", "expiry", "scan", "subscription"]

@@ -1,4 +1,4 @@
-"""A cluster that requires a password and, optionally, TLS. It has the restricted user of docs/operate/users.md."""
+"""A cluster that requires a password and, optionally, TLS. It has the restricted user of docs/operate/security.md."""
 
 import os
 import secrets
@@ -12,7 +12,7 @@ from typing import Any
 from cluster import PROJECT, Cluster, ask, free_ports
 
 USER = "app"
-MANUAL = PROJECT / "docs" / "operate" / "users.md"
+MANUAL = PROJECT / "docs" / "operate" / "security.md"
 
 
 def documented_rules() -> list[str]:

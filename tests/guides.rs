@@ -7,13 +7,16 @@
 //!
 //! Key versions and stream ids differ between runs. The first reply that has one therefore decides
 //! which real value the page's value stands for, in all later requests and replies.
+//!
+//! The tutorial's backup and undo run here too.
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 use resp::{Reply, split_words};
-use test_support::{Client, Cluster, Proxy};
+use test_support::{Client, Cluster, Proxy, program, run};
 
 /// The pages that must have examples. Those of all other pages in the directory run too.
 const GUIDES: [&str; 2] = ["atomic-updates.md", "key-ranges.md"];
@@ -167,6 +170,40 @@ fn every_example_gets_the_reply_that_its_page_shows() {
         }
     }
     assert!(differences.is_empty(), "{}", differences.join("\n\n"));
+}
+
+#[test]
+fn the_tutorial_undoes_its_mistake() {
+    let page = include_str!("../docs/getting-started.md");
+    let (_, steps) = page.split_once("## Undo a mistake").expect("the page has the section");
+    // A single node has no election that a busy machine could put between the steps.
+    let cluster = Cluster::single_node();
+    let timeout = format!("{}s", PROXY_TIMEOUT.as_secs());
+    let proxy = Proxy::start_with(&["--connect", cluster.address(0), "--timeout", &timeout]);
+    let mut client = connect(&proxy, 0);
+    let mut printed = String::new();
+    for line in steps.lines().filter_map(|line| line.strip_prefix("    ")) {
+        if let Some(request) = line.strip_prefix("redis-cli -u redis://127.0.0.1:4100 ") {
+            let words: Vec<_> = request.split(' ').collect();
+            printed = lines_of(&client.call(&words).expect("the proxy replies")).join(" ");
+            continue;
+        }
+        let mut arguments = line.strip_prefix("arakoon ").expect("a known program").to_owned();
+        if arguments.contains("--undo") {
+            let offered = printed.lines().find_map(|line| line.strip_prefix("    arakoon "));
+            let offered = offered.expect("history prints a command");
+            let without_index = |text: &str| text.replace(char::is_numeric, "");
+            assert_eq!(without_index(offered), without_index(&arguments));
+            arguments = format!("{offered} --yes");
+        }
+        let mut command = Command::new(program());
+        command.args(arguments.split(' ')).current_dir(cluster.file().with_file_name(""));
+        command.env("ARAKOON_CONNECT", cluster.address(0)).env_remove("ARAKOON_CONFIG");
+        let output = run(&mut command);
+        printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        assert!(output.status.success(), "{line}: {printed}");
+    }
+    assert_eq!(printed, r#"1) "tea" 2) "pot" 3) "cup""#);
 }
 
 #[test]

@@ -1,5 +1,5 @@
-//! Checks the links of all Markdown files, the references to the manual in other files, and how the
-//! pages for developers begin.
+//! Checks the links of all Markdown files, the references to the manual in other files, and that the
+//! pages which releases name still exist.
 //!
 //! The pages use only inline links and `#` headings, so a few lines are enough to read them.
 
@@ -7,8 +7,28 @@ use std::collections::{BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 
 const INDEX: &str = "docs/README.md";
-/// The URL of the proxy that `arakoon dev` starts.
-const PROXY_URL: &str = "redis://127.0.0.1:4100";
+/// The pages that released messages, config files, units, alert rules and charts name. A heading
+/// follows if the reader is sent there for one subject. Installed copies keep pointing to these.
+const RELEASED_PAGES: &[&str] = &[
+    "deploy/chart/README.md",
+    "develop/search.md#what-is-missing",
+    "operate/backup.md#archive-continuously",
+    "operate/certificates.md#replace-the-authorities",
+    "operate/containers.md",
+    "operate/import.md#search-indexes",
+    "operate/install.md",
+    "operate/lock-out.md",
+    "operate/members.md#add-a-member",
+    "operate/monitoring.md#alerts-and-dashboard",
+    "operate/proxy.md",
+    "operate/security.md#secure-a-running-cluster",
+    "operate/zones.md#when-a-zone-is-lost",
+    "reference/configuration.md#auth",
+    "reference/tools.md#arakoon-history",
+];
+/// The pages that the README of a released chart links to, and that only lead to their successors.
+const MOVED_PAGES: &[&str] =
+    &["operate/recover.md", "operate/restore-keys.md", "operate/restore.md#choose-the-moment"];
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).canonicalize().expect("the project exists")
@@ -108,11 +128,6 @@ fn follow(from: &Path, link: &str) -> Result<PathBuf, String> {
     Ok(target)
 }
 
-/// Returns the first paragraph after a page's title.
-fn first_paragraph(page: &str) -> &str {
-    page.split("\n\n").nth(1).unwrap_or_default()
-}
-
 #[test]
 fn all_links_and_anchors_exist() {
     let mut broken = Vec::new();
@@ -128,19 +143,19 @@ fn all_links_and_anchors_exist() {
 fn the_index_links_to_every_page() {
     let index = root().join(INDEX);
     let page = read(&index);
-    let listed: BTreeSet<_> = links(&page).iter().flat_map(|link| follow(&index, link)).collect();
+    let listed: BTreeSet<_> =
+        links(&page).iter().chain(MOVED_PAGES).flat_map(|link| follow(&index, link)).collect();
     let mut missing = files_below(&root().join("docs"));
     missing.retain(|file| is_page(file) && *file != index && !listed.contains(file));
     assert!(missing.is_empty(), "{INDEX} lacks a link to {missing:#?}");
 }
 
 #[test]
-fn every_page_for_developers_begins_with_the_url_of_the_proxy() {
-    let mut pages = files_below(&root().join("docs/develop"));
-    pages.retain(|file| is_page(file));
-    assert!(!pages.is_empty(), "no pages were found");
-    pages.retain(|file| !first_paragraph(&read(file)).contains(PROXY_URL));
-    assert!(pages.is_empty(), "the first paragraph lacks {PROXY_URL} in {pages:#?}");
+fn the_pages_that_releases_name_are_still_found() {
+    let index = root().join(INDEX);
+    let pages = RELEASED_PAGES.iter().chain(MOVED_PAGES);
+    let broken: Vec<_> = pages.filter_map(|link| follow(&index, link).err()).collect();
+    assert!(broken.is_empty(), "releases point to these:\n{}", broken.join("\n"));
 }
 
 #[test]
@@ -166,8 +181,6 @@ fn the_checks_read_markdown_and_notice_broken_links() {
     assert_eq!(links(page), ["a.md#b", "e.png"]);
     assert_eq!(anchors(page), ["auth-and-akonce", "same", "same-1"]);
     assert_eq!(mentions("See ../docs/README.md. ROOT / \"docs\" / \"README.md\""), [INDEX, INDEX]);
-
-    assert_eq!(first_paragraph("# Title\n\nOne\ntwo\n\nThree\n"), "One\ntwo");
 
     let index = root().join(INDEX);
     assert_eq!(follow(&index, "../README.md#license"), Ok(root().join("README.md")));

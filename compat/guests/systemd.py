@@ -75,9 +75,8 @@ def set_up_cluster(desk: Shell) -> Target:
         machine.sh(f"cp {FILES}/released/*.deb .\n{from_manual('install.md', 'redis-tools curl')}")
     desk.sh(from_manual("install.md", "arakoon init"))
     master(desk)
-    desk.sh(from_manual("backup.md", "enable --now arakoon-backup").replace("HOST", desk.address))
-    arguments = from_manual("install.md", "ARAKOON_PROXY_ARGS")
-    desk.sh(f"cat >>/etc/default/arakoon <<END\n{arguments}END\nsystemctl enable --now arakoon-proxy")
+    desk.sh(from_manual("install.md", "enable --now arakoon-proxy").replace("10.0.0.20", desk.address))
+    desk.sh(from_manual("install.md", "enable --now arakoon-backup").replace("10.0.0.10", desk.address))
     passed(f"set up three nodes of {desk.sh('arakoon --version')} with TLS, a backup and a proxy")
     return Target(desk.address, desk.sh("cat password.txt"))
 
@@ -110,7 +109,7 @@ def test_backup(desk: Shell, target: Target, key: str) -> None:
 
 
 def test_single_node(desk: Shell) -> None:
-    output = desk.sh(f"cd {FILES}\n{from_manual('install.md', './target/debian')}")
+    output = desk.sh(f"cd {FILES}\n{from_manual('../reference/package.md', './target/debian')}")
     expect(output.endswith("OK"), f"the first write fails: {output}")
     desk.sh(f"grep -q '^Seccomp:.2' /proc/{unit(desk, 'MainPID')}/status")
     desk.sh("redis-cli -p 4000 shutdown")
@@ -143,11 +142,12 @@ def test_single_node(desk: Shell) -> None:
 def test_usage(desk: Shell, target: Target) -> None:
     # An import needs an empty cluster.
     target.call("FLUSHALL")
-    desk.sh(from_manual("install.md", "arakoon import"))
+    desk.sh("arakoon import --file dump.rdb --config cluster.toml")
+    desk.sh(from_manual("install.md", "set greeting"))
     expect([target.call("GET imported"), target.call("GET greeting")] == ["yes", "hello"], "a key is missing")
     status = unit(MACHINES[master(desk)], "StatusText")
     expect("master" in status, f"the master's unit has the status `{status}`")
-    passed("imported a file, wrote a key, read the metrics and took a backup")
+    passed("imported a file, wrote a key and read the metrics")
 
 
 def test_restarts(desk: Shell, target: Target) -> None:

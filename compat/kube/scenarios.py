@@ -325,7 +325,7 @@ def test_manifest(operator: Operator) -> None:
     operator.sh("kubectl apply -f -; kubectl rollout status statefulset/arakoon", released)
     target = operator.target()
     target.call("SET greeting hello")
-    operator.sh(blocks("Kubernetes and Compose", page="docs/operate/upgrade.md")[0])
+    operator.sh(blocks("0.4.0", page="docs/changelog.md")[0])
 
     def has_switched() -> bool:
         return "arakoon-proxy" in operator.sh("kubectl get endpointslice -l kubernetes.io/service-name=arakoon -o yaml")

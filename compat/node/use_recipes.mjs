@@ -1,4 +1,4 @@
-// Uses the Node recipes of docs/develop/recipes.md until stdin ends. `compat/recipes` runs it and checks the result.
+// Uses the Node recipes of docs/reference/recipes.md until stdin ends. `compat/recipes` runs it and checks the result.
 
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";

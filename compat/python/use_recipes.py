@@ -1,4 +1,4 @@
-"""Uses the Python code of docs/develop/recipes.md until stdin ends. `compat/recipes` runs it and checks the result."""
+"""Uses the Python code of docs/reference/recipes.md until stdin ends. `compat/recipes` runs and checks it."""
 
 import importlib
 import json

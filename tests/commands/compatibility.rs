@@ -42,7 +42,7 @@ const NOT_PLANNED: &[(&str, &str)] = &[
 const LIMITS: &[(&str, &str)] = &[
     (
         "acl|load",
-        "reads the master's users file; see [users](../operate/users.md#keep-users-in-a-file)",
+        "reads the master's users file; see [users](../operate/security.md#keep-users-in-a-file)",
     ),
     ("acl|save", "does nothing: users are stored with the data"),
     ("bgrewriteaof", "requests a snapshot"),
@@ -62,7 +62,7 @@ const LIMITS: &[(&str, &str)] = &[
     ("replconf", "only the options of `redis-cli --rdb` and `--functions-rdb`"),
     ("save", "requests a snapshot and waits for it"),
     ("spublish", "as PUBLISH"),
-    ("sync", "only for an [export](../operate/export.md); a replica is refused"),
+    ("sync", "only for an [export](../operate/import.md#export-to-redis); a replica is refused"),
 ];
 
 fn is_done(name: &str) -> bool {

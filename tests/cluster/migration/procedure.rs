@@ -1,4 +1,4 @@
-//! Follows docs/operate/import.md and docs/operate/export.md: moving in, the cutover, moving back.
+//! Follows docs/operate/import.md: moving in, the cutover, moving back.
 
 use std::time::Instant;
 
@@ -9,10 +9,7 @@ use test_support::{Cluster, env_number};
 use super::data::{Writer, fill};
 use super::{Importer, Redis, ask};
 
-const PAGE: &str = concat!(
-    include_str!("../../../docs/operate/import.md"),
-    include_str!("../../../docs/operate/export.md")
-);
+const PAGE: &str = include_str!("../../../docs/operate/import.md");
 
 #[test]
 fn a_busy_server_moves_in_through_a_failover_and_moves_back() {

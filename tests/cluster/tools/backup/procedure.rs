@@ -1,4 +1,4 @@
-//! Follows the pages on backup and restore: archives a cluster under faults, and undoes a FLUSHALL.
+//! Follows the page on backup and restore: archives a cluster under faults, and undoes a FLUSHALL.
 
 use std::os::unix::fs::PermissionsExt;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -11,11 +11,7 @@ use test_support::{Client, Cluster, env_number, eventually};
 
 use super::{Follower, arakoon, ask, last_index, lose_all};
 
-const PAGE: &str = concat!(
-    include_str!("../../../../docs/operate/backup.md"),
-    include_str!("../../../../docs/operate/restore.md"),
-    include_str!("../../../../docs/operate/restore-keys.md")
-);
+const PAGE: &str = include_str!("../../../../docs/operate/backup.md");
 /// The time in the page's example.
 const EXAMPLE_TIME: &str = "2031-05-17T14:02Z";
 const LIBRARY: &str = "#!lua name=lib\nredis.register_function('answer', function() return 42 end)";
