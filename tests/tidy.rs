@@ -38,7 +38,8 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("export", &["command", "keyspace", "store", "rdb", "terminal"]),
     ("config", &["paxos", "keyspace"]),
     ("peers", &["paxos", "net"]),
-    ("proxy", &["command", "keyspace", "net"]),
+    ("client_memory", &[]),
+    ("proxy", &["client_memory", "command", "keyspace", "net"]),
     ("transaction_log", &["paxos", "disk"]),
     (
         "node",
@@ -53,6 +54,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "directory",
             "node",
             "proxy",
+            "client_memory",
             "command",
             "export",
             "peers",

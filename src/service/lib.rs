@@ -4,5 +4,6 @@
 use arakoon_replication::{config, directory, disk, net, node, paxos, peers, status};
 use arakoon_state::{command, export, keyspace, lua, planted, store};
 
+mod client_memory;
 pub mod proxy;
 pub mod server;

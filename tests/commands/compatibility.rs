@@ -47,7 +47,7 @@ const LIMITS: &[(&str, &str)] = &[
     ("acl|save", "does nothing: users are stored with the data"),
     ("bgrewriteaof", "requests a snapshot"),
     ("bgsave", "requests a snapshot"),
-    ("client|no-evict", "only shown in CLIENT LIST"),
+    ("client|no-evict", "the client does not wait for memory either"),
     ("config|rewrite", "an error"),
     ("config|set", "changes [a few settings](configuration.md#config-set)"),
     ("debug", "only if the config file enables it; HELP lists the subcommands"),

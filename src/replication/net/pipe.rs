@@ -12,7 +12,7 @@ use std::task::{Context, Poll, Waker};
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// A writer waits once it has written this many bytes, until the reader has taken them all.
+/// By default, a writer waits once it has written this many bytes, until the reader has taken them all.
 const BYTES_MAX: usize = 256 << 10;
 /// The largest buffer that is kept while it is empty.
 const IDLE_BYTES_MAX: usize = 1 << 10;
@@ -22,6 +22,7 @@ const IDLE_BYTES_MAX: usize = 1 << 10;
 pub struct Pipe {
     incoming: Arc<Mutex<Direction>>,
     outgoing: Arc<Mutex<Direction>>,
+    outgoing_bytes_max: usize,
 }
 
 #[derive(Debug, Default)]
@@ -39,9 +40,16 @@ impl Pipe {
     pub fn pair() -> (Pipe, Pipe) {
         let (one, other): (Arc<Mutex<Direction>>, Arc<Mutex<Direction>>) = Default::default();
         (
-            Pipe { incoming: one.clone(), outgoing: other.clone() },
-            Pipe { incoming: other, outgoing: one },
+            Pipe { incoming: one.clone(), outgoing: other.clone(), outgoing_bytes_max: BYTES_MAX },
+            Pipe { incoming: other, outgoing: one, outgoing_bytes_max: BYTES_MAX },
         )
+    }
+
+    /// Sets how much this end can write before it waits for the reader.
+    #[doc(hidden)]
+    pub fn with_write_buffer(mut self, bytes: usize) -> Pipe {
+        self.outgoing_bytes_max = bytes;
+        self
     }
 
     /// Waits until the other end has closed its sending side, without consuming input. Cancel safe.
@@ -100,7 +108,7 @@ impl AsyncWrite for Pipe {
         if direction.is_closed {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         }
-        let room = BYTES_MAX - direction.bytes.len();
+        let room = self.outgoing_bytes_max.saturating_sub(direction.bytes.len());
         if room == 0 {
             direction.writer = Some(context.waker().clone());
             return Poll::Pending;

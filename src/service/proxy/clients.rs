@@ -1,15 +1,18 @@
 //! The connected clients of a proxy, and the limits on their number and memory.
+//!
+//! Clients wait for memory in a [`Budget`]. If what cannot wait still exceeds the limit, the largest are closed.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::task::Waker;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use atomic_waker::AtomicWaker;
 use parking_lot::Mutex;
 
 use super::metrics::Counters;
+use crate::client_memory::{Account, Budget, Limit, Signal};
 
 /// A client's buffers are counted in units of this size, so that ordinary requests touch no shared state.
 const UNIT_BYTES: usize = 16 << 10;
@@ -26,6 +29,14 @@ struct Client {
     is_obsolete: AtomicBool,
 }
 
+impl Client {
+    fn evict(&self, counters: &Counters) {
+        let was_evicted = self.is_evicted.swap(true, Ordering::SeqCst);
+        counters.evicted_connections.add((!was_evicted).into());
+        self.waker.wake();
+    }
+}
+
 /// All clients of a proxy.
 pub struct Clients {
     /// The clients by number, and the next number.
@@ -33,6 +44,7 @@ pub struct Clients {
     clients_max: usize,
     bytes: AtomicUsize,
     bytes_max: usize,
+    budget: Arc<Budget>,
     is_finishing: AtomicBool,
     counters: Arc<Counters>,
 }
@@ -42,12 +54,14 @@ pub struct Registration {
     clients: Arc<Clients>,
     number: u64,
     client: Arc<Client>,
+    pub memory: Account,
 }
 
 impl Clients {
     pub fn new(clients_max: usize, bytes_max: usize, counters: Arc<Counters>) -> Clients {
         let (all, bytes, is_finishing) = Default::default();
-        Clients { all, clients_max, bytes, bytes_max, is_finishing, counters }
+        let budget = Budget::new(Limit { bytes: bytes_max, is_strict: false });
+        Clients { all, clients_max, bytes, bytes_max, budget, is_finishing, counters }
     }
 
     /// Adds a client, unless there are too many.
@@ -61,7 +75,17 @@ impl Clients {
         all.insert(number, client.clone());
         self.counters.connections.add(1);
         self.counters.clients.set(all.len() as u64);
-        Some(Registration { clients: self.clone(), number, client })
+        let (signalled, counters) = (client.clone(), self.counters.clone());
+        let memory = self.budget.open(move |signal| match signal {
+            Signal::Granted => signalled.waker.wake(),
+            Signal::Evicted => signalled.evict(&counters),
+        });
+        Some(Registration { clients: self.clone(), number, client, memory })
+    }
+
+    /// Closes stalled clients whose memory others are waiting for.
+    pub fn evict_stalled(&self) {
+        self.budget.evict_stalled(Instant::now());
     }
 
     pub fn wake_all(&self) {
@@ -95,9 +119,7 @@ impl Clients {
             && let Some((bytes, client)) = sizes.pop()
         {
             total -= bytes;
-            client.is_evicted.store(true, Ordering::SeqCst);
-            client.waker.wake();
-            self.counters.evicted_connections.add(1);
+            client.evict(&self.counters);
         }
     }
 }
@@ -140,6 +162,7 @@ impl Registration {
 impl Drop for Registration {
     fn drop(&mut self) {
         self.count(0);
+        self.memory.close();
         let all = &mut self.clients.all.lock().0;
         all.remove(&self.number);
         self.clients.counters.clients.set(all.len() as u64);

@@ -19,12 +19,16 @@ use super::closing;
 use super::control::{Control, Origin};
 use super::nodes::{Nodes, Opened};
 use super::relay::{self, Action, Login, Relay};
+use crate::client_memory::UNCOUNTED_BYTES;
 use crate::net::AnyStream;
 
 /// How long a client with unsent replies may neither read nor send, as on a node.
 const FLUSH_TIMEOUT_US: u64 = 60_000_000;
 /// How long a proxy that stops goes on taking requests that wait behind others.
 const WAITING_INPUT_US: u64 = 500_000;
+/// How often a connection that waits for memory looks for stalled clients. A blocked write is tried as
+/// often, because a socket signals only large progress, and a slow reader must not count as stalled.
+const MEMORY_POLL_US: u64 = 1_000_000;
 
 thread_local! {
     /// All connections of a thread read into this buffer, so that an idle one has none.
@@ -74,6 +78,8 @@ struct Connection<'a, S> {
     is_finishing: bool,
     /// Whether the client can no longer receive. Its requests are still passed on.
     is_client_gone: bool,
+    /// Whether the client's input waits for memory.
+    awaits_memory: bool,
     /// When the client last sent or received anything, or had nothing to receive.
     progress_us: u64,
     /// When the timer fires, if it is set.
@@ -102,6 +108,7 @@ pub async fn serve<S>(
         stop_us: None,
         is_finishing: false,
         is_client_gone: false,
+        awaits_memory: false,
         progress_us: 0,
         timer_us: None,
     };
@@ -111,6 +118,7 @@ pub async fn serve<S>(
     services.nodes.replace_login(login.as_ref(), None);
     drop((node, relay, login));
     registration.count(0);
+    registration.memory.close();
     if is_orderly {
         Box::pin(closing::close(client.stream)).await;
     }
@@ -120,10 +128,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
     /// Does all that is possible without waiting. The result says whether the client has got all output.
     fn poll(&mut self, context: &mut Context, mut timer: Pin<&mut Sleep>) -> Poll<bool> {
         self.registration.wakes(context.waker());
-        let (mut is_first, mut wake_us) = (true, None);
+        let (mut is_first, mut wake_us) = (true, None::<u64>);
+        let node_bytes_max = self.relay.limit_output(&self.registration.memory);
         loop {
             let now_us = self.services.started.elapsed().as_micros() as u64;
-            let has_read = self.read_node(context, now_us) | self.read_client(context, now_us);
+            let has_read =
+                self.read_node(context, now_us, node_bytes_max) | self.read_client(context, now_us);
             if self.registration.is_obsolete() {
                 return Poll::Ready(false);
             }
@@ -141,9 +151,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             if !self.is_finishing && self.registration.must_finish() {
                 action = self.finish(now_us, action);
             }
-            self.registration.count(self.relay.memory_bytes());
             // Less output, or a new connection, may let the relay do more.
             is_first = self.write_node(context, now_us) | self.write_client(context, now_us);
+            is_first |= self.count_memory();
             let is_flushed = self.relay.to_client().is_empty() && !self.client.needs_flush;
             let stalled_us = (!is_flushed).then_some(self.progress_us + FLUSH_TIMEOUT_US);
             wake_us = match action {
@@ -153,7 +163,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
                 _ => stalled_us,
             };
         }
-        self.registration.count(self.relay.memory_bytes());
+        self.relay.record_wait(&self.registration.memory, self.awaits_memory);
+        if self.awaits_memory {
+            self.services.clients.evict_stalled();
+        }
+        if self.awaits_memory || !self.relay.to_client().is_empty() {
+            let poll_us = self.services.started.elapsed().as_micros() as u64 + MEMORY_POLL_US;
+            wake_us = Some(wake_us.map_or(poll_us, |us| us.min(poll_us)));
+        }
         let Some(wake_us) = wake_us else { return Poll::Pending };
         // A timer that fires too early does no harm, and resetting it for each request would be slow.
         if self.timer_us.is_none_or(|set_us| wake_us < set_us) {
@@ -165,6 +182,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             context.waker().wake_by_ref();
         }
         Poll::Pending
+    }
+
+    /// Returns whether the relay may be able to continue.
+    fn count_memory(&mut self) -> bool {
+        self.registration.count(self.relay.memory_bytes().saturating_sub(UNCOUNTED_BYTES));
+        self.relay.count_memory(&self.registration.memory)
     }
 
     /// Tells the relay that the proxy stops, once it has taken the requests that have arrived. Returns what
@@ -215,13 +238,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
     }
 
     /// Returns whether the relay has learned anything.
-    fn read_node(&mut self, context: &mut Context, now_us: u64) -> bool {
+    fn read_node(&mut self, context: &mut Context, now_us: u64, bytes_max: usize) -> bool {
         let read = match &mut self.node {
             Upstream::Connecting(connecting) => {
                 connecting.as_mut().poll(context).map_ok(|opened| self.use_node(opened))
             }
             Upstream::Open(socket, _) if self.relay.wants_from_node() => {
-                socket.poll_read(context, |bytes| self.relay.receive_from_node(bytes))
+                socket.poll_read(context, bytes_max, |bytes| self.relay.receive_from_node(bytes))
             }
             Upstream::Open(..) | Upstream::None => return false,
         };
@@ -243,10 +266,17 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
     }
 
     fn read_client(&mut self, context: &mut Context, now_us: u64) -> bool {
-        if !self.relay.wants_from_client() {
-            return false;
-        }
-        match self.client.poll_read(context, |bytes| self.relay.receive_from_client(bytes)) {
+        let memory = &self.registration.memory;
+        let readable = self.relay.wants_from_client().then(|| self.relay.readable_bytes(memory));
+        self.awaits_memory = readable == Some(0);
+        let Some(bytes_max @ 1..) = readable else { return false };
+        let receive = |bytes: &[u8]| {
+            if !self.relay.is_blocked() {
+                memory.record_progress(bytes.len());
+            }
+            self.relay.receive_from_client(bytes);
+        };
+        match self.client.poll_read(context, bytes_max, receive) {
             Poll::Ready(Ok(())) => self.progress_us = now_us,
             Poll::Ready(Err(_)) => self.relay.end_input(now_us),
             Poll::Pending => return false,
@@ -266,14 +296,16 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
 
     /// Returns whether the relay may be able to continue.
     fn write_client(&mut self, context: &mut Context, now_us: u64) -> bool {
+        let was_full = self.relay.is_output_full();
         let output = self.relay.to_client();
-        let was_full = output.len() >= relay::OUTPUT_BYTES_MAX;
+        let unsent_bytes = output.len();
         let had_nothing = output.is_empty() && !self.client.needs_flush;
         let written = if self.is_client_gone {
             Err(io::ErrorKind::BrokenPipe.into())
         } else {
             self.client.write(context, output)
         };
+        self.registration.memory.record_progress(unsent_bytes - output.len());
         if written.is_err() {
             (*output, self.client.needs_flush) = (BytesMut::new(), false);
         }
@@ -296,10 +328,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Socket<S> {
     fn poll_read(
         &mut self,
         context: &mut Context,
+        bytes_max: usize,
         receive: impl FnOnce(&[u8]),
     ) -> Poll<io::Result<()>> {
         RECEIVED.with_borrow_mut(|buffer| {
-            let mut buffer = ReadBuf::new(buffer);
+            let bytes_max = bytes_max.min(buffer.len());
+            let mut buffer = ReadBuf::new(&mut buffer[..bytes_max]);
             std::task::ready!(Pin::new(&mut self.stream).poll_read(context, &mut buffer))?;
             if buffer.filled().is_empty() {
                 return Poll::Ready(Err(io::Error::new(

@@ -25,7 +25,7 @@ const OVERDUE: Duration = Duration::from_millis(40);
 const STEPS_PER_CHECK: u64 = 64;
 /// A client that has closed its sending side may still wait for replies, so its read may take this long.
 const AFTER_CLOSE: Duration = Duration::from_secs(1);
-/// The memory that all reads but the large one hold together, beyond one unit each.
+/// The most memory that all reads but the large one hold together, beyond one unit each.
 const POOL_BYTES: u64 = 256 << 20;
 const UNIT_BYTES: u64 = 1 << 20;
 /// The most scripts that run as long reads. The memory of their Lua states is outside of the pool.
@@ -46,6 +46,7 @@ struct State {
     /// The reads that have a processor, and when their slices began.
     running: Vec<(u64, Instant)>,
     pooled_bytes: u64,
+    pooled_bytes_max: u64,
     large: Option<u64>,
     scripts: usize,
 }
@@ -58,7 +59,13 @@ impl Default for LongReads {
 
 impl LongReads {
     fn new(processors: usize) -> LongReads {
-        LongReads { processors, state: Mutex::default(), changed: Condvar::new() }
+        let state = Mutex::new(State { pooled_bytes_max: POOL_BYTES, ..State::default() });
+        LongReads { processors, state, changed: Condvar::new() }
+    }
+
+    /// Limits the pool to an eighth of the node's `memory`.
+    pub(super) fn set_memory(&self, bytes: u64) {
+        self.state.lock().pooled_bytes_max = POOL_BYTES.min(bytes / 8);
     }
 
     /// Begins a read that may hold `quota_bytes`, and waits for its first slice.
@@ -179,7 +186,7 @@ impl LongRead {
         let (of_others, wanted) =
             (state.pooled_bytes - self.pooled_bytes.get(), bytes.next_multiple_of(UNIT_BYTES));
         let (pooled, granted) = match state.large {
-            _ if of_others + wanted <= POOL_BYTES => (wanted, wanted),
+            _ if of_others + wanted <= state.pooled_bytes_max => (wanted, wanted),
             Some(_) => return false,
             None => {
                 state.large = Some(self.id);

@@ -11,9 +11,11 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use resp::Reply;
 
+use super::clients::memory::ClientMemory;
 use super::limits::SharedOutputLimits;
 use super::log_level;
 use super::registry::ClientRegistry;
+use crate::client_memory::Limit;
 use crate::command::glob;
 use crate::command::parse::{PAIR_BYTES_LIMIT, SYNTAX, integer, is, shown};
 use crate::command::users::HIDDEN_PASSWORD;
@@ -44,6 +46,9 @@ pub struct Parameters {
     busy_threshold_ms: AtomicI64,
     /// The value of the setting `client-output-buffer-limit`.
     pub output_limits: Arc<SharedOutputLimits>,
+    client_memory: Mutex<ClientMemory>,
+    /// The node's `memory`.
+    memory_bytes: AtomicU64,
     /// The thresholds for Redis' internal encodings, which have no effect here; see [`ENCODINGS`].
     encodings: [AtomicI64; ENCODINGS.len()],
     /// The node presents itself as part of a Redis cluster. It is set once, from the config file.
@@ -70,6 +75,8 @@ impl Default for Parameters {
             hz: AtomicI64::new(10),
             busy_threshold_ms: AtomicI64::new(5000),
             output_limits: Arc::default(),
+            client_memory: Mutex::new(ClientMemory::Bytes(0)),
+            memory_bytes: AtomicU64::new(u64::MAX),
             encodings: ENCODINGS.map(AtomicI64::new),
             cluster_enabled: AtomicBool::new(true),
             clients_allowed: AtomicU64::new(0),
@@ -171,6 +178,7 @@ enum Change {
     Switch(fn(&Parameters) -> &AtomicBool),
     Percentiles,
     Clients,
+    ClientMemory,
     OutputLimits,
     LogLevel,
 }
@@ -347,7 +355,11 @@ static SETTINGS: &[Setting] = &[
         change: Change::Clients,
     },
     replicated("maxmemory", |sources| sources.node.data.maxmemory_bytes.to_string()),
-    fixed("maxmemory-clients", zero),
+    Setting {
+        name: "maxmemory-clients",
+        value: |sources| sources.parameters.client_memory.lock().to_string(),
+        change: Change::ClientMemory,
+    },
     replicated("maxmemory-policy", |sources| sources.node.data.policy.name().to_owned()),
     encoding::<12>("maxmemory-samples"),
     fixed("min-replicas-to-write", replicas_to_write),
@@ -464,6 +476,7 @@ enum Validated {
     Switch(&'static Setting, bool),
     Percentiles(Vec<f64>),
     Clients(usize),
+    ClientMemory(ClientMemory),
     OutputLimits(OutputLimits),
     LogLevel(String),
 }
@@ -569,6 +582,7 @@ impl Parameters {
                 let limits = self.output_limits.get().with(&String::from_utf8_lossy(value))?;
                 Ok(Validated::OutputLimits(limits))
             }
+            Change::ClientMemory => Ok(Validated::ClientMemory(ClientMemory::parse(value)?)),
             Change::Clients => {
                 let clients = number_between(value, 1, i64::from(u32::MAX))? as u64;
                 let allowed = match self.clients_allowed.load(Ordering::Relaxed) {
@@ -602,6 +616,10 @@ impl Parameters {
             }
             Validated::Percentiles(percentiles) => *self.percentiles.lock() = percentiles,
             Validated::OutputLimits(limits) => self.output_limits.set(limits),
+            Validated::ClientMemory(memory) => {
+                *self.client_memory.lock() = memory;
+                registry.inspect(|it| it.budget().set_limit(self.client_memory()));
+            }
             Validated::Clients(clients) => {
                 if let Some(registry) = registry {
                     registry.set_clients_max(clients);
@@ -614,6 +632,16 @@ impl Parameters {
     pub(super) fn set_client_port(&self, io_threads: usize, has_tls: bool) {
         self.has_tls.store(has_tls, Ordering::Relaxed);
         self.io_threads.store(io_threads as u64, Ordering::Relaxed);
+    }
+
+    /// Records the node's `memory`.
+    pub(super) fn set_memory(&self, bytes: u64) {
+        self.memory_bytes.store(bytes, Ordering::Relaxed);
+    }
+
+    /// Returns the limit that `maxmemory-clients` stands for.
+    pub(super) fn client_memory(&self) -> Limit {
+        self.client_memory.lock().limit(self.memory_bytes.load(Ordering::Relaxed))
     }
 
     /// Sets the highest value that `maxclients` may be given.

@@ -175,6 +175,13 @@ impl Shared {
         self.parameters.set_clients_allowed(registry.clients_max() as u64);
         self.clients.set_registry(registry);
     }
+
+    /// Derives the budgets of clients and long reads from the node's `memory`.
+    pub(super) fn set_memory(&self, bytes: u64) {
+        self.parameters.set_memory(bytes);
+        self.long_reads.set_memory(bytes);
+        self.clients.limit_memory(self.parameters.client_memory());
+    }
 }
 
 impl std::fmt::Debug for Shared {

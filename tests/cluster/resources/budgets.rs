@@ -109,13 +109,14 @@ fn large_writes_of_many_clients_wait_instead_of_failing() {
     });
 }
 
-/// The unread replies exceed the 1 GiB above which large reads wait.
+/// The unread replies exceed the budget above which large reads wait.
 #[test]
 fn only_large_replies_wait_for_clients_that_do_not_read_and_only_on_the_master() {
     run_alone();
     let cluster = Cluster::start_with("lease = \"2s\"");
     let (master, mut client) = (cluster.master(), connect(&cluster));
     call(&mut client, "SETRANGE large 15000000 x");
+    assert_eq!(call(&mut client, "CONFIG SET maxmemory-clients 128mb"), Reply::OK);
     let mut stalled: Vec<Client> = (0..80).map(|_| connect(&cluster)).collect();
     stalled.iter_mut().for_each(|it| it.send(&["GET", "large"]).expect("send the request"));
     let mut waiting = eventually("a large read waits", || {

@@ -2,6 +2,7 @@
 
 mod backlogs;
 mod budgets;
+mod client_memory;
 mod eviction;
 pub mod idle_cpu;
 mod large_values;

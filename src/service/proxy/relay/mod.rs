@@ -11,6 +11,7 @@
 
 mod ending;
 mod kept;
+mod memory;
 mod outage;
 mod precedence;
 mod receiving;
@@ -216,6 +217,10 @@ pub struct Relay {
     from_node: BytesMut,
     /// The header of a frame whose output is passed on as it arrives, with the length of what is left.
     streaming: Option<Header>,
+    /// Whether the proxy lacks the memory to collect the current frame.
+    must_stream: bool,
+    /// Nothing is added to `to_client` once it has this size.
+    output_bytes_max: usize,
     to_node: BytesMut,
     to_client: BytesMut,
 }
@@ -254,6 +259,8 @@ impl Relay {
             new_login: None,
             from_node: BytesMut::new(),
             streaming: None,
+            must_stream: false,
+            output_bytes_max: OUTPUT_BYTES_MAX,
             to_node: BytesMut::new(),
             to_client: BytesMut::new(),
         }
@@ -298,16 +305,15 @@ impl Relay {
     /// Returns whether the caller should read from the client.
     pub fn wants_from_client(&self) -> bool {
         // A client may send a whole pipeline before it reads. A blocked client's close must be noticed.
-        let reads_all = self.flags.is_some_and(|flags| {
-            flags.is_logged_in && (flags.is_blocked || self.to_client.len() >= OUTPUT_BYTES_MAX)
-        });
+        let reads_all = self
+            .flags
+            .is_some_and(|flags| flags.is_logged_in && (flags.is_blocked || self.is_output_full()));
         self.input_ended_at_us.is_none() && !self.is_closing && self.requests.wants_input(reads_all)
     }
 
     /// Returns whether the caller should read from the node.
     pub fn wants_from_node(&self) -> bool {
-        self.to_client.len() < OUTPUT_BYTES_MAX
-            || self.upstream == Upstream::Attaching && self.streaming.is_none()
+        !self.is_output_full() || self.upstream == Upstream::Attaching && self.streaming.is_none()
     }
 
     /// Returns the size of all buffers.
@@ -419,7 +425,7 @@ impl Relay {
     fn decode_requests(&mut self, even_before_first_frame: bool, route: Route) {
         let is_logged_in = self.flags.map(|flags| flags.is_logged_in);
         if self.is_closing
-            || self.to_client.len() >= OUTPUT_BYTES_MAX
+            || self.is_output_full()
             || is_logged_in.is_none() && !even_before_first_frame
         {
             return;
@@ -536,7 +542,7 @@ impl Relay {
         }
         (self.must_disconnect, self.failures, self.last_error) =
             (true, self.failures + 1, Some(error));
-        (self.from_node, self.to_node) = Default::default();
+        (self.from_node, self.to_node, self.must_stream) = Default::default();
         // The client may have a part of a reply.
         if self.streaming.take().is_some() || !self.is_replaceable() {
             self.close_unrestored();

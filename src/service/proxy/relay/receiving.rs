@@ -31,7 +31,8 @@ impl Relay {
                 let size = header
                     .output_bytes
                     .saturating_add(HEADER_BYTES as u64 + u64::from(header.notes_bytes));
-                if header.output_bytes <= WHOLE_OUTPUT_BYTES_MAX
+                if !std::mem::take(&mut self.must_stream)
+                    && header.output_bytes <= WHOLE_OUTPUT_BYTES_MAX
                     && (self.from_node.len() as u64) < size
                 {
                     return false;

@@ -69,6 +69,7 @@ pub struct Requests {
     error: Option<Reply>,
     queue: VecDeque<Queued>,
     queued_bytes: usize,
+    has_shrunk: bool,
 }
 
 impl Requests {
@@ -117,6 +118,21 @@ impl Requests {
 
     pub fn memory_bytes(&self) -> usize {
         self.input.capacity() + self.queued_bytes + self.queue.capacity() * size_of::<Queued>()
+    }
+
+    /// Returns the size of the input that has no replies yet.
+    pub fn held_bytes(&self) -> usize {
+        self.input.len() + self.queued_bytes
+    }
+
+    /// Returns how much of an incomplete argument has yet to arrive.
+    pub fn missing_bytes(&self) -> usize {
+        self.decoder.missing_bytes(&self.input)
+    }
+
+    /// Returns whether a request was answered since the last call.
+    pub fn take_has_shrunk(&mut self) -> bool {
+        std::mem::take(&mut self.has_shrunk)
     }
 
     /// Queues complete requests, and returns their number. A client that has to log in gets one at a time.
@@ -178,8 +194,13 @@ impl Requests {
     pub fn pop(&mut self) -> Option<Queued> {
         let first = self.queue.pop_front()?;
         self.queued_bytes -= first.bytes.len();
+        self.has_shrunk = true;
         if self.queue.is_empty() {
             self.queue.shrink_to(16);
+            // The start of the next request must not keep the allocation of a large one.
+            if first.bytes.len() > READ_AHEAD_BYTES.max(self.input.len()) {
+                self.input = BytesMut::from(&self.input[..]);
+            }
         }
         Some(first)
     }

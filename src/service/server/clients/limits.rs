@@ -12,12 +12,13 @@ use crate::config::{OutputLimit, OutputLimits};
 /// handles more requests.
 pub const OUTPUT_TURN_BYTES: usize = 1024 * 1024;
 
-/// Replies of one connection count towards the limits of all clients from this size on.
+/// Replies of one connection count towards [`UNSENT_BYTES_CLOSE`] from this size on.
 pub const LARGE_REPLY_BYTES: usize = 256 << 10;
-/// While all clients together have this many bytes of unsent replies, large reads wait.
+/// While all clients together have this many bytes of unsent replies, large reads wait. A node replaces
+/// this default with half of `maxmemory-clients`.
 pub const UNSENT_BYTES_MAX: usize = 1 << 30;
 /// A connection is closed if its replies take the total above this. The reply of a write that has
-/// been applied cannot wait.
+/// been applied cannot wait. A higher `maxmemory-clients` replaces this limit.
 pub const UNSENT_BYTES_CLOSE: usize = 3 << 30;
 
 /// The limits for client connections.

@@ -11,16 +11,47 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use resp::Reply;
 
+use crate::client_memory::PIECE_BYTES;
 use crate::command::acl::User;
 use crate::proxy::resumption::Position;
 use crate::server::clients::limits::{OutputWatch, SharedOutputLimits};
-use crate::server::clients::registry::Client;
+use crate::server::clients::registry::{Client, Counts};
 
 /// The estimated overhead of one message, in bytes.
 const MESSAGE_BYTES: usize = 64;
 
-/// A message, and its size in bytes.
-pub(in crate::server) type SizedPush = (Arc<Reply>, usize);
+/// The memory of a message beside its channel and payload, and beside its places in mailboxes.
+const PUSH_BYTES: usize = size_of::<Push>() + 4 * size_of::<Reply>();
+
+/// A message, which its subscribers share. It is counted from its first mailbox until it is dropped.
+#[derive(Debug)]
+pub(in crate::server) struct Push {
+    pub reply: Reply,
+    bytes: usize,
+    counted_in: OnceLock<Arc<Counts>>,
+}
+
+impl Push {
+    /// Creates a message whose parts have about `bytes`.
+    pub fn new(parts: Vec<Reply>, bytes: usize) -> Arc<Push> {
+        Arc::new(Push { reply: Reply::Push(parts), bytes, counted_in: OnceLock::new() })
+    }
+
+    fn count_in(&self, counts: &Arc<Counts>) {
+        self.counted_in.get_or_init(|| {
+            counts.message_bytes.fetch_add(self.bytes + PUSH_BYTES, Ordering::Relaxed);
+            counts.clone()
+        });
+    }
+}
+
+impl Drop for Push {
+    fn drop(&mut self) {
+        if let Some(counts) = self.counted_in.get() {
+            counts.message_bytes.fetch_sub(self.bytes + PUSH_BYTES, Ordering::Relaxed);
+        }
+    }
+}
 
 /// The kinds of subscription.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,13 +89,34 @@ pub(in crate::server) struct Mailbox {
 
 #[derive(Debug, Default)]
 struct Waiting {
-    pushes: VecDeque<Arc<Reply>>,
+    pushes: VecDeque<Arc<Push>>,
+    /// Divides `pushes` from the oldest on. `open_piece` has the remaining ones.
+    pieces: VecDeque<Piece>,
+    open_piece: Piece,
     bytes: usize,
     watch: OutputWatch,
     /// Whether the client has exceeded its output buffer limit. It then receives no more messages.
     lost: bool,
     /// The position of a resumable subscriber that has all `pushes`. It is `None` if it has missed one.
     position: Option<Position>,
+}
+
+/// Consecutive messages that a connection can send without the later ones.
+#[derive(Debug, Default)]
+struct Piece {
+    count: usize,
+    bytes: usize,
+    /// The position that a resumable subscriber reaches with them.
+    position: Option<Position>,
+}
+
+impl Waiting {
+    fn end_piece_if_full(&mut self) {
+        if self.open_piece.bytes >= PIECE_BYTES {
+            self.open_piece.position = self.position;
+            self.pieces.push_back(std::mem::take(&mut self.open_piece));
+        }
+    }
 }
 
 /// The result of adding a Pub/Sub message to a subscriber's queue.
@@ -161,10 +213,10 @@ impl Mailbox {
         removed
     }
 
-    /// Queues the message `push`, whose size is `bytes`, and wakes the subscriber's connection.
+    /// Queues a message, and wakes the subscriber's connection.
     /// Returns false if the message was dropped.
-    pub fn post(&self, push: &Arc<Reply>, bytes: usize) -> bool {
-        match self.put(push, bytes) {
+    pub fn post(&self, push: &Arc<Push>) -> bool {
+        match self.put(push) {
             Posted::Lost => false,
             Posted::Queued => true,
             Posted::NeedsWake(connection) => {
@@ -174,30 +226,34 @@ impl Mailbox {
         }
     }
 
-    /// Queues the message `push`, whose size is `bytes`. The caller must wake the subscriber's
+    /// Queues a message. The caller must wake the subscriber's
     /// connection if the result says so.
-    pub fn put(&self, push: &Arc<Reply>, bytes: usize) -> Posted {
-        self.put_into(&mut self.waiting.lock(), push, bytes)
+    pub fn put(&self, push: &Arc<Push>) -> Posted {
+        let mut waiting = self.waiting.lock();
+        let posted = self.put_into(&mut waiting, push);
+        waiting.end_piece_if_full();
+        posted
     }
 
     /// Queues the messages with which a resumable subscriber reaches `position`, so that it takes either
     /// all or none. Returns its connection if the caller must wake that.
-    pub fn put_all(&self, pushes: &[SizedPush], position: Position) -> Option<Arc<Client>> {
+    pub fn put_all(&self, pushes: &[Arc<Push>], position: Position) -> Option<Arc<Client>> {
         let (mut waiting, mut woken) = (self.waiting.lock(), None);
         waiting.position = Some(waiting.position?.merge(position));
-        for (push, bytes) in pushes {
-            if let Posted::NeedsWake(connection) = self.put_into(&mut waiting, push, *bytes) {
+        for push in pushes {
+            if let Posted::NeedsWake(connection) = self.put_into(&mut waiting, push) {
                 woken = Some(connection);
             }
         }
+        waiting.end_piece_if_full();
         woken
     }
 
-    fn put_into(&self, waiting: &mut Waiting, push: &Arc<Reply>, bytes: usize) -> Posted {
+    fn put_into(&self, waiting: &mut Waiting, push: &Arc<Push>) -> Posted {
         if waiting.lost {
             return Posted::Lost;
         }
-        let all = waiting.bytes + bytes + MESSAGE_BYTES;
+        let all = waiting.bytes + push.bytes + MESSAGE_BYTES;
         let limit = self.limits.get().map(|it| it.get()).unwrap_or_default().pubsub;
         if waiting.watch.is_exceeded(limit, all) && !waiting.pushes.is_empty() {
             *waiting = Waiting { lost: true, ..Waiting::default() };
@@ -211,6 +267,11 @@ impl Mailbox {
             }
             return Posted::Lost;
         }
+        if let Some(connection) = self.connection.get() {
+            push.count_in(connection.counts());
+        }
+        waiting.open_piece.count += 1;
+        waiting.open_piece.bytes += push.bytes + MESSAGE_BYTES;
         waiting.bytes = all;
         waiting.pushes.push_back(push.clone());
         match (waiting.pushes.len(), self.connection.get()) {
@@ -220,9 +281,36 @@ impl Mailbox {
     }
 
     /// Removes and returns the oldest pending messages. [`Mailbox::take`] must follow.
-    pub fn take_oldest(&self, count: usize) -> Vec<Arc<Reply>> {
-        let pushes = &mut self.waiting.lock().pushes;
-        pushes.drain(..count.min(pushes.len())).collect()
+    pub fn take_oldest(&self, count: usize) -> Vec<Arc<Push>> {
+        let Waiting { pushes, pieces, open_piece, bytes, .. } = &mut *self.waiting.lock();
+        let oldest = pushes.drain(..count.min(pushes.len())).collect();
+        pieces.clear();
+        (open_piece.count, open_piece.bytes) = (pushes.len(), *bytes);
+        oldest
+    }
+
+    /// Returns the size of what [`Mailbox::take_piece`] takes, if there is a whole piece.
+    pub fn piece_bytes(&self) -> Option<usize> {
+        self.waiting.lock().pieces.front().map(|piece| piece.bytes)
+    }
+
+    /// Like [`Mailbox::take`], but takes only the oldest piece. The rest causes no further wake-up.
+    pub fn take_piece(&self) -> (VecDeque<Arc<Push>>, Option<Position>) {
+        let mut waiting = self.waiting.lock();
+        let piece = waiting.pieces.pop_front().unwrap_or_default();
+        waiting.bytes -= piece.bytes;
+        (waiting.pushes.drain(..piece.count).collect(), piece.position)
+    }
+
+    /// Drops the pending messages and all later ones, if more than one piece is pending. Returns whether it
+    /// did, in which case the client must be closed.
+    pub fn discard_backlog(&self) -> bool {
+        let mut waiting = self.waiting.lock();
+        let has_backlog = waiting.pieces.len() > 1;
+        if has_backlog {
+            *waiting = Waiting { lost: true, ..Waiting::default() };
+        }
+        has_backlog
     }
 
     pub fn count_pending(&self) -> usize {
@@ -231,9 +319,9 @@ impl Mailbox {
 
     /// Removes and returns the pending messages, oldest first. Also returns the position that a
     /// resumable subscriber reaches with them, or `None` if it has missed a message.
-    pub fn take(&self) -> (VecDeque<Arc<Reply>>, Option<Position>) {
+    pub fn take(&self) -> (VecDeque<Arc<Push>>, Option<Position>) {
         let mut waiting = self.waiting.lock();
-        (waiting.bytes, waiting.watch) = Default::default();
+        (waiting.bytes, waiting.watch, waiting.pieces, waiting.open_piece) = Default::default();
         (std::mem::take(&mut waiting.pushes), waiting.position)
     }
 }
@@ -245,17 +333,32 @@ mod tests {
     const WAITING_BYTES_MAX: usize = 32 << 20;
 
     #[test]
+    fn a_piece_ends_only_where_a_subscriber_can_resume() {
+        let mailbox = Mailbox::default();
+        let at = |entry| Position { entry, ..Position::default() };
+        mailbox.begin_resumable(at(0));
+        for (entry, count) in [(1, 1), (2, 5), (3, 2), (4, 1)] {
+            mailbox.put_all(&vec![Push::new(Vec::new(), PIECE_BYTES / 2); count], at(entry));
+        }
+        let taken = [mailbox.take_piece(), mailbox.take_piece(), mailbox.take()];
+        assert_eq!(
+            taken.map(|(pushes, position)| (pushes.len(), position)),
+            [(6, Some(at(2))), (2, Some(at(3))), (1, Some(at(4)))]
+        );
+    }
+
+    #[test]
     fn a_slow_subscriber_receives_no_more_messages() {
         let mailbox = Mailbox::default();
-        let push = Arc::new(Reply::Push(Vec::new()));
+        let push = |bytes| Push::new(Vec::new(), bytes);
         let half = WAITING_BYTES_MAX / 2 - MESSAGE_BYTES;
-        assert!(mailbox.post(&push, 2 * WAITING_BYTES_MAX), "a single large message is accepted");
+        assert!(mailbox.post(&push(2 * WAITING_BYTES_MAX)), "a single large message is accepted");
         assert_eq!(mailbox.take().0.len(), 1);
-        assert!(mailbox.post(&push, half) && mailbox.post(&push, half));
+        assert!(mailbox.post(&push(half)) && mailbox.post(&push(half)));
         assert_eq!(mailbox.take().0.len(), 2, "reading frees the buffer");
-        assert!(mailbox.post(&push, half) && mailbox.post(&push, half));
-        assert!(!mailbox.post(&push, 0));
+        assert!(mailbox.post(&push(half)) && mailbox.post(&push(half)));
+        assert!(!mailbox.post(&push(0)));
         assert_eq!(mailbox.take().0.len(), 0);
-        assert!(!mailbox.post(&push, 0));
+        assert!(!mailbox.post(&push(0)));
     }
 }

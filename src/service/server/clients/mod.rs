@@ -12,6 +12,7 @@ pub mod limits;
 mod listing;
 pub(super) mod login;
 pub(super) mod mailbox;
+pub(super) mod memory;
 pub(super) mod pause;
 pub(super) mod promotion;
 pub mod registry;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::task::{Poll, Waker};
 use std::time::{Duration, Instant};
 
@@ -15,6 +15,7 @@ use rustix::time::{ClockId, clock_gettime};
 use tokio::sync::Notify;
 
 use super::limits::{LARGE_REPLY_BYTES, UNSENT_BYTES_CLOSE, UNSENT_BYTES_MAX};
+use crate::client_memory::{Account, Budget, Limit, Signal};
 use crate::server::clients::announced::AnnouncedBytes;
 
 const STAY: u8 = 0;
@@ -51,9 +52,42 @@ pub struct Client {
     /// Whether the client was seen to close its sending side during a long read.
     has_closed: AtomicBool,
     is_from_node: AtomicBool,
+    memory: Account,
+    counts: Arc<Counts>,
+}
+
+/// The figures that all connections add to.
+#[derive(Debug, Default)]
+pub(super) struct Counts {
+    /// The size of the pending messages. A message counts once, however many subscribers it has.
+    pub message_bytes: AtomicUsize,
+    evicted: AtomicU64,
 }
 
 impl Client {
+    pub(in crate::server) fn memory(&self) -> &Account {
+        &self.memory
+    }
+
+    pub(super) fn counts(&self) -> &Arc<Counts> {
+        &self.counts
+    }
+
+    /// Closes the connection to free its memory.
+    pub(super) fn evict(&self, reason: &str) {
+        if self.is_killed() {
+            return;
+        }
+        tracing::warn!(
+            "closed the connection of client {} from {}: {reason}, and the memory for clients is used \
+             up; repair the client, or raise memory or maxmemory-clients",
+            self.id,
+            self.address
+        );
+        self.counts.evicted.fetch_add(1, Ordering::Relaxed);
+        self.kill();
+    }
+
     /// Returns the client id. Ids count up from 1 and are not reused within a process.
     pub fn id(&self) -> u64 {
         self.id
@@ -199,6 +233,11 @@ impl Client {
         self.until(|| self.is_signalled()).await;
     }
 
+    /// Waits until the connection is woken. Only the connection's task calls it.
+    pub(in crate::server) async fn called(&self) {
+        self.until(|| self.is_called()).await;
+    }
+
     /// Waits until the connection has to close. Only the connection's task calls it.
     pub(in crate::server) async fn finished(&self) {
         self.until(|| self.must_finish()).await;
@@ -242,6 +281,8 @@ pub struct ClientRegistry {
     announced_bytes: Arc<AnnouncedBytes>,
     /// The sum of [`Registration::count_unsent`] over all connections.
     unsent_bytes: AtomicUsize,
+    budget: Arc<Budget>,
+    counts: Arc<Counts>,
 }
 
 impl ClientRegistry {
@@ -255,12 +296,35 @@ impl ClientRegistry {
             removed: Notify::new(),
             announced_bytes: Arc::default(),
             unsent_bytes: AtomicUsize::new(0),
+            budget: Budget::new(Limit { bytes: 2 * UNSENT_BYTES_MAX, is_strict: false }),
+            counts: Arc::default(),
         }
+    }
+
+    pub(in crate::server) fn budget(&self) -> &Budget {
+        &self.budget
+    }
+
+    pub(in crate::server) fn message_bytes(&self) -> usize {
+        self.counts.message_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Returns the number of connections that were closed to free memory.
+    pub(in crate::server) fn evicted(&self) -> u64 {
+        self.counts.evicted.load(Ordering::Relaxed)
+    }
+
+    fn open_account(&self, client: Weak<Client>) -> Account {
+        self.budget.open(move |signal| match (client.upgrade(), signal) {
+            (Some(client), Signal::Granted) => client.notify(),
+            (Some(client), Signal::Evicted) => client.evict("it has stalled with large buffers"),
+            (None, _) => (),
+        })
     }
 
     /// Returns whether the unsent replies of all clients leave room for another large one.
     pub fn has_room_for_replies(&self) -> bool {
-        self.unsent_bytes.load(Ordering::Relaxed) < UNSENT_BYTES_MAX
+        self.unsent_bytes.load(Ordering::Relaxed) < self.budget.limit().bytes / 2
     }
 
     /// Adds a connection until the [`Registration`] is dropped. Returns `None` if the limit is
@@ -272,7 +336,9 @@ impl ClientRegistry {
             return None;
         }
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
-        let client = Arc::new(Client {
+        let client = Arc::new_cyclic(|client| Client {
+            memory: self.open_account(client.clone()),
+            counts: self.counts.clone(),
             id,
             address,
             created: Instant::now(),
@@ -372,7 +438,8 @@ impl Registration {
         let total = &self.registry.unsent_bytes;
         if bytes >= LARGE_REPLY_BYTES && bytes > self.unsent_bytes {
             let added = bytes - std::mem::replace(&mut self.unsent_bytes, bytes);
-            return total.fetch_add(added, Ordering::Relaxed) + added <= UNSENT_BYTES_CLOSE;
+            let total = total.fetch_add(added, Ordering::Relaxed) + added;
+            return total <= UNSENT_BYTES_CLOSE || total <= self.registry.budget.limit().bytes;
         }
         if bytes == 0 && self.unsent_bytes > 0 {
             total.fetch_sub(std::mem::take(&mut self.unsent_bytes), Ordering::Relaxed);
@@ -384,6 +451,7 @@ impl Registration {
 impl Drop for Registration {
     fn drop(&mut self) {
         self.count_unsent(0);
+        self.client.memory.close();
         self.registry.clients.lock().remove(&self.client.id);
         self.registry.removed.notify_waiters();
     }

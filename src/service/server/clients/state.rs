@@ -246,6 +246,9 @@ impl ClientState {
             true => self.flags.fetch_or(1 << flag as u8, Ordering::SeqCst),
             false => self.flags.fetch_and(!(1 << flag as u8), Ordering::SeqCst),
         };
+        if let (ClientFlag::NoEvict, Some(connection)) = (flag, self.connection()) {
+            connection.memory().set_exempt(is_on);
+        }
     }
 
     pub fn protocol(&self) -> Protocol {
@@ -271,6 +274,7 @@ impl ClientState {
     /// Implements RESET by restoring the settings of a new connection. The client library's name
     /// and version (CLIENT SETINFO) are kept.
     pub fn reset(&self) {
+        self.set(ClientFlag::NoEvict, false);
         self.flags.store(0, Ordering::SeqCst);
         self.select(0);
         self.set_min_index(0);

@@ -13,6 +13,8 @@ const JOINED_BYTES_MAX: usize = 64 * 1024;
 pub(super) struct Backlog {
     pieces: VecDeque<BytesMut>,
     bytes: usize,
+    /// The written part of the first piece, which is freed only with the rest.
+    written_bytes: usize,
 }
 
 impl Backlog {
@@ -20,12 +22,18 @@ impl Backlog {
         self.bytes
     }
 
+    pub fn memory_bytes(&self) -> usize {
+        self.bytes + self.written_bytes
+    }
+
     /// Moves all of `replies` to the end of the queue.
     pub fn push(&mut self, replies: &mut BytesMut) {
         self.bytes += replies.len();
+        // A piece that is being written must end, so that its memory is freed.
+        let may_join = self.written_bytes == 0 || self.pieces.len() > 1;
         match self.pieces.back_mut() {
             _ if replies.is_empty() => {}
-            Some(last) if last.len() + replies.len() <= JOINED_BYTES_MAX => {
+            Some(last) if may_join && last.len() + replies.len() <= JOINED_BYTES_MAX => {
                 last.extend_from_slice(replies);
                 replies.clear();
             }
@@ -44,6 +52,7 @@ impl Backlog {
         if let Some(piece) = self.pieces.front_mut() {
             piece.advance(count);
         }
-        self.pieces.pop_front_if(|piece| piece.is_empty());
+        let is_freed = self.pieces.pop_front_if(|piece| piece.is_empty()).is_some();
+        self.written_bytes = if is_freed { 0 } else { self.written_bytes + count };
     }
 }

@@ -1,6 +1,7 @@
 //! The interface between a connection and the session that handles its requests.
 
 use std::collections::VecDeque;
+use std::task::Poll;
 use std::time::Duration;
 
 use bytes::BytesMut;
@@ -111,6 +112,26 @@ pub trait ConnectionHandler: Send + 'static {
     /// Appends pushed messages, such as Pub/Sub messages and invalidations. It is called between
     /// replies, after the client's connection has been woken.
     fn deliver(&mut self, _out: &mut BytesMut) {}
+
+    /// Like `deliver`, but appends only what the memory for clients allows, and returns whether more may be
+    /// left. After `Pending`, the connection is woken when there is memory.
+    #[doc(hidden)]
+    fn deliver_within_budget(&mut self, out: &mut BytesMut) -> Poll<bool> {
+        self.deliver(out);
+        Poll::Ready(false)
+    }
+
+    /// Returns the size of the handled requests that the handler keeps, as in an open transaction.
+    #[doc(hidden)]
+    fn kept_request_bytes(&self) -> usize {
+        0
+    }
+
+    /// Returns whether the pending future is that of a blocking command, which may wait for any time.
+    #[doc(hidden)]
+    fn is_blocked(&self) -> bool {
+        self.ends_when_closed()
+    }
 
     /// Appends the reply to malformed input. All earlier requests have been handled, and the
     /// connection is closed after this reply.

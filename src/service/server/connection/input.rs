@@ -5,7 +5,7 @@ use std::future::poll_fn;
 use std::io;
 use std::sync::Arc;
 
-use bytes::BytesMut;
+use bytes::{BufMut, BytesMut};
 use resp::{DecodeError, Request, RequestDecoder, RequestLimits};
 use tokio::io::AsyncReadExt;
 
@@ -152,20 +152,34 @@ impl Input {
         self.buffer.len() + self.queued_bytes
     }
 
+    /// Returns the size of the input that has no replies yet.
+    pub fn held_bytes(&self) -> usize {
+        self.decoded_bytes + self.undecoded_bytes()
+    }
+
+    /// Returns how much of an incomplete argument has yet to arrive.
+    pub fn missing_bytes(&self) -> usize {
+        self.decoder.missing_bytes(&self.buffer).saturating_sub(self.queued_bytes)
+    }
+
     /// Returns whether the connection should keep its own buffer: the client sends more at once
     /// than the thread's shared buffer holds, or has sent the length header of a large argument.
     fn keeps_buffer(&self) -> bool {
         self.has_announced || self.read_bytes > READ_BYTES_MIN
     }
 
-    /// Sizes the connection's own buffer for the next read, unless that read uses the shared
-    /// buffer.
-    pub fn prepare_buffer(&mut self, budget: &Arc<AnnouncedBytes>) {
+    /// Sizes the connection's own buffer for the next read of up to `bytes_max`, unless that read uses
+    /// the shared buffer.
+    pub fn prepare_buffer(&mut self, budget: &Arc<AnnouncedBytes>, bytes_max: usize) {
         if self.buffer.is_empty() {
             (self.read_bytes, self.has_announced) = (READ_BYTES_MIN, false);
             self.buffer = BytesMut::new();
         }
-        if self.reads_shared() {
+        if bytes_max == 0 && !self.is_idle && self.buffer.len() <= READ_BYTES_MAX {
+            // The buffer may be the rest of an allocation for earlier requests.
+            self.shrink();
+        }
+        if self.reads_shared(bytes_max) {
             return;
         }
         // Allocate space for the whole argument, as given by its length header, so that the buffer
@@ -180,39 +194,48 @@ impl Input {
             announced_bytes = announced_bytes.min(limit);
         }
         self.has_announced |= announced_bytes > self.read_bytes;
-        self.buffer.reserve(self.read_bytes.max(announced_bytes));
+        self.buffer.reserve(self.read_bytes.max(announced_bytes).min(bytes_max));
     }
 
     /// Returns whether the next read uses the thread's shared buffer.
-    fn reads_shared(&self) -> bool {
-        self.buffer.is_empty() || self.is_idle
+    fn reads_shared(&self, bytes_max: usize) -> bool {
+        self.buffer.is_empty() || self.is_idle || bytes_max <= READ_BYTES_MIN
     }
 
-    /// Waits for bytes, appends them to the buffer and returns their count. Cancel safe.
-    pub async fn read(&mut self, stream: &mut AnyStream) -> io::Result<usize> {
-        match self.reads_shared() {
+    /// Waits for up to `bytes_max`, appends them to the buffer and returns their count. Cancel safe.
+    pub async fn read(&mut self, stream: &mut AnyStream, bytes_max: usize) -> io::Result<usize> {
+        match self.reads_shared(bytes_max) {
             true => {
-                poll_fn(|context| thread_buffers::read(stream, &mut self.buffer, context)).await
+                poll_fn(|context| {
+                    thread_buffers::read(stream, &mut self.buffer, bytes_max, context)
+                })
+                .await
             }
             false => {
-                self.buffer.reserve(self.read_bytes);
-                stream.read_buf(&mut self.buffer).await
+                self.buffer.reserve(self.read_bytes.min(bytes_max));
+                stream.read_buf(&mut (&mut self.buffer).limit(bytes_max)).await
             }
         }
     }
 
     /// Like `read`, but for use while earlier requests are waiting. It may be called repeatedly
     /// without decoding. Cancel safe.
-    pub async fn read_ahead(&mut self, stream: &mut AnyStream) -> io::Result<usize> {
+    pub async fn read_ahead(
+        &mut self,
+        stream: &mut AnyStream,
+        bytes_max: usize,
+    ) -> io::Result<usize> {
         if self.queued.is_empty() && self.buffer.len() < READ_AHEAD_BYTES {
-            return self.read(stream).await;
+            return self.read(stream, bytes_max).await;
         }
         let last = self.queued.back();
         if last.is_none_or(|chunk| chunk.capacity() - chunk.len() < READ_BYTES_MIN) {
-            self.queued.push_back(BytesMut::with_capacity(READ_BYTES_MAX));
+            self.queued.push_back(BytesMut::with_capacity(
+                bytes_max.clamp(READ_AHEAD_BYTES, READ_BYTES_MAX),
+            ));
         }
-        let count =
-            stream.read_buf(self.queued.back_mut().expect("a chunk was added above")).await?;
+        let chunk = self.queued.back_mut().expect("a chunk was added above");
+        let count = stream.read_buf(&mut chunk.limit(bytes_max)).await?;
         self.queued_bytes += count;
         Ok(count)
     }
@@ -234,8 +257,12 @@ impl Input {
         (self.read_bytes, self.has_announced) = (READ_BYTES_MIN, false);
     }
 
-    /// Resets the queue and its byte count after all decoded requests have been handled.
+    /// Stops counting the requests that have been handled, and resets the queue if those are all.
     pub fn end_turn(&mut self) {
+        if !self.requests.is_empty() {
+            self.decoded_bytes = self.requests.iter().map(Request::byte_count).sum();
+            return;
+        }
         self.requests.shrink_to(16);
         // Clearing moves the ring buffer's start back to offset 0, which is still in the
         // processor's cache.

@@ -12,7 +12,8 @@
 //! A client may write a whole pipeline before it reads. The connection therefore keeps reading
 //! while replies are pending, and handles requests as long as the pending replies are smaller than
 //! the pending requests. Unless an output limit allows more, a client that does not read costs at
-//! most one turn's output plus twice what it has sent.
+//! most one turn's output plus twice what it has sent. All buffers count towards the node's budget for
+//! clients, and the connection reads and delivers messages only as far as that allows.
 //!
 //! A client that still has to log in gets small buffers and little time. Its requests are decoded
 //! one at a time, so that the usual limits apply to whatever follows its AUTH in a pipeline.
@@ -53,6 +54,7 @@ pub use self::immediate::{ImmediateHandler, ImmediateReplies};
 use self::input::{Input, READ_AHEAD_BYTES, Undecodable};
 use super::limits::{ConnectionLimits, OutputWatch};
 use super::registry::Registration;
+use crate::client_memory::{Account, Buffer, Need};
 use crate::net::AnyStream;
 use crate::server::threads::io_threads::LONG_STEP_THREADS_MAX;
 
@@ -60,8 +62,9 @@ use crate::server::threads::io_threads::LONG_STEP_THREADS_MAX;
 /// connection and destroy replies that the client has not read yet.
 const LINGER: Duration = Duration::from_secs(1);
 /// How often a blocked write is tried again within the flush timeout. A socket can take a little more
-/// without signalling it. If that were first noticed at the deadline, the timeout would begin again.
-const WRITE_RETRIES: u32 = 20;
+/// without signalling it. If that were first noticed at the deadline, the timeout would begin again,
+/// and the budget for clients would take a slow reader for a stalled one.
+const WRITE_RETRIES: u32 = 60;
 /// The most input that is read ahead, and the most replies that are queued, before login.
 const BEFORE_LOGIN_BYTES_MAX: usize = 16 * 1024;
 
@@ -123,6 +126,8 @@ struct State<H: ConnectionHandler> {
     /// When the connection began to wait, without progress, for the client to take pending replies.
     /// The write timeout counts from this time. Every read and write resets it to `None`.
     progress_at: Option<Instant>,
+    /// Whether messages are left to deliver. They precede the replies to further requests.
+    is_delivering: bool,
     watch: OutputWatch,
     sending: Sending,
     /// When the connection is closed unless the client has logged in. It is `None` if the client
@@ -149,6 +154,7 @@ impl<H: ConnectionHandler> Connection<H> {
             backlog: Backlog::default(),
             needs_flush: false,
             progress_at: None,
+            is_delivering: false,
             watch: OutputWatch::default(),
             sending: Sending::Open,
             login_deadline: None,
@@ -170,6 +176,7 @@ impl<H: ConnectionHandler> Connection<H> {
                 Ok(Next::LongTurn(permit)) => {
                     let Connection { stream, mut state } = self;
                     let client = state.registration.client().clone();
+                    client.memory().set_awaits_client(false);
                     let mut handled = spawn_blocking(move || {
                         let step = state
                             .handler
@@ -218,10 +225,11 @@ impl<H: ConnectionHandler> Connection<H> {
         // A connection that is about to close first sends what it has, and how far a subscriber has got.
         // The flag is read once, so that no close can pass that by.
         let must_finish = state.registration.client().must_finish();
-        if state.registration.client().take_call() || must_finish {
-            thread_buffers::borrow(&mut state.out);
-            state.handler.deliver(&mut state.out);
-            self.write().await?;
+        if state.registration.client().take_call() || must_finish || state.is_delivering {
+            self.deliver().await?;
+            if self.state.is_delivering {
+                return Ok(Next::Turn);
+            }
         }
         let state = &mut *self.state;
         if state.registration.client().take_rest() {
@@ -260,17 +268,21 @@ impl<H: ConnectionHandler> Connection<H> {
                 tokio::select! {
                     biased;
                     () = client.signalled() => {}
-                    transferred = self.transfer(usize::MAX) => transferred?,
+                    transferred = self.transfer(Need::Ordinary) => transferred?,
                 }
                 Ok(Next::Turn)
             }
             (None, Sending::Closed(_)) => Err(End::Immediate),
             (None, Sending::Open) => {
-                state.input.prepare_buffer(state.registration.announced_bytes());
+                let bytes_max = state.readable_bytes(Need::Urgent);
+                state.memory().set_awaits_client(bytes_max > 0);
+                state.input.prepare_buffer(state.registration.announced_bytes(), bytes_max);
                 state.publish_input_size();
                 tokio::select! {
                     biased;
-                    count = state.input.read(&mut self.stream) => state.record_read(count?),
+                    count = state.input.read(&mut self.stream, bytes_max), if bytes_max > 0 => {
+                        state.record_read(count?);
+                    }
                     // The next iteration of the connection's loop (`turn`) checks why the
                     // connection was woken.
                     () = state.registration.client().signalled() => {}
@@ -281,14 +293,33 @@ impl<H: ConnectionHandler> Connection<H> {
         }
     }
 
+    /// Sends some or all of the pending messages, or waits for the memory to encode them.
+    async fn deliver(&mut self) -> Result<(), End> {
+        let state = &mut *self.state;
+        thread_buffers::borrow(&mut state.out);
+        let has_more = state.handler.deliver_within_budget(&mut state.out);
+        state.is_delivering = has_more != Poll::Ready(false);
+        self.write().await?;
+        if has_more.is_pending() {
+            let client = self.state.registration.client().clone();
+            tokio::select! {
+                biased;
+                () = client.called() => {}
+                transferred = self.transfer(Need::Optional) => transferred?,
+            }
+        }
+        Ok(())
+    }
+
     /// Decodes the input. If that is the start of a long pipeline, also takes whatever else has
     /// arrived, so that the pipeline's writes share one round of consensus. It never waits.
     async fn decode_pipeline(&mut self) -> Result<(), End> {
         let Connection { stream, state } = self;
         state.input.decode();
         while state.input.expects_more_requests() {
-            let read =
-                poll_fn(|context| Poll::Ready(pin!(state.input.read_ahead(stream)).poll(context)));
+            let read = poll_fn(|context| {
+                Poll::Ready(state.poll_read_ahead(stream, Need::Optional, context))
+            });
             let Poll::Ready(count) = read.await else { break };
             state.record_read(count?);
             state.input.decode();
@@ -307,10 +338,9 @@ impl<H: ConnectionHandler> Connection<H> {
             }
             match step {
                 Step::Idle => {
-                    let input = &mut self.state.input;
-                    if input.requests.is_empty() {
-                        input.end_turn();
-                    }
+                    self.state.input.end_turn();
+                    self.state.memory().set_input(self.state.held_input_bytes());
+                    let input = &self.state.input;
                     if !input.requests.is_empty() || input.undecoded_bytes() > 0 {
                         // More pipelined requests are waiting. Let the thread's other connections
                         // run first.
@@ -365,11 +395,11 @@ impl<H: ConnectionHandler> Connection<H> {
                 Sending::Closed(_) if state.has_unsent_output() => None,
                 Sending::Closed(since) => Some(since + state.limits.half_closed_timeout),
             };
-            let read_bytes = if detects_disconnect { usize::MAX } else { READ_AHEAD_BYTES };
+            let need = if detects_disconnect { Need::Immediate } else { Need::Optional };
             tokio::select! {
                 biased;
                 outcome = &mut ticket => return Ok(outcome),
-                transferred = self.transfer(read_bytes) => transferred?,
+                transferred = self.transfer(need) => transferred?,
                 () = until(half_closed_end) => return Err(End::Immediate),
             }
         }
@@ -393,6 +423,7 @@ impl<H: ConnectionHandler> Connection<H> {
         state.backlog.push(&mut state.out);
         thread_buffers::give_back(&mut state.out);
         state.registration.count_unsent(state.backlog.bytes());
+        state.memory().set(Buffer::Output, state.backlog.memory_bytes());
         if state.has_unsent_output() {
             // Poll once without waiting, so that replies go out while further requests are handled.
             let written =
@@ -402,16 +433,18 @@ impl<H: ConnectionHandler> Connection<H> {
             }
         }
         while self.state.is_backlog_full() {
-            self.transfer(usize::MAX).await?;
+            self.transfer(Need::Ordinary).await?;
         }
         Ok(())
     }
 
-    /// Waits until some output is written or some input is read. It reads only while fewer than
-    /// `read_bytes` are buffered. Cancel safe.
-    async fn transfer(&mut self, read_bytes: usize) -> Result<(), End> {
+    /// Waits until some output is written or some input is read. It reads only a little ahead if
+    /// the need for more input is optional. Cancel safe.
+    async fn transfer(&mut self, need: Need) -> Result<(), End> {
+        let read_bytes = if need == Need::Optional { READ_AHEAD_BYTES } else { usize::MAX };
         let Connection { stream, state } = self;
         state.check_output()?;
+        state.memory().set_awaits_client(state.has_unsent_output() || state.handler.is_blocked());
         let (deadline, login_deadline) = (state.output_deadline(), state.login_deadline);
         let retry_at =
             deadline.map(|_| Instant::now() + state.limits.flush_timeout / WRITE_RETRIES);
@@ -425,8 +458,7 @@ impl<H: ConnectionHandler> Connection<H> {
             if !reads {
                 return Poll::Pending;
             }
-            let read = pin!(state.input.read_ahead(stream)).poll(context);
-            read.map(|count| {
+            state.poll_read_ahead(stream, need, context).map(|count| {
                 state.record_read(count?);
                 state.publish_input_size();
                 Ok(())
@@ -458,14 +490,15 @@ impl<H: ConnectionHandler> Connection<H> {
     async fn linger(mut self) {
         self.state.handler.on_close();
         while self.state.has_unsent_output() {
-            if self.transfer(usize::MAX).await.is_err() {
+            if self.transfer(Need::Ordinary).await.is_err() {
                 return;
             }
         }
         let Connection { stream, state } = self;
-        let State { handler, registration, .. } = *state;
+        let State { handler, registration, input, .. } = *state;
         // Drop the session now, so that other clients see this one as disconnected.
-        drop(handler);
+        drop((handler, input));
+        registration.client().memory().close();
         tokio::select! {
             () = stream.linger(LINGER) => {}
             () = registration.client().killed() => {}
@@ -474,7 +507,33 @@ impl<H: ConnectionHandler> Connection<H> {
 }
 
 impl<H: ConnectionHandler> State<H> {
+    fn memory(&self) -> &Account {
+        self.registration.client().memory()
+    }
+
+    fn held_input_bytes(&self) -> usize {
+        self.input.held_bytes() + self.handler.kept_request_bytes()
+    }
+
+    fn readable_bytes(&self, need: Need) -> usize {
+        self.memory().readable_bytes(self.held_input_bytes(), self.input.missing_bytes(), need)
+    }
+
+    /// Reads behind earlier requests, as far as the memory for clients allows.
+    fn poll_read_ahead(
+        &mut self,
+        stream: &mut AnyStream,
+        need: Need,
+        context: &mut Context,
+    ) -> Poll<io::Result<usize>> {
+        match self.readable_bytes(need) {
+            0 => Poll::Pending,
+            bytes_max => pin!(self.input.read_ahead(stream, bytes_max)).poll(context),
+        }
+    }
+
     fn handle(&mut self) -> Step<H::Ticket> {
+        self.memory().set_awaits_client(false);
         thread_buffers::borrow(&mut self.out);
         self.handler.handle(&mut self.input.requests, &mut self.out)
     }
@@ -518,14 +577,16 @@ impl<H: ConnectionHandler> State<H> {
 
     /// Publishes the input buffer's size and free space for CLIENT LIST.
     fn publish_input_size(&self) {
-        let Input { buffer, decoded_bytes, .. } = &self.input;
-        let received = decoded_bytes + self.input.undecoded_bytes();
-        let free_bytes = buffer.capacity() - buffer.len();
-        self.registration.client().set_input_bytes(received, free_bytes);
+        let free_bytes = self.input.buffer.capacity() - self.input.buffer.len();
+        self.registration.client().set_input_bytes(self.input.held_bytes(), free_bytes);
     }
 
     fn record_read(&mut self, count: usize) {
         self.handler.on_read(count);
+        // Input behind a blocked command brings its end no nearer.
+        if !self.handler.is_blocked() {
+            self.memory().record_progress(count);
+        }
         self.progress_at = None;
         if self.input.buffer.len() > count {
             // A client that is sending a request in pieces does not count as idle.
@@ -580,6 +641,7 @@ impl<H: ConnectionHandler> State<H> {
     fn record_write(&mut self, written: io::Result<usize>) -> Result<usize, End> {
         let count @ 1.. = written? else { return Err(End::Immediate) };
         self.handler.on_written(count);
+        self.memory().record_progress(count);
         self.progress_at = None;
         Ok(count)
     }
@@ -595,6 +657,9 @@ impl<H: ConnectionHandler> State<H> {
         if self.login_deadline.is_some() {
             return BEFORE_LOGIN_BYTES_MAX;
         }
+        if self.memory().is_short() {
+            return 0;
+        }
         let limit = self.handler.output_limit();
         match limit.hard_bytes.max(limit.soft_bytes) {
             0 => self.input.undecoded_bytes(),
@@ -607,6 +672,7 @@ impl<H: ConnectionHandler> State<H> {
     fn check_output(&mut self) -> Result<(), End> {
         self.registration.client().set_output_bytes(self.backlog.bytes());
         let bytes = self.backlog.bytes() + self.out.len();
+        self.memory().set(Buffer::Output, self.backlog.memory_bytes() + self.out.len());
         if !self.registration.count_unsent(bytes) {
             return Err(self.close("the unsent replies of all clients take too much memory"));
         }

@@ -14,6 +14,7 @@ use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
 use super::opening::ClientPortTls;
+use crate::client_memory::UNCOUNTED_BYTES;
 use crate::net::tasks;
 use crate::net::{AnyStream, Detached, Pipe, Stream};
 
@@ -42,6 +43,8 @@ impl NodeLinks {
     pub fn connect(&self, thread: usize) -> io::Result<Pipe> {
         let serve = self.serve.upgrade().ok_or_else(|| io::Error::other("it is shutting down"))?;
         let ((near, far), address) = (Pipe::pair(), (Ipv4Addr::LOCALHOST, 0).into());
+        // No budget counts the replies in the pipe.
+        let far = far.with_write_buffer(UNCOUNTED_BYTES);
         tasks::spawn_on(&self.threads[thread], serve(AnyStream::Memory(far), address, thread));
         Ok(near)
     }

@@ -27,15 +27,16 @@ thread_local! {
     static REPLIES: RefCell<Option<BytesMut>> = const { RefCell::new(None) };
 }
 
-/// Reads up to [`SHARED_READ_BYTES`] and appends them to `into`. Returns the number of bytes, which
-/// is 0 at the end of the stream.
+/// Reads up to `bytes_max` or [`SHARED_READ_BYTES`], and appends them to `into`. Returns the number of
+/// bytes, which is 0 at the end of the stream.
 pub(super) fn read(
     stream: &mut AnyStream,
     into: &mut BytesMut,
+    bytes_max: usize,
     context: &mut Context<'_>,
 ) -> Poll<io::Result<usize>> {
     READ.with_borrow_mut(|buffer| {
-        let mut read = ReadBuf::new(buffer);
+        let mut read = ReadBuf::new(&mut buffer[..bytes_max.min(SHARED_READ_BYTES)]);
         // After a short read, Tokio knows that the socket is empty and avoids another system call.
         ready!(Pin::new(stream).poll_read(context, &mut read))?;
         into.extend_from_slice(read.filled());

@@ -100,7 +100,6 @@ const STATS: &[Field] = &[
     ("expired_stale_perc", "0.00"),
     ("expired_time_cap_reached_count", "0"),
     ("expire_cycle_cpu_milliseconds", "0"),
-    ("evicted_clients", "0"),
     ("total_eviction_exceeded_time", "0"),
     ("current_eviction_exceeded_time", "0"),
     ("latest_fork_usec", "0"),

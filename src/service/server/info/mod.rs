@@ -226,6 +226,11 @@ fn clients(facts: &Facts, add: Add) {
     let (keys, of_groups) = shared.blocked.keys();
     add("total_blocking_keys", &keys);
     add("total_blocking_keys_on_nokey", &of_groups);
+    if let Some(registry) = shared.clients.registry() {
+        add("client_memory_limit", &registry.budget().limit().bytes);
+        add("client_memory_used", &(registry.budget().bytes() + registry.message_bytes()));
+        add("client_memory_waits", &registry.budget().waiting());
+    }
 }
 
 /// Formats bytes with a unit such as B, K or M.
@@ -335,6 +340,7 @@ fn stats(facts: &Facts, add: Add) {
     add("expired_subkeys", &node.expired_fields);
     add("expired_keys", &node.expired_keys);
     add("evicted_keys", &node.evicted_keys);
+    add("evicted_clients", &shared.clients.registry().map_or(0, |registry| registry.evicted()));
     add("keyspace_hits", &hits);
     add("keyspace_misses", &misses);
     let subscriptions = shared.pubsub.subscriptions();

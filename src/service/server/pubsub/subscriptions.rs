@@ -17,7 +17,7 @@ use resp::Reply;
 use crate::command::glob::matches_channel;
 use crate::keyspace::{ChannelMessage, Published};
 use crate::proxy::resumption::Position;
-use crate::server::clients::mailbox::{Kind, Mailbox, Posted, SizedPush};
+use crate::server::clients::mailbox::{Kind, Mailbox, Posted, Push};
 use crate::server::clients::registry::Client;
 use crate::server::pubsub::wake_queue::WakeQueue;
 
@@ -58,7 +58,7 @@ pub(super) struct Delivery<'a> {
 struct Posting<'a> {
     wake_queue: &'a WakeQueue,
     /// The messages for each resumable subscriber, by client id.
-    held: BTreeMap<u64, (Arc<Mailbox>, Vec<SizedPush>)>,
+    held: BTreeMap<u64, (Arc<Mailbox>, Vec<Arc<Push>>)>,
     /// The other subscribers that must be woken. Each wakeup may be a system call, so they wait for the end.
     woken: Vec<Arc<Client>>,
     has_matched: bool,
@@ -266,7 +266,7 @@ impl Delivery<'_> {
         };
         let Delivery { index, posting } = self;
         let mut post = |subscribers: &Subscribers, push: Vec<Reply>| {
-            let push = (Arc::new(Reply::Push(push)), channel.len() + payload.len());
+            let push = Push::new(push, channel.len() + payload.len());
             posting.post(subscribers, &push, key, audience)
         };
         let mut delivered = 0;
@@ -298,7 +298,7 @@ impl Posting<'_> {
     fn post(
         &mut self,
         subscribers: &Subscribers,
-        push: &SizedPush,
+        push: &Arc<Push>,
         key: Option<&[u8]>,
         audience: Audience,
     ) -> u64 {
@@ -314,7 +314,7 @@ impl Posting<'_> {
                 let new = || (mailbox.clone(), Vec::new());
                 self.held.entry(*client).or_insert_with(new).1.push(push.clone());
             } else {
-                match mailbox.put(&push.0, push.1) {
+                match mailbox.put(push) {
                     Posted::Lost => continue,
                     Posted::Queued => {}
                     Posted::NeedsWake(connection) => self.woken.push(connection),

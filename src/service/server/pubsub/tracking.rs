@@ -27,7 +27,7 @@ use resp::Reply;
 use crate::keyspace::{Changed, KeyAccess};
 use crate::node::TrackingClients;
 use crate::planted::{Bug, plants};
-use crate::server::clients::mailbox::Kind;
+use crate::server::clients::mailbox::{Kind, Push};
 use crate::server::clients::state::{ClientFlag, ClientState};
 
 /// The most keys that are tracked. To track more, keys that are already tracked are evicted by
@@ -347,7 +347,7 @@ impl Tracker {
             }
             false => return,
         };
-        target.mailbox().post(&Arc::new(Reply::Push(parts)), bytes);
+        target.mailbox().post(&Push::new(parts, bytes));
     }
 
     /// Notifies the tracking client that its REDIRECT target has disconnected.
@@ -355,7 +355,7 @@ impl Tracker {
         let Some((own, target)) = &self.redirected else { return };
         if let Some(own) = own.upgrade().filter(|own| own.has(ClientFlag::Resp3)) {
             let parts = vec![Reply::bulk("tracking-redir-broken"), Reply::Integer(*target as i64)];
-            own.mailbox().post(&Arc::new(Reply::Push(parts)), 0);
+            own.mailbox().post(&Push::new(parts, 0));
         }
     }
 }

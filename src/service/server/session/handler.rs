@@ -11,6 +11,7 @@ use resp::{DecodeError, Request};
 use tokio::sync::oneshot;
 use tokio::time::{Sleep, sleep};
 
+use crate::client_memory::{Buffer, Need};
 use crate::config::OutputLimit;
 use crate::node::{self, Outcome};
 use crate::server::backend::refusal::ClientRefusal;
@@ -208,6 +209,35 @@ impl ConnectionHandler for SessionHandler {
 
     fn deliver(&mut self, out: &mut BytesMut) {
         self.session.deliver(out);
+    }
+
+    fn deliver_within_budget(&mut self, out: &mut BytesMut) -> Poll<bool> {
+        let (mailbox, memory) = (self.session.client.mailbox(), self.client.memory());
+        let Some(piece_bytes) = mailbox.piece_bytes() else {
+            memory.set(Buffer::NextOutput, 0);
+            self.session.deliver(out);
+            return Poll::Ready(false);
+        };
+        let takes_all = !memory.is_short()
+            && memory.reserve(Buffer::NextOutput, mailbox.bytes(), Need::Optional);
+        let has_more = if takes_all {
+            self.session.deliver(out);
+            false
+        } else if memory.reserve(Buffer::NextOutput, piece_bytes, Need::Urgent) {
+            self.session.respond(out, |mut responder| responder.deliver_piece())
+        } else {
+            return Poll::Pending;
+        };
+        memory.finish_output(out.len());
+        Poll::Ready(has_more)
+    }
+
+    fn kept_request_bytes(&self) -> usize {
+        self.session.state.transaction.queued_bytes()
+    }
+
+    fn is_blocked(&self) -> bool {
+        self.session.client.is_blocked()
     }
 
     fn on_decode_error(&mut self, error: DecodeError, out: &mut BytesMut) {

@@ -1,6 +1,8 @@
 //! Encodes everything that a session sends to its client: replies in request order, including those
 //! from the log, and pushed messages.
 
+use std::sync::Arc;
+
 use bytes::{Bytes, BytesMut};
 use resp::Reply;
 
@@ -23,6 +25,7 @@ use crate::node::SubmissionReplies;
 use crate::planted::{Bug, plants};
 use crate::server::blocking::queues::Found;
 use crate::server::blocking::waiters::Awaited;
+use crate::server::clients::mailbox::Push;
 use crate::server::clients::state::ClientState;
 use crate::server::parameters::NewSettings;
 use crate::server::statistics::acl_log::Denied;
@@ -105,17 +108,42 @@ impl Responder<'_> {
         self.deliver_around(0, &mut Vec::new());
     }
 
+    /// Like [`Responder::deliver`], but only for the oldest piece of the mailbox. Returns false if messages
+    /// must wait for a reply, which delivers them.
+    pub fn deliver_piece(&mut self) -> bool {
+        if self.holds_output() || !self.may_push() {
+            return false;
+        }
+        let (messages, position) = self.client.mailbox().take_piece();
+        self.send_messages(messages);
+        let is_served = self.is_resumable() && !self.client.is_killed();
+        if let Some(attachment) = self.state.attachment.as_mut().filter(|_| is_served) {
+            attachment.note_served(position);
+        }
+        true
+    }
+
+    fn holds_output(&self) -> bool {
+        self.state.applied.is_some() || self.state.pipeline.holds_outcome() || self.is_restoring()
+    }
+
+    fn may_push(&self) -> bool {
+        self.state.publisher.is_idle() && !self.state.parking.owes_reply(&self.shared.blocked)
+    }
+
+    fn is_resumable(&self) -> bool {
+        self.client.is_subscribed() && self.client.mailbox().is_resumable()
+    }
+
     /// Like [`Responder::deliver`], but sends `replies` after the first `earlier` messages. It leaves them
     /// to the caller if it delivers nothing.
     fn deliver_around(&mut self, earlier: usize, replies: &mut Vec<Reply>) {
-        let SessionState { publisher, parking, applied, pipeline, .. } = &*self.state;
-        if applied.is_some() || pipeline.holds_outcome() || self.is_restoring() {
+        if self.holds_output() {
             return;
         }
-        let may_push = publisher.is_idle() && !parking.owes_reply(&self.shared.blocked);
+        let may_push = self.may_push();
         // The mailbox has everything up to a position that was read before it.
-        let is_resumable = self.client.is_subscribed() && self.client.mailbox().is_resumable();
-        let delivered = is_resumable.then(|| self.shared.pubsub.sequence().position());
+        let delivered = self.is_resumable().then(|| self.shared.pubsub.sequence().position());
         let (messages, position) = may_push.then(|| self.client.mailbox().take()).unzip();
         let lines = self.state.monitor.as_ref().map(Monitor::take);
         // The rights are checked after the messages are taken, so that no message that followed a
@@ -123,9 +151,9 @@ impl Responder<'_> {
         self.rights.renew(self.shared, self.client, None);
         if !self.client.is_killed() {
             let mut messages = messages.into_iter().flatten();
-            messages.by_ref().take(earlier).for_each(|message| self.send(&message));
+            messages.by_ref().take(earlier).for_each(|message| self.send(&message.reply));
             replies.drain(..).for_each(|reply| self.reply(reply));
-            messages.for_each(|message| self.send(&message));
+            messages.for_each(|message| self.send(&message.reply));
             lines.into_iter().flatten().for_each(|line| self.send(&line));
             if let (Some(attachment), Some(delivered), Some(position)) =
                 (&mut self.state.attachment, delivered, position)
@@ -329,10 +357,13 @@ impl Responder<'_> {
 
     /// Sends the oldest pending messages. [`Responder::deliver`] must follow.
     fn deliver_oldest(&mut self, count: usize) {
-        let messages = self.client.mailbox().take_oldest(count);
+        self.send_messages(self.client.mailbox().take_oldest(count));
+    }
+
+    fn send_messages(&mut self, messages: impl IntoIterator<Item = Arc<Push>>) {
         self.rights.renew(self.shared, self.client, None);
         if !self.client.is_killed() {
-            messages.iter().for_each(|message| self.send(message));
+            messages.into_iter().for_each(|message| self.send(&message.reply));
         }
     }
 

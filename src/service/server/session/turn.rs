@@ -14,6 +14,7 @@ use super::respond::Responder;
 use super::rewind::Recorded;
 use super::state::SessionState;
 use super::{key_use, monitor};
+use crate::client_memory::PIECE_BYTES;
 use crate::command::apply::NotRun;
 use crate::proxy::protocol::Note;
 use crate::server::ClientSubmission;
@@ -78,6 +79,10 @@ pub fn run(cx: Context, mut responder: Responder, requests: &mut VecDeque<Reques
     // The last request may have logged in, or subscribed just as its channel was revoked.
     cx.renew_rights();
     let state = responder.state;
+    // A read keeps its reservation while it waits for the node, but not while it waits for keys.
+    if requests.is_empty() || state.parking.is_blocked() && !state.reader.needs_room() {
+        state.reader.release_room(cx, responder.out.len());
+    }
     if requests.is_empty() && state.pipeline.is_empty() {
         state.pipeline.rewind.end_pipeline();
     }
@@ -185,6 +190,7 @@ fn handle_requests(
             }
         }
         state.accounting.end_command(cx, &request.arguments, requests.len() == 1);
+        state.reader.release_room(cx, responder.out.len());
         state.reader.end_request();
         if let Some(before) = before {
             proxied::after_request(state, before, &request.arguments, closes);
@@ -210,8 +216,7 @@ fn handle_requests(
         if ends_submission || skips_write || state.pipeline.is_full() {
             return submit(cx, state);
         }
-        let is_output_full = responder.out.len() >= OUTPUT_TURN_BYTES;
-        if is_output_full
+        if is_output_full(cx, responder.out.len())
             || !requests.is_empty() && has_slice_ended(cx, state, began_us, requests.len())
         {
             break;
@@ -219,6 +224,11 @@ fn handle_requests(
     }
     let state = &mut *responder.state;
     if state.pipeline.has_items() && !has_ended(state) { submit(cx, state) } else { Step::Idle }
+}
+
+fn is_output_full(cx: Context, bytes: usize) -> bool {
+    bytes >= OUTPUT_TURN_BYTES
+        || bytes >= PIECE_BYTES && cx.client.connection().is_some_and(|it| it.memory().is_short())
 }
 
 /// Returns what the connection must do for a request that has to wait; `None` if the request must

@@ -192,6 +192,7 @@ impl Server {
                 .with_context(|| format!("cannot listen as a Sentinel on {address}"))?;
             tracing::info!(address, "ready for Sentinel clients");
         }
+        shared.set_memory(crate::directory::open::memory_bytes(&options));
         let node_links = listener.node_links().clone();
         tasks::spawn_on(&threads.clients()[0], node_links.clone().accept(from_proxies));
         let proxy =

@@ -67,7 +67,7 @@ static CLIENT_SUBCOMMANDS: &[Spec] = &[
             3,
             "7.0.0",
             "(ON | OFF)",
-            "Sets a flag that CLIENT LIST shows; it has no other effect.",
+            "Exempts the connection from maxmemory-clients.",
         )
         .flags(ADMIN),
     CLIENT.subcommand(

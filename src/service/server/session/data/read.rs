@@ -5,6 +5,7 @@ use super::paging::Paging;
 use super::questions::Asker;
 use super::reader::{LONG, Observed};
 use super::{DataContext, questions, scan, scripts};
+use crate::client_memory::UNCOUNTED_BYTES;
 use crate::command::admission::Admitted;
 use crate::command::context::ReadContext;
 use crate::command::outcome::{Read, settle};
@@ -14,7 +15,6 @@ use crate::command::spec::{Behaviour, Group};
 use crate::command::users::{Caller, DeniedIn};
 use crate::keyspace::View;
 use crate::planted::{Bug, panic_if_planted, plants};
-use crate::server::clients::limits::LARGE_REPLY_BYTES;
 use crate::server::session::context::{Handled, Lookahead};
 use crate::server::session::key_use;
 
@@ -91,7 +91,7 @@ pub fn run(
             ahead.read(run, &context, rows)?;
         }
         // The meter bounds the size of a reply, except that of a script.
-        let may_be_large = is_script || view.meter().bytes() >= LARGE_REPLY_BYTES as u64;
+        let may_be_large = is_script || view.meter().bytes() > UNCOUNTED_BYTES as u64;
         observed.reply_bytes = if may_be_large { reply.memory_bytes() as u64 } else { 0 };
         Ok((reply, observed))
     });

@@ -25,11 +25,11 @@ use resp::Reply;
 use super::ahead::ReadAhead;
 use super::long_read;
 use super::replica_read::ReplicaRead;
+use crate::client_memory::{Buffer, Need, UNCOUNTED_BYTES};
 use crate::command::scripting::trace;
 use crate::keyspace::{Limit, Quota, View};
 use crate::node::panics::contain;
 use crate::server::ClientRefusal;
-use crate::server::clients::limits::LARGE_REPLY_BYTES;
 use crate::server::session::context::{Context, Handled, Response, Wait};
 use crate::server::statistics::counters::Counters;
 use crate::store::{Loads, Missed, Rows, StoreError};
@@ -41,8 +41,8 @@ const ATTEMPTS_MAX: u32 = 3;
 /// How long a read waits before it is repeated because the users are changing.
 const USERS_POLL_INTERVAL: Duration = Duration::from_millis(1);
 
-/// How often a large read checks whether the unsent replies of other clients have shrunk.
-const MEMORY_POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// How often a read that waits for memory checks whether the node can still serve it.
+const MEMORY_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The size limit for a reply, and for all replies of a transaction together.
 const REPLY_BYTES_MAX: u64 = 512 << 20;
 /// The work limit for a read that holds the store's lock. It allows only a few milliseconds,
@@ -156,6 +156,8 @@ pub struct Reader {
     retry: Option<Retry>,
     /// Whether the current read has dropped a large reply, for which the node had no room.
     needs_room: bool,
+    /// The memory that the current read has reserved for its reply, or waits for.
+    reply_bytes: usize,
     /// Whether the current read has made way for the client's pending invalidations.
     has_sent_pushes: bool,
     /// Whether the current read runs scripts.
@@ -179,6 +181,7 @@ impl Reader {
         Reader {
             retry: None,
             needs_room: false,
+            reply_bytes: 0,
             has_sent_pushes: false,
             has_scripts: false,
             loads: Loads::default(),
@@ -273,12 +276,27 @@ impl Reader {
         Err(retry_after_pushes(cx))
     }
 
-    /// Makes a read with a large reply wait while the unsent replies of all clients are too large.
+    /// Returns whether the current read waits for memory.
+    pub fn needs_room(&self) -> bool {
+        self.needs_room
+    }
+
+    /// Ends the current read's reservation. `output_bytes` is the size of the encoded replies.
+    pub fn release_room(&mut self, cx: Context, output_bytes: usize) {
+        if std::mem::take(&mut self.reply_bytes) > 0
+            && let Some(connection) = cx.client.connection()
+        {
+            connection.memory().finish_output(output_bytes);
+        }
+    }
+
+    /// Reserves the memory for a large reply, or makes the read wait for it.
     fn check_room(&mut self, cx: Context, observed: &Observed) -> Result<(), NoResult> {
-        let is_large =
-            observed.reply_bytes >= LARGE_REPLY_BYTES as u64 && observed.exceeded.is_none();
-        self.needs_room = (self.needs_room || is_large)
-            && cx.shared.clients.registry().is_some_and(|it| !it.has_room_for_replies());
+        let has_reply = observed.exceeded.is_none() && !observed.needs_log;
+        if has_reply && observed.reply_bytes > UNCOUNTED_BYTES as u64 {
+            self.reply_bytes = observed.reply_bytes as usize;
+        }
+        self.needs_room = self.reply_bytes > 0 && !reserve(cx, self.reply_bytes);
         // A node that can no longer serve the read must say so at once.
         if self.needs_room && !cx.backend.offers_replica_reads() {
             cx.check_serves_reads().map_err(NoResult::Refused)?;
@@ -374,6 +392,13 @@ impl Reader {
         }
         self.retry = Some(Retry { now_ms, attempts: attempts + 1, refusal: None });
         Err(NoResult::Retry(Wait::ReplicatedClock))
+    }
+}
+
+fn reserve(cx: Context, reply_bytes: usize) -> bool {
+    match cx.client.connection() {
+        Some(client) => client.memory().reserve(Buffer::NextOutput, reply_bytes, Need::Ordinary),
+        None => cx.shared.clients.registry().is_none_or(|it| it.has_room_for_replies()),
     }
 }
 

@@ -220,6 +220,11 @@ impl TransactionState {
         self.open.as_ref().map(Transaction::len)
     }
 
+    /// Returns the size of the queued commands.
+    pub fn queued_bytes(&self) -> usize {
+        self.open.as_ref().map_or(0, |open| open.bytes)
+    }
+
     /// Returns whether the open transaction begins with AK.ONCE.
     pub fn runs_once(&self) -> bool {
         self.open.as_ref().is_some_and(|open| open.once_id().is_some())

@@ -1,0 +1,265 @@
+//! Decides which clients get memory, which wait, and which are closed.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, Instant};
+
+use super::{BUFFERS, Buffer, Holder, Limit, Need, PIECE_BYTES, Signal};
+
+/// How long a client may stall while others wait for memory.
+pub const STALL_MAX: Duration = Duration::from_secs(10);
+/// How long a client may stall while the limit is exceeded.
+pub const STALL_OVER_LIMIT_MAX: Duration = Duration::from_secs(3);
+/// The shortest time between two searches for stalled clients.
+const SEARCH_INTERVAL: Duration = Duration::from_millis(50);
+
+/// A client that holds counted memory, or waits for some.
+struct Entry {
+    holder: Arc<Holder>,
+    /// Its place in the queue. It stays the same while a request grows, so that older ones finish first.
+    place: u64,
+    /// When a search last found that the client was not stalled, and how much it had read and sent by then.
+    progress: Option<(Instant, usize)>,
+    is_evicted: bool,
+}
+
+#[derive(Clone)]
+struct Waiter {
+    holder: Arc<Holder>,
+    buffer: Buffer,
+    bytes: usize,
+    need: Need,
+}
+
+struct Overdraft {
+    holder: Arc<Holder>,
+    /// What the client held before. Only this much counts against the other clients.
+    base_bytes: usize,
+}
+
+/// Invariant: after [`Ledger::grant_in_order`], clients wait only while another one has the overdraft.
+pub struct Ledger {
+    pub limit: Limit,
+    bytes: usize,
+    entries: HashMap<u64, Entry>,
+    /// The waiting reservations, by place and buffer.
+    queue: BTreeMap<(u64, usize), Waiter>,
+    next_place: u64,
+    overdraft: Option<Overdraft>,
+    searched_at: Option<Instant>,
+    /// Whether the queue has advanced since the last search.
+    has_advanced: bool,
+}
+
+impl Ledger {
+    pub fn new(limit: Limit) -> Ledger {
+        let (bytes, entries, queue, next_place, overdraft, searched_at, has_advanced) =
+            Default::default();
+        Ledger { limit, bytes, entries, queue, next_place, overdraft, searched_at, has_advanced }
+    }
+
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub fn waiting(&self) -> usize {
+        self.queue.len()
+    }
+
+    pub fn is_short(&self) -> bool {
+        self.shared_bytes() > self.eighths(3) || !self.queue.is_empty()
+    }
+
+    fn eighths(&self, count: usize) -> usize {
+        self.limit.bytes / 8 * count
+    }
+
+    /// Returns the memory of all clients without the overdraft.
+    fn shared_bytes(&self) -> usize {
+        let drawn = |it: &Overdraft| it.holder.bytes().saturating_sub(it.base_bytes);
+        self.bytes - self.overdraft.as_ref().map_or(0, drawn)
+    }
+
+    fn has_overdraft(&self, holder: &Holder) -> bool {
+        self.overdraft.as_ref().is_some_and(|it| it.holder.id == holder.id)
+    }
+
+    /// Returns whether a client may hold `bytes` in all without the overdraft.
+    fn fits(&self, holder: &Holder, bytes: usize, need: Need) -> bool {
+        let all_bytes = if self.has_overdraft(holder) { self.bytes } else { self.shared_bytes() };
+        let after_bytes = (all_bytes - holder.bytes()).saturating_add(bytes);
+        match need {
+            Need::Optional => after_bytes <= self.eighths(4),
+            Need::Ordinary => after_bytes.saturating_add(bytes) <= self.eighths(4),
+            Need::Urgent | Need::Immediate => after_bytes.saturating_add(bytes) <= self.eighths(6),
+        }
+    }
+
+    fn entry(&mut self, holder: &Arc<Holder>) -> &mut Entry {
+        self.next_place += 1;
+        let place = self.next_place;
+        let new = || Entry { holder: holder.clone(), place, progress: None, is_evicted: false };
+        self.entries.entry(holder.id).or_insert_with(new)
+    }
+
+    /// Changes a buffer's size, and ends its wait.
+    fn record(&mut self, holder: &Arc<Holder>, buffer: Buffer, bytes: usize) {
+        let place = self.entry(holder).place;
+        self.queue.remove(&(place, buffer as usize));
+        self.bytes = self.bytes - holder.bytes[buffer as usize].swap(bytes, Relaxed) + bytes;
+        if holder.bytes() == 0 && self.queue.range((place, 0)..(place + 1, 0)).next().is_none() {
+            self.entries.remove(&holder.id);
+        }
+    }
+
+    pub fn set(&mut self, holder: &Arc<Holder>, buffer: Buffer, bytes: usize) {
+        let base_bytes = holder.bytes();
+        self.record(holder, buffer, bytes);
+        // One huge buffer that could not wait must not make all other clients wait.
+        let is_huge = holder.bytes() > base_bytes.max(self.eighths(2));
+        if is_huge && self.overdraft.is_none() && !holder.is_exempt.load(Relaxed) {
+            self.overdraft = Some(Overdraft { holder: holder.clone(), base_bytes });
+        }
+    }
+
+    pub fn finish_output(&mut self, holder: &Arc<Holder>, encoded_bytes: usize) {
+        self.record(holder, Buffer::Output, holder.bytes_of(Buffer::Output).max(encoded_bytes));
+        self.record(holder, Buffer::NextOutput, 0);
+    }
+
+    pub fn reserve(
+        &mut self,
+        holder: &Arc<Holder>,
+        buffer: Buffer,
+        bytes: usize,
+        need: Need,
+    ) -> bool {
+        let waiter = Waiter { holder: holder.clone(), buffer, bytes, need };
+        if self.grant(&waiter) {
+            return true;
+        }
+        if need != Need::Optional {
+            let place = self.entry(holder).place;
+            self.queue.insert((place, buffer as usize), waiter);
+        }
+        false
+    }
+
+    fn grant(&mut self, waiter: &Waiter) -> bool {
+        let Waiter { ref holder, buffer, bytes, need } = *waiter;
+        let (base_bytes, had_bytes) = (holder.bytes(), holder.bytes_of(buffer));
+        if bytes > had_bytes && !self.fits(holder, base_bytes + bytes - had_bytes, need) {
+            if need == Need::Optional || self.overdraft.is_some() && !self.has_overdraft(holder) {
+                return false;
+            }
+            self.overdraft.get_or_insert_with(|| Overdraft { holder: holder.clone(), base_bytes });
+        }
+        self.record(holder, buffer, bytes.max(had_bytes));
+        true
+    }
+
+    fn wake_if_granted(&mut self, waiter: &Waiter) -> bool {
+        let is_granted = self.grant(waiter);
+        if is_granted {
+            self.entry(&waiter.holder).progress = None;
+            (waiter.holder.signal)(Signal::Granted);
+        }
+        is_granted
+    }
+
+    /// Takes back the overdraft if it is no longer needed, and serves the front of the queue.
+    pub fn grant_in_order(&mut self) {
+        if let Some(Overdraft { holder, base_bytes }) = &self.overdraft
+            && (holder.bytes() <= *base_bytes || self.fits(holder, holder.bytes(), Need::Ordinary))
+        {
+            let holder = holder.clone();
+            self.overdraft = None;
+            self.move_to_back(&holder);
+        }
+        while let Some(first) = self.queue.values().next().cloned()
+            && self.wake_if_granted(&first)
+        {
+            self.has_advanced = true;
+        }
+    }
+
+    fn move_to_back(&mut self, holder: &Holder) {
+        let Some(entry) = self.entries.get_mut(&holder.id) else { return };
+        self.next_place += 1;
+        let old_place = std::mem::replace(&mut entry.place, self.next_place);
+        for buffer in BUFFERS {
+            if let Some(waiter) = self.queue.remove(&(old_place, buffer as usize)) {
+                self.queue.insert((entry.place, buffer as usize), waiter);
+            }
+        }
+    }
+
+    pub fn evict_stalled(&mut self, now: Instant) {
+        if self.searched_at.is_some_and(|at| now < at + SEARCH_INTERVAL) {
+            return;
+        }
+        self.searched_at = Some(now);
+        // Small reservations pass a large one that is stuck at the front.
+        if !std::mem::take(&mut self.has_advanced) {
+            for waiter in self.queue.values().cloned().collect::<Vec<_>>() {
+                self.wake_if_granted(&waiter);
+            }
+        }
+        for Entry { holder, progress, .. } in self.entries.values_mut() {
+            let moved_bytes = holder.moved_bytes.load(Relaxed);
+            let has_moved = |(_, bytes): (_, usize)| moved_bytes.wrapping_sub(bytes) >= PIECE_BYTES;
+            if !holder.awaits_client.load(Relaxed) || progress.is_none_or(has_moved) {
+                *progress = Some((now, moved_bytes));
+            }
+        }
+        self.evict_over_limit(now);
+        if !self.queue.is_empty() {
+            self.evict_for_waiters(now);
+        }
+    }
+
+    fn evict_over_limit(&mut self, now: Instant) {
+        let sizes = || self.staying().map(|it| it.holder.bytes());
+        let largest_bytes = sizes().max().filter(|_| !self.limit.is_strict).unwrap_or(0);
+        let mut bytes = sizes().sum::<usize>() - largest_bytes;
+        for holder in self.stalled(now, STALL_OVER_LIMIT_MAX) {
+            if bytes > self.limit.bytes {
+                bytes = bytes.saturating_sub(self.evict(&holder));
+            }
+        }
+    }
+
+    /// Stalled clients may keep an eighth of the budget, but not the overdraft.
+    fn evict_for_waiters(&mut self, now: Instant) {
+        let stalled = self.stalled(now, STALL_MAX);
+        let mut bytes: usize = stalled.iter().map(|it| it.bytes()).sum();
+        for holder in stalled {
+            if bytes > self.eighths(1) || self.has_overdraft(&holder) {
+                bytes -= self.evict(&holder);
+            }
+        }
+    }
+
+    fn staying(&self) -> impl Iterator<Item = &Entry> {
+        self.entries.values().filter(|it| !it.is_evicted && !it.holder.is_exempt.load(Relaxed))
+    }
+
+    /// Returns the clients that hold memory and have stalled for `time`, largest first.
+    fn stalled(&self, now: Instant, time: Duration) -> Vec<Arc<Holder>> {
+        let stalled =
+            self.staying().filter(|it| it.progress.is_some_and(|(at, _)| at + time <= now));
+        let mut holders: Vec<_> =
+            stalled.map(|it| it.holder.clone()).filter(|it| it.bytes() > 0).collect();
+        holders.sort_unstable_by_key(|it| (Reverse(it.bytes()), it.id));
+        holders
+    }
+
+    /// Returns the memory that the client will free.
+    fn evict(&mut self, holder: &Arc<Holder>) -> usize {
+        self.entry(holder).is_evicted = true;
+        (holder.signal)(Signal::Evicted);
+        holder.bytes()
+    }
+}

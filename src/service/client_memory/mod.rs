@@ -1,0 +1,277 @@
+//! The budget for the buffers of all clients of a node or a proxy.
+//!
+//! Each connection has an [`Account`]. It reserves memory before it reads a large request or encodes a
+//! large reply, and waits if there is too little. What cannot wait, such as the reply to an applied write,
+//! is counted afterwards. Small buffers are not counted, so ordinary requests take no lock and never wait.
+//!
+//! - A reservation must leave as much free as its client then holds, so smaller ones still fit.
+//! - Replies may fill less of the budget than requests, so slow readers hold up no write.
+//! - One client at a time has the *overdraft*, with which it may take any amount. Waiting clients get it
+//!   in order. So a request that exceeds the whole budget works, and waiting clients cannot deadlock.
+//! - Only a *stalled* client is closed: one that holds memory, and neither reads nor sends.
+
+mod ledger;
+#[cfg(test)]
+mod tests;
+
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
+use std::time::Instant;
+
+use parking_lot::Mutex;
+
+use self::ledger::Ledger;
+
+/// While memory is short, a connection reads and encodes about this much at a time.
+pub const PIECE_BYTES: usize = 16 << 10;
+/// A buffer of up to this size is not counted.
+pub const UNCOUNTED_BYTES: usize = INPUT_COPIES * PIECE_BYTES;
+/// Input counts twice, because it is copied into a log entry or into the output for a node.
+const INPUT_COPIES: usize = 2;
+/// The most that a request reserves for arguments whose lengths have not arrived yet.
+const GUESSED_BYTES_MAX: usize = 1 << 20;
+
+/// The size of a budget.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Limit {
+    pub bytes: usize,
+    /// Whether the limit also applies to the largest client while no other client waits.
+    pub is_strict: bool,
+}
+
+/// What a client uses memory for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Buffer {
+    /// Requests that have no reply yet.
+    Input,
+    /// A reply or messages that are about to be encoded.
+    NextOutput,
+    /// Encoded output.
+    Output,
+}
+
+const BUFFERS: [Buffer; 3] = [Buffer::Input, Buffer::NextOutput, Buffer::Output];
+
+/// How much a client needs a reservation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Need {
+    /// The client can continue without it, and does not wait.
+    Optional,
+    /// A reply, or input behind unread replies.
+    Ordinary,
+    /// A request, or messages whose publisher does not wait.
+    Urgent,
+    /// The client takes the memory even if there is none.
+    Immediate,
+}
+
+/// What a budget tells a connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Signal {
+    /// It has the reservation that it was waiting for.
+    Granted,
+    /// It must close.
+    Evicted,
+}
+
+/// The memory of all clients.
+pub struct Budget {
+    ledger: Mutex<Ledger>,
+    /// A copy of [`Ledger::is_short`].
+    is_short: AtomicBool,
+    next_id: AtomicU64,
+}
+
+impl Budget {
+    pub fn new(limit: Limit) -> Arc<Budget> {
+        let (is_short, next_id) = Default::default();
+        Arc::new(Budget { ledger: Mutex::new(Ledger::new(limit)), is_short, next_id })
+    }
+
+    /// Opens an account, which its connection must [close](Account::close). `signal` runs under the
+    /// budget's lock.
+    pub fn open(self: &Arc<Self>, signal: impl Fn(Signal) + Send + Sync + 'static) -> Account {
+        let holder = Holder {
+            id: self.next_id.fetch_add(1, Relaxed),
+            bytes: Default::default(),
+            has_waited: Default::default(),
+            awaits_client: AtomicBool::new(false),
+            moved_bytes: AtomicUsize::new(0),
+            is_exempt: AtomicBool::new(false),
+            signal: Box::new(signal),
+        };
+        Account { budget: self.clone(), holder: Arc::new(holder) }
+    }
+
+    pub fn set_limit(&self, limit: Limit) {
+        self.change(|ledger| ledger.limit = limit);
+    }
+
+    pub fn limit(&self) -> Limit {
+        self.ledger.lock().limit
+    }
+
+    /// Returns the memory that the clients hold or have reserved.
+    pub fn bytes(&self) -> usize {
+        self.ledger.lock().bytes()
+    }
+
+    /// Returns the number of reservations that are waiting.
+    pub fn waiting(&self) -> usize {
+        self.ledger.lock().waiting()
+    }
+
+    /// Closes stalled clients if their memory is needed. It must be called about once a second or more
+    /// often while any client waits.
+    pub fn evict_stalled(&self, now: Instant) {
+        self.change(|ledger| ledger.evict_stalled(now));
+    }
+
+    fn change<T>(&self, change: impl FnOnce(&mut Ledger) -> T) -> T {
+        let mut ledger = self.ledger.lock();
+        let result = change(&mut ledger);
+        ledger.grant_in_order();
+        self.is_short.store(ledger.is_short(), Relaxed);
+        result
+    }
+}
+
+/// The part of an account that its connection uses without the budget's lock.
+struct Holder {
+    id: u64,
+    /// The counted size of each buffer. It changes only under the lock.
+    bytes: [AtomicUsize; BUFFERS.len()],
+    /// Whether the ledger may have a waiting reservation for each buffer.
+    has_waited: [AtomicBool; BUFFERS.len()],
+    awaits_client: AtomicBool,
+    /// How much the client has read and sent in all. It wraps around.
+    moved_bytes: AtomicUsize,
+    is_exempt: AtomicBool,
+    signal: Box<dyn Fn(Signal) + Send + Sync>,
+}
+
+impl Holder {
+    fn bytes_of(&self, buffer: Buffer) -> usize {
+        self.bytes[buffer as usize].load(Relaxed)
+    }
+
+    fn bytes(&self) -> usize {
+        BUFFERS.into_iter().map(|buffer| self.bytes_of(buffer)).sum()
+    }
+}
+
+/// One client's share of a [`Budget`]. Only the client's connection changes it.
+pub struct Account {
+    budget: Arc<Budget>,
+    holder: Arc<Holder>,
+}
+
+impl Account {
+    /// Returns whether connections should work in [small pieces](PIECE_BYTES).
+    pub fn is_short(&self) -> bool {
+        self.budget.is_short.load(Relaxed)
+    }
+
+    /// Records the size of a buffer. That ends its reservation, and the wait for one.
+    pub fn set(&self, buffer: Buffer, bytes: usize) {
+        let bytes = if bytes > UNCOUNTED_BYTES { bytes } else { 0 };
+        let has_waited = &self.holder.has_waited[buffer as usize];
+        if has_waited.load(Relaxed) || bytes != self.holder.bytes_of(buffer) {
+            has_waited.store(false, Relaxed);
+            self.budget.change(|ledger| ledger.set(&self.holder, buffer, bytes));
+        }
+    }
+
+    /// Returns whether the buffer may grow to `bytes`. If not, [`Signal::Granted`] follows, unless the
+    /// need is optional. Asking again keeps the client's place in the queue.
+    pub fn reserve(&self, buffer: Buffer, bytes: usize, need: Need) -> bool {
+        if bytes <= self.reserved_bytes(buffer) {
+            return true;
+        }
+        if need == Need::Immediate || self.is_exempt() {
+            self.set(buffer, bytes);
+            return true;
+        }
+        let is_granted = self.budget.change(|it| it.reserve(&self.holder, buffer, bytes, need));
+        if is_granted || need != Need::Optional {
+            self.holder.has_waited[buffer as usize].store(!is_granted, Relaxed);
+        }
+        is_granted
+    }
+
+    fn reserved_bytes(&self, buffer: Buffer) -> usize {
+        self.holder.bytes_of(buffer).max(UNCOUNTED_BYTES)
+    }
+
+    /// Records the size of the input after requests have been answered.
+    pub fn set_input(&self, held_bytes: usize) {
+        self.set(Buffer::Input, INPUT_COPIES * held_bytes);
+    }
+
+    /// Returns how much more the connection may read now, which is 0 if it must wait. `missing_bytes` is
+    /// the rest of an incomplete argument.
+    pub fn readable_bytes(&self, held_bytes: usize, missing_bytes: usize, need: Need) -> usize {
+        let spare_bytes =
+            || (self.reserved_bytes(Buffer::Input) / INPUT_COPIES).saturating_sub(held_bytes);
+        if spare_bytes() == 0 {
+            self.reserve(Buffer::Input, INPUT_COPIES * held_bytes, Need::Immediate);
+            // Few large reservations keep the budget from filling up with incomplete requests.
+            let guessed_bytes = if need == Need::Urgent { 2 * held_bytes } else { 0 };
+            let more_bytes = missing_bytes.max(guessed_bytes.min(GUESSED_BYTES_MAX)) + PIECE_BYTES;
+            if !self.reserve(Buffer::Input, INPUT_COPIES * (held_bytes + more_bytes), need) {
+                return 0;
+            }
+        }
+        if self.is_short() { spare_bytes() } else { usize::MAX }
+    }
+
+    /// Replaces the reservation for the next output with the encoded output.
+    pub fn finish_output(&self, encoded_bytes: usize) {
+        self.holder.has_waited[Buffer::NextOutput as usize].store(false, Relaxed);
+        self.budget.change(|ledger| ledger.finish_output(&self.holder, encoded_bytes));
+    }
+
+    /// Records whether the connection now depends on its client to free its memory.
+    pub fn set_awaits_client(&self, awaits_client: bool) {
+        self.holder.awaits_client.store(awaits_client, Relaxed);
+    }
+
+    /// Records that the client has read or sent `bytes`.
+    pub fn record_progress(&self, bytes: usize) {
+        let moved = &self.holder.moved_bytes;
+        moved.store(moved.load(Relaxed).wrapping_add(bytes), Relaxed);
+    }
+
+    /// An exempt client is counted, but neither waits nor is closed.
+    pub fn set_exempt(&self, is_exempt: bool) {
+        self.holder.is_exempt.store(is_exempt, Relaxed);
+    }
+
+    pub fn is_exempt(&self) -> bool {
+        self.holder.is_exempt.load(Relaxed)
+    }
+
+    /// Returns whether the client has been refused the memory for its next output.
+    pub fn awaits_output(&self) -> bool {
+        self.holder.has_waited[Buffer::NextOutput as usize].load(Relaxed)
+    }
+
+    /// Frees all of the client's memory.
+    pub fn close(&self) {
+        BUFFERS.into_iter().for_each(|buffer| self.set(buffer, 0));
+    }
+}
+
+impl fmt::Debug for Budget {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Budget").field("is_short", &self.is_short).finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for Account {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Account").field(&self.holder.bytes).finish()
+    }
+}

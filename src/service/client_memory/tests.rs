@@ -1,0 +1,97 @@
+use std::sync::mpsc::{Receiver, channel};
+use std::time::Duration;
+
+use super::Buffer::{Input, NextOutput, Output};
+use super::ledger::{STALL_MAX, STALL_OVER_LIMIT_MAX};
+use super::*;
+
+const MIB: usize = 1 << 20;
+const LIMIT: Limit = Limit { bytes: 64 * MIB, is_strict: false };
+
+/// Returns a budget, its accounts, and their signals.
+fn open<const COUNT: usize>() -> (Arc<Budget>, [Account; COUNT], Receiver<(usize, Signal)>) {
+    let (budget, (sender, signals)) = (Budget::new(LIMIT), channel());
+    let accounts = std::array::from_fn(|index| {
+        let sender = sender.clone();
+        budget.open(move |signal| sender.send((index, signal)).expect("the test listens"))
+    });
+    (budget, accounts, signals)
+}
+
+#[test]
+fn large_replies_wait_in_order_while_smaller_ones_and_requests_pass() {
+    let (_, [readers @ .., other], signals) = open::<7>();
+    let granted = readers.each_ref().map(|it| it.reserve(NextOutput, 8 * MIB, Need::Ordinary));
+    assert_eq!(granted, [true, true, true, true, false, false]);
+    assert!(other.reserve(NextOutput, MIB, Need::Ordinary));
+    assert!(other.reserve(Input, 8 * MIB, Need::Urgent));
+    other.close();
+    readers[0].close();
+    assert_eq!(signals.try_iter().collect::<Vec<_>>(), [(4, Signal::Granted)]);
+}
+
+#[test]
+fn only_stalled_clients_are_closed_and_only_if_others_wait() {
+    let (budget, [reading, exempt, small, stalled, waiting], signals) = open();
+    exempt.set_exempt(true);
+    for (account, mib) in [(&reading, 12), (&exempt, 12), (&small, 1), (&stalled, 500)] {
+        assert!(account.reserve(Output, mib * MIB, Need::Immediate));
+        account.set_awaits_client(true);
+    }
+    let start = Instant::now();
+    budget.evict_stalled(start);
+    budget.evict_stalled(start + STALL_MAX);
+    assert!(signals.try_recv().is_err());
+    assert!(!waiting.reserve(NextOutput, 20 * MIB, Need::Ordinary));
+    reading.record_progress(PIECE_BYTES);
+    stalled.record_progress(1);
+    budget.evict_stalled(start + 2 * STALL_MAX);
+    stalled.close();
+    let expected = [(3, Signal::Evicted), (4, Signal::Granted)];
+    assert_eq!(signals.try_iter().collect::<Vec<_>>(), expected);
+}
+
+#[test]
+fn a_strict_limit_closes_a_single_stalled_client() {
+    let (budget, [client], signals) = open();
+    budget.set_limit(Limit { is_strict: true, ..LIMIT });
+    client.set(Output, LIMIT.bytes + 1);
+    client.set_awaits_client(true);
+    let start = Instant::now();
+    budget.evict_stalled(start);
+    budget.evict_stalled(start + STALL_OVER_LIMIT_MAX - Duration::from_secs(1));
+    assert!(signals.try_recv().is_err());
+    budget.evict_stalled(start + STALL_OVER_LIMIT_MAX);
+    assert_eq!(signals.try_recv(), Ok((0, Signal::Evicted)));
+}
+
+/// Each client keeps its growing input while it waits for more, and then for its reply.
+#[test]
+fn clients_that_hold_memory_while_they_wait_all_finish_within_the_budget() {
+    for seed in 0..200 {
+        let mut random = fastrand::Rng::with_seed(seed);
+        let (budget, accounts, signals) = open::<30>();
+        let mut steps = [(); 30].map(|()| {
+            let bytes = MIB << random.usize(0..7);
+            let input = (1..=4).map(|part| (Input, bytes / part, Need::Urgent));
+            let reply = (NextOutput, MIB << random.usize(0..8), Need::Ordinary);
+            std::iter::once(reply).chain(input).collect::<Vec<_>>()
+        });
+        let mut runnable: Vec<usize> = (0..accounts.len()).collect();
+        while !runnable.is_empty() {
+            let client = runnable.swap_remove(random.usize(..runnable.len()));
+            match steps[client].pop() {
+                Some((buffer, bytes, need)) => {
+                    runnable.extend(accounts[client].reserve(buffer, bytes, need).then_some(client))
+                }
+                None => accounts[client].close(),
+            }
+            runnable.extend(signals.try_iter().map(|(client, _)| client));
+            let largest = accounts.iter().map(|it| it.holder.bytes()).max().unwrap_or(0);
+            assert!(budget.bytes() - largest <= LIMIT.bytes, "seed {seed}");
+        }
+        assert!(steps.iter().all(Vec::is_empty), "seed {seed} deadlocks");
+        assert_eq!((budget.bytes(), budget.waiting()), (0, 0), "seed {seed}");
+        assert!(accounts.iter().all(|it| Arc::strong_count(&it.holder) == 1), "an entry is left");
+    }
+}

@@ -1,0 +1,189 @@
+//! The buffers of clients stay within `maxmemory-clients`, directly and through the proxy.
+
+use std::thread;
+
+use resp::Reply;
+use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually, free_ports, peak_memory_mib};
+
+const MIB: usize = 1 << 20;
+
+/// A node with a budget of 16 MiB, whose own proxy has 32 MiB.
+struct Setup {
+    cluster: Cluster,
+    proxy: String,
+}
+
+impl Setup {
+    fn start() -> Setup {
+        let (mut cluster, proxy) =
+            (Cluster::stopped(1, ""), format!("127.0.0.1:{}", free_ports(1)));
+        cluster.set_node_settings(&format!(
+            "memory = '256MiB'\nproxy = '{proxy}'\nproxy_timeout = '1m'"
+        ));
+        cluster.start_all();
+        cluster.wait_until_healthy();
+        let setup = Setup { cluster, proxy };
+        assert_eq!(
+            call(&mut setup.connect(0), &["CONFIG", "SET", "maxmemory-clients", "16mb"]),
+            Reply::OK
+        );
+        setup.await_info("client_memory_limit", |bytes| bytes == 16 * MIB);
+        setup
+    }
+
+    /// Clients with an odd number use the proxy.
+    fn connect(&self, number: usize) -> Client {
+        let address = [self.cluster.address(0), &self.proxy][number % 2];
+        eventually("the port is open", || Client::connect(address, WAIT_TIMEOUT).ok())
+    }
+
+    fn await_info(&self, field: &str, is_right: impl Fn(usize) -> bool) {
+        eventually(field, || is_right(info(&self.cluster, field)).then_some(()));
+    }
+
+    /// Runs `work`, which would take far more memory without the budget.
+    fn within_memory(&self, work: impl FnOnce()) {
+        let peak_mib = || peak_memory_mib(self.cluster.pid(0)).expect("the node runs");
+        let before_mib = peak_mib();
+        work();
+        assert!(peak_mib() < before_mib + 200, "from {before_mib} to {} MiB", peak_mib());
+        self.await_info("client_memory_used", |bytes| bytes == 0);
+    }
+
+    /// Runs `count` clients at once. None of them may be closed.
+    fn run_clients(&self, count: usize, work: impl Fn(&mut Client) + Sync) {
+        let mut clients: Vec<Client> = (0..count).map(|it| self.connect(it)).collect();
+        thread::scope(|scope| {
+            for client in &mut clients {
+                scope.spawn(|| work(client));
+            }
+        });
+    }
+}
+
+fn call(client: &mut Client, words: &[&str]) -> Reply {
+    client.call(words).expect("a reply")
+}
+
+fn info(cluster: &Cluster, field: &str) -> usize {
+    let Ok(Reply::Bulk(text)) = cluster.call(0, &["INFO"]) else { panic!("INFO fails") };
+    let text = String::from_utf8_lossy(&text);
+    let value = text.lines().find_map(|line| line.strip_prefix(field)?.strip_prefix(':'));
+    value.expect("INFO has the field").trim().parse().expect("a number")
+}
+
+#[test]
+fn the_limit_follows_memory_and_has_redis_syntax() {
+    let mut cluster = Cluster::stopped(1, "");
+    cluster.set_node_settings("memory = \"1000MiB\"");
+    cluster.start_all();
+    let client = &mut cluster.connect(cluster.master()).expect("connect to the node");
+    for (value, shown, mib) in [("10%", "10%", 100), ("2MB", "2097152", 2), ("0", "0", 250)] {
+        assert_eq!(call(client, &["CONFIG", "SET", "maxmemory-clients", value]), Reply::OK);
+        let expected = Reply::Array(vec![Reply::bulk("maxmemory-clients"), Reply::bulk(shown)]);
+        assert_eq!(call(client, &["CONFIG", "GET", "maxmemory-clients"]), expected);
+        eventually(value, || (info(&cluster, "client_memory_limit") == mib * MIB).then_some(()));
+    }
+    for value in ["101%", "-1", "-1%", "much", "%"] {
+        let reply = call(client, &["CONFIG", "SET", "maxmemory-clients", value]);
+        assert!(matches!(reply, Reply::Error(text) if text.contains("percent")), "{value}");
+    }
+}
+
+#[test]
+fn slow_readers_wait_and_hold_up_no_smaller_request() {
+    let (setup, value) = (Setup::start(), "x".repeat(MIB));
+    assert_eq!(call(&mut setup.connect(1), &["SET", "k", &value]), Reply::OK);
+    setup.within_memory(|| {
+        let mut slow: Vec<Client> = (0..40).map(|it| setup.connect(it)).collect();
+        slow.iter_mut()
+            .for_each(|it| it.send_bytes(b"MGET k k k k k k k k k k\r\n").expect("send"));
+        setup.await_info("client_memory_waits", |waits| waits > 20);
+        setup.run_clients(2, |client| {
+            assert_eq!(call(client, &["SET", "k", &value]), Reply::OK);
+            assert!(call(client, &["GET", "k"]) == Reply::bulk(value.clone()));
+        });
+        let expected = Reply::Array(vec![Reply::bulk(value.clone()); 10]);
+        thread::scope(|scope| {
+            for client in &mut slow {
+                scope.spawn(|| assert!(client.receive().expect("a reply") == expected));
+            }
+        });
+    });
+}
+
+#[test]
+fn a_stalled_client_above_the_limit_is_closed_unless_it_is_exempt() {
+    let (setup, value) = (Setup::start(), "x".repeat(10 * MIB));
+    let mut exempt = setup.connect(0);
+    assert_eq!(call(&mut exempt, &["SET", "k", &value]), Reply::OK);
+    assert_eq!(call(&mut exempt, &["CLIENT", "NO-EVICT", "ON"]), Reply::OK);
+    let request = ["MGET", "k", "k", "k", "k", "k", "k"];
+    exempt.send(&request).expect("send");
+    let mut stalled = [0, 1, 2].map(|it| setup.connect(it));
+    stalled[..2].iter_mut().for_each(|it| it.send(&request).expect("send"));
+    let incomplete = format!("*2\r\n$4\r\nECHO\r\n$16000000\r\n{}", &value[..20_000]);
+    stalled[2].send_bytes(incomplete.as_bytes()).expect("send");
+    setup.await_info("evicted_clients", |count| count == 3);
+    assert!(stalled.iter_mut().all(|it| it.receive().is_err()));
+    assert!(exempt.receive().expect("a reply") == Reply::Array(vec![Reply::bulk(value); 6]));
+}
+
+#[test]
+fn large_requests_and_transactions_take_turns() {
+    let (setup, value) = (Setup::start(), "x".repeat(MIB));
+    setup.within_memory(|| {
+        setup.run_clients(300, |client| {
+            assert_eq!(call(client, &["PUBLISH", "unheard", &value]), Reply::Integer(0));
+        });
+    });
+    let mut transaction = vec![vec!["SET", "k", &value[..10_000]]; 100];
+    (transaction[0], transaction[99]) = (vec!["MULTI"], vec!["EXEC"]);
+    setup.run_clients(30, |client| {
+        let replies = client.pipeline(&transaction).expect("all replies");
+        assert_eq!(replies[99], Reply::Array(vec![Reply::OK; 98]));
+    });
+}
+
+#[test]
+fn pipelines_above_the_limit_can_be_sent_before_any_reply_is_read() {
+    let (setup, value) = (Setup::start(), "x".repeat(10_000));
+    let pipeline = format!("*2\r\n$4\r\nECHO\r\n$10000\r\n{value}\r\n").repeat(3000);
+    let expected = Reply::bulk(value);
+    let mut client = setup.connect(0);
+    client.send_bytes(pipeline.as_bytes()).expect("the node reads the whole pipeline");
+    assert!((0..3000).all(|_| client.receive().expect("a reply") == expected));
+}
+
+#[test]
+fn subscribers_share_their_messages_and_only_those_far_behind_are_closed() {
+    let setup = Setup::start();
+    let subscribe = |number: usize, channel: &str| {
+        let mut client = setup.connect(number);
+        call(&mut client, &["SUBSCRIBE", channel]);
+        client
+    };
+    let message = |number: usize| format!("{number:010}").repeat(2000);
+    let mut publisher = setup.connect(0);
+    setup.within_memory(|| {
+        let mut late: Vec<Client> = (0..20).map(|it| subscribe(it, "all")).collect();
+        for number in 0..350 {
+            let reply = call(&mut publisher, &["PUBLISH", "all", &message(number)]);
+            assert_eq!(reply, Reply::Integer(20));
+        }
+        for number in 0..350 {
+            let parts =
+                vec![Reply::bulk("message"), Reply::bulk("all"), Reply::bulk(message(number))];
+            let expected = Reply::Array(parts);
+            assert!(late.iter_mut().all(|it| it.receive().expect("a message") == expected));
+        }
+    });
+    // Each one stays below `client-output-buffer-limit`.
+    let _stalled = [0, 1, 2, 3].map(|it| subscribe(it, &it.to_string()));
+    let large = "x".repeat(MIB / 4);
+    for number in 0..4 * 120 {
+        call(&mut publisher, &["PUBLISH", &(number % 4).to_string(), &large]);
+    }
+    setup.await_info("evicted_clients", |count| count >= 2);
+    setup.await_info("client_memory_used", |bytes| bytes <= 16 * MIB);
+}
