@@ -5,6 +5,11 @@
 //! cluster in one thread and several clusters in parallel. Any module may check for a fault, but
 //! its correct behaviour must not depend on this module.
 
+mod tally;
+
+#[doc(hidden)]
+pub use tally::Tally;
+
 /// The faults that can be injected. Each variant describes what the node does wrong when that fault
 /// is enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,5 +1,7 @@
 //! Counts the work and memory of operations on documents.
 
+use crate::planted::Tally;
+
 /// The work of one step. The unit of work is one scanned byte, which takes a nanosecond or two.
 const STEP_WORK: u64 = 1024;
 
@@ -100,6 +102,7 @@ impl<'m> Budget<'m> {
     /// Charges as much work as scanning `bytes` of text takes.
     #[inline]
     pub fn scan(&mut self, bytes: usize) -> Result<(), Exceeded> {
+        Tally::Work.add(bytes as u64);
         self.work = self.work.saturating_add(bytes as u64);
         if self.work < STEP_WORK {
             return Ok(());
@@ -119,10 +122,12 @@ impl<'m> Budget<'m> {
     /// too. That includes the work on the matches, because a path can match one value many times.
     pub(super) fn begin_path(&mut self, document_bytes: usize) {
         self.paths.raise_for(document_bytes);
+        Tally::Limits.add(self.paths.steps);
     }
 
     /// Charges memory that is about to be allocated.
     pub fn hold(&mut self, bytes: usize) -> Result<(), Exceeded> {
+        Tally::Held.add(bytes as u64);
         self.bytes = self.bytes.saturating_add(bytes as u64);
         if self.meter.has_room(self.bytes) { Ok(()) } else { Err(Exceeded::Meter) }
     }

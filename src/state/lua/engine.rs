@@ -11,7 +11,7 @@ use super::globals::{self, Settings};
 use super::interpreter::{Interpreter, RunContext, Usage, message_of, to_lua_result};
 use super::libraries::{Loader, Registered};
 use super::{Dialect, Host, Limits, Program, Stop, convert, name_of, redis};
-use crate::planted::{Bug, noise};
+use crate::planted::{Bug, Tally, noise};
 
 /// If a Lua state still uses more memory than this when a script has finished, the state is
 /// replaced by a new one.
@@ -211,6 +211,9 @@ impl Engine {
             .run_compiled(program, &compiled, (keys, arguments), limits, host)
             .expect("KEYS and ARGV can be allocated");
         self.instructions_used = limits.instructions - usage.instructions_left;
+        if usage.stop.is_none() {
+            Tally::Instructions.add(self.instructions_used);
+        }
         let ended = match (usage.stop, result) {
             (Some(stop), _) => Err(stop),
             _ if usage.is_killed => Ok(error_in(program, KILLED, &usage)),

@@ -16,6 +16,7 @@ use crate::json::{self, Budget, PathCredit};
 use crate::keyspace::limits::meter::steps_of;
 use crate::keyspace::row_keys::{PREFIX_BYTES, TAG_FIELD_DEADLINE, index_row};
 use crate::keyspace::{KeyRange, Limit, Metering, ReadError, Type, View, after_prefix, next_key};
+use crate::planted::Tally;
 use crate::search::{Document, Failure, Filter, Matcher, Probe, Values, Vector, Vectors};
 
 /// The work of one step, in the unit of [`Probe::spend`].
@@ -140,6 +141,7 @@ impl<'e> Documents<'e> {
     /// See [`Probe::spend`].
     #[inline(always)]
     pub fn spend(&self, work: usize) -> Result<(), ReadError> {
+        Tally::Work.add(work as u64);
         self.work.set(self.work.get().saturating_add(work));
         if self.work.get() < STEP_WORK { Ok(()) } else { self.spend_whole_steps() }
     }

@@ -15,6 +15,7 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use crate::planted::Tally;
 use crate::store::{Pace, StoreError};
 
 /// The maximum size of one stored row, including its value. It leaves room for 16 MiB of Redis key
@@ -153,6 +154,7 @@ impl Meter<'_> {
 
     /// Allows `quota` from now on, whatever has been used. A limit that was exceeded stays exceeded.
     pub fn allow(&self, quota: Quota) {
+        Tally::Limits.add(quota.steps.wrapping_add(quota.bytes));
         self.quota.set(quota);
         self.first_step.set(self.steps());
         self.bytes.set(0);
@@ -183,6 +185,7 @@ impl Meter<'_> {
 
     /// Raises the quota to at least `quota`, unless the item is tentative.
     pub fn raise(&self, quota: Quota) {
+        Tally::Limits.add(quota.steps.wrapping_add(quota.bytes));
         if !self.is_tentative() {
             let Quota { steps, bytes } = self.quota();
             self.quota.set(Quota { steps: steps.max(quota.steps), bytes: bytes.max(quota.bytes) });
@@ -248,6 +251,7 @@ impl Meter<'_> {
     /// together. Returns `None` if they would take more.
     pub fn run_query<T>(&self, steps_max: u64, query: impl FnOnce() -> T) -> Option<T> {
         let Some(item) = self.outer else { return Some(query()) };
+        Tally::Limits.add(steps_max);
         let allowed = steps_max.saturating_sub(item.query_steps() - item.first_query_step.get());
         let (quota, before) = (self.quota(), self.steps());
         let steps = quota.steps.min((before - self.first_step.get()).saturating_add(allowed));
@@ -316,6 +320,7 @@ impl Meter<'_> {
     /// Fails unless there is room for `bytes` that a read needs only while it runs.
     #[inline]
     pub fn try_reserve(&self, bytes: u64) -> Result<(), ReadError> {
+        Tally::Reserved.add(bytes);
         match self.left().bytes.checked_sub(bytes) {
             None => Err(self.refuse(Limit::Bytes)),
             Some(left) if self.pace.is_some_and(|pace| !pace.may_hold(left)) => {
@@ -335,6 +340,7 @@ impl Meter<'_> {
 
     /// Charges work that a write has done.
     pub fn spend(&self, steps: u64) {
+        Tally::Steps.add(steps);
         self.steps.set(self.steps().saturating_add(steps));
         if self.steps() - self.first_step.get() > self.quota().steps {
             self.exceed(Limit::Steps);
@@ -352,6 +358,8 @@ impl Meter<'_> {
     }
 
     pub(super) fn replace(&self, old_bytes: u64, new_bytes: u64) {
+        Tally::Released.add(old_bytes);
+        Tally::Held.add(new_bytes);
         self.bytes.set(self.bytes().saturating_sub(old_bytes).saturating_add(new_bytes));
         if self.bytes() > self.quota().bytes {
             self.exceed(Limit::Bytes);
@@ -360,6 +368,7 @@ impl Meter<'_> {
 
     /// Marks the quota as exceeded if it has no room for `bytes` more. They are not charged.
     pub(in crate::keyspace) fn reserve(&self, bytes: u64) {
+        Tally::Reserved.add(bytes);
         if bytes > self.left().bytes {
             self.exceed(Limit::Bytes);
         }

@@ -1,0 +1,45 @@
+//! Adds up what a thread's commands are charged, so that `tests/released/entries` can pin the totals.
+//!
+//! A changed charge makes nodes diverge only at the boundary of a limit, but it changes these totals
+//! with any input. Without the feature `planted-bugs`, nothing is counted.
+
+/// The kinds of charges.
+#[derive(Clone, Copy, Debug)]
+pub enum Tally {
+    /// The steps of log entries.
+    Steps,
+    /// The work on documents and queries, before it is rounded to steps.
+    Work,
+    /// The instructions of scripts that have run to their end.
+    Instructions,
+    /// The bytes that were charged.
+    Held,
+    /// The bytes whose charge was taken back.
+    Released,
+    /// The bytes for which a quota had to have room.
+    Reserved,
+    /// The limits that applied, in their own units.
+    Limits,
+}
+
+#[cfg(feature = "planted-bugs")]
+thread_local! {
+    static TOTALS: [std::cell::Cell<u64>; 7] = const { [const { std::cell::Cell::new(0) }; 7] };
+}
+
+impl Tally {
+    /// Adds to this thread's total, which wraps around.
+    #[inline(always)]
+    pub fn add(self, amount: u64) {
+        #[cfg(feature = "planted-bugs")]
+        TOTALS.with(|totals| totals[self as usize].update(|total| total.wrapping_add(amount)));
+        #[cfg(not(feature = "planted-bugs"))]
+        let _ = amount;
+    }
+
+    /// Returns this thread's totals in the order of the variants, and resets them.
+    #[cfg(feature = "planted-bugs")]
+    pub fn take_totals() -> [u64; 7] {
+        TOTALS.with(|totals| totals.each_ref().map(std::cell::Cell::take))
+    }
+}
