@@ -1,4 +1,4 @@
-//! The data of the release 0.5.0, which has cluster version 5. Its backups have no new format.
+//! The data of the release 93cf4d24, which has cluster version 5. Its backups have no new format.
 //!
 //! `tests/fixtures/make-version-5` has made these node directories:
 //!
