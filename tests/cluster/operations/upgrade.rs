@@ -83,8 +83,10 @@ impl Upgrading {
 fn a_new_cluster_has_the_highest_version() {
     let cluster = Cluster::start();
     (0..3).for_each(|member_id| wait_for_version(&cluster, member_id, CLUSTER_VERSION));
-    wait_for_status(&cluster, "Cluster version 5; highest supported: n1 5, n2 5, n3 5.");
-    assert_eq!(cluster.redis_cli(cluster.master(), &["ak.upgrade"]), "5");
+    let status =
+        format!("Cluster version {0}; highest supported: n1 {0}, n2 {0}, n3 {0}.", CLUSTER_VERSION);
+    wait_for_status(&cluster, &status);
+    assert_eq!(cluster.redis_cli(cluster.master(), &["ak.upgrade"]), CLUSTER_VERSION.to_string());
 }
 
 #[test]
@@ -109,9 +111,9 @@ fn old_and_new_nodes_serve_together_and_take_over_from_each_other() {
     // after ten minutes.
     (0..3).for_each(|member_id| wait_for_version(&it.cluster, member_id, released_version.max(1)));
     if released_version < CLUSTER_VERSION {
-        wait_for_status(&it.cluster, "Upgrade: version 5 begins in 9m");
+        wait_for_status(&it.cluster, &format!("Upgrade: version {CLUSTER_VERSION} begins in 9m"));
     }
-    assert_eq!(it.upgrade_command(), "5");
+    assert_eq!(it.upgrade_command(), CLUSTER_VERSION.to_string());
     it.write();
 }
 
@@ -132,7 +134,10 @@ fn a_rollback_works_until_the_raise_and_is_refused_after_it() {
 
     it.roll(0..2, program());
     let obstacle = format!("n3 supports only version {released_version}");
-    wait_for_status(&it.cluster, &format!("Upgrade: version 5 is blocked because {obstacle}."));
+    wait_for_status(
+        &it.cluster,
+        &format!("Upgrade: version {CLUSTER_VERSION} is blocked because {obstacle}."),
+    );
     // The cluster version must not be raised while a node is down. Even if that node was upgraded,
     // it may restart with the old binary.
     if !is_version_0 {
@@ -140,18 +145,21 @@ fn a_rollback_works_until_the_raise_and_is_refused_after_it() {
     }
     it.cluster.stop(2);
     eventually("the raise is refused", || {
-        let expected = "TRYAGAIN AK.UPGRADE needs cluster version 5, but n3 is not connected";
-        it.upgrade_command().starts_with(expected).then_some(())
+        let expected = format!(
+            "TRYAGAIN AK.UPGRADE needs cluster version {CLUSTER_VERSION}, but n3 is not connected"
+        );
+        it.upgrade_command().starts_with(&expected).then_some(())
     });
     it.cluster.set_program(2, &program());
     it.cluster.start_node(2);
-    eventually("the raise", || (it.upgrade_command() == "5").then_some(()));
+    eventually("the raise", || (it.upgrade_command() == CLUSTER_VERSION.to_string()).then_some(()));
     (0..3).for_each(|member_id| wait_for_version(&it.cluster, member_id, CLUSTER_VERSION));
 
     it.cluster.stop(2);
     it.cluster.set_program(2, &it.released);
     let (exit, output) = it.cluster.refuses_to_start(2);
-    assert!(!exit.success() && output.contains("has format version 9"), "{exit}: {output}");
+    let refusal = format!("has format version {}", 2 * CLUSTER_VERSION - 1);
+    assert!(!exit.success() && output.contains(&refusal), "{exit}: {output}");
 
     // With an empty data directory the old release starts, but the other nodes refuse to admit it.
     std::fs::remove_dir_all(it.cluster.dir(2)).expect("the node has a directory");
