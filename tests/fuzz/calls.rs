@@ -92,7 +92,8 @@ fn damage(values: &mut Values, call: &mut Call) {
     }
 }
 
-fn blocks_for_long(spec: &Spec, call: &[Bytes]) -> bool {
+/// Returns whether the call would keep its connection waiting if it found nothing.
+pub fn blocks_for_long(spec: &Spec, call: &[Bytes]) -> bool {
     let waits = spec.check_arity(call).ok().and_then(|()| spec.of_call(call).waits(call));
     let timeout_ms = waits.and_then(|waits| (waits.timeout_ms)(waits.timeout).ok());
     timeout_ms.is_some_and(|ms| ms == 0 || ms > BLOCK_MS_MAX)

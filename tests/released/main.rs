@@ -6,6 +6,7 @@
 mod backups;
 mod common;
 mod directories;
+mod entries;
 mod raising;
 mod reopening;
 mod rows;
