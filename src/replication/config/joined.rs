@@ -3,13 +3,22 @@
 use std::fmt::Write;
 
 use super::shared::Keys;
-use super::{ClientTlsMode, Config, PeerTlsMode};
+use super::{ClientTlsMode, Config, PeerTlsMode, Settings};
 use crate::paxos::Member;
 
 /// Returns a config for `member` alone, with the `[cluster]` settings and the TLS modes of `config`.
 /// The file belongs in the node's data directory. If there is a `[tls]` table, it comes last, so that
 /// its `dir` can be appended.
 pub fn joined_config(config: &Config, member: &Member) -> String {
+    joined_config_with_settings(config, &Settings::default(), member)
+}
+
+/// Like [`joined_config`], and copies the `[cluster]` keys of `settings` too.
+pub fn joined_config_with_settings(
+    config: &Config,
+    settings: &Settings,
+    member: &Member,
+) -> String {
     let mut node: Keys = vec![
         ("name", member.name.as_str().into()),
         ("client", member.client_address.as_str().into()),
@@ -18,7 +27,8 @@ pub fn joined_config(config: &Config, member: &Member) -> String {
     ];
     node.extend(member.zone.as_deref().map(|zone| ("zone", zone.into())));
     node.extend(member.is_witness().then(|| ("role", member.role.name().into())));
-    let cluster = config.cluster.keys().into_iter().filter_map(|(key, it)| Some((key, it?)));
+    let cluster = config.cluster.keys().into_iter().chain(settings.cluster_keys());
+    let cluster = cluster.filter_map(|(key, it)| Some((key, it?)));
     let mut tables = vec![("[cluster]", cluster.collect()), ("[[node]]", node)];
     let tls = &config.tls;
     if tls.clients != ClientTlsMode::Off || tls.peers != PeerTlsMode::Off {

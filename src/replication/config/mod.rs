@@ -22,6 +22,7 @@ mod joined;
 mod output_limits;
 mod reader;
 pub mod secrets;
+mod settings;
 mod shared;
 #[cfg(test)]
 mod tests;
@@ -33,9 +34,11 @@ pub use addresses::{
     check_address, check_name, is_unspecified, parse_address, parse_listening_address,
 };
 pub use auth::{AuthConfig, PasswordSource, Secret, read_bounded};
-pub use joined::joined_config;
+pub use joined::{joined_config, joined_config_with_settings};
 pub use output_limits::{OutputLimit, OutputLimits};
 pub use reader::parse_memory;
+pub use settings::{ConfigFile, Settings};
+pub use shared::shared_settings;
 pub use text::{refuse_shell_expansion, refuse_url};
 pub use tls::{
     Choice, ClientCertificates, ClientTlsMode, KeyPairFiles, NodeTlsConfig, PeerTlsMode,
@@ -314,20 +317,14 @@ impl fmt::Display for ConfigError {
 impl std::error::Error for ConfigError {}
 
 impl Config {
-    /// Reads and validates a config file. Relative directories are resolved against the file's
-    /// directory.
+    /// Like [`ConfigFile::load`], but drops the [`Settings`], and logs a warning if the file has any.
     pub fn load(file: &Path) -> Result<Config, ConfigError> {
-        let wrong = |line, message| ConfigError { file: file.to_path_buf(), line, message };
-        let bytes =
-            std::fs::read(file).map_err(|error| wrong(None, format!("cannot be read: {error}")))?;
-        let text = text::decode(&bytes).map_err(|(line, message)| wrong(line, message))?;
-        Config::parse(file, &text)
+        Ok(ConfigFile::load(file)?.into_config(file))
     }
 
-    /// Parses and validates the text of a config file. `file` appears in errors and is the base for
-    /// relative directories.
+    /// Like [`ConfigFile::parse`], but drops the [`Settings`], and logs a warning if the text has any.
     pub fn parse(file: &Path, text: &str) -> Result<Config, ConfigError> {
-        reader::read(file, text)
+        Ok(ConfigFile::parse(file, text)?.into_config(file))
     }
 
     /// Returns the config of a single node that runs without a config file.

@@ -5,9 +5,10 @@
 
 mod auth;
 mod cluster;
+mod settings;
 mod tls;
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
 use std::path::Path;
 
@@ -18,7 +19,7 @@ use self::tls::TlsTable;
 use super::addresses::{check_listening_address, check_name, is_unspecified, overlap};
 use super::text::{Lookalike, refuse_shell_expansion};
 use super::variables::expand;
-use super::{Config, ConfigError, EngineKind, NODES_MAX, NodeConfig};
+use super::{Config, ConfigError, ConfigFile, EngineKind, NODES_MAX, NodeConfig, Settings};
 use crate::paxos::MemberRole;
 
 const TOP_KEYS: &[&str] = &["cluster", "node", "auth", "tls"];
@@ -57,7 +58,7 @@ const MEMORY_BYTES: std::ops::RangeInclusive<u64> = super::MEMORY_BYTES_MIN..=16
 /// The upper bound of `io_threads`, which is the same as in Redis.
 const IO_THREADS_MAX: u8 = 128;
 
-pub(super) fn read(file: &Path, text: &str) -> Result<Config, ConfigError> {
+pub(super) fn read(file: &Path, text: &str) -> Result<ConfigFile, ConfigError> {
     Reader { file, text }.config()
 }
 
@@ -82,12 +83,12 @@ impl<'a> Table<'a> {
 type Checked<T> = Result<T, ConfigError>;
 
 impl<'a> Reader<'a> {
-    fn config(&self) -> Checked<Config> {
+    fn config(&self) -> Checked<ConfigFile> {
         let document = DeTable::parse(self.text).map_err(|error| self.syntax_error(&error))?;
         let top = Table { title: "the file", entries: document.get_ref(), span: 0..0 };
         self.refuse_unknown(&top, TOP_KEYS)?;
 
-        let cluster = match top.get("cluster") {
+        let (cluster, common) = match top.get("cluster") {
             None => {
                 return Err(self.file_error(
                     "no [cluster] table; write [cluster] and below it id = \"demo\"".to_string(),
@@ -96,16 +97,17 @@ impl<'a> Reader<'a> {
             Some(value) => self.cluster(&self.table("[cluster]", value)?)?,
         };
         let tls = self.tls(&top)?;
-        let nodes = match top.get("node") {
+        let (nodes, settings) = match top.get("node") {
             None => {
                 return Err(self.file_error(
                     "no nodes; write one [[node]] table for each, with name, client, peer and dir"
                         .to_string(),
                 ));
             }
-            Some(value) => self.nodes(value, &tls)?,
+            Some(value) => self.nodes(value, &tls, &common)?,
         };
-        Ok(Config { cluster, nodes, auth: self.auth(&top)?, tls: tls.config })
+        let config = Config { cluster, nodes, auth: self.auth(&top)?, tls: tls.config };
+        Ok(ConfigFile { config, settings })
     }
 
     fn syntax_error(&self, error: &toml::de::Error) -> ConfigError {
@@ -128,7 +130,8 @@ impl<'a> Reader<'a> {
         &self,
         value: &'a Spanned<DeValue<'a>>,
         tls: &TlsTable<'a>,
-    ) -> Checked<Vec<NodeConfig>> {
+        common: &Settings,
+    ) -> Checked<(Vec<NodeConfig>, BTreeMap<String, Settings>)> {
         let Some(tables) = value.get_ref().as_array() else {
             return Err(self.error(
                 value.span(),
@@ -147,6 +150,7 @@ impl<'a> Reader<'a> {
         let mut seen = Seen::default();
         let mut nodes: Vec<NodeConfig> = Vec::new();
         let mut zones = Vec::new();
+        let mut by_name = BTreeMap::new();
         for value in tables.iter() {
             let table = self.table("[[node]]", value)?;
             let node = self.node(&table, tls, &mut seen)?;
@@ -155,6 +159,8 @@ impl<'a> Reader<'a> {
                 return Err(self.error(table.span.clone(), message.to_owned()));
             }
             zones.push((table.span.clone(), node.zone.is_some()));
+            let own = self.read_keys(&table, settings::NODE_KEYS, common.clone())?;
+            by_name.insert(node.name.clone(), own);
             nodes.push(node);
         }
         if zones.iter().any(|(_, has_zone)| *has_zone)
@@ -169,11 +175,13 @@ impl<'a> Reader<'a> {
                 ),
             ));
         }
-        Ok(nodes)
+        Ok((nodes, by_name))
     }
 
     fn node(&self, table: &Table<'a>, tls: &TlsTable<'a>, seen: &mut Seen) -> Checked<NodeConfig> {
-        self.refuse_unknown(table, NODE_KEYS)?;
+        let mut known = NODE_KEYS.to_vec();
+        known.extend(settings::NODE_KEYS.iter().map(|key| key.name));
+        self.refuse_unknown(table, &known)?;
         let (name, span) = self.name(table, "name", "n1")?;
         self.require_unique(seen, "name", &name, span)?;
         let advertise = match table.get("advertise") {

@@ -3,17 +3,25 @@
 
 use toml::Value;
 
-use super::{Choice, Config};
+use super::{Choice, Config, Settings};
 
 /// Keys with their values as a config file would have them.
 pub(super) type Keys = Vec<(&'static str, Value)>;
+
+fn as_text((key, value): (&str, Option<Value>)) -> (String, String) {
+    (key.to_owned(), value.map_or("none".to_owned(), |it| it.to_string()))
+}
+
+/// Returns the keys of `[cluster]` in `settings`, in the form of [`Config::shared_settings`].
+pub fn shared_settings(settings: &Settings) -> Vec<(String, String)> {
+    settings.cluster_keys().into_iter().map(as_text).collect()
+}
 
 impl Config {
     /// Returns the keys of `[cluster]` and the modes of `[tls]`, with their values as text. A key that
     /// is not set has the value `none`.
     pub fn shared_settings(&self) -> Vec<(String, String)> {
-        let text = |value: Option<Value>| value.map_or("none".to_owned(), |it| it.to_string());
-        let cluster = self.cluster.keys().into_iter().map(|(key, it)| (key.to_owned(), text(it)));
+        let cluster = self.cluster.keys().into_iter().map(as_text);
         let tls = self.tls_modes().into_iter();
         cluster.chain(tls.map(|(key, it)| (format!("[tls] {key}"), it.to_string()))).collect()
     }

@@ -12,7 +12,7 @@ use std::path::Path;
 
 use rustix::process::{Resource, getrlimit};
 
-use crate::config::{Config, MEMORY_BYTES_MIN, NodeConfig};
+use crate::config::{ConfigFile, MEMORY_BYTES_MIN, NodeConfig};
 use crate::directory::ServerOptions;
 use crate::directory::open;
 use crate::server::limits::ConnectionLimits;
@@ -53,7 +53,7 @@ pub fn run(
     node: Option<&String>,
     adjust: impl Fn(&mut ServerOptions),
 ) -> anyhow::Result<Report> {
-    let config = Config::load(file)?;
+    let config = ConfigFile::load(file)?.config;
     let local = config.nodes.iter().filter(|node| network::is_local(&node.peer));
     let names: Vec<&String> = match node {
         Some(name) => vec![name],

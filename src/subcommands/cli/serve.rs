@@ -15,7 +15,7 @@ use self::signals::ExitWhileLoading;
 use super::{ServeArgs, logging};
 use crate::admin::join::{self, Join};
 use crate::admin::rejoin;
-use crate::config::Config;
+use crate::config::{Config, ConfigFile, Settings};
 use crate::directory::ServerOptions;
 use crate::directory::open;
 use crate::node::{EarlyStop, Ended, clock};
@@ -44,7 +44,7 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<ExitCode> {
             tls_dir: args.tls_dir.as_deref(),
         })?;
     }
-    let mut options = options(args)?;
+    let (mut options, settings) = options(args)?;
     if args.config.is_some() && args.join.is_none() {
         options = rejoin::prepare(options, args.rejoin)?;
     }
@@ -65,7 +65,7 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<ExitCode> {
         .enable_all()
         .build()
         .context("cannot start Tokio")?;
-    match runtime.block_on(serve(&options, &host))? {
+    match runtime.block_on(serve(&options, settings, &host))? {
         Ended::Stopped => {
             notify::status("stopped");
             Ok(ExitCode::SUCCESS)
@@ -87,12 +87,12 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<ExitCode> {
     }
 }
 
-async fn serve(options: &ServerOptions, host: &Host) -> anyhow::Result<Ended> {
+async fn serve(options: &ServerOptions, settings: Settings, host: &Host) -> anyhow::Result<Ended> {
     let mut stop_signals = Signals::stopping()?;
     signals::ignore_other_signals()?;
     let exit_guard = ExitWhileLoading::start(host.early_stop.clone())?;
     notify::status("loading the data");
-    let loaded = match Server::load(options, host).await? {
+    let loaded = match Server::load_with_settings(options, settings, host).await? {
         LoadOutcome::Ready(loaded) => *loaded,
         LoadOutcome::Stopped => signals::exit_while_loading(),
         LoadOutcome::MemberOrderChanged => return Ok(Ended::Superseded(Incarnation(0))),
@@ -113,23 +113,27 @@ pub fn memory_bytes(args: &ServeArgs) -> Option<u64> {
     if args.config.as_ref().is_some_and(|file| !file.is_file()) {
         return None;
     }
-    Some(open::memory_bytes(&options(args).ok()?))
+    Some(open::memory_bytes(&options(args).ok()?.0))
 }
 
 /// Reads the config file, or builds the config of a standalone node from the flags.
-fn options(args: &ServeArgs) -> anyhow::Result<ServerOptions> {
+fn options(args: &ServeArgs) -> anyhow::Result<(ServerOptions, Settings)> {
     let file = args
         .join
         .as_ref()
         .map(|_| join::config_file(args.config.as_deref(), &args.dir))
         .or(args.config.clone());
-    let mut options = match (&file, &args.node) {
-        (Some(file), Some(name)) => ServerOptions::for_node(Config::load(file)?, name, file)?,
+    let (mut options, settings) = match (&file, &args.node) {
+        (Some(file), Some(name)) => {
+            let read = ConfigFile::load(file)?;
+            let settings = read.settings(name);
+            (ServerOptions::for_node(read.config, name, file)?, settings)
+        }
         _ => {
             let mut config = Config::single(args.bind, args.port, &args.dir);
             config.nodes[0].memory_bytes = args.memory;
             config.nodes[0].advertise = args.advertise.clone();
-            ServerOptions::standalone(config)
+            (ServerOptions::standalone(config), Settings::default())
         }
     };
     options.config.cluster.redis_cluster &= !args.no_redis_cluster;
@@ -138,7 +142,7 @@ fn options(args: &ServeArgs) -> anyhow::Result<ServerOptions> {
     for node in options.config.nodes.iter_mut().filter(|node| node.name == *name) {
         node.engine = args.engine.unwrap_or(node.engine);
     }
-    Ok(ServerOptions { skip_failed_commands: args.skip_failed_commands, ..options })
+    Ok((ServerOptions { skip_failed_commands: args.skip_failed_commands, ..options }, settings))
 }
 
 fn host() -> Host {
@@ -219,7 +223,7 @@ mod tests {
 
     #[test]
     fn without_arguments_a_node_is_standalone() {
-        let options = options(&args(None, None)).expect("the defaults are valid");
+        let (options, _) = options(&args(None, None)).expect("the defaults are valid");
         assert!(options.standalone);
         assert_eq!(options.node().client, "127.0.0.1:4000");
     }
@@ -238,7 +242,11 @@ mod tests {
                     peer = \"h:2\"\ndir = \"a\"\n";
         std::fs::write(&file, text).expect("the file is written");
         assert_eq!(
-            options(&args(Some(file.clone()), Some("a"))).expect("a is listed").membership.own_id(),
+            options(&args(Some(file.clone()), Some("a")))
+                .expect("a is listed")
+                .0
+                .membership
+                .own_id(),
             NodeId(0)
         );
         let error = options(&args(Some(file.clone()), Some("b"))).expect_err("b is not listed");

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow, bail, ensure};
 
 use super::{ClientError, ClientOptions, Connector, Report, ServerUrl};
-use crate::config::Config;
+use crate::config::{Config, ConfigFile};
 use crate::status::NodeInfo;
 use crate::terminal::progress::print_line;
 
@@ -102,7 +102,7 @@ impl Cluster {
     }
 
     fn of_config(file: &Path, client: &ClientOptions, origin: Origin) -> anyhow::Result<Cluster> {
-        let config = Config::load(file)?;
+        let config = ConfigFile::load(file)?.config;
         let mut members = config.members();
         // A witness serves no clients, so it is listed only if the file has no other node.
         if members.iter().any(|member| !member.is_witness()) {

@@ -5,19 +5,21 @@ use std::time::Duration;
 
 use toml::Value;
 
-use super::{Checked, GIB, KIB, MIB, Reader, TIB, Table, format_bytes};
-use crate::config::{Allowed, Choice, ClusterConfig, LEASE_MAX, LEASE_MIN, OutputLimits};
+use super::{Checked, GIB, KIB, MIB, Reader, TIB, Table, format_bytes, settings};
+use crate::config::{Allowed, Choice, ClusterConfig, LEASE_MAX, LEASE_MIN, OutputLimits, Settings};
 use crate::keyspace::EventClasses;
 
-struct Key {
-    name: &'static str,
-    /// It is called only if the table has the key. [`ClusterConfig::new`] has the defaults.
-    read: fn(&Entry, &mut ClusterConfig) -> Checked<()>,
+/// A key whose value is in a `T`.
+pub(super) struct Key<T> {
+    pub name: &'static str,
+    /// It is called only if the table has the key.
+    pub read: fn(&Entry, &mut T) -> Checked<()>,
     /// Returns `None` if the key is not set.
-    write: fn(&ClusterConfig) -> Option<Value>,
+    pub write: fn(&T) -> Option<Value>,
 }
 
-const KEYS: &[Key] = &[
+/// [`ClusterConfig::new`] has the defaults.
+const KEYS: &[Key<ClusterConfig>] = &[
     Key {
         name: "id",
         read: |it, config| it.name("demo").map(|value| config.id = value),
@@ -114,10 +116,23 @@ impl ClusterConfig {
 }
 
 impl<'a> Reader<'a> {
-    pub(super) fn cluster(&self, table: &Table<'a>) -> Checked<ClusterConfig> {
-        self.refuse_unknown(table, &KEYS.iter().map(|key| key.name).collect::<Vec<_>>())?;
-        let mut config = ClusterConfig::new(self.name(table, "id", "demo")?.0);
-        for key in KEYS {
+    pub(super) fn cluster(&self, table: &Table<'a>) -> Checked<(ClusterConfig, Settings)> {
+        let mut known: Vec<_> = KEYS.iter().map(|key| key.name).collect();
+        known.extend(settings::CLUSTER_KEYS.iter().map(|key| key.name));
+        self.refuse_unknown(table, &known)?;
+        let defaults = ClusterConfig::new(self.name(table, "id", "demo")?.0);
+        let config = self.read_keys(table, KEYS, defaults)?;
+        Ok((config, self.read_keys(table, settings::CLUSTER_KEYS, Settings::default())?))
+    }
+
+    /// Returns `config` with the values of those `keys` that `table` has.
+    pub(super) fn read_keys<T>(
+        &self,
+        table: &Table<'a>,
+        keys: &[Key<T>],
+        mut config: T,
+    ) -> Checked<T> {
+        for key in keys {
             let name = self.name_in_use(table, key.name)?;
             if table.get(name).is_some() {
                 (key.read)(&Entry { reader: self, table, key: name }, &mut config)?;
@@ -128,7 +143,7 @@ impl<'a> Reader<'a> {
 }
 
 /// A key that a table has. Each method reads its value as one type.
-struct Entry<'r, 'a> {
+pub(super) struct Entry<'r, 'a> {
     reader: &'r Reader<'a>,
     table: &'r Table<'a>,
     key: &'static str,
@@ -139,7 +154,7 @@ impl Entry<'_, '_> {
         Ok(self.reader.name(self.table, self.key, example)?.0)
     }
 
-    fn size(&self, allowed: RangeInclusive<u64>) -> Checked<u64> {
+    pub(super) fn size(&self, allowed: RangeInclusive<u64>) -> Checked<u64> {
         self.reader.bytes(self.table, self.key, 0, allowed)
     }
 
@@ -155,7 +170,7 @@ impl Entry<'_, '_> {
         })
     }
 
-    fn flag(&self) -> Checked<bool> {
+    pub(super) fn flag(&self) -> Checked<bool> {
         self.reader.flag(self.table, self.key, false)
     }
 
@@ -164,7 +179,11 @@ impl Entry<'_, '_> {
     }
 
     /// Reads a string with `parse`, whose error is the whole message.
-    fn text<T>(&self, example: &str, parse: impl Fn(&str) -> Result<T, String>) -> Checked<T> {
+    pub(super) fn text<T>(
+        &self,
+        example: &str,
+        parse: impl Fn(&str) -> Result<T, String>,
+    ) -> Checked<T> {
         let (text, span) = self.reader.required(self.table, self.key, example)?;
         parse(text).map_err(|message| self.reader.error(span, message))
     }

@@ -16,7 +16,7 @@ use tokio::sync::{Notify, oneshot};
 use self::frozen_views::FrozenViews;
 use self::outcomes::Outcomes;
 use super::backend::{Backend, ClientSubmission, Synced};
-use crate::config::{Config, NodeConfig, ReplicaReads, joined_config};
+use crate::config::{Config, NodeConfig, ReplicaReads, Settings, joined_config_with_settings};
 use crate::directory::ServerOptions;
 use crate::keyspace::{Meta, ScriptLimits};
 use crate::node::backup::Source;
@@ -68,6 +68,7 @@ pub struct NodeBackend {
     handle: Handle,
     services: NodeServices,
     config: Config,
+    settings: Settings,
     /// The members until the consensus loop has published its first status.
     members_at_start: Arc<Membership>,
     /// The address on which this node listens for clients.
@@ -104,6 +105,7 @@ impl NodeBackend {
             listen_address: own.client.clone(),
             directory: own.dir.canonicalize().unwrap_or_else(|_| own.dir.clone()),
             config: options.config.clone(),
+            settings: Settings::default(),
             clients_max,
             started: Instant::now(),
             started_ms: node::clock::wall_ms(),
@@ -114,6 +116,12 @@ impl NodeBackend {
             shutdown: Notify::new(),
             fatal,
         }
+    }
+
+    /// Sets the settings that a node copies when it joins.
+    pub(in crate::server) fn with_settings(mut self, settings: Settings) -> NodeBackend {
+        self.settings = settings;
+        self
     }
 
     /// Returns the present members.
@@ -278,7 +286,7 @@ impl Backend for NodeBackend {
         let membership = self.membership();
         let list = membership.list()?;
         let member = membership.get(list.find(name)?)?;
-        Some((joined_config(&self.config, member), list.clone()))
+        Some((joined_config_with_settings(&self.config, &self.settings, member), list.clone()))
     }
 
     fn may_write(&self) -> Result<(), ClientRefusal> {

@@ -11,7 +11,7 @@ use tokio::task::spawn_blocking;
 use super::addresses;
 use super::{CLIENT_SHUTDOWN_TIMEOUT, Host};
 use crate::command::users::{Seed, has_manager};
-use crate::config::Config;
+use crate::config::{Config, Settings};
 use crate::directory::ClusterIdentity;
 use crate::directory::ServerOptions;
 use crate::directory::users_marker::UsersMarker;
@@ -44,6 +44,7 @@ pub enum LoadOutcome {
 pub struct LoadedNode {
     /// The options, with the nodes in the order of their member ids.
     pub(super) options: ServerOptions,
+    pub(super) settings: Settings,
     pub(super) opened: OpenedNode,
     /// The cluster that the data belongs to, if that is known.
     pub(super) stored: Option<ClusterIdentity>,
@@ -59,7 +60,11 @@ pub struct LoadedNode {
     pub(super) lock: File,
 }
 
-pub(super) async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result<LoadOutcome> {
+pub(super) async fn load(
+    options: &ServerOptions,
+    settings: Settings,
+    host: &Host,
+) -> anyhow::Result<LoadOutcome> {
     let tls = NodeTls::start(&options.config, options.node())?;
     let user_seed = Arc::new(read_user_seed(&options.config)?);
     let directory = &options.node().dir;
@@ -140,6 +145,7 @@ pub(super) async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result
     );
     let loaded = LoadedNode {
         options,
+        settings,
         opened,
         stored: recovered.or(stored),
         clients,

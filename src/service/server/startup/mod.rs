@@ -24,7 +24,7 @@ use tokio::sync::{mpsc, watch};
 use self::callbacks::ClusterListeners;
 pub use self::load::{LoadOutcome, LoadedNode};
 use self::peer_links::PeerLinks;
-use crate::config::Config;
+use crate::config::{Config, Settings, shared_settings};
 use crate::directory::ServerOptions;
 use crate::directory::cluster_identity::ClusterFile;
 use crate::keyspace::V5;
@@ -34,7 +34,6 @@ use crate::node::runtime::Fatal;
 use crate::node::snapshot::SnapshotDirectory;
 use crate::node::{EarlyStop, Ended, Handle, Node, Outbox, PeerOutbox, Status, clock};
 use crate::paxos::Incarnation;
-use crate::peers::Profile;
 use crate::proxy::Proxy;
 use crate::server::Backend;
 use crate::server::Shared;
@@ -100,9 +99,18 @@ pub struct Server {
 }
 
 impl Server {
-    /// Locks the data directory and recovers the node's state. Clients get LOADING meanwhile.
+    /// Like [`Server::load_with_settings`], with the default settings.
     pub fn load<'a>(options: &'a ServerOptions, host: &'a Host) -> Starting<'a, LoadOutcome> {
-        Box::pin(load::load(options, host))
+        Server::load_with_settings(options, Settings::default(), host)
+    }
+
+    /// Locks the data directory and recovers the node's state. Clients get LOADING meanwhile.
+    pub fn load_with_settings<'a>(
+        options: &'a ServerOptions,
+        settings: Settings,
+        host: &'a Host,
+    ) -> Starting<'a, LoadOutcome> {
+        Box::pin(load::load(options, settings, host))
     }
 
     /// Starts the node's threads, connects to its peers and accepts clients. Periodic tasks are
@@ -112,7 +120,7 @@ impl Server {
     }
 
     async fn start_parts(loaded: LoadedNode, host: &Host) -> anyhow::Result<Server> {
-        let LoadedNode { options, opened, user_seed, threads, .. } = loaded;
+        let LoadedNode { options, settings, opened, user_seed, threads, .. } = loaded;
         let (incarnation, snapshots) =
             (opened.start.settings.incarnation, opened.snapshots.clone());
         let log = opened.log.reader();
@@ -144,13 +152,13 @@ impl Server {
 
         let ClusterListeners { master_events, file, members, .. } = listeners;
         let (proxy_links, from_proxies) = mpsc::channel(PROXY_LINKS_QUEUED_MAX);
+        let mut profile = profile_of(&options.config);
+        profile.sentinel.clone_from(&options.node().sentinel);
+        profile.settings.extend(shared_settings(&settings));
         let links = PeerLinks {
             at_start: options.membership.clone(),
             address: options.node().peer_listening().to_owned(),
-            profile: Arc::new(Profile {
-                sentinel: options.node().sentinel.clone(),
-                ..profile_of(&options.config)
-            }),
+            profile: Arc::new(profile),
             identity,
             incarnation,
             handle: node.handle().clone(),
@@ -174,13 +182,14 @@ impl Server {
         let read_failed = callbacks::fatal_unless_closing(host, &closing);
         let backups = Source::new(node.handle().clone(), log, snapshots.clone());
         let services = start_services(node.handle(), snapshots, backups, &peers, &threads);
-        let backend = Arc::new(NodeBackend::new(
+        let backend = NodeBackend::new(
             node.handle().clone(),
             &options,
             host.limits.clients_max,
             read_failed,
             services,
-        ));
+        );
+        let backend = Arc::new(backend.with_settings(settings.clone()));
         master_events.attach(backend.clone(), shared.clone());
         let mut listener = match options.membership.own().is_witness() {
             true => accept_as_witness(loaded.clients, host, &threads, &shared, &backend)?,

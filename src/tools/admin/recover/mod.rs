@@ -17,7 +17,7 @@ use self::search::Running;
 use crate::admin::new_cluster;
 use crate::admin::recover::survivors::{OldCluster, Survivors};
 use crate::client::ClientOptions;
-use crate::config::Config;
+use crate::config::ConfigFile;
 use crate::directory::ServerOptions;
 use crate::directory::{ClusterIdentity, data_directory, open};
 use crate::disk::{Disk, RealDisk};
@@ -56,8 +56,11 @@ pub struct Request {
 /// Compares the logs of the surviving nodes. With `--yes`, recovers the cluster from this node,
 /// unless another node may have later writes. Returns whether the node now starts a new cluster.
 pub fn run(request: &Request) -> anyhow::Result<bool> {
-    let options =
-        ServerOptions::for_node(Config::load(&request.config)?, &request.node, &request.config)?;
+    let options = ServerOptions::for_node(
+        ConfigFile::load(&request.config)?.config,
+        &request.node,
+        &request.config,
+    )?;
     let (config, name, dir) = (&options.config, &request.node, &options.node().dir);
     let members = options.membership.names();
     let names = members.join(", ");
