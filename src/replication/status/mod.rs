@@ -4,6 +4,9 @@
 //! HELLO, ROLE, CLUSTER and SENTINEL format it. [`info_fields`] encodes it as the section `arakoon`
 //! of INFO, and decodes that section into the same type for `arakoon status`, `recover`, `dev` and
 //! `bench`.
+//!
+//! Programs build these types field by field, so they gain no field. The status grows by further named fields
+//! of INFO, which a reader finds in [`info_fields::RawFields`].
 
 pub mod diagnosis;
 pub mod disagreements;

@@ -13,7 +13,7 @@ use super::addresses;
 use crate::directory::ClusterIdentity;
 use crate::directory::cluster_identity::ClusterFile;
 use crate::keyspace::{CLUSTER_VERSION, Identity, V2};
-use crate::node::{Handle, Inbox, Input, NodeMessage, PeerOutbox, Role};
+use crate::node::{Handle, Inbox, Input, NodeMessage, PeerMessage, PeerOutbox, Role};
 use crate::paxos::{Incarnation, Membership};
 use crate::peers::{
     ClusterDescription, OnFrame, OnOtherMembers, Peers, PeersConfig, Profile, ProxyLinks, Standing,
@@ -220,8 +220,8 @@ impl PeerLinks {
         let handle = self.handle.clone();
         let timings = self.handle.timings().clone();
         Arc::new(move |from, incarnation, _channel, frame: Bytes| {
-            match NodeMessage::decode(&frame) {
-                Some(message) if message.is_for_subscribers() => {
+            match PeerMessage::decode(&frame) {
+                Some(PeerMessage::Subscribers(message)) => {
                     if matches!(message, NodeMessage::PublishLogged { .. }) {
                         inbox.push(Input::Message { from, incarnation, message: message.clone() });
                     }
@@ -229,21 +229,21 @@ impl PeerLinks {
                     let deliver = move || receiver.pubsub.receive(from, message);
                     shared.relay.run_for_message(frame.len(), deliver);
                 }
-                Some(NodeMessage::HasUsers) => {
+                Some(PeerMessage::HasUsers) => {
                     let receiver = shared.clone();
                     shared
                         .relay
                         .run_for_message(frame.len(), move || events::expect_users(&receiver));
                 }
-                Some(NodeMessage::KeysUsed { number, keys }) => {
+                Some(PeerMessage::KeysUsed(number, keys)) => {
                     let (eviction, now_ms) =
                         (handle.counts().eviction().clone(), handle.stamp_ms());
                     let record = move || eviction.add_report(from, number, &keys, now_ms);
                     shared.relay.run_for_message(frame.len(), record);
                 }
-                Some(NodeMessage::ReportRequest) => reports.add_request(from),
-                Some(NodeMessage::Report { json }) => reports.add_report(from, json),
-                Some(message) => {
+                Some(PeerMessage::ReportRequest) => reports.add_request(from),
+                Some(PeerMessage::Report(json)) => reports.add_report(from, json),
+                Some(PeerMessage::Consensus(message)) => {
                     timings.note_message(from, &message);
                     inbox.push(Input::Message { from, incarnation, message });
                 }

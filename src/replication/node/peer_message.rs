@@ -1,0 +1,40 @@
+//! Every frame between nodes, by the part of the node that handles it.
+//!
+//! Programs match [`NodeMessage`] exhaustively, so it gains no variant. A new kind of message is a variant of
+//! [`PeerMessage`], which the library does not export. Its frame begins with a number that `NodeMessage` lacks,
+//! and older nodes drop such a frame. So only nodes that support its cluster version may get it.
+
+use bytes::Bytes;
+
+use super::message::NodeMessage;
+
+/// A message that has arrived from another node.
+#[derive(Debug)]
+pub enum PeerMessage {
+    /// A message for the consensus loop.
+    Consensus(NodeMessage),
+    /// A message for the pub/sub broker.
+    Subscribers(NodeMessage),
+    /// See [`NodeMessage::HasUsers`].
+    HasUsers,
+    /// The number and the keys of a [`NodeMessage::KeysUsed`].
+    KeysUsed(u64, Vec<((u8, u64), u8)>),
+    /// See [`NodeMessage::ReportRequest`].
+    ReportRequest,
+    /// The JSON of a [`NodeMessage::Report`].
+    Report(Bytes),
+}
+
+impl PeerMessage {
+    /// Decodes a frame. Returns `None` if the message is unknown or malformed.
+    pub fn decode(frame: &[u8]) -> Option<PeerMessage> {
+        Some(match NodeMessage::decode(frame)? {
+            NodeMessage::HasUsers => PeerMessage::HasUsers,
+            NodeMessage::KeysUsed { number, keys } => PeerMessage::KeysUsed(number, keys),
+            NodeMessage::ReportRequest => PeerMessage::ReportRequest,
+            NodeMessage::Report { json } => PeerMessage::Report(json),
+            message if message.is_for_subscribers() => PeerMessage::Subscribers(message),
+            message => PeerMessage::Consensus(message),
+        })
+    }
+}
