@@ -13,8 +13,9 @@ use bytes::Bytes;
 use tokio::sync::Semaphore;
 
 use super::clients::registry::Client;
-use crate::export::{self, Control, ExportError, Options, Summary};
+use crate::export::{self, Control, ExportError, Options, Summary, Target};
 use crate::node::snapshot::SnapshotDirectory;
+use crate::store::Rows;
 
 /// How many exports a node runs at once. Each keeps one processor busy.
 const EXPORTS_MAX: usize = 2;
@@ -22,6 +23,56 @@ const CHUNK_BYTES_MAX: usize = 512 << 10;
 const QUEUED_CHUNKS_MAX: usize = 4;
 /// An export ends if its client takes no chunk for this long.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
+
+const DISPUTED_WARNING: &str =
+    "whatever differs on another node, which disputes this node's data; see `arakoon status`";
+const DISPUTED_ERROR: &str = "another node disputes this node's data; see `arakoon status`, or copy it \
+    anyway with `arakoon export`";
+
+/// The formats that are tried if the client cannot name one.
+pub(super) const OLDEST_FIRST: [Target; 6] = [
+    Target::Redis7_0,
+    Target::Valkey7,
+    Target::Redis7_4,
+    Target::Redis8,
+    Target::Redis8_6,
+    Target::Valkey9,
+];
+
+/// What a client wants exported, and how.
+#[derive(Clone, Copy)]
+pub(super) enum Order {
+    /// AK.EXPORT names the format, and gets warnings with the summary.
+    Named(Options),
+    /// SYNC can do neither. If it needs the length before the file, the work doubles.
+    Sync { only_functions: bool, announces_length: bool },
+}
+
+/// Writes `rows` for the first of `targets` that holds them, and logs what no RDB file holds.
+pub(super) fn write_first_fit(
+    rows: &dyn Rows,
+    targets: &[Target],
+    only_functions: bool,
+    out: &mut dyn Write,
+    control: &Control,
+) -> Result<Summary, ExportError> {
+    let mut obstacle = String::new();
+    for &target in targets {
+        let options = Options { target, only_functions, drops_unsupported: false };
+        match export::write(rows, options, out, control) {
+            // This format holds all types, so its error names the real obstacle.
+            Err(ExportError::Unsupported(what)) if target == Target::Redis8_6 => obstacle = what,
+            Err(ExportError::Unsupported(_)) => {}
+            result => {
+                for what in result.iter().flat_map(|summary| &summary.dropped) {
+                    tracing::warn!("the RDB file lacks {what}");
+                }
+                return result;
+            }
+        }
+    }
+    Err(ExportError::Unsupported(obstacle))
+}
 
 /// What an export has produced next.
 pub(super) enum Part {
@@ -49,13 +100,12 @@ impl Exports {
     }
 
     /// Starts to export a snapshot that includes the log entry at `index`. `client` is woken for
-    /// each part. If `announces_length` is set, the first part is the file's length.
+    /// each part.
     pub fn start(
         &self,
         snapshots: SnapshotDirectory,
         index: u64,
-        options: Options,
-        announces_length: bool,
+        order: Order,
         client: Option<Arc<Client>>,
     ) -> Result<RunningExport, String> {
         let permit = self.0.clone().try_acquire_owned().map_err(|_| too_many())?;
@@ -63,8 +113,7 @@ impl Exports {
         let control = Arc::new(Control::default());
         let (mut queue, shared_control) = (Queue { sender, client }, control.clone());
         let spawned = thread::Builder::new().name("export".into()).spawn(move || {
-            let result =
-                run(&snapshots, index, options, announces_length, &mut queue, &shared_control);
+            let result = run(&snapshots, index, order, &mut queue, &shared_control);
             // Release the permit before the client sees the end, so that it can start another
             // export at once.
             drop(permit);
@@ -87,8 +136,7 @@ fn too_many() -> String {
 fn run(
     snapshots: &SnapshotDirectory,
     index: u64,
-    options: Options,
-    announces_length: bool,
+    order: Order,
     queue: &mut Queue,
     control: &Control,
 ) -> Result<Summary, String> {
@@ -97,13 +145,24 @@ fn run(
     };
     let state = snapshots.open_state(index).map_err(|error| unreadable(&error))?;
     let state = state.ok_or_else(|| unreadable(&"it was removed"))?;
+    let is_disputed = snapshots.disputant().map_err(|error| unreadable(&error))?.is_some();
     let write = |out: &mut dyn Write| {
-        export::write(&state, options, out, control).map_err(|error| match error {
+        let written = match order {
+            Order::Named(options) => export::write(&state, options, out, control).map(|mut it| {
+                it.dropped.extend(is_disputed.then(|| DISPUTED_WARNING.to_owned()));
+                it
+            }),
+            Order::Sync { .. } if is_disputed => return Err(DISPUTED_ERROR.to_owned()),
+            Order::Sync { only_functions, .. } => {
+                write_first_fit(&state, &OLDEST_FIRST, only_functions, out, control)
+            }
+        };
+        written.map_err(|error| match error {
             ExportError::Read(error) => unreadable(&error),
             error => error.to_string(),
         })
     };
-    if !announces_length {
+    if !matches!(order, Order::Sync { announces_length: true, .. }) {
         return write(queue);
     }
     // A snapshot always gives the same file, so a first pass measures it without storing it.

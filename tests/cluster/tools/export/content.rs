@@ -164,7 +164,7 @@ fn field_expiry_is_refused_by_default_and_can_be_dropped() {
     let names = "12 keys (\"h\\n0\" in db 2, \"h\\n1\" in db 2";
     let refusal = [names, "and 2 more", "--target redis-7.4", "valkey-9", "--drop-unsupported"];
     export(&cluster, "--file dump.rdb").fails_with(&refusal);
-    Outcome::of(&mut redis_cli(&cluster, 0, "--rdb dump.rdb")).fails_with(&refusal);
+    Outcome::of(&mut redis_cli(&cluster, 0, "--rdb newer.rdb")).succeeds_with(&["success"]);
     assert_eq!(std::fs::read(file(&cluster, "dump.rdb")).expect("a file"), before);
 
     export(&cluster, "--file dump.rdb --drop-unsupported").succeeds_with(&["WARNING", names]);

@@ -13,6 +13,7 @@ use resp::Reply;
 use super::transfer::{Next, Transfer};
 use crate::command::parse::{SYNTAX, is, shown};
 use crate::export::{Options, Summary, Target};
+use crate::server::exports::Order;
 use crate::server::session::context::{Context, Wait};
 
 pub fn run(cx: Context, state: &mut Option<Transfer>, args: &[Bytes]) -> Result<Reply, Wait> {
@@ -28,7 +29,7 @@ pub fn run(cx: Context, state: &mut Option<Transfer>, args: &[Bytes]) -> Result<
     };
     *state = None;
     let options = Options { target, drops_unsupported, only_functions: false };
-    Ok(match Transfer::begin(cx, options)? {
+    Ok(match Transfer::begin(cx, Order::Named(options))? {
         Ok(transfer) => {
             *state = Some(transfer);
             Reply::OK

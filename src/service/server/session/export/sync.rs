@@ -16,7 +16,7 @@ use resp::Reply;
 
 use super::transfer::{Next, Transfer};
 use crate::command::parse::{SYNTAX, is, shown};
-use crate::export::Options;
+use crate::server::exports::Order;
 use crate::server::session::context::{Context, Handled, Response, Wait};
 
 const NO_REPLICAS: Reply = Reply::Error(Cow::Borrowed(
@@ -125,8 +125,8 @@ fn begin(
         let text = "ERR SYNC needs a connection without subscriptions, MONITOR or tracking";
         return Ok(Err(Reply::error(text)));
     }
-    let content = Options { only_functions: options.only_functions, ..Options::default() };
-    Ok(Transfer::begin(cx, content)?.map(|it| it.announcing_length(!options.accepts_mark)))
+    let SyncOptions { only_functions, accepts_mark, .. } = options;
+    Transfer::begin(cx, Order::Sync { only_functions, announces_length: !accepts_mark })
 }
 
 /// Returns a mark that no stored value can contain on purpose, because clients cannot predict it.

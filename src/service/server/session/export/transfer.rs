@@ -7,9 +7,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use resp::Reply;
 
-use crate::export::{Options, Summary};
+use crate::export::Summary;
 use crate::server::blocking::waiters::Awaited;
-use crate::server::exports::{Part, RunningExport};
+use crate::server::exports::{Order, Part, RunningExport};
 use crate::server::session::context::{Context, Wait};
 use crate::server::session::parked::save::{NOT_WRITTEN, SaveStep, Saving};
 
@@ -18,7 +18,7 @@ const KEEPALIVE_US: u64 = 1_000_000;
 
 /// What to send to the client next.
 pub enum Next {
-    /// The length of the file; see [`Transfer::announcing_length`].
+    /// The length of the file; see [`Order::Sync`].
     Length(u64),
     /// The next bytes of the file.
     Chunk(Bytes),
@@ -36,8 +36,7 @@ enum Stage {
 }
 
 pub struct Transfer {
-    options: Options,
-    announces_length: bool,
+    order: Order,
     /// The log index that the file must include.
     index: u64,
     /// The number of this node's snapshots that had failed before the export began.
@@ -49,12 +48,12 @@ pub struct Transfer {
 
 impl Transfer {
     /// Begins an export that includes every write that has been acknowledged so far.
-    pub fn begin(cx: Context, options: Options) -> Result<Result<Transfer, Reply>, Wait> {
+    pub fn begin(cx: Context, order: Order) -> Result<Result<Transfer, Reply>, Wait> {
         let confirmed = cx.confirm_read(u64::MAX)?.map_err(|it| cx.refuse_read(it, None));
-        Ok(confirmed.and_then(|()| Transfer::begin_confirmed(cx, options)))
+        Ok(confirmed.and_then(|()| Transfer::begin_confirmed(cx, order)))
     }
 
-    fn begin_confirmed(cx: Context, options: Options) -> Result<Transfer, Reply> {
+    fn begin_confirmed(cx: Context, order: Order) -> Result<Transfer, Reply> {
         let refuse = |refusal| cx.refuse_read(refusal, None);
         let index = cx.backend.with_rows(&mut |_| {}).map_err(refuse)?;
         cx.backend.lease(index).map_err(refuse)?;
@@ -63,13 +62,7 @@ impl Transfer {
         cx.backend.write_own_snapshot(index);
         let failures_before = info.snapshot_failures;
         let stage = Stage::Saving(Saving::new(index, &info, now_us));
-        let announces_length = false;
-        Ok(Transfer { options, announces_length, index, failures_before, stage, sent_us: now_us })
-    }
-
-    /// Sets whether the file's length comes before its bytes. That doubles the work.
-    pub fn announcing_length(self, announces_length: bool) -> Transfer {
-        Transfer { announces_length, ..self }
+        Ok(Transfer { order, index, failures_before, stage, sent_us: now_us })
     }
 
     /// Returns the number of exported keys and an upper bound on their total. Both are 0 until the
@@ -122,9 +115,8 @@ impl Transfer {
             SaveStep::Done => {
                 let snapshots = cx.backend.snapshots().ok_or(NOT_WRITTEN)?;
                 let client = cx.client.connection().cloned();
-                let Transfer { index, options, announces_length, .. } = *self;
-                let started =
-                    cx.shared.exports.start(snapshots, index, options, announces_length, client);
+                let Transfer { index, order, .. } = *self;
+                let started = cx.shared.exports.start(snapshots, index, order, client);
                 self.stage = Stage::Running(started.map_err(failure)?);
                 Ok(())
             }
