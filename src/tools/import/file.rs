@@ -20,8 +20,8 @@ use super::undetermined::Doubts;
 use super::{Existing, Options, Sender, nothing_changed};
 use crate::client::Master;
 use crate::keyspace::{ImportPosition, ImportState};
-use crate::rdb::load::{DATABASES, describe_key};
-use crate::terminal::progress::{Unit, print_line};
+use crate::rdb::load::{Cause, DATABASES, Item, Loader, describe_key};
+use crate::terminal::progress::{Progress, Unit, print_line};
 
 /// The name of the import and of its only source. It leaves out the path, because the content
 /// identifies a file.
@@ -87,6 +87,48 @@ pub fn run(options: &Options, path: &Path) -> anyhow::Result<Summary> {
         text += &format!("Skipped {} that did not fit; see above.\n", items(totals.misfits));
     }
     Ok(Summary { text, would_stop: false })
+}
+
+/// Imports all that Redis would load from `path` into an empty node, or fails. `may_be_truncated` is Redis'
+/// `aof-load-truncated`. Returns a description of the content.
+pub fn load_all(mut target: Master, path: &Path, may_be_truncated: bool) -> anyhow::Result<String> {
+    let databases = databases(&mut target)?;
+    let complete = if may_be_truncated { items_before_truncation(path, databases)? } else { None };
+    let mut file = FileGroups::open(path, "loading", Misfits::Stop, databases)?;
+    file.items_max = complete.unwrap_or(u64::MAX);
+    let first = file.next_group()?;
+    let mut sender = Sender::open(target, NAME, Existing::Refuse)?;
+    send_all(&mut file, first, &mut sender)?;
+    sender.finish()?;
+    if file.indexes_note().is_some() {
+        bail!(
+            "it has search indexes, whose definitions cannot be loaded; drop them in Redis with \
+             FT.DROPINDEX, which keeps the documents, and create them again afterwards"
+        );
+    }
+    Ok(file.totals.content())
+}
+
+/// If the last append-only file ends within a command or transaction, returns the number of items before it.
+fn items_before_truncation(path: &Path, databases: u32) -> anyhow::Result<Option<u64>> {
+    let loader = Loader::open(path)?.with_databases(databases);
+    let (read, last) = (loader.progress(), loader.files().last().cloned());
+    let (display, mut complete) = (Progress::start("checking", Unit::Bytes, read.total()), 0);
+    for (count, item) in (1..).zip(loader) {
+        display.set(read.read());
+        match item {
+            Ok(Item::Command(command)) if command.key.is_none() && !command.is_last => {}
+            Ok(_) => complete = count,
+            Err(error) if matches!(error.cause, Cause::TruncatedCommand) && error.file == last => {
+                tracing::warn!(
+                    "the append-only file ends within a write, which is left out as Redis does"
+                );
+                return Ok(Some(complete));
+            }
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Ok(None)
 }
 
 fn dry_run(options: &Options, path: &Path) -> anyhow::Result<Summary> {

@@ -63,6 +63,8 @@ pub(super) struct FileGroups {
     read: load::Progress,
     display: Progress,
     items: u64,
+    /// The number of items after which the file counts as complete.
+    pub items_max: u64,
     misfits: Misfits,
     translator: Translator,
     /// The oldest version that can have written a file with this name.
@@ -111,6 +113,7 @@ impl FileGroups {
             loader: loader.with_databases(databases),
             read,
             items: 0,
+            items_max: u64::MAX,
             misfits,
             translator,
             oldest_version,
@@ -185,6 +188,9 @@ impl FileGroups {
 
     /// Passes the file's next item to the translator. Returns false at the end of the file.
     fn translate_next_item(&mut self) -> anyhow::Result<bool> {
+        if self.items == self.items_max {
+            return Ok(false);
+        }
         let Some(item) = self.loader.next().transpose()? else { return Ok(false) };
         self.items += 1;
         if self.items.is_multiple_of(ITEMS_PER_UPDATE) {
