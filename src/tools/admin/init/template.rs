@@ -10,7 +10,7 @@ use super::hosts::PlannedNode;
 use crate::store::SLED_KEYS_PER_GIB;
 
 const OPTIONAL_CLUSTER_KEYS: &str = r#"
-# How long clients wait when the master dies. A longer stall of a machine causes a failover.
+# How long the master may be silent before a failover. Clients wait that long if its machine is lost.
 #lease = "500ms"
 
 # The free disk space below which the master refuses writes. It should exceed a snapshot's size.
