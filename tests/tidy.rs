@@ -123,6 +123,10 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "terminal",
         ],
     ),
+    (
+        "redis_server",
+        &["client", "import", "server", "directory", "command", "keyspace", "config", "terminal"],
+    ),
     ("bench", &["client", "status", "net"]),
     ("dev", &["admin", "client", "server", "status", "config", "terminal"]),
     (
@@ -133,6 +137,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "backup",
             "bench",
             "dev",
+            "redis_server",
             "import",
             "status",
             "directory",
@@ -164,6 +169,7 @@ const SERVER_ORDER: &[&str] = &[
     "blocking",
     "scripts",
     "exports",
+    "dumps",
     "long_reads",
     "query_cursors",
     "discovery",

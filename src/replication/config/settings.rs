@@ -12,7 +12,12 @@ use super::{Config, ConfigError, reader, text};
 /// default stands for a file without these keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Settings {}
+pub struct Settings {
+    /// The table `[cluster.settings]`, with names and values as CONFIG SET takes them. The server
+    /// validates them.
+    #[doc(hidden)]
+    pub parameters: BTreeMap<String, String>,
+}
 
 /// Everything that a config file says.
 #[derive(Clone, Debug, PartialEq, Eq)]

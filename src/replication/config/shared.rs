@@ -9,7 +9,15 @@ use super::{Choice, Config, Settings};
 pub(super) type Keys = Vec<(&'static str, Value)>;
 
 fn as_text((key, value): (&str, Option<Value>)) -> (String, String) {
-    (key.to_owned(), value.map_or("none".to_owned(), |it| it.to_string()))
+    let text = match value {
+        None => "none".to_owned(),
+        // Peers accept only short texts.
+        Some(Value::Table(table)) => {
+            format!("(checksum {:08x})", crc32c::crc32c(table.to_string().as_bytes()))
+        }
+        Some(value) => value.to_string(),
+    };
+    (key.to_owned(), text)
 }
 
 /// Returns the keys of `[cluster]` in `settings`, in the form of [`Config::shared_settings`].

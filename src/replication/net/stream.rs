@@ -77,6 +77,16 @@ impl Stream {
         Ok(Stream { socket, tls: None })
     }
 
+    /// Registers an accepted, non-blocking TCP or Unix socket with the current runtime. Both are read and
+    /// written by the same system calls, so only the methods for TCP's options and addresses differ: they
+    /// fail on a Unix socket.
+    #[doc(hidden)]
+    pub fn adopt(socket: std::os::fd::OwnedFd) -> io::Result<Stream> {
+        let socket = TcpStream::from_std(socket.into())?;
+        let _ = socket.set_nodelay(true);
+        Ok(Stream { socket, tls: None })
+    }
+
     /// Performs the TLS handshake on a new connection to `address`. With TLS 1.3, a server that
     /// rejects the client's certificate does so afterwards, and the first read fails.
     pub async fn start_tls(self, tls: &ClientTls, address: &str) -> io::Result<Stream> {

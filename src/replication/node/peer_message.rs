@@ -2,11 +2,14 @@
 //!
 //! Programs match [`NodeMessage`] exhaustively, so it gains no variant. A new kind of message is a variant of
 //! [`PeerMessage`], which the library does not export. Its frame begins with a number that `NodeMessage` lacks,
-//! and older nodes drop such a frame. So only nodes that support its cluster version may get it.
+//! and older nodes drop such a frame. So only nodes that are known to support it may get it.
 
 use bytes::Bytes;
 
 use super::message::NodeMessage;
+
+/// The first byte of [`PeerMessage::Parameters`].
+const PARAMETERS: u8 = 127;
 
 /// A message that has arrived from another node.
 #[derive(Debug)]
@@ -23,11 +26,22 @@ pub enum PeerMessage {
     ReportRequest,
     /// The JSON of a [`NodeMessage::Report`].
     Report(Bytes),
+    /// The settings that clients of proxies have changed: the version, name and value of each. Only a node
+    /// whose profile has the key `settings` gets this message.
+    Parameters(Vec<(u64, String, String)>),
 }
 
 impl PeerMessage {
+    /// Returns the frame of a [`PeerMessage::Parameters`].
+    pub fn encode_parameters(changes: &[(u64, String, String)]) -> Bytes {
+        postcard::to_stdvec(&(PARAMETERS, changes)).expect("writing to memory cannot fail").into()
+    }
+
     /// Decodes a frame. Returns `None` if the message is unknown or malformed.
     pub fn decode(frame: &[u8]) -> Option<PeerMessage> {
+        if let [PARAMETERS, changes @ ..] = frame {
+            return postcard::from_bytes(changes).ok().map(PeerMessage::Parameters);
+        }
         Some(match NodeMessage::decode(frame)? {
             NodeMessage::HasUsers => PeerMessage::HasUsers,
             NodeMessage::KeysUsed { number, keys } => PeerMessage::KeysUsed(number, keys),

@@ -28,8 +28,17 @@ fn filter_of(setting: &str) -> &str {
     REDIS_LEVELS.iter().find(|(name, _)| *name == setting).map_or(setting, |(_, filter)| filter)
 }
 
-/// Validates a new value. A word that is no level is refused, because as a target it would silence the log.
+/// Validates a new value for a running node.
 pub(super) fn parse(value: &[u8]) -> Result<String, &'static str> {
+    let setting = check(value)?;
+    if setting != get() && CONTROL.lock().is_none() {
+        return Err("the program that runs this node controls its log");
+    }
+    Ok(setting)
+}
+
+/// Validates a value. A word that is no level is refused, because as a target it would silence the log.
+pub(super) fn check(value: &[u8]) -> Result<String, &'static str> {
     let setting = String::from_utf8_lossy(value).to_ascii_lowercase();
     let is_target = |text: &str| {
         !text.is_empty() && text.bytes().all(|it| it.is_ascii_alphanumeric() || b"_:".contains(&it))
@@ -46,8 +55,6 @@ pub(super) fn parse(value: &[u8]) -> Result<String, &'static str> {
             "argument(s) must be one of the following: debug, verbose, notice, warning, nothing, or a \
              filter such as info,arakoon::node=debug",
         )
-    } else if CONTROL.lock().is_none() {
-        Err("the program that runs this node controls its log")
     } else {
         Ok(setting)
     }

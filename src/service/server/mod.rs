@@ -21,6 +21,7 @@ pub mod clients;
 pub mod connection;
 mod diagnosis;
 pub mod discovery;
+pub mod dumps;
 pub mod events;
 mod exports;
 mod health_log;

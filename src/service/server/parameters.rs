@@ -1,8 +1,13 @@
 //! CONFIG GET and CONFIG SET, with Redis' setting names and values that describe this server.
 //!
 //! The settings in [`Parameters`] can be changed at run time and return to their defaults at a
-//! restart. All others come from the config file or describe fixed behaviour.
+//! restart. All others come from the config file or describe fixed behaviour. [`directives`]
+//! classifies the rest of Redis' settings, and `propagation` carries changes to the other nodes.
 
+pub mod directives;
+mod propagation;
+
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
@@ -11,6 +16,8 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use resp::Reply;
 
+use self::directives::Class;
+use self::propagation::Propagation;
 use super::clients::memory::ClientMemory;
 use super::limits::SharedOutputLimits;
 use super::log_level;
@@ -59,6 +66,9 @@ pub struct Parameters {
     io_threads: AtomicU64,
     /// Whether the client port accepts TLS.
     has_tls: AtomicBool,
+    /// The settings that only the mode for Redis' arguments has. They override the table's values.
+    directives: Mutex<BTreeMap<&'static str, String>>,
+    propagation: Propagation,
 }
 
 impl Default for Parameters {
@@ -82,6 +92,8 @@ impl Default for Parameters {
             clients_allowed: AtomicU64::new(0),
             io_threads: AtomicU64::new(1),
             has_tls: AtomicBool::new(false),
+            directives: Mutex::default(),
+            propagation: Propagation::default(),
         }
     }
 }
@@ -168,7 +180,7 @@ struct Sources<'a> {
 enum Change {
     /// The setting is immutable, as it is in Redis.
     Immutable,
-    /// Redis allows changing this setting, but this server accepts only its current value.
+    /// Redis allows changing this setting, but another value is harmless or refused; see [`directives`].
     Fixed,
     /// The session changes this setting through the log, so every value passes here.
     Logged,
@@ -472,6 +484,7 @@ impl NewSettings {
 #[derive(Clone)]
 enum Validated {
     Same,
+    Directive(&'static str, String),
     Number(&'static Setting, i64),
     Switch(&'static Setting, bool),
     Percentiles(Vec<f64>),
@@ -497,8 +510,10 @@ impl Parameters {
         let patterns: Vec<Vec<u8>> = patterns.iter().map(|it| it.to_ascii_lowercase()).collect();
         let asked = |name: &str| patterns.iter().any(|it| glob::matches_name(it, name));
         let found = SETTINGS.iter().filter(|setting| asked(setting.name));
-        let pair = |it: &Setting| (Reply::bulk(it.name), Reply::bulk((it.value)(&sources)));
-        Reply::Map(found.map(pair).collect())
+        let mut values: BTreeMap<_, _> = found.map(|it| (it.name, (it.value)(&sources))).collect();
+        values.extend(self.directives.lock().clone().into_iter().filter(|(name, _)| asked(name)));
+        let pair = |(name, value)| (Reply::bulk(name), Reply::bulk(value));
+        Reply::Map(values.into_iter().map(pair).collect())
     }
 
     /// Validates all names and values of a CONFIG SET, without changing anything.
@@ -517,6 +532,12 @@ impl Parameters {
         for pair in pairs.chunks(2) {
             // An unknown name takes precedence over other errors, wherever it appears.
             let Some(setting) = SETTINGS.iter().find(|setting| is(&pair[0], setting.name)) else {
+                let name = String::from_utf8_lossy(&pair[0]).to_ascii_lowercase();
+                if let Some(class) = Class::of(&name, &pair[1]) {
+                    let reason = class.ignore_at_run_time(&name).err();
+                    refused = refused.or(reason.map(|reason| failed(&pair[0], &reason)));
+                    continue;
+                }
                 // A stray word after a password may be the rest of that password.
                 let is_secret = |(setting, value): &(&Setting, &Bytes)| {
                     is_secret_setting(setting.name.as_bytes()) && !value.is_empty()
@@ -558,11 +579,7 @@ impl Parameters {
         sources: &Sources,
     ) -> Result<Validated, String> {
         match setting.change {
-            Change::Immutable | Change::Fixed => match value == (setting.value)(sources).as_bytes()
-            {
-                true => Ok(Validated::Same),
-                false => Err(IMMUTABLE.to_owned()),
-            },
+            Change::Immutable | Change::Fixed => self.parse_fixed(setting, value, sources),
             Change::Replicated if value != (setting.value)(sources).as_bytes() => Err(
                 "this setting applies to the whole cluster and must be set in a command of its own"
                     .to_owned(),
@@ -571,11 +588,7 @@ impl Parameters {
             Change::Number(min, max, _) => {
                 Ok(Validated::Number(setting, number_between(value, min, max)?))
             }
-            Change::Switch(_) => match value {
-                _ if is(value, "yes") => Ok(Validated::Switch(setting, true)),
-                _ if is(value, "no") => Ok(Validated::Switch(setting, false)),
-                _ => Err("argument must be 'yes' or 'no'".to_owned()),
-            },
+            Change::Switch(_) => Ok(Validated::Switch(setting, directives::switch(value)?)),
             Change::LogLevel => Ok(Validated::LogLevel(log_level::parse(value)?)),
             Change::Percentiles => percentiles(value).map(Validated::Percentiles),
             Change::OutputLimits => {
@@ -603,6 +616,7 @@ impl Parameters {
     fn apply(&self, new: Validated, registry: Option<&ClientRegistry>) {
         match new {
             Validated::Same => (),
+            Validated::Directive(name, value) => self.set_directive(name, value),
             Validated::LogLevel(level) => log_level::set(level),
             Validated::Number(setting, value) => {
                 if let Change::Number(_, _, field) = setting.change {

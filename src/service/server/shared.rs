@@ -14,6 +14,7 @@ use super::clients::Clients;
 use super::clients::cursors::Cursors;
 use super::clients::pause::Pause;
 use super::clients::registry::ClientRegistry;
+use super::dumps::{self, Dumps};
 use super::exports::Exports;
 use super::long_reads::LongReads;
 use super::parameters::Parameters;
@@ -61,6 +62,8 @@ pub struct Shared {
     pub(super) waiters: Waiters,
     pub(super) deletions: DeletionQueue,
     pub(super) exports: Exports,
+    /// It is set only in the mode for Redis' arguments.
+    pub(super) dumps: OnceLock<Dumps>,
     pub(super) long_reads: Arc<LongReads>,
     pub(super) query_cursors: QueryCursors,
     pub(super) pause: Pause,
@@ -95,6 +98,7 @@ impl Shared {
             waiters: Waiters::default(),
             deletions: DeletionQueue::default(),
             exports: Exports::default(),
+            dumps: OnceLock::new(),
             long_reads: Arc::default(),
             query_cursors: QueryCursors::new(seed),
             pause: Pause::default(),
@@ -164,6 +168,15 @@ impl Shared {
         self.audit.record(&Event { via, ..event }, self.clock.now_us());
         let entries_max = self.parameters.acl_log_entries_max();
         self.stats.acl_log().add(denied, client, self.clock.wall_ms(), entries_max);
+    }
+
+    /// Returns when the RDB file is written without a request; see [`dumps::save_points`].
+    pub(super) fn save_points(&self) -> Vec<[u64; 2]> {
+        let text = self.parameters.directive("save").unwrap_or_default();
+        // The file also stands in for the append-only file, which Redis keeps current.
+        let is_needed = self.dumps.get().is_some_and(|it| it.files.is_append_only);
+        let text = if is_needed && text.trim().is_empty() { dumps::SAVE_DEFAULT } else { &text };
+        dumps::save_points(text).unwrap_or_default()
     }
 
     pub(super) fn unwritten_log(&self) -> UnwrittenLog {

@@ -1,6 +1,6 @@
 //! Periodic work for clients: it publishes Sentinel events, samples the rates for INFO, reports the
 //! positions of subscribers, summarizes floods in the audit trail, shrinks the buffers of idle clients,
-//! ends idle cursors, and disconnects clients that exceed the settings `timeout` or `maxmemory-clients`.
+//! ends idle cursors, resends changed settings, and disconnects clients that exceed `timeout` or `maxmemory-clients`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,6 +29,7 @@ pub async fn run(shared: Arc<Shared>, on_tick: impl Fn() + Send + 'static) {
         {
             last_shrink_us = now_us;
             shrink_idle_buffers(registry);
+            shared.parameters.send_changes();
         }
         shared.clients.limit_memory(shared.parameters.client_memory());
         let expired = shared.query_cursors.take_expired(now_us);

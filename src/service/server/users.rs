@@ -24,9 +24,13 @@ use crate::config::{AuthConfig, read_bounded};
 use crate::keyspace::V2;
 use crate::node::AppliedUsers;
 use crate::planted::{Bug, plants};
+use crate::store::{RealFile, SmallFile};
 
 /// The largest users file. Rules take more room as text than when they are stored.
 const FILE_BYTES_MAX: usize = 2 * USERS_BYTES_MAX as usize;
+
+/// The user with whose rights a start applies Redis' directives. No client can log in as it.
+pub const STARTUP_USER: &str = "arakoon-startup";
 
 /// The value of `Users::changing_at` while no change is being applied.
 const NO_CHANGE: u64 = u64::MAX;
@@ -287,6 +291,21 @@ impl Users {
     /// Returns the reply of ACL SAVE. It writes no file, since the users are stored with the data.
     pub fn save_reply(&self) -> Reply {
         if self.config.users_file.is_some() { Reply::OK } else { Reply::error(NO_FILE) }
+    }
+
+    /// Implements ACL SAVE for a node whose users file replaces the stored users at each start.
+    pub(super) fn save_file(&self) -> Reply {
+        let Some(path) = &self.config.users_file else { return Reply::error(NO_FILE) };
+        // Concurrent calls would share the temporary file.
+        static SAVING: Mutex<()> = Mutex::new(());
+        let (_saving, current) = (SAVING.lock(), self.current());
+        let users = current.table.iter().filter(|user| user.name() != STARTUP_USER);
+        let text: Vec<u8> =
+            users.flat_map(|user| [&user.list_line()[..], b"\n"].concat()).collect();
+        match RealFile::new(path).replace(&text) {
+            Ok(()) => Reply::OK,
+            Err(error) => Reply::error(format!("ERR cannot save the users: {error}")),
+        }
     }
 
     /// Returns the users of this node's config.

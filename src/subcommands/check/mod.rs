@@ -16,6 +16,7 @@ use crate::config::{ConfigFile, MEMORY_BYTES_MIN, NodeConfig};
 use crate::directory::ServerOptions;
 use crate::directory::open;
 use crate::server::limits::ConnectionLimits;
+use crate::server::parameters::directives::check_settings;
 use crate::server::startup::open_files;
 use crate::server::users::read_seed;
 use crate::terminal::progress::Unit;
@@ -53,7 +54,9 @@ pub fn run(
     node: Option<&String>,
     adjust: impl Fn(&mut ServerOptions),
 ) -> anyhow::Result<Report> {
-    let config = ConfigFile::load(file)?.config;
+    let read = ConfigFile::load(file)?;
+    check_settings(&read.settings(&read.config.nodes[0].name))?;
+    let config = read.config;
     let local = config.nodes.iter().filter(|node| network::is_local(&node.peer));
     let names: Vec<&String> = match node {
         Some(name) => vec![name],

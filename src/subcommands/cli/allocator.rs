@@ -40,9 +40,9 @@ pub fn configure(memory_bytes: Option<u64>) {
     }
     let mut arguments = std::env::args_os();
     let (Ok(program), Some(name)) = (std::env::current_exe(), arguments.next()) else { return };
-    // If the executable's name differs from `argv[0]`, the process was started through a loader or
-    // a debugger, which must not be re-executed.
-    if program.file_name() != Path::new(&name).file_name() {
+    // If the executable's name differs from `argv[0]` and from the usual one, the process was started
+    // through a loader or a debugger, which must not be re-executed.
+    if program.file_name() != Path::new(&name).file_name() && !program.ends_with("arakoon") {
         return;
     }
     let mut command = Command::new(program);

@@ -33,6 +33,16 @@ static LOG: OnceLock<BackgroundWriter> = OnceLock::new();
 /// Starts logging, once per process. `level` is the value of `--log`. It defaults to RUST_LOG, and
 /// then to `info`.
 pub fn start(level: Option<&str>) -> anyhow::Result<()> {
+    let stderr = io::stderr().as_fd().try_clone_to_owned().context("cannot access stderr")?;
+    start_on(level, Box::new(File::from(stderr)), io::stderr().is_terminal())
+}
+
+/// Like [`start`], for any output.
+pub fn start_on(
+    level: Option<&str>,
+    output: Box<dyn Write + Send>,
+    has_colours: bool,
+) -> anyhow::Result<()> {
     let filter = match level {
         Some(level) => EnvFilter::try_new(log_filter::expand(level))
             .with_context(|| format!("invalid --log {level} (example: --log debug)"))?,
@@ -42,9 +52,7 @@ pub fn start(level: Option<&str>) -> anyhow::Result<()> {
             Err(_) => EnvFilter::new(DEFAULT_FILTER),
         },
     };
-    let stderr =
-        File::from(io::stderr().as_fd().try_clone_to_owned().context("cannot access stderr")?);
-    let writer = BackgroundWriter::start(stderr, gap).context("cannot start logging")?;
+    let writer = BackgroundWriter::start_boxed(output, gap).context("cannot start logging")?;
     let writer = LOG.get_or_init(|| writer);
     let subscriber = tracing_subscriber::fmt()
         .compact()
@@ -53,7 +61,7 @@ pub fn start(level: Option<&str>) -> anyhow::Result<()> {
         // Otherwise the `tracing` subscriber reports its internal errors on stderr, and panics if
         // stderr cannot be written.
         .log_internal_errors(false)
-        .with_ansi(io::stderr().is_terminal())
+        .with_ansi(has_colours)
         .map_event_format(journal::WithPriority)
         .with_filter_reloading();
     let handle = subscriber.reload_handle();
@@ -85,6 +93,13 @@ pub fn unwritten() -> UnwrittenLog {
     let Unwritten { waiting, dropped } =
         LOG.get().map(BackgroundWriter::unwritten).unwrap_or_default();
     UnwrittenLog { waiting, dropped }
+}
+
+/// Logs a line as it is, at any log level.
+pub fn write_line(text: &str) {
+    if let Some(log) = LOG.get() {
+        log.push(format!("{text}\n").into_bytes());
+    }
 }
 
 /// Writes a final message after all queued log lines, and waits briefly until it is written.

@@ -20,6 +20,7 @@ use crate::client::mask_credentials;
 use crate::config::{EngineKind, parse_address, parse_memory, refuse_shell_expansion, refuse_url};
 use crate::directory::open::usable_bytes;
 use crate::terminal::one_line;
+use crate::terminal::progress::print_line;
 
 mod allocator;
 mod backup;
@@ -39,8 +40,10 @@ mod log_filter;
 mod logging;
 mod manual;
 mod member;
+mod modes;
 mod proxy;
 mod recover;
+mod redis_server;
 mod report;
 mod restore;
 mod restore_keys;
@@ -53,12 +56,14 @@ const EXAMPLES: &str = "\
 Examples:
   Three nodes on this machine, clients on ports 4000 to 4002:
     arakoon dev
-    redis-cli -p 4000 set greeting hello
-    redis-cli -c -p 4001 get greeting        (-c follows MOVED to the master)
+    redis-cli -u redis://127.0.0.1:4100 set greeting hello
     arakoon status
 
   One node, clients on 127.0.0.1:4000, data in ./arakoon-data:
     arakoon serve
+
+  One node in place of a Redis, with its config and its data:
+    arakoon redis-server /etc/redis/redis.conf
 
   Write a config for three machines. Then check each machine, and start its node:
     arakoon init --tls --password-file password.txt 10.0.0.1 10.0.0.2 10.0.0.3
@@ -116,6 +121,9 @@ struct Program {
 enum Command {
     /// Run one node: standalone, from a config file, or as a new member of a running cluster.
     Serve(ServeArgs),
+    /// Run a standalone node from Redis' flags, config file and data. The program does the same under
+    /// the name redis-server.
+    RedisServer(redis_server::RedisServerArgs),
     /// Run a whole cluster on this machine, with one process per node.
     Dev(dev::DevArgs),
     /// Give applications one address, on which the cluster is a standalone Redis without failovers.
@@ -148,7 +156,7 @@ enum Command {
     History(history::HistoryArgs),
     /// Start a new cluster from a backup, as of any moment that it covers.
     Restore(restore::RestoreArgs),
-    /// Copy some keys from a moment of a backup into the running cluster.
+    /// Undo writes, or copy some keys from a moment of a backup, in the running cluster.
     RestoreKeys(restore_keys::RestoreKeysArgs),
     /// Write the data of a cluster or of a backup as an RDB file, which Redis loads.
     Export(export::ExportArgs),
@@ -166,8 +174,9 @@ enum Command {
 /// Arguments of `arakoon serve`.
 #[derive(Args, Debug)]
 #[command(group = ArgGroup::new("cluster").args(["config", "join"]).multiple(true))]
-#[command(group = ArgGroup::new("credentials").multiple(true).requires("join")
-    .args(["user", "pass", "pass_file", "tls", "cacert", "cert", "key", "sni", "insecure"]))]
+#[command(after_help = "A standalone node demands the password of --pass or --pass-file from its \
+    clients, and keeps it for later starts. With --join, the credentials and TLS options are those for the \
+    member that it names.")]
 pub struct ServeArgs {
     /// The cluster's config file.
     #[arg(long, value_name = "FILE", requires = "node", value_parser = path_parser())]
@@ -234,14 +243,15 @@ pub struct ServeArgs {
     /// Exit when this parent process exits. `dev` uses it so that no node is left running.
     #[arg(long, value_name = "PID", hide = true)]
     pub exit_with_parent: Option<i32>,
-    /// How to connect to the node that --join names.
+    /// How to connect to the node that --join names, or the password of a standalone node.
     #[command(flatten)]
     pub client: ClientArgs,
 }
 
 /// Runs the program.
 pub fn main() -> ExitCode {
-    let program = Program::try_parse().unwrap_or_else(|error| exit_with_usage(&error));
+    let parsed = modes::parse(redis_server::with_subcommand(std::env::args_os().collect()));
+    let (program, warnings) = parsed.unwrap_or_else(|error| exit_with_usage(&error));
     match &program.command {
         Command::Serve(args) => allocator::configure(serve::memory_bytes(args)),
         Command::Recover(args) => allocator::configure(recover::memory_bytes(args)),
@@ -249,21 +259,42 @@ pub fn main() -> ExitCode {
         Command::RestoreKeys(args) => allocator::configure(Some(restore_keys::memory_bytes(args))),
         Command::Export(args) => allocator::configure(Some(export::memory_bytes(args))),
         Command::Proxy(_) => allocator::configure_frugally(),
-        Command::Backup(_) | Command::History(_) => allocator::configure(Some(usable_bytes())),
+        Command::Backup(_) | Command::History(_) | Command::RedisServer(_) => {
+            allocator::configure(Some(usable_bytes()))
+        }
         _ => {}
     }
+    warnings.iter().for_each(|warning| print_line(&format!("Warning: {warning}.")));
+    let code = run(program).unwrap_or_else(|error| {
+        let message = with_user(masked(&one_line(&error)));
+        logging::write_final_message(&format!("arakoon: {message}"));
+        ExitCode::FAILURE
+    });
+    logging::finish();
+    code
+}
+
+fn run(program: Program) -> anyhow::Result<ExitCode> {
     // Only these commands write files that are meant for other users.
-    if !matches!(program.command, Command::Init(_) | Command::Tls(_) | Command::Man(_)) {
+    if !matches!(
+        program.command,
+        Command::Init(_) | Command::Tls(_) | Command::Man(_) | Command::RedisServer(_)
+    ) {
         make_new_files_private();
     }
-    let result = match program.command {
-        Command::Serve(args) => {
-            logging::start(program.log.as_deref()).and_then(|()| serve::run(&args))
-        }
+    let starts_log = match program.command {
+        Command::Serve(_) | Command::Proxy(_) | Command::Recover(_) => true,
+        Command::Dev(_) | Command::RedisServer(_) => false,
+        _ => program.log.is_some(),
+    };
+    if starts_log {
+        logging::start(program.log.as_deref())?;
+    }
+    match program.command {
+        Command::Serve(args) => serve::run(&args),
+        Command::RedisServer(args) => redis_server::run(&args, program.log.as_deref()),
         Command::Dev(args) => dev::run(&args, program.log.as_deref()),
-        Command::Proxy(args) => {
-            logging::start(program.log.as_deref()).and_then(|()| proxy::run(&args))
-        }
+        Command::Proxy(args) => proxy::run(&args),
         Command::Init(args) => init::run(&args),
         Command::Check(args) => check::run(&args),
         Command::Status(args) => status::run(&args),
@@ -271,9 +302,7 @@ pub fn main() -> ExitCode {
         Command::Report(args) => report::run(&args),
         Command::Member(command) => member::run(&command),
         Command::Failover(args) => failover::run(&args),
-        Command::Recover(args) => {
-            logging::start(program.log.as_deref()).and_then(|()| recover::run(&args))
-        }
+        Command::Recover(args) => recover::run(&args),
         Command::Import(args) => import::run(&args),
         Command::Backup(args) => backup::run(&args),
         Command::History(args) => history::run(&args),
@@ -284,14 +313,7 @@ pub fn main() -> ExitCode {
         Command::Tls(command) => tls::run(&command),
         Command::Completions(args) => manual::print_completions(&args),
         Command::Man(args) => manual::write_pages(&args),
-    };
-    let code = result.unwrap_or_else(|error| {
-        let message = with_user(masked(&one_line(&error)));
-        logging::write_final_message(&format!("arakoon: {message}"));
-        ExitCode::FAILURE
-    });
-    logging::finish();
-    code
+    }
 }
 
 /// Adds the user to a message about a missing permission, because a container or a service does not
@@ -306,9 +328,9 @@ fn with_user(message: String) -> String {
 }
 
 /// Closes all files that this process creates to other users, because they can hold all data and the
-/// password hashes. The umask also covers the files that the storage engines create.
-fn make_new_files_private() {
-    rustix::process::umask(Mode::RWXG | Mode::RWXO);
+/// password hashes. The umask also covers the files that the storage engines create. Returns the previous one.
+fn make_new_files_private() -> u32 {
+    rustix::process::umask(Mode::RWXG | Mode::RWXO).bits()
 }
 
 /// Prints an error in the arguments, or the help text, and exits.
@@ -352,7 +374,8 @@ mod tests {
 
     #[test]
     fn conflicting_or_incomplete_arguments_are_rejected() {
-        let parse = |line: &str| Program::try_parse_from(line.split(' ')).map(|_| ());
+        let parse =
+            |line: &str| modes::parse(line.split(' ').map(Into::into).collect()).map(|_| ());
         assert!(parse("arakoon serve").is_ok());
         assert!(parse("arakoon serve --config c.toml --node n1").is_ok());
         assert!(parse("arakoon serve --config c.toml").is_err());
@@ -368,7 +391,7 @@ mod tests {
         assert!(parse("arakoon serve --rejoin").is_err());
         assert!(parse("arakoon serve --join h:1 --node n4 --tls --pass x").is_ok());
         // These options would not protect the server, as their names might suggest.
-        assert!(parse("arakoon serve --pass x").is_err());
+        assert!(parse("arakoon serve --port 1 --tls").is_err());
         assert!(parse("arakoon serve --config c.toml --node n1 --tls").is_err());
         assert!(parse("arakoon member update n1 --connect h:1").is_err());
         assert!(parse("arakoon status").is_ok());

@@ -1,13 +1,11 @@
 //! `arakoon proxy`, which runs a proxy in this process.
 
 use std::net::SocketAddr;
-use std::os::unix::fs::{FileTypeExt, PermissionsExt};
-use std::os::unix::net::{UnixListener, UnixStream};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, ensure};
 use clap::Args;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -190,7 +188,7 @@ async fn serve(args: &ProxyArgs, options: Options) -> anyhow::Result<()> {
                 Listener::Tcp(socket)
             }
             Address::Unix(path) => {
-                let socket = bind(path, args.socket_mode).with_context(|| format!("cannot listen on {}", path.display()))?;
+                let socket = addresses::listen_on_path(path, args.socket_mode).with_context(|| format!("cannot listen on {}", path.display()))?;
                 files.0.push(path.clone());
                 tracing::info!(path = %path.display(), "the proxy is ready for clients");
                 Listener::Unix(socket)
@@ -212,28 +210,6 @@ async fn serve(args: &ProxyArgs, options: Options) -> anyhow::Result<()> {
         _ = stop_signals.receive() => {}
     }
     Ok(())
-}
-
-/// Creates a Unix socket. It replaces one that a killed process has left behind.
-fn bind(path: &Path, mode: u32) -> anyhow::Result<UnixListener> {
-    if let Ok(found) = std::fs::symlink_metadata(path) {
-        ensure!(
-            found.file_type().is_socket(),
-            "it exists and is not a socket; choose another path"
-        );
-        match UnixStream::connect(path) {
-            Err(error) if error.kind() == std::io::ErrorKind::ConnectionRefused => {
-                std::fs::remove_file(path)?
-            }
-            Err(error) => return Err(error.into()),
-            Ok(_) => bail!("another process listens there; stop it, or choose another path"),
-        }
-    }
-    // The umask keeps the socket private until it has its permissions.
-    let socket = UnixListener::bind(path)?;
-    std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode))?;
-    socket.set_nonblocking(true)?;
-    Ok(socket)
 }
 
 /// Removes the Unix sockets of this process when it is dropped.

@@ -5,6 +5,7 @@ pub(super) mod notify;
 mod restart;
 pub(super) mod signals;
 
+use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
 
@@ -21,7 +22,8 @@ use crate::directory::open;
 use crate::node::{EarlyStop, Ended, clock};
 use crate::paxos::Incarnation;
 use crate::server::limits::ConnectionLimits;
-use crate::server::startup::{Host, LoadOutcome, Server, open_files};
+use crate::server::startup::mode::Mode;
+use crate::server::startup::{Host, LoadOutcome, Server, load, open_files};
 use crate::store::{engine_panic_is_caught, record_engine_thread_panic};
 use crate::terminal::stop_signals::Signals;
 
@@ -48,6 +50,44 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<ExitCode> {
     if args.config.is_some() && args.join.is_none() {
         options = rejoin::prepare(options, args.rejoin)?;
     }
+    warn_of_redis_files(&options.node().dir);
+    let mode = password(args)?.map_or(Mode::Configured, Mode::Password);
+    run_node(&options, settings, mode, || ())
+}
+
+/// Returns the password that a standalone node must demand.
+pub(super) fn password(args: &ServeArgs) -> anyhow::Result<Option<Vec<u8>>> {
+    if args.join.is_some() {
+        return Ok(None);
+    }
+    let password = args.client.options().password_option()?.map(|(it, _)| it.expose().to_vec());
+    if password.as_ref().is_some_and(Vec::is_empty) {
+        bail!("the password of --pass is empty; set one, or leave out the option");
+    }
+    Ok(password)
+}
+
+fn warn_of_redis_files(directory: &Path) {
+    for path in directory.read_dir().into_iter().flatten().flatten().map(|entry| entry.path()) {
+        if path.extension().is_some_and(|it| it == "rdb" || it == "aof")
+            || path.ends_with("appendonlydir")
+        {
+            tracing::warn!(
+                "`serve` does not load Redis' {}, and SAVE does not renew it; run `arakoon redis-server` \
+                 instead, or load it with `arakoon import --file` and move it away",
+                path.display()
+            );
+        }
+    }
+}
+
+/// Runs a node in this process. `on_ready` is called once it accepts clients.
+pub(super) fn run_node(
+    options: &ServerOptions,
+    settings: Settings,
+    mode: Mode,
+    on_ready: impl FnOnce(),
+) -> anyhow::Result<ExitCode> {
     for warning in options.config.warnings() {
         tracing::warn!("{warning}");
     }
@@ -59,13 +99,13 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<ExitCode> {
     }
     abort_on_panic();
     restart::keep_process_name();
-    let host = host();
+    let host = host(&settings);
     // This runtime handles signals and periodic tasks. All other work runs on the I/O threads.
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
         .context("cannot start Tokio")?;
-    match runtime.block_on(serve(&options, settings, &host))? {
+    match runtime.block_on(serve(options, settings, mode, &host, on_ready))? {
         Ended::Stopped => {
             notify::status("stopped");
             Ok(ExitCode::SUCCESS)
@@ -81,24 +121,33 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<ExitCode> {
         }
         Ended::Superseded(above) => {
             notify::status("restarting");
-            open::prepare_restart(&options, above)?;
+            open::prepare_restart(options, above)?;
             Err(restart::exec_self()).context("cannot restart the process")
         }
     }
 }
 
-async fn serve(options: &ServerOptions, settings: Settings, host: &Host) -> anyhow::Result<Ended> {
+async fn serve(
+    options: &ServerOptions,
+    settings: Settings,
+    mode: Mode,
+    host: &Host,
+    on_ready: impl FnOnce(),
+) -> anyhow::Result<Ended> {
     let mut stop_signals = Signals::stopping()?;
     signals::ignore_other_signals()?;
     let exit_guard = ExitWhileLoading::start(host.early_stop.clone())?;
     notify::status("loading the data");
-    let loaded = match Server::load_with_settings(options, settings, host).await? {
+    let awaits_log = !matches!(mode, Mode::Configured);
+    let loaded = match load(options, settings, mode, host).await? {
         LoadOutcome::Ready(loaded) => *loaded,
         LoadOutcome::Stopped => signals::exit_while_loading(),
         LoadOutcome::MemberOrderChanged => return Ok(Ended::Superseded(Incarnation(0))),
     };
-    drop(exit_guard);
+    let exit_guard = awaits_log.then_some(exit_guard);
     let server = Server::start(loaded, host).await?;
+    drop(exit_guard);
+    on_ready();
     notify::ready(server.info_source());
     let stop_requested = async || {
         stop_signals.receive().await;
@@ -117,7 +166,7 @@ pub fn memory_bytes(args: &ServeArgs) -> Option<u64> {
 }
 
 /// Reads the config file, or builds the config of a standalone node from the flags.
-fn options(args: &ServeArgs) -> anyhow::Result<(ServerOptions, Settings)> {
+pub(super) fn options(args: &ServeArgs) -> anyhow::Result<(ServerOptions, Settings)> {
     let file = args
         .join
         .as_ref()
@@ -145,9 +194,12 @@ fn options(args: &ServeArgs) -> anyhow::Result<(ServerOptions, Settings)> {
     Ok((ServerOptions { skip_failed_commands: args.skip_failed_commands, ..options }, settings))
 }
 
-fn host() -> Host {
+fn host(settings: &Settings) -> Host {
+    /// The descriptors are reserved at once, so a huge `maxclients` would waste memory.
+    const CLIENTS_MAX: usize = 1_000_000;
     let mut limits = ConnectionLimits::default();
-    limits.clients_max = open_files::clients_allowed(limits.clients_max);
+    let wanted = settings.parameters.get("maxclients").and_then(|it| it.parse().ok()).unwrap_or(0);
+    limits.clients_max = open_files::clients_allowed(wanted.clamp(limits.clients_max, CLIENTS_MAX));
     open_files::reserve_descriptors(limits.clients_max);
     Host {
         limits,

@@ -21,6 +21,12 @@ impl Password {
     pub fn new(bytes: impl Into<Vec<u8>>) -> Password {
         Password(bytes.into())
     }
+
+    /// Returns the password itself.
+    #[doc(hidden)]
+    pub fn expose(&self) -> &[u8] {
+        &self.0
+    }
 }
 
 impl FromStr for Password {

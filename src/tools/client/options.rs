@@ -103,7 +103,9 @@ impl ClientOptions {
         Ok(Some(ClientTls::load(&options)?))
     }
 
-    fn password_option(&self) -> anyhow::Result<Option<(Password, String)>> {
+    /// Returns the password that an option gives, and a description of its source.
+    #[doc(hidden)]
+    pub fn password_option(&self) -> anyhow::Result<Option<(Password, String)>> {
         let Some(file) = &self.password_file else {
             return Ok(self.password.clone().map(|it| (it, "the password of --pass".to_owned())));
         };

@@ -58,6 +58,15 @@ enum Item {
 impl BackgroundWriter {
     /// Starts the writer thread. `gap` formats the notice that reports how many lines were dropped.
     pub fn start(output: File, gap: fn(u64) -> String) -> io::Result<BackgroundWriter> {
+        BackgroundWriter::start_boxed(Box::new(output), gap)
+    }
+
+    /// Like [`BackgroundWriter::start`], for any unbuffered output.
+    #[doc(hidden)]
+    pub fn start_boxed(
+        output: Box<dyn Write + Send>,
+        gap: fn(u64) -> String,
+    ) -> io::Result<BackgroundWriter> {
         let shared = Arc::new(Shared {
             state: Mutex::default(),
             work: Condvar::new(),
@@ -124,7 +133,7 @@ impl Write for BackgroundWriter {
 }
 
 impl Shared {
-    fn run(&self, mut output: File, gap: fn(u64) -> String) {
+    fn run(&self, mut output: Box<dyn Write + Send>, gap: fn(u64) -> String) {
         let mut state = self.state.lock();
         loop {
             let Some(item) = state.queue.pop_front() else {
@@ -150,7 +159,7 @@ impl Shared {
 
     /// Writes a line, retrying after errors, and returns whether all of it was written. A retry
     /// continues where the error occurred, so a temporarily full disk leaves no partial lines.
-    fn write(&self, state: &mut MutexGuard<State>, output: &mut File, line: &[u8]) -> bool {
+    fn write(&self, state: &mut MutexGuard<State>, output: &mut dyn Write, line: &[u8]) -> bool {
         let mut left = line;
         while !left.is_empty() {
             match MutexGuard::unlocked(state, || output.write(left)) {

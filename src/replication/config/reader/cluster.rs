@@ -1,9 +1,11 @@
 //! The keys of the `[cluster]` table, each with the way in which it is read and written.
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use toml::Value;
+use toml::de::DeValue;
 
 use super::{Checked, GIB, KIB, MIB, Reader, TIB, Table, format_bytes, settings};
 use crate::config::{Allowed, Choice, ClusterConfig, LEASE_MAX, LEASE_MIN, OutputLimits, Settings};
@@ -186,6 +188,29 @@ impl Entry<'_, '_> {
     ) -> Checked<T> {
         let (text, span) = self.reader.required(self.table, self.key, example)?;
         parse(text).map_err(|message| self.reader.error(span, message))
+    }
+
+    /// Reads a table of Redis' settings, whose names may have `_` in place of `-`.
+    pub(super) fn parameters(&self) -> Checked<BTreeMap<String, String>> {
+        let value = self.table.get(self.key).expect("the table has the key");
+        let mut parameters = BTreeMap::new();
+        for (name, value) in self.reader.table("[cluster.settings]", value)?.entries.iter() {
+            let name = name.get_ref().replace('_', "-").to_ascii_lowercase();
+            let wrong = |what| self.reader.error(value.span(), format!("{name} {what}"));
+            let text = match value.get_ref() {
+                DeValue::Integer(number) if number.radix() == 10 => number.as_str(),
+                DeValue::Boolean(true) => "yes",
+                DeValue::Boolean(false) => "no",
+                _ => self
+                    .reader
+                    .string_value(&name, value)?
+                    .ok_or_else(|| wrong("must be a decimal number, true, false or a string"))?,
+            };
+            if parameters.insert(name.clone(), text.to_owned()).is_some() {
+                return Err(wrong("is set twice; remove one of the lines"));
+            }
+        }
+        Ok(parameters)
     }
 
     fn lease(&self) -> Checked<Duration> {

@@ -7,7 +7,11 @@ use crate::config::Settings;
 
 /// The keys of `[cluster]`. A node that joins copies them, and running nodes compare them. `write` must
 /// return `None` for a key that is not set, because an older release refuses a file with that key.
-pub(super) const CLUSTER_KEYS: &[Key<Settings>] = &[];
+pub(super) const CLUSTER_KEYS: &[Key<Settings>] = &[Key {
+    name: "settings",
+    read: |it, settings| it.parameters().map(|value| settings.parameters = value),
+    write: |it| (!it.parameters.is_empty()).then(|| it.parameters.clone().into()),
+}];
 
 /// The keys of `[[node]]`. They are read after those of `[cluster]`.
 pub(super) const NODE_KEYS: &[Key<Settings>] = &[];

@@ -88,6 +88,12 @@ pub trait ConnectionHandler: Send + 'static {
         Parameters::default().keepalive()
     }
 
+    /// Returns the encoded error for a new client that must not be served at all.
+    #[doc(hidden)]
+    fn denial(&self) -> Option<&'static str> {
+        None
+    }
+
     /// Returns whether the client has logged in, or does not need to. The result can change with
     /// each call of `handle`, in both directions.
     fn is_authenticated(&self) -> bool {

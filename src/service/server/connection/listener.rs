@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use resp::Reply;
-use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
@@ -15,6 +14,7 @@ use super::node_links::{NodeLinks, Serve};
 use super::opening::ClientPortTls;
 use super::port::{Admission, Port};
 use super::refusal::Refusals;
+use super::socket::{Listening, Socket};
 use crate::net::tasks;
 use crate::net::{Stream, enable_keepalive};
 use crate::server::limits::ConnectionLimits;
@@ -46,12 +46,24 @@ impl ClientListener {
         threads: Arc<IoThreads>,
         make_handler: impl Fn(Arc<Client>, usize) -> H + Send + Sync + 'static,
     ) -> io::Result<ClientListener> {
+        ClientListener::start_on(vec![Socket::Tcp(listener)], limits, tls, threads, make_handler)
+    }
+
+    /// Like [`ClientListener::start`], for any number of [`Socket::Tcp`].
+    pub(in crate::server) fn start_on<H: ConnectionHandler>(
+        sockets: Vec<Socket>,
+        limits: ConnectionLimits,
+        tls: Option<Arc<ClientPortTls>>,
+        threads: Arc<IoThreads>,
+        make_handler: impl Fn(Arc<Client>, usize) -> H + Send + Sync + 'static,
+    ) -> io::Result<ClientListener> {
         let registry = Arc::new(ClientRegistry::new(limits.clients_max));
         let admission =
             Admission { registry, limits, tls: tls.clone(), refusals: Arc::new(Refusals::new()) };
         let port =
             Arc::new(Port { admission: admission.clone(), make_handler: Box::new(make_handler) });
-        let accepting = vec![accept(listener, port.clone(), &threads)?];
+        let accept_on = |socket| accept(socket, port.clone(), &threads);
+        let accepting = sockets.into_iter().map(accept_on).collect::<io::Result<_>>()?;
         let serve: Arc<Serve> = Arc::new(move |stream, address, thread| {
             let port = port.clone();
             Box::pin(async move { port.serve_node(stream, address, thread).await })
@@ -76,8 +88,19 @@ impl ClientListener {
         listener: std::net::TcpListener,
         make_handler: impl Fn(Arc<Client>, usize) -> H + Send + Sync + 'static,
     ) -> io::Result<()> {
-        let port = Port { admission: self.admission.clone(), make_handler: Box::new(make_handler) };
-        self.accepting.push(accept(listener, Arc::new(port), &self.threads)?);
+        self.add_socket(Socket::Tcp(listener), make_handler)
+    }
+
+    /// Like [`ClientListener::add_port`], for any kind of socket.
+    pub(in crate::server) fn add_socket<H: ConnectionHandler>(
+        &mut self,
+        socket: Socket,
+        make_handler: impl Fn(Arc<Client>, usize) -> H + Send + Sync + 'static,
+    ) -> io::Result<()> {
+        let mut admission = self.admission.clone();
+        admission.tls.take_if(|_| !matches!(socket, Socket::Tcp(_)));
+        let port = Port { admission, make_handler: Box::new(make_handler) };
+        self.accepting.push(accept(socket, Arc::new(port), &self.threads)?);
         Ok(())
     }
 
@@ -118,13 +141,13 @@ impl Drop for ClientListener {
 
 /// Starts the task that accepts the connections of a port.
 fn accept<H: ConnectionHandler>(
-    listener: std::net::TcpListener,
+    socket: Socket,
     port: Arc<Port<H>>,
     threads: &Arc<IoThreads>,
 ) -> io::Result<JoinHandle<()>> {
     let runtime = &threads.clients()[threads.next_for_client()];
     let _entered = runtime.enter();
-    let (listener, threads) = (TcpListener::from_std(listener)?, threads.clone());
+    let (listener, threads) = (socket.register()?, threads.clone());
     Ok(tasks::spawn_on(runtime, async move {
         let mut failing = false;
         loop {
@@ -145,7 +168,7 @@ fn accept<H: ConnectionHandler>(
 }
 
 async fn accept_one<H: ConnectionHandler>(
-    listener: &TcpListener,
+    listener: &Listening,
     port: &Arc<Port<H>>,
     threads: &IoThreads,
 ) -> io::Result<()> {
@@ -166,10 +189,8 @@ async fn accept_one<H: ConnectionHandler>(
     tasks::spawn_on(&threads.clients()[thread], async move {
         // A socket's readiness events go to the runtime that registers it, so register it on
         // the I/O thread.
-        match TcpStream::from_std(socket).map(Stream::accept) {
-            Ok(Ok(stream)) => port.serve_accepted(stream, handler, registration, thread).await,
-            // The client has already disconnected.
-            Ok(Err(_)) => (),
+        match Stream::adopt(socket.into()) {
+            Ok(stream) => port.serve_accepted(stream, handler, registration, thread).await,
             Err(error) => tracing::warn!(%error, "cannot register a client's socket; closing it"),
         }
     });

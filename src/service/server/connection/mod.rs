@@ -29,6 +29,7 @@ pub mod node_links;
 pub mod opening;
 mod port;
 mod refusal;
+pub(super) mod socket;
 #[cfg(test)]
 mod tests;
 mod thread_buffers;

@@ -138,7 +138,7 @@ impl ClientPortTls {
     }
 }
 
-async fn send_and_close(mut stream: Stream, error: &[u8]) {
+pub(super) async fn send_and_close(mut stream: Stream, error: &[u8]) {
     if let Ok(Ok(())) = timeout(LINGER, stream.send(error)).await {
         stream.linger(LINGER).await;
     }

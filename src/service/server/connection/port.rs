@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use tokio::time::timeout;
 
-use super::opening::ClientPortTls;
+use super::opening::{ClientPortTls, send_and_close};
 use super::refusal::Refusals;
 use super::{Connection, ConnectionHandler};
 use crate::net::{AnyStream, Stream};
@@ -53,6 +53,10 @@ impl<H: ConnectionHandler> Port<H> {
             };
             let Some(opened) = opened else { return };
             (stream, _counted) = opened;
+        }
+        if let Some(error) = handler.denial() {
+            handler.on_close();
+            return Box::pin(send_and_close(stream, error.as_bytes())).await;
         }
         let connection = Connection::new(
             AnyStream::Socket(stream),

@@ -45,7 +45,8 @@ impl Refusals {
             let _ = socket.try_write(TOO_MANY_CLIENTS);
             return;
         };
-        let (Ok(stream), refusals) = (Stream::accept(socket), self.clone()) else { return };
+        let stream = socket.into_std().and_then(|socket| Stream::adopt(socket.into()));
+        let (Ok(stream), refusals) = (stream, self.clone()) else { return };
         tasks::spawn(async move {
             let stream = match &tls {
                 Some(tls) => tls.open_refused(stream).await,

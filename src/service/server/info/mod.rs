@@ -15,6 +15,7 @@ use crate::keyspace::{ImportRecord, Meta, ReadError, View, mean_ttl_ms, script_c
 use crate::server::Shared;
 use crate::server::clients::mailbox::Kind;
 use crate::server::discovery::replication;
+use crate::server::dumps::{Dumps, SaveStatus};
 use crate::status::NodeInfo;
 use crate::status::info_fields;
 use crate::status::{hello, modules};
@@ -286,19 +287,28 @@ fn memory(facts: &Facts, add: Add) {
     }
 }
 
-/// Snapshots are reported as Redis' RDB files, and the transaction log as its append-only file.
+/// Snapshots are reported as Redis' RDB files unless the node writes those, and the transaction log
+/// as its append-only file.
 fn persistence(facts: &Facts, add: Add) {
     let node = facts.node;
-    let status = if node.snapshot_failed { "err" } else { "ok" };
+    let of_snapshots = || SaveStatus {
+        unsaved_changes: node.changes_since_snapshot,
+        is_in_progress: node.snapshot_in_progress,
+        has_failed: node.snapshot_failed,
+        saved_s: node.last_save_s(),
+        count: node.snapshots_written,
+    };
+    let saves = facts.shared.dumps.get().map_or_else(of_snapshots, Dumps::status);
+    let status = if saves.has_failed { "err" } else { "ok" };
     add("loading", &u8::from(node.loading));
-    add("rdb_changes_since_last_save", &node.changes_since_snapshot);
-    add("rdb_bgsave_in_progress", &u8::from(node.snapshot_in_progress));
-    add("rdb_last_save_time", &node.last_save_s());
+    add("rdb_changes_since_last_save", &saves.unsaved_changes);
+    add("rdb_bgsave_in_progress", &u8::from(saves.is_in_progress));
+    add("rdb_last_save_time", &saves.saved_s);
     add("rdb_last_bgsave_status", &status);
-    add("rdb_saves", &node.snapshots_written);
-    add("aof_rewrites", &node.snapshots_written);
+    add("rdb_saves", &saves.count);
+    add("aof_rewrites", &saves.count);
     add("aof_enabled", &1);
-    add("aof_rewrite_in_progress", &u8::from(node.snapshot_in_progress));
+    add("aof_rewrite_in_progress", &u8::from(saves.is_in_progress));
     add("aof_last_bgrewrite_status", &status);
     // A failed write to the log ends the process, so this field is always `ok`.
     add("aof_last_write_status", &"ok");

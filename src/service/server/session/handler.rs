@@ -1,6 +1,7 @@
 //! Connects a session to a real connection and a running node.
 
 use std::collections::VecDeque;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -20,6 +21,10 @@ use crate::server::connection::{self, ConnectionHandler};
 use crate::server::node_backend::NodeBackend;
 use crate::server::session::{Session, Step};
 use crate::server::shared::Shared;
+
+const LOCAL: [IpAddr; 2] = [IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)];
+const PROTECTED: &str = "-DENIED this server is running in protected mode and has no password, so it \
+    serves only local clients; set requirepass, or `protected-mode no` in a trusted network\r\n";
 
 /// A session and its connection.
 pub struct SessionHandler {
@@ -178,6 +183,14 @@ impl ConnectionHandler for SessionHandler {
 
     fn keepalive(&self) -> Option<Duration> {
         self.shared.parameters.keepalive()
+    }
+
+    fn denial(&self) -> Option<&'static str> {
+        let is_denied = self.shared.parameters.directive("protected-mode").is_some_and(|it| it == "yes")
+            && self.shared.users.current().table.is_open()
+            // As in Redis, the rest of 127.0.0.0/8 is not local.
+            && !LOCAL.contains(&self.client.address().ip().to_canonical());
+        is_denied.then_some(PROTECTED)
     }
 
     fn is_authenticated(&self) -> bool {

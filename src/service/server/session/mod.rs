@@ -60,6 +60,7 @@ use resp::{Protocol, Request};
 
 use self::audit::Reporter;
 use self::context::Context;
+pub(super) use self::parked::save::{SaveStep, Saving};
 use self::respond::Responder;
 use self::rights::Rights;
 use self::state::SessionState;

@@ -296,7 +296,7 @@ impl Responder<'_> {
                 };
                 if !settings.is_empty() && !outcomes.last().is_some_and(has_failed) {
                     reporter.changed_with_password(&settings);
-                    admin::change_settings(shared, settings);
+                    admin::change_settings(shared, client, settings);
                 }
                 self.send_replies(pending, answers, &interleaving);
             }

@@ -3,9 +3,12 @@
 //! not be assigned.
 
 use std::io::{self, ErrorKind};
+use std::os::unix::fs::{FileTypeExt, PermissionsExt};
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
-use anyhow::Context;
+use anyhow::{Context, bail, ensure};
 use tokio::net::TcpListener;
 
 use crate::net::resolve;
@@ -34,6 +37,28 @@ pub async fn listen_for_clients(
     let backlog = i32::try_from(clients_max).unwrap_or(i32::MAX);
     rustix::net::listen(&listener, backlog).with_context(context)?;
     Ok(listener)
+}
+
+/// Creates a Unix socket. It replaces one that a killed process has left behind.
+pub fn listen_on_path(path: &Path, mode: u32) -> anyhow::Result<UnixListener> {
+    if let Ok(found) = std::fs::symlink_metadata(path) {
+        ensure!(
+            found.file_type().is_socket(),
+            "it exists and is not a socket; choose another path"
+        );
+        match UnixStream::connect(path) {
+            Err(error) if error.kind() == std::io::ErrorKind::ConnectionRefused => {
+                std::fs::remove_file(path)?
+            }
+            Err(error) => return Err(error.into()),
+            Ok(_) => bail!("another process listens there; stop it, or choose another path"),
+        }
+    }
+    // The umask keeps the socket private until it has its permissions.
+    let socket = UnixListener::bind(path)?;
+    std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode))?;
+    socket.set_nonblocking(true)?;
+    Ok(socket)
 }
 
 async fn listen_within(

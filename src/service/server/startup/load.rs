@@ -9,7 +9,9 @@ use anyhow::{Context, bail};
 use tokio::task::spawn_blocking;
 
 use super::addresses;
+use super::mode::Mode;
 use super::{CLIENT_SHUTDOWN_TIMEOUT, Host};
+use crate::command::acl::PasswordHash;
 use crate::command::users::{Seed, has_manager};
 use crate::config::{Config, Settings};
 use crate::directory::ClusterIdentity;
@@ -21,7 +23,10 @@ use crate::node::startup::{OpenedNode, StartError, finish_switch};
 use crate::paxos::{Incarnation, NodeId};
 use crate::server::connection::ImmediateHandler;
 use crate::server::connection::listener::ClientListener;
+use crate::server::connection::socket::Socket;
+use crate::server::dumps;
 use crate::server::http::HttpServer;
+use crate::server::parameters::directives::check_settings;
 use crate::server::startup::loading::Loading;
 use crate::server::threads::io_threads::{self, IoThreads};
 use crate::server::tls::NodeTls;
@@ -48,7 +53,9 @@ pub struct LoadedNode {
     pub(super) opened: OpenedNode,
     /// The cluster that the data belongs to, if that is known.
     pub(super) stored: Option<ClusterIdentity>,
-    pub(super) clients: TcpListener,
+    pub(super) mode: Mode,
+    /// The client port, unless the mode has ports of its own.
+    pub(super) clients: Option<TcpListener>,
     pub(super) http: Option<HttpServer>,
     pub(super) tls: NodeTls,
     /// The ports that neither loopback nor TLS protects.
@@ -60,13 +67,19 @@ pub struct LoadedNode {
     pub(super) lock: File,
 }
 
-pub(super) async fn load(
+/// Like [`super::Server::load_with_settings`], in any mode.
+pub async fn load(
     options: &ServerOptions,
     settings: Settings,
+    mut mode: Mode,
     host: &Host,
 ) -> anyhow::Result<LoadOutcome> {
+    check_settings(&settings)?;
     let tls = NodeTls::start(&options.config, options.node())?;
-    let user_seed = Arc::new(read_user_seed(&options.config)?);
+    let mut user_seed = match mode {
+        Mode::Configured => Arc::new(read_user_seed(&options.config)?),
+        Mode::Password(_) | Mode::Redis(_) => Arc::default(),
+    };
     let directory = &options.node().dir;
     data_directory::create(&RealDisk, directory)?;
     let lock = data_directory::lock(directory)?;
@@ -83,6 +96,20 @@ pub(super) async fn load(
         );
     }
 
+    match &mode {
+        Mode::Redis(_) if options.membership.count() > 1 => bail!(
+            "{} belongs to a cluster of several nodes; start it with `arakoon serve`",
+            node.dir.display()
+        ),
+        Mode::Redis(_) => {}
+        _ => dumps::retire(directory)?,
+    }
+    // One of several members cannot change the users by itself, so its password acts like `[auth]`.
+    if let (Mode::Password(password), 2..) = (&mode, options.membership.count()) {
+        let seed = Seed::new(Vec::new(), Some(PasswordHash::of(password)));
+        (user_seed, mode) = (Arc::new(seed.map_err(anyhow::Error::msg)?), Mode::Configured);
+    }
+
     // Check now that the peer address can be bound, so that a failure is reported before recovery,
     // which can take a long time.
     let peer = match options.standalone {
@@ -91,24 +118,32 @@ pub(super) async fn load(
             Some(addresses::listen(node.peer_listening(), "the other nodes").await?.local_addr()?)
         }
     };
-    let clients = addresses::listen_for_clients(&node.client, host.limits.clients_max).await?;
+    let clients = match mode {
+        Mode::Redis(_) => None,
+        _ => Some(addresses::listen_for_clients(&node.client, host.limits.clients_max).await?),
+    };
     let http = match &node.http {
         Some(address) => Some(serve_http(address, &tls).await?),
         None => None,
     };
     // These ports stay closed while the node loads, so that their clients try another node at once.
-    let mut bound = vec![clients.local_addr()?];
+    let mut bound = Vec::from_iter(clients.as_ref().map(TcpListener::local_addr).transpose()?);
     for (key, address) in node.further_client_ports() {
         bound.push(addresses::listen(address, &format!("{key} clients")).await?.local_addr()?);
     }
-    let exposed = UnauthenticatedPorts::by_config(&options.config.tls, &bound, peer);
+    let mut exposed = UnauthenticatedPorts::by_config(&options.config.tls, &bound, peer);
+    if let Mode::Redis(redis) = &mode {
+        exposed.clients = redis.is_exposed(&options.config.tls);
+    }
     let count = node.io_threads.map_or_else(io_threads::default_count, usize::from);
     let threads = Arc::new(IoThreads::start(count).context("cannot start the I/O threads")?);
     // A witness never learns whether there are users.
     let has_users = options.membership.own().is_witness()
         || users_marker.at_start.is_some()
+        || matches!(mode, Mode::Password(_))
         || !user_seed.users().is_empty();
-    let opened = open_while_loading(&options, host, &clients, &tls, &threads, has_users).await;
+    let opened =
+        open_while_loading(&options, host, clients.as_ref(), &tls, &threads, has_users).await;
     let opened = match opened {
         Err(error) if matches!(error.downcast_ref(), Some(StartError::Stopped)) => {
             return Ok(LoadOutcome::Stopped);
@@ -146,6 +181,7 @@ pub(super) async fn load(
     let loaded = LoadedNode {
         options,
         settings,
+        mode,
         opened,
         stored: recovered.or(stored),
         clients,
@@ -201,16 +237,17 @@ fn read_user_seed(config: &Config) -> anyhow::Result<Seed> {
 async fn open_while_loading(
     options: &ServerOptions,
     host: &Host,
-    clients: &TcpListener,
+    clients: Option<&TcpListener>,
     tls: &NodeTls,
     threads: &Arc<IoThreads>,
     has_users: bool,
 ) -> anyhow::Result<OpenedNode> {
-    let clients = clients.try_clone().context("cannot listen for clients")?;
+    let clients =
+        clients.map(TcpListener::try_clone).transpose().context("cannot listen for clients")?;
     let loading = Loading::new(&options.config.cluster, &options.membership, tls.clone());
     let loading = Arc::new(loading.with_users(has_users));
-    let listener = ClientListener::start(
-        clients,
+    let listener = ClientListener::start_on(
+        Vec::from_iter(clients.map(Socket::Tcp)),
         host.limits,
         tls.clients.clone(),
         threads.clone(),

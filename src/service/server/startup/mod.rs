@@ -7,11 +7,14 @@
 
 pub mod addresses;
 mod callbacks;
+mod dump_writer;
 mod load;
 mod loading;
+pub mod mode;
 pub mod open_files;
 mod own_proxy;
 mod peer_links;
+pub mod redis_ports;
 
 use std::fs::File;
 use std::sync::Arc;
@@ -22,7 +25,8 @@ use anyhow::Context;
 use tokio::sync::{mpsc, watch};
 
 use self::callbacks::ClusterListeners;
-pub use self::load::{LoadOutcome, LoadedNode};
+pub use self::load::{LoadOutcome, LoadedNode, load};
+use self::mode::Mode;
 use self::peer_links::PeerLinks;
 use crate::config::{Config, Settings, shared_settings};
 use crate::directory::ServerOptions;
@@ -39,8 +43,10 @@ use crate::server::Backend;
 use crate::server::Shared;
 use crate::server::connection::ImmediateHandler;
 use crate::server::connection::listener::ClientListener;
+use crate::server::connection::socket::Socket;
 use crate::server::diagnosis;
 use crate::server::discovery::probe;
+use crate::server::dumps::Dumps;
 use crate::server::health_log;
 use crate::server::http::reports::Reporter;
 use crate::server::http::{self, HttpServer};
@@ -110,7 +116,7 @@ impl Server {
         settings: Settings,
         host: &'a Host,
     ) -> Starting<'a, LoadOutcome> {
-        Box::pin(load::load(options, settings, host))
+        Box::pin(load(options, settings, Mode::Configured, host))
     }
 
     /// Starts the node's threads, connects to its peers and accepts clients. Periodic tasks are
@@ -191,10 +197,21 @@ impl Server {
         );
         let backend = Arc::new(backend.with_settings(settings.clone()));
         master_events.attach(backend.clone(), shared.clone());
+        loaded.mode.apply(&shared, &backend).await?;
+        let mut sockets = Vec::from_iter(loaded.clients.map(Socket::Tcp));
+        if let Mode::Redis(redis) = loaded.mode {
+            for (name, value) in redis.directives {
+                shared.parameters.set_directive(name, value);
+            }
+            sockets = redis.ports.open()?;
+            let dumps = Dumps::new(redis.files, node.handle().clone());
+            dump_writer::start(dumps, redis.prefers_valkey, shared.clone(), backend.clone())?;
+        }
         let mut listener = match options.membership.own().is_witness() {
-            true => accept_as_witness(loaded.clients, host, &threads, &shared, &backend)?,
-            false => accept_clients(loaded.clients, host, &threads, &shared, &backend)?,
+            true => accept_as_witness(sockets, host, &threads, &shared, &backend)?,
+            false => accept_clients(sockets, &settings, host, &threads, &shared, &backend)?,
         };
+        links.propagate_parameters();
         if let Some(address) = &options.node().sentinel {
             let socket = addresses::listen_for_clients(address, host.limits.clients_max).await?;
             accept_as_sentinel(&mut listener, socket, &options, &shared, &backend)
@@ -271,6 +288,10 @@ impl Server {
                 () = self.links.restart.wait() => {}
             }
             tracing::info!("shutting down; transferring leadership if this node is the master");
+            if let Some(dumps) = self.shared.dumps.get() {
+                self.listener.shutdown(CLIENT_SHUTDOWN_TIMEOUT).await;
+                dump_writer::save_at_exit(&self.shared, dumps).await;
+            }
             self.node.stop();
         };
         self.closing.store(true, Ordering::SeqCst);
@@ -348,7 +369,7 @@ fn report_key_use(node: &Handle, status: &Status, peers: &Arc<PeerOutbox>) {
 }
 
 fn accept_as_witness(
-    socket: std::net::TcpListener,
+    sockets: Vec<Socket>,
     host: &Host,
     threads: &Arc<IoThreads>,
     shared: &Arc<Shared>,
@@ -357,7 +378,7 @@ fn accept_as_witness(
     let witness = Arc::new(Witness::new(shared.clone(), backend.clone()));
     let (tls, handler) =
         (shared.tls.clients.clone(), move |_, _| ImmediateHandler(witness.clone()));
-    ClientListener::start(socket, host.limits, tls, threads.clone(), handler)
+    ClientListener::start_on(sockets, host.limits, tls, threads.clone(), handler)
         .context("cannot listen for clients")
 }
 
@@ -381,7 +402,8 @@ fn accept_as_sentinel(
 
 /// Connects the sessions to the node, and starts accepting clients.
 fn accept_clients(
-    socket: std::net::TcpListener,
+    sockets: Vec<Socket>,
+    settings: &Settings,
     host: &Host,
     threads: &Arc<IoThreads>,
     shared: &Arc<Shared>,
@@ -397,12 +419,25 @@ fn accept_clients(
         })
     });
     let tls = shared.tls.clients.clone();
-    let listener = ClientListener::start(socket, host.limits, tls, threads.clone(), {
+    let make_handler = {
         let (shared, backend) = (shared.clone(), backend.clone());
         move |client, thread| SessionHandler::new(shared.clone(), client, backend.clone(), thread)
-    });
-    let listener = listener.context("cannot listen for clients")?;
+    };
+    let mut listener = ClientListener::start_on(
+        Vec::new(),
+        host.limits,
+        tls,
+        threads.clone(),
+        make_handler.clone(),
+    )?;
     shared.set_registry(listener.registry().clone());
+    for (name, value) in &settings.parameters {
+        let configured = shared.parameters.configure(name, value, shared.clients.registry());
+        configured.map_err(|why| anyhow::anyhow!("{name}: {why}"))?;
+    }
+    for socket in sockets {
+        listener.add_socket(socket, make_handler.clone()).context("cannot listen for clients")?;
+    }
     let backend = backend.clone();
     listener.answer_probes_when_full(move || probe::reply(&*backend, false));
     let shared = shared.clone();

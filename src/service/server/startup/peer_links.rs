@@ -160,6 +160,22 @@ impl PeerLinks {
         }
     }
 
+    /// Lets the node exchange changed settings with those peers whose release does so too.
+    pub(super) fn propagate_parameters(&self) {
+        let peers = self.peers.clone();
+        let (clock, handle) = (self.handle.clone(), self.handle.clone());
+        let broadcast = move |frame: Bytes| {
+            let (Some(peers), Some(status)) = (peers.get(), handle.status()) else { return };
+            let has_key = |it: Arc<Profile>| it.settings.iter().any(|(key, _)| key == "settings");
+            for to in status.membership.other_ids() {
+                if peers.profile(to).is_some_and(has_key) {
+                    let _ = peers.send(to, crate::peers::Channel::Protocol, frame.clone());
+                }
+            }
+        };
+        self.shared.parameters.connect(move || clock.stamp_us(), broadcast);
+    }
+
     /// Writes the last published members into the file `cluster`, so that a removed node cannot start
     /// again.
     pub(super) fn store_members(&self) {
@@ -240,6 +256,12 @@ impl PeerLinks {
                         (handle.counts().eviction().clone(), handle.stamp_ms());
                     let record = move || eviction.add_report(from, number, &keys, now_ms);
                     shared.relay.run_for_message(frame.len(), record);
+                }
+                Some(PeerMessage::Parameters(changes)) => {
+                    let receiver = shared.clone();
+                    shared.relay.run_for_message(frame.len(), move || {
+                        receiver.parameters.receive_changes(changes, receiver.clients.registry());
+                    });
                 }
                 Some(PeerMessage::ReportRequest) => reports.add_request(from),
                 Some(PeerMessage::Report(json)) => reports.add_report(from, json),

@@ -43,6 +43,7 @@ pub fn acl(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
         "cat" => categories(cx, rest, &args[1]),
         "genpass" => password(rest, &args[1]),
         "log" => log(shared, rest, &args[1]),
+        "save" if shared.dumps.get().is_some() => Ok(shared.users.save_file()),
         "save" => Ok(shared.users.save_reply()),
         // ACL DELUSER gets here only if the cluster has no users.
         "deluser" if rest.iter().any(|name| name == DEFAULT_USER) => {

@@ -6,11 +6,12 @@ use resp::Reply;
 
 use super::help::{self, help, subcommand_syntax};
 use crate::command::parse::{SYNTAX, integer, integer_argument, is};
+use crate::server::Shared;
+use crate::server::clients::state::ClientState;
 use crate::server::parameters::NewSettings;
 use crate::server::session::context::Context;
 use crate::server::statistics::counters::Counters;
 use crate::server::statistics::slowlog::Slowlog;
-use crate::server::{Backend, Shared};
 use crate::status::hello;
 
 pub fn config(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
@@ -23,6 +24,7 @@ pub fn config(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
     } else if is(subcommand, "SET") {
         change_settings(
             shared,
+            cx.client,
             parameters.validate(rest, &backend.info(), backend.settings(), registry)?,
         );
         Ok(Reply::OK)
@@ -37,9 +39,12 @@ pub fn config(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
     }
 }
 
-/// Changes settings of this node.
-pub fn change_settings(shared: &Shared, settings: NewSettings) {
-    shared.parameters.set(settings, shared.clients.registry());
+/// Changes settings of this node, or of all nodes for the client of a proxy.
+pub fn change_settings(shared: &Shared, client: &ClientState, settings: NewSettings) {
+    match client.is_proxied() {
+        true => shared.parameters.set_everywhere(settings, shared.clients.registry()),
+        false => shared.parameters.set(settings, shared.clients.registry()),
+    }
     shared.stats.slowlog().truncate(shared.parameters.slowlog_entries_max());
 }
 
@@ -50,9 +55,12 @@ pub fn bgsave(cx: Context, options: &[Bytes]) -> Result<Reply, Reply> {
     start_snapshot(cx, "Background saving started")
 }
 
-/// Requests a snapshot without waiting for it, and replies with `status`.
+/// Requests a snapshot or an RDB file without waiting for it, and replies with `status`.
 pub fn start_snapshot(cx: Context, status: &'static str) -> Result<Reply, Reply> {
-    cx.backend.write_snapshot().map_err(|refusal| cx.refuse(&refusal, None))?;
+    match cx.shared.dumps.get() {
+        Some(dumps) => _ = dumps.request(),
+        None => cx.backend.write_snapshot().map_err(|refusal| cx.refuse(&refusal, None))?,
+    }
     Ok(Reply::Simple(status.into()))
 }
 
@@ -112,7 +120,12 @@ fn histograms(counters: &Counters, names: &[Bytes]) -> Reply {
     Reply::Map(described.collect())
 }
 
-pub fn shutdown(backend: &dyn Backend, args: &[Bytes]) -> Result<Reply, Reply> {
+pub fn last_save(cx: Context) -> Reply {
+    let of_dump = cx.shared.dumps.get().map(|dumps| dumps.status().saved_s);
+    Reply::Integer(of_dump.unwrap_or_else(|| cx.backend.info().last_save_s()) as i64)
+}
+
+pub fn shutdown(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
     let given = |name: &str| args[1..].iter().any(|option| is(option, name));
     let known = ["NOSAVE", "SAVE", "NOW", "FORCE", "ABORT"];
     let all_known = args[1..].iter().all(|option| known.iter().any(|known| is(option, known)));
@@ -123,9 +136,11 @@ pub fn shutdown(backend: &dyn Backend, args: &[Bytes]) -> Result<Reply, Reply> {
     if given("ABORT") {
         return Err(Reply::error("ERR No shutdown in progress."));
     }
-    // Every acknowledged write is already on disk, so SHUTDOWN's SAVE and FORCE options have no
-    // effect.
-    backend.shut_down();
+    // Every acknowledged write is already on disk, so the options concern only the RDB file.
+    if let Some(dumps) = cx.shared.dumps.get().filter(|_| given("SAVE") || given("NOSAVE")) {
+        dumps.saves_at_exit.get_or_init(|| given("SAVE"));
+    }
+    cx.backend.shut_down();
     Ok(Reply::OK)
 }
 

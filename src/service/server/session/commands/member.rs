@@ -41,6 +41,10 @@ pub fn run(cx: Context, parking: &mut Parking, args: &[Bytes]) -> Result<Reply, 
     match &args[1..] {
         [word] if is(word, "HELP") => Ok(help_reply(HELP)),
         [word] if is(word, "LIST") => Ok(list(&cx.backend.info(), cx.backend.own_config())),
+        _ if cx.shared.dumps.get().is_some() => Ok(Reply::error(
+            "ERR a node in the mode `redis-server` stays alone; first restart it with `arakoon serve`, as \
+             in docs/replace-redis.md",
+        )),
         [word, name] if is(word, "JOIN") => join(cx, parking, &String::from_utf8_lossy(name)),
         arguments => match parse(arguments) {
             Ok(change) => {

@@ -167,7 +167,7 @@ fn server_command(cx: Context, command: Server, args: &[Bytes]) -> Result<Reply,
             admin::start_snapshot(cx, "Background append only file rewriting started")
         }
         Server::BgSave => admin::bgsave(cx, &args[1..]),
-        Server::LastSave => Ok(Reply::Integer(cx.backend.info().last_save_s() as i64)),
+        Server::LastSave => Ok(admin::last_save(cx)),
         Server::HotKeys => causes::hot_keys(cx, args),
         Server::Top => causes::top(cx, &args[1]),
         Server::Latency if is(&args[1], "DOCTOR") => causes::doctor(cx),
@@ -176,7 +176,7 @@ fn server_command(cx: Context, command: Server, args: &[Bytes]) -> Result<Reply,
         Server::Memory => Ok(memory::run(cx.backend, args)),
         Server::Module if is(&args[1], "LIST") => Ok(modules::list(&cx.backend.info())),
         Server::Module => Ok(help::help(help::MODULE)),
-        Server::Shutdown => admin::shutdown(cx.backend, args),
+        Server::Shutdown => admin::shutdown(cx, args),
         Server::Slowlog => admin::slowlog(cx.shared.stats.slowlog(), args),
         // These commands get here only inside a transaction. Otherwise they have their own
         // handlers.

@@ -46,6 +46,11 @@ pub fn run(
     if saves && !state.parking.is_parked() {
         cx.await_read_lease()?;
     }
+    if command == Connection::Server(Server::Shutdown)
+        && let Some(error) = save::before_shutdown(cx, &mut state.parking, &args[1..])?
+    {
+        return Ok(error.into());
+    }
     Ok(match command {
         Multi => state.transaction.begin().into(),
         Discard => state.transaction.discard().into(),

@@ -40,6 +40,8 @@ enum Parked {
     Wait(WaitTarget),
     /// SAVE waits for a snapshot.
     Save(Saving),
+    /// SAVE or SHUTDOWN waits for the RDB file of the request with this number.
+    Dump(u64),
     /// The reply to the last command of a write batch needs the number of keys that were deleted.
     /// It waits until the background range deletions have counted them.
     Counts(IncompleteReply),

@@ -1,13 +1,17 @@
-//! SAVE, which requests a snapshot and waits until this node has written it.
+//! SAVE, which requests a snapshot and waits until this node has written it. In the mode for Redis'
+//! arguments, it waits for the RDB file.
 
 use std::borrow::Cow;
 use std::time::Duration;
 
+use bytes::Bytes;
 use resp::Reply;
 
 use super::{Parked, Parking};
+use crate::command::parse::is;
 use crate::server::ClientRefusal;
 use crate::server::blocking::waiters::Awaited;
+use crate::server::dumps::Dumps;
 use crate::server::session::context::{Context, Wait};
 use crate::status::NodeInfo;
 
@@ -27,6 +31,10 @@ pub const NOT_WRITTEN: Reply = Reply::Error(Cow::Borrowed(
 
 /// Implements SAVE: waits until this node has a snapshot that includes everything applied so far.
 pub fn run(cx: Context, parking: &mut Parking) -> Result<Reply, Wait> {
+    if let Some(dumps) = cx.shared.dumps.get() {
+        let failure = await_dump(dumps, parking)?.err();
+        return Ok(failure.map_or(Reply::OK, |why| Reply::error(format!("ERR {why}"))));
+    }
     let permitted =
         if parking.is_parked() { cx.backend.may_write() } else { cx.backend.write_snapshot() };
     match permitted {
@@ -57,6 +65,30 @@ pub fn run(cx: Context, parking: &mut Parking) -> Result<Reply, Wait> {
         SaveStep::Done => Ok(Reply::OK),
         SaveStep::GiveUp => Ok(NOT_WRITTEN),
     }
+}
+
+/// Writes the RDB file that SHUTDOWN owes, because a script uses it as soon as the connection has closed.
+/// Returns the error that cancels the shutdown, if any.
+pub fn before_shutdown(
+    cx: Context,
+    parking: &mut Parking,
+    options: &[Bytes],
+) -> Result<Option<Reply>, Wait> {
+    let given = |name| options.iter().any(|option| is(option, name));
+    let saves = given("SAVE") || !cx.shared.save_points().is_empty();
+    let dumps = cx.shared.dumps.get().filter(|_| saves && !given("NOSAVE") && !given("ABORT"));
+    let Some(dumps) = dumps else { return Ok(None) };
+    let failure = await_dump(dumps, parking)?.err().filter(|_| !given("FORCE"));
+    Ok(failure.map(|why| Reply::error(format!("ERR Errors trying to SHUTDOWN: {why}"))))
+}
+
+fn await_dump(dumps: &Dumps, parking: &mut Parking) -> Result<Result<(), String>, Wait> {
+    let request = match parking.parked {
+        Some(Parked::Dump(request)) => request,
+        _ => dumps.request(),
+    };
+    parking.parked = Some(Parked::Dump(request));
+    dumps.outcome(request).ok_or(Wait::Park(Some(Awaited::SnapshotFinished), None))
 }
 
 /// The progress of a SAVE, or of an export that waits for its snapshot.

@@ -1,0 +1,103 @@
+//! The thread that converts snapshots into the RDB file of the mode for Redis' arguments.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, bail};
+
+use crate::export::{Control, Target};
+use crate::node::clock;
+use crate::server::blocking::waiters::Awaited;
+use crate::server::dumps::{Dumps, RedisFiles};
+use crate::server::exports::{OLDEST_FIRST, write_first_fit};
+use crate::server::node_backend::NodeBackend;
+use crate::server::session::{SaveStep, Saving};
+use crate::server::{Backend, Shared};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// How often the directive `save` is checked.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// An automatic save waits this many times as long as the last one took, so that a large data set does not
+/// keep the disk busy.
+const PAUSE_FACTOR: u32 = 4;
+
+/// Starts the thread, which runs until the process ends.
+pub(super) fn start(
+    dumps: Dumps,
+    prefers_valkey: bool,
+    shared: Arc<Shared>,
+    backend: Arc<NodeBackend>,
+) -> anyhow::Result<()> {
+    let mut targets = OLDEST_FIRST;
+    targets[1..].sort_by_key(|target| prefers_valkey && !target.is_valkey());
+    // The append-only files would be outdated by the first write.
+    if dumps.files.is_append_only && dumps.files.append_only_files()?.len() > 1 {
+        dumps.request();
+    }
+    shared.dumps.get_or_init(|| dumps);
+    let thread = std::thread::Builder::new().name("dump".into());
+    thread
+        .spawn(move || run(&shared, &backend, &targets))
+        .map(drop)
+        .context("cannot start a thread")
+}
+
+fn run(shared: &Shared, backend: &NodeBackend, targets: &[Target]) {
+    let dumps = shared.dumps.get().expect("`start` has set it");
+    let (mut ended, mut took) = (Instant::now(), Duration::ZERO);
+    loop {
+        let (passed, unsaved) = (ended.elapsed(), dumps.status().unsaved_changes);
+        let is_due =
+            |[seconds, changes]: [u64; 2]| passed.as_secs() >= seconds && unsaved >= changes;
+        if passed >= took * PAUSE_FACTOR && shared.save_points().into_iter().any(is_due) {
+            dumps.request();
+        }
+        let attempt = |index| {
+            let began = Instant::now();
+            let written = write(&dumps.files, backend, targets, index);
+            (ended, took) = (Instant::now(), began.elapsed());
+            written
+                .map_err(|error| format!("cannot write {}: {error:#}", dumps.files.dump))
+                .inspect(|()| tracing::info!(file = dumps.files.dump, index, "DB saved on disk"))
+                .inspect_err(|text| tracing::error!("{text}"))
+        };
+        if dumps.serve(CHECK_INTERVAL, attempt) {
+            shared.waiters.wake(Awaited::SnapshotFinished);
+        }
+    }
+}
+
+fn write(
+    files: &RedisFiles,
+    backend: &NodeBackend,
+    targets: &[Target],
+    index: u64,
+) -> anyhow::Result<()> {
+    let mut saving = Saving::new(index, &backend.info(), clock::uptime_us());
+    backend.write_own_snapshot(index);
+    loop {
+        match saving.check(&backend.info(), clock::uptime_us()) {
+            SaveStep::Wait => std::thread::sleep(POLL_INTERVAL),
+            SaveStep::Ask => backend.write_own_snapshot(index),
+            SaveStep::GiveUp => bail!("the snapshot failed; check the log and the free disk space"),
+            SaveStep::Done => break,
+        }
+    }
+    let snapshots = backend.snapshots().context("this node has no snapshots")?;
+    let state = snapshots.open_state(index)?.context("the snapshot was removed; save again")?;
+    files.replace(|file| {
+        Ok(write_first_fit(&state, targets, false, file, &Control::default()).map(drop)?)
+    })
+}
+
+/// Writes the last file of a node whose clients are gone, if Redis would.
+pub(super) async fn save_at_exit(shared: &Shared, dumps: &Dumps) {
+    let saves = *dumps.saves_at_exit.get_or_init(|| !shared.save_points().is_empty());
+    if saves && !dumps.is_current() {
+        tracing::info!("writing {} before the exit; a kill loses no data", dumps.files.dump);
+        let request = dumps.request();
+        while dumps.outcome(request).is_none() {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+}

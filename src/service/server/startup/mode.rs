@@ -1,0 +1,223 @@
+//! What the arguments of a standalone node demand beyond its config.
+//!
+//! Users and some settings are stored with the data, where a config only seeds them. An argument must take
+//! effect at each start, so the node logs the ordinary commands for that before it accepts any client.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, anyhow, bail};
+use bytes::{Bytes, BytesMut};
+use resp::Reply;
+use tokio::sync::oneshot;
+use tokio::time::sleep;
+
+use super::redis_ports::RedisPorts;
+use crate::command::acl::{DEFAULT_USER, PasswordHash, User};
+use crate::command::batch;
+use crate::command::users::{UserTable, load_form};
+use crate::config::{ClientCertificates, TlsConfig};
+use crate::keyspace::{V2, V3, V5};
+use crate::server::dumps::RedisFiles;
+use crate::server::node_backend::NodeBackend;
+use crate::server::parameters::directives::stored_form;
+use crate::server::users::STARTUP_USER;
+use crate::server::{Backend, ClientRefusal, ClientSubmission, Shared};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
+
+/// How a node is started.
+pub enum Mode {
+    /// Its config says everything.
+    Configured,
+    /// It is standalone, and this is the only password of `default`.
+    Password(Vec<u8>),
+    /// It is standalone, and takes the place of a Redis.
+    Redis(Box<RedisMode>),
+}
+
+/// Those of Redis' directives that a config cannot express.
+pub struct RedisMode {
+    /// The sockets, in place of the config's client address.
+    pub ports: RedisPorts,
+    /// The files that SAVE replaces.
+    pub files: RedisFiles,
+    /// Whether those files are meant for Valkey, where its format differs from Redis'.
+    pub prefers_valkey: bool,
+    /// All users, including `default`.
+    pub users: Vec<Arc<User>>,
+    /// The settings that are stored with the data.
+    pub stored: BTreeMap<String, String>,
+    /// Further settings as CONFIG GET shows them, including `save` and `protected-mode`.
+    pub directives: BTreeMap<&'static str, String>,
+}
+
+impl RedisMode {
+    /// Returns whether another machine could connect without a certificate if there were no password.
+    pub(super) fn is_exposed(&self, tls: &TlsConfig) -> bool {
+        let needs_certificate = tls.client_certificates == ClientCertificates::Required;
+        let mut ports = self.ports.tcp.iter().filter(|port| !(port.has_tls && needs_certificate));
+        self.directives.get("protected-mode").is_some_and(|it| it == "no")
+            && ports.any(|port| !port.address.ip().is_loopback())
+    }
+}
+
+impl Mode {
+    /// Waits until the node is the master, and stores the users and settings that differ.
+    pub(super) async fn apply(&self, shared: &Shared, backend: &NodeBackend) -> anyhow::Result<()> {
+        let log = Log { shared, backend };
+        match self {
+            Mode::Configured => Ok(()),
+            Mode::Password(password) => log.set_password(password).await,
+            Mode::Redis(redis) => log.set_directives(redis).await,
+        }
+    }
+}
+
+fn words(line: &str) -> Vec<Bytes> {
+    line.split(' ').map(|word| word.to_owned().into()).collect()
+}
+
+fn with_rules(user: &User, rules: &str) -> Arc<User> {
+    Arc::new(user.with_rules(&words(rules)).expect("the rules are valid"))
+}
+
+/// Returns whether the log lets `user` change users. It does so even if the user is disabled.
+fn may_set_users(user: &User) -> bool {
+    user.dry_run(&words("ACL SETUSER default")) == Reply::OK
+}
+
+fn manager(users: &UserTable) -> anyhow::Result<&[u8]> {
+    users.iter().find(|user| may_set_users(user)).map(|user| &user.name()[..]).context(
+        "the arguments cannot be applied, because no stored user may run ACL SETUSER; reset the users as in \
+         docs/operate/lock-out.md",
+    )
+}
+
+/// Writes to the log of a node that is its cluster's only member.
+struct Log<'a> {
+    shared: &'a Shared,
+    backend: &'a NodeBackend,
+}
+
+impl Log<'_> {
+    /// Returns the users once the whole log is applied.
+    async fn users(&self) -> anyhow::Result<UserTable> {
+        loop {
+            let mut users = None;
+            if self.backend.lease(u64::MAX).is_ok() {
+                let _ = self.backend.with_rows(&mut |rows| users = Some(UserTable::read(rows)));
+            }
+            match users {
+                Some(users) => return Ok(users?),
+                None => sleep(POLL_INTERVAL).await,
+            }
+        }
+    }
+
+    async fn set_password(&self, password: &[u8]) -> anyhow::Result<()> {
+        let (users, rules) =
+            (self.users().await?, format!("resetpass #{}", PasswordHash::of(password)));
+        if with_rules(users.default_user(), &rules).to_stored() == users.default_user().to_stored()
+        {
+            return Ok(());
+        }
+        self.run(manager(&users)?, V2, &words(&format!("ACL SETUSER default {rules}"))).await
+    }
+
+    async fn set_directives(&self, redis: &RedisMode) -> anyhow::Result<()> {
+        let (stored, mut wanted) = (self.users().await?, redis.users.clone());
+        let (node, settings) = (self.backend.info(), self.backend.settings());
+        let mut commands = Vec::new();
+        for (name, value) in &redis.stored {
+            let pair = [name.clone().into(), value.clone().into()];
+            // Outside the log, only the current value passes.
+            if self.shared.parameters.validate(&pair, &node, settings, None).is_err() {
+                commands.push(stored_form(name, value).map_err(|why| anyhow!("{name}: {why}"))?);
+            }
+        }
+        // The log checks rights, so the next start needs a user that may change users.
+        let stays = !wanted.iter().any(|user| may_set_users(user));
+        let disabled = with_rules(&User::new(STARTUP_USER.as_bytes()), "+@all");
+        wanted.extend(stays.then(|| disabled.clone()));
+        let is_stored = |user: &Arc<User>| {
+            stored.get(user.name()).is_some_and(|it| it.to_stored() == user.to_stored())
+        };
+        let has_users = stored.iter().count() == wanted.len() && wanted.iter().all(is_stored);
+        if has_users && (commands.is_empty() || stored.default_user().is_unrestricted()) {
+            return self.run_all(DEFAULT_USER, V3, &commands).await;
+        }
+
+        // ACL LOAD demands an administrator with a password. No password has this hash.
+        let enabled = with_rules(&disabled, &format!("on #{}", "0".repeat(64)));
+        let loaded = [&redis.users[..], &[enabled]].concat();
+        commands.push(load_form(&loaded));
+        commands.push(words(&match stays {
+            true => format!("ACL SETUSER {STARTUP_USER} off resetpass"),
+            false => format!("ACL DELUSER {STARTUP_USER}"),
+        }));
+        let creation = words(&format!("ACL SETUSER {STARTUP_USER} reset +@all"));
+        self.run(manager(&stored)?, V2, &creation).await?;
+        // The users' rules may name commands of version 5.
+        self.run_all(STARTUP_USER.as_bytes(), V5, &commands).await
+    }
+
+    async fn run_all(
+        &self,
+        user: &[u8],
+        version: u16,
+        commands: &[Vec<Bytes>],
+    ) -> anyhow::Result<()> {
+        for command in commands {
+            self.run(user, version, command).await?;
+        }
+        Ok(())
+    }
+
+    /// Logs a command that needs the cluster version `version`, and waits until it is applied.
+    async fn run(&self, user: &[u8], version: u16, command: &[Bytes]) -> anyhow::Result<()> {
+        use ClientRefusal::{ClusterDown, Loading, TryAgain, Uncertain};
+        let reply = loop {
+            match self.attempt(user, version, command).await {
+                Ok(reply) => break reply,
+                Err(ClusterDown(_) | Loading | TryAgain(_) | Uncertain) => {
+                    sleep(POLL_INTERVAL).await
+                }
+                Err(refusal) => break refusal.reply(None),
+            }
+        };
+        match reply {
+            Reply::Error(text) => bail!("cannot apply the arguments: {text}"),
+            _ => Ok(()),
+        }
+    }
+
+    async fn attempt(
+        &self,
+        user: &[u8],
+        version: u16,
+        command: &[Bytes],
+    ) -> Result<Reply, ClientRefusal> {
+        if !self.shared.cluster_version.is_at_least(version, self.backend) {
+            return self.backend.raise_cluster_version(version).and(Err(ClientRefusal::Loading));
+        }
+        let mut items = BytesMut::new();
+        if user != DEFAULT_USER {
+            batch::encode_user(&mut items, user);
+        }
+        batch::encode_command(&mut items, 0, command);
+        let submission = ClientSubmission {
+            items: items.freeze(),
+            count: 1,
+            charge: 0,
+            tracking_clients: Default::default(),
+            has_scripts: false,
+        };
+        let (sender, outcome) = oneshot::channel();
+        self.backend.propose(submission, Box::new(move |outcome| drop(sender.send(outcome))));
+        let replies = outcome.await.map_err(|_| ClientRefusal::Uncertain)??;
+        let reply = replies.outcomes.first().and_then(|it| it.ending.reply());
+        Ok(reply.cloned().unwrap_or_else(|| Reply::error("ERR the command did not run")))
+    }
+}

@@ -1,0 +1,111 @@
+//! Translates the directives that decide who can connect: addresses, TLS and users.
+
+use std::net::ToSocketAddrs;
+use std::sync::Arc;
+
+use anyhow::{Context, anyhow, ensure};
+
+use super::reader::Directives;
+use crate::command::acl::{DEFAULT_USER, PasswordHash, User};
+use crate::command::users::Seed;
+use crate::config::{AuthConfig, ClientCertificates, ClientTlsMode, Config, KeyPairFiles};
+use crate::server::startup::redis_ports::{RedisPort, RedisPorts};
+use crate::server::users::{STARTUP_USER, read_seed};
+
+pub const BIND_DEFAULT: &str = "* -::*";
+
+pub fn ports(given: &Directives, umask: u32) -> anyhow::Result<RedisPorts> {
+    let number =
+        |name| given.parse(name, |it| it.parse::<u16>().or(Err("write a number up to 65535")));
+    let numbers =
+        [(number("port")?.unwrap_or(6379), false), (number("tls-port")?.unwrap_or(0), true)];
+    let (bind, mut tcp) = (given.last("bind"), Vec::new());
+    for word in bind.map_or(BIND_DEFAULT.to_owned(), |it| it.joined()).split_whitespace() {
+        let is_optional = word.starts_with('-');
+        let host = match word.trim_start_matches('-') {
+            "*" => "0.0.0.0",
+            "::*" => "::",
+            host => host,
+        };
+        for (port, has_tls) in numbers.into_iter().filter(|(port, _)| *port != 0) {
+            let resolved = (host, port).to_socket_addrs().into_iter().flatten();
+            match (resolved.min_by_key(|it| it.is_ipv6()), bind) {
+                (Some(address), _) => tcp.push(RedisPort { address, has_tls, is_optional }),
+                (None, Some(bind)) if !is_optional => {
+                    return Err(
+                        bind.error(format!("{host:?} is neither an address nor a known name"))
+                    );
+                }
+                (None, _) => {}
+            }
+        }
+    }
+    let octal = |text: &str| u32::from_str_radix(text, 8).ok().filter(|it| *it <= 0o777);
+    let mode = given.parse("unixsocketperm", |it| octal(it).ok_or("write a mode such as 770"))?;
+    let mode = mode.filter(|it| *it != 0).unwrap_or(0o777 & !umask);
+    let unix = given.path("unixsocket")?.map(|path| (path, mode));
+    ensure!(
+        !tcp.is_empty() || unix.is_some(),
+        "no client could connect; set port, tls-port or unixsocket"
+    );
+    Ok(RedisPorts { tcp, unix })
+}
+
+/// Sets up TLS for a node that has a `tls-port`.
+pub fn tls(given: &Directives, config: &mut Config) -> anyhow::Result<()> {
+    use ClientCertificates::{Off, Optional, Required};
+    let file = |name| given.path(name)?.with_context(|| format!("tls-port needs {name}"));
+    config.nodes[0].tls.for_clients =
+        KeyPairFiles { cert: file("tls-cert-file")?, key: file("tls-key-file")? };
+    let tls = &mut config.tls;
+    // Redis' authority need not have issued the server's own certificate.
+    (tls.clients, tls.ca) = (ClientTlsMode::Require, None);
+    tls.certificate_users =
+        given.choice("tls-auth-clients-user", &[("off", false), ("CN", true)])?;
+    tls.client_certificates = given
+        .choice("tls-auth-clients", &[("yes", Required), ("no", Off), ("optional", Optional)])?;
+    if tls.client_certificates != Off {
+        tls.client_ca = file("tls-ca-cert-file").context("without `tls-auth-clients no`")?;
+    }
+    Ok(())
+}
+
+/// Returns all users, including `default`. `auth` names the `aclfile`.
+pub fn users(
+    given: &Directives,
+    auth: &AuthConfig,
+    notes: &mut Vec<String>,
+) -> anyhow::Result<Vec<Arc<User>>> {
+    let in_file =
+        read_seed(auth).map_err(|why| anyhow!(why.replacen("users_file", "aclfile", 1)))?;
+    let mut users: Vec<User> = in_file.users().iter().map(|user| User::clone(user)).collect();
+    let mut names = std::collections::HashSet::new();
+    for line in given.all.iter().filter(|it| it.name == "user") {
+        ensure!(auth.users_file.is_none(), line.error("move it into the aclfile"));
+        let (name, rules) =
+            line.values.split_first().ok_or_else(|| line.error("it has no name"))?;
+        ensure!(names.insert(name), line.error("this user is defined twice; merge the lines"));
+        let invalid = |_| line.error("the name or a rule is invalid; ACL SETUSER tells which");
+        users.push(User::new(name).with_rules(rules).map_err(invalid)?);
+    }
+    ensure!(
+        users.iter().all(|it| it.name() != STARTUP_USER),
+        "the user {STARTUP_USER} is reserved; rename it"
+    );
+    let mut password =
+        given.last("requirepass").map(|it| it.bytes()).transpose()?.filter(|it| !it.is_empty());
+    match users.iter().find(|user| user.name() == DEFAULT_USER) {
+        None => users.push(User::open_default()),
+        // Redis also ignores the password beside `nopass`, which leaves it open.
+        Some(user) if !user.is_nopass() && password.is_some() => {
+            password = None;
+            notes.push(
+                "requirepass has no effect: as in Redis, the rules of the user default replace it"
+                    .into(),
+            );
+        }
+        Some(_) => {}
+    }
+    let seed = Seed::new(users, password.map(PasswordHash::of)).map_err(anyhow::Error::msg)?;
+    Ok(seed.users().to_vec())
+}

@@ -1,0 +1,11 @@
+//! Prepares a standalone node that takes the place of a Redis.
+//!
+//! [`reader`] turns flags and files into directives, and a [`Plan`] translates those into a config, by the
+//! classes that CONFIG SET uses too. [`first_start`] then loads Redis' data.
+
+mod access;
+pub mod first_start;
+mod plan;
+pub mod reader;
+
+pub use self::plan::Plan;

@@ -1,0 +1,202 @@
+//! Translates Redis' directives into the config of a standalone node. It changes no file.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+use std::path::{Path, PathBuf};
+
+use anyhow::{anyhow, ensure};
+
+use super::access;
+use super::reader::{Directive, Directives};
+use crate::command::parse::memory_bytes;
+use crate::config::{Allowed, Config, EngineKind, Settings, parse_listening_address};
+use crate::directory::ServerOptions;
+use crate::keyspace::{DATABASES_MIN, EventClasses};
+use crate::server::dumps::{RedisFiles, SAVE_DEFAULT, save_points};
+use crate::server::parameters::directives::{Class, check_parameter, stored_form, switch};
+use crate::server::startup::mode::RedisMode;
+
+/// The default of `protected-mode`. The image sets it to `no`, as Redis' official one does.
+const PROTECTED_VARIABLE: &str = "ARAKOON_PROTECTED_MODE";
+
+/// The stored settings that return to their defaults when their directive is removed.
+const STORED_DEFAULTS: [(&str, &str); 4] = [
+    ("databases", "16"),
+    ("maxmemory", "0"),
+    ("maxmemory-policy", "noeviction"),
+    ("notify-keyspace-events", ""),
+];
+
+/// The directives that CONFIG GET shows as they were given, with their defaults.
+const SHOWN: [(&str, &str); 13] = [
+    ("bind", access::BIND_DEFAULT),
+    ("daemonize", "no"),
+    ("logfile", ""),
+    ("pidfile", ""),
+    ("port", "6379"),
+    ("supervised", "no"),
+    ("tls-auth-clients", "yes"),
+    ("tls-ca-cert-file", ""),
+    ("tls-cert-file", ""),
+    ("tls-key-file", ""),
+    ("tls-port", "0"),
+    ("unixsocket", ""),
+    ("unixsocketperm", "0"),
+];
+
+/// Everything that the directives ask for. Relative paths begin at Redis' `dir`.
+pub struct Plan {
+    pub options: ServerOptions,
+    pub settings: Settings,
+    pub mode: RedisMode,
+    pub daemonizes: bool,
+    pub log_file: Option<PathBuf>,
+    pub pid_file: Option<PathBuf>,
+    /// The directive `aof-load-truncated`.
+    pub loads_truncated: bool,
+    /// A line for the log about each directive that has no effect.
+    pub notes: Vec<String>,
+}
+
+impl Plan {
+    /// Translates the directives. `umask` is the one with which the process was started.
+    pub fn new(given: &Directives, umask: u32) -> anyhow::Result<Plan> {
+        let stored =
+            STORED_DEFAULTS.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+        let mut sorted = Sorted { stored, ..Sorted::default() };
+        given.all.iter().try_for_each(|directive| sorted.add(directive))?;
+        let Sorted { settings, stored, save, mut notes } = sorted;
+
+        let (files, ports) = (files(given, umask)?, access::ports(given, umask)?);
+        let address = ports.tcp.first().map_or((Ipv4Addr::LOCALHOST, 0).into(), |it| it.address);
+        let mut config = Config::single(address.ip(), address.port(), &files.node_dir());
+        config.cluster.redis_cluster = false;
+        let allowed = [Allowed::No, Allowed::Yes, Allowed::Local].map(|it| (it.name(), it));
+        config.cluster.debug_command = given.choice("enable-debug-command", &allowed)?;
+        config.auth.users_file = given.path("aclfile")?.map(|path| given.dir.join(path));
+        let node = &mut config.nodes[0];
+        node.engine = given.parse("arakoon-engine", EngineKind::parse)?.unwrap_or(node.engine);
+        node.http = given.parse("arakoon-http", parse_listening_address)?;
+        if ports.tcp.iter().any(|port| port.has_tls) {
+            access::tls(given, &mut config)?;
+        } else if given.path("tls-cert-file")?.is_some() {
+            notes.push("tls-cert-file has no effect: as in Redis, only a tls-port has TLS".into());
+        }
+        let users = access::users(given, &config.auth, &mut notes)?;
+        let mut directives = shown(given, &files)?;
+        directives.insert("save", save.unwrap_or_else(|| SAVE_DEFAULT.to_owned()));
+
+        let supervisors = [("no", false), ("systemd", true), ("auto", true)];
+        let is_supervised = given.choice("supervised", &supervisors)?
+            && std::env::var_os("NOTIFY_SOCKET").is_some();
+        let daemonizes = given.switch("daemonize", false)? && !is_supervised;
+        Ok(Plan {
+            options: ServerOptions::standalone(config),
+            settings,
+            mode: RedisMode { ports, files, prefers_valkey: false, users, stored, directives },
+            daemonizes,
+            log_file: given.path("logfile")?,
+            pid_file: given.path("pidfile")?.or(daemonizes.then(|| "/var/run/redis.pid".into())),
+            loads_truncated: given.switch("aof-load-truncated", true)?,
+            notes,
+        })
+    }
+}
+
+fn files(given: &Directives, umask: u32) -> anyhow::Result<RedisFiles> {
+    let plain = |text: &str| match Path::new(text).file_name().is_some_and(|it| it == text) {
+        true => Ok(text.to_owned()),
+        false => Err("write a name without a directory; `dir` sets that"),
+    };
+    let name =
+        |name, default: &str| anyhow::Ok(given.parse(name, plain)?.unwrap_or(default.to_owned()));
+    Ok(RedisFiles {
+        dir: given.dir.clone(),
+        dump: name("dbfilename", "dump.rdb")?,
+        append_dir: name("appenddirname", "appendonlydir")?,
+        append_file: name("appendfilename", "appendonly.aof")?,
+        is_append_only: given.switch("appendonly", false)?,
+        mode: 0o666 & !umask,
+    })
+}
+
+fn shown(given: &Directives, files: &RedisFiles) -> anyhow::Result<BTreeMap<&'static str, String>> {
+    let default = std::env::var(PROTECTED_VARIABLE).map_or(Ok(true), |it| switch(it.as_bytes()));
+    let default = default.map_err(|why| anyhow!("{PROTECTED_VARIABLE}: {why}"))?;
+    let protected = if given.switch("protected-mode", default)? { "yes" } else { "no" };
+    let mut shown = BTreeMap::from([
+        ("appenddirname", files.append_dir.clone()),
+        ("appendfilename", files.append_file.clone()),
+        ("dbfilename", files.dump.clone()),
+        ("dir", files.dir.display().to_string()),
+        ("protected-mode", protected.to_owned()),
+    ]);
+    for (name, default) in SHOWN {
+        shown.insert(name, given.last(name).map_or(default.to_owned(), Directive::joined));
+    }
+    Ok(shown)
+}
+
+/// The validated directives, by their class.
+#[derive(Default)]
+struct Sorted {
+    settings: Settings,
+    stored: BTreeMap<String, String>,
+    save: Option<String>,
+    notes: Vec<String>,
+}
+
+impl Sorted {
+    fn add(&mut self, directive: &Directive) -> anyhow::Result<()> {
+        let Directive { place, name, values } = directive;
+        let (mut value, invalid) = (directive.joined(), |why: String| directive.error(why));
+        let mut note = |reason| self.notes.push(format!("{place}: {name} has no effect: {reason}"));
+        let class = Class::of(name, value.as_bytes());
+        match class.ok_or_else(|| directive.error("unknown directive; correct or remove it"))? {
+            Class::Refused(advice) => return Err(directive.error(advice)),
+            // Several lines add up, and an empty one removes those before it.
+            _ if name == "save" => {
+                let is_empty = save_points(&value).map_err(invalid)?.is_empty();
+                let earlier = self.save.take().filter(|_| !is_empty).unwrap_or_default();
+                self.save = Some(format!("{earlier} {value}").trim().to_owned());
+            }
+            _ if values.is_empty() => return Err(directive.error("the value is missing")),
+            _ if name == "appendonly" => self.notes.push(format!(
+                "{place}: appendonly only selects Redis' files: every write is on disk before it is acknowledged"
+            )),
+            Class::Harmless(reason) => {
+                // A flag without a value takes the next flag, such as --requirepass, for its value.
+                ensure!(values.len() == 1 || !value.starts_with("--"), directive.error("the value is missing"));
+                let lists = ["loadmodule", "oom-score-adj-values", "ignore-warnings", "replicaof", "slaveof", "rdma-bind"];
+                if !lists.contains(&name.as_str()) {
+                    directive.bytes()?;
+                }
+                note(reason);
+            }
+            Class::AtStart => {}
+            Class::Parameter => {
+                check_parameter(name, &value).map_err(invalid)?;
+                let parameters = &mut self.settings.parameters;
+                if let ("client-output-buffer-limit", Some(earlier)) = (name.as_str(), parameters.get(name)) {
+                    value = format!("{earlier} {value}");
+                }
+                parameters.insert(name.clone(), value);
+            }
+            Class::Stored => {
+                // In the spelling of CONFIG GET, an unchanged value needs no write, which a full disk refuses.
+                let respelled = match name.as_str() {
+                    "databases" if matches!(value.parse::<usize>(), Ok(1..DATABASES_MIN)) => {
+                        note("there are always at least 16");
+                        Some(DATABASES_MIN.to_string())
+                    }
+                    "notify-keyspace-events" => EventClasses::parse(value.as_bytes()).map(|it| it.to_string()),
+                    _ => memory_bytes(value.as_bytes()).map(|it| it.to_string()),
+                };
+                let value = respelled.unwrap_or(value);
+                stored_form(name, &value).map_err(invalid)?;
+                self.stored.insert(name.clone(), value);
+            }
+        }
+        Ok(())
+    }
+}
