@@ -34,7 +34,9 @@ def prepare(files: Path) -> None:
         "usr/local/bin/strip": b'#!/bin/sh\nexec cp "$4" "$3"\n',
         "etc/ssl/certs/ca-certificates.crt": b"",
     }
-    (files / "images.tar").write_bytes(images.archive(images.Image(images.BASE), images.Image(images.BUILDER, tools)))
+    # The classic builder also runs the stage `redis`, and the guest has no network.
+    base = images.Image(images.BASE, {"usr/local/bin/apt-get": b"#!/bin/sh\n"})
+    (files / "images.tar").write_bytes(images.archive(base, images.Image(images.BUILDER, tools)))
 
 
 def inspect(guest: Shell, service: str, template: str) -> str:

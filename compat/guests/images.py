@@ -15,8 +15,8 @@ from containers import PROJECT
 from guests import debian
 from machines import PATH, run
 
-# The images from which the Dockerfile's two stages start.
-BUILDER, BASE = re.findall(r"^FROM (\S+)", (PROJECT / "Dockerfile").read_text(), re.MULTILINE)
+# The images from which the Dockerfile's stages start.
+BUILDER, BASE = re.findall(r"^FROM (\S+)", (PROJECT / "Dockerfile").read_text(), re.MULTILINE)[:2]
 
 
 @dataclass
