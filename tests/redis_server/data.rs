@@ -1,0 +1,85 @@
+//! Loading and writing Redis' files.
+
+use std::io::{BufRead, BufReader};
+
+use super::*;
+
+const PART: &str = "appendonlydir/appendonly.aof.1.incr.aof";
+
+fn with_append_only_file(commands: &str) -> Site {
+    let (site, mut file) = (Site::new(), bytes::BytesMut::new());
+    for command in commands.split(';') {
+        resp::encode_request(&Vec::from_iter(command.split_whitespace()), &mut file);
+    }
+    site.write(PART, file);
+    site.write(
+        "appendonlydir/appendonly.aof.manifest",
+        "file appendonly.aof.1.incr.aof seq 1 type i\n",
+    );
+    site.write("redis.conf", "appendonly yes");
+    site
+}
+
+#[test]
+fn the_files_are_loaded_once_and_kept() {
+    let site = with_append_only_file("INCR n; INCR n; MULTI; INCR n; INCR n");
+    let original = site.read(PART);
+    site.refuses("--aof-load-truncated no", "Nothing was changed");
+    site.write("arakoon-node.loading/log/left-by-a-kill", "");
+    let node = site.start("");
+    site.expect("GET n", r#""2""#);
+    site.expect("SET n 3; SAVE", "+OK");
+    assert_eq!(site.read(&format!("{}/{PART}", site.names("redis-original")[0])), original);
+    assert_eq!(site.names("appendonly"), ["appendonly.aof"]);
+    site.expect("SET n 4", "+OK");
+    drop(node);
+    site.start("").stop();
+
+    for flags in ["", "--appendonly no"] {
+        fs::remove_dir_all(site.path("arakoon-node")).unwrap();
+        let _node = site.start(flags);
+        site.expect("GET n", r#""4""#);
+    }
+}
+
+#[test]
+fn a_partial_load_leaves_nothing() {
+    for rest in ["TS.ADD series 1 1", "SELECT 16; SET k v", "FT.CREATE index SCHEMA f TEXT"] {
+        let site = with_append_only_file(&format!("SET k v; {rest}"));
+        site.refuses("", "Nothing was changed");
+        assert!(site.names("arakoon").is_empty() && site.path(PART).exists());
+    }
+}
+
+#[test]
+fn the_file_of_another_program_is_neither_replaced_nor_ignored() {
+    let site = Site::new();
+    let node = site.start("");
+    site.write("dump.rdb", "foreign");
+    site.expect("SAVE", "has written dump.rdb");
+    site.expect("INFO persistence", "rdb_last_bgsave_status:err");
+    node.stop();
+    site.refuses("", "has written dump.rdb");
+    assert_eq!(site.read("dump.rdb"), "foreign");
+}
+
+#[test]
+fn files_follow_the_data_in_the_oldest_format() {
+    let site = Site::new();
+    let _node = site.start("");
+    for (commands, header) in [
+        ("HSET h f v; BGSAVE", "REDIS0010"),
+        ("HEXPIRE h 9999 FIELDS 1 f; CONFIG SET save '1 1'", "REDIS0012"),
+    ] {
+        site.expect(commands, "+");
+        eventually(header, || site.read("dump.rdb").starts_with(header).then_some(()));
+        eventually("SYNC sends that format", || {
+            let mut client = site.connect();
+            client.send(&["SYNC"]).unwrap();
+            let lines = BufReader::new(client.socket()).split(b'\n').map(Result::unwrap);
+            lines
+                .take_while(|it| !it.starts_with(b"-"))
+                .find(|it| it.starts_with(header.as_bytes()))
+        });
+    }
+}

@@ -1,0 +1,148 @@
+//! Flags and config files.
+
+use std::io::{Read, Write};
+use std::os::unix::net::UnixStream;
+
+use super::*;
+
+#[test]
+fn serve_demands_its_latest_password_and_names_the_files_of_redis() {
+    let site = Site::new();
+    site.write("password", "two\n");
+    site.write("arakoon-data/dump.rdb", "");
+    for (flags, right, wrong) in
+        [("--pass one", "one", "two"), ("--pass-file password", "two", "one"), ("", "two", "one")]
+    {
+        let _node = site.await_line(site.arakoon("serve", flags), "ready for clients");
+        site.expect("GET k", "-NOAUTH");
+        site.expect(&format!("AUTH {wrong}"), "-WRONGPASS");
+        site.expect(&format!("AUTH {right}; SET k v"), "+OK");
+        assert!(site.read("output").contains("dump.rdb"));
+    }
+}
+
+#[test]
+fn a_changed_flag_takes_effect_even_without_an_administrator() {
+    let site = Site::new();
+    let node = site.start("--user default on >one ~* +get --user app on >a ~* +set --databases 20");
+    site.expect("AUTH one; SET k v", "-NOPERM");
+    site.expect("AUTH app a; SET k v", "+OK");
+    drop(node);
+    let node =
+        site.start("--requirepass two --maxmemory 1gb --notify-keyspace-events KEA --timeout 900");
+    site.expect("AUTH one", "-WRONGPASS");
+    site.expect("AUTH two; ACL USERS", r#"["default"]"#);
+    site.expect(
+        "AUTH two; CONFIG GET maxmemory notify* timeout",
+        r#""1073741824", "notify-keyspace-events", "AKE", "timeout", "900""#,
+    );
+    drop(node);
+    let _node = site.start("");
+    site.expect("GET k", r#""v""#);
+    site.expect(
+        "CONFIG GET databases maxmemory notify*",
+        r#""16", "maxmemory", "0", "notify-keyspace-events", """#,
+    );
+    site.expect(
+        "CONFIG SET appendonly no lazyfree-lazy-expire yes save '9 9'; CONFIG GET save",
+        "9 9",
+    );
+    site.expect("CONFIG SET min-replicas-to-write 1", "add nodes");
+    site.expect("CONFIG SET dbfilename other", "immutable");
+}
+
+#[test]
+fn saved_users_survive_a_restart() {
+    let site = Site::new();
+    site.write("users.acl", "");
+    let node = site.start("--aclfile users.acl --requirepass one");
+    site.expect("AUTH one; ACL SETUSER app on >a +ping; ACL SAVE", "+OK");
+    drop(node);
+    let _node = site.start("--aclfile users.acl");
+    site.expect("PING", "-NOAUTH");
+    site.expect("AUTH app a; PING", "+PONG");
+}
+
+#[test]
+fn a_refusal_names_its_line_but_no_password() {
+    let site = Site::new();
+    for line in [
+        "rename-command CONFIG secret",
+        "replicaof 127.0.0.1 1",
+        "cluster-enabled yes",
+        "requirepass=secret",
+        "requirepass my secret",
+        "requirepass \"secret",
+        "user app on secret",
+        "appendonly true",
+        "appendfsync always requirepass secret",
+        "maxmemory lots",
+        "timeout -1",
+        "include redis.conf",
+    ] {
+        site.write("redis.conf", format!("# A comment\r\n{line}\r\n"));
+        site.refuses("", "redis.conf:2: ");
+        assert!(!site.read("output").contains("secret"), "{line}");
+    }
+    site.write("redis.conf", "");
+    site.refuses("--requirepass", "missing");
+    site.refuses("--appendfsync --requirepass secret", "missing");
+    assert!(site.names("arakoon").is_empty());
+}
+
+#[test]
+fn a_daemon_serves_its_socket_when_the_command_returns() {
+    struct Daemon<'a>(&'a Site);
+    impl Drop for Daemon<'_> {
+        fn drop(&mut self) {
+            let pid = self.0.read("pid").trim().parse().ok().and_then(Pid::from_raw);
+            let _ = pid.map(|pid| kill_process(pid, Signal::KILL));
+        }
+    }
+    let site = Site::new();
+    let _daemon = Daemon(&site);
+    site.write("redis.conf", b"\xef\xbb\xbfDaemonize yes\r\n# caf\xe9\r\ninclude more/*.conf");
+    site.write("more/a.conf", "unixsocket\tsocket\npidfile pid\nlogfile 'log'\nappendfsync no\n");
+    assert!(site.arakoon("redis-server redis.conf", "--port 0").succeeds());
+    assert!(site.path("pid").exists());
+    let (mut socket, mut replies) =
+        (UnixStream::connect(site.path("socket")).unwrap(), String::new());
+    socket.write_all(b"PING\r\nSHUTDOWN\r\n").unwrap();
+    socket.read_to_string(&mut replies).unwrap();
+    assert_eq!(replies, "+PONG\r\n");
+    assert!(site.path("dump.rdb").exists());
+    eventually("the daemon ends", || (!site.path("pid").exists()).then_some(()));
+    assert!(site.read("log").contains("a.conf:4: appendfsync has no effect"));
+}
+
+#[test]
+fn protected_mode_denies_other_addresses_until_there_is_a_password() {
+    use rustix::net::{AddressFamily, SocketAddrV4, SocketType, bind, connect, socket};
+    let site = Site::new();
+    let ping = || {
+        let socket = socket(AddressFamily::INET, SocketType::STREAM, None).unwrap();
+        bind(&socket, &SocketAddrV4::new([127, 0, 0, 2].into(), 0)).unwrap();
+        connect(&socket, &SocketAddrV4::new([127, 0, 0, 1].into(), site.port)).unwrap();
+        let (mut socket, mut reply) = (std::net::TcpStream::from(socket), [0; 7]);
+        socket.write_all(b"PING\r\n").and_then(|()| socket.read_exact(&mut reply)).unwrap();
+        reply
+    };
+    let _node = site.start("");
+    assert_eq!(&ping(), b"-DENIED");
+    site.expect("CONFIG SET protected-mode no", "+OK");
+    assert_eq!(&ping(), b"+PONG\r\n");
+    site.expect("CONFIG SET protected-mode yes requirepass one", "+OK");
+    assert_eq!(&ping(), b"-NOAUTH");
+}
+
+#[test]
+fn only_the_tls_port_demands_tls() {
+    let (site, secured) = (Site::new(), Site::new());
+    let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+    site.write("pem", made.cert.pem() + &made.signing_key.serialize_pem());
+    let flags = format!("--tls-port {} --tls-cert-file pem --tls-key-file pem", secured.port);
+    site.refuses(&flags, "tls-ca-cert-file");
+    let _node = site.start(&format!("{flags} --tls-auth-clients no"));
+    site.expect("PING", "+PONG");
+    secured.expect("PING", "requires TLS");
+}

@@ -1,0 +1,70 @@
+//! Follows `docs/replace-redis.md` on one machine.
+
+use super::*;
+
+fn blocks<'a>(page: &'a str, language: &'a str) -> impl Iterator<Item = &'a str> {
+    page.split("```").skip(1).step_by(2).filter_map(move |it| it.strip_prefix(language))
+}
+
+#[test]
+fn the_page_leads_from_redis_to_three_nodes() {
+    if ["redis-server", "redis-cli"].iter().any(|it| Command::new(it).arg("-v").output().is_err()) {
+        return test_support::report_skipped("the page needs redis-server and redis-cli");
+    }
+    let (site, first) = (Site::new(), free_ports(6));
+    let mut page =
+        include_str!("../../docs/replace-redis.md").replace("6379", &site.port.to_string());
+    for at in 0..6 {
+        let address = format!("10.0.0.{}:{}", 1 + at / 2, 4000 + at % 2 * 500);
+        page = page.replace(&address, &format!("127.0.0.1:{}", first + at));
+    }
+    let page =
+        page.replace("/etc/redis/", "").replace("/var/lib/redis/", "").replace("/var/lib/", "");
+    site.write("cluster.toml", blocks(&page, "toml\n").next().unwrap());
+    site.write("password.txt", "secret\n");
+    site.write(
+        "redis.conf",
+        format!("bind 127.0.0.1\nport {}\nrequirepass secret\nappendonly yes", site.port),
+    );
+    let spawn = |line: &str| {
+        let mut words = line.trim_end_matches(" &").split(' ');
+        let name = words.next().filter(|it| *it != "arakoon").map_or_else(program, PathBuf::from);
+        site.spawn(isolated_command(name).args(words).env("REDISCLI_AUTH", "secret"))
+    };
+
+    let mut servers = vec![site.await_line(spawn("redis-server redis.conf"), "Ready to accept")];
+    site.expect("AUTH secret; SADD steps redis", ":");
+    for (step, block) in blocks(&page, "sh\n").enumerate() {
+        for line in block.lines().filter(|line| !line.starts_with("export ")) {
+            if line.ends_with('&') || line.contains("redis-server") {
+                servers.push(site.await_line(spawn(line), "ready for clients"));
+                continue;
+            }
+            assert!(spawn(line).succeeds(), "{line}: {}", site.read("output"));
+            if line.contains("shutdown") {
+                assert!(servers.remove(0).succeeds());
+            }
+        }
+        site.expect(&format!("AUTH secret; SADD steps {step}"), ":");
+        if step == 1 {
+            // The other nodes must learn this although they start later.
+            site.expect("AUTH secret; CONFIG SET slowlog-max-len 77", "+OK");
+        }
+    }
+    eventually("three members are active", || {
+        spawn("arakoon member list --config cluster.toml").succeeds();
+        (site.read("output").matches(" active").count() == 3).then_some(())
+    });
+    for port in [first + 2, first + 4] {
+        let line =
+            format!("redis-cli --tls --cacert tls/ca.crt -p {port} config get slowlog-max-len");
+        eventually(&line, || {
+            (spawn(&line).succeeds() && site.read("output").contains("77")).then_some(())
+        });
+    }
+    drop(servers.remove(0));
+    site.expect("AUTH secret; SADD steps failover; SCARD steps", ":5");
+    site.expect("AUTH secret; CONFIG GET slowlog-max-len timeout", r#""77", "timeout", "300""#);
+    site.expect("SCARD steps", "-NOAUTH");
+    assert!(!site.path("dump.rdb").exists());
+}
