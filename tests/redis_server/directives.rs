@@ -146,3 +146,11 @@ fn only_the_tls_port_demands_tls() {
     site.expect("PING", "+PONG");
     secured.expect("PING", "requires TLS");
 }
+
+#[test]
+fn the_limit_on_arguments_is_named() {
+    let site = Site::new();
+    let (_node, mut client) = (site.start(""), site.connect());
+    client.send_bytes(b"*1100001\r\n").unwrap();
+    assert!(text::of(&client.receive().unwrap()).contains("at most 1048576 arguments"));
+}

@@ -5,6 +5,7 @@
 //! master. They have no socket or clock, so the simulator runs them too. `connection` and `nodes` give them
 //! both, and [`Proxy`] starts all parts. The nodes' side of the [`protocol`] is in `server/session/proxied/`.
 
+pub(crate) mod argument_limit;
 mod clients;
 mod closing;
 mod connection;

@@ -12,6 +12,7 @@ use crate::command::scripting::Name;
 use crate::command::spec::{Behaviour, Kind, Spec};
 use crate::command::table;
 use crate::net::tls::HANDSHAKE_BYTE;
+use crate::proxy::argument_limit;
 use crate::proxy::protocol::{NAME, ROUND_REQUESTS_MAX};
 
 /// No further request is decoded while the unanswered ones are so many, or so large.
@@ -151,7 +152,10 @@ impl Requests {
                     self.queue.push_back(queued);
                 }
                 Ok(None) => self.is_starved = true,
-                Err(error) => self.error = Some(error.reply()),
+                Err(error) => {
+                    self.error =
+                        argument_limit::explain(error, &self.input).or_else(|| Some(error.reply()))
+                }
             }
         }
         if self.input.is_empty() {

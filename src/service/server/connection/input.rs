@@ -99,6 +99,11 @@ impl Input {
         self.decoder.set_authenticated(is_authenticated);
     }
 
+    /// Returns a better reply than that of `error`, if the undecodable request has too many arguments.
+    pub fn explain(&self, error: DecodeError) -> Option<resp::Reply> {
+        crate::proxy::argument_limit::explain(error, &self.buffer)
+    }
+
     /// Decodes complete requests from the buffer into the queue, until `TURN_REQUESTS` or
     /// `TURN_BYTES` is reached. Before login it decodes one, which may be the login.
     pub fn decode(&mut self) {

@@ -250,7 +250,10 @@ impl<H: ConnectionHandler> Connection<H> {
         }
         match (state.input.undecodable, state.sending) {
             (Some(Undecodable::Malformed(error)), _) => {
-                state.handler.on_decode_error(error, &mut state.out);
+                match state.input.explain(error) {
+                    Some(reply) => reply.encode(resp::Protocol::Resp2, &mut state.out),
+                    None => state.handler.on_decode_error(error, &mut state.out),
+                }
                 self.write().await?;
                 Err(End::Graceful)
             }
