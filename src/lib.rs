@@ -1,12 +1,13 @@
 //! Arakoon is a replicated, strictly serializable key-value store that speaks the Redis protocol.
 //!
 //! Most users run the program `arakoon`, and connect to it with any Redis client. This library is for a
-//! program that runs a node in its own process, or that builds on the tools.
+//! program that runs a node in its own process, or that reads a cluster's config and status.
 //!
 //! # Start a node inside a program
 //!
 //! The example runs a cluster of one node, writes a key, and stops the node. For a node of a larger cluster,
-//! read the config with [`config::Config::load`], and call [`directory::ServerOptions::for_node`].
+//! read the config with [`config::ConfigFile::load`], call [`directory::ServerOptions::for_node`], and pass the
+//! node's settings to [`server::startup::Server::load_with_settings`].
 //!
 //! ```
 //! use std::net::Ipv4Addr;
@@ -61,14 +62,18 @@
 //! }
 //! ```
 //!
-//! `docs/internals/architecture.md` describes the modules below and follows one command through them.
+//! This documentation hides the internals that earlier releases exported. They keep compiling, and
+//! `docs/internals/architecture.md` describes them.
 
+mod exports;
+#[doc(hidden)]
 mod forwarding;
 
-pub use arakoon_replication::{
-    config, directory, disk, net, node, paxos, peers, snapshot, status, transaction_log,
-};
-pub use arakoon_state::{json, keyspace, lua, planted, rdb, store};
-pub use arakoon_subcommands::{check, cli, dev};
-pub use arakoon_tools::{bench, client, export, import, terminal};
-pub use forwarding::{admin, backup, command, proxy, search, server};
+pub use exports::replication::*;
+pub use exports::service::*;
+pub use exports::state::*;
+pub use exports::subcommands::*;
+pub use exports::tools::*;
+#[doc(hidden)]
+#[allow(deprecated, reason = "only its users are to be warned")]
+pub use forwarding::head;

@@ -379,14 +379,21 @@ fn violations(module: &str, text: &str) -> Vec<String> {
                 violations.push(format!("{module} imports {}", first_word(&path)));
             }
         }
-    } else if !["", "lib", "main", "forwarding", "planted", "paxos"].contains(&module) {
+    } else if !["", "lib", "main", "exports", "forwarding", "planted", "paxos"].contains(&module) {
         violations.push(format!("{module} is not in IMPORTS"));
     }
     // Tests are built with every feature, so `tests/library` would miss a path that users lack.
     let lines: Vec<&str> = code.lines().map(str::trim).collect();
     let hides_export = |it: &[&str]| {
-        it[0].starts_with("#[cfg(") && it[0].contains("feature") && it[1].starts_with("pub ")
+        it[0].starts_with("#[cfg(")
+            && it[0].contains("feature")
+            && it[1].starts_with("pub ")
+            && !it[1].contains("::planted::")
     };
+    let is_glob = |line: &&str| line.starts_with("pub use arakoon_") && line.contains('*');
+    if ["lib", "exports", "forwarding"].contains(&module) && lines.iter().any(is_glob) {
+        violations.push("exports items without naming them".into());
+    }
     if module != "planted" && lines.windows(2).any(hides_export) {
         violations.push("exports an item only with a feature".into());
     }
@@ -489,6 +496,7 @@ fn the_checks_detect_violations() {
         ("client", "use crate::{status::NodeInfo, server::Shared};", "client imports server"),
         ("import", "use clap::Args;", "names clap outside of cli"),
         ("disk", "#[cfg(feature = \"x\")]\npub use a::B;", "exports an item only with a feature"),
+        ("exports", "pub use arakoon_state::json::*;", "exports items without naming them"),
         ("unlisted", "", "unlisted is not in IMPORTS"),
         ("store", "fn f() { todo!() }", "names todo!"),
         ("", "unsafe { f() }", "names unsafe "),

@@ -384,7 +384,7 @@ fn every_mode_gives_the_result_of_the_command_alone() -> std::io::Result<()> {
 
 #[test]
 fn the_modes_find_a_round_that_records_questions() -> std::io::Result<()> {
-    use arakoon::planted::{Bug, plant};
+    use arakoon_state::planted::{Bug, plant};
     let path = scripts().into_iter().find(|path| path.ends_with("script_questions.script"));
     plant(Some(Bug::QuestionsRecordedAsReply));
     let differences = compare_modes(&path.expect("the script exists"))?.differences;

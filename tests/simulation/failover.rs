@@ -273,7 +273,7 @@ fn a_replaced_master_that_still_has_its_lease_describes_no_data() {
 /// This shows that the test above can fail.
 #[test]
 fn without_the_read_lease_such_a_master_causes_stale_reads() {
-    use arakoon::planted::{Bug, plant};
+    use arakoon_state::planted::{Bug, plant};
     for (bug, on_replica) in [
         (Bug::ReadsWithoutReadLease, false),
         (Bug::LeaseEndIgnored, false),

@@ -259,7 +259,7 @@ impl World {
         let new = entry.index > before.index;
         let job = ApplyJob { entries: vec![(entry.clone(), waiters)] };
         let frozen = process.applier.apply(job);
-        arakoon::planted::plant_panics(false);
+        arakoon_state::planted::plant_panics(false);
         let frozen = match frozen {
             Ok(frozen) => frozen,
             Err(error) => return self.fail(node, error.to_string()),

@@ -40,7 +40,7 @@ impl World {
             Panics::OnFirstNode => self.plan.member_count == 1,
         };
         let is_poisoned = index.0.is_multiple_of(ENTRIES_PER_PANIC) && index <= self.panics_until;
-        arakoon::planted::plant_panics(is_poisoned && (is_everywhere || node == 0));
+        arakoon_state::planted::plant_panics(is_poisoned && (is_everywhere || node == 0));
         if is_poisoned && is_everywhere {
             // If the master that proposed a panicking command is gone, the nodes may skip that
             // command only with the operator's permission.
