@@ -48,17 +48,17 @@ mod world;
 
 use plan::Plan;
 use runner::{replay, run, run_many, selected_seed};
-use test_support::selected_seeds;
+use test_support::{selected_seeds, share_of_seeds};
 
 /// The same allocator as in the `arakoon` binary.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Runs the first 50 seeds, or those of `ARAKOON_SEEDS`. With `ARAKOON_SECONDS=N`, it runs seeds
+/// Runs up to 50 seeds, or those of `ARAKOON_SEEDS`. With `ARAKOON_SECONDS=N`, it runs seeds
 /// from the first of them on for that many seconds.
 #[test]
 fn many_seeds() {
-    let seeds = selected_seeds(50);
+    let seeds = selected_seeds(share_of_seeds(50));
     let seconds = std::env::var("ARAKOON_SECONDS").ok().map(|text| {
         let seconds =
             text.parse().unwrap_or_else(|_| panic!("ARAKOON_SECONDS is {text:?}, not a number"));

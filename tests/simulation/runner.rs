@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use test_support::selected_seeds;
+use test_support::{selected_seeds, share_of_seeds};
 
 use crate::checker::Violation;
 use crate::checker::history::{Op, Outcome};
@@ -123,20 +123,22 @@ pub fn replay(plan: Plan) {
 }
 
 /// Runs the [`selected_seeds`] of a scenario, and returns the sum of their counts. If there is a
-/// [`selected_seed`], it replays only that one, and returns `None`.
+/// [`selected_seed`], it replays only that one, and returns `None`. It also returns `None` after a
+/// [`share_of_seeds`], because only all `count` seeds are sure to reach every case.
 pub fn run_seeds(count: u64, plan: fn(u64) -> Plan) -> Option<Counts> {
     if let Some(seed) = selected_seed() {
         replay(plan(seed));
         return None;
     }
-    let seeds = selected_seeds(count);
+    let seeds = selected_seeds(share_of_seeds(count));
+    let is_whole = seeds == selected_seeds(count);
     let (failed, counts) = run_counting(seeds, None, plan);
     println!("{counts:#?}");
     assert!(
         failed.is_empty(),
         "seeds {failed:?} failed; run this test with ARAKOON_SEED=N to replay one"
     );
-    Some(counts)
+    is_whole.then_some(counts)
 }
 
 /// Runs one simulation for each of `seeds`, stopping early once the duration `at_most` has passed.

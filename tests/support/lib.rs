@@ -33,7 +33,7 @@ pub use process::{
 };
 pub use proxy::Proxy;
 pub use redis::Redis;
-pub use variables::{check_variables, env_number, selected_seeds};
+pub use variables::{check_variables, env_number, selected_seeds, share_of_seeds};
 
 /// How long a test waits for a condition before it fails.
 pub const WAIT_TIMEOUT: Duration = Duration::from_secs(60);

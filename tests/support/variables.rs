@@ -35,6 +35,12 @@ pub fn env_number(variable: &str, default: usize) -> usize {
     }
 }
 
+/// Returns how many of a long test's `count` seeds to run: a quarter, or all with `ARAKOON_ALL_SEEDS=1`,
+/// which `.ci/run` sets.
+pub fn share_of_seeds(count: u64) -> u64 {
+    if env_number("ARAKOON_ALL_SEEDS", 0) == 0 { count.div_ceil(4) } else { count }
+}
+
 /// Returns the seeds that `ARAKOON_SEEDS` selects, as `FROM..TO` or as a count, or else `0..count`.
 pub fn selected_seeds(count: u64) -> std::ops::Range<u64> {
     check_variables();

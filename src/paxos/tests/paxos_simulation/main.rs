@@ -32,13 +32,13 @@ use runner::{run, run_many};
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// The number of seeds in an ordinary test run.
+/// The number of seeds in `.ci/run`.
 const SEEDS: u64 = 2_000;
 
 /// `ARAKOON_SEEDS=FROM..TO` selects other seeds. With `ARAKOON_SECONDS=N`, the test runs seeds from
 /// `FROM` on for that long.
 fn run_seeds(plan: fn(u64) -> Plan, replay: &str) {
-    let seeds = variables::selected_seeds(SEEDS);
+    let seeds = variables::selected_seeds(variables::share_of_seeds(SEEDS));
     let seconds = Some(variables::env_number("ARAKOON_SECONDS", 0) as u64).filter(|it| *it > 0);
     let end = if seconds.is_some() { u64::MAX } else { seeds.end };
     let failed = run_many(plan, replay, seeds.start..end, seconds.map(Duration::from_secs));
