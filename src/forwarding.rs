@@ -295,6 +295,7 @@ pub(crate) mod command {
 }
 
 pub(crate) mod config {
+    #[doc(hidden)]
     pub use crate::config::{
         SNAPSHOT_EVERY_BYTES_DEFAULT as HEAD_EVERY_BYTES_DEFAULT,
         refuse_shell_expansion as path_without_shell,
@@ -326,6 +327,7 @@ pub(crate) mod keyspace {
 }
 
 pub(crate) mod node {
+    #[doc(hidden)]
     pub use crate::node::{
         Callback as Then, DriverSetup as Start, FrozenState as Frozen,
         HandOverRequest as HandOverOrder, NodeDependencies as Surroundings, NodeEvent as News,
@@ -402,6 +404,7 @@ pub(crate) mod search {
 }
 
 pub(crate) mod server {
+    #[doc(hidden)]
     pub use crate::server::{
         ClientRefusal as Refusal, ClientSubmission as Submission,
         FailoverRefused as HandOverRefused, FailoverRequest as HandOver,
@@ -409,6 +412,7 @@ pub(crate) mod server {
 
     /// Deprecated: use [`crate::status::NodeRole`]. A type alias could warn, but its variants could not be
     /// imported.
+    #[doc(hidden)]
     pub use crate::status::NodeRole;
 
     /// What a node reports about itself.
@@ -519,6 +523,7 @@ pub(crate) mod server {
         pub use crate::server::statistics::slowlog::Slowlog;
     }
     pub(crate) mod startup {
+        #[doc(hidden)]
         pub use crate::directory::ServerOptions;
 
         use std::path::Path;
