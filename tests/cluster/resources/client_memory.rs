@@ -135,6 +135,9 @@ fn large_requests_and_transactions_take_turns() {
     setup.within_memory(|| {
         setup.run_clients(300, |client| {
             assert_eq!(call(client, &["PUBLISH", "unheard", &value]), Reply::Integer(0));
+            let discarded = [vec!["MULTI"], vec!["SET", "k", &value[..MIB / 2]], vec!["DISCARD"]];
+            let replies = client.pipeline(&discarded).expect("all replies");
+            assert_eq!(replies, [Reply::OK, Reply::QUEUED, Reply::OK]);
         });
     });
     let mut transaction = vec![vec!["SET", "k", &value[..10_000]]; 100];

@@ -29,6 +29,10 @@ impl Kept {
         self.part_bytes + self.transaction_bytes
     }
 
+    pub fn transaction_bytes(&self) -> usize {
+        self.transaction_bytes
+    }
+
     /// Sets the requests for a part of the state. If they are empty, the part needs none.
     pub fn keep(&mut self, key: Bytes, requests: Bytes) {
         if key[..] == [Part::Watches as u8] {

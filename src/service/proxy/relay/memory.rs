@@ -29,11 +29,15 @@ impl Relay {
             () if self.is_blocked() => Need::Immediate,
             () if self.is_output_full() => Need::Ordinary,
             () if !self.requests.is_empty() => Need::Optional,
-            // The transaction holds memory on the node, for which the proxy's other clients may be waiting.
-            () if self.is_in_transaction() => Need::Immediate,
+            // The transaction may hold memory on the node for which the proxy's other clients wait.
+            () if self.kept.transaction_bytes() > PIECE_BYTES / 2 => Need::Immediate,
             () => Need::Urgent,
         };
-        memory.readable_bytes(self.requests.held_bytes(), self.requests.missing_bytes(), need)
+        memory.readable_bytes(self.held_input_bytes(), self.requests.missing_bytes(), need)
+    }
+
+    fn held_input_bytes(&self) -> usize {
+        self.requests.held_bytes() + self.kept.transaction_bytes()
     }
 
     /// Records what the relay waits for, before its connection sleeps.
@@ -45,7 +49,7 @@ impl Relay {
     /// Records the sizes of the buffers. Returns whether [`Relay::advance`] has more output now.
     pub(in crate::proxy) fn count_memory(&mut self, memory: &Account) -> bool {
         if self.requests.take_has_shrunk() {
-            memory.set_input(self.requests.held_bytes());
+            memory.set_input(self.held_input_bytes());
         }
         let unsent_bytes = self.to_client.len();
         if let Some(frame_bytes) = self.incomplete_frame_bytes() {
