@@ -91,8 +91,13 @@ impl Ingest for WatchedEngine {
     }
 
     fn ingest(&self, changes: &mut dyn Iterator<Item = Change>) -> Result<(), StoreError> {
-        let mut changes = changes.inspect(|_| {
+        // The caller may wait for disk space between two changes, which is no fault of the engine.
+        let mut changes = std::iter::from_fn(|| {
+            self.calls.running.fetch_sub(1, Relaxed);
+            let change = changes.next();
+            self.calls.running.fetch_add(1, Relaxed);
             self.calls.steps.fetch_add(1, Relaxed);
+            change
         });
         self.watched(|engine| match engine.ingest() {
             Some(ingest) => ingest.ingest(&mut changes),
@@ -250,6 +255,19 @@ mod tests {
         fn close(&self) -> Result<(), StoreError> {
             self.0.close()
         }
+    }
+
+    #[test]
+    fn an_ingestion_that_waits_for_its_caller_is_not_stuck() {
+        let (engine, calls) = WatchedEngine::new(Box::new(MemoryEngine::new()));
+        let sample = |seconds| calls.stuck_for(Instant::now() + Duration::from_secs(seconds));
+        let mut samples = Vec::new();
+        let mut changes = std::iter::from_fn(|| {
+            samples.extend([1, 2].map(sample));
+            None
+        });
+        Ingest::ingest(&engine, &mut changes).expect("ingests");
+        assert_eq!(samples, [Duration::ZERO; 2]);
     }
 
     #[test]
