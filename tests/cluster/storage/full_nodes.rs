@@ -211,7 +211,7 @@ fn deleting_data_frees_the_disks_of_all_nodes() {
 #[test]
 fn a_restart_does_not_forget_that_the_data_has_shrunk() {
     let Some(mut nodes) = Nodes::start(1) else { return };
-    let script = "for i = 0, 39 do redis.call('set', i, string.rep('v', 1000000)) end return 1";
+    let script = "for i = 10, 49 do redis.call('set', i, string.rep('v', 1000000)) end return 1";
     nodes.write(&["EVAL", script, "0"]);
     nodes.cluster.stop_all();
     nodes.cluster.start_all();
@@ -219,7 +219,8 @@ fn a_restart_does_not_forget_that_the_data_has_shrunk() {
     nodes.fill(0, NEARLY_FULL_MIB);
     let before = nodes.number("applied_index");
     // The engine keeps a file of which less than half is garbage, so only a rebuild frees the space.
-    nodes.delete(16);
+    let every_third: String = (11..50).step_by(3).map(|it| format!(" {it}")).collect();
+    nodes.write(&format!("DEL{every_third}").split(' ').collect::<Vec<_>>());
     let deleted = eventually("the node reports the deletion", || {
         nodes.number("applied_index").filter(|it| Some(*it) > before)
     });

@@ -193,7 +193,7 @@ impl FjallEngine {
         rows.rotate_memtable().map(drop)
     }
 
-    /// Tells the budget how far compaction has fallen behind. It pauses no more well before writes stall.
+    /// Tells the budget how far compaction has fallen behind. Its pauses end before writes stall.
     fn publish_urgency(&self, rows: &Keyspace) {
         let trigger = f64::from(L0_COMPACTION_TRIGGER);
         self.tables.budget.set_engine_urgency(rows.l0_table_count() as f64 / trigger - 1.0);

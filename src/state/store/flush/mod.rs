@@ -190,8 +190,9 @@ impl Flusher {
     fn step(&mut self, shared: &Shared, limits: &FlushLimits) -> Result<FlushProgress, StoreError> {
         let Some(mut current) = self.current.take() else {
             if self.owed_rows > 0 && !self.retired.is_empty() {
-                self.owed_rows = self.owed_rows.saturating_sub(shared.options.flush_batch_rows);
-                return self.reclaimer.step(shared, &mut self.retired, limits.bytes_max);
+                let progress = self.reclaimer.step(shared, &mut self.retired, limits.bytes_max);
+                self.owed_rows = self.owed_rows.saturating_sub(self.reclaimer.done_rows);
+                return progress;
             }
             return match self.start_memtables(shared, limits)? {
                 FlushProgress::Idle => match spill_blocked(shared, limits)? {

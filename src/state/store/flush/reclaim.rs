@@ -29,6 +29,8 @@ const FREE_BYTES_MIN: usize = 16 << 20;
 /// A rewrite begins only if this many times the size of its rows is free. The engine's files are
 /// larger than the rows, and the log and the flushes need space meanwhile.
 const COPY_SPACE_FACTOR: u64 = 4;
+/// A purge joins this many batches if each write to the engine may take a file of its own.
+const BATCHES_PER_RUN: usize = 16;
 const NO_SPACE: &str = "the disk has no space for a copy of the remaining data";
 
 /// The unfinished work on retired spaces.
@@ -39,6 +41,8 @@ pub(in crate::store) struct Reclaimer {
     phase: Phase,
     /// The rest of the space that is being purged. A scan from its start would pass all tombstones again.
     purged: Option<RowReader>,
+    /// The rows that the last step has deleted. A step of another phase counts as a batch.
+    pub done_rows: usize,
 }
 
 #[derive(Default)]
@@ -80,12 +84,17 @@ impl RowReader {
     }
 
     fn read(&mut self, shared: &Shared) -> Result<Vec<Change>, StoreError> {
+        self.read_batches(shared, 1)
+    }
+
+    fn read_batches(&mut self, shared: &Shared, count: usize) -> Result<Vec<Change>, StoreError> {
         let Some((first, end)) = self.ranges.pop_front() else { return Ok(Vec::new()) };
         let (mut rows, mut bytes, mut has_room) = (Vec::new(), 0, true);
         shared.engine.scan(&first, end.as_deref(), false, &mut |row, value| {
             bytes += row.len() + value.len();
             rows.push((Bytes::copy_from_slice(row), Some(value)));
-            has_room = rows.len() < shared.options.flush_batch_rows && bytes < BATCH_BYTES_MAX;
+            has_room =
+                rows.len() < count * shared.options.flush_batch_rows && bytes < BATCH_BYTES_MAX;
             has_room
         })?;
         self.bytes += bytes as u64;
@@ -106,6 +115,7 @@ impl Reclaimer {
         free_bytes: usize,
     ) -> Result<FlushProgress, StoreError> {
         let rewrite = shared.engine.rewrite();
+        self.done_rows = shared.options.flush_batch_rows;
         if self.spaces.is_empty() {
             if all_retired.is_empty() {
                 let worked = shared.engine.collect_garbage()?;
@@ -165,8 +175,10 @@ impl Reclaimer {
     ) -> Result<(), StoreError> {
         let Some(&space) = self.spaces.first() else { return Ok(()) };
         let mut rest = self.purged.take().unwrap_or_else(|| RowReader::within(&[space].into()));
+        let batches = if shared.ingests_into_runs { BATCHES_PER_RUN } else { 1 };
         let deleted: Vec<Change> =
-            rest.read(shared)?.into_iter().map(|(row, _)| (row, None)).collect();
+            rest.read_batches(shared, batches)?.into_iter().map(|(row, _)| (row, None)).collect();
+        self.done_rows = deleted.len();
         if !deleted.is_empty() {
             shared.engine.apply(&deleted)?;
         }

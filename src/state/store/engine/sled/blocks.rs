@@ -31,7 +31,7 @@ use super::block::{
 use super::digest::{DigestRecord, share_of};
 use super::guarded;
 use super::long_rows::{self, LONG_ROW, STUB_BYTES, is_long, stub_of};
-use super::value_log::{LogOptions, ValueLog};
+use super::value_log::{GARBAGE_DIVISOR, LogOptions, ValueLog};
 use crate::store::change::Change;
 use crate::store::rows::StoreError;
 
@@ -344,13 +344,13 @@ impl Blocks {
             }
         }
         steps.extend(Some(batch).filter(|batch| !batch.writes.is_empty()));
-        self.files.bound_garbage(self.commit_steps(steps)?, || self.collect())
+        self.files.bound_garbage(self.commit_steps(steps)?, || self.collect(GARBAGE_DIVISOR))
     }
 
-    /// Copies the next live blocks of a file that is mostly garbage. See [`ValueLog::examine`].
-    pub fn collect(&self) -> Result<u64, StoreError> {
+    /// Copies the next live blocks of a file with much garbage. See [`ValueLog::examine`].
+    pub fn collect(&self, garbage_divisor: u64) -> Result<u64, StoreError> {
         let mut steps = Vec::new();
-        let examined_bytes = self.files.examine(|key, pointer| {
+        let examined_bytes = self.files.examine(garbage_divisor, |key, pointer| {
             let stored = guarded(|| self.db.get(key))?;
             let Some(stored) = stored.filter(|it| pointer_in(key, it) == Some(pointer)) else {
                 return Ok(false);

@@ -9,7 +9,7 @@ use bytes::Bytes;
 
 use super::blocks::Blocks;
 use super::value_files::Pointer;
-use super::value_log::{LogOptions, ValueLog};
+use super::value_log::{GARBAGE_DIVISOR, LogOptions, ValueLog};
 use crate::store::change::Change;
 use crate::store::local_rows::LOCAL_FIRST;
 use crate::store::rows::StoreError;
@@ -79,7 +79,7 @@ impl LargeValues {
 
     /// Does one step of garbage collection. Returns `false` if there was nothing to collect.
     pub fn collect_garbage(&self) -> Result<bool, StoreError> {
-        Ok(self.collect()? > 0 || self.blocks.collect()? > 0)
+        Ok(self.collect()? > 0 || self.blocks.collect(GARBAGE_DIVISOR)? > 0)
     }
 
     /// Makes the files of values and of blocks durable.
@@ -119,7 +119,7 @@ impl LargeValues {
     /// Copies the next live values of a file that is mostly garbage. See [`ValueLog::examine`].
     fn collect(&self) -> Result<u64, StoreError> {
         let (mut live, mut near) = (Vec::new(), None);
-        let examined_bytes = self.values.examine(|row, pointer| {
+        let examined_bytes = self.values.examine(GARBAGE_DIVISOR, |row, pointer| {
             let stored = self.blocks.get_near(row, &mut near)?;
             let Some(stored) = stored.filter(|it| Pointer::decode(row, it) == Some(pointer)) else {
                 return Ok(false);

@@ -16,15 +16,17 @@ mod tests;
 
 use std::fs;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 
 use self::run::{Probe, Run, RunName, RunScan, RunWriter, detached, path_of};
-use self::schedule::{Backlog, combines};
+use self::schedule::Backlog;
 use super::appender::failed;
 use super::large_values::LargeValues;
+use super::value_log::TIGHT_GARBAGE_DIVISOR;
 use crate::store::change::{Change, change_bytes};
 use crate::store::disk_budget::DiskBudget;
 use crate::store::engine::EngineRows;
@@ -34,8 +36,6 @@ use crate::store::rows::StoreError;
 /// The row with the [`RunName`]s, oldest first, in postcard's encoding. It sorts after all rows of the
 /// store, and before the adapter's other rows.
 const LIST: &[u8] = b"\xff\xff\xff\xff\xfe";
-/// One step of a merge takes at most this many changes.
-const STEP_CHANGES: usize = 512;
 /// While the backlog is at its limit, each byte of a new run pays for merging this many.
 const MERGED_PER_WRITTEN: u64 = 2;
 
@@ -44,6 +44,8 @@ pub(super) struct Layers {
     /// Oldest first.
     runs: Vec<Arc<Run>>,
     sled: Arc<LargeValues>,
+    /// See [`Backlog::skips`].
+    skips: Arc<AtomicU64>,
 }
 
 impl EngineRows for Layers {
@@ -63,19 +65,25 @@ impl EngineRows for Layers {
         let end = Some(end.map_or(LIST, |end| end.min(LIST)));
         let mut newer = scan_runs(&self.runs, first, end, reverse)?;
         let mut continues = true;
+        let mut visit = |row: &[u8], value: Option<Bytes>| {
+            if value.is_none() {
+                self.skips.fetch_add(1, Relaxed);
+            }
+            value.is_none_or(|value| visit(row, value))
+        };
         self.sled.blocks().scan(first, end, reverse, &mut |row, stored| {
             while let Some((next, value)) = newer.next_through(row)? {
-                continues = value.is_none_or(|value| visit(&next, detached(&value)));
+                continues = visit(&next, value.as_ref().map(detached));
                 if next == row || !continues {
                     return Ok(continues);
                 }
             }
             let value = self.sled.resolve(row, Bytes::copy_from_slice(stored))?;
-            continues = value.is_none_or(|value| visit(row, value));
+            continues = visit(row, value);
             Ok(continues)
         })?;
         while continues && let Some((next, value)) = newer.next().transpose()? {
-            continues = value.is_none_or(|value| visit(&next, detached(&value)));
+            continues = visit(&next, value.as_ref().map(detached));
         }
         Ok(())
     }
@@ -130,8 +138,8 @@ pub(super) struct Runs {
 struct Writer {
     last_number: u64,
     synced_number: u64,
-    /// The number of runs that are being merged, and their changes that sled still lacks.
-    merge: Option<(usize, Merged<RunScan>)>,
+    /// The runs that are being merged, and their changes that sled still lacks.
+    merge: Option<(Backlog, Merged<RunScan>)>,
 }
 
 /// Keeps the caller from taking a full disk for a failure that has changed nothing.
@@ -163,7 +171,8 @@ impl Runs {
         let (runs, sled) = (runs.collect::<Result<_, _>>()?, Arc::new(sled));
         let last_number = names.last().map_or(0, |name| name.number);
         let writer = Mutex::new(Writer { last_number, ..Writer::default() });
-        let current = RwLock::new(Arc::new(Layers { runs, sled: sled.clone() }));
+        let current =
+            RwLock::new(Arc::new(Layers { runs, sled: sled.clone(), skips: Arc::default() }));
         budget.set_engine_urgency(0.0);
         Ok(Runs { sled, directory, budget, writer, pins: Mutex::default(), current })
     }
@@ -222,36 +231,37 @@ impl Runs {
             Ok(change)
         });
         let run = self.write_run(number, &mut changes)?;
-        self.change_list(|runs| runs.push(run))
+        self.change_list(|runs| runs.push(run.into()))
     }
 
     fn write_run(
         &self,
         number: u64,
         changes: &mut dyn Iterator<Item = Result<Change, StoreError>>,
-    ) -> Result<Arc<Run>, StoreError> {
+    ) -> Result<Run, StoreError> {
         let mut run = RunWriter::create(&self.directory, number, &self.budget)?;
         let written =
             changes.map(|change| run.push(change?)).find(Result::is_err).unwrap_or(Ok(()));
         // If the removal fails too, the next start removes the file.
         let remove = |_: &_| drop(fs::remove_file(path_of(&self.directory, number)));
-        written.and_then(|()| run.finish()).map(Arc::new).inspect_err(remove)
+        written.and_then(|()| run.finish()).inspect_err(remove)
     }
 
     /// Bounds the number of runs, however small the batches are and however long a snapshot lives.
     fn combine_newest(&self, writer: &mut Writer) -> Result<(), StoreError> {
-        let merging = writer.merge.as_ref().map_or(0, |(count, _)| *count);
+        let merging = writer.merge.as_ref().map_or(0, |(merged, _)| merged.runs);
         loop {
             let layers = self.current();
             let count = layers.runs.len();
             let Some(pair @ [older, newer]) = layers.runs[merging..].last_chunk() else { break };
-            if !combines(count, older.name.bytes, newer.name.bytes) {
+            if !self.backlog(&layers.runs)?.combines(older.name.bytes, newer.name.bytes) {
                 break;
             }
             writer.last_number += 1;
-            let run =
+            let mut run =
                 self.write_run(writer.last_number, &mut scan_runs(pair, &[], None, false)?)?;
-            self.change_list(|runs| drop(runs.splice(count - 2.., [run])))?;
+            run.waits_since = older.waits_since;
+            self.change_list(|runs| drop(runs.splice(count - 2.., [run.into()])))?;
         }
         Ok(())
     }
@@ -267,7 +277,8 @@ impl Runs {
             self.budget.set_engine_urgency(self.backlog(&runs)?.urgency());
             self.sled.blocks().write(vec![(Bytes::from_static(LIST), Some(list.into()))], true)?;
             self.sled.blocks().flush()?;
-            *self.current.write() = Arc::new(Layers { runs, sled: self.sled.clone() });
+            *self.current.write() =
+                Arc::new(Layers { runs, sled: self.sled.clone(), skips: before.skips.clone() });
             (before.runs.iter().map(|run| run.name.number))
                 .filter(|number| names.iter().all(|name| name.number != *number))
                 .try_for_each(|number| fs::remove_file(path_of(&self.directory, number)))
@@ -284,37 +295,46 @@ impl Runs {
             bytes: runs.iter().map(|run| run.name.bytes).sum(),
             changes: runs.iter().map(|run| run.changes()).sum(),
             tombstones: runs.iter().map(|run| run.tombstones()).sum(),
-            age: oldest.opened_at.elapsed(),
+            skips: self.current().skips.load(Relaxed),
+            age: oldest.waits_since.elapsed(),
             blocks_bytes: self.sled.blocks().bytes(),
             free_bytes: disk.f_bavail.saturating_mul(disk.f_frsize),
         })
     }
 
-    /// Returns how many of the oldest `runs` are due for a merge.
-    fn due(&self, runs: &[Arc<Run>]) -> Result<usize, StoreError> {
+    /// Returns those of the oldest `runs` that are due for a merge, if the disk has room for it.
+    fn due(&self, runs: &[Arc<Run>]) -> Result<Option<Backlog>, StoreError> {
         let pinned = self.pinned().unwrap_or(u64::MAX);
         let runs = &runs[..runs.partition_point(|run| run.name.number <= pinned)];
         let (backlog, mut bytes) = (self.backlog(runs)?, 0);
+        if !backlog.is_due() {
+            return Ok(None);
+        }
         let fitting = runs.iter().take_while(|run| {
             bytes += run.name.bytes;
             bytes <= backlog.merged_bytes_max()
         });
-        Ok(if backlog.is_due() { fitting.count().max(1) } else { 0 })
+        Ok(Some(self.backlog(&runs[..fitting.count().max(1)])?).filter(Backlog::fits))
     }
 
     /// Merges the next changes into sled, and returns their size. Returns `None` if no merge is due.
     fn merge_step(&self, writer: &mut Writer) -> Result<Option<u64>, StoreError> {
-        let (count, mut left) = match writer.merge.take() {
+        if writer.merge.as_ref().is_some_and(|(merged, _)| merged.is_tight())
+            && self.sled.blocks().collect(TIGHT_GARBAGE_DIVISOR)? > 0
+        {
+            return Ok(Some(0));
+        }
+        let (merged, mut left) = match writer.merge.take() {
             Some(merge) => merge,
             None => {
                 let runs = &self.current().runs;
-                let count @ 1.. = self.due(runs)? else { return Ok(None) };
-                tracing::debug!(runs = count, "merging runs into sled");
-                (count, scan_runs(&runs[..count], &[], None, false)?)
+                let Some(merged) = self.due(runs)? else { return Ok(None) };
+                tracing::debug!(runs = merged.runs, "merging runs into sled");
+                (merged, scan_runs(&runs[..merged.runs], &[], None, false)?)
             }
         };
         let (mut batch, mut bytes) = (Vec::new(), 0);
-        while batch.len() < STEP_CHANGES
+        while batch.len() < merged.step_changes()
             && bytes < DiskBudget::SLICE_BYTES_MIN
             && let Some(change) = left.next().transpose()?
         {
@@ -322,11 +342,12 @@ impl Runs {
             batch.push(change);
         }
         if batch.is_empty() {
-            self.change_list(|runs| drop(runs.drain(..count)))?;
-            tracing::debug!(runs = count, "runs merged into sled");
+            self.change_list(|runs| drop(runs.drain(..merged.runs)))?;
+            self.current().skips.store(0, Relaxed);
+            tracing::debug!(runs = merged.runs, "runs merged into sled");
         } else {
             self.sled.apply(&batch)?;
-            writer.merge = Some((count, left));
+            writer.merge = Some((merged, left));
         }
         Ok(Some(bytes))
     }

@@ -18,11 +18,20 @@ use super::value_files::{Pointer, RecordScan, Records, ValueFiles};
 use crate::store::disk_budget::DiskBudget;
 use crate::store::rows::StoreError;
 
-/// The size at which the next file is begun.
+/// The size at which the next file is begun at the latest.
 pub(super) const FILE_BYTES: u64 = 64 << 20;
+/// A file is collected if its garbage is more than its size divided by this: normally, and while the disk
+/// has no room for so much garbage.
+pub(super) const GARBAGE_DIVISOR: u64 = 2;
+pub(super) const TIGHT_GARBAGE_DIVISOR: u64 = 8;
 /// One step of garbage collection examines at most this many records, or about this many bytes.
 const STEP_RECORDS: usize = 256;
 const STEP_BYTES: u64 = 2 * DiskBudget::SLICE_BYTES_MIN;
+
+/// Returns the size of a file. Little data gets smaller ones, because only whole files are freed.
+pub(super) fn file_bytes_for(live_bytes: u64) -> u64 {
+    (live_bytes / 8).clamp(FILE_BYTES / 16, FILE_BYTES)
+}
 
 /// Where and how the files of a [`ValueLog`] are written.
 pub(super) struct LogOptions {
@@ -100,7 +109,8 @@ impl ValueLog {
 
     pub fn edit(&self) -> Result<Edit<'_>, StoreError> {
         let mut writer = self.writer.lock();
-        if writer.usage_of(writer.newest).bytes >= self.options.file_bytes {
+        let file_bytes = self.options.file_bytes.min(file_bytes_for(writer.total.live_bytes));
+        if writer.usage_of(writer.newest).bytes >= file_bytes {
             writer.end_newest()?;
         }
         let records = Records::new(writer.newest, writer.usage_of(writer.newest).bytes);
@@ -133,17 +143,21 @@ impl ValueLog {
         Ok(())
     }
 
-    /// Passes the next records of a file that is mostly garbage to `is_live`. The caller must then write
+    /// Passes the next records of a file with much garbage to `is_live`. The caller must then write
     /// the live ones again. Returns the size of the records, which is 0 if there is no such file.
     pub fn examine(
         &self,
+        garbage_divisor: u64,
         mut is_live: impl FnMut(&[u8], Pointer) -> Result<bool, StoreError>,
     ) -> Result<u64, StoreError> {
         let mut writer = self.writer.lock();
         let mut scan = match writer.collected.take() {
             Some(scan) => scan,
             None => {
-                let Some(file) = writer.most_garbage(self.options.file_bytes) else { return Ok(0) };
+                let Some(file) = writer.most_garbage(self.options.file_bytes, garbage_divisor)
+                else {
+                    return Ok(0);
+                };
                 if file == writer.newest {
                     writer.end_newest()?;
                 }
@@ -243,11 +257,11 @@ impl Writer {
         self.total.live_bytes = self.total.live_bytes - before.live_bytes + usage.live_bytes;
     }
 
-    /// Returns the file with the most garbage among those that are more than half garbage. The
+    /// Returns the file with the most garbage among those that are due for collection. The
     /// newest file counts only once it has a quarter of its full size.
-    fn most_garbage(&self, file_bytes: u64) -> Option<u64> {
+    fn most_garbage(&self, file_bytes: u64, divisor: u64) -> Option<u64> {
         let is_worthwhile = |(file, usage): &(&u64, &Usage)| {
-            usage.bytes > 2 * usage.live_bytes
+            (usage.bytes - usage.live_bytes) * divisor > usage.bytes
                 && (**file != self.newest || usage.bytes >= file_bytes / 4)
         };
         let candidates = self.usage.iter().filter(is_worthwhile);

@@ -22,6 +22,8 @@ use crate::store::rows::StoreError;
 
 /// A block is larger than this only if it holds a single change.
 const BLOCK_BYTES: usize = 4096;
+/// A larger change gets a block that covers no other row, so that scans of its neighbours do not read it.
+const SHARED_BYTES_MAX: usize = 4 * BLOCK_BYTES;
 /// The lower bound of a block is cut off at this length, so that long rows cannot enlarge the index.
 pub(super) const BOUND_BYTES_MAX: usize = 128;
 /// With these, the Bloom filter lets about one in 250 absent rows pass.
@@ -99,7 +101,11 @@ impl RunWriter {
     pub fn push(&mut self, (row, value): Change) -> Result<(), StoreError> {
         assert!(self.last.as_ref().is_none_or(|last| *last < row), "the rows of a run must ascend");
         let bytes = row.len() + value.as_ref().map_or(0, Bytes::len);
-        if let Some(last) = self.last.take()
+        let is_alone = bytes > SHARED_BYTES_MAX && row.len() + 1 < BOUND_BYTES_MAX;
+        if is_alone {
+            self.end_block()?;
+            self.index.bounds.extend_from_slice(&row);
+        } else if let Some(last) = self.last.take()
             && self.buffer.len() - self.block_at + bytes > BLOCK_BYTES
         {
             self.end_block()?;
@@ -107,6 +113,10 @@ impl RunWriter {
             self.index.bounds.extend_from_slice(&bound[..bound.len().min(BOUND_BYTES_MAX)]);
         }
         encode_change(&mut self.buffer, &row, value.as_ref());
+        if is_alone {
+            self.end_block()?;
+            self.index.bounds.extend(row.iter().chain(&[0]));
+        }
         self.hashes.push(Probe::new(&row).1);
         self.index.tombstones += u64::from(value.is_none());
         self.last = Some(row);
@@ -145,14 +155,15 @@ impl RunWriter {
             index_offset: offset + block_at as u64,
             index_checksum: crc32c::crc32c(&buffer[block_at..]),
         };
-        Ok(Run { name, opened_at: Instant::now(), file: file.file, index })
+        Ok(Run { name, waits_since: Instant::now(), file: file.file, index })
     }
 }
 
 /// An open run. It stays readable after its file has been removed.
 pub(super) struct Run {
     pub name: RunName,
-    pub opened_at: Instant,
+    /// When its oldest change was written, or when the store was opened.
+    pub waits_since: Instant,
     file: File,
     index: Index,
 }
@@ -160,7 +171,7 @@ pub(super) struct Run {
 impl Run {
     pub fn open(directory: &Path, name: RunName) -> Result<Run, StoreError> {
         let file = File::open(path_of(directory, name.number)).map_err(failed)?;
-        let mut run = Run { name, opened_at: Instant::now(), file, index: Index::default() };
+        let mut run = Run { name, waits_since: Instant::now(), file, index: Index::default() };
         let encoded = run.read(name.index_offset..name.bytes, name.index_checksum)?;
         run.index = postcard::from_bytes(&encoded).map_err(|_| run.damaged())?;
         Ok(run)

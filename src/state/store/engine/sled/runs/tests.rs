@@ -63,7 +63,11 @@ fn rows_and_snapshots_match_a_btree_map_at_every_step_of_a_merge() {
                 0..7 => {
                     let count = [0, 3, 100, 2500][random.usize(..4)];
                     let change = |_| {
-                        let bytes = if random.u8(..50) == 0 { 5000 } else { random.usize(..90) };
+                        let bytes = if random.u8(..50) == 0 {
+                            random.usize(..25_000)
+                        } else {
+                            random.usize(..90)
+                        };
                         let value = (random.u8(..3) > 0).then(|| vec![step; bytes].into());
                         (random_row(&mut random), value)
                     };
@@ -145,4 +149,19 @@ fn a_changed_or_missing_run_is_damage() {
     assert!(open(directory.path()).is_err_and(is_damage));
     fs::remove_file(&path).expect("removes");
     assert!(open(directory.path()).is_err_and(is_damage));
+}
+
+#[test]
+fn a_scan_does_not_read_a_large_value_beside_its_range() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let engine = open(directory.path()).expect("opens");
+    ingest(&engine, ["bb", "dd"].map(|row| (row.into(), Some(vec![1; 100_000].into()))));
+    fs::write(directory.path().join("runs/1"), "").expect("makes every read fail");
+    let reads = |(first, end): (&str, &str)| {
+        engine.scan(first.as_bytes(), Some(end.as_bytes()), false, &mut |_, _| true).is_err()
+    };
+    assert_eq!(
+        [("a", "ba"), ("bc", "dc"), ("de", "z"), ("d", "e")].map(reads),
+        [false, false, false, true]
+    );
 }
