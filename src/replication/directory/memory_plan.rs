@@ -60,7 +60,7 @@ impl MemoryPlan {
         // The allocator needs a quarter more than the row cache counts.
         let left_bytes = free_bytes.saturating_sub(rows_bytes + rows_bytes / 4);
         // A sixteenth of the row cache holds sled's index pages. Beside a cache that was set low,
-        // sled also caches rows. Its pages take up to four times what it counts.
+        // sled gets more than that. Its pages take up to four times what it counts.
         let index_bytes = (rows_bytes / 16).clamp(16 * MIB, 512 * MIB);
         let (engine_cache_bytes, engine_cache_bytes_max) = match (engine, cache_bytes) {
             (EngineKind::Sled, None) => (index_bytes, left_bytes / 24),

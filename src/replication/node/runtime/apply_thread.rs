@@ -64,6 +64,8 @@ fn apply(
             // older view would keep its memtables in memory, but would never be written as a
             // snapshot.
             context.snapshot_work.replace(SnapshotWork::Write(frozen));
+            let applying_us = context.applying_us.load(Ordering::Relaxed);
+            context.snapshot_began_us.store(applying_us, Ordering::Relaxed);
         }
         for submission in applier.take_deferred() {
             context.inbox.push(Input::Deferred(submission));

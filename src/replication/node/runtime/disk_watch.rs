@@ -65,7 +65,7 @@ pub(super) struct DiskUsage {
     pub reserve_bytes: u64,
     /// The size of the changes in unflushed memtables.
     pub unflushed_bytes: u64,
-    /// The space that the next flush needs for its journal, besides that for the engine.
+    /// The space that the next flush needs for its journal or run, besides that for the engine.
     pub journal_bytes: u64,
     /// Whether a snapshot is being written, whose space is soon free again.
     pub is_writing_snapshot: bool,

@@ -12,6 +12,8 @@ use crate::transaction_log::{LogError, Reader};
 
 /// The approximate number of bytes that one read of the log returns.
 const READ_BYTES: usize = 1 << 20;
+/// The reads for a node that lacks this much of the log do not pause.
+const LAG_BYTES_MAX: f64 = 2e9;
 
 pub(super) fn run(
     reader: &Reader,
@@ -21,23 +23,26 @@ pub(super) fn run(
     let mut jobs = Vec::new();
     while context.read_jobs.take(&mut jobs) {
         for job in jobs.drain(..) {
-            let (began, is_catch_up) = (
-                Instant::now(),
-                matches!(
-                    job,
-                    ReadJob::Log(ReadPurpose::Replica(_))
-                        | ReadJob::Serve { .. }
-                        | ReadJob::Keep(_)
-                ),
-            );
+            let (began, urgency) = (Instant::now(), catch_up_urgency(&job, reader));
             if let Err(error) = read(job, reader, context, outbox) {
                 return (context.fatal)(&error);
             }
-            if is_catch_up {
-                DiskBudget::of(&context.store).pause(began.elapsed(), DiskBudget::AWAITED);
+            if let Some(urgency) = urgency {
+                DiskBudget::of(&context.store).pause(began.elapsed(), urgency);
             }
         }
     }
+}
+
+/// Returns the urgency of a job that lets a node catch up. The other jobs do not pause.
+fn catch_up_urgency(job: &ReadJob, log: &Reader) -> Option<f64> {
+    let lag_bytes = match job {
+        ReadJob::Log(ReadPurpose::Replica(request)) => log.bytes_since(request.from),
+        ReadJob::Serve { partial, .. } => partial.map_or(0, |it| log.bytes_since(it.index.next())),
+        ReadJob::Keep(_) => 0,
+        _ => return None,
+    };
+    Some(DiskBudget::AWAITED.max(lag_bytes as f64 / LAG_BYTES_MAX))
 }
 
 fn read(

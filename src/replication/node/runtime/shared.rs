@@ -64,7 +64,7 @@ pub(super) struct ThreadContext {
     pub(super) apply_time: Arc<ProcessorTime>,
     /// The time that the apply thread has spent on entries.
     pub(super) applying_us: Arc<AtomicU64>,
-    /// The value of `applying_us` when the latest snapshot began.
+    /// The value of `applying_us` when the latest snapshot of all nodes began.
     pub(super) snapshot_began_us: Arc<AtomicU64>,
     /// The index up to which the log on disk is durable and matches the Paxos replica's log. The
     /// store may flush up to this index. The consensus loop updates it before passing entries to

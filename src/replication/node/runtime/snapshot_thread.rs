@@ -28,9 +28,6 @@ pub(super) fn run(log: &Reader, every_bytes: u64, context: &ThreadContext) {
         }
         let Some(frozen) = frozen else { continue };
         let (index, free_bytes) = (frozen.position.index, context.disk_watch.free_bytes());
-        context
-            .snapshot_began_us
-            .store(context.applying_us.load(Ordering::Relaxed), Ordering::Relaxed);
         let (began, mut pacer, mut paced_bytes) = (Instant::now(), Pacer::new(budget), 0);
         // Neither the log nor sled's new runs can be compacted until the snapshot is complete.
         let urgency = || {
