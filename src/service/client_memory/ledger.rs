@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::Ordering::{Relaxed, Release};
 use std::time::{Duration, Instant};
 
 use super::{BUFFERS, Buffer, Holder, Limit, Need, PIECE_BYTES, Signal};
@@ -43,6 +43,8 @@ struct Overdraft {
 pub struct Ledger {
     pub limit: Limit,
     bytes: usize,
+    /// The part of `bytes` that is input.
+    input_bytes: usize,
     entries: HashMap<u64, Entry>,
     /// The waiting reservations, by place and buffer.
     queue: BTreeMap<(u64, usize), Waiter>,
@@ -57,7 +59,17 @@ impl Ledger {
     pub fn new(limit: Limit) -> Ledger {
         let (bytes, entries, queue, next_place, overdraft, searched_at, has_advanced) =
             Default::default();
-        Ledger { limit, bytes, entries, queue, next_place, overdraft, searched_at, has_advanced }
+        Ledger {
+            limit,
+            bytes,
+            input_bytes: 0,
+            entries,
+            queue,
+            next_place,
+            overdraft,
+            searched_at,
+            has_advanced,
+        }
     }
 
     pub fn bytes(&self) -> usize {
@@ -86,15 +98,20 @@ impl Ledger {
         self.overdraft.as_ref().is_some_and(|it| it.holder.id == holder.id)
     }
 
-    /// Returns whether a client may hold `bytes` in all without the overdraft.
-    fn fits(&self, holder: &Holder, bytes: usize, need: Need) -> bool {
+    /// Returns whether a client may hold `bytes` in all without the overdraft, in order to grow `buffer`.
+    fn fits(&self, holder: &Holder, buffer: Buffer, bytes: usize, need: Need) -> bool {
         let all_bytes = if self.has_overdraft(holder) { self.bytes } else { self.shared_bytes() };
         let after_bytes = (all_bytes - holder.bytes()).saturating_add(bytes);
-        match need {
-            Need::Optional => after_bytes <= self.eighths(4),
-            Need::Ordinary => after_bytes.saturating_add(bytes) <= self.eighths(4),
-            Need::Urgent | Need::Immediate => after_bytes.saturating_add(bytes) <= self.eighths(6),
+        let spare_bytes = if need == Need::Optional { 0 } else { bytes.min(self.eighths(1)) };
+        let needed_bytes = after_bytes.saturating_add(spare_bytes);
+        let is_urgent = matches!(need, Need::Urgent | Need::Immediate);
+        let share_bytes = self.eighths(if is_urgent { 6 } else { 4 });
+        if buffer == Buffer::Input {
+            return needed_bytes <= share_bytes;
         }
+        // Input does not count against the share of output.
+        let drawn_bytes = self.overdraft.as_ref().map_or(0, |it| it.holder.bytes_of(Buffer::Input));
+        needed_bytes <= self.eighths(7).min(share_bytes + (self.input_bytes - drawn_bytes))
     }
 
     fn entry(&mut self, holder: &Arc<Holder>) -> &mut Entry {
@@ -108,7 +125,12 @@ impl Ledger {
     fn record(&mut self, holder: &Arc<Holder>, buffer: Buffer, bytes: usize) {
         let place = self.entry(holder).place;
         self.queue.remove(&(place, buffer as usize));
-        self.bytes = self.bytes - holder.bytes[buffer as usize].swap(bytes, Relaxed) + bytes;
+        let had_bytes = holder.bytes[buffer as usize].swap(bytes, Relaxed);
+        holder.is_waiting[buffer as usize].store(false, Release);
+        self.bytes = self.bytes - had_bytes + bytes;
+        if buffer == Buffer::Input {
+            self.input_bytes = self.input_bytes - had_bytes + bytes;
+        }
         if holder.bytes() == 0 && self.queue.range((place, 0)..(place + 1, 0)).next().is_none() {
             self.entries.remove(&holder.id);
         }
@@ -143,6 +165,7 @@ impl Ledger {
         if need != Need::Optional {
             let place = self.entry(holder).place;
             self.queue.insert((place, buffer as usize), waiter);
+            holder.is_waiting[buffer as usize].store(true, Relaxed);
         }
         false
     }
@@ -150,7 +173,7 @@ impl Ledger {
     fn grant(&mut self, waiter: &Waiter) -> bool {
         let Waiter { ref holder, buffer, bytes, need } = *waiter;
         let (base_bytes, had_bytes) = (holder.bytes(), holder.bytes_of(buffer));
-        if bytes > had_bytes && !self.fits(holder, base_bytes + bytes - had_bytes, need) {
+        if bytes > had_bytes && !self.fits(holder, buffer, base_bytes + bytes - had_bytes, need) {
             if need == Need::Optional || self.overdraft.is_some() && !self.has_overdraft(holder) {
                 return false;
             }
@@ -172,7 +195,8 @@ impl Ledger {
     /// Takes back the overdraft if it is no longer needed, and serves the front of the queue.
     pub fn grant_in_order(&mut self) {
         if let Some(Overdraft { holder, base_bytes }) = &self.overdraft
-            && (holder.bytes() <= *base_bytes || self.fits(holder, holder.bytes(), Need::Ordinary))
+            && (holder.bytes() <= *base_bytes
+                || self.fits(holder, Buffer::Input, holder.bytes(), Need::Ordinary))
         {
             let holder = holder.clone();
             self.overdraft = None;
@@ -210,7 +234,10 @@ impl Ledger {
         for Entry { holder, progress, .. } in self.entries.values_mut() {
             let moved_bytes = holder.moved_bytes.load(Relaxed);
             let has_moved = |(_, bytes): (_, usize)| moved_bytes.wrapping_sub(bytes) >= PIECE_BYTES;
-            if !holder.awaits_client.load(Relaxed) || progress.is_none_or(has_moved) {
+            // A client may read only after it has sent its whole pipeline.
+            let cannot_send = holder.is_waiting[Buffer::Input as usize].load(Relaxed);
+            if cannot_send || !holder.awaits_client.load(Relaxed) || progress.is_none_or(has_moved)
+            {
                 *progress = Some((now, moved_bytes));
             }
         }

@@ -4,8 +4,10 @@
 //! large reply, and waits if there is too little. What cannot wait, such as the reply to an applied write,
 //! is counted afterwards. Small buffers are not counted, so ordinary requests take no lock and never wait.
 //!
-//! - A reservation must leave as much free as its client then holds, so smaller ones still fit.
-//! - Replies may fill less of the budget than requests, so slow readers hold up no write.
+//! - A reservation must leave as much free as its client then holds, up to an eighth of the budget. So
+//!   smaller ones still fit.
+//! - Replies may fill less of the budget than requests, so slow readers hold up no write. Requests leave
+//!   a part to replies, so slow writers hold up no read.
 //! - One client at a time has the *overdraft*, with which it may take any amount. Waiting clients get it
 //!   in order. So a request that exceeds the whole budget works, and waiting clients cannot deadlock.
 //! - Only a *stalled* client is closed: one that holds memory, and neither reads nor sends.
@@ -16,7 +18,7 @@ mod tests;
 
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::Ordering::{Acquire, Relaxed};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::time::Instant;
 
@@ -96,7 +98,7 @@ impl Budget {
         let holder = Holder {
             id: self.next_id.fetch_add(1, Relaxed),
             bytes: Default::default(),
-            has_waited: Default::default(),
+            is_waiting: Default::default(),
             awaits_client: AtomicBool::new(false),
             moved_bytes: AtomicUsize::new(0),
             is_exempt: AtomicBool::new(false),
@@ -143,8 +145,9 @@ struct Holder {
     id: u64,
     /// The counted size of each buffer. It changes only under the lock.
     bytes: [AtomicUsize; BUFFERS.len()],
-    /// Whether the ledger may have a waiting reservation for each buffer.
-    has_waited: [AtomicBool; BUFFERS.len()],
+    /// Whether the ledger has a waiting reservation for each buffer. A grant clears it after it has
+    /// changed `bytes`.
+    is_waiting: [AtomicBool; BUFFERS.len()],
     awaits_client: AtomicBool,
     /// How much the client has read and sent in all. It wraps around.
     moved_bytes: AtomicUsize,
@@ -177,9 +180,7 @@ impl Account {
     /// Records the size of a buffer. That ends its reservation, and the wait for one.
     pub fn set(&self, buffer: Buffer, bytes: usize) {
         let bytes = if bytes > UNCOUNTED_BYTES { bytes } else { 0 };
-        let has_waited = &self.holder.has_waited[buffer as usize];
-        if has_waited.load(Relaxed) || bytes != self.holder.bytes_of(buffer) {
-            has_waited.store(false, Relaxed);
+        if self.awaits(buffer) || bytes != self.holder.bytes_of(buffer) {
             self.budget.change(|ledger| ledger.set(&self.holder, buffer, bytes));
         }
     }
@@ -194,11 +195,7 @@ impl Account {
             self.set(buffer, bytes);
             return true;
         }
-        let is_granted = self.budget.change(|it| it.reserve(&self.holder, buffer, bytes, need));
-        if is_granted || need != Need::Optional {
-            self.holder.has_waited[buffer as usize].store(!is_granted, Relaxed);
-        }
-        is_granted
+        self.budget.change(|ledger| ledger.reserve(&self.holder, buffer, bytes, need))
     }
 
     fn reserved_bytes(&self, buffer: Buffer) -> usize {
@@ -229,7 +226,6 @@ impl Account {
 
     /// Replaces the reservation for the next output with the encoded output.
     pub fn finish_output(&self, encoded_bytes: usize) {
-        self.holder.has_waited[Buffer::NextOutput as usize].store(false, Relaxed);
         self.budget.change(|ledger| ledger.finish_output(&self.holder, encoded_bytes));
     }
 
@@ -253,9 +249,9 @@ impl Account {
         self.holder.is_exempt.load(Relaxed)
     }
 
-    /// Returns whether the client has been refused the memory for its next output.
-    pub fn awaits_output(&self) -> bool {
-        self.holder.has_waited[Buffer::NextOutput as usize].load(Relaxed)
+    /// Returns whether the client waits for a reservation.
+    pub fn awaits(&self, buffer: Buffer) -> bool {
+        self.holder.is_waiting[buffer as usize].load(Acquire)
     }
 
     /// Frees all of the client's memory.

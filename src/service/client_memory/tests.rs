@@ -65,6 +65,35 @@ fn a_strict_limit_closes_a_single_stalled_client() {
     assert_eq!(signals.try_recv(), Ok((0, Signal::Evicted)));
 }
 
+#[test]
+fn slow_writers_hold_up_no_reply() {
+    let (budget, [writers @ .., reader], _signals) = open::<20>();
+    for writer in &writers {
+        writer.reserve(Input, 4 * MIB, Need::Urgent);
+    }
+    assert!(budget.waiting() > 0 && reader.reserve(NextOutput, 4 * MIB, Need::Ordinary));
+}
+
+#[test]
+fn a_reply_of_a_third_of_the_budget_leaves_the_overdraft_to_others() {
+    let (_, [slow, other], _signals) = open();
+    assert!(slow.reserve(NextOutput, LIMIT.bytes / 3, Need::Ordinary));
+    assert!(other.reserve(NextOutput, LIMIT.bytes, Need::Ordinary));
+}
+
+#[test]
+fn a_client_that_may_not_send_its_pipeline_is_not_stalled() {
+    let (budget, [large, pipelining], signals) = open();
+    assert!(large.reserve(NextOutput, LIMIT.bytes, Need::Ordinary));
+    assert_eq!(pipelining.readable_bytes(16 * MIB, 0, Need::Ordinary), 0);
+    pipelining.set_awaits_client(true);
+    let start = Instant::now();
+    budget.evict_stalled(start);
+    budget.evict_stalled(start + STALL_MAX);
+    large.close();
+    assert_eq!(signals.try_iter().collect::<Vec<_>>(), [(1, Signal::Granted)]);
+}
+
 /// Each client keeps its growing input while it waits for more, and then for its reply.
 #[test]
 fn clients_that_hold_memory_while_they_wait_all_finish_within_the_budget() {

@@ -19,7 +19,7 @@ use super::closing;
 use super::control::{Control, Origin};
 use super::nodes::{Nodes, Opened};
 use super::relay::{self, Action, Login, Relay};
-use crate::client_memory::UNCOUNTED_BYTES;
+use crate::client_memory::{Buffer, UNCOUNTED_BYTES};
 use crate::net::AnyStream;
 
 /// How long a client with unsent replies may neither read nor send, as on a node.
@@ -269,6 +269,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         let memory = &self.registration.memory;
         let readable = self.relay.wants_from_client().then(|| self.relay.readable_bytes(memory));
         self.awaits_memory = readable == Some(0);
+        // The client may read only after it has sent its whole pipeline.
+        if memory.awaits(Buffer::Input) {
+            self.progress_us = now_us;
+        }
         let Some(bytes_max @ 1..) = readable else { return false };
         let receive = |bytes: &[u8]| {
             if !self.relay.is_blocked() {

@@ -1,6 +1,9 @@
 //! The buffers of clients stay within `maxmemory-clients`, directly and through the proxy.
 
+use std::io::Read;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
+use std::time::Duration;
 
 use resp::Reply;
 use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually, free_ports, peak_memory_mib};
@@ -95,19 +98,27 @@ fn slow_readers_wait_and_hold_up_no_smaller_request() {
     let (setup, value) = (Setup::start(), "x".repeat(MIB));
     assert_eq!(call(&mut setup.connect(1), &["SET", "k", &value]), Reply::OK);
     setup.within_memory(|| {
-        let mut slow: Vec<Client> = (0..40).map(|it| setup.connect(it)).collect();
-        slow.iter_mut()
-            .for_each(|it| it.send_bytes(b"MGET k k k k k k k k k k\r\n").expect("send"));
-        setup.await_info("client_memory_waits", |waits| waits > 20);
-        setup.run_clients(2, |client| {
-            assert_eq!(call(client, &["SET", "k", &value]), Reply::OK);
-            assert!(call(client, &["GET", "k"]) == Reply::bulk(value.clone()));
-        });
-        let expected = Reply::Array(vec![Reply::bulk(value.clone()); 10]);
-        thread::scope(|scope| {
-            for client in &mut slow {
-                scope.spawn(|| assert!(client.receive().expect("a reply") == expected));
+        let expected = format!("*10\r\n{}", format!("${MIB}\r\n{value}\r\n").repeat(10));
+        let is_slow = AtomicBool::new(true);
+        let read = |client: &mut Client| {
+            client.send_bytes(b"MGET k k k k k k k k k k\r\n").expect("send the request");
+            for part in expected.as_bytes().chunks(64 << 10) {
+                let mut received = vec![0; part.len()];
+                client.socket().read_exact(&mut received).expect("a slow reader stays connected");
+                assert!(received == part);
+                if is_slow.load(Ordering::Relaxed) {
+                    thread::sleep(Duration::from_millis(200));
+                }
             }
+        };
+        thread::scope(|scope| {
+            scope.spawn(|| setup.run_clients(40, read));
+            setup.await_info("client_memory_waits", |waits| waits > 20);
+            setup.run_clients(2, |client| {
+                assert_eq!(call(client, &["SET", "k", &value]), Reply::OK);
+                assert!(call(client, &["GET", "k"]) == Reply::bulk(value.clone()));
+            });
+            is_slow.store(false, Ordering::Relaxed);
         });
     });
 }

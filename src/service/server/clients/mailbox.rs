@@ -111,8 +111,8 @@ struct Piece {
 }
 
 impl Waiting {
-    fn end_piece_if_full(&mut self) {
-        if self.open_piece.bytes >= PIECE_BYTES {
+    fn end_piece(&mut self, bytes_min: usize) {
+        if self.open_piece.bytes >= bytes_min {
             self.open_piece.position = self.position;
             self.pieces.push_back(std::mem::take(&mut self.open_piece));
         }
@@ -231,7 +231,7 @@ impl Mailbox {
     pub fn put(&self, push: &Arc<Push>) -> Posted {
         let mut waiting = self.waiting.lock();
         let posted = self.put_into(&mut waiting, push);
-        waiting.end_piece_if_full();
+        waiting.end_piece(PIECE_BYTES);
         posted
     }
 
@@ -245,7 +245,7 @@ impl Mailbox {
                 woken = Some(connection);
             }
         }
-        waiting.end_piece_if_full();
+        waiting.end_piece(PIECE_BYTES);
         woken
     }
 
@@ -287,6 +287,13 @@ impl Mailbox {
         pieces.clear();
         (open_piece.count, open_piece.bytes) = (pushes.len(), *bytes);
         oldest
+    }
+
+    /// Puts all pending messages into pieces, and returns the number of those.
+    pub fn end_pieces(&self) -> usize {
+        let mut waiting = self.waiting.lock();
+        waiting.end_piece(1);
+        waiting.pieces.len()
     }
 
     /// Returns the size of what [`Mailbox::take_piece`] takes, if there is a whole piece.

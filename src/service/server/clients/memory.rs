@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use super::Clients;
 use super::registry::ClientRegistry;
-use crate::client_memory::Limit;
+use crate::client_memory::{Buffer, Limit};
 use crate::command::parse::{self, integer};
 
 /// The part of a node's `memory` that its clients get by default.
@@ -80,7 +80,8 @@ impl Clients {
         let bytes_max = bytes_max.saturating_add(largest.map_or(0, |it| it.mailbox().bytes()));
         for client in clients {
             let Some(connection) = client.connection() else { continue };
-            let is_behind = connection.output_bytes() > 0 || connection.memory().awaits_output();
+            let is_behind =
+                connection.output_bytes() > 0 || connection.memory().awaits(Buffer::NextOutput);
             if is_behind
                 && !connection.memory().is_exempt()
                 && registry.message_bytes() > bytes_max

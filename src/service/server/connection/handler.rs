@@ -119,8 +119,8 @@ pub trait ConnectionHandler: Send + 'static {
     /// replies, after the client's connection has been woken.
     fn deliver(&mut self, _out: &mut BytesMut) {}
 
-    /// Like `deliver`, but appends only what the memory for clients allows, and returns whether more may be
-    /// left. After `Pending`, the connection is woken when there is memory.
+    /// Like `deliver`, but appends only what the memory for clients allows, and returns whether more must
+    /// precede the next request. After `Pending`, the connection is woken when there is memory.
     #[doc(hidden)]
     fn deliver_within_budget(&mut self, out: &mut BytesMut) -> Poll<bool> {
         self.deliver(out);

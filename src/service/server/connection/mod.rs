@@ -342,8 +342,7 @@ impl<H: ConnectionHandler> Connection<H> {
             }
             match step {
                 Step::Idle => {
-                    self.state.input.end_turn();
-                    self.state.memory().set_input(self.state.held_input_bytes());
+                    self.state.release_handled_input();
                     let input = &self.state.input;
                     if !input.requests.is_empty() || input.undecoded_bytes() > 0 {
                         // More pipelined requests are waiting. Let the thread's other connections
@@ -383,6 +382,9 @@ impl<H: ConnectionHandler> Connection<H> {
     }
 
     async fn wait_for<T>(&mut self, mut ticket: impl Future<Output = T> + Unpin) -> Result<T, End> {
+        if self.state.handler.is_blocked() {
+            self.state.release_handled_input();
+        }
         loop {
             let state = &*self.state;
             // A disconnect can be detected only after reading everything that the client sent
@@ -517,6 +519,11 @@ impl<H: ConnectionHandler> State<H> {
 
     fn held_input_bytes(&self) -> usize {
         self.input.held_bytes() + self.handler.kept_request_bytes()
+    }
+
+    fn release_handled_input(&mut self) {
+        self.input.end_turn();
+        self.memory().set_input(self.held_input_bytes());
     }
 
     fn readable_bytes(&self, need: Need) -> usize {
@@ -690,6 +697,10 @@ impl<H: ConnectionHandler> State<H> {
     fn output_deadline(&mut self) -> Option<Instant> {
         if !self.has_unsent_output() {
             return None;
+        }
+        // The client may read only after it has sent its whole pipeline.
+        if self.memory().awaits(Buffer::Input) {
+            self.progress_at = None;
         }
         let stalled =
             *self.progress_at.get_or_insert_with(Instant::now) + self.limits.flush_timeout;

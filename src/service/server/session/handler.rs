@@ -34,6 +34,8 @@ pub struct SessionHandler {
     shared: Arc<Shared>,
     /// The index of the connection's I/O thread.
     thread: usize,
+    /// How many pieces of the mailbox are still to be delivered before requests are handled again.
+    due_pieces: usize,
 }
 
 impl SessionHandler {
@@ -49,7 +51,7 @@ impl SessionHandler {
             Session::new(shared.clone(), client.id(), client.address().to_string(), local)
                 .connected(client.clone());
         session.open(None, &*backend);
-        SessionHandler { session, client, backend, shared, thread }
+        SessionHandler { session, client, backend, shared, thread, due_pieces: 0 }
     }
 
     /// Makes the session present the node as a Sentinel and nothing else.
@@ -226,6 +228,7 @@ impl ConnectionHandler for SessionHandler {
 
     fn deliver_within_budget(&mut self, out: &mut BytesMut) -> Poll<bool> {
         let (mailbox, memory) = (self.session.client.mailbox(), self.client.memory());
+        let mut due_pieces = std::mem::take(&mut self.due_pieces);
         let Some(piece_bytes) = mailbox.piece_bytes() else {
             memory.set(Buffer::NextOutput, 0);
             self.session.deliver(out);
@@ -237,12 +240,21 @@ impl ConnectionHandler for SessionHandler {
             self.session.deliver(out);
             false
         } else if memory.reserve(Buffer::NextOutput, piece_bytes, Need::Urgent) {
+            if due_pieces == 0 {
+                due_pieces = mailbox.end_pieces();
+            }
             self.session.respond(out, |mut responder| responder.deliver_piece())
         } else {
+            self.due_pieces = due_pieces;
             return Poll::Pending;
         };
         memory.finish_output(out.len());
-        Poll::Ready(has_more)
+        if has_more {
+            self.due_pieces = due_pieces.saturating_sub(1);
+            // Messages that have joined a mailbox with others have not woken the connection.
+            self.client.notify();
+        }
+        Poll::Ready(self.due_pieces > 0)
     }
 
     fn kept_request_bytes(&self) -> usize {
