@@ -52,6 +52,27 @@ fn a_partial_load_leaves_nothing() {
 }
 
 #[test]
+fn the_files_of_a_running_redis_are_left_alone() {
+    let site = with_append_only_file("SET k v");
+    let _writer = File::options().append(true).open(site.path(PART)).unwrap();
+    site.refuses("", "still writes the append-only file");
+    assert!(site.names("arakoon").is_empty() && site.path(PART).exists());
+}
+
+#[test]
+fn a_changed_dbfilename_does_not_bring_back_older_data() {
+    let site = Site::new();
+    site.write("redis.conf", "appendonly yes");
+    let node = site.start("");
+    site.expect("SET k old; SAVE; SET k new", "+OK");
+    drop(node);
+    site.refuses("--dbfilename other.rdb", "arakoon-node-other.rdb.d");
+    fs::rename(site.path("arakoon-node"), site.path("arakoon-node-other.rdb.d")).unwrap();
+    let _node = site.start("--dbfilename other.rdb");
+    site.expect("GET k", r#""new""#);
+}
+
+#[test]
 fn the_file_of_another_program_is_neither_replaced_nor_ignored() {
     let site = Site::new();
     let node = site.start("");

@@ -6,6 +6,7 @@
 use std::fs::{self, File, TryLockError};
 use std::io::Write;
 use std::net::{Ipv4Addr, TcpListener};
+use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -54,6 +55,10 @@ pub fn prepare(plan: &Plan) -> anyhow::Result<()> {
         dir.lock().and_then(|()| dir.unlock())?;
         return prepare(plan);
     }
+    if files.is_append_only {
+        files.check_no_other_node()?;
+        retry(EXIT_TIMEOUT, || check_no_writer(files))?;
+    }
     tracing::info!("loading {}; the ports open when that is complete", source.display());
     let temporary = node_dir.with_added_extension("loading");
     let content = load(plan, &source, &temporary).map_err(|error| {
@@ -76,6 +81,31 @@ fn retry<T>(longest: Duration, attempt: impl Fn() -> anyhow::Result<T>) -> anyho
             result => return result,
         }
     }
+}
+
+/// Fails if a process has an append-only file open for writing. The first save moves those files, so a Redis on
+/// another port would lose its later writes. Processes of other users or containers may be invisible.
+fn check_no_writer(files: &RedisFiles) -> anyhow::Result<()> {
+    let names = files.append_only_files()?;
+    let paths: Vec<PathBuf> =
+        names.iter().filter_map(|name| files.dir.join(name).canonicalize().ok()).collect();
+    let entries = |dir: PathBuf| fs::read_dir(dir).into_iter().flatten().flatten();
+    // The permissions of a descriptor's link show how the file was opened.
+    let writes = |link: fs::DirEntry| {
+        fs::read_link(link.path()).is_ok_and(|it| paths.contains(&it))
+            && link.metadata().is_ok_and(|it| it.permissions().mode() & 0o200 != 0)
+    };
+    for process in entries(PathBuf::from("/proc")) {
+        if entries(process.path().join("fd")).any(writes) {
+            bail!(
+                "process {} still writes the append-only file in {}; stop Redis first, or start on a \
+                 copy of that directory",
+                process.file_name().display(),
+                files.dir.display()
+            );
+        }
+    }
+    Ok(())
 }
 
 /// Returns the file that Redis would load.

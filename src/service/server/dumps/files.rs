@@ -178,6 +178,32 @@ impl RedisFiles {
         Ok(())
     }
 
+    /// Fails if the append-only files belong to the node of another `dbfilename`, which may have later writes.
+    pub fn check_no_other_node(&self) -> anyhow::Result<()> {
+        let (names, own) = (self.append_only_files()?, self.node_dir());
+        for entry in fs::read_dir(&self.dir)? {
+            let name = entry?.file_name().to_string_lossy().into_owned();
+            let is_node = name == "arakoon-node"
+                || (name.starts_with("arakoon-node-") && name.ends_with(".d"));
+            let other = self.dir.join(name);
+            if !is_node || other == own {
+                continue;
+            }
+            // The node of another user cannot be read.
+            let record = Record::read(&other).unwrap_or_default();
+            if record.all().any(|file| names.contains(&file.name)) {
+                bail!(
+                    "the append-only file belongs to the node in {}, which may have later writes. If \
+                     dbfilename has changed, rename that directory to {}. A second server needs its own \
+                     appendfilename",
+                    other.display(),
+                    own.display()
+                );
+            }
+        }
+        Ok(())
+    }
+
     /// Replaces the RDB file by what `write` produces.
     pub(in crate::server) fn replace(
         &self,
