@@ -76,6 +76,7 @@ fn a_refusal_names_its_line_but_no_password() {
         "user app on secret",
         "appendonly true",
         "appendfsync always requirepass secret",
+        "tls-key-file key requirepass secret",
         "maxmemory lots",
         "timeout -1",
         "include redis.conf",
@@ -87,6 +88,9 @@ fn a_refusal_names_its_line_but_no_password() {
     site.write("redis.conf", "");
     site.refuses("--requirepass", "missing");
     site.refuses("--appendfsync --requirepass secret", "missing");
+    site.refuses("--tls-key-file --requirepass secret", "missing");
+    site.write("users.acl", "user default on nopass ~* +@all\n");
+    site.refuses("--aclfile users.acl --requirepass secret", "would undo requirepass");
     assert!(site.names("arakoon").is_empty());
 }
 

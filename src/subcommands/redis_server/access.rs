@@ -104,7 +104,11 @@ pub fn users(
                     .into(),
             );
         }
-        Some(_) => {}
+        Some(_) => ensure!(
+            password.is_none() || auth.users_file.is_none(),
+            "the aclfile gives the user default `nopass`, so ACL LOAD would undo requirepass; write the \
+             password there in place of `nopass`, as `>PASSWORD`"
+        ),
     }
     let seed = Seed::new(users, password.map(PasswordHash::of)).map_err(anyhow::Error::msg)?;
     Ok(seed.users().to_vec())

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 
-use anyhow::{anyhow, ensure};
+use anyhow::anyhow;
 
 use super::access;
 use super::reader::{Directive, Directives};
@@ -151,6 +151,7 @@ impl Sorted {
         let Directive { place, name, values } = directive;
         let (mut value, invalid) = (directive.joined(), |why: String| directive.error(why));
         let mut note = |reason| self.notes.push(format!("{place}: {name} has no effect: {reason}"));
+        let is_password = values.len() == 1 && (name.ends_with("pass") || name.ends_with("auth"));
         let class = Class::of(name, value.as_bytes());
         match class.ok_or_else(|| directive.error("unknown directive; correct or remove it"))? {
             Class::Refused(advice) => return Err(directive.error(advice)),
@@ -161,19 +162,23 @@ impl Sorted {
                 self.save = Some(format!("{earlier} {value}").trim().to_owned());
             }
             _ if values.is_empty() => return Err(directive.error("the value is missing")),
+            // A flag without a value takes the next flag, such as --requirepass, for its value.
+            _ if value.starts_with("--") && !is_password => return Err(directive.error("the value is missing")),
             _ if name == "appendonly" => self.notes.push(format!(
                 "{place}: appendonly only selects Redis' files: every write is on disk before it is acknowledged"
             )),
             Class::Harmless(reason) => {
-                // A flag without a value takes the next flag, such as --requirepass, for its value.
-                ensure!(values.len() == 1 || !value.starts_with("--"), directive.error("the value is missing"));
                 let lists = ["loadmodule", "oom-score-adj-values", "ignore-warnings", "replicaof", "slaveof", "rdma-bind"];
                 if !lists.contains(&name.as_str()) {
                     directive.bytes()?;
                 }
                 note(reason);
             }
-            Class::AtStart => {}
+            Class::AtStart if name == "bind" || name == "user" => {}
+            // An unused or overridden directive could hide a password among its values.
+            Class::AtStart => {
+                directive.bytes()?;
+            }
             Class::Parameter => {
                 check_parameter(name, &value).map_err(invalid)?;
                 let parameters = &mut self.settings.parameters;
