@@ -180,6 +180,11 @@ impl Sorted {
                 directive.bytes()?;
             }
             Class::Parameter => {
+                // Redis takes units for these sizes.
+                if name.ends_with("-bytes") || name.ends_with("-value") {
+                    let bytes = memory_bytes(value.as_bytes()).map(|it| it.to_string());
+                    value = bytes.unwrap_or(value);
+                }
                 check_parameter(name, &value).map_err(invalid)?;
                 let parameters = &mut self.settings.parameters;
                 if let ("client-output-buffer-limit", Some(earlier)) = (name.as_str(), parameters.get(name)) {
