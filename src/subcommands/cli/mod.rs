@@ -392,6 +392,7 @@ mod tests {
         assert!(parse("arakoon serve --join h:1 --node n4 --tls --pass x").is_ok());
         // These options would not protect the server, as their names might suggest.
         assert!(parse("arakoon serve --port 1 --tls").is_err());
+        assert!(parse("arakoon proxy --listen unix:socket --listen-cert c").is_err());
         assert!(parse("arakoon serve --config c.toml --node n1 --tls").is_err());
         assert!(parse("arakoon member update n1 --connect h:1").is_err());
         assert!(parse("arakoon status").is_ok());

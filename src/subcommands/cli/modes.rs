@@ -63,7 +63,8 @@ fn has(matches: &ArgMatches, id: &str) -> bool {
 
 fn listens_on(matches: &ArgMatches, is_path: bool) -> bool {
     let mut addresses = matches.get_raw("listen").into_iter().flatten();
-    addresses.any(|it| it.as_encoded_bytes().contains(&b'/') == is_path)
+    let names_path = |text: &[u8]| text.starts_with(b"unix:") || text.contains(&b'/');
+    addresses.any(|it| names_path(it.as_encoded_bytes()) == is_path)
 }
 
 /// Returns the parsed command line, and the warnings about it.
