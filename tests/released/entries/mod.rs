@@ -1,6 +1,7 @@
 //! Today's code applies the log entries of each release exactly as that release did. Otherwise old and
 //! new nodes would diverge during an upgrade. `docs/internals/testing.md` describes the recordings.
 
+mod constants;
 mod options;
 mod recording;
 mod replay;
