@@ -50,9 +50,9 @@ fn search(recorder: &mut Recorder, specs: &[&'static Spec]) {
     let suitable = specs.iter().filter(|spec| {
         // A command that chooses at random has another cost in each attempt.
         let is_random = spec.name.contains("rand") || spec.name == "spop";
-        !(spec.keys.is_empty() || spec.is_assertion() || spec.runs_lua() || is_random)
-            && !spec.publishes()
-            && !unsuitable.iter().any(|it| spec.does(*it))
+        let is_special = spec.is_assertion() || spec.runs_lua() || spec.publishes();
+        let is_unsuitable = unsuitable.iter().any(|it| spec.does(*it));
+        !(spec.keys.is_empty() || is_special || is_random || is_unsuitable)
     });
     let mut calls: Vec<Call> = suitable.map(|spec| calls_of(spec).remove(0)).collect();
     calls.retain(|call| {
