@@ -3,7 +3,7 @@
 //! This is the only place that compares cluster versions to decide what an entry does. Commands and
 //! the keyspace read the fields of [`Rules`] instead. The rules of a released version never change.
 
-use super::cluster::{CLUSTER_VERSION, V1, V2, V3, V4, V5};
+use super::cluster::{CLUSTER_VERSION, V1, V2, V3, V4, V5, V6};
 
 /// Defines [`Rules`] with one flag for each name, which is set from the given cluster version on.
 macro_rules! rules {
@@ -198,8 +198,15 @@ rules! {
     refuses_like_redis_8: V4,
 }
 
-static ALL: [Rules; CLUSTER_VERSION as usize + 1] =
-    [Rules::new(0), Rules::new(V1), Rules::new(V2), Rules::new(V3), Rules::new(V4), Rules::new(V5)];
+static ALL: [Rules; CLUSTER_VERSION as usize + 1] = [
+    Rules::new(0),
+    Rules::new(V1),
+    Rules::new(V2),
+    Rules::new(V3),
+    Rules::new(V4),
+    Rules::new(V5),
+    Rules::new(V6),
+];
 
 impl Rules {
     /// Returns the rules of a cluster version. A node refuses data of a version that it does not
