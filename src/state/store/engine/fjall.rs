@@ -160,6 +160,7 @@ impl FjallEngine {
     fn open_files(&self) -> Result<Files, StoreError> {
         fs::create_dir_all(&self.directory)?;
         opening::prepare(&self.directory)?;
+        *self.compactor.lock() = TombstoneCompactor::open(&self.directory);
         self.guarded(|| {
             let filters = self.tables.filters();
             let database = Database::builder(&self.directory)
@@ -426,6 +427,7 @@ impl Engine for FjallEngine {
     fn close(&self) -> Result<(), StoreError> {
         self.sync()?;
         self.drop_files()?;
+        self.compactor.lock().save();
         Ok(sync_tree(&self.directory)?)
     }
 }

@@ -284,13 +284,19 @@ fn a_read_that_misses_the_cache_loads_only_a_few_blocks() {
 #[test]
 fn only_deletions_of_much_of_the_data_rewrite_all_tables() {
     let directory = tempfile::tempdir().expect("a directory");
-    let fjall = FjallEngine::open(directory.path().into(), 1 << 20).expect("opens");
+    let open = || FjallEngine::open(directory.path().into(), 1 << 20).expect("opens");
     let compacts_after = |prefix: &str, value: Option<Bytes>| {
         let row = |number: u32| Bytes::from(format!("{prefix} {number:05}"));
         let mut changes = (0..11_000).map(|number| (row(number), value.clone()));
+        let fjall = open();
         Ingest::ingest(&fjall, &mut changes).expect("ingests");
+        // A restart comes before the decision.
+        fjall.close().expect("closes");
+        let fjall = open();
         fjall.compact_tombstones(u64::MAX).expect("decides");
-        fjall.compactor.lock().is_running()
+        let is_running = fjall.compactor.lock().is_running();
+        fjall.close().expect("closes");
+        is_running
     };
     assert!(!compacts_after("document", Some(vec![1; 3000].into())));
     assert!(!compacts_after("session", Some(vec![1; 100].into())));

@@ -5,9 +5,10 @@
 //! only remedy that fjall offers merges all tables, and holds up its other compactions meanwhile. So it
 //! is used only on a store that takes seconds to merge, and the less often, the fewer the tombstones are.
 
-use std::io;
+use std::path::{Path, PathBuf};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
+use std::{fs, io};
 
 use fjall::Keyspace;
 use lsm_tree::AbstractTree;
@@ -46,12 +47,15 @@ pub(super) struct TombstoneCompactor {
     last: Option<(Instant, Duration)>,
     /// The tombstones that have been written since, and an estimate of all bytes that they hide.
     written: (u64, u64),
+    /// The file that keeps `written` across restarts, and what it holds. Its loss only delays a compaction.
+    saved: (PathBuf, (u64, u64)),
 }
 
 impl Tables {
     /// Returns whether to compact, `paused` after a compaction that `took` this long.
     fn are_due(self, paused: Duration, took: Duration, spare_bytes: u64) -> bool {
-        let useless_bytes = self.tombstones.saturating_mul(TOMBSTONE_BYTES + self.hidden_bytes);
+        let useless_bytes =
+            self.tombstones.saturating_mul(self.hidden_bytes.saturating_add(TOMBSTONE_BYTES));
         let rewritten_per_useless = self.bytes.div_ceil(useless_bytes.max(1));
         self.tombstones >= TOMBSTONES_MIN
             && rewritten_per_useless <= REWRITTEN_PER_USELESS_MAX
@@ -63,12 +67,30 @@ impl Tables {
 }
 
 impl TombstoneCompactor {
+    /// Continues with the estimate that is saved in the database's `directory`.
+    pub fn open(directory: &Path) -> Self {
+        let path = directory.join("tombstones");
+        let written = postcard::from_bytes(&fs::read(&path).unwrap_or_default()).unwrap_or((0, 0));
+        TombstoneCompactor { written, saved: (path, written), ..Self::default() }
+    }
+
+    /// Saves the estimate if it has changed. The next call repeats a write that has failed.
+    pub fn save(&mut self) {
+        let (path, saved) = &mut self.saved;
+        if *saved != self.written
+            && postcard::to_stdvec(&self.written).is_ok_and(|bytes| fs::write(path, bytes).is_ok())
+        {
+            *saved = self.written;
+        }
+    }
+
     /// Counts a tombstone that is about to be written.
     pub fn note_tombstone(&mut self, rows: &Keyspace, key: &[u8]) -> fjall::Result<()> {
         let (tombstones, hidden_bytes) = &mut self.written;
-        *tombstones += 1;
+        *tombstones = tombstones.saturating_add(1);
         if tombstones.is_multiple_of(SAMPLED_EVERY) {
-            *hidden_bytes += SAMPLED_EVERY * u64::from(rows.size_of(key)?.unwrap_or(0));
+            let row_bytes = u64::from(rows.size_of(key)?.unwrap_or(0));
+            *hidden_bytes = hidden_bytes.saturating_add(SAMPLED_EVERY * row_bytes);
         }
         Ok(())
     }
@@ -82,9 +104,10 @@ impl TombstoneCompactor {
         if let Some((thread, _)) = &self.running {
             return if thread.is_finished() { self.finish().map(|()| true) } else { Ok(false) };
         }
+        self.save();
         let tree = &files.rows.tree;
         let tombstones = tree.tombstone_count();
-        // The tombstones of an earlier process count as hiding nothing.
+        // Tombstones that the estimate lacks count as hiding nothing.
         let hidden_bytes = self.written.1 / self.written.0.max(tombstones).max(1);
         let (paused, took) =
             self.last.map_or((Duration::MAX, Duration::ZERO), |it| (it.0.elapsed(), it.1));
