@@ -49,7 +49,10 @@ impl Backlog {
     /// Returns the backlog as a multiple of its normal limit.
     fn fullness(&self) -> f64 {
         let bytes_max = self.blocks_bytes.max(BACKLOG_BYTES_MIN).min(self.merged_bytes_max());
-        (self.runs as f64 / RUNS_DUE as f64).max(self.bytes as f64 / bytes_max.max(1) as f64)
+        let tombstones_max = self.blocks_bytes.max(BACKLOG_BYTES_MIN) / TOMBSTONE_BYTES;
+        (self.runs as f64 / RUNS_DUE as f64)
+            .max(self.bytes as f64 / bytes_max.max(1) as f64)
+            .max(self.tombstones as f64 / tombstones_max as f64)
     }
 
     /// Returns the size of the blocks that the runs may touch.
@@ -125,4 +128,5 @@ fn a_merge_waits_until_the_runs_justify_its_cost() {
     };
     assert_eq!([300, 600, 6000].map(space), [(false, true), (true, true), (true, false)]);
     assert!(written(2_000_000).urgency() <= 0.0 && written(4_200_000).urgency() >= 1.0);
+    assert!(Backlog { tombstones: 3_000_000, ..large }.urgency() >= 1.0);
 }
