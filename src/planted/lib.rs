@@ -5,8 +5,12 @@
 //! cluster in one thread and several clusters in parallel. Any module may check for a fault, but
 //! its correct behaviour must not depend on this module.
 
+mod fault;
 mod tally;
 
+#[cfg(feature = "planted-bugs")]
+pub use fault::plant_fault;
+pub use fault::{Fault, has_fault};
 #[doc(hidden)]
 pub use tally::Tally;
 

@@ -33,6 +33,7 @@ mod partial_failures;
 mod pipelines;
 mod plan;
 mod planted;
+mod planted_faults;
 mod planted_search;
 mod proxy;
 mod publish;
@@ -74,7 +75,7 @@ fn many_seeds() {
 /// parameters used to search for that deliberately injected bug.
 fn one_plan(seed: u64) -> Plan {
     std::env::var("ARAKOON_BUG")
-        .map_or_else(|_| Plan::new(seed), |bug| planted::plan(seed, planted::named(&bug)))
+        .map_or_else(|_| Plan::new(seed), |bug| planted_faults::Planted::named(&bug).plan(seed))
 }
 
 /// Runs the seed that `ARAKOON_SEED=N` selects. If `ARAKOON_TRACE` is set, every event is printed.

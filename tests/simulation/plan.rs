@@ -189,6 +189,7 @@ pub struct Plan {
     /// Whether the proxy's relays stop for so long that their sessions expire.
     pub expires_sessions: bool,
     pub planted: Option<arakoon::planted::Bug>,
+    pub planted_fault: Option<arakoon_state::planted::Fault>,
 }
 
 impl Plan {
@@ -264,6 +265,7 @@ impl Plan {
             users: None,
             expires_sessions: false,
             planted: None,
+            planted_fault: None,
         };
         plan.features.extend((seed % 7 == 6).then_some(Feature::Upgrade));
         plan.features.extend((seed % 7 == 3).then_some(Feature::Disaster));

@@ -475,12 +475,6 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
     plan
 }
 
-/// Returns the bug that has this name.
-pub fn named(name: &str) -> Bug {
-    let bug = BUGS.iter().copied().find(|bug| format!("{bug:?}") == name);
-    bug.unwrap_or_else(|| panic!("no planted bug is named {name}"))
-}
-
 /// Returns whether a lack of progress is the only symptom of `bug`.
 pub fn only_stalls(bug: Bug) -> bool {
     matches!(

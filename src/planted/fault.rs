@@ -1,0 +1,33 @@
+//! The deliberate faults that the library does not export. New faults go here, because programs can
+//! match [`Bug`](crate::Bug) exhaustively.
+
+/// Further faults that can be injected. Each variant describes what the node does wrong when that
+/// fault is enabled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Fault {
+    /// A key that is deleted and written again counts as new for the scans in progress.
+    RecreatedKeyIsNew,
+}
+
+#[cfg(feature = "planted-bugs")]
+thread_local! {
+    static PLANTED: std::cell::Cell<Option<Fault>> = const { std::cell::Cell::new(None) };
+}
+
+/// Enables a fault for this thread, and disables any other [`Fault`].
+#[cfg(feature = "planted-bugs")]
+pub fn plant_fault(fault: Option<Fault>) {
+    PLANTED.set(fault);
+}
+
+/// Returns whether `fault` is enabled. Always returns false without the feature `planted-bugs`.
+#[inline]
+pub fn has_fault(fault: Fault) -> bool {
+    #[cfg(feature = "planted-bugs")]
+    return PLANTED.get() == Some(fault);
+    #[cfg(not(feature = "planted-bugs"))]
+    {
+        let _ = fault;
+        false
+    }
+}
