@@ -145,6 +145,10 @@ rules! {
     orders_small_collections: V5,
     /// The cursor of HSCAN, SSCAN and ZSCAN has at most 14 digits.
     shortens_element_cursors: V5,
+    /// A hash or set that keeps its order has leaves of the normal size, and that order in a row of its own.
+    splits_ordered_leaves: V6,
+    /// The new bits of a large Bloom filter collect in buffers before they reach its blocks.
+    buffers_bloom_bits: V6,
 
     // Indexes.
     /// Indexes have posting lists, and are rebuilt beside their old rows. Queries match and rank as

@@ -11,7 +11,9 @@ use super::keys::header::{HEADER_BYTES, Stored, Type};
 use super::keys::meta::{Database, Meta};
 use super::row_keys::{PREFIX_BYTES, TAG_KEY, prefix};
 use super::strings::PageTable;
-use super::tree::{Content, Location, NODE_TAG, read_node, sum_of_elements};
+use super::tree::{
+    Cache, CachedNodes, Content, InsertionOrder, Location, NODE_TAG, read_node, sum_of_elements,
+};
 use super::users::verify_users;
 use super::{ClusterRecord, Rules};
 use crate::store::{Rows, StoreError};
@@ -84,6 +86,10 @@ fn verify_database(
             return Err(wrong(format!("no purge is queued for the stale entries of {key:?}")));
         }
         let layouts = layouts_of(stored.header.kind, content.trees.len());
+        if content.has_order() {
+            let nodes = CachedNodes { rows, cache: &Cache::new(location, 0, true) };
+            InsertionOrder::read(&nodes)?.join(&content.trees[0].reader(&nodes, layouts[0]))?;
+        }
         for (at, (root, layout)) in content.trees.iter().zip(layouts).enumerate() {
             let is_first = at == 0;
             let read = |node| read_node(rows, location, node);

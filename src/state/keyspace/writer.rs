@@ -438,7 +438,10 @@ impl<'a> Keyspace<'a> {
         }
         match self.needs_pages(&header) {
             true => self.put_pages(key, header, &stored.content(), Some(&stored.header)),
-            false => self.put_row(key, header, &stored.raw_content(), Some(&stored.header)),
+            false => {
+                let content = self.rewritten_content(key, stored)?;
+                self.put_row(key, header, &content, Some(&stored.header))
+            }
         }
     }
 
@@ -453,7 +456,8 @@ impl<'a> Keyspace<'a> {
     ) -> Result<(), StoreError> {
         let header = Header { version: self.version, ..stored.header };
         let (space, selected) = (self.selected_space(), self.selected());
-        let content = self.sizes().remeasured(space, header.kind, stored.raw_content())?;
+        let content = self.rewritten_content(key, stored)?;
+        let content = self.sizes().remeasured(space, header.kind, content)?;
         let content = self.requeue_purge(name, header.kind, content)?;
         self.eviction().note_moved(selected, key, name);
         self.put(name, header, &content, old)?;

@@ -6,12 +6,13 @@ use super::layouts::{
     HASHED_PAIRS, SCORE_BYTES, SORTED_NAMES, is_valid, layout_of, score_bytes, score_of, scored,
     split_scored,
 };
+use super::ordering::OrderRow;
 use super::reading::{Visit, VisitScored};
 use crate::keyspace::keys::header::is_past;
 use crate::keyspace::limits::meter::STEP_BYTES;
 use crate::keyspace::tree::{
-    Action, Allocation, Cache, CachedNodes, Content, Found, Layout, Location, Reader, Root, Seek,
-    StaleMembers, entry_bytes,
+    Action, Allocation, Cache, CachedNodes, Content, Found, Layout, Location, Node, ORDER_NODE,
+    Reader, Root, Seek, StaleMembers, entry_bytes,
 };
 use crate::keyspace::{Candidate, EventClass, Header, Keyspace, Metering, Rules, Stored, Type};
 use crate::planted::{Bug, plants};
@@ -29,6 +30,7 @@ pub struct Collection<'k, 'a> {
     pub(in crate::keyspace) trees: Vec<Root>,
     pub(in crate::keyspace) stale: Option<StaleMembers>,
     pub(in crate::keyspace) cache: Cache,
+    pub(super) order: OrderRow,
     changed: bool,
     /// Whether this collection replaces the key's old value instead of editing it.
     replaces: bool,
@@ -55,6 +57,8 @@ impl<'a> Keyspace<'a> {
         let Allocation { id, next_node } =
             content.allocation.unwrap_or_else(|| Allocation { id: self.new_id(), next_node: 0 });
         let old = stored.map(|stored| stored.header);
+        let order = if content.has_order() { OrderRow::Unchanged } else { OrderRow::Absent };
+        let next_node = next_node & !ORDER_NODE;
         let cache =
             Cache::new(Location { space, id }, next_node, self.rules().truncates_separators);
         Ok(Collection {
@@ -67,6 +71,7 @@ impl<'a> Keyspace<'a> {
             trees: content.trees,
             stale: content.stale,
             cache,
+            order,
             changed: false,
             replaces: false,
             appended: 0,
@@ -136,6 +141,9 @@ impl<'k, 'a> Collection<'k, 'a> {
         if tree == 0 && !(still_counted && self.kind == Type::Hash) {
             self.count = self.count.wrapping_add_signed(changed.elements);
         }
+        if tree == 0 && self.has_order() && changed.any() {
+            self.update_order(seek, action, &changed)?;
+        }
         Ok(changed.old)
     }
 
@@ -154,8 +162,11 @@ impl<'k, 'a> Collection<'k, 'a> {
         read: impl FnOnce(Reader<CachedNodes>) -> Result<R, StoreError>,
     ) -> Result<R, StoreError> {
         let nodes = CachedNodes { rows: &self.keyspace.rows, cache: &self.cache };
-        let Root { level, node } = &self.trees[tree];
-        read(Reader { nodes: &nodes, layout, level: *level, root: node.as_node() })
+        read(self.trees[tree].reader(&nodes, layout))
+    }
+
+    pub(in crate::keyspace) fn uncharged_nodes(&self) -> CachedNodes<'_> {
+        CachedNodes { rows: &*self.keyspace.rows.unmetered, cache: &self.cache }
     }
 
     /// Loads the value of a hash field.
@@ -214,7 +225,13 @@ impl<'k, 'a> Collection<'k, 'a> {
         reverse: bool,
         visit: &mut Visit<Found, StoreError>,
     ) -> Result<(), StoreError> {
-        self.reader(0, layout_of(self.kind), |reader| reader.scan(skip, reverse, visit))
+        self.reader(0, layout_of(self.kind), |reader| match self.order()? {
+            Some(order) => {
+                let root = Node::Shared(order.join(&reader)?.into());
+                Reader { level: 0, root, ..reader }.scan(skip, reverse, visit)
+            }
+            None => reader.scan(skip, reverse, visit),
+        })
     }
 
     /// Sets a hash field and clears its expiry time, or adds a set member with an empty value.
@@ -263,7 +280,13 @@ impl<'k, 'a> Collection<'k, 'a> {
     pub fn remove_at(&mut self, rank: u64) -> Result<Candidate<Found>, StoreError> {
         assert!(rank < self.count, "rank {rank} is outside a collection of size {}", self.count);
         assert_ne!(self.kind, Type::SortedSet, "a sorted set must also update its member index");
-        let old = self.change_first(Seek::Rank(rank), Action::Remove)?;
+        let named = match self.order()? {
+            Some(order) => order
+                .nth(&self.trees[0].reader(&self.uncharged_nodes(), layout_of(self.kind)), rank)?,
+            None => None,
+        };
+        let seek = named.as_ref().map_or(Seek::Rank(rank), |found| Seek::Name(&found.name));
+        let old = self.change_first(seek, Action::Remove)?;
         Ok(old.expect("the rank is within the collection").into())
     }
 
@@ -447,9 +470,11 @@ impl<'k, 'a> Collection<'k, 'a> {
 
     /// Writes the changed tree nodes, and returns the tree roots and metadata to store in the key's
     /// row.
-    pub(super) fn write_nodes(self) -> (&'k mut Keyspace<'a>, Content) {
+    pub(super) fn write_nodes(mut self) -> (&'k mut Keyspace<'a>, Content) {
+        self.write_order();
+        let next_node = self.cache.next_node() | if self.has_order() { ORDER_NODE } else { 0 };
         let Collection { keyspace, bytes, stale, trees, cache, .. } = self;
-        let allocation = Allocation { id: cache.location().id, next_node: cache.next_node() };
+        let allocation = Allocation { id: cache.location().id, next_node };
         cache.write(&mut keyspace.rows);
         let is_large = trees.len() > 1 || trees[0].level > 0;
         (keyspace, Content { allocation: is_large.then_some(allocation), bytes, stale, trees })
@@ -467,6 +492,7 @@ impl<'k, 'a> Collection<'k, 'a> {
             let database = self.keyspace.database;
             self.keyspace.indexer().keep_texts(database, key)?;
         }
+        self.split_large_leaf()?;
         let (keyspace, content) = self.write_nodes();
         if appended > 0 {
             keyspace.effects.note_ready(keyspace.database, key, Type::Stream, appended);

@@ -140,12 +140,7 @@ impl Elements<'_, '_> {
     /// Returns the stored hash field whose rank is `place`, or `None` if it has expired.
     pub fn stored_at(&self, place: u64) -> Result<Option<Candidate<Found>>, ReadError> {
         self.view().spend(1)?;
-        let mut at = None;
-        self.first().scan(place, false, &mut |found| {
-            at = Some(found);
-            Ok(false)
-        })?;
-        match at {
+        match self.nth(place)? {
             Some(found) if self.is_live(&found.name)? => Ok(Some(found.into())),
             _ => Ok(None),
         }

@@ -8,5 +8,6 @@ pub(super) mod garbage;
 pub(super) mod garbage_queue;
 pub(super) mod layouts;
 pub(super) mod measuring;
+mod ordering;
 pub(super) mod reading;
 pub(super) mod stale_members;

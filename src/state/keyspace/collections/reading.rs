@@ -7,8 +7,11 @@ use super::layouts::{
 };
 use crate::keyspace::limits::meter::steps_of;
 use crate::keyspace::limits::metering::ELEMENT_BYTES;
-use crate::keyspace::tree::{Content, Found, Layout, Location, Node, Nodes, Reader, read_node};
+use crate::keyspace::tree::{
+    Content, Found, InsertionOrder, Layout, Location, Node, Nodes, Reader, read_node,
+};
 use crate::keyspace::{Candidate, Header, Metering, ReadError, Stored, Type, View};
+use crate::store::StoreError;
 
 /// The number of visited elements that count as one step. A step is the unit in which a command's
 /// work is limited.
@@ -47,6 +50,17 @@ impl Nodes for ViewNodes<'_, '_> {
         let bytes = read_node(self.view.rows, self.location, node)?;
         self.view.spend(steps_of(&bytes))?;
         Ok(Node::Shared(bytes))
+    }
+}
+
+/// Reads the same nodes without a charge.
+struct Uncharged<'n, 'v, 'a>(&'n ViewNodes<'v, 'a>);
+
+impl Nodes for Uncharged<'_, '_, '_> {
+    type Error = StoreError;
+
+    fn node(&self, node: u64) -> Result<Node<'_>, StoreError> {
+        read_node(self.0.view.rows, self.0.location, node).map(Node::Shared)
     }
 }
 
@@ -116,12 +130,47 @@ impl<'v, 'a> Elements<'v, 'a> {
         tree: usize,
         layout: Layout,
     ) -> Reader<'_, ViewNodes<'v, 'a>> {
-        let root = &self.content.trees[tree];
-        Reader { nodes: &self.nodes, layout, level: root.level, root: root.node.as_node() }
+        self.content.trees[tree].reader(&self.nodes, layout)
+    }
+
+    pub(in crate::keyspace) fn find_uncharged(
+        &self,
+        tree: usize,
+        layout: Layout,
+        name: &[u8],
+    ) -> Result<Option<Found>, StoreError> {
+        let Some(root) = self.content.trees.get(tree) else { return Ok(None) };
+        root.reader(&Uncharged(&self.nodes), layout).find(name)
     }
 
     pub(in crate::keyspace) fn first(&self) -> Reader<'_, ViewNodes<'v, 'a>> {
         self.tree(0, layout_of(self.kind))
+    }
+
+    /// Returns the first tree in the order that clients see. The leaves of an ordered collection are
+    /// charged as the one leaf of cluster version 5, so that what fits a limit there still does.
+    fn in_order(&self) -> Result<Reader<'_, ViewNodes<'v, 'a>>, ReadError> {
+        if !self.content.has_order() {
+            return Ok(self.first());
+        }
+        let nodes = Uncharged(&self.nodes);
+        let tree = self.content.trees[0].reader(&nodes, layout_of(self.kind));
+        let leaf = InsertionOrder::read(&nodes)?.join(&tree)?;
+        self.view().spend(steps_of(&leaf) - 1)?;
+        Ok(Reader { level: 0, root: Node::Shared(leaf.into()), ..self.first() })
+    }
+
+    /// Returns the stored element at this rank, even if it has expired.
+    pub(super) fn nth(&self, rank: u64) -> Result<Option<Found>, ReadError> {
+        if self.content.has_order() {
+            return InsertionOrder::read(&Uncharged(&self.nodes))?.nth(&self.first(), rank);
+        }
+        let mut at = None;
+        self.first().scan(rank, false, &mut |found| {
+            at = Some(found);
+            Ok(false)
+        })?;
+        Ok(at)
     }
 
     /// Loads the value of a hash field.
@@ -215,7 +264,7 @@ impl<'v, 'a> Elements<'v, 'a> {
         // Expired fields do not count towards `skip`, so each skipped field has to be examined.
         let (skip, mut skip_seen) = if self.expired.gone == 0 { (skip, 0) } else { (0, skip) };
         let mut visited = 0;
-        self.first().scan(skip, reverse, &mut |found| {
+        self.in_order()?.scan(skip, reverse, &mut |found| {
             visited += 1;
             if visited % ELEMENTS_PER_STEP == 0 {
                 self.view().spend(1)?;
@@ -275,6 +324,9 @@ impl<'v, 'a> Elements<'v, 'a> {
 
     /// Returns the element at this rank.
     pub fn at(&self, rank: u64) -> Result<Option<Candidate<Found>>, ReadError> {
+        if self.content.has_order() && self.gone() == 0 {
+            return self.stored_at(rank);
+        }
         let mut at = None;
         self.search(rank, false, &mut |found| {
             at = Some(found);
@@ -311,7 +363,9 @@ impl<'v, 'a> Elements<'v, 'a> {
                     false => Ok(true),
                 })
             }
-            _ => self.first().page(cursor, count, &mut |found| match self.is_live(&found.name)? {
+            _ => self.in_order()?.page(cursor, count, &mut |found| match self
+                .is_live(&found.name)?
+            {
                 true => visit(found),
                 false => Ok(true),
             }),

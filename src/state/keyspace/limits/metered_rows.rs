@@ -11,7 +11,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::meter::{Checkpoint, Limit, Meter, Quota, ROW_BYTES_MAX, steps_of};
 use crate::keyspace::debts::{Account, Debts};
 use crate::keyspace::row_keys::PREFIX_BYTES;
-use crate::keyspace::tree::NODE_TAG;
+use crate::keyspace::tree::{NODE_TAG, ROOT_OVERHEAD_BYTES, ROW_BYTES};
 use crate::store::{RowList, Rows, RowsMut, SharedIdIndex, StoreError};
 
 /// The memory that a changed row takes until its log entry is fully applied, in addition to its key
@@ -42,7 +42,7 @@ pub struct ScriptRows {
 
 impl ScriptRows {
     fn set(&mut self, row: &[u8], length: usize) {
-        self.bytes -= self.long_values.remove(&xxh3_64(row)).unwrap_or(0);
+        self.bytes = self.bytes.saturating_sub(self.long_values.remove(&xxh3_64(row)).unwrap_or(0));
         if length >= SCRIPT_VALUE_BYTES_MIN {
             self.long_values.insert(xxh3_64(row), length as u64);
             self.bytes += length as u64;
@@ -134,6 +134,16 @@ impl<'a> MeteredRows<'a> {
         // Only the sum of the replaced sizes is used, so the table's order does not matter.
         let replaced = later.into_iter().filter_map(|(row, size)| self.row_sizes.insert(row, size));
         self.meter.release(replaced.sum());
+    }
+
+    /// Takes back the memory by which new `leaves` and their root exceed the one leaf that they replace, so
+    /// that a write which fits a limit at cluster version 5 still does.
+    pub fn refund_split(&mut self, leaves: u64, root_bytes: usize) {
+        let root_bytes = (root_bytes + ROOT_OVERHEAD_BYTES) as u64;
+        if let Some(script_rows) = &mut self.script_rows {
+            script_rows.bytes = script_rows.bytes.saturating_sub(root_bytes);
+        }
+        self.meter.release(root_bytes + leaves * (ROW_BYTES as u64 + ROW_OVERHEAD_BYTES));
     }
 
     fn count(&self, value: &[u8]) {

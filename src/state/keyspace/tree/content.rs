@@ -6,6 +6,7 @@ use bytes::{Buf, BufMut, Bytes};
 use super::branch::children;
 use super::cache::read;
 use super::cut::VisitEntries;
+use super::insertion_order::ORDER_NODE;
 use super::leaf::{put_string, string_at};
 use super::node::{Data, Nodes};
 use super::{Id, Location, U48_BYTES, damaged, read_u48, u48};
@@ -22,6 +23,8 @@ const STALE_BYTES: usize = 3 * 8 + 2 * BOUND_BYTES;
 /// The total length of the fixed-size fields in a collection's main row, if its tree has more than
 /// one leaf.
 const LARGE_BYTES: usize = 1 + 8 + 4 + U48_BYTES + 8;
+/// How much longer the content is with a branch as its root than with a leaf of the same size.
+pub(in crate::keyspace) const ROOT_OVERHEAD_BYTES: usize = LARGE_BYTES + 2;
 
 /// A tree's root.
 #[derive(Clone, Debug, Default)]
@@ -49,7 +52,8 @@ impl Root {
 pub struct Allocation {
     /// The collection's id.
     pub id: Id,
-    /// The number to assign to the next new B-tree node.
+    /// The number to assign to the next new B-tree node. Bit 47 is set if the collection has a row with
+    /// its insertion order.
     pub next_node: u64,
 }
 
@@ -239,12 +243,17 @@ impl NodeList {
 }
 
 impl Content {
-    /// Returns the children of all roots.
+    pub(in crate::keyspace) fn has_order(&self) -> bool {
+        self.allocation.is_some_and(|it| it.next_node & ORDER_NODE != 0)
+    }
+
+    /// Returns the children of all roots, and the row with the insertion order as a further leaf.
     pub fn root_children(&self) -> Result<NodeList, StoreError> {
         let mut nodes = NodeList::default();
         for root in &self.trees {
             nodes.0.append(&mut root.children()?.0);
         }
+        nodes.0.extend(self.has_order().then_some((0, ORDER_NODE)));
         Ok(nodes)
     }
 

@@ -13,6 +13,7 @@ use super::branch::{
 };
 use super::cache::{Cache, CachedNodes};
 use super::content::Root;
+use super::insertion_order::{ORDERED_STRING_BYTES_MAX, allows_order};
 use super::leaf::{Entry, Place, entries, entry_at, entry_bytes, find, put, seek};
 use super::node::Data;
 use super::order::{Layout, Order, SortKey};
@@ -20,11 +21,6 @@ use super::read::Found;
 use super::{MERGED_NODE_BYTES_MAX, NODE_BYTES_MAX, NODE_BYTES_MIN, U48_BYTES, damaged, u48};
 use crate::planted::{Bug, plants};
 use crate::store::{Rows, StoreError};
-
-/// With its default settings, Redis keeps the order of a hash or set within these limits.
-const ORDERED_ELEMENTS_MAX: u64 = 512;
-const ORDERED_TEXT_MEMBERS_MAX: u64 = 128;
-const ORDERED_STRING_BYTES_MAX: usize = 64;
 
 /// Selects the element to edit.
 #[derive(Clone, Copy, Debug)]
@@ -361,14 +357,8 @@ impl Edit<'_> {
     /// which `added` are new.
     fn stays_whole(&self, leaf: &[u8], added: u64) -> Result<bool, StoreError> {
         let is_short = |name: usize, value: usize| name.max(value) <= ORDERED_STRING_BYTES_MAX;
-        let is_number = || self.name.iter().all(|byte| byte.is_ascii_digit() || *byte == b'-');
-        let count_max = if self.layout.pairs || is_number() {
-            ORDERED_ELEMENTS_MAX
-        } else {
-            ORDERED_TEXT_MEMBERS_MAX
-        };
-        let has_room = self.keeps_order.is_some_and(|count| count + added <= count_max);
-        if !has_room || !is_short(self.name.len(), self.value.len()) {
+        let allows = |count: u64| allows_order(self.layout, self.name, self.value, count + added);
+        if !self.keeps_order.is_some_and(allows) {
             return Ok(false);
         }
         // The elements of a leaf that is too large already were checked when it became so.

@@ -17,6 +17,9 @@
 //! length:   LEB128, at most five bytes
 //! ```
 //!
+//! The highest bit of `next node` says that the collection has a row with its insertion order
+//! (`insertion_order.rs`).
+//!
 //! Numbers are big-endian. Leaves have level 0. A child's separator is greater than the last
 //! element of the previous child, and not greater than its own first element. The first child's
 //! separator is empty.
@@ -45,6 +48,7 @@ mod cache;
 mod content;
 mod cut;
 mod edit;
+mod insertion_order;
 mod leaf;
 mod merge;
 mod node;
@@ -56,8 +60,11 @@ mod tests;
 
 pub use build::Builder;
 pub use cache::{Cache, CachedNodes, read as read_node};
+pub(super) use content::ROOT_OVERHEAD_BYTES;
 pub use content::{Allocation, Content, NodeList, Root, StaleMembers};
+pub(super) use edit::Delta;
 pub use edit::{Action, Seek};
+pub(super) use insertion_order::{InsertionOrder, ORDER_NODE, allows_order};
 pub use leaf::{entry_bytes, put_string, string_at};
 pub use merge::Element;
 pub use node::{Data, Node, Nodes};
@@ -67,8 +74,8 @@ pub use retain::Keep;
 
 use crate::store::StoreError;
 
-/// The maximum size of a node that has more than one element. From cluster version 5 on, the only leaf
-/// of a hash or set may be larger while Redis would keep its order.
+/// The maximum size of a node that has more than one element. The only leaf of a hash or set may be
+/// larger while Redis would keep its order (`collections/ordering.rs`).
 pub const NODE_BYTES_MAX: usize = 2 << 10;
 /// A node that shrinks below this size is merged with a sibling, subject to
 /// [`MERGED_NODE_BYTES_MAX`].
@@ -110,7 +117,7 @@ pub struct Location {
 }
 
 /// The length of a node's row key.
-const ROW_BYTES: usize = 4 + 1 + 8 + 4 + U48_BYTES;
+pub(super) const ROW_BYTES: usize = 4 + 1 + 8 + 4 + U48_BYTES;
 
 impl Location {
     /// Returns the row key of a node.

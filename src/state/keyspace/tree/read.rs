@@ -3,6 +3,7 @@
 use bytes::Bytes;
 
 use super::branch::{Child, Search, child_at, children, skip_without_separator};
+use super::content::Root;
 use super::leaf::{Entry, entries, entry_at, find, seek};
 use super::node::{Node, Nodes};
 use super::order::{Layout, Order, SortKey, bytes_of_cursor, cursor_of};
@@ -18,7 +19,7 @@ pub struct Found {
 }
 
 impl Found {
-    fn new(leaf: &Node, entry: &Entry) -> Found {
+    pub(super) fn new(leaf: &Node, entry: &Entry) -> Found {
         Found { name: leaf.slice(entry.name.clone()), value: leaf.slice(entry.value.clone()) }
     }
 }
@@ -33,6 +34,16 @@ pub struct Reader<'a, N> {
     pub level: u8,
     /// The root's bytes.
     pub root: Node<'a>,
+}
+
+impl Root {
+    pub(in crate::keyspace) fn reader<'a, N>(
+        &'a self,
+        nodes: &'a N,
+        layout: Layout,
+    ) -> Reader<'a, N> {
+        Reader { nodes, layout, level: self.level, root: self.node.as_node() }
+    }
 }
 
 impl<'a, N: Nodes> Reader<'a, N> {
