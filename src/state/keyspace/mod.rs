@@ -108,7 +108,7 @@ mod verify;
 mod view;
 mod writer;
 
-pub(crate) use bloom::{BLOCK_BYTES, BloomBlocks};
+pub(crate) use bloom::{BLOCK_BYTES, BloomBlocks, needs_buffers};
 pub use cluster::{CLUSTER_VERSION, ClusterRecord, Identity, NewerVersion, V1, V2, V3, V4, V5, V6};
 pub use collections::bulk_load::HashField;
 pub use collections::editing::Collection;

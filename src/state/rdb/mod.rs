@@ -282,6 +282,25 @@ pub(crate) fn encode_with_producers(stream: &Stream, producers: &ProducerState) 
     sealed(out, VERSION_8_6)
 }
 
+/// Encodes a Bloom filter as a dump, with room for `bits_bytes` from the start. `append` gets the offset and
+/// the length of each layer's bits, and appends them.
+pub(crate) fn encode_bloom<E>(
+    filter: &bloom::Filter,
+    bits_bytes: usize,
+    append: impl Fn(u64, u64, &mut BytesMut) -> Result<(), E>,
+) -> Result<Bytes, E> {
+    /// The fields of a layer take less, and so do those of the filter with the footer.
+    const FIELDS_BYTES: usize = 128;
+    let mut out = BytesMut::with_capacity(bits_bytes + (filter.layers.len() + 1) * FIELDS_BYTES);
+    out.put_u8(types::MODULE);
+    for (number, (offset, layer)) in filter.placed_layers().enumerate() {
+        bloom::put_before_layer(&mut out, filter, number);
+        append(offset, layer.bytes, &mut out)?;
+    }
+    bloom::put_before_layer(&mut out, filter, filter.layers.len());
+    Ok(sealed(out, VERSION_4_0))
+}
+
 /// Appends the version and the checksum to an encoded type and value.
 pub(crate) fn sealed(mut body: BytesMut, version: u16) -> Bytes {
     body.put_u16_le(version);

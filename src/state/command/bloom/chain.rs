@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
 use crate::command::murmur::murmur_hash_64a;
-use crate::keyspace::{BLOCK_BYTES, BloomBlocks, Collection};
+use crate::keyspace::{BLOCK_BYTES, BloomBlocks, Collection, needs_buffers};
 use crate::planted::{Bug, plants};
 use crate::rdb::bloom::{Filter, Layer};
 use crate::store::StoreError;
@@ -18,6 +18,8 @@ const SEED: u64 = 0xc6a4_a793_5bd1_e995;
 const LN_2: f64 = f64::from_bits(0x3fe6_2e42_fefa_39ec);
 const LN_2_SQUARED: f64 = 0.480_453_013_918_201;
 pub(super) const TIGHTENING: f64 = 0.5;
+/// A batch passes its new bits to the buffers once it has this many. The number is part of cluster version 6.
+const PENDING_BITS_MAX: usize = 1 << 16;
 
 /// Returns an empty layer. It may be invalid.
 pub(super) fn new_layer(capacity: u64, error_rate: f64) -> Layer {
@@ -27,17 +29,16 @@ pub(super) fn new_layer(capacity: u64, error_rate: f64) -> Layer {
     Layer { capacity, error_rate, bits_per_item, hashes, bytes, items: 0 }
 }
 
-/// Returns the block, the byte in it and the mask of each bit of an item in the layer at `offset`.
-fn bits_of(
-    (first, step): (u64, u64),
-    offset: u64,
-    layer: Layer,
-) -> impl Iterator<Item = (u64, usize, u8)> {
+/// Returns the numbers of an item's bits in the layer at `offset`.
+fn bits_of((first, step): (u64, u64), offset: u64, layer: Layer) -> impl Iterator<Item = u64> {
     (0..layer.hashes).map(move |number| {
-        let bit = first.wrapping_add(number.wrapping_mul(step)) % (8 * layer.bytes);
-        let byte = offset + bit / 8;
-        (byte / BLOCK_BYTES, (byte % BLOCK_BYTES) as usize, 1 << (bit % 8))
+        8 * offset + first.wrapping_add(number.wrapping_mul(step)) % (8 * layer.bytes)
     })
+}
+
+/// Returns the block of a bit, the byte in it and the mask.
+fn place_of(bit: u64) -> (u64, usize, u8) {
+    (bit / 8 / BLOCK_BYTES, (bit / 8 % BLOCK_BYTES) as usize, 1 << (bit % 8))
 }
 
 fn hashes_of(item: &[u8]) -> (u64, u64) {
@@ -60,11 +61,13 @@ pub(super) enum Added {
 pub(super) struct Chain {
     pub filter: Filter,
     changed: BTreeMap<u64, Vec<u8>>,
+    /// The new bits that go to the buffers.
+    pending: foldhash::HashSet<u64>,
 }
 
 impl Chain {
     pub fn new(filter: Filter) -> Chain {
-        Chain { filter, changed: BTreeMap::new() }
+        Chain { filter, changed: BTreeMap::new(), pending: foldhash::HashSet::default() }
     }
 
     /// Returns the work of testing an item, besides reading rows.
@@ -79,15 +82,19 @@ impl Chain {
     }
 
     pub fn may_have<B: BloomBlocks>(&self, blocks: &B, item: &[u8]) -> Result<bool, B::Error> {
-        let (hashes, mut offset) = (hashes_of(item), self.filter.bytes());
+        let (hashes, bytes) = (hashes_of(item), self.filter.bytes());
+        let (mut offset, may_have_buffers) = (bytes, needs_buffers(bytes));
         'layers: for layer in self.filter.layers.iter().rev() {
             offset -= layer.bytes;
-            for (block, at, mask) in bits_of(hashes, offset, *layer) {
+            for bit in bits_of(hashes, offset, *layer).filter(|bit| !self.pending.contains(bit)) {
+                let (block, at, mask) = place_of(bit);
                 let byte = match self.changed.get(&block) {
                     Some(changed) => changed.get(at).copied(),
                     None => blocks.block(block)?.get(at).copied(),
                 };
-                if byte.unwrap_or(0) & mask == 0 {
+                let is_set = byte.unwrap_or(0) & mask != 0
+                    || may_have_buffers && blocks.is_buffered(bytes, bit)?;
+                if !is_set {
                     continue 'layers;
                 }
             }
@@ -96,8 +103,8 @@ impl Chain {
         Ok(false)
     }
 
-    pub fn add(&mut self, blocks: &Collection, item: &[u8]) -> Result<Added, StoreError> {
-        if self.may_have(blocks, item)? {
+    pub fn add(&mut self, blocks: &mut Collection, item: &[u8]) -> Result<Added, StoreError> {
+        if self.may_have(&*blocks, item)? {
             return Ok(Added::MayExist);
         }
         let newest = *self.newest();
@@ -114,9 +121,16 @@ impl Chain {
         }
         self.newest().items += 1;
         let layer = *self.newest();
-        for (block, at, mask) in bits_of(hashes_of(item), self.filter.bytes() - layer.bytes, layer)
-        {
-            self.edit(blocks, block)?[at] |= mask;
+        let bits = bits_of(hashes_of(item), self.filter.bytes() - layer.bytes, layer);
+        if blocks.rules().buffers_bloom_bits && needs_buffers(self.filter.bytes()) {
+            self.pending.extend(bits);
+        } else {
+            for (block, at, mask) in bits.map(place_of) {
+                self.edit(blocks, block)?[at] |= mask;
+            }
+        }
+        if self.pending.len() >= PENDING_BITS_MAX {
+            self.write_bits(blocks)?;
         }
         Ok(Added::New)
     }
@@ -139,7 +153,7 @@ impl Chain {
         Ok(block)
     }
 
-    /// Overwrites the bits from `offset` on, which must lie within the filter.
+    /// Overwrites the bits from `offset` on, which must lie within the filter and in no buffer.
     pub fn overwrite(
         &mut self,
         blocks: &Collection,
@@ -158,11 +172,20 @@ impl Chain {
         Ok(())
     }
 
-    /// Writes the description and the changed blocks.
-    pub fn finish(self, mut blocks: Collection) -> Result<(), StoreError> {
-        self.changed
-            .into_iter()
-            .try_for_each(|(number, bytes)| blocks.put_block(number, &bytes))?;
+    /// The changed blocks go first, because the buffers may pass bits on to them.
+    fn write_bits(&mut self, blocks: &mut Collection) -> Result<(), StoreError> {
+        for (number, bytes) in std::mem::take(&mut self.changed) {
+            blocks.put_block(number, &bytes)?;
+        }
+        if self.pending.is_empty() {
+            return Ok(());
+        }
+        blocks.buffer_bits(self.filter.bytes(), &Vec::from_iter(self.pending.drain()))
+    }
+
+    /// Writes the description and the new bits.
+    pub fn finish(mut self, mut blocks: Collection) -> Result<(), StoreError> {
+        self.write_bits(&mut blocks)?;
         blocks.put_description(&self.filter.encode())?;
         blocks.finish()
     }

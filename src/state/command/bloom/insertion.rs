@@ -173,7 +173,7 @@ pub(super) fn adds_nothing(view: &View, call: Insertion) -> Result<Option<Reply>
 }
 
 pub(super) fn insert(keyspace: &mut Keyspace, call: Insertion) -> Outcome {
-    let blocks = collection(keyspace, call.key, Type::Bloom)?;
+    let mut blocks = collection(keyspace, call.key, Type::Bloom)?;
     let mut chain = Chain::new(match (blocks.description()?, &call.settings) {
         (Some(_), _) => filter_of(&blocks)?,
         (None, Some(settings)) => settings.filter()?,
@@ -183,7 +183,7 @@ pub(super) fn insert(keyspace: &mut Keyspace, call: Insertion) -> Outcome {
     for item in call.items {
         blocks.spend(chain.steps_of(item));
         blocks.check_memory(chain.changed_bytes())?;
-        let added = chain.add(&blocks, item)?;
+        let added = chain.add(&mut blocks, item)?;
         replies.push(match added {
             Added::New | Added::MayExist => Reply::Boolean(added == Added::New),
             Added::Full => Reply::error("ERR non scaling filter is full"),

@@ -11,8 +11,8 @@ use crate::command::collection::collection;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::integer;
 use crate::keyspace::{BloomBlocks, Elements, Keyspace, Metering, Type, View};
-use crate::rdb::Bloom;
 use crate::rdb::bloom::Filter;
+use crate::rdb::{Bloom, encode_bloom};
 
 /// The most bits in one reply of BF.SCANDUMP, in bytes.
 const CHUNK_BYTES_MAX: u64 = 4 << 20;
@@ -24,11 +24,10 @@ fn place_of(filter: &Filter, iterator: i64) -> Option<(u64, u64)> {
     ends.find(|end| offset < *end).map(|end| (offset, end - offset))
 }
 
-/// Loads bits for a reply. Their zeros cost as much as stored bytes.
-fn load_bits(blocks: &Elements, offset: u64, length: u64) -> Result<Bytes, Failure> {
-    blocks.view().charge_element(length as usize)?;
-    blocks.view().spend(length / 8192)?;
-    Ok(blocks.bits(offset, length as usize)?.into())
+/// Charges bits for a reply. Their zeros cost as much as stored bytes.
+fn charge_bits(view: &View, length: u64) -> Result<(), Failure> {
+    view.charge_element(length as usize)?;
+    Ok(view.spend(length / 8192)?)
 }
 
 pub(super) fn scan_dump(view: &View, args: &[Bytes]) -> Outcome {
@@ -39,7 +38,8 @@ pub(super) fn scan_dump(view: &View, args: &[Bytes]) -> Outcome {
         _ if iterator == 0 => (1, filter.encode().into()),
         Some((offset, left)) => {
             let length = left.min(CHUNK_BYTES_MAX);
-            (iterator + length as i64, load_bits(&blocks, offset, length)?)
+            charge_bits(view, length)?;
+            (iterator + length as i64, blocks.bits(offset, length as usize)?.into())
         }
         None => (0, Bytes::new()),
     };
@@ -61,7 +61,7 @@ impl<'a> Chunk<'a> {
 }
 
 pub(super) fn load_chunk(keyspace: &mut Keyspace, Chunk { key, iterator, data }: Chunk) -> Outcome {
-    let (blocks, bad) =
+    let (mut blocks, bad) =
         (collection(keyspace, key, Type::Bloom)?, || Reply::error("ERR received bad data"));
     if blocks.description()?.is_none() {
         let description = Some(data).filter(|_| iterator == 1).ok_or(NOT_FOUND)?;
@@ -75,16 +75,23 @@ pub(super) fn load_chunk(keyspace: &mut Keyspace, Chunk { key, iterator, data }:
     if data.len() as u64 > left {
         return Err(Reply::error("ERR invalid chunk - Too big for current filter").into());
     }
+    blocks.discard_buffered(offset..offset + data.len() as u64)?;
     chain.overwrite(&blocks, offset, data)?;
     chain.finish(blocks)?;
     Ok(Reply::OK)
 }
 
-/// Loads a whole filter.
-pub(in crate::command) fn value_of(blocks: &Elements) -> Result<Bloom, Failure> {
-    let filter = filter_of(blocks)?;
-    let bits = filter.placed_layers().map(|(offset, layer)| load_bits(blocks, offset, layer.bytes));
-    Ok(Bloom { bits: bits.collect::<Result<_, _>>()?, filter })
+/// Returns the payload for DUMP, which is the only copy of the bits in memory.
+pub(in crate::command) fn dump(blocks: &Elements) -> Result<Bytes, Failure> {
+    let (filter, view) = (filter_of(blocks)?, blocks.view());
+    // The capacity is reserved only for a filter that the quota allows.
+    let bytes = Some(filter.bytes()).filter(|bytes| *bytes <= view.meter().left().bytes);
+    encode_bloom(&filter, bytes.unwrap_or(0) as usize, |offset, length, out| {
+        charge_bits(view, length)?;
+        let start = out.len();
+        out.resize(start + length as usize, 0);
+        Ok(blocks.copy_bits(offset, &mut out[start..])?)
+    })
 }
 
 /// Stores a filter at a key, replacing any existing value.

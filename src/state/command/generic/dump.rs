@@ -70,6 +70,9 @@ const RULES_BEFORE_V2: rdb::Rules = rdb::Rules {
 
 fn dump(view: &View, args: &[Bytes]) -> Outcome {
     let Some(stored) = view.find(&args[1])? else { return Ok(Reply::Null) };
+    if stored.header.kind == Type::Bloom {
+        return bloom::transfer::dump(&view.elements(&stored)?).map(Reply::Bulk);
+    }
     let value = value_of(view, &stored)?;
     if let Value::Stream(stream) = &value
         && view.rules().has_options_of_redis_8_8
@@ -80,7 +83,7 @@ fn dump(view: &View, args: &[Bytes]) -> Outcome {
     Ok(Reply::Bulk(rdb::encode(&value)))
 }
 
-/// Loads the whole value of a key.
+/// Loads the whole value of a key that is not a Bloom filter.
 fn value_of(view: &View, stored: &Stored) -> Result<Value, Failure> {
     let kind = stored.header.kind;
     if kind == Type::String {
@@ -92,9 +95,6 @@ fn value_of(view: &View, stored: &Stored) -> Result<Value, Failure> {
     let elements = view.elements(stored)?;
     if kind == Type::Stream {
         return Ok(Value::Stream(stream::dump::value_of(view, &elements)?));
-    }
-    if kind == Type::Bloom {
-        return Ok(Value::Bloom(bloom::transfer::value_of(&elements)?));
     }
     if kind == Type::SortedSet {
         let mut members = Vec::new();
