@@ -2,10 +2,12 @@
 
 use std::ops::Range;
 
+use arakoon::keyspace::{CLUSTER_VERSION, V5};
 use bytes::Bytes;
 use resp::Reply;
 
 use crate::support::client::{Client, is_error};
+use crate::support::map::traffic_of;
 
 /// RedisBloom 8.8 returned this for DUMP after `BF.RESERVE f 0.001 50` and the items 0 to 399.
 const DUMP_OF_REDIS: &[u8] = include_bytes!("../fixtures/bloom-filter-payload.rdb");
@@ -42,17 +44,62 @@ fn a_filter_forgets_nothing_and_keeps_its_error_rate_while_it_scales() {
 }
 
 #[test]
-fn an_addition_to_a_filter_for_100_million_items_stores_a_few_blocks() {
+fn an_addition_to_a_filter_for_100_million_items_stores_only_its_bits() {
     let mut client = Client::new();
     let empty = client.node.0.lock().rows.clone();
     assert_eq!(client.run("BF.RESERVE f 0.001 100000000"), Reply::OK);
     assert_eq!(client.run("BF.ADD f item"), Reply::Integer(1));
     let stored = client.node.0.lock().rows.bytes_changed_since(&empty);
-    assert!(stored < 16 << 10, "{stored} bytes");
+    assert!(stored < 1 << 10, "{stored} bytes");
     // A known item changes nothing.
     let before = client.node.0.lock().changes;
     assert_eq!(client.run("BF.ADD f item"), Reply::Integer(0));
     assert_eq!(client.node.0.lock().changes, before);
+}
+
+#[test]
+fn an_item_writes_less_than_a_block_once_the_buffers_are_full() {
+    let mut client = Client::new();
+    client.run("BF.RESERVE f 0.001 2000000");
+    count(&mut client, "BF.MADD f", 0..40_000);
+    let add = |batch: u32| {
+        traffic_of(|| count(&mut client, "BF.MADD f", 100 * batch..100 * (batch + 1))).1.written
+    };
+    let written = (400..450).map(add).sum::<usize>() / 5000;
+    assert!(written < 1024, "{written} bytes");
+    client.verify();
+}
+
+#[test]
+fn buffers_change_neither_replies_nor_bits() {
+    // These gain their first buffers within a batch, gain a level of them, and begin at version 5.
+    for (settings, raised) in [("1e-9 300", 0), ("1e-9 4000 EXPANSION 20", 0), ("0.001 150000", 5)]
+    {
+        let [old, new] = [V5, CLUSTER_VERSION].map(|version| {
+            let (mut client, mut random) = (Client::at_version(V5), fastrand::Rng::with_seed(1));
+            client.run(&format!("BF.RESERVE f {settings}"));
+            let mut results = Vec::new();
+            for step in 0..20 {
+                if step == raised {
+                    client.node.set_version(version);
+                }
+                let items =
+                    (0..[1, 20, 2500, 3, 200][step % 5]).map(|_| random.u32(..30_000).to_string());
+                results.push(client.run_with("BF.MADD f", &Vec::from_iter(items)));
+                // A chunk also clears bits.
+                let end = random.u32(101..20_000);
+                results.push(
+                    client.run_with(&format!("BF.LOADCHUNK f {end}"), &[[step as u8 % 2; 100]]),
+                );
+                results.push(client.run(&format!("BF.SCANDUMP f {end}")));
+            }
+            client.run("COPY f copy");
+            client.run("DEL f");
+            client.verify();
+            (results, count(&mut client, "BF.MEXISTS copy", 0..3000), dump(&mut client, "copy"))
+        });
+        assert!(old == new, "{settings}");
+    }
 }
 
 #[test]
@@ -96,7 +143,7 @@ fn a_damaged_description_is_refused_or_gives_a_working_filter() {
 fn filters_expire_and_are_evicted() {
     let mut client = Client::evicting();
     for line in [
-        "CONFIG SET maxmemory 1mb maxmemory-policy allkeys-lru",
+        "CONFIG SET maxmemory 220kb maxmemory-policy allkeys-lru",
         "BF.ADD brief a",
         "PEXPIRE brief 5",
     ] {
@@ -105,7 +152,7 @@ fn filters_expire_and_are_evicted() {
     client.node.0.lock().stamp_ms += 10;
     assert_eq!(client.run("BF.ADD brief a"), Reply::Integer(1));
     for key in 0..50 {
-        client.run(&format!("BF.RESERVE {key} 0.01 50000"));
+        client.run(&format!("BF.RESERVE {key} 0.01 11000"));
         count(&mut client, &format!("BF.MADD {key}"), 0..100);
     }
     assert!(matches!(client.run("DBSIZE"), Reply::Integer(5..20)));

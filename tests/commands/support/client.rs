@@ -26,6 +26,13 @@ impl Client {
         Client { node: Arc::new(OneNode::new(1_000_000)), session }
     }
 
+    /// Returns a new session on an empty node with this cluster version.
+    pub fn at_version(version: u16) -> Client {
+        let client = Client::new();
+        client.node.set_version(version);
+        client
+    }
+
     /// Returns a new session on an empty node that chooses keys for eviction, as a master does.
     pub fn evicting() -> Client {
         let (shared, eviction) = (Arc::new(Shared::new(0)), Arc::new(Eviction::default()));

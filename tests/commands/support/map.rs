@@ -1,10 +1,42 @@
 //! An implementation of the store's row traits on a `BTreeMap`.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 
 use arakoon::store::{Rows, RowsMut, StoreError};
 use bytes::Bytes;
+
+/// The bytes of rows and their values. Each row counts once. Those of space 0 do not count, because all
+/// commands of an entry share them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Traffic {
+    pub read: usize,
+    pub written: usize,
+}
+
+thread_local! {
+    /// The traffic of each row, while it is being measured.
+    static TRAFFIC: RefCell<Option<BTreeMap<Vec<u8>, Traffic>>> = const { RefCell::new(None) };
+}
+
+/// Returns the result of `run`, and what it has read and written in any map.
+pub fn traffic_of<T>(run: impl FnOnce() -> T) -> (T, Traffic) {
+    TRAFFIC.set(Some(BTreeMap::new()));
+    let (result, rows) = (run(), TRAFFIC.take().unwrap_or_default());
+    let read = rows.values().map(|it| it.read).sum();
+    (result, Traffic { read, written: rows.values().map(|it| it.written).sum() })
+}
+
+fn note_access(row: &[u8], value: Option<&Bytes>, is_write: bool) {
+    TRAFFIC.with_borrow_mut(|rows| {
+        let Some(rows) = rows.as_mut().filter(|_| !row.starts_with(&[0; 4])) else { return };
+        let bytes = row.len() + value.map_or(0, Bytes::len);
+        match is_write {
+            true => rows.entry(row.to_vec()).or_default().written = bytes,
+            false => _ = rows.entry(row.to_vec()).or_insert(Traffic { read: bytes, written: 0 }),
+        }
+    });
+}
 
 /// An in-memory store for tests.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -53,7 +85,9 @@ impl Rows for MapRows {
         if row.ends_with(b"damaged") && self.is_damaged.take() {
             return Err(StoreError::Damaged("on purpose".into()));
         }
-        Ok(self.rows.get(row).cloned())
+        let value = self.rows.get(row);
+        note_access(row, value, false);
+        Ok(value.cloned())
     }
 
     fn scan(
@@ -69,7 +103,10 @@ impl Rows for MapRows {
         if reverse {
             within.reverse();
         }
-        within.into_iter().all(|(row, value)| visit(row, value));
+        within.into_iter().all(|(row, value)| {
+            note_access(row, Some(value), false);
+            visit(row, value)
+        });
         Ok(())
     }
 }
@@ -84,12 +121,14 @@ impl MapRows {
 
 impl RowsMut for MapRows {
     fn put(&mut self, row: &[u8], value: Bytes) {
+        note_access(row, Some(&value), true);
         let row = Bytes::copy_from_slice(row);
         let old = self.rows.insert(row.clone(), value);
         self.note_replaced(row, old);
     }
 
     fn delete(&mut self, row: &[u8]) {
+        note_access(row, None, true);
         let old = self.rows.remove(row);
         self.note_replaced(Bytes::copy_from_slice(row), old);
     }
