@@ -29,6 +29,14 @@ dpkg -x root/opt/linux-image*.deb root
 rm root/opt/*.deb
 chroot root depmod "$(ls root/usr/lib/modules)"
 """
+# The guest has no network, so apt finds the packages that the Dockerfile installs in the layer itself.
+LAYER = rf"""{BOOTSTRAP} --variant=apt --include=passwd \
+    --chrooted-customize-hook='apt-get clean && apt-get -qq install --download-only redis-tools' \
+    --customize-hook='cd "$1/srv" && mv ../var/cache/apt/archives/*.deb . &&
+        for file in *%*; do mv "$file" "$(echo "$file" | tr % _)"; done && dpkg-scanpackages . >Packages &&
+        echo "deb [trusted=yes] file:/srv ./" >../etc/apt/sources.list' \
+    "$SUITE" layer.tar "deb $MIRROR $SUITE main"
+"""
 DISK = rf"""
 cp -a "$SYSTEM/root" root
 mv root/boot/vmlinuz-* kernel
@@ -112,7 +120,6 @@ def disk() -> Path:
 
 
 def base_layer(image: str) -> Path:
-    """Returns a tar file that stands in for an image such as debian:bookworm-slim, with Debian's essential packages."""
+    """Returns a tar file that stands in for an image such as debian:bookworm-slim."""
     (suite,) = re.findall(r"^debian:([a-z]+)", image)
-    script = f'{BOOTSTRAP} --variant=essential --include=passwd {suite} layer.tar "deb $MIRROR {suite} main"'
-    return built(suite, script) / "layer.tar"
+    return built(suite, f"SUITE={suite}\n{LAYER}") / "layer.tar"

@@ -34,9 +34,7 @@ def prepare(files: Path) -> None:
         "usr/local/bin/strip": b'#!/bin/sh\nexec cp "$4" "$3"\n',
         "etc/ssl/certs/ca-certificates.crt": b"",
     }
-    # The classic builder also runs the stage `redis`, and the guest has no network.
-    base = images.Image(images.BASE, {"usr/local/bin/apt-get": b"#!/bin/sh\n"})
-    (files / "images.tar").write_bytes(images.archive(base, images.Image(images.BUILDER, tools)))
+    (files / "images.tar").write_bytes(images.archive(images.Image(images.BASE), images.Image(images.BUILDER, tools)))
 
 
 def inspect(guest: Shell, service: str, template: str) -> str:
@@ -56,10 +54,10 @@ def master(guest: Shell) -> str:
     return f"n{flags.index(1) + 1}"
 
 
-def build(guest: Shell) -> None:
+def build(guest: Shell, command: str) -> None:
     guest.profile = f"cd {FILES}/project"
     guest.sh(f"systemctl start docker; docker load --input {FILES}/images.tar")
-    guest.sh(from_manual("containers.md", "docker build"))
+    guest.sh(command)
     passed(f"built the image with {guest.sh('docker --version')}")
 
 
@@ -119,6 +117,6 @@ def test_compose(guest: Shell, target: Target) -> None:
 
 def test(scratch: Path, files: Path) -> None:
     with booted(Network(scratch), files, DIAGNOSIS) as guest:
-        build(guest)
+        build(guest, from_manual("containers.md", "docker build"))
         test_image(guest)
         test_compose(guest, start_compose(guest))
