@@ -138,6 +138,8 @@ fn a_stalled_client_above_the_limit_is_closed_unless_it_is_exempt() {
     setup.await_info("evicted_clients", |count| count == 3);
     assert!(stalled.iter_mut().all(|it| it.receive().is_err()));
     assert!(exempt.receive().expect("a reply") == Reply::Array(vec![Reply::bulk(value); 6]));
+    assert_eq!(call(&mut exempt, &["CONFIG", "RESETSTAT"]), Reply::OK);
+    assert_eq!(info(&setup.cluster, "evicted_clients"), 0);
 }
 
 #[test]

@@ -314,6 +314,10 @@ impl ClientRegistry {
         self.counts.evicted.load(Ordering::Relaxed)
     }
 
+    pub(in crate::server) fn reset_evicted(&self) {
+        self.counts.evicted.store(0, Ordering::Relaxed);
+    }
+
     fn open_account(&self, client: Weak<Client>) -> Account {
         self.budget.open(move |signal| match (client.upgrade(), signal) {
             (Some(client), Signal::Granted) => client.notify(),

@@ -30,6 +30,7 @@ pub fn config(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
         Ok(Reply::OK)
     } else if is(subcommand, "RESETSTAT") {
         shared.stats.reset();
+        registry.inspect(|it| it.reset_evicted());
         Ok(Reply::OK)
     } else if is(subcommand, "REWRITE") {
         // The server never writes its config file.
