@@ -6,12 +6,14 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::{Relaxed, Release};
 use std::time::{Duration, Instant};
 
-use super::{BUFFERS, Buffer, Holder, Limit, Need, PIECE_BYTES, Signal};
+use super::{BUFFERS, Buffer, Holder, INPUT_COPIES, Limit, Need, PIECE_BYTES, Signal};
 
 /// How long a client may stall while others wait for memory.
 pub const STALL_MAX: Duration = Duration::from_secs(10);
 /// How long a client may stall while the limit is exceeded.
 pub const STALL_OVER_LIMIT_MAX: Duration = Duration::from_secs(3);
+/// How long an idle client keeps the overdraft while others wait.
+const IDLE_OVERDRAFT_MAX: Duration = Duration::from_millis(500);
 /// The shortest time between two searches for stalled clients.
 const SEARCH_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -102,6 +104,9 @@ impl Ledger {
     fn fits(&self, holder: &Holder, buffer: Buffer, bytes: usize, need: Need) -> bool {
         let all_bytes = if self.has_overdraft(holder) { self.bytes } else { self.shared_bytes() };
         let after_bytes = (all_bytes - holder.bytes()).saturating_add(bytes);
+        if need == Need::Continuing {
+            return after_bytes <= self.eighths(7);
+        }
         let spare_bytes = if need == Need::Optional { 0 } else { bytes.min(self.eighths(1)) };
         let needed_bytes = after_bytes.saturating_add(spare_bytes);
         let is_urgent = matches!(need, Need::Urgent | Need::Immediate);
@@ -198,9 +203,7 @@ impl Ledger {
             && (holder.bytes() <= *base_bytes
                 || self.fits(holder, Buffer::Input, holder.bytes(), Need::Ordinary))
         {
-            let holder = holder.clone();
-            self.overdraft = None;
-            self.move_to_back(&holder);
+            self.end_overdraft();
         }
         while let Some(first) = self.queue.values().next().cloned()
             && self.wake_if_granted(&first)
@@ -209,7 +212,9 @@ impl Ledger {
         }
     }
 
-    fn move_to_back(&mut self, holder: &Holder) {
+    /// Takes back the overdraft, and moves its client to the back of the queue.
+    fn end_overdraft(&mut self) {
+        let Some(Overdraft { holder, .. }) = self.overdraft.take() else { return };
         let Some(entry) = self.entries.get_mut(&holder.id) else { return };
         self.next_place += 1;
         let old_place = std::mem::replace(&mut entry.place, self.next_place);
@@ -241,26 +246,42 @@ impl Ledger {
                 *progress = Some((now, moved_bytes));
             }
         }
-        self.evict_over_limit(now);
-        if !self.queue.is_empty() {
-            self.evict_for_waiters(now);
+        let request_bytes = |it: &Holder| it.bytes_of(Buffer::Input) / INPUT_COPIES;
+        self.evict_over_limit(now, false, Holder::bytes);
+        let requests_fit = self.evict_over_limit(now, true, request_bytes);
+        if self.queue.is_empty() {
+            return;
+        }
+        self.evict_for_waiters(now);
+        // An idle client may itself be waiting for a request that needs the overdraft.
+        let idle = self.motionless(now, IDLE_OVERDRAFT_MAX, true);
+        if requests_fit && idle.iter().any(|it| self.has_overdraft(it)) {
+            self.end_overdraft();
         }
     }
 
-    fn evict_over_limit(&mut self, now: Instant) {
-        let sizes = || self.staying().map(|it| it.holder.bytes());
+    /// Closes idle or stalled clients until the `size` of all clients fits. Returns whether it does.
+    fn evict_over_limit(
+        &mut self,
+        now: Instant,
+        is_idle: bool,
+        size: fn(&Holder) -> usize,
+    ) -> bool {
+        let sizes = || self.staying().map(|it| size(&it.holder));
         let largest_bytes = sizes().max().filter(|_| !self.limit.is_strict).unwrap_or(0);
         let mut bytes = sizes().sum::<usize>() - largest_bytes;
-        for holder in self.stalled(now, STALL_OVER_LIMIT_MAX) {
+        for holder in self.motionless(now, STALL_OVER_LIMIT_MAX, is_idle) {
             if bytes > self.limit.bytes {
-                bytes = bytes.saturating_sub(self.evict(&holder));
+                bytes = bytes.saturating_sub(size(&holder));
+                self.evict(&holder);
             }
         }
+        bytes <= self.limit.bytes
     }
 
     /// Stalled clients may keep an eighth of the budget, but not the overdraft.
     fn evict_for_waiters(&mut self, now: Instant) {
-        let stalled = self.stalled(now, STALL_MAX);
+        let stalled = self.motionless(now, STALL_MAX, false);
         let mut bytes: usize = stalled.iter().map(|it| it.bytes()).sum();
         for holder in stalled {
             if bytes > self.eighths(1) || self.has_overdraft(&holder) {
@@ -273,12 +294,13 @@ impl Ledger {
         self.entries.values().filter(|it| !it.is_evicted && !it.holder.is_exempt.load(Relaxed))
     }
 
-    /// Returns the clients that hold memory and have stalled for `time`, largest first.
-    fn stalled(&self, now: Instant, time: Duration) -> Vec<Arc<Holder>> {
+    /// Returns the clients that hold memory and have been idle, or else stalled, for `time`, largest first.
+    fn motionless(&self, now: Instant, time: Duration, is_idle: bool) -> Vec<Arc<Holder>> {
         let stalled =
             self.staying().filter(|it| it.progress.is_some_and(|(at, _)| at + time <= now));
         let mut holders: Vec<_> =
             stalled.map(|it| it.holder.clone()).filter(|it| it.bytes() > 0).collect();
+        holders.retain(|it| it.is_idle.load(Relaxed) == is_idle);
         holders.sort_unstable_by_key(|it| (Reverse(it.bytes()), it.id));
         holders
     }

@@ -11,6 +11,8 @@
 //! - One client at a time has the *overdraft*, with which it may take any amount. Waiting clients get it
 //!   in order. So a request that exceeds the whole budget works, and waiting clients cannot deadlock.
 //! - Only a *stalled* client is closed: one that holds memory, and neither reads nor sends.
+//! - An *idle* client is blocked or between the commands of a transaction, which may last for any time. It
+//!   gives up the overdraft instead, and is closed only if the requests themselves exceed the budget.
 
 mod ledger;
 #[cfg(test)]
@@ -65,6 +67,8 @@ pub enum Need {
     Ordinary,
     /// A request, or messages whose publisher does not wait.
     Urgent,
+    /// The next command of a transaction. It precedes new requests, because its end frees memory.
+    Continuing,
     /// The client takes the memory even if there is none.
     Immediate,
 }
@@ -100,6 +104,7 @@ impl Budget {
             bytes: Default::default(),
             is_waiting: Default::default(),
             awaits_client: AtomicBool::new(false),
+            is_idle: AtomicBool::new(false),
             moved_bytes: AtomicUsize::new(0),
             is_exempt: AtomicBool::new(false),
             signal: Box::new(signal),
@@ -149,6 +154,7 @@ struct Holder {
     /// changed `bytes`.
     is_waiting: [AtomicBool; BUFFERS.len()],
     awaits_client: AtomicBool,
+    is_idle: AtomicBool,
     /// How much the client has read and sent in all. It wraps around.
     moved_bytes: AtomicUsize,
     is_exempt: AtomicBool,
@@ -232,6 +238,12 @@ impl Account {
     /// Records whether the connection now depends on its client to free its memory.
     pub fn set_awaits_client(&self, awaits_client: bool) {
         self.holder.awaits_client.store(awaits_client, Relaxed);
+    }
+
+    /// Records whether a client that is awaited owes nothing: it has no unread reply, and is blocked or has
+    /// no incomplete request.
+    pub fn set_idle(&self, is_idle: bool) {
+        self.holder.is_idle.store(is_idle, Relaxed);
     }
 
     /// Records that the client has read or sent `bytes`.

@@ -66,6 +66,21 @@ fn a_strict_limit_closes_a_single_stalled_client() {
 }
 
 #[test]
+fn idle_clients_give_way_and_are_closed_only_if_their_requests_exceed_the_limit() {
+    let (budget, accounts, signals) = open::<5>();
+    for account in &accounts {
+        account.reserve(Input, INPUT_COPIES * 30 * MIB, Need::Urgent);
+        account.set_awaits_client(true);
+        account.set_idle(true);
+    }
+    let start = Instant::now();
+    (0..20).for_each(|round| budget.evict_stalled(start + round * STALL_MAX));
+    let granted = |client| (client, Signal::Granted);
+    let expected = [granted(1), granted(2), granted(3), (0, Signal::Evicted)];
+    assert_eq!(signals.try_iter().take(4).collect::<Vec<_>>(), expected);
+}
+
+#[test]
 fn slow_writers_hold_up_no_reply() {
     let (budget, [writers @ .., reader], _signals) = open::<20>();
     for writer in &writers {

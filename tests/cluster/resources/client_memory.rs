@@ -162,6 +162,57 @@ fn large_requests_and_transactions_take_turns() {
 }
 
 #[test]
+fn blocked_clients_and_open_transactions_with_large_buffers_give_way_and_stay() {
+    let (setup, value) = (Setup::start(), "x".repeat(MIB));
+    assert_eq!(
+        call(&mut setup.connect(0), &["CONFIG", "SET", "maxmemory-clients", "24mb"]),
+        Reply::OK
+    );
+    let (publish, large) = (["PUBLISH", "unheard", &value], "x".repeat(10 * MIB));
+    for number in 0..2 {
+        let [mut idle, mut other] = [number; 2].map(|it| setup.connect(it));
+        let mut overtake = || {
+            assert_eq!(call(&mut other, &["PUBLISH", "unheard", &large]), Reply::Integer(0));
+            assert_eq!(call(&mut other, &["RPUSH", &number.to_string(), "job"]), Reply::Integer(1));
+        };
+        idle.send(&["BLPOP", &number.to_string(), "0"]).expect("send");
+        setup.await_info("blocked_clients", |count| count == 1);
+        (0..11).for_each(|_| idle.send(&publish).expect("send"));
+        overtake();
+        (0..12).for_each(|_| drop(idle.receive().expect("the blocked client stays connected")));
+
+        assert_eq!(call(&mut idle, &["MULTI"]), Reply::OK);
+        (0..11).for_each(|_| assert_eq!(call(&mut idle, &publish), Reply::QUEUED));
+        overtake();
+        assert_eq!(call(&mut idle, &["DISCARD"]), Reply::OK);
+    }
+}
+
+#[test]
+fn transactions_that_together_exceed_the_memory_of_a_proxy_take_turns() {
+    let (setup, value) = (Setup::start(), "x".repeat(MIB / 4));
+    assert_eq!(
+        call(&mut setup.connect(0), &["CONFIG", "SET", "maxmemory-clients", "1gb"]),
+        Reply::OK
+    );
+    let mut clients = [1; 20].map(|it| setup.connect(it));
+    let queue =
+        |client: &mut Client| assert_eq!(call(client, &["SET", "k", &value]), Reply::QUEUED);
+    for client in &mut clients {
+        assert_eq!(call(client, &["MULTI"]), Reply::OK);
+        queue(client);
+    }
+    thread::scope(|scope| {
+        for client in &mut clients {
+            scope.spawn(move || {
+                (0..24).for_each(|_| queue(client));
+                assert_eq!(call(client, &["DISCARD"]), Reply::OK);
+            });
+        }
+    });
+}
+
+#[test]
 fn pipelines_above_the_limit_can_be_sent_before_any_reply_is_read() {
     let (setup, value) = (Setup::start(), "x".repeat(10_000));
     let pipeline = format!("*2\r\n$4\r\nECHO\r\n$10000\r\n{value}\r\n").repeat(3000);

@@ -30,7 +30,7 @@ impl Relay {
             () if self.is_output_full() => Need::Ordinary,
             () if !self.requests.is_empty() => Need::Optional,
             // The transaction may hold memory on the node for which the proxy's other clients wait.
-            () if self.kept.transaction_bytes() > PIECE_BYTES / 2 => Need::Immediate,
+            () if self.kept.transaction_bytes() > PIECE_BYTES / 2 => Need::Continuing,
             () => Need::Urgent,
         };
         memory.readable_bytes(self.held_input_bytes(), self.requests.missing_bytes(), need)
@@ -44,6 +44,8 @@ impl Relay {
     pub(in crate::proxy) fn record_wait(&self, memory: &Account, awaits_memory: bool) {
         let awaits_request = self.requests.is_empty() && !awaits_memory;
         memory.set_awaits_client(awaits_request || !self.to_client.is_empty() || self.is_blocked());
+        let owes_input = self.requests.held_bytes() > 0 && !self.is_blocked();
+        memory.set_idle(self.to_client.is_empty() && !owes_input);
     }
 
     /// Records the sizes of the buffers. Returns whether [`Relay::advance`] has more output now.

@@ -278,7 +278,11 @@ impl<H: ConnectionHandler> Connection<H> {
             }
             (None, Sending::Closed(_)) => Err(End::Immediate),
             (None, Sending::Open) => {
-                let bytes_max = state.readable_bytes(Need::Urgent);
+                // Without input, only an open transaction can need a reservation.
+                let is_idle = state.input.undecoded_bytes() == 0;
+                let bytes_max =
+                    state.readable_bytes(if is_idle { Need::Continuing } else { Need::Urgent });
+                state.memory().set_idle(is_idle);
                 state.memory().set_awaits_client(bytes_max > 0);
                 state.input.prepare_buffer(state.registration.announced_bytes(), bytes_max);
                 state.publish_input_size();
@@ -451,6 +455,7 @@ impl<H: ConnectionHandler> Connection<H> {
         let Connection { stream, state } = self;
         state.check_output()?;
         state.memory().set_awaits_client(state.has_unsent_output() || state.handler.is_blocked());
+        state.memory().set_idle(!state.has_unsent_output());
         let (deadline, login_deadline) = (state.output_deadline(), state.login_deadline);
         let retry_at =
             deadline.map(|_| Instant::now() + state.limits.flush_timeout / WRITE_RETRIES);
