@@ -16,6 +16,8 @@ use crate::client_memory::{Account, Budget, Limit, Signal};
 
 /// A client's buffers are counted in units of this size, so that ordinary requests touch no shared state.
 const UNIT_BYTES: usize = 16 << 10;
+/// How far the client with the budget's overdraft may exceed the limit: the largest request and its copy.
+const OVERDRAFT_BYTES_MAX: usize = 64 << 20;
 /// How often a proxy that stops checks whether its clients have left.
 const FINISH_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
@@ -107,6 +109,12 @@ impl Clients {
         }
     }
 
+    /// Returns whether the buffers of one client, or those of all, are too large.
+    fn is_exceeded(&self, client_bytes: usize, total_bytes: usize) -> bool {
+        let overdraft_bytes = self.bytes_max.min(OVERDRAFT_BYTES_MAX);
+        client_bytes.max(total_bytes.saturating_sub(overdraft_bytes)) > self.bytes_max
+    }
+
     /// Closes the clients with the largest buffers, until those of the others fit.
     fn evict(&self) {
         let all = &self.all.lock().0;
@@ -115,8 +123,8 @@ impl Clients {
             staying.map(|it| (it.counted_bytes.load(Ordering::SeqCst), it)).collect();
         sizes.sort_unstable_by_key(|(bytes, _)| *bytes);
         let mut total: usize = sizes.iter().map(|(bytes, _)| bytes).sum();
-        while total > self.bytes_max
-            && let Some((bytes, client)) = sizes.pop()
+        while let Some((bytes, client)) = sizes.pop()
+            && self.is_exceeded(bytes, total)
         {
             total -= bytes;
             client.evict(&self.counters);
@@ -153,7 +161,7 @@ impl Registration {
         let change = bytes.wrapping_sub(before);
         let total = clients.bytes.fetch_add(change, Ordering::SeqCst).wrapping_add(change);
         clients.counters.buffer_bytes.set(total as u64);
-        if bytes > before && total > clients.bytes_max {
+        if bytes > before && clients.is_exceeded(bytes, total) {
             clients.evict();
         }
     }
@@ -178,14 +186,16 @@ mod tests {
         let clients = Arc::new(Clients::new(3, 10 * UNIT_BYTES, Arc::default()));
         let [small, large, growing] = [(); 3].map(|()| clients.register().expect("there is room"));
         assert!(clients.register().is_none());
-        small.count(UNIT_BYTES);
-        large.count(7 * UNIT_BYTES);
-        growing.count(2 * UNIT_BYTES);
+        small.count(3 * UNIT_BYTES);
+        large.count(10 * UNIT_BYTES);
+        growing.count(7 * UNIT_BYTES);
         assert!(!large.is_evicted());
-        growing.count(3 * UNIT_BYTES);
-        growing.count(4 * UNIT_BYTES);
+        growing.count(8 * UNIT_BYTES);
+        growing.count(9 * UNIT_BYTES);
         assert_eq!([&small, &large, &growing].map(Registration::is_evicted), [false, true, false]);
         drop(large);
-        assert_eq!(clients.counters.buffer_bytes.get(), 5 * UNIT_BYTES as u64);
+        assert_eq!(clients.counters.buffer_bytes.get(), 12 * UNIT_BYTES as u64);
+        growing.count(11 * UNIT_BYTES);
+        assert_eq!([&small, &growing].map(Registration::is_evicted), [false, true]);
     }
 }

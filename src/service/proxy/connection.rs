@@ -164,10 +164,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             };
         }
         self.relay.record_wait(&self.registration.memory, self.awaits_memory);
-        if self.awaits_memory {
+        let awaits_memory = self.awaits_memory || self.relay.awaits_frame_memory();
+        if awaits_memory {
             self.services.clients.evict_stalled();
         }
-        if self.awaits_memory || !self.relay.to_client().is_empty() {
+        if awaits_memory || !self.relay.to_client().is_empty() {
             let poll_us = self.services.started.elapsed().as_micros() as u64 + MEMORY_POLL_US;
             wake_us = Some(wake_us.map_or(poll_us, |us| us.min(poll_us)));
         }

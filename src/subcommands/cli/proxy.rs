@@ -43,7 +43,7 @@ pub struct ProxyArgs {
     /// The most clients at a time. Each also takes one connection to the master.
     #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     max_clients: u32,
-    /// The most memory for the requests and replies of all clients. Large requests wait for it. Beyond
+    /// The most memory for the requests and replies of all clients. Large ones wait for it. Beyond
     /// it, the clients with the largest buffers are disconnected. Defaults to 2GiB.
     #[arg(long, value_name = "SIZE", value_parser = parse_memory)]
     memory: Option<u64>,

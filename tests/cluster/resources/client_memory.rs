@@ -68,8 +68,24 @@ fn call(client: &mut Client, words: &[&str]) -> Reply {
     client.call(words).expect("a reply")
 }
 
+fn read_slowly(client: &mut Client, request: &str, expected: &str, is_slow: &AtomicBool) {
+    client.send_bytes(request.as_bytes()).expect("send the request");
+    for part in expected.as_bytes().chunks(64 << 10) {
+        let mut received = vec![0; part.len()];
+        client.socket().read_exact(&mut received).expect("a slow reader stays connected");
+        assert!(received == part);
+        if is_slow.load(Ordering::Relaxed) {
+            thread::sleep(Duration::from_millis(200));
+        }
+    }
+}
+
 fn info(cluster: &Cluster, field: &str) -> usize {
-    let Ok(Reply::Bulk(text)) = cluster.call(0, &["INFO"]) else { panic!("INFO fails") };
+    info_of(cluster, 0, field)
+}
+
+fn info_of(cluster: &Cluster, member: usize, field: &str) -> usize {
+    let Ok(Reply::Bulk(text)) = cluster.call(member, &["INFO"]) else { panic!("INFO fails") };
     let text = String::from_utf8_lossy(&text);
     let value = text.lines().find_map(|line| line.strip_prefix(field)?.strip_prefix(':'));
     value.expect("INFO has the field").trim().parse().expect("a number")
@@ -101,15 +117,7 @@ fn slow_readers_wait_and_hold_up_no_smaller_request() {
         let expected = format!("*10\r\n{}", format!("${MIB}\r\n{value}\r\n").repeat(10));
         let is_slow = AtomicBool::new(true);
         let read = |client: &mut Client| {
-            client.send_bytes(b"MGET k k k k k k k k k k\r\n").expect("send the request");
-            for part in expected.as_bytes().chunks(64 << 10) {
-                let mut received = vec![0; part.len()];
-                client.socket().read_exact(&mut received).expect("a slow reader stays connected");
-                assert!(received == part);
-                if is_slow.load(Ordering::Relaxed) {
-                    thread::sleep(Duration::from_millis(200));
-                }
-            }
+            read_slowly(client, "MGET k k k k k k k k k k\r\n", &expected, &is_slow);
         };
         thread::scope(|scope| {
             scope.spawn(|| setup.run_clients(40, read));
@@ -121,6 +129,42 @@ fn slow_readers_wait_and_hold_up_no_smaller_request() {
             is_slow.store(false, Ordering::Relaxed);
         });
     });
+}
+
+/// One reply fills the proxy, so the others wait on the master. That closes their connections, and then dies.
+#[test]
+fn readers_of_a_proxy_that_is_short_of_memory_survive_a_failover() {
+    let (mut cluster, value, first) = (Cluster::stopped(3, ""), "x".repeat(MIB / 4), free_ports(3));
+    let proxies = [0, 1, 2].map(|it| format!("127.0.0.1:{}", first + it));
+    let settings = proxies
+        .each_ref()
+        .map(|it| format!("memory = '256MiB'\nproxy = '{it}'\nproxy_timeout = '1m'"));
+    cluster.set_each_node_settings(&settings.each_ref().map(String::as_str));
+    cluster.start_all();
+    cluster.wait_until_healthy();
+    let replica = cluster.replica();
+    let connect = || Client::connect(&proxies[replica], WAIT_TIMEOUT).expect("the proxy listens");
+    assert_eq!(call(&mut connect(), &["SET", "k", &value]), Reply::OK);
+    let expected = format!("*88\r\n{}", format!("${}\r\n{value}\r\n", value.len()).repeat(88));
+    let request = format!("MGET{}\r\n", " k".repeat(88));
+    assert_eq!(call(&mut connect(), &["CONFIG", "SET", "maxmemory-clients", "16mb"]), Reply::OK);
+    let evicted =
+        |cluster: &Cluster| (0..3).map(|it| info_of(cluster, it, "evicted_clients")).sum::<usize>();
+    for kills_master in [false, true] {
+        let (before, is_slow) = (evicted(&cluster), AtomicBool::new(true));
+        thread::scope(|scope| {
+            for _ in 0..3 {
+                scope.spawn(|| read_slowly(&mut connect(), &request, &expected, &is_slow));
+            }
+            eventually("a reply waits", || (evicted(&cluster) > before).then_some(()));
+            let master = cluster.master();
+            // On a busy machine, the proxy's own node can have become the master.
+            if kills_master && master != replica {
+                cluster.kill(master);
+            }
+            is_slow.store(false, Ordering::Relaxed);
+        });
+    }
 }
 
 #[test]

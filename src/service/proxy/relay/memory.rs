@@ -1,7 +1,8 @@
 //! Keeps a relay's buffers within the proxy's budget.
 //!
-//! Input waits for memory. Output never does: without the memory for a whole frame, the relay passes it on
-//! as fast as the client reads. The node then sees which of the proxy's clients are stalled.
+//! A large frame stays with the node until the relay has the memory for all of it, because a client that has
+//! a part of a reply cannot survive a failover. If the node closes that connection as stalled, the relay
+//! recovers on another. That also ends a deadlock between the two budgets.
 
 use super::{OUTPUT_BYTES_MAX, Relay, Upstream};
 use crate::client_memory::{Account, Buffer, Need, PIECE_BYTES};
@@ -40,36 +41,46 @@ impl Relay {
         self.requests.held_bytes() + self.kept.transaction_bytes()
     }
 
+    pub(in crate::proxy) fn awaits_frame_memory(&self) -> bool {
+        self.is_frame_reserved == Some(false)
+    }
+
     /// Records what the relay waits for, before its connection sleeps.
     pub(in crate::proxy) fn record_wait(&self, memory: &Account, awaits_memory: bool) {
         let awaits_request = self.requests.is_empty() && !awaits_memory;
-        memory.set_awaits_client(awaits_request || !self.to_client.is_empty() || self.is_blocked());
+        let is_passive = (awaits_request || self.is_blocked()) && self.is_frame_reserved.is_none();
+        memory.set_awaits_client(is_passive || !self.to_client.is_empty());
         let owes_input = self.requests.held_bytes() > 0 && !self.is_blocked();
         memory.set_idle(self.to_client.is_empty() && !owes_input);
     }
 
-    /// Records the sizes of the buffers. Returns whether [`Relay::advance`] has more output now.
+    /// Records the sizes of the buffers. Returns whether the wait for a frame's memory has ended.
     pub(in crate::proxy) fn count_memory(&mut self, memory: &Account) -> bool {
         if self.requests.take_has_shrunk() {
             memory.set_input(self.held_input_bytes());
         }
-        let unsent_bytes = self.to_client.len();
-        if let Some(frame_bytes) = self.incomplete_frame_bytes() {
-            self.must_stream =
-                !memory.reserve(Buffer::Output, unsent_bytes + frame_bytes, Need::Optional);
-            return self.must_stream;
-        }
-        let bytes = unsent_bytes + self.from_node.len();
-        // A large frame is freed only when it has been sent.
-        if self.is_output_full() {
-            memory.reserve(Buffer::Output, bytes, Need::Immediate);
-        } else {
+        let bytes = self.to_client.len() + self.from_node.len();
+        if self.is_frame_reserved.is_none() {
+            // A large frame is freed only when it has been sent.
+            if self.is_output_full() {
+                memory.reserve(Buffer::Output, bytes, Need::Immediate);
+                return false;
+            }
             memory.set(Buffer::Output, bytes);
         }
-        false
+        let Some(frame_bytes) = self.incomplete_frame_bytes() else { return false };
+        let need = match () {
+            () if !self.is_replaceable() => Need::Immediate,
+            () if self.is_subscriber() => Need::Urgent,
+            () => Need::Ordinary,
+        };
+        // The master has answered, so this wait does not count towards the timeout.
+        self.waiting_since_us = None;
+        let is_reserved = memory.reserve(Buffer::Output, self.to_client.len() + frame_bytes, need);
+        self.is_frame_reserved.replace(is_reserved) == Some(false) && is_reserved
     }
 
-    /// Returns the size of the output of a frame that is being collected, but could be passed on.
+    /// Returns the size of the output of a frame that is being collected, unless it is small.
     fn incomplete_frame_bytes(&self) -> Option<usize> {
         let is_collecting = self.from_node.first() == Some(&FRAME_TAG)
             && self.streaming.is_none()

@@ -41,6 +41,8 @@ use crate::keyspace::Round;
 
 /// A relay adds nothing to output that has reached this size.
 pub const OUTPUT_BYTES_MAX: usize = 256 << 10;
+/// The most output of a frame that a relay collects.
+const WHOLE_OUTPUT_BYTES_MAX: usize = 32 << 20;
 /// The memory for scripts. Half of it holds as much as a node's cache.
 const SCRIPT_BYTES_MAX: usize = 32 << 20;
 /// The shortest pause of a client that lets others reach a new master first.
@@ -66,6 +68,8 @@ pub struct Context {
     /// When a client with precedence last reached a new master.
     moved_at_us: AtomicU64,
     timeout: Duration,
+    /// A frame with more output is passed on as it arrives. Its client is closed if the master fails meanwhile.
+    whole_output_bytes_max: usize,
     /// The figures for the metrics.
     pub counters: Arc<Counters>,
 }
@@ -75,12 +79,24 @@ impl Context {
     pub fn new(secret: [u8; 32], timeout: Duration) -> Context {
         let (sessions, scripts) = (Sessions::new(secret), Scripts::new(SCRIPT_BYTES_MAX));
         let (precedence, moved_at_us, counters) = Default::default();
-        Context { sessions, scripts, precedence, moved_at_us, timeout, counters }
+        Context {
+            sessions,
+            scripts,
+            precedence,
+            moved_at_us,
+            timeout,
+            whole_output_bytes_max: WHOLE_OUTPUT_BYTES_MAX,
+            counters,
+        }
     }
 
-    /// Limits the scripts to a quarter of what the buffers of all clients may take.
+    /// Limits the scripts to a quarter of what the buffers of all clients may take, and a collected frame to all of it.
     pub fn with_memory(self, buffer_bytes_max: usize) -> Context {
-        Context { scripts: Scripts::new(SCRIPT_BYTES_MAX.min(buffer_bytes_max / 4)), ..self }
+        Context {
+            scripts: Scripts::new(SCRIPT_BYTES_MAX.min(buffer_bytes_max / 4)),
+            whole_output_bytes_max: WHOLE_OUTPUT_BYTES_MAX.min(buffer_bytes_max),
+            ..self
+        }
     }
 
     fn timeout_us(&self) -> u64 {
@@ -217,8 +233,8 @@ pub struct Relay {
     from_node: BytesMut,
     /// The header of a frame whose output is passed on as it arrives, with the length of what is left.
     streaming: Option<Header>,
-    /// Whether the proxy lacks the memory to collect the current frame.
-    must_stream: bool,
+    /// Whether the relay has the memory to collect the current frame; `None` until it has asked for that.
+    is_frame_reserved: Option<bool>,
     /// Nothing is added to `to_client` once it has this size.
     output_bytes_max: usize,
     to_node: BytesMut,
@@ -259,7 +275,7 @@ impl Relay {
             new_login: None,
             from_node: BytesMut::new(),
             streaming: None,
-            must_stream: false,
+            is_frame_reserved: None,
             output_bytes_max: OUTPUT_BYTES_MAX,
             to_node: BytesMut::new(),
             to_client: BytesMut::new(),
@@ -313,7 +329,8 @@ impl Relay {
 
     /// Returns whether the caller should read from the node.
     pub fn wants_from_node(&self) -> bool {
-        !self.is_output_full() || self.upstream == Upstream::Attaching && self.streaming.is_none()
+        !self.is_output_full() && !self.awaits_frame_memory()
+            || self.upstream == Upstream::Attaching && self.streaming.is_none()
     }
 
     /// Returns the size of all buffers.
@@ -542,7 +559,7 @@ impl Relay {
         }
         (self.must_disconnect, self.failures, self.last_error) =
             (true, self.failures + 1, Some(error));
-        (self.from_node, self.to_node, self.must_stream) = Default::default();
+        (self.from_node, self.to_node, self.is_frame_reserved) = Default::default();
         // The client may have a part of a reply.
         if self.streaming.take().is_some() || !self.is_replaceable() {
             self.close_unrestored();

@@ -8,8 +8,6 @@ use super::{Blocked, Login, Relay, Upstream};
 use crate::proxy::protocol::{FRAME_TAG, HEADER_BYTES, Header, Note, Part, ROUND_REQUESTS_MAX};
 use crate::proxy::resumption::Progress;
 
-/// A frame with more output is passed on as it arrives. Its client is closed if the master fails meanwhile.
-const WHOLE_OUTPUT_BYTES_MAX: u64 = 32 << 20;
 /// The longest error that a node sends outside of a frame.
 const LINE_BYTES_MAX: usize = 4096;
 
@@ -31,13 +29,13 @@ impl Relay {
                 let size = header
                     .output_bytes
                     .saturating_add(HEADER_BYTES as u64 + u64::from(header.notes_bytes));
-                if !std::mem::take(&mut self.must_stream)
-                    && header.output_bytes <= WHOLE_OUTPUT_BYTES_MAX
+                if header.output_bytes <= self.context.whole_output_bytes_max as u64
                     && (self.from_node.len() as u64) < size
                 {
                     return false;
                 }
                 self.from_node.advance(HEADER_BYTES);
+                self.is_frame_reserved = None;
                 header
             }
         };

@@ -52,6 +52,7 @@ pub struct Client {
     /// Whether the client was seen to close its sending side during a long read.
     has_closed: AtomicBool,
     is_from_node: AtomicBool,
+    has_stalled_on_output: AtomicBool,
     memory: Account,
     counts: Arc<Counts>,
 }
@@ -71,6 +72,11 @@ impl Client {
 
     pub(super) fn counts(&self) -> &Arc<Counts> {
         &self.counts
+    }
+
+    /// Returns whether the connection was evicted for its unread output.
+    pub(super) fn has_stalled_on_output(&self) -> bool {
+        self.has_stalled_on_output.load(Ordering::SeqCst)
     }
 
     /// Closes the connection to free its memory.
@@ -321,7 +327,11 @@ impl ClientRegistry {
     fn open_account(&self, client: Weak<Client>) -> Account {
         self.budget.open(move |signal| match (client.upgrade(), signal) {
             (Some(client), Signal::Granted) => client.notify(),
-            (Some(client), Signal::Evicted) => client.evict("it has stalled with large buffers"),
+            (Some(client), Signal::Evicted) => {
+                let is_cause = client.output_bytes() > 0 && !client.is_killed();
+                client.has_stalled_on_output.store(is_cause, Ordering::SeqCst);
+                client.evict("it has stalled with large buffers");
+            }
             (None, _) => (),
         })
     }
@@ -349,6 +359,7 @@ impl ClientRegistry {
             is_tls: OnceLock::new(),
             has_closed: AtomicBool::new(false),
             is_from_node: AtomicBool::new(false),
+            has_stalled_on_output: AtomicBool::new(false),
             last_used_ms: AtomicU64::new(coarse_ms()),
 
             leaving: AtomicU8::new(STAY),

@@ -140,7 +140,9 @@ impl ClientState {
     /// Returns whether the node has decided to disconnect the client of a proxy, and not just its
     /// connection. Invalidations would not follow the target of a REDIRECT to a new one.
     pub(super) fn is_dismissed(&self) -> bool {
-        let is_killed = self.is_killed() || self.connection().is_some_and(|it| it.is_killed());
+        // A proxy also leaves output unread while it waits for memory, and closes stalled clients itself.
+        let is_killed = self.is_killed()
+            || self.connection().is_some_and(|it| it.is_killed() && !it.has_stalled_on_output());
         self.is_proxied()
             && (is_killed && !self.is_replaced() || self.has(ClientFlag::RedirectTarget))
     }
