@@ -52,6 +52,31 @@ fn a_client_keeps_its_login_and_state_when_the_master_is_killed_or_paused() {
 }
 
 #[test]
+fn a_config_set_that_only_the_failing_master_had_is_repeated() {
+    let mut cluster = Cluster::start_with("lease = '3s'");
+    let proxy = Proxy::start(&cluster, "1m");
+    let mut client = connect(&proxy.address);
+    assert_eq!(
+        ask(
+            &mut client,
+            "CONFIG SET hz 20; SET k v; MULTI; CONFIG SET hz 30; DEL k; EXEC; CONFIG SET save "
+        ),
+        "+OK +OK +OK +QUEUED +QUEUED [+OK, :1] +OK"
+    );
+    let master = cluster.master();
+    cluster.kill_all_but(master);
+    client.send(&["CONFIG", "SET", "timeout", "777"]).expect("send");
+    eventually("the master has the setting, or has stepped down", || {
+        let reply = cluster.call(master, &["CONFIG", "GET", "timeout"]).ok()?;
+        (text::of(&reply).contains("777") || cluster.master_now().is_none()).then_some(())
+    });
+    cluster.kill(master);
+    cluster.start_all();
+    assert_eq!(text::of(&client.receive().expect("a reply")), "+OK");
+    assert!(ask(&mut client, "CONFIG GET timeout").contains("777"));
+}
+
+#[test]
 fn without_a_master_requests_fail_and_the_connection_works_again_later() {
     let mut cluster = Cluster::start();
     let proxy = Proxy::start(&cluster, "1s");

@@ -98,6 +98,8 @@ pub(in crate::server) struct ClientState {
     /// Whether the same client of a proxy has a newer connection.
     is_replaced: AtomicBool,
     for_proxy: Mutex<ForProxy>,
+    /// The version of the CONFIG SET whose reply waits for other nodes, or 0.
+    pending_settings: AtomicU64,
     /// It changes only when the connection turns out to be that of a proxy.
     id: AtomicU64,
     pub(super) address: String,
@@ -129,6 +131,14 @@ impl ClientState {
 
     pub fn is_proxied(&self) -> bool {
         self.is_proxied.load(Ordering::Relaxed)
+    }
+
+    pub fn pending_settings(&self) -> Option<u64> {
+        Some(self.pending_settings.load(Ordering::Relaxed)).filter(|version| *version != 0)
+    }
+
+    pub fn set_pending_settings(&self, version: Option<u64>) {
+        self.pending_settings.store(version.unwrap_or(0), Ordering::Relaxed);
     }
 
     /// Makes this the client of a proxy, with the id that it has on every node.

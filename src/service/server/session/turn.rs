@@ -140,6 +140,9 @@ fn handle_requests(
             requests.clear();
             return if state.pipeline.has_items() { submit(cx, state) } else { Step::Close };
         }
+        if let Some(pause) = proxied::await_settings(cx, state) {
+            return Step::Park(Some(pause));
+        }
         let before = match proxied::before_request(cx, responder, requests) {
             Ok(Next::Dispatch(before)) => before,
             Ok(Next::Continue) if !responder.state.pipeline.is_full() => continue,
@@ -223,7 +226,10 @@ fn handle_requests(
         }
     }
     let state = &mut *responder.state;
-    if state.pipeline.has_items() && !has_ended(state) { submit(cx, state) } else { Step::Idle }
+    if state.pipeline.has_items() && !has_ended(state) {
+        return submit(cx, state);
+    }
+    proxied::await_settings(cx, state).map_or(Step::Idle, |pause| Step::Park(Some(pause)))
 }
 
 fn is_output_full(cx: Context, bytes: usize) -> bool {

@@ -14,7 +14,7 @@ use crate::directory::ClusterIdentity;
 use crate::directory::cluster_identity::ClusterFile;
 use crate::keyspace::{CLUSTER_VERSION, Identity, V2};
 use crate::node::{Handle, Inbox, Input, NodeMessage, PeerMessage, PeerOutbox, Role};
-use crate::paxos::{Incarnation, Membership};
+use crate::paxos::{Incarnation, Membership, NodeSet};
 use crate::peers::{
     ClusterDescription, OnFrame, OnOtherMembers, Peers, PeersConfig, Profile, ProxyLinks, Standing,
 };
@@ -164,16 +164,27 @@ impl PeerLinks {
     pub(super) fn propagate_parameters(&self) {
         let peers = self.peers.clone();
         let (clock, handle) = (self.handle.clone(), self.handle.clone());
+        let has_key = |it: Arc<Profile>| it.settings.iter().any(|(key, _)| key == "settings");
         let broadcast = move |frame: Bytes| {
             let (Some(peers), Some(status)) = (peers.get(), handle.status()) else { return };
-            let has_key = |it: Arc<Profile>| it.settings.iter().any(|(key, _)| key == "settings");
             for to in status.membership.other_ids() {
                 if peers.profile(to).is_some_and(has_key) {
                     let _ = peers.send(to, crate::peers::Channel::Protocol, frame.clone());
                 }
             }
         };
-        self.shared.parameters.connect(move || clock.stamp_us(), broadcast);
+        let (peers, handle) = (self.peers.clone(), self.handle.clone());
+        let is_majority = move |mut informed: NodeSet| {
+            let (Some(peers), Some(status)) = (peers.get(), handle.status()) else { return true };
+            informed.insert(status.membership.own_id());
+            // An older release never acknowledges.
+            let is_older =
+                |id| peers.status(id).receiving && !peers.profile(id).is_some_and(has_key);
+            let voters = || status.membership.iter().filter(|(_, it)| it.votes()).map(|(id, _)| id);
+            2 * voters().filter(|id| informed.contains(*id) || is_older(*id)).count()
+                > voters().count()
+        };
+        self.shared.parameters.connect(move || clock.stamp_us(), broadcast, is_majority);
     }
 
     /// Writes the last published members into the file `cluster`, so that a removed node cannot start
@@ -260,7 +271,11 @@ impl PeerLinks {
                 Some(PeerMessage::Parameters(changes)) => {
                     let receiver = shared.clone();
                     shared.relay.run_for_message(frame.len(), move || {
-                        receiver.parameters.receive_changes(changes, receiver.clients.registry());
+                        receiver.parameters.receive_changes(
+                            from,
+                            changes,
+                            receiver.clients.registry(),
+                        );
                     });
                 }
                 Some(PeerMessage::ReportRequest) => reports.add_request(from),

@@ -43,7 +43,11 @@ pub fn config(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
 /// Changes settings of this node, or of all nodes for the client of a proxy.
 pub fn change_settings(shared: &Shared, client: &ClientState, settings: NewSettings) {
     match client.is_proxied() {
-        true => shared.parameters.set_everywhere(settings, shared.clients.registry()),
+        true => {
+            let version = shared.parameters.set_everywhere(settings, shared.clients.registry());
+            // A transaction can have several calls, and the wait for the first covers the others.
+            client.set_pending_settings(client.pending_settings().or(Some(version)));
+        }
         false => shared.parameters.set(settings, shared.clients.registry()),
     }
     shared.stats.slowlog().truncate(shared.parameters.slowlog_entries_max());

@@ -30,7 +30,9 @@ pub fn close(responder: Responder, start: usize) {
     if is_refused || attachment.phase == Phase::Ended && attachment.notes.is_empty() {
         attachment.notes.retain(|note| matches!(note, Note::Refused { .. }));
         out.truncate(output_start);
-    } else if attachment.phase == Phase::Ended || is_settled(state, &attachment) {
+    } else if attachment.phase == Phase::Ended
+        || is_settled(state, &attachment) && client.pending_settings().is_none()
+    {
         mirror::update(&mut attachment, client, state);
         resumption::update(&mut attachment, shared, client);
         let is_resp3 = client.protocol() == resp::Protocol::Resp3;

@@ -33,6 +33,8 @@ use crate::server::blocking::queues::Found;
 
 /// How long a command is blocked before its round is first confirmed.
 const FIRST_CONFIRMATION_US: u64 = 250_000;
+/// How often a session checks whether other nodes have its CONFIG SET.
+const SETTINGS_POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// What the session does with its first queued request.
 pub enum Next {
@@ -119,6 +121,22 @@ pub fn before_request(
         responder.deliver();
     }
     Ok(Next::Dispatch(Some(Before { spec, change, blocks })))
+}
+
+/// Returns how long to sleep if the client's CONFIG SET has not reached a majority. Its reply is held
+/// meanwhile, so that the proxy repeats the request if this master fails.
+#[inline]
+pub fn await_settings(cx: Context, state: &mut SessionState) -> Option<Duration> {
+    let attachment = state.attachment.as_mut()?;
+    let version = cx.client.pending_settings().filter(|_| state.pipeline.is_empty())?;
+    if cx.shared.parameters.is_acknowledged(version) {
+        cx.client.set_pending_settings(None);
+        return None;
+    }
+    if cx.check_master().is_err() || cx.client.connection().is_some_and(|it| it.must_finish()) {
+        attachment.refuse(ClientRefusal::Uncertain);
+    }
+    Some(SETTINGS_POLL_INTERVAL)
 }
 
 /// Removes the first queued request without running it.
