@@ -37,7 +37,8 @@ fn a_changed_flag_takes_effect_even_without_an_administrator() {
         r#""1073741824", "notify-keyspace-events", "AKE", "timeout", "900""#,
     );
     drop(node);
-    let _node = site.start("--stream-node-max-bytes 8kb");
+    let _node = site.start("--stream-node-max-bytes 8kb --hz 1000");
+    site.expect("CONFIG GET hz", "500");
     site.expect("CONFIG GET stream-node-max-bytes", "8192");
     site.expect("GET k", r#""v""#);
     site.expect(

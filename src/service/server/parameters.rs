@@ -160,7 +160,8 @@ impl Parameters {
 
     /// Returns how many times per second rates are sampled and idle clients are checked.
     pub fn hz(&self) -> u64 {
-        u64::try_from(self.hz.load(Ordering::Relaxed)).unwrap_or(1)
+        // Redis also accepts values outside of this range.
+        self.hz.load(Ordering::Relaxed).clamp(1, 500) as u64
     }
 }
 
@@ -323,7 +324,7 @@ static SETTINGS: &[Setting] = &[
     encoding::<0>("hash-max-ziplist-entries"),
     encoding::<1>("hash-max-ziplist-value"),
     encoding::<2>("hll-sparse-max-bytes"),
-    number("hz", 1, 500, |sources| sources.parameters.hz().to_string(), |it| &it.hz),
+    number("hz", 0, i32::MAX as i64, |sources| sources.parameters.hz().to_string(), |it| &it.hz),
     immutable("io-threads", |sources| {
         sources.parameters.io_threads.load(Ordering::Relaxed).to_string()
     }),
