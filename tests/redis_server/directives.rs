@@ -144,13 +144,14 @@ fn protected_mode_denies_other_addresses_until_there_is_a_password() {
 #[test]
 fn only_the_tls_port_demands_tls() {
     let (site, secured) = (Site::new(), Site::new());
-    let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+    let made = rcgen::generate_simple_self_signed(["redis".to_owned()]).unwrap();
     site.write("pem", made.cert.pem() + &made.signing_key.serialize_pem());
     let flags = format!("--tls-port {} --tls-cert-file pem --tls-key-file pem", secured.port);
     site.refuses(&flags, "tls-ca-cert-file");
     let _node = site.start(&format!("{flags} --tls-auth-clients no"));
     site.expect("PING", "+PONG");
     secured.expect("PING", "requires TLS");
+    assert!(!site.read("output").contains("the certificate"), "{}", site.read("output"));
 }
 
 #[test]

@@ -34,8 +34,17 @@ pub struct NodeTls {
 impl NodeTls {
     /// Loads and checks the files of `node`, and starts to follow their changes.
     pub fn start(config: &Config, node: &NodeConfig) -> anyhow::Result<NodeTls> {
+        NodeTls::start_at(config, node, node.advertised())
+    }
+
+    /// Like [`NodeTls::start`], for clients that connect to `address`, which is empty if it is unknown.
+    pub(super) fn start_at(
+        config: &Config,
+        node: &NodeConfig,
+        address: &str,
+    ) -> anyhow::Result<NodeTls> {
         let TlsConfig { clients, peers, client_certificates, .. } = config.tls;
-        let start_clients = || start_clients(&config.tls, node).map(Arc::new);
+        let start_clients = || start_clients(&config.tls, node, address).map(Arc::new);
         let start_peers = || start_peers(config, node).map(Arc::new);
         Ok(NodeTls {
             clients: (clients != ClientTlsMode::Off).then(start_clients).transpose()?,
@@ -64,13 +73,21 @@ impl NodeTls {
     }
 }
 
-fn start_clients(tls: &TlsConfig, node: &NodeConfig) -> anyhow::Result<ClientPortTls> {
+fn start_clients(
+    tls: &TlsConfig,
+    node: &NodeConfig,
+    address: &str,
+) -> anyhow::Result<ClientPortTls> {
     let is_required = tls.clients == ClientTlsMode::Require;
-    Ok(ClientPortTls::new(client_endpoint(tls, node)?, is_required, tls.certificate_users))
+    Ok(ClientPortTls::new(client_endpoint(tls, node, address)?, is_required, tls.certificate_users))
 }
 
 /// Starts the TLS for a port of `node` that serves Redis clients.
-pub(super) fn client_endpoint(tls: &TlsConfig, node: &NodeConfig) -> anyhow::Result<Endpoint> {
+pub(super) fn client_endpoint(
+    tls: &TlsConfig,
+    node: &NodeConfig,
+    address: &str,
+) -> anyhow::Result<Endpoint> {
     let clients = (tls.client_certificates != ClientCertificates::Off).then(|| ClientAuthority {
         ca: tls.client_ca.clone(),
         is_required: tls.client_certificates == ClientCertificates::Required,
@@ -78,7 +95,7 @@ pub(super) fn client_endpoint(tls: &TlsConfig, node: &NodeConfig) -> anyhow::Res
     let files = CredentialFiles {
         cert: node.tls.for_clients.cert.clone(),
         key: node.tls.for_clients.key.clone(),
-        name: host_of(node.advertised()).to_owned(),
+        name: host_of(address).to_owned(),
         purpose: Purpose::Clients { ca: tls.ca.clone(), clients },
     };
     let processors = std::thread::available_parallelism().map_or(1, usize::from);

@@ -33,7 +33,8 @@ pub struct CredentialFiles {
     pub cert: PathBuf,
     /// The key of the certificate.
     pub key: PathBuf,
-    /// The host name or IP address that the other side expects in the certificate.
+    /// The host name or IP address that the other side expects in the certificate. It is empty if
+    /// neither that nor the authorities of the clients are known.
     pub name: String,
     /// Who the other side is, and how it is verified.
     pub purpose: Purpose,
@@ -126,6 +127,7 @@ impl CredentialFiles {
                 }
                 issuers.extend(ca.certificates()?);
             }
+            None if self.name.is_empty() => (),
             // Clients may well trust an authority that this machine does not know.
             None => warnings.extend(
                 Trust::of_system()
@@ -156,7 +158,8 @@ impl CredentialFiles {
             }
             _ => {
                 // Clients may reach the node by another name, as behind a load balancer.
-                warnings.extend(wrong_name("clients that connect to that address will reject it"));
+                let warning = wrong_name("clients that connect to that address will reject it");
+                warnings.extend(warning.filter(|_| !self.name.is_empty()));
                 let resolver = Arc::new(SingleCertAndKey::from(certified.clone()));
                 let server = server_config(rustls::ALL_VERSIONS, verifier, resolver.clone());
                 // A node has no client certificate.

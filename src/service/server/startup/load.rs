@@ -75,7 +75,9 @@ pub async fn load(
     host: &Host,
 ) -> anyhow::Result<LoadOutcome> {
     check_settings(&settings)?;
-    let tls = NodeTls::start(&options.config, options.node())?;
+    // Redis' directives do not say how clients reach and verify the server.
+    let advertised = if matches!(mode, Mode::Redis(_)) { "" } else { options.node().advertised() };
+    let tls = NodeTls::start_at(&options.config, options.node(), advertised)?;
     let mut user_seed = match mode {
         Mode::Configured => Arc::new(read_user_seed(&options.config)?),
         Mode::Password(_) | Mode::Redis(_) => Arc::default(),

@@ -57,7 +57,7 @@ pub(super) async fn start(
     let client_tls = match settings.clients {
         ClientTlsMode::Off => None,
         mode => Some(ClientSideTls {
-            endpoint: tls::client_endpoint(settings, node)?,
+            endpoint: tls::client_endpoint(settings, node, node.advertised())?,
             is_required: mode == ClientTlsMode::Require,
         }),
     };
