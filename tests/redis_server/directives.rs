@@ -30,6 +30,8 @@ fn a_changed_flag_takes_effect_even_without_an_administrator() {
     drop(node);
     let node =
         site.start("--requirepass two --maxmemory 1gb --notify-keyspace-events KEA --timeout 900");
+    let shown = site.read(&format!("/proc/{}/cmdline", node.0.id()));
+    assert!(shown.contains("--port") && !shown.contains("\0two"), "{shown}");
     site.expect("AUTH one", "-WRONGPASS");
     site.expect("AUTH two; ACL USERS", r#"["default"]"#);
     site.expect(

@@ -1,5 +1,6 @@
 //! Sets how long the allocator keeps freed memory before returning it to the operating system.
 
+use std::ffi::OsStr;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
@@ -35,10 +36,18 @@ pub fn configure(memory_bytes: Option<u64>) {
         _ => vec![(PURGE_DELAY, PURGE_DELAY_MS)],
     };
     variables.retain(|(name, _)| std::env::var_os(name).is_none());
-    if variables.is_empty() {
-        return;
+    if !variables.is_empty() {
+        exec_with(variables, usize::MAX);
     }
-    let mut arguments = std::env::args_os();
+}
+
+/// Re-executes the program with further variables, and with the first `count` words of its command line.
+/// It returns if that is impossible.
+pub(super) fn exec_with<K: AsRef<OsStr>, V: AsRef<OsStr>>(
+    variables: impl IntoIterator<Item = (K, V)>,
+    count: usize,
+) {
+    let mut arguments = std::env::args_os().take(count);
     let (Ok(program), Some(name)) = (std::env::current_exe(), arguments.next()) else { return };
     // If the executable's name differs from `argv[0]` and from the usual one, the process was started
     // through a loader or a debugger, which must not be re-executed.
