@@ -73,6 +73,15 @@ fn a_changed_dbfilename_does_not_bring_back_older_data() {
 }
 
 #[test]
+fn a_changed_dbfilename_is_noticed_before_the_first_save() {
+    let site = Site::new();
+    drop(site.start("--appendonly yes"));
+    site.refuses("--appendonly yes --dbfilename other.rdb", "arakoon-node-other.rdb.d");
+    let _node = site.start("--dbfilename other.rdb");
+    assert!(site.read("output").contains("belongs to another dbfilename"));
+}
+
+#[test]
 fn the_file_of_another_program_is_neither_replaced_nor_ignored() {
     let site = Site::new();
     let node = site.start("");

@@ -47,6 +47,7 @@ pub fn prepare(plan: &Plan) -> anyhow::Result<()> {
         return files.check_unchanged();
     }
     plan.mode.ports.check()?;
+    files.check_no_other_node()?;
     let Some(source) = source(files)? else { return Ok(()) };
     let dir = File::open(&files.dir)?;
     // The lock protects the temporary directory. Some network file systems cannot lock a directory.
@@ -56,7 +57,6 @@ pub fn prepare(plan: &Plan) -> anyhow::Result<()> {
         return prepare(plan);
     }
     if files.is_append_only {
-        files.check_no_other_node()?;
         retry(EXIT_TIMEOUT, || check_no_writer(files))?;
     }
     tracing::info!("loading {}; the ports open when that is complete", source.display());

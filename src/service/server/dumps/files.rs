@@ -65,6 +65,8 @@ impl Fingerprint {
 struct Record {
     originals: Vec<Fingerprint>,
     written: Vec<Fingerprint>,
+    /// The `appendfilename` of the last start, if `appendonly` was `yes`.
+    append_file: Option<String>,
 }
 
 impl Record {
@@ -156,7 +158,7 @@ impl RedisFiles {
 
     /// Records the files from which the node in `node_dir` has been filled.
     pub fn record_originals(node_dir: &Path, originals: Vec<Fingerprint>) -> anyhow::Result<()> {
-        Record { originals, written: Vec::new() }.write(node_dir)
+        Record { originals, ..Record::default() }.write(node_dir)
     }
 
     /// Fails if another program has written one of the files.
@@ -178,6 +180,16 @@ impl RedisFiles {
         Ok(())
     }
 
+    /// Records that the append-only file stands for this node's data, even while it does not exist.
+    pub(in crate::server) fn claim(&self) -> anyhow::Result<()> {
+        let append_file = self.is_append_only.then(|| self.append_file.clone());
+        let record = Record::read(&self.node_dir())?;
+        if record.append_file == append_file {
+            return Ok(());
+        }
+        Record { append_file, ..record }.write(&self.node_dir())
+    }
+
     /// Fails if the append-only files belong to the node of another `dbfilename`, which may have later writes.
     pub fn check_no_other_node(&self) -> anyhow::Result<()> {
         let (names, own) = (self.append_only_files()?, self.node_dir());
@@ -191,7 +203,9 @@ impl RedisFiles {
             }
             // The node of another user cannot be read.
             let record = Record::read(&other).unwrap_or_default();
-            if record.all().any(|file| names.contains(&file.name)) {
+            let is_owner = record.append_file.as_ref() == Some(&self.append_file)
+                || record.all().any(|file| names.contains(&file.name));
+            if self.is_append_only && is_owner {
                 bail!(
                     "the append-only file belongs to the node in {}, which may have later writes. If \
                      dbfilename has changed, rename that directory to {}. A second server needs its own \
@@ -200,6 +214,12 @@ impl RedisFiles {
                     own.display()
                 );
             }
+            tracing::warn!(
+                "the data in {} belongs to another dbfilename, and is not loaded; to use it, stop this node \
+                 and put it in the place of {}",
+                other.display(),
+                own.display()
+            );
         }
         Ok(())
     }
@@ -238,7 +258,7 @@ impl RedisFiles {
         fs::rename(new, dir.join(&self.dump))?;
         sync(dir)?;
         record.remove_outdated(dir, &names)?;
-        Record { originals: Vec::new(), written }.write(&node_dir)
+        Record { originals: Vec::new(), written, ..record }.write(&node_dir)
     }
 }
 

@@ -30,6 +30,7 @@ pub(super) fn start(
 ) -> anyhow::Result<()> {
     let mut targets = OLDEST_FIRST;
     targets[1..].sort_by_key(|target| prefers_valkey && !target.is_valkey());
+    dumps.files.claim()?;
     // The append-only files would be outdated by the first write.
     if dumps.files.is_append_only && dumps.files.append_only_files()?.len() > 1 {
         dumps.request();
