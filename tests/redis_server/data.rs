@@ -43,6 +43,19 @@ fn the_files_are_loaded_once_and_kept() {
 }
 
 #[test]
+fn an_outdated_append_only_file_is_removed_until_the_next_save() {
+    let site = Site::new();
+    let node = site.start("--appendonly yes --save");
+    site.expect("SAVE", "+OK");
+    assert!(site.path("appendonly.aof").exists());
+    site.expect("SET k later", "+OK");
+    eventually("the file is removed", || site.names("appendonly").is_empty().then_some(()));
+    assert!(site.path("dump.rdb").exists());
+    node.stop();
+    assert!(site.read("appendonly.aof").contains("later"));
+}
+
+#[test]
 fn a_partial_load_leaves_nothing() {
     for rest in ["TS.ADD series 1 1", "SELECT 16; SET k v", "FT.CREATE index SCHEMA f TEXT"] {
         let site = with_append_only_file(&format!("SET k v; {rest}"));

@@ -224,6 +224,13 @@ impl RedisFiles {
         Ok(())
     }
 
+    /// Removes the append-only files, and keeps those that are Redis' originals.
+    pub(in crate::server) fn remove_append_only(&self) -> anyhow::Result<()> {
+        let record = Record::read(&self.node_dir())?;
+        record.keep_originals(&self.dir)?;
+        record.remove_outdated(&self.dir, &[Path::new(&self.dump)])
+    }
+
     /// Replaces the RDB file by what `write` produces.
     pub(in crate::server) fn replace(
         &self,

@@ -20,6 +20,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// An automatic save waits this many times as long as the last one took, so that a large data set does not
 /// keep the disk busy.
 const PAUSE_FACTOR: u32 = 4;
+/// Redis keeps its append-only file current, so a job may copy it at any time. Once the file lacks a write,
+/// it is removed, and such a job fails. A job that has asked for the save has this long to open the file.
+const APPEND_ONLY_GRACE: Duration = Duration::from_secs(10);
 
 /// Starts the thread, which runs until the process ends.
 pub(super) fn start(
@@ -31,8 +34,8 @@ pub(super) fn start(
     let mut targets = OLDEST_FIRST;
     targets[1..].sort_by_key(|target| prefers_valkey && !target.is_valkey());
     dumps.files.claim()?;
-    // The append-only files would be outdated by the first write.
-    if dumps.files.is_append_only && dumps.files.append_only_files()?.len() > 1 {
+    // The append-only files may be Redis' own, or lack the writes before a crash.
+    if dumps.files.is_append_only && !dumps.files.append_only_files()?.is_empty() {
         dumps.request();
     }
     shared.dumps.get_or_init(|| dumps);
@@ -46,8 +49,19 @@ pub(super) fn start(
 fn run(shared: &Shared, backend: &NodeBackend, targets: &[Target]) {
     let dumps = shared.dumps.get().expect("`start` has set it");
     let (mut ended, mut took) = (Instant::now(), Duration::ZERO);
+    // When the append-only file was written, until it is removed.
+    let mut renewed = dumps.status().is_in_progress.then_some(ended);
     loop {
         let (passed, unsaved) = (ended.elapsed(), dumps.status().unsaved_changes);
+        if renewed.take_if(|at| unsaved > 0 && at.elapsed() >= APPEND_ONLY_GRACE).is_some() {
+            let name = &dumps.files.append_file;
+            match dumps.files.remove_append_only() {
+                Ok(()) => tracing::info!(
+                    "removed the outdated {name}; SAVE or a shutdown writes it again"
+                ),
+                Err(error) => tracing::error!("cannot remove the outdated {name}: {error:#}"),
+            }
+        }
         let is_due =
             |[seconds, changes]: [u64; 2]| passed.as_secs() >= seconds && unsaved >= changes;
         if passed >= took * PAUSE_FACTOR && shared.save_points().into_iter().any(is_due) {
@@ -57,6 +71,9 @@ fn run(shared: &Shared, backend: &NodeBackend, targets: &[Target]) {
             let began = Instant::now();
             let written = write(&dumps.files, backend, targets, index);
             (ended, took) = (Instant::now(), began.elapsed());
+            if written.is_ok() && dumps.files.is_append_only {
+                renewed = Some(ended);
+            }
             written
                 .map_err(|error| format!("cannot write {}: {error:#}", dumps.files.dump))
                 .inspect(|()| tracing::info!(file = dumps.files.dump, index, "DB saved on disk"))
@@ -94,7 +111,7 @@ fn write(
 /// Writes the last file of a node whose clients are gone, if Redis would.
 pub(super) async fn save_at_exit(shared: &Shared, dumps: &Dumps) {
     let saves = *dumps.saves_at_exit.get_or_init(|| !shared.save_points().is_empty());
-    if saves && !dumps.is_current() {
+    if saves && (!dumps.is_current() || dumps.status().unsaved_changes > 0) {
         tracing::info!("writing {} before the exit; a kill loses no data", dumps.files.dump);
         let request = dumps.request();
         while dumps.outcome(request).is_none() {
