@@ -62,6 +62,10 @@ pub struct HistoryArgs {
     /// Show all keys of a write, instead of the first ten.
     #[arg(long)]
     all_keys: bool,
+    /// Show each write's position in its log entry behind the index, as in 5171.2. `restore-keys --undo`
+    /// takes that to undo exactly one write.
+    #[arg(long)]
+    positions: bool,
     /// With --key, trust the keys that scripts declare. Otherwise the backup is replayed to find the
     /// others, which takes as long as a restore.
     #[arg(long, requires = "key")]
@@ -91,15 +95,19 @@ pub fn run(args: &HistoryArgs) -> anyhow::Result<ExitCode> {
     let print = |text: &mut String| {
         progress.suspend(|| io::stdout().write_all(std::mem::take(text).as_bytes()))
     };
-    let mut visit = |moment: Moment, writes: &[LoggedWrite]| {
+    let (mut shares_index, mut has_deletion) = (false, false);
+    let mut visit = |moment: Moment, writes: &[LoggedWrite], positions: &[usize]| {
+        shares_index |= positions.first() != positions.last();
         progress.add(1);
         undo.add(moment, writes);
         if first.is_none() && !writes.is_empty() {
             first = Some(moment);
             listing::push_headings(&mut text);
         }
-        for write in writes {
-            listing::push_write(&mut text, moment, write, &filter, keys_max);
+        for (write, position) in writes.iter().zip(positions) {
+            let position = args.positions.then_some(*position);
+            listing::push_write_at(&mut text, moment, position, write, &filter, keys_max);
+            has_deletion |= may_only_delete(write);
             count += 1;
         }
         if text.len() >= PRINT_BYTES || !text.is_empty() && printed_at.elapsed() > PRINT_EVERY {
@@ -108,10 +116,8 @@ pub fn run(args: &HistoryArgs) -> anyhow::Result<ExitCode> {
         if printed.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     };
     let spool = spool_dir(args.spool_dir.clone());
-    let read = match args.no_replay {
-        true => backup.history(&filter, &mut visit).map(|()| None),
-        false => backup.history_with_replay(&filter, &spool, usable_bytes(), &mut visit),
-    };
+    let replay = (!args.no_replay).then(|| (spool.as_path(), usable_bytes()));
+    let read = backup.history_with_positions(&filter, replay, &mut visit);
     match printed.and_then(|()| print(&mut text)) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return Ok(ExitCode::SUCCESS),
         printed => printed.context("cannot write the output")?,
@@ -133,12 +139,19 @@ pub fn run(args: &HistoryArgs) -> anyhow::Result<ExitCode> {
         ),
     });
     if !undo.ranges().is_empty() {
+        if shares_index {
+            print_line(
+                "Some of them share an index. To undo only one, give --undo its INDEX.POSITION, which \
+                 --positions shows.",
+            );
+        }
+        let narrows = has_deletion && filter.key.is_some();
         print_line(&format!(
             "To set back only the {}keys that they have changed, run the following with your --connect \
              or --config. It lists those keys and asks.",
-            if filter.key.is_some() { "matching " } else { "" }
+            if narrows { "matching " } else { "" }
         ));
-        print_line(&undo_command(args, &backup, &filter, &undo));
+        print_line(&undo_command(args, &backup, &filter, &undo, narrows));
     }
     if first.is_some() && backup.coverage().len() > 1 {
         print_line(&format!("WARNING: the backup lacks the writes between its ranges, {ranges}"));
@@ -146,8 +159,20 @@ pub fn run(args: &HistoryArgs) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Returns the command line that undoes the listed writes.
-fn undo_command(args: &HistoryArgs, backup: &Backup, filter: &Filter, writes: &Writes) -> String {
+/// Returns whether `write` may be a mere deletion, the only kind of which an undo restores a part.
+fn may_only_delete(write: &LoggedWrite) -> bool {
+    write.prefix.is_some() && write.command != "swapdb"
+        || ["del", "unlink"].contains(&write.command)
+}
+
+/// Returns the command line that undoes the listed writes, or with `narrows` their matching keys.
+fn undo_command(
+    args: &HistoryArgs,
+    backup: &Backup,
+    filter: &Filter,
+    writes: &Writes,
+    narrows: bool,
+) -> String {
     let mut options = vec![("--from", backup.location().display().to_string())];
     let key_file = &args.private_key.decrypt_with;
     options.extend(key_file.iter().map(|file| ("--decrypt-with", file.display().to_string())));
@@ -156,7 +181,8 @@ fn undo_command(args: &HistoryArgs, backup: &Backup, filter: &Filter, writes: &W
     options.extend((!args.command.is_empty()).then(|| ("--by-command", args.command.join(","))));
     options.extend(args.user.clone().map(|user| ("--by-user", user)));
     if let Some(pattern) = filter.key.clone().map(Pattern) {
-        options.extend(["--by-key", "--match"].map(|name| (name, pattern.to_string())));
+        options.push(("--by-key", pattern.to_string()));
+        options.extend(narrows.then(|| ("--match", pattern.to_string())));
     }
     let words = options.iter().map(|(name, value)| format!(" {name} {}", shell_word(value)));
     format!("    arakoon restore-keys{}", words.collect::<String>())

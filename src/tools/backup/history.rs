@@ -80,6 +80,10 @@ impl Filter {
 /// Is called for each entry that is read, with those of its writes that match.
 pub type Visit<'a> = &'a mut dyn FnMut(Moment, &[LoggedWrite]) -> ControlFlow<()>;
 
+/// Like [`Visit`], and also gets the position of each write's command or transaction in the entry.
+pub(super) type VisitPositions<'a> =
+    &'a mut dyn FnMut(Moment, &[LoggedWrite], &[usize]) -> ControlFlow<()>;
+
 pub(super) type PositionedWrite = (WritePosition, LoggedWrite);
 
 /// Is called for each entry that is read, and may add keys to its writes before they are filtered.
@@ -88,14 +92,14 @@ type Amend<'a> = &'a mut dyn FnMut(&Entry, &mut [PositionedWrite]);
 impl Backup {
     /// Passes the writes that match `filter` to `visit`, oldest first, until that returns `Break`.
     pub fn history(&self, filter: &Filter, visit: Visit) -> Result<(), BackupError> {
-        self.amended_history(filter, &mut |_, _| (), visit)
+        self.amended_history(filter, &mut |_, _| (), &mut |moment, writes, _| visit(moment, writes))
     }
 
     pub(super) fn amended_history(
         &self,
         filter: &Filter,
         amend: Amend,
-        visit: Visit,
+        visit: VisitPositions,
     ) -> Result<(), BackupError> {
         for chain in &self.manifest.chains {
             if self.history_of(chain, filter, amend, visit)?.is_break() {
@@ -110,7 +114,7 @@ impl Backup {
         chain: &Chain,
         filter: &Filter,
         amend: Amend,
-        visit: Visit,
+        visit: VisitPositions,
     ) -> Result<ControlFlow<()>, BackupError> {
         let Some(range) = chain.coverage() else { return Ok(ControlFlow::Continue(())) };
         // A correction of the clock can make a time occur anywhere in the chain.
@@ -143,9 +147,10 @@ impl Backup {
                 _ => Vec::new(),
             };
             amend(&entry, &mut writes);
-            let writes: Vec<_> =
-                writes.into_iter().map(|(_, it)| it).filter(|it| filter.matches(it)).collect();
-            flow = visit(moment, &writes);
+            writes.retain(|(_, it)| filter.matches(it));
+            let (positions, writes): (Vec<_>, Vec<_>) =
+                writes.into_iter().map(|(at, it)| (at.item, it)).unzip();
+            flow = visit(moment, &writes, &positions);
             Ok(flow)
         })?;
         Ok(flow)

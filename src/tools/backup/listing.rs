@@ -19,7 +19,21 @@ pub fn push_write(
     filter: &Filter,
     keys_max: usize,
 ) {
-    push_line(text, columns(moment, write, filter, keys_max));
+    push_write_at(text, moment, None, write, filter, keys_max);
+}
+
+/// Like [`push_write`], with the position of the write behind its index, if that is given.
+pub fn push_write_at(
+    text: &mut String,
+    moment: Moment,
+    position: Option<usize>,
+    write: &LoggedWrite,
+    filter: &Filter,
+    keys_max: usize,
+) {
+    let mut columns = columns(moment, write, filter, keys_max);
+    columns[1].extend(position.map(|it| format!(".{it}")));
+    push_line(text, columns);
 }
 
 fn push_line(text: &mut String, [time, index, user, db, command, via, keys]: [String; 7]) {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use anyhow::anyhow;
 use bytes::Bytes;
 
-use super::history::{PositionedWrite, Visit};
+use super::history::{PositionedWrite, Visit, VisitPositions};
 use super::{Backup, BackupError, BackupState, Filter, Replay, Until};
 use crate::command::apply::trace_batch;
 use crate::command::users::UserTable;
@@ -31,6 +31,22 @@ impl Backup {
         memory_bytes: u64,
         visit: Visit,
     ) -> Result<Option<anyhow::Error>, BackupError> {
+        let replay = Some((spool_dir, memory_bytes));
+        self.history_with_positions(filter, replay, &mut |moment, writes, _| visit(moment, writes))
+    }
+
+    /// Like [`Backup::history_with_replay`] if `replay` has its directory and memory, and otherwise like
+    /// [`Backup::history`].
+    #[doc(hidden)]
+    pub fn history_with_positions(
+        &self,
+        filter: &Filter,
+        replay: Option<(&Path, u64)>,
+        visit: VisitPositions,
+    ) -> Result<Option<anyhow::Error>, BackupError> {
+        let Some((spool_dir, memory_bytes)) = replay else {
+            return self.amended_history(filter, &mut |_, _| (), visit).map(|()| None);
+        };
         let (mut running, mut failure) = (None::<Running>, None);
         let mut follow = |entry: &Entry, writes: &mut [PositionedWrite]| {
             // The backup may have a gap.

@@ -108,7 +108,7 @@ impl Applying<'_> {
             _ => self.run_internal(item).map(|()| Ending::Applied(Reply::OK))?,
         };
         self.observer.progress.running.set(None);
-        self.trace(Boundary::End);
+        self.trace(Boundary::after(item, &ending));
         Ok(ending)
     }
 

@@ -105,7 +105,7 @@ pub static COMMANDS: &[Spec] = &[
 ];
 
 /// Parses two bounds into a key range.
-pub(super) fn bounds(first: &[u8], last: &[u8]) -> Result<KeyRange, Reply> {
+pub fn bounds(first: &[u8], last: &[u8]) -> Result<KeyRange, Reply> {
     let invalid = || Reply::error("ERR min or max not valid string range item");
     let nothing = KeyRange { first: Vec::new(), end: Some(Vec::new()) };
     let first = match first {

@@ -1,12 +1,15 @@
 //! `arakoon restore-keys --undo`, which sets back the keys that some writes have changed.
 
+mod advice;
+
 use std::collections::BTreeMap;
 use std::os::unix::ffi::OsStrExt;
 use std::process::ExitCode;
 
 use clap::Args;
-use clap::builder::{OsStringValueParser, TypedValueParser};
+use clap::builder::{NonEmptyStringValueParser, OsStringValueParser, TypedValueParser};
 
+use self::advice::Advice;
 use super::{KEYS, Listing, RestoreKeysArgs, unchanged, write_if_confirmed};
 use crate::backup::restore_keys::Pattern;
 use crate::backup::restore_keys::undo::{Action, IndexRange, Plan, WriteUndo, Writes};
@@ -20,9 +23,9 @@ use crate::terminal::{print, table};
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Undoing writes")]
 pub struct UndoArgs {
-    /// Undo the writes at these log indexes, such as 5171 or 5171-5180: each key that they have changed
-    /// becomes what it was before, unless others have written it since. `arakoon history` prints this
-    /// option.
+    /// Undo the writes at these log indexes, such as 5171 or 5171-5180, or one write such as 5171.2. The
+    /// keys of a write together become what they were before, unless others have written one since.
+    /// `arakoon history` prints this option.
     #[arg(long, value_name = "INDEXES,...", value_delimiter = ',', conflicts_with = "until")]
     pub undo: Vec<IndexRange>,
     /// Undo only these commands, like --command of `history`.
@@ -54,6 +57,10 @@ pub struct UndoArgs {
         value_parser = OsStringValueParser::new().map(|text| Pattern::parse(text.as_bytes()))
     )]
     by_key: Option<Pattern>,
+    /// Keep both values of the keys that are in use again: the old value gets this prefix before its
+    /// name. With --replace, the present value gets the prefix, and the old one the name.
+    #[arg(long, value_name = "PREFIX", requires = "undo", conflicts_with = "until", value_parser = NonEmptyStringValueParser::new())]
+    keep_both: Option<String>,
 }
 
 /// Shows what the writes have changed, asks, and sets it back.
@@ -66,13 +73,14 @@ pub fn run(args: &RestoreKeysArgs) -> anyhow::Result<ExitCode> {
              and --match instead"
         );
     }
-    let UndoArgs { undo, by_command, by_user, by_key } = &args.writes;
+    let UndoArgs { undo, by_command, by_user, by_key, keep_both } = &args.writes;
     let (user, key) = (by_user.clone().map(Into::into), by_key.clone().map(|it| it.0));
     let filter = Filter { commands: by_command.clone(), user, key, ..Filter::default() };
     let (writes, spool) = (Writes::new(undo.clone(), filter), spool_dir(args.spool_dir.clone()));
     let undo =
         WriteUndo::trace(&mut backup, &mut master, &writes, args.replay(), &spool, args.options());
-    let (undo, mut listing) = (undo.map_err(unchanged)?, Listing::new(args));
+    let (mut undo, mut listing) = (undo.map_err(unchanged)?, Listing::new(args));
+    undo.keep_both(keep_both.clone().map(Into::into));
     let plan = undo.survey(&mut master, &mut |findings| {
         findings
             .iter()
@@ -83,10 +91,24 @@ pub fn run(args: &RestoreKeysArgs) -> anyhow::Result<ExitCode> {
     listing.finish()?;
     let (writes, keys) = (Unit::Items("writes").amount(writes), KEYS.amount(keys));
     print(&format!("{writes} changed {keys}.\n{}", describe(&plan)))?;
-    let again = "run the command again";
-    write_if_confirmed(args, master, plan.changes(), &plan.warnings, again, |it| {
-        undo.apply(it, &plan)
-    })
+    let advice = Advice { args, from: backup.location().display().to_string() };
+    print(&advice.explain(plan.left(), "will be"))?;
+    let (again, mut left) = ("run the command again", None);
+    let code = write_if_confirmed(args, master, plan.changes(), &plan.warnings, again, |it| {
+        let (counts, reasons) = undo.apply_and_explain(it, &plan)?;
+        left = Some(reasons);
+        Ok(counts)
+    })?;
+    if let Some(left) = &left {
+        print(&advice.explain(left, "is"))?;
+    }
+    let remaining = advice::remaining(left.as_ref().unwrap_or(plan.left()));
+    anyhow::ensure!(
+        remaining == 0 || args.dry_run || code != ExitCode::SUCCESS,
+        "the undo is incomplete for {}; continue with a command from above",
+        KEYS.amount(remaining)
+    );
+    Ok(code)
 }
 
 fn name_of(action: Action) -> &'static str {
@@ -108,12 +130,7 @@ fn describe(plan: &Plan) -> String {
     let rows: Vec<Vec<String>> = plan.databases.iter().map(row).collect();
     let heading: Vec<&str> = std::iter::once("db").chain(actions.map(name_of)).collect();
     let mut text = if rows.is_empty() { String::new() } else { table::render(&heading, &rows) };
-    let occurs = |action| plan.databases.values().any(|counts| counts.contains_key(&action));
-    if occurs(Action::Leave) {
-        text += "Keys that others or an earlier undo have written since are left alone; --replace sets \
-                 them back too.\n";
-    }
-    if occurs(Action::Expired) {
+    if plan.databases.values().any(|counts| counts.contains_key(&Action::Expired)) {
         text += super::EXPIRED;
     }
     text

@@ -5,31 +5,31 @@
 //! interrupted run leaves nothing for long. A piece cannot be repeated, so after any doubt the key
 //! begins again under a new name.
 
+use std::collections::BTreeMap;
 use std::io::{BufReader, Read};
+use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use bytes::Bytes;
 use resp::Reply;
 
-use super::transaction::{self, ASSERT_FAILED, Stop, first_error};
+use super::transaction::{self, Stop, first_error};
 use super::{Fate, Outcome, PIPELINE_BYTES, PIPELINE_COMMANDS};
 use crate::client::{Master, has_code};
 use crate::export::{ExportError, FoundKey};
-use crate::keyspace::Version;
 use crate::rdb::load::{Item, Loader};
 use crate::terminal::progress::{Progress, Unit};
 
-const PREFIX: &str = "arakoon:restoring:";
+pub(super) const PREFIX: &str = "arakoon:restoring:";
 /// The TTL of a temporary key, in milliseconds.
 const TTL_MS: &str = "600000";
+const RENEW_EVERY: Duration = Duration::from_secs(120);
 const ATTEMPTS_MAX: u32 = 10;
 
 /// What a copy may overwrite.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Overwrites {
     Nothing,
-    /// The key while it has this version.
-    Version(Version),
     Anything,
 }
 
@@ -43,7 +43,7 @@ pub(super) fn copy(
 ) -> anyhow::Result<Outcome> {
     let mut if_written = Fate::Kept;
     for _ in 0..ATTEMPTS_MAX {
-        let name = Bytes::from(format!("{PREFIX}{:032x}", fastrand::u128(..)));
+        let name = temporary_name();
         let mut staged = Staged { master: &mut *master, db, name: name.clone(), exists: false };
         let built = staged.build(key, progress);
         progress.set_detail("");
@@ -56,15 +56,8 @@ pub(super) fn copy(
         };
         // If the cluster refuses this too, the TTL removes the key.
         master.call_in(db.into(), &[b"DEL", &name])?;
-        if let Some(mut reason) = refusal {
-            if has_code(&reason, &[ASSERT_FAILED]) {
-                return Ok(Ok(if_written));
-            }
-            if has_code(&reason, &["NOPERM"]) {
-                reason +=
-                    &format!("; a large key also needs the rights +@transaction and ~{PREFIX}*");
-            }
-            return Ok(Err(reason));
+        if let Some(reason) = refusal {
+            return Ok(Err(with_needed_rights(reason)));
         }
         if may_be_renamed {
             if_written = Fate::FoundOnRetry;
@@ -76,6 +69,87 @@ pub(super) fn copy(
         }
     }
     Ok(Err(format!("failovers or evictions have interrupted its copy {ATTEMPTS_MAX} times")))
+}
+
+fn temporary_name() -> Bytes {
+    format!("{PREFIX}{:032x}", fastrand::u128(..)).into()
+}
+
+fn with_needed_rights(mut reason: String) -> String {
+    if has_code(&reason, &["NOPERM"]) {
+        reason += &format!("; a large key also needs the rights +@transaction and ~{PREFIX}*");
+    }
+    reason
+}
+
+/// Returns the command that gives the temporary key `name` the expiry time of `key`.
+pub(super) fn expiry_command(name: &Bytes, key: FoundKey) -> Vec<Bytes> {
+    match key.deadline_ms() {
+        0 => vec!["PERSIST".into(), name.clone()],
+        deadline_ms => vec!["PEXPIREAT".into(), name.clone(), deadline_ms.to_string().into()],
+    }
+}
+
+/// Complete values that wait under temporary names for the transaction that renames them all.
+pub(super) struct Stage {
+    /// The temporary name for each database and key.
+    names: BTreeMap<(u8, Bytes), Bytes>,
+    renewed_at: Instant,
+}
+
+impl Stage {
+    pub fn new() -> Stage {
+        Stage { names: BTreeMap::new(), renewed_at: Instant::now() }
+    }
+
+    /// Returns the temporary name of `key`, whose value it builds unless an earlier attempt has.
+    pub fn get(
+        &mut self,
+        master: &mut Master,
+        db: u8,
+        key: FoundKey,
+        progress: &Progress,
+    ) -> Result<Bytes, Stop> {
+        if self.renewed_at.elapsed() > RENEW_EVERY {
+            self.renew(master)?;
+        }
+        let id = (db, Bytes::copy_from_slice(key.name));
+        if let Some(name) = self.names.get(&id) {
+            return Ok(name.clone());
+        }
+        let name = temporary_name();
+        let built = Staged { master: &mut *master, db, name: name.clone(), exists: false }
+            .build(key, progress);
+        progress.set_detail("");
+        let stop = match built {
+            Ok(()) => return Ok(self.names.entry(id).or_insert(name).clone()),
+            Err(Stop::Refused(reason)) => Stop::Refused(with_needed_rights(reason)),
+            Err(Stop::Doubt) => Stop::Doubt,
+            Err(failure) => return Err(failure),
+        };
+        master.call_in(db.into(), &[b"DEL", &name])?;
+        Err(stop)
+    }
+
+    /// Renews the TTLs, and forgets the values that are gone.
+    pub fn renew(&mut self, master: &mut Master) -> anyhow::Result<()> {
+        for (id, name) in std::mem::take(&mut self.names) {
+            let reply = master.call_in(id.0.into(), &[b"PEXPIRE", &name, TTL_MS.as_bytes()])?;
+            self.names.extend((reply == Reply::Integer(1)).then_some((id, name)));
+        }
+        self.renewed_at = Instant::now();
+        Ok(())
+    }
+
+    /// Deletes the values that were not renamed.
+    pub fn clear(&mut self, master: &mut Master) -> anyhow::Result<()> {
+        for ((db, _), name) in std::mem::take(&mut self.names) {
+            if master.call_in(db.into(), &[b"EXISTS", &name])? != Reply::Integer(0) {
+                master.call_in(db.into(), &[b"DEL", &name])?;
+            }
+        }
+        Ok(())
+    }
 }
 
 /// A temporary key.
@@ -129,17 +203,10 @@ impl Staged<'_> {
 
     /// Gives the complete value its expiry time and its name.
     fn publish(&mut self, key: FoundKey, overwrites: Overwrites) -> Result<Fate, Stop> {
-        let expiry = match key.deadline_ms() {
-            0 => self.command("PERSIST", []),
-            deadline_ms => self.command("PEXPIREAT", [deadline_ms.to_string().into()]),
-        };
+        let expiry = expiry_command(&self.name, key);
         let rename = if overwrites == Overwrites::Nothing { "RENAMENX" } else { "RENAME" };
         let rename = self.command(rename, [Bytes::copy_from_slice(key.name)]);
-        let mut commands =
-            vec![expiry, self.command("EXISTS", []), rename, self.command("DEL", [])];
-        if let Overwrites::Version(version) = overwrites {
-            commands.insert(0, transaction::assertion(key.name, version));
-        }
+        let commands = vec![expiry, self.command("EXISTS", []), rename, self.command("DEL", [])];
         match &self.transaction(commands)?[..] {
             [.., Reply::Integer(0), _, _] => Ok(Fate::Expired),
             [.., Reply::Integer(0), _] => Ok(Fate::Kept),

@@ -1,125 +1,138 @@
 //! The keys that the selected writes have changed, with their old values, in a temporary store.
 //!
 //! ```text
-//! row:    space 1, tag `K`, database u8, key     a `Record` in postcard's encoding
-//! rows:   space 2 and above                      one old value each; see `View::copy_key`
+//! row:    space 1, tag `K`, 0, database u8, key                          a `Record` in postcard's encoding
+//! row:    space 1, tag `K`, 1, rank u8, group u32, phase u8, key, database u8      empty; see `Ledger::sort`
+//! rows:   space 2 and above                                              one old value each; see `View::copy_key`
 //! ```
 
 use std::path::Path;
 
 use anyhow::{Context, bail};
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 
-use crate::backup::restore_keys::{PIPELINE_BYTES, PIPELINE_COMMANDS};
+use super::groups::{ALONE, Groups};
+use super::record::{OldValue, Record};
 use crate::directory::open;
-use crate::export::FoundKey;
-use crate::keyspace::{ChangedKey, ReplicatedClock, Version, View};
+use crate::keyspace::{ChangedKey, KeyRange, ReplicatedClock};
 use crate::store::{BULK_TAG, EntryRows, FlushProgress, FrozenView, Rows, RowsMut, Store};
 
-const RECORDS: [u8; 5] = [0, 0, 0, 1, BULK_TAG];
-const RECORDS_END: [u8; 5] = [0, 0, 0, 1, BULK_TAG + 1];
+const RECORDS: [u8; 6] = [0, 0, 0, 1, BULK_TAG, 0];
+pub(super) const ORDER: [u8; 6] = [0, 0, 0, 1, BULK_TAG, 1];
+pub(super) const ORDER_END: [u8; 6] = [0, 0, 0, 1, BULK_TAG, 2];
 /// The changes are handed to the store at this size, so that it can flush them.
 const COMMIT_BYTES: usize = 256 << 10;
 
-/// What the log says about one key.
-#[derive(Clone, Copy, Serialize, Deserialize)]
-pub(super) struct Record {
-    /// The key before the first selected write that changed it, if it existed.
-    old: Option<OldValue>,
-    /// The key after the last such write, if it existed.
-    new: Option<NewValue>,
-    /// Whether another write has changed the key after the first selected one.
-    has_other_write: bool,
-}
+/// Is called with the database, the name and the record of a key.
+type Visit<'a> = &'a dyn Fn(&mut Ledger, u8, &[u8], Record) -> anyhow::Result<()>;
 
-#[derive(Clone, Copy, Serialize, Deserialize)]
-struct OldValue {
-    space: u32,
-    /// The replicated clock at the write.
-    clock_ms: u64,
-    ahead_ms: i64,
-}
-
-#[derive(Clone, Copy, Serialize, Deserialize)]
-struct NewValue {
-    index: u64,
-    /// The rest of the version, unless the expiry of a hash field can raise it.
-    position: Option<u32>,
-    /// The time of day at which the key expires.
-    gone_ms: Option<u64>,
-}
-
-impl Record {
-    /// Returns whether others have written the key, which has `version` at the time of day `now_ms`.
-    pub fn is_written_since(&self, version: Version, now_ms: u64) -> bool {
-        let is_as_left = match (self.new, version == Version::ABSENT) {
-            (None, is_absent) => is_absent,
-            (Some(new), true) => new.gone_ms.is_some_and(|gone_ms| gone_ms <= now_ms),
-            (Some(new), false) => {
-                new.index == version.index && new.position.is_none_or(|it| it == version.position)
-            }
-        };
-        self.has_other_write || !is_as_left
-    }
-
-    pub fn had_value(&self) -> bool {
-        self.old.is_some()
-    }
-}
-
-/// A key with its record.
-pub(super) struct Recorded {
-    pub name: Bytes,
-    pub record: Record,
-}
-
-/// Fills a [`Ledger`].
-pub(super) struct LedgerWriter {
+pub(super) struct Ledger {
     store: Store,
     open: Option<EntryRows>,
     open_bytes: usize,
-    /// The number of keys.
-    pub keys: u32,
+    last_space: u32,
+    pub groups: Groups,
 }
 
-impl LedgerWriter {
-    pub fn create(directory: &Path, memory_bytes: u64) -> anyhow::Result<LedgerWriter> {
+impl Ledger {
+    pub fn create(directory: &Path, memory_bytes: u64) -> anyhow::Result<Ledger> {
         let created = std::fs::create_dir(directory);
         created.with_context(|| format!("cannot create {}", directory.display()))?;
         let store = open::temporary_store(directory, memory_bytes)?;
-        Ok(LedgerWriter { store, open: None, open_bytes: 0, keys: 0 })
+        Ok(Ledger { store, open: None, open_bytes: 0, last_space: 1, groups: Groups::new() })
     }
 
-    /// Records a change of a key, by a write that `is_selected` or by another one.
-    pub fn record(&mut self, key: &ChangedKey, is_selected: bool) -> anyhow::Result<()> {
-        let row = [&RECORDS[..], &[key.db], key.name].concat();
-        let known = self.rows().get(&row)?.map(|it| postcard::from_bytes::<Record>(&it));
-        let new = key.after.map(|header| NewValue {
-            index: header.version.index,
-            position: (header.fields.first_ms == 0).then_some(header.version.position),
-            gone_ms: (header.gone_ms() != 0).then(|| key.before.clock().real_ms(header.gone_ms())),
-        });
-        let record = match (known.transpose()?, is_selected) {
-            (None, false) | (Some(Record { has_other_write: true, .. }), _) => return Ok(()),
-            (None, true) => Record { old: self.save(key)?, new, has_other_write: false },
-            (Some(known), true) => Record { new, ..known },
-            (Some(known), false) => Record { has_other_write: true, ..known },
+    pub fn get(&mut self, db: u8, name: &[u8]) -> anyhow::Result<Option<Record>> {
+        let value = self.rows().get(&record_row(db, name))?;
+        Ok(value.map(|it| postcard::from_bytes::<Record>(&it)).transpose()?)
+    }
+
+    pub fn set(&mut self, db: u8, name: &[u8], record: &Record) -> anyhow::Result<()> {
+        self.put(&record_row(db, name), postcard::to_allocvec(record)?.into())
+    }
+
+    /// Changes the record of a key, if it has one.
+    pub fn edit(
+        &mut self,
+        db: u8,
+        name: &[u8],
+        edit: impl FnOnce(&mut Record),
+    ) -> anyhow::Result<()> {
+        let Some(mut record) = self.get(db, name)? else { return Ok(()) };
+        edit(&mut record);
+        self.set(db, name, &record)
+    }
+
+    /// Changes the records in a range of the database `db`, or else all records.
+    pub fn edit_range(
+        &mut self,
+        db: Option<u8>,
+        range: &KeyRange,
+        edit: &dyn Fn(&mut Record),
+    ) -> anyhow::Result<()> {
+        let end = match (db, &range.end) {
+            (Some(db), Some(end)) => record_row(db, end),
+            (Some(db), None) if db < u8::MAX => record_row(db + 1, b""),
+            _ => ORDER.to_vec(),
         };
-        self.put(&row, postcard::to_allocvec(&record)?.into())
+        self.each_record(
+            record_row(db.unwrap_or(0), &range.first),
+            &end,
+            &|this, db, name, mut it| {
+                edit(&mut it);
+                this.set(db, name, &it)
+            },
+        )
     }
 
-    pub fn finish(mut self) -> anyhow::Result<Ledger> {
+    /// Lists the keys in the order in which they are written, and returns the rows.
+    ///
+    /// The groups that have created keys go first, because old values may need their share of
+    /// `maxmemory`. Within a group deletions go last, so that one which takes several transactions has
+    /// put its data back before it removes the other copy.
+    pub fn sort(&mut self) -> anyhow::Result<FrozenView> {
+        self.each_record(RECORDS.to_vec(), &ORDER, &|this, db, name, record| {
+            let (id, group) = (this.groups.root(record.group), *this.groups.get(record.group));
+            let rank = u8::from(group.has_old_values) + u8::from(group.created_bytes == 0);
+            let phase = match (record.old, record.new) {
+                _ if id == ALONE => db,
+                (Some(_), None) => 0,
+                (Some(_), Some(_)) => 1,
+                (None, _) => 2,
+            };
+            let row = [&ORDER[..], &[rank], &id.to_be_bytes(), &[phase], name, &[db]].concat();
+            this.put(&row, Bytes::new())
+        })?;
         self.commit()?;
-        Ok(Ledger { rows: self.store.freeze(), keys: self.keys.into() })
+        Ok(self.store.freeze())
     }
 
-    fn save(&mut self, key: &ChangedKey) -> anyhow::Result<Option<OldValue>> {
-        if self.keys >= 4_000_000_000 {
+    /// Reads the records between two rows in pages, so that `visit` can write.
+    fn each_record(&mut self, mut first: Vec<u8>, end: &[u8], visit: Visit) -> anyhow::Result<()> {
+        while first[..] < *end {
+            let (mut page, mut bytes) = (Vec::new(), 0);
+            self.rows().scan(&first, Some(end), false, &mut |row, value| {
+                bytes += row.len() + value.len();
+                page.push((row.to_vec(), value.clone()));
+                bytes < COMMIT_BYTES
+            })?;
+            let Some((last, _)) = page.last() else { break };
+            first = [&last[..], &[0]].concat();
+            for (row, value) in page {
+                let (db, name) = row[RECORDS.len()..].split_first().context("a row is cut")?;
+                visit(self, *db, name, postcard::from_bytes(&value)?)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Copies the value that a key had before its change.
+    pub fn save(&mut self, key: &ChangedKey) -> anyhow::Result<Option<OldValue>> {
+        if self.last_space > 4_000_000_000 {
             bail!("the writes have changed over 4 billion keys; select some with --db or --match");
         }
-        self.keys += 1;
-        let (space, mut saved) = (1 + self.keys, Ok(()));
+        self.last_space += 1;
+        let (space, mut saved) = (self.last_space, Ok(()));
         let exists = key.before.copy_key(key.name, space, &mut |row, value| {
             if saved.is_ok() {
                 saved = self.put(row, value);
@@ -155,52 +168,6 @@ impl LedgerWriter {
     }
 }
 
-pub(super) struct Ledger {
-    rows: FrozenView,
-    /// The number of keys.
-    pub keys: u64,
-}
-
-impl Ledger {
-    /// Visits all keys in order, as many of one database at a time as fit into a pipeline.
-    pub fn each_batch(
-        &self,
-        visit: &mut dyn FnMut(u8, Vec<Recorded>) -> anyhow::Result<()>,
-    ) -> anyhow::Result<()> {
-        let (mut db, mut batch, mut bytes) = (0, Vec::new(), 0);
-        let mut add = |row: &[u8], value: &Bytes| {
-            let (&next_db, name) = row[RECORDS.len()..].split_first().context("a row is cut")?;
-            if next_db != db || batch.len() >= PIPELINE_COMMANDS || bytes >= PIPELINE_BYTES {
-                visit(db, std::mem::take(&mut batch))?;
-                (db, bytes) = (next_db, 0);
-            }
-            bytes += name.len();
-            let (name, record) = (Bytes::copy_from_slice(name), postcard::from_bytes(value)?);
-            batch.push(Recorded { name, record });
-            anyhow::Ok(())
-        };
-        let mut added = Ok(());
-        self.rows.scan(&RECORDS, Some(&RECORDS_END), false, &mut |row, value| {
-            added = add(row, value);
-            added.is_ok()
-        })?;
-        added.and_then(|()| visit(db, batch))
-    }
-
-    /// Calls `read` with the old value of a key, unless it had none or that has expired by `now_ms`.
-    pub fn with_old_value<T>(
-        &self,
-        key: &Recorded,
-        now_ms: u64,
-        renews_ttls: bool,
-        read: impl FnOnce(FoundKey) -> anyhow::Result<T>,
-    ) -> anyhow::Result<Option<T>> {
-        let Some(OldValue { space, clock_ms, ahead_ms }) = key.record.old else { return Ok(None) };
-        let clock = ReplicatedClock { now_ms: clock_ms, ahead_ms };
-        let view = &View::of_copy(&self.rows, space, clock);
-        let Some((header, content)) = &view.row_of(&key.name)? else { return Ok(None) };
-        let delay_ms = if renews_ttls { now_ms.saturating_sub(clock.real_ms(clock_ms)) } else { 0 };
-        let found = FoundKey { view, name: &key.name, header, content, delay_ms };
-        (!found.has_expired(now_ms)?).then(|| read(found)).transpose()
-    }
+fn record_row(db: u8, name: &[u8]) -> Vec<u8> {
+    [&RECORDS[..], &[db], name].concat()
 }

@@ -1,14 +1,24 @@
 //! `arakoon restore-keys --undo`: sets back exactly the keys that some writes have changed.
 //!
-//! 1. `tracer` replays the log from the first of the writes on. It saves each key in the `ledger` as it
-//!    was before a selected write first changed it, and notes whether another write has changed it since.
-//! 2. [`WriteUndo::survey`] compares the keys' versions in the cluster with those that the writes have
-//!    left, which reveals the writes after the replay.
-//! 3. `writer` changes the announced keys in transactions that assert those versions.
+//! 1. `tracer` replays the log from the first of the writes on, and follows it until the undo ends.
+//!    `effects` saves each key in the `ledger` as it was before a selected write first changed it, and
+//!    notes in its `record` what others have done to it since. Writes that share a key form `groups`.
+//! 2. `survey` reads the keys' versions in the cluster, and applies the rules of `decision`.
+//! 3. `writer` decides again, and sets each group back in one transaction that asserts those versions.
+//!    A `marker` in that transaction tells later runs what is done.
 //!
-//! Beyond the two temporary stores, memory grows by one byte for each key.
+//! Beyond the two temporary stores, memory grows by one byte for each key and twelve for each write.
 
+mod commands;
+mod decision;
+mod effects;
+mod groups;
+mod intent;
 mod ledger;
+mod marker;
+mod parts;
+mod record;
+mod survey;
 mod tracer;
 mod writer;
 mod writes;
@@ -19,19 +29,22 @@ use std::path::Path;
 
 use anyhow::{Context, ensure};
 use bytes::Bytes;
+use parking_lot::Mutex;
 use resp::Reply;
 
-use self::ledger::{Ledger, LedgerWriter, Recorded};
+use self::decision::Policy;
+pub use self::decision::Reason;
+use self::effects::Effects;
+use self::ledger::Ledger;
+use self::parts::Parts;
 use self::tracer::Tracer;
 pub use self::writes::{IndexRange, Writes};
 use super::definitions::{self, Names};
-use super::selection::Unmatched;
-use super::{Answer, ClusterClock, Options, Pipeline, refused};
+use super::{Options, staging};
 use crate::backup::manifest::Chain;
 use crate::backup::{Backup, BackupError, BackupState, Replay, Until};
 use crate::client::Master;
 use crate::import::scratch::Scratch;
-use crate::keyspace::Version;
 use crate::paxos::Index;
 use crate::rdb::load::describe_key;
 use crate::terminal::progress::{Progress, Unit};
@@ -45,7 +58,7 @@ pub enum Action {
     Replace,
     /// The key did not exist before, or its old value has expired since.
     Delete,
-    /// Others have written the key since, so it stays as it is.
+    /// Others have written the key or one that belongs with it since, so it stays as it is.
     Leave,
     /// The key is missing, and its old value has expired since.
     Expired,
@@ -72,6 +85,7 @@ pub struct Plan {
     pub warnings: Vec<String>,
     /// How each key of the ledger is changed, if at all.
     announced: Vec<Option<Action>>,
+    left: BTreeMap<Reason, u64>,
 }
 
 impl Plan {
@@ -79,18 +93,27 @@ impl Plan {
     pub fn changes(&self) -> u64 {
         self.announced.iter().flatten().count() as u64
     }
+
+    /// Returns the number of keys that stay as they are, for each reason.
+    #[doc(hidden)]
+    pub fn left(&self) -> &BTreeMap<Reason, u64> {
+        &self.left
+    }
 }
 
 /// The effects of some writes, which can be undone.
 pub struct WriteUndo {
-    ledger: Ledger,
+    parts: Parts,
+    tracer: Mutex<Tracer>,
     options: Options,
-    /// The number of selected writes.
-    selected: u64,
+    /// What the second name of a key begins with, if both of its values are kept.
+    prefix: Option<Bytes>,
+    /// Whether the user has the right to the keys that markers name.
+    may_mark: bool,
     /// The streams of the cluster's feeds.
     feeds: Names,
     warnings: Vec<String>,
-    /// It is the last field, so that it is removed after the ledger is closed.
+    /// It is the last field, so that it is removed after the stores are closed.
     _scratch: Scratch,
 }
 
@@ -113,13 +136,16 @@ impl WriteUndo {
         let scratch = Scratch::create_in(spool_dir)?;
         let replay = Replay { until, memory_bytes: replay.memory_bytes - ledger_bytes, ..replay };
         let state = BackupState::replay(backup, replay, &scratch.join("store"))?;
-        let ledger = LedgerWriter::create(&scratch.join("ledger"), ledger_bytes)?;
-        let mut tracer = Tracer::new(&state.replayed, writes, &options.selection, ledger)?;
+        let ledger = Ledger::create(&scratch.join("ledger"), ledger_bytes)?;
+        let effects = Effects::new(options.selection.clone(), ledger);
+        let mut tracer = Tracer::new(state, writes.clone(), effects)?;
         let (chain, mut traced) = (chain_of(backup, span)?, Ok(()));
-        tracer.progress.set_total(chain.last_index + 1 - span.first);
+        let entries = chain.last_index + 1 - span.first;
+        let progress = Progress::start("tracing the writes", Unit::Items("entries"), Some(entries));
         backup.read_log(chain, span.first - 1, &mut |entry| {
-            traced = tracer.apply(entry);
-            let has_no_key = tracer.reached().0 >= span.last && tracer.ledger.keys == 0;
+            traced = tracer.apply(entry, &progress);
+            progress.add(1);
+            let has_no_key = tracer.reached().0 >= span.last && tracer.effects.keys == 0;
             let ends = traced.is_err() || has_no_key;
             Ok(if ends { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
         })?;
@@ -129,90 +155,70 @@ impl WriteUndo {
             "no write matches; `arakoon history` prints the right options"
         );
         let mut warnings = Vec::new();
-        tracer.progress.set_total(0);
-        if tracer.ledger.keys > 0
-            && let Some(reason) = tracer.catch_up(master)?
-        {
-            warnings.push(format!(
-                "cannot read the cluster's writes after index {} ({}), so a key that was created and \
-                 deleted again since then counts as untouched",
-                tracer.reached(),
-                reason.replace(char::is_control, " ")
-            ));
+        progress.set_total(0);
+        let parts = Parts(tracer.effects.ledger.sort()?);
+        if tracer.effects.keys > 0 {
+            warnings.extend(tracer.begin_following(master, &progress)?);
         }
         if tracer.applier.applied().skipped.is_some() && !replay.skips_failed_commands {
             return Err(BackupError::Skipped(tracer.reached()).into());
         }
-        if let Some((db, name)) = &tracer.omitted {
+        if tracer.implied > 0 {
+            let writes = Unit::Items("writes").amount(tracer.implied);
+            warnings.push(format!(
+                "a transaction is undone as a whole, which adds {writes} to the selected ones"
+            ));
+        }
+        let Effects { omitted, feeds, indexes, .. } = &tracer.effects;
+        if let Some((db, name)) = omitted {
             warnings.push(format!(
                 "this undoes the writes only in part, because they have also changed keys that are not \
                  selected, such as the {}; leave out --match and --db to set back all of them",
                 describe_key((*db).into(), name)
             ));
         }
-        warnings.extend(tracer.feeds.iter().map(|(db, it)| definitions::describe_feed(*db, it)));
-        warnings.extend(definitions::missing_indexes(master, &tracer.indexes)?);
-        let feeds = definitions::feed_streams(master, &state.replayed.store.freeze())?;
-        let (selected, ledger) = (tracer.selected, tracer.ledger.finish()?);
-        Ok(WriteUndo { ledger, options, selected, feeds, warnings, _scratch: scratch })
+        warnings.extend(feeds.iter().map(|(db, it)| definitions::describe_feed(*db, it)));
+        warnings.extend(definitions::missing_indexes(master, indexes)?);
+        let feeds = definitions::feed_streams(master, &tracer.state.replayed.store.freeze())?;
+        let may_mark = !matches!(master.call(&["AK.VERSION", staging::PREFIX])?, Reply::Error(_));
+        if !may_mark {
+            warnings.push(format!(
+                "without the right ~{}*, a second run takes the restored keys for keys in use",
+                staging::PREFIX
+            ));
+        }
+        let (tracer, prefix) = (Mutex::new(tracer), None);
+        Ok(WriteUndo {
+            parts,
+            tracer,
+            options,
+            prefix,
+            may_mark,
+            feeds,
+            warnings,
+            _scratch: scratch,
+        })
+    }
+
+    /// Keeps both values of a key that is in use. The old one, or with [`Options::replaces`] the present
+    /// one, gets `prefix` before its name.
+    #[doc(hidden)]
+    pub fn keep_both(&mut self, prefix: Option<Bytes>) {
+        self.prefix = prefix;
     }
 
     /// Returns the number of selected writes, and of the keys that they have changed.
     pub fn size(&self) -> (u64, u64) {
-        (self.selected, self.ledger.keys)
+        let tracer = self.tracer.lock();
+        (tracer.selected, tracer.effects.keys)
     }
 
-    /// Finds out what the undo would do, and changes nothing. It passes the keys to `show`, some at a time.
-    pub fn survey(
-        &self,
-        master: &mut Master,
-        show: &mut dyn FnMut(&[Finding]) -> anyhow::Result<()>,
-    ) -> anyhow::Result<Plan> {
-        let Options { selection, replaces, renews_ttls } = &self.options;
-        let mut plan = Plan { warnings: self.warnings.clone(), ..Plan::default() };
-        let (clock, mut unmatched) = (ClusterClock::read(master)?, Unmatched::of(selection));
-        let progress = Progress::start("comparing", Unit::Items("keys"), Some(self.ledger.keys));
-        let (mut overwritten, mut expired) = (0, 0);
-        self.ledger.each_batch(&mut |db, keys| {
-            let (versions, mut findings) = (versions_of(master, db, keys.iter())?, Vec::new());
-            progress.add(keys.len() as u64);
-            for (key, version) in keys.into_iter().zip(versions) {
-                unmatched.note(&key.name);
-                let now_ms = clock.now_ms();
-                let old_value = self.ledger.with_old_value(&key, now_ms, *renews_ttls, |it| {
-                    Ok((it.header.kind.name(), it.deadline_ms()))
-                })?;
-                let is_written = key.record.is_written_since(version, now_ms);
-                let action = match (old_value.is_some(), version != Version::ABSENT) {
-                    (false, false) => key.record.had_value().then_some(Action::Expired),
-                    _ if self.feeds.contains(&(db, key.name.clone())) => {
-                        plan.warnings.push(definitions::describe_feed(db, &key.name));
-                        None
-                    }
-                    _ if is_written && !replaces => Some(Action::Leave),
-                    (true, false) => Some(Action::Create),
-                    (true, true) => Some(Action::Replace),
-                    (false, true) => Some(Action::Delete),
-                };
-                let is_change = !matches!(action, None | Some(Action::Leave | Action::Expired));
-                plan.announced.push(action.filter(|_| is_change));
-                let Some(action) = action else { continue };
-                overwritten += u64::from(is_change && is_written);
-                expired += u64::from(action == Action::Delete && key.record.had_value());
-                *plan.databases.entry(db).or_default().entry(action).or_default() += 1;
-                findings.push(Finding { db, name: key.name, action, old_value });
-            }
-            progress.suspend(|| show(&findings))
-        })?;
-        plan.warnings.extend(unmatched.warnings());
-        for (count, what) in [
-            (overwritten, "--replace discards the later writes of others"),
-            (expired, "without --renew-ttls, a key is deleted if its old value has expired since"),
-        ] {
-            let keys = Unit::Items("keys").amount(count);
-            plan.warnings.extend((count > 0).then(|| format!("{what}; that affects {keys}")));
-        }
-        Ok(plan)
+    fn policy(&self) -> Policy {
+        Policy { replaces: self.options.replaces, keeps_both: self.prefix.is_some() }
+    }
+
+    fn sees_markers(&self) -> bool {
+        self.may_mark && self.tracer.lock().is_following()
     }
 }
 
@@ -227,24 +233,4 @@ fn chain_of(backup: &Backup, span: IndexRange) -> anyhow::Result<&Chain> {
         let ranges = backup.describe_coverage();
         format!("no range of the backup has all writes of --undo {span}; it covers {ranges}")
     })
-}
-
-/// Returns the versions that `keys` have in the cluster.
-fn versions_of<'k>(
-    master: &mut Master,
-    db: u8,
-    keys: impl Iterator<Item = &'k Recorded>,
-) -> anyhow::Result<Vec<Version>> {
-    let mut pipeline = Pipeline::new();
-    keys.for_each(|key| pipeline.push(db, vec!["AK.VERSION".into(), key.name.clone()], &key.name));
-    let parse = |reply: &Reply| {
-        let Reply::Bulk(text) = reply else { return None };
-        let (index, position) = str::from_utf8(text).ok()?.split_once('-')?;
-        Some(Version { index: index.parse().ok()?, position: position.parse().ok()? })
-    };
-    let version = |Answer { subject, reply, .. }: Answer<&Bytes>| match reply {
-        Reply::Error(text) => Err(refused(db, subject, &text)),
-        reply => parse(&reply).context("the reply to AK.VERSION is malformed"),
-    };
-    pipeline.send(master)?.into_iter().map(version).collect()
 }

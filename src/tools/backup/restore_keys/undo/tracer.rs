@@ -1,5 +1,6 @@
 //! Replays the log from the first selected write on, and records what each write changes.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -7,67 +8,58 @@ use anyhow::{Context, anyhow};
 use bytes::Bytes;
 use resp::Reply;
 
-use super::ledger::LedgerWriter;
+use super::effects::Effects;
+use super::intent::Intent;
 use super::writes::Writes;
-use crate::backup::Replayed;
+use crate::backup::BackupState;
 use crate::backup::replay::undecodable;
-use crate::backup::restore_keys::Selection;
-use crate::backup::restore_keys::definitions::Names;
 use crate::backup::script_keys::add_undeclared_keys;
 use crate::client::Master;
-use crate::command::apply::trace_batch;
-use crate::command::logged_writes::{WritePosition, positioned_writes_of};
+use crate::command::apply::trace_items;
+use crate::command::logged_writes::positioned_writes_of;
 use crate::command::users::UserTable;
-use crate::keyspace::{CLUSTER_VERSION, Difference, NewerVersion};
+use crate::keyspace::{CLUSTER_VERSION, NewerVersion};
 use crate::node::backup::records::Records;
 use crate::node::backup::{Request, SourceStatus, protocol};
 use crate::node::disaster_recovery::apply_offline;
 use crate::node::{Applier, panics};
 use crate::paxos::{Entry, Index, Value};
-use crate::store::Store;
-use crate::terminal::progress::{Progress, Unit};
+use crate::terminal::progress::Progress;
 
 /// How long a node may take to serve an entry that it knows to be chosen.
 const ENTRY_PATIENCE: Duration = Duration::from_secs(10);
+/// The tracer stops following the log once that has taken this long, and nine tenths of all the time.
+const FOLLOWING_PATIENCE: Duration = Duration::from_secs(60);
 
-pub(super) struct Tracer<'a> {
-    writes: &'a Writes,
-    selection: &'a Selection,
-    store: Store,
+pub(super) struct Tracer {
+    writes: Writes,
     users: Arc<UserTable>,
     pub applier: Applier,
-    pub progress: Progress,
-    pub ledger: LedgerWriter,
-    /// The number of selected writes.
+    pub effects: Effects,
+    /// The number of selected commands.
     pub selected: u64,
-    /// The first key that they have changed outside of the selection, with its database.
-    pub omitted: Option<(u8, Bytes)>,
-    /// The streams of feeds that they have changed.
-    pub feeds: Names,
-    /// The indexes that they have dropped.
-    pub indexes: Names,
+    /// How many of those are selected only because of another command in their transaction.
+    pub implied: u64,
+    /// While the cluster's log is followed: when that began, and how much time it has taken.
+    following: Option<(Instant, Duration)>,
+    /// It comes after `applier`, so that its files are removed after the store is closed.
+    pub state: BackupState,
 }
 
-impl<'a> Tracer<'a> {
-    pub fn new(
-        start: &Replayed,
-        writes: &'a Writes,
-        selection: &'a Selection,
-        ledger: LedgerWriter,
-    ) -> anyhow::Result<Tracer<'a>> {
+impl Tracer {
+    pub fn new(state: BackupState, writes: Writes, effects: Effects) -> anyhow::Result<Tracer> {
+        let start = &state.replayed;
         let users = Arc::new(UserTable::read(&start.store.read())?);
+        let applier = Applier::new(start.store.clone(), start.applied, users.clone());
         Ok(Tracer {
             writes,
-            selection,
-            store: start.store.clone(),
-            applier: Applier::new(start.store.clone(), start.applied, users.clone()),
             users,
-            progress: Progress::start("tracing the writes", Unit::Items("entries"), None),
-            ledger,
+            applier,
+            effects,
             selected: 0,
-            omitted: None,
-            feeds: Names::new(),
-            indexes: Names::new(),
+            implied: 0,
+            following: None,
+            state,
         })
     }
 
@@ -77,59 +69,88 @@ impl<'a> Tracer<'a> {
     }
 
     /// Traces the next entry, and then applies it as a node does.
-    pub fn apply(&mut self, entry: Entry) -> anyhow::Result<()> {
+    pub fn apply(&mut self, entry: Entry, progress: &Progress) -> anyhow::Result<()> {
         let index = entry.index;
         if let Value::Batch(batch) = &entry.value {
-            panics::contain(|| self.trace(index, batch)).map_err(|_| {
+            panics::contain(|| self.trace(index, batch, progress)).map_err(|_| {
                 anyhow!(
                     "a command of entry {index} panics; select the keys with --until and --match"
                 )
             })??;
         }
-        apply_offline(&mut self.applier, &self.store, entry, index)?;
+        apply_offline(&mut self.applier, &self.state.replayed.store, entry, index)?;
         let version = self.applier.applied().cluster.map_or(0, |(_, version)| version);
-        self.progress.add(1);
         Ok(NewerVersion::check(version, CLUSTER_VERSION)?)
     }
 
-    fn trace(&mut self, index: Index, batch: &Bytes) -> anyhow::Result<()> {
-        let mut selected = Vec::new();
+    fn trace(&mut self, index: Index, batch: &Bytes, progress: &Progress) -> anyhow::Result<()> {
+        let (store, mut items) = (&self.state.replayed.store, BTreeSet::new());
         if self.writes.includes(index.0) {
-            selected = positioned_writes_of(batch).map_err(|error| undecodable(index, error))?;
-            add_undeclared_keys(&mut selected, &self.writes.filter, batch, &self.store)?;
-            selected.retain(|(_, write)| self.writes.filter.matches(write));
-            self.selected += selected.len() as u64;
+            let mut all = positioned_writes_of(batch).map_err(|error| undecodable(index, error))?;
+            add_undeclared_keys(&mut all, &self.writes.filter, batch, store)?;
+            let matches = all.iter().filter(|(at, it)| self.writes.selects((index.0, at.item), it));
+            items.extend(matches.clone().map(|(at, _)| at.item));
+            let selected = all.iter().filter(|(at, _)| items.contains(&at.item)).count();
+            self.selected += selected as u64;
+            self.implied += (selected - matches.count()) as u64;
         }
-        let splits = selected.iter().any(|(_, write)| write.is_in_transaction);
-        let mut visit = |position: WritePosition, difference: &Difference| {
-            let is_selected = selected.binary_search_by_key(&position, |(it, _)| *it).is_ok();
-            if is_selected {
-                let lost = difference.lost_indexes()?.into_iter();
-                self.indexes.extend(lost.filter(|(db, _)| self.selection.has_database(*db)));
+        let report = |keys: u64| progress.set_detail(format!("({keys} keys)"));
+        trace_items(batch, store, &mut self.users, &mut |item, calls, difference| {
+            let (write, intent) = ((index.0, item), Intent::of(calls));
+            match items.contains(&item) {
+                true => self.effects.add_selected(write, &intent, difference, &report),
+                false => self.effects.add_other(write, &intent, difference),
             }
-            difference.each_key(&mut |key| {
-                if !self.selection.contains(key.db, key.name) {
-                    if is_selected && !key.is_feed && self.omitted.is_none() {
-                        self.omitted = Some((key.db, Bytes::copy_from_slice(key.name)));
-                    }
-                    return Ok(());
-                }
-                if is_selected && key.is_feed {
-                    self.feeds.insert((key.db, Bytes::copy_from_slice(key.name)));
-                }
-                let before = self.ledger.keys;
-                self.ledger.record(&key, is_selected && !key.is_feed)?;
-                if self.ledger.keys != before && self.ledger.keys.is_multiple_of(1000) {
-                    self.progress.set_detail(format!("({} keys)", self.ledger.keys));
-                }
-                anyhow::Ok(())
-            })
+        })
+    }
+
+    /// Begins to follow the cluster's log. Returns a warning if it cannot.
+    pub fn begin_following(
+        &mut self,
+        master: &mut Master,
+        progress: &Progress,
+    ) -> anyhow::Result<Option<String>> {
+        let failure = self.catch_up(master, progress, &|| progress.add(1))?;
+        self.following = Some((Instant::now(), Duration::ZERO));
+        Ok(failure.map(|reason| self.stop_following(&reason)))
+    }
+
+    pub fn is_following(&self) -> bool {
+        self.following.is_some()
+    }
+
+    /// Traces the cluster's new entries, while it follows them.
+    pub fn follow(&mut self, master: &mut Master, progress: &Progress) -> anyhow::Result<()> {
+        let Some((since, spent)) = self.following else { return Ok(()) };
+        let began = Instant::now();
+        let failure = match spent > FOLLOWING_PATIENCE.max(since.elapsed() * 9 / 10) {
+            true => Some("they come faster than this machine replays them".to_owned()),
+            false => self.catch_up(master, progress, &|| ())?,
         };
-        trace_batch(batch, &self.store, &mut self.users, splits, &mut visit)
+        self.following = Some((since, spent + began.elapsed()));
+        if let Some(reason) = failure {
+            progress.note(&format!("WARNING: {}", self.stop_following(&reason)));
+        }
+        Ok(())
+    }
+
+    fn stop_following(&mut self, reason: &str) -> String {
+        self.following = None;
+        format!(
+            "cannot read the cluster's writes after index {} ({}), so a missing key returns even if it \
+             was deleted since then, and any key that was written or set back counts as in use",
+            self.reached(),
+            reason.replace(char::is_control, " ")
+        )
     }
 
     /// Continues with the cluster's log, up to its present end. Returns the reason if it cannot.
-    pub fn catch_up(&mut self, master: &mut Master) -> anyhow::Result<Option<String>> {
+    fn catch_up(
+        &mut self,
+        master: &mut Master,
+        progress: &Progress,
+        count_entry: &dyn Fn(),
+    ) -> anyhow::Result<Option<String>> {
         let malformed = "the reply to AK.BACKUP is malformed";
         let end = match master.call(&Request::Status.command())? {
             Reply::Error(text) => return Ok(Some(text.into_owned())),
@@ -144,7 +165,8 @@ impl<'a> Tracer<'a> {
             };
             let mut records = Records::new(&bytes[..], bytes.len() as u64, self.reached().next());
             while let Some(entry) = records.next_entry().context(malformed)? {
-                self.apply(entry)?;
+                self.apply(entry, progress)?;
+                count_entry();
                 served_at = Instant::now();
             }
             if served_at.elapsed() > ENTRY_PATIENCE {

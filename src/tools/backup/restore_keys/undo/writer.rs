@@ -1,168 +1,231 @@
 //! Writes the keys of an undo to the cluster.
 //!
-//! Each attempt reads the keys' versions, drops the keys that others have written, and asserts the
-//! versions of the rest. So neither a concurrent write nor a repeated request loses a write.
+//! Each attempt decides its parts anew, and writes whole parts in one transaction that asserts their
+//! versions. So neither a concurrent write, a repeated request nor a crash splits a part.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use anyhow::ensure;
-use bytes::Bytes;
-use resp::Reply;
+use anyhow::{bail, ensure};
 
-use super::ledger::Recorded;
-use super::{Action, Plan, WriteUndo, versions_of};
-use crate::backup::restore_keys::staging::{self, Overwrites};
-use crate::backup::restore_keys::transaction::{self, ASSERT_FAILED, Stop};
-use crate::backup::restore_keys::{
-    ClusterClock, Counts, FATAL, Fate, Outcome, PIPELINE_BYTES, Tally, restore_command,
-};
+use super::commands::Commands;
+use super::decision::{Reason, Step};
+use super::parts::Part;
+use super::survey::{Decided, Observer};
+use super::{Action, Plan, WriteUndo};
+use crate::backup::restore_keys::staging::Stage;
+use crate::backup::restore_keys::transaction::{self, ASSERT_FAILED, Stop, assertion, first_error};
+use crate::backup::restore_keys::{Counts, Fate, PIPELINE_BYTES, Tally, refused};
 use crate::client::{Master, has_code};
-use crate::export::FoundKey;
-use crate::keyspace::Version;
 use crate::rdb::load::describe_key;
 use crate::terminal::progress::{Progress, Unit};
 
-/// How long one transaction is repeated.
+/// A transaction is repeated at least this long, and this often.
 const PATIENCE: Duration = Duration::from_secs(120);
-
-/// A key with the command that sets it back, and its fate if that succeeds.
-type Write = (Recorded, Vec<Bytes>, Fate);
+const ATTEMPTS_MIN: u32 = 10;
 
 impl WriteUndo {
     /// Sets back the keys that `plan` has announced, and returns what has become of those. It prints
     /// each one that it cannot set back.
     pub fn apply(&self, master: &mut Master, plan: &Plan) -> anyhow::Result<Counts> {
+        Ok(self.apply_and_explain(master, plan)?.0)
+    }
+
+    /// Like [`WriteUndo::apply`], and also returns [`Plan::left`] with the keys that were left since.
+    #[doc(hidden)]
+    pub fn apply_and_explain(
+        &self,
+        master: &mut Master,
+        plan: &Plan,
+    ) -> anyhow::Result<(Counts, BTreeMap<Reason, u64>)> {
         let progress = Progress::start("restoring", Unit::Items("keys"), Some(plan.changes()));
-        let (clock, tally) =
-            (ClusterClock::read(master)?, Tally { counts: Counts::default(), progress });
-        let mut writer = Writer { undo: self, master, clock, tally, db: 0 };
-        // The created keys go first, because the old values may need their share of `maxmemory`.
-        for had_value in [false, true] {
-            let mut announced = plan.announced.iter();
-            self.ledger.each_batch(&mut |db, keys| {
-                let keys = keys.into_iter().zip(&mut announced);
-                let keys = keys.filter(|(key, _)| key.record.had_value() == had_value);
-                writer.db = db;
-                writer.write_all(keys.filter_map(|(key, action)| Some((key, (*action)?))))
-            })?;
-        }
-        Ok(writer.tally.counts)
+        self.tracer.lock().follow(master, &progress)?;
+        self.tracer.lock().effects.revived = (!self.policy().discards()).then(Vec::new);
+        let mut writer = Writer {
+            undo: self,
+            plan,
+            observer: Observer::new(self, master, &progress)?,
+            master,
+            tally: Tally { counts: Counts::default(), progress },
+            left: plan.left.clone(),
+            stage: Stage::new(),
+            stopped: BTreeSet::new(),
+        };
+        self.parts.each_batch(&mut |parts| writer.write_all(parts))?;
+        self.tracer.lock().follow(writer.master, &writer.tally.progress)?;
+        writer.delete_revived()?;
+        Ok((writer.tally.counts, writer.left))
     }
 }
 
 struct Writer<'a> {
     undo: &'a WriteUndo,
+    plan: &'a Plan,
+    observer: Observer<'a>,
     master: &'a mut Master,
-    clock: ClusterClock,
     tally: Tally,
-    db: u8,
+    left: BTreeMap<Reason, u64>,
+    stage: Stage,
+    /// The groups of which a part was not written. Their later parts could delete its data.
+    stopped: BTreeSet<u32>,
 }
 
 impl Writer<'_> {
-    fn write_all(&mut self, keys: impl Iterator<Item = (Recorded, Action)>) -> anyhow::Result<()> {
-        let WriteUndo { ledger, options, .. } = self.undo;
-        let (mut writes, mut bytes) = (Vec::new(), 0);
-        for (key, action) in keys {
-            let command =
-                ledger.with_old_value(&key, self.clock.now_ms(), options.renews_ttls, |old| {
-                    let command = restore_command(old, true)?;
-                    if command.is_none() {
-                        self.write_large(&key, old)?;
-                    }
-                    Ok(command)
-                })?;
-            let has_expired = command.is_none() && action != Action::Delete;
-            let fate = if has_expired { Fate::Expired } else { Fate::Restored };
-            let deletion = || Some(vec!["DEL".into(), key.name.clone()]);
-            let Some(command) = command.unwrap_or_else(deletion) else { continue };
-            bytes += command.iter().map(Bytes::len).sum::<usize>();
-            writes.push((key, command, fate));
-            if bytes >= PIPELINE_BYTES {
-                self.write_together(std::mem::take(&mut writes))?;
-                bytes = 0;
-            }
+    fn write_all(&mut self, mut parts: &[Part]) -> anyhow::Result<()> {
+        let mut width = parts.len();
+        while parts.iter().flat_map(|it| &it.keys).any(|it| self.announced(it.number).is_some()) {
+            let written = self.write_some(&parts[..width.min(parts.len())])?;
+            (parts, width) = (&parts[written..], 2 * written);
         }
-        self.write_together(writes)
+        Ok(())
     }
 
-    fn write_large(&mut self, key: &Recorded, old: FoundKey) -> anyhow::Result<()> {
-        let overwrites = match versions_of(self.master, self.db, [key].into_iter())?[0] {
-            _ if self.undo.options.replaces => Overwrites::Anything,
-            version if key.record.is_written_since(version, self.clock.now_ms()) => {
-                return self.count(key, Ok(Fate::Kept));
-            }
-            Version::ABSENT => Overwrites::Nothing,
-            version => Overwrites::Version(version),
-        };
-        let outcome = staging::copy(self.master, self.db, old, overwrites, &self.tally.progress)?;
-        self.count(key, outcome)
-    }
-
-    /// Sends `writes` as one transaction, or in halves if the cluster refuses that.
-    fn write_together(&mut self, mut writes: Vec<Write>) -> anyhow::Result<()> {
-        let (began, mut if_written) = (Instant::now(), Fate::Kept);
+    /// Settles the first of `parts` in one transaction, and returns how many those are.
+    fn write_some(&mut self, mut parts: &[Part]) -> anyhow::Result<usize> {
+        let (began, mut attempts, mut is_in_doubt) = (Instant::now(), 0, false);
         loop {
-            let mut commands = self.guard(&mut writes, if_written)?;
-            if writes.is_empty() {
-                return Ok(());
-            }
-            let assertions = commands.len();
-            commands.extend(writes.iter().map(|(_, command, _)| command.clone()));
-            match transaction::run(self.master, self.db, commands) {
-                Ok(replies) => {
-                    let mut results = writes.iter().zip(&replies[assertions..]);
-                    return results.try_for_each(|((key, _, fate), reply)| match reply {
-                        Reply::Error(text) => self.count(key, Err(text.to_string())),
-                        _ => self.count(key, Ok(*fate)),
-                    });
-                }
+            let mut batch = self.observer.decide(self.master, parts, &self.tally.progress)?;
+            self.delete_revived()?;
+            batch.iter_mut().for_each(|decided| self.keep_to_plan(decided));
+            let refusal = match self.attempt(&mut batch) {
+                Ok(()) => None,
                 Err(Stop::Failed(error)) => return Err(error),
-                Err(Stop::Doubt) => if_written = Fate::FoundOnRetry,
-                Err(Stop::Refused(text)) if has_code(&text, &[ASSERT_FAILED]) => {}
-                Err(Stop::Refused(text)) if writes.len() == 1 || has_code(&text, &FATAL) => {
-                    return self.count(&writes[0].0, Err(text));
+                Err(Stop::Refused(text))
+                    if batch.len() == 1 && !has_code(&text, &[ASSERT_FAILED]) =>
+                {
+                    Some(text)
                 }
-                Err(Stop::Refused(_)) => {
-                    let rest = writes.split_off(writes.len() / 2);
-                    return self.write_together(writes).and_then(|()| self.write_together(rest));
+                Err(stop) => {
+                    // A smaller transaction meets fewer writes, and isolates a key that is refused.
+                    let is_doubt = matches!(stop, Stop::Doubt);
+                    parts = &parts[..if is_doubt { batch.len() } else { batch.len().div_ceil(2) }];
+                    (attempts, is_in_doubt) = (attempts + 1, is_in_doubt || is_doubt);
+                    ensure!(
+                        attempts < ATTEMPTS_MIN || began.elapsed() < PATIENCE,
+                        "failovers, evictions or other writes have interrupted a transaction {attempts} \
+                         times; see `arakoon status`"
+                    );
+                    self.stage.renew(self.master)?;
+                    continue;
                 }
-            }
-            ensure!(
-                began.elapsed() < PATIENCE,
-                "the cluster takes no writes; see `arakoon status`"
-            );
+            };
+            self.stage.clear(self.master)?;
+            batch.iter().try_for_each(|it| self.count(it, refusal.as_deref(), is_in_doubt))?;
+            return Ok(batch.len());
         }
     }
 
-    /// Drops the keys that were written meanwhile, and returns the assertions for the others.
-    fn guard(
+    fn announced(&self, number: usize) -> Option<Action> {
+        self.plan.announced.get(number).copied().flatten()
+    }
+
+    /// Leaves a whole part alone if it would set back a key that the operator has not agreed to.
+    fn keep_to_plan(&self, decided: &mut Decided) {
+        let is_unplanned =
+            decided.steps.iter().any(|(it, step)| match self.announced(it.key.number) {
+                None => step.writes(),
+                Some(action) => action == Action::Leave && matches!(step, Step::SetBack { .. }),
+            });
+        if is_unplanned || self.stopped.contains(&decided.part.group) {
+            for (_, step) in decided.steps.iter_mut().filter(|(_, step)| step.writes()) {
+                *step = Step::Leave(Reason::PartnerInUse);
+            }
+        }
+    }
+
+    /// Cuts `batch` to what one transaction takes, and sends that.
+    fn attempt(&mut self, batch: &mut Vec<Decided>) -> Result<(), Stop> {
+        self.undo.check_other_names(self.master, batch)?;
+        let (mut commands, mut taken) = (Commands::default(), 0);
+        while taken < batch.len() && commands.value_bytes < PIPELINE_BYTES && !commands.is_staged {
+            let progress = &self.tally.progress;
+            commands.add(self.undo, &batch[taken], self.master, &mut self.stage, progress)?;
+            taken += 1;
+        }
+        batch.truncate(taken);
+        let frees_memory = matches!(&batch[..], [only]
+            if self.undo.prefix.is_none() && only.group.created_bytes as usize > commands.value_bytes);
+        let replies = match commands.run(self.master) {
+            Err(Stop::Refused(text)) if frees_memory && is_out_of_memory(&text) => {
+                commands.ignore_maxmemory();
+                commands.run(self.master).map_err(|stop| match stop {
+                    Stop::Refused(denial) if has_code(&denial, &["NOPERM"]) => Stop::Refused(text),
+                    stop => stop,
+                })
+            }
+            replies => replies,
+        };
+        first_error(&replies?)
+    }
+
+    fn count(
         &mut self,
-        writes: &mut Vec<Write>,
-        if_written: Fate,
-    ) -> anyhow::Result<Vec<Vec<Bytes>>> {
-        let mut assertions = Vec::new();
-        if self.undo.options.replaces {
-            return Ok(assertions);
-        }
-        let versions = versions_of(self.master, self.db, writes.iter().map(|(key, ..)| key))?;
-        for ((key, command, fate), version) in std::mem::take(writes).into_iter().zip(versions) {
-            if key.record.is_written_since(version, self.clock.now_ms()) {
-                self.count(&key, Ok(if_written))?;
-            } else {
-                assertions.push(transaction::assertion(&key.name, version));
-                writes.push((key, command, fate));
+        decided: &Decided,
+        refusal: Option<&str>,
+        is_in_doubt: bool,
+    ) -> anyhow::Result<()> {
+        let mut is_stopped = refusal.is_some();
+        for (key, step) in &decided.steps {
+            let Some(action) = self.announced(key.key.number) else { continue };
+            let (db, name) = (key.key.db, &key.key.name);
+            let is_copied = *step == Step::Copy || *step == Step::Leave(Reason::KeptBoth);
+            if is_copied && action != Action::Leave {
+                *self.left.entry(Reason::KeptBoth).or_default() += 1;
             }
+            let fate = match *step {
+                Step::Leave(Reason::Undone) => Fate::Restored,
+                Step::Leave(Reason::KeptBoth) if key.record.is_copied => Fate::Restored,
+                Step::Leave(Reason::KeptBoth) => Fate::Kept,
+                // Without its marker, the first attempt looks like the write of a client.
+                Step::Leave(Reason::InUse) if is_in_doubt && !self.undo.sees_markers() => {
+                    Fate::FoundOnRetry
+                }
+                Step::Leave(reason) => {
+                    *self.left.entry(reason).or_default() += 1;
+                    is_stopped |= reason.is_incomplete();
+                    if key.is_written() {
+                        let key = describe_key(db.into(), name);
+                        let note = format!("The {key} was written meanwhile, and is left alone.");
+                        self.tally.progress.note(&note);
+                    }
+                    Fate::Kept
+                }
+                _ if key.has_expired() && action != Action::Delete => Fate::Expired,
+                _ => Fate::Restored,
+            };
+            let refusal = refusal.filter(|_| step.writes());
+            self.tally.add(db, name, refusal.map_or(Ok(fate), |text| Err(text.to_owned())))?;
         }
-        Ok(assertions)
+        if is_stopped && !decided.part.is_whole {
+            self.stopped.insert(decided.part.group);
+        }
+        Ok(())
     }
 
-    fn count(&mut self, key: &Recorded, outcome: Outcome) -> anyhow::Result<()> {
-        if outcome == Ok(Fate::Kept) {
-            let key = describe_key(self.db.into(), &key.name);
-            self.tally
-                .progress
-                .note(&format!("The {key} was written meanwhile, and is left alone."));
+    /// Repeats the deletions that came between a decision and its transaction. No assertion can see
+    /// that a missing key was deleted, so only the log shows them.
+    fn delete_revived(&mut self) -> anyhow::Result<()> {
+        let revived = self.undo.tracer.lock().effects.revived.as_mut().map(std::mem::take);
+        for (db, name, version) in revived.unwrap_or_default() {
+            let commands = vec![assertion(&name, version), vec!["DEL".into(), name.clone()]];
+            let began = Instant::now();
+            loop {
+                match transaction::run(self.master, db, commands.clone()) {
+                    Ok(_) => break,
+                    Err(Stop::Refused(text)) if has_code(&text, &[ASSERT_FAILED]) => break,
+                    Err(Stop::Refused(text)) => return Err(refused(db, &name, &text)),
+                    Err(Stop::Failed(error)) => return Err(error),
+                    Err(Stop::Doubt) if began.elapsed() < PATIENCE => {}
+                    Err(Stop::Doubt) => bail!("the cluster takes no writes; see `arakoon status`"),
+                }
+            }
+            *self.left.entry(Reason::Deleted).or_default() += 1;
         }
-        self.tally.add(self.db, &key.name, outcome)
+        Ok(())
     }
+}
+
+/// A command is refused when it is queued, or else its EXEC names the cause.
+fn is_out_of_memory(error: &str) -> bool {
+    has_code(error, &["OOM"]) || has_code(error, &["EXECABORT"]) && error.contains(" OOM ")
 }

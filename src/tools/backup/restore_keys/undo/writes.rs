@@ -3,31 +3,44 @@
 use std::fmt;
 use std::str::FromStr;
 
+use super::record::WriteId;
 use crate::backup::{Filter, LoggedWrite, Moment};
 
-/// A range of log indexes, with both of its ends.
+/// A range of log indexes, with both of its ends, or one write at an index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IndexRange {
     pub(super) first: u64,
     pub(super) last: u64,
+    /// The position of that write in its entry.
+    item: Option<usize>,
 }
 
 impl FromStr for IndexRange {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<IndexRange, Self::Err> {
-        let (first, last) = text.split_once('-').unwrap_or((text, text));
-        match (first.trim().parse(), last.trim().parse()) {
-            (Ok(first @ 1..), Ok(last)) if first <= last => Ok(IndexRange { first, last }),
-            _ => Err("expected an index from `arakoon history`, or a range such as 5171-5180"),
+        let ((first, last), item) = match text.split_once('.') {
+            Some((index, item)) => ((index, index), Some(item.trim().parse())),
+            None => (text.split_once('-').unwrap_or((text, text)), None),
+        };
+        match (first.trim().parse(), last.trim().parse(), item.transpose()) {
+            (Ok(first @ 1..), Ok(last), Ok(item)) if first <= last => {
+                Ok(IndexRange { first, last, item })
+            }
+            _ => Err(
+                "expected an index from `arakoon history`, a range such as 5171-5180, or one write such as 5171.2",
+            ),
         }
     }
 }
 
 impl fmt::Display for IndexRange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let IndexRange { first, last } = self;
-        if first == last { write!(f, "{first}") } else { write!(f, "{first}-{last}") }
+        match self {
+            IndexRange { first, item: Some(item), .. } => write!(f, "{first}.{item}"),
+            IndexRange { first, last, .. } if first == last => write!(f, "{first}"),
+            IndexRange { first, last, .. } => write!(f, "{first}-{last}"),
+        }
     }
 }
 
@@ -53,7 +66,11 @@ impl Writes {
         if writes.iter().any(|write| !write.keys.is_empty() || write.prefix.is_some()) {
             let open = self.ranges.pop_if(|_| self.is_open);
             let last = moment.index.0;
-            self.ranges.push(IndexRange { first: open.map_or(last, |it| it.first), last });
+            self.ranges.push(IndexRange {
+                first: open.map_or(last, |it| it.first),
+                last,
+                item: None,
+            });
             self.is_open = true;
         }
     }
@@ -67,11 +84,19 @@ impl Writes {
         self.ranges.iter().any(|range| (range.first..=range.last).contains(&index))
     }
 
+    pub(super) fn selects(&self, (index, item): WriteId, write: &LoggedWrite) -> bool {
+        let has_write = |range: &IndexRange| {
+            (range.first..=range.last).contains(&index) && range.item.is_none_or(|it| it == item)
+        };
+        self.ranges.iter().any(has_write) && self.filter.matches(write)
+    }
+
     /// Returns the range from the first index to the last.
     pub(super) fn span(&self) -> Option<IndexRange> {
         self.ranges.iter().copied().reduce(|all, next| IndexRange {
             first: all.first.min(next.first),
             last: all.last.max(next.last),
+            item: None,
         })
     }
 }

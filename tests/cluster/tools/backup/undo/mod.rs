@@ -1,5 +1,7 @@
 //! `arakoon restore-keys --undo`.
 
+mod incidents;
+mod invariants;
 mod model;
 
 use std::fs::File;
@@ -13,7 +15,7 @@ use resp::Reply;
 use test_support::{Cluster, WAIT_TIMEOUT, env_number, eventually, peak_memory_mib};
 
 use super::restore_keys::{fill, finish, run, shown};
-use super::{BACK_UP, Follower, arakoon, ask, command, last_index, restore};
+use super::{BACK_UP, Follower, Outcome, arakoon, ask, command, last_index, restore};
 
 /// A script without blanks that deletes the keys which match its argument.
 const DELETE_MATCHING: &str = "redis.call('del','none',unpack(redis.call('keys',ARGV[1])))";
@@ -31,6 +33,15 @@ pub fn advice(cluster: &Cluster, filter: &str) -> String {
 fn undo_of(cluster: &Cluster, filter: &str) -> String {
     arakoon(cluster, BACK_UP).succeeds_with(&[]);
     format!("{} --yes", advice(cluster, filter))
+}
+
+/// Returns the command that an incomplete undo has printed, and that contains `option`.
+#[track_caller]
+fn next_command(outcome: &Outcome, option: &str) -> String {
+    outcome.fails_with(&["will be INCOMPLETE", "the undo is incomplete"]);
+    let mut lines = outcome.text.lines().filter_map(|it| it.strip_prefix("    arakoon "));
+    let line = lines.find(|it| it.contains(option)).expect(&outcome.text);
+    format!("{} --config cluster.toml --yes", line.replace('\'', ""))
 }
 
 #[test]
@@ -73,7 +84,7 @@ fn expiry_is_no_write_of_others_and_old_expiry_times_hold() {
     run(&cluster, "SET lasting 1; HSET hash a 1 b 2");
     run(
         &cluster,
-        "MULTI; SET brief 1 PX 50; PERSIST brief; PEXPIRE lasting 60; HPEXPIRE hash 60 FIELDS 1 a; EXEC",
+        "SET brief 1 PX 1000; PERSIST brief; PEXPIRE lasting 1100; HPEXPIRE hash 60 FIELDS 1 a",
     );
     eventually("the key expires", || (shown(&cluster, "EXISTS lasting") == ":0").then_some(()));
     let undo = undo_of(&cluster, "--command persist,pexpire,hpexpire");
@@ -110,13 +121,17 @@ fn feeds_see_the_restored_keys_and_lost_indexes_are_named() {
 }
 
 #[test]
-fn an_undo_of_half_a_rename_warns() {
+fn a_pattern_narrows_a_deletion_but_does_not_split_a_rename() {
     let cluster = Cluster::single_node();
-    run(&cluster, "SET old 1; RENAME old new");
-    let undo = undo_of(&cluster, "--key new");
-    arakoon(&cluster, &format!("{undo} --dry-run"))
-        .succeeds_with(&["only in part", r#"key "old""#]);
-    assert!(!arakoon(&cluster, &format!("{undo} --match old")).has(&["only in part"]));
+    run(&cluster, "MSET old 1 a 2 b 3; RENAME old new; DEL a b");
+    arakoon(&cluster, &undo_of(&cluster, "--key a --command del")).succeeds_with(&[
+        "only in part",
+        r#"key "b""#,
+        "Restored 1 key.",
+    ]);
+    let half = arakoon(&cluster, &format!("{} --match new", undo_of(&cluster, "--key new")));
+    assert_eq!(shown(&cluster, "MGET old new"), r#"[null, "1"]"#);
+    arakoon(&cluster, &next_command(&half, "--undo")).succeeds_with(&["Restored 2 keys"]);
     assert_eq!(shown(&cluster, "MGET old new"), r#"["1", null]"#);
 }
 
@@ -136,11 +151,13 @@ fn wrong_selections_and_other_clusters_are_refused() {
     let mut cluster = Cluster::single_node();
     run(&cluster, "MSET a 1 b 1");
     let undo = undo_of(&cluster, "--key a");
-    arakoon(&cluster, &format!("{undo} --dry-run")).succeeds_with(&["1 write changed 1 key."]);
+    arakoon(&cluster, &format!("{undo} --dry-run")).succeeds_with(&["1 write changed 2 keys."]);
     let line = "restore-keys --from backup --config cluster.toml --yes";
     for (options, error) in [
         ("--undo 0", "expected an index"),
         ("--undo 5-4", "expected an index"),
+        ("--undo 4.1-5", "expected an index"),
+        ("--db 0 --keep-both old:", "--undo"),
         ("--undo 1-99999", "no range of the backup"),
         ("--undo 1", "no write matches"),
         ("--undo 1 --until 1", "cannot be used with"),
@@ -182,6 +199,14 @@ fn holding_relay(server: &str) -> (String, mpsc::Receiver<mpsc::Sender<bool>>) {
     (address.to_string(), held)
 }
 
+/// Starts an undo, and returns when [`holding_relay`] has its first EXEC.
+fn held_undo(cluster: &Cluster, undo: &str) -> (Follower, mpsc::Sender<bool>) {
+    let (relay, held) = holding_relay(cluster.address(cluster.master()));
+    let line = undo.replace("--config cluster.toml", &format!("--connect {relay}"));
+    let running = Follower::start(cluster, &line);
+    (running, held.recv_timeout(WAIT_TIMEOUT).expect("the undo writes"))
+}
+
 #[test]
 fn a_write_in_the_last_moment_survives_and_a_lost_reply_does_no_harm() {
     let cluster = Cluster::single_node();
@@ -190,16 +215,16 @@ fn a_write_in_the_last_moment_survives_and_a_lost_reply_does_no_harm() {
         fill(&cluster, elements, |_, it| format!("RPUSH a {it}; RPUSH b {it}"));
         let since = last_index(&cluster) + 1;
         run(&cluster, "LPOP a; LPOP b; DEL c");
-        let (relay, held) = holding_relay(cluster.address(0));
-        let undo = undo_of(&cluster, &format!("--since {since}"));
-        let running = Follower::start(
-            &cluster,
-            &undo.replace("--config cluster.toml", &format!("--connect {relay}")),
-        );
-        let resume = held.recv_timeout(WAIT_TIMEOUT).expect("the undo writes");
+        let (running, resume) =
+            held_undo(&cluster, &undo_of(&cluster, &format!("--since {since}")));
         run(&cluster, if loses_reply { "PING" } else { "RPUSH a x y z" });
         resume.send(loses_reply).expect("the relay waits");
-        finish(running).succeeds_with(if loses_reply { &[] } else { &["was written meanwhile"] });
+        match loses_reply {
+            true => finish(running).succeeds_with(&["Restored 3 keys"]),
+            false => {
+                finish(running).fails_with(&["was written meanwhile", "is INCOMPLETE for 1 key"])
+            }
+        }
         let first = if loses_reply { elements } else { elements + 2 };
         assert_eq!(shown(&cluster, "LLEN a; LLEN b; EXISTS c"), format!(":{first} :{elements} :1"));
     }
@@ -284,7 +309,7 @@ fn a_script_is_found_and_undone_by_a_key_that_it_has_not_declared() {
     arakoon(&cluster, &format!("{history} --spool-dir cluster.toml"))
         .succeeds_with(&["WARNING: the list may lack scripts"]);
     let outcome = arakoon(&cluster, &undo);
-    outcome.succeeds_with(&["2 writes changed 2 keys"]);
+    outcome.succeeds_with(&["3 writes changed 3 keys", "a transaction is undone as a whole"]);
     assert!(!outcome.has(&["only in part"]));
-    assert_eq!(shown(&cluster, "MGET cart:1 cart:2 other more"), r#"["a", "b", null, null]"#);
+    assert_eq!(shown(&cluster, "MGET cart:1 cart:2 other more"), r#"["a", "b", null, "d"]"#);
 }

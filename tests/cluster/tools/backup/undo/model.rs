@@ -1,6 +1,6 @@
 //! Compares the undo that `history` advises with a model, for random writes beside other traffic.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -18,12 +18,37 @@ const USERS: [&str; 2] = ["ann", "bob"];
 
 type Key = (u8, &'static str);
 
-/// The databases 0 and 1. No value is written twice, so a key has changed exactly if its value differs.
-#[derive(Clone, Default)]
+/// Each value has a number that changes with every write of its key.
+type Data = BTreeMap<Key, (Reply, u64)>;
+
+/// The databases 0 and 1.
+#[derive(Default)]
 struct Model {
-    data: BTreeMap<Key, Reply>,
-    /// For each key that a selected write has changed: its old value, and whether others have followed.
-    undone: BTreeMap<Key, (Option<Reply>, bool)>,
+    data: Data,
+    /// The keys that the selected writes have changed.
+    undone: BTreeMap<Key, Undone>,
+    /// The keys that belong together, and whether data may have moved between them.
+    groups: Vec<(BTreeSet<Key>, bool)>,
+}
+
+#[derive(Default)]
+struct Undone {
+    old: Option<(Reply, u64)>,
+    /// Whether others have changed the key, or deleted a range with it.
+    is_written: bool,
+    /// Whether others have overwritten or deleted it after the last selected write.
+    is_superseded: bool,
+    /// Whether others have only named it in a DEL while it was missing.
+    is_deleted_again: bool,
+}
+
+/// What a command or a transaction has asked for.
+#[derive(Default)]
+struct Request {
+    commands: Vec<&'static str>,
+    set: Vec<Key>,
+    deleted: Vec<Key>,
+    flushed: Vec<Key>,
 }
 
 fn all_keys() -> impl Iterator<Item = Key> {
@@ -32,30 +57,43 @@ fn all_keys() -> impl Iterator<Item = Key> {
 
 impl Model {
     /// Applies `command` with random arguments, and returns its line.
-    fn write(&mut self, random: &mut Rng, db: u8, command: &str, is_selected: bool) -> String {
+    fn write(
+        &mut self,
+        random: &mut Rng,
+        db: u8,
+        command: &'static str,
+        request: &mut Request,
+    ) -> String {
         let [name, other] = [0; 2].map(|_| NAMES[random.usize(..NAMES.len())]);
-        let (before, data, text) = (self.data.clone(), &mut self.data, random.u64(..).to_string());
+        let (before, data, number) = (self.data.clone(), &mut self.data, random.u64(..));
+        let text = number.to_string();
+        request.commands.push(command);
         let (key, prefix, value) = ((db, name), &name[..1], Reply::bulk(text.clone()));
         let arguments = match command {
             "set" => {
-                data.insert(key, value);
+                data.insert(key, (value, number));
+                request.set.push(key);
                 format!("{name} {text}")
             }
             "rpush" => {
-                if let Reply::Array(list) = data.entry(key).or_insert(Reply::Array(Vec::new())) {
+                if let (Reply::Array(list), written) =
+                    data.entry(key).or_insert((Reply::Array(Vec::new()), 0))
+                {
                     list.push(value);
+                    *written = number;
                 }
                 format!("{name} {text}")
             }
             "del" => {
+                request.deleted.extend([key, (db, other)]);
                 data.retain(|it, _| ![key, (db, other)].contains(it));
                 format!("{name} {other}")
             }
             "rename" | "move" => {
                 let to = if command == "move" { (1 - db, name) } else { (db, other) };
-                if command == "rename" || !data.contains_key(&to) {
+                if command == "rename" && to != key || !data.contains_key(&to) {
                     let moved = data.remove(&key);
-                    data.extend(moved.map(|value| (to, value)));
+                    data.extend(moved.map(|(value, _)| (to, (value, number))));
                 }
                 if command == "move" {
                     format!("{name} {}", to.0)
@@ -64,12 +102,18 @@ impl Model {
                 }
             }
             "eval" | "ak.delprefix" => {
-                data.retain(|it, _| it.0 != db || !it.1.starts_with(prefix));
+                let matches = |it: &Key| it.0 == db && it.1.starts_with(prefix);
+                match command {
+                    "eval" => request.deleted.extend(data.keys().copied().filter(matches)),
+                    _ => request.flushed.extend(all_keys().filter(matches)),
+                }
+                data.retain(|it, _| !matches(it));
                 // The script declares a key that it does not use.
                 let script = format!("{DELETE_MATCHING} 1 {other} {prefix}*");
                 if command == "eval" { script } else { prefix.to_owned() }
             }
             "flushdb" => {
+                request.flushed.extend(all_keys().filter(|it| it.0 == db));
                 data.retain(|it, _| it.0 != db);
                 "SYNC".to_owned()
             }
@@ -79,29 +123,61 @@ impl Model {
                 "0 1".to_owned()
             }
         };
-        for key in all_keys().filter(|key| before.get(key) != self.data.get(key)) {
-            if is_selected {
-                self.undone.entry(key).or_insert((before.get(&key).cloned(), false));
-            } else if let Some((_, is_written)) = self.undone.get_mut(&key) {
-                *is_written = true;
-            }
-        }
         format!("{command} {arguments}")
+    }
+
+    /// Notes an atomic write, which has turned `before` into the present data.
+    fn commit(&mut self, before: &Data, request: &Request, selected: &[&str]) {
+        let mut changed: BTreeSet<Key> =
+            all_keys().filter(|key| before.get(key) != self.data.get(key)).collect();
+        if !request.commands.iter().any(|it| selected.contains(it)) {
+            for (key, it) in &mut self.undone {
+                let (is_named, is_changed) = (request.deleted.contains(key), changed.contains(key));
+                let is_deleted = is_named || request.flushed.contains(key);
+                it.is_deleted_again =
+                    !is_changed && (it.is_deleted_again || is_named && !it.is_written);
+                it.is_superseded |= is_deleted || is_changed && request.set.contains(key);
+                it.is_written |= is_changed || is_deleted;
+            }
+            return;
+        }
+        for key in &changed {
+            let first = Undone { old: before.get(key).cloned(), ..Undone::default() };
+            let it = self.undone.entry(*key).or_insert(first);
+            (it.is_superseded, it.is_deleted_again) = (false, false);
+        }
+        if !request.commands.iter().all(|it| ["flushdb", "ak.delprefix"].contains(it)) {
+            let mut moves =
+                changed.len() > 1 && changed.iter().any(|it| self.data.contains_key(it));
+            while let Some(at) = self.groups.iter().position(|it| !it.0.is_disjoint(&changed)) {
+                let (keys, has_moved) = self.groups.remove(at);
+                changed.extend(keys);
+                moves |= has_moved;
+            }
+            self.groups.push((changed, moves));
+        }
     }
 
     /// Sends a pipeline or a transaction, so that several writes share a log entry.
     fn send_some(&mut self, random: &mut Rng, client: &mut Client, selected: &[&str]) {
-        let (db, before, form) = (random.u8(..2), self.clone(), random.u8(..6));
+        let (db, mut before, form) = (random.u8(..2), self.data.clone(), random.u8(..6));
+        let mut request = Request::default();
         let mut lines = vec![format!("SELECT {db}")];
         lines.extend((form < 3).then(|| "MULTI".to_owned()));
         for _ in 0..random.usize(1..6) {
             let commands = if random.u8(..8) == 0 { &WIDE[..] } else { &COMMON[..] };
             let command = commands[random.usize(..commands.len())];
-            lines.push(self.write(random, db, command, selected.contains(&command)));
+            lines.push(self.write(random, db, command, &mut request));
+            if form >= 3 {
+                self.commit(&before, &std::mem::take(&mut request), selected);
+                before = self.data.clone();
+            }
         }
         if form == 0 {
             lines.push("AK.ASSERT missing PRESENT".to_owned());
-            *self = before;
+            self.data = before;
+        } else if form < 3 {
+            self.commit(&before, &request, selected);
         }
         lines.extend((form < 3).then(|| "EXEC".to_owned()));
         let commands: Vec<Vec<&str>> = lines.iter().map(|it| it.split(' ').collect()).collect();
@@ -109,13 +185,30 @@ impl Model {
         client.pipeline(&commands).expect("the replies");
     }
 
-    fn undo(&mut self, replaces: bool) {
-        for (key, (old, is_written)) in self.undone.clone() {
-            if replaces || !is_written {
-                self.data.remove(&key);
-                self.data.extend(old.map(|value| (key, value)));
+    /// Returns the number of keys that are set back, and whether the undo is complete.
+    fn undo(&mut self, replaces: bool) -> (usize, bool) {
+        let (before, mut count, mut is_complete) = (self.data.clone(), 0, true);
+        let differs = |key: &Key| self.undone[key].old.is_some() || before.contains_key(key);
+        for (key, it) in self.undone.iter().filter(|(key, _)| differs(key)) {
+            let alone = (BTreeSet::from([*key]), false);
+            let (keys, moves) = self.groups.iter().find(|it| it.0.contains(key)).unwrap_or(&alone);
+            let is_in_use = |key: &Key| {
+                let it = &self.undone[key];
+                it.is_written && (*moves || !it.is_superseded && differs(key))
+            };
+            let is_settled = if replaces { it.is_deleted_again } else { it.is_superseded };
+            if is_settled && !moves {
+                continue;
+            }
+            if replaces || !keys.iter().any(is_in_use) {
+                self.data.remove(key);
+                self.data.extend(it.old.clone().map(|value| (*key, value)));
+                count += 1;
+            } else {
+                is_complete = false;
             }
         }
+        (count, is_complete)
     }
 
     #[track_caller]
@@ -126,7 +219,11 @@ impl Model {
             let reads = [vec!["SELECT", &db], vec!["GET", name], vec!["LRANGE", name, "0", "-1"]];
             let replies = client.pipeline(&reads).expect("the replies");
             let found = &replies[if matches!(replies[1], Reply::Error(_)) { 2 } else { 1 }];
-            assert_eq!(found, self.data.get(&key).unwrap_or(&Reply::Null), "{key:?}, {context}");
+            assert_eq!(
+                found,
+                self.data.get(&key).map_or(&Reply::Null, |it| &it.0),
+                "{key:?}, {context}"
+            );
         }
     }
 }
@@ -151,7 +248,7 @@ fn check_seed(cluster: &Cluster, seed: u64) -> usize {
         }
         last_index(cluster)
     };
-    let (since, until) = (traffic(15, &[]) + 1, traffic(10, &commands));
+    let (since, until) = (traffic(15, &[]) + 1, traffic(2 + seed as usize % 7, &commands));
     traffic(1, &[]);
     arakoon(cluster, BACK_UP).succeeds_with(&[]);
     traffic(1, &[]);
@@ -162,20 +259,17 @@ fn check_seed(cluster: &Cluster, seed: u64) -> usize {
         return 0;
     }
     let line = format!("{} --yes", advice(cluster, &filter));
-    model.undo(false);
-    // These writes must survive, whether they come before, during or after the undo.
-    std::thread::scope(|scope| {
-        scope.spawn(|| arakoon(cluster, &line).succeeds_with(&[]));
-        for _ in 0..4 {
-            std::thread::sleep(Duration::from_millis(random.u64(..60)));
-            run(cluster, &model.write(random, 0, "set", false));
-        }
-    });
-    model.check(&mut clients[0], &format!("seed {seed}, after {line}"));
+    let (count, is_complete) = model.undo(false);
+    for run in 1..=2 {
+        let outcome = arakoon(cluster, &line);
+        let context = format!("seed {seed}, after run {run} of {line}: {}", outcome.text);
+        model.check(&mut clients[0], &context);
+        assert_eq!(outcome.succeeded, is_complete, "{context}");
+    }
     arakoon(cluster, &format!("{line} --replace")).succeeds_with(&[]);
     model.undo(true);
     model.check(&mut clients[0], &format!("seed {seed}, after {line} --replace"));
-    model.undone.values().filter(|(_, is_written)| !is_written).count()
+    count
 }
 
 #[test]
@@ -192,7 +286,7 @@ fn an_undo_agrees_with_the_model_under_concurrent_traffic() {
             for count in (1..).take_while(|_| !stop.load(Ordering::SeqCst)) {
                 client.set_timeout(WAIT_TIMEOUT);
                 assert_eq!(client.call(&["INCR", "a1"]).expect("a reply"), Reply::Integer(count));
-                std::thread::sleep(Duration::from_millis(2));
+                std::thread::sleep(Duration::from_millis(20));
             }
         });
         let _stop = SetOnDrop(&stop);

@@ -1,0 +1,132 @@
+//! What the log says about one key.
+
+use serde::{Deserialize, Serialize};
+
+use crate::keyspace::{Header, ReplicatedClock, Version};
+
+/// A command or a transaction: the index of its entry, and its position in that.
+pub(super) type WriteId = (u64, usize);
+
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(super) struct Record {
+    /// The key before the first selected write that changed it, if it existed.
+    pub old: Option<OldValue>,
+    /// The key after the last such write or the last undo, if it existed.
+    pub new: Option<NewValue>,
+    pub group: u32,
+    /// The first selected write that changed the key.
+    pub first: WriteId,
+    /// The first other write after that.
+    pub first_other: Option<WriteId>,
+    pub later: Later,
+    /// Whether the selected writes have only copied from the key.
+    pub is_source: bool,
+    /// Whether an undo has set the key back. `later` then counts from that undo.
+    pub is_undone: bool,
+    /// Whether an undo has restored the old value under another name.
+    pub is_copied: bool,
+}
+
+/// What other writes have done to a key. Of several, the greatest counts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) enum Later {
+    Nothing,
+    /// They have built on what the selected writes left, as RPUSH does.
+    Edited,
+    /// They would have replaced the old value too, as SET does.
+    Overwritten,
+    Deleted,
+    /// They have only deleted it by name while it was missing.
+    DeletedAgain,
+}
+
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(super) struct OldValue {
+    pub space: u32,
+    /// The replicated clock at the write.
+    pub clock_ms: u64,
+    pub ahead_ms: i64,
+}
+
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(super) struct NewValue {
+    index: u64,
+    /// The rest of the version, unless the expiry of a hash field can raise it.
+    position: Option<u32>,
+    /// The time of day at which the key expires.
+    gone_ms: Option<u64>,
+    /// Whether an empty poll has given the stream this version.
+    pub is_polled: bool,
+}
+
+impl NewValue {
+    pub fn of(header: Header, clock: ReplicatedClock) -> NewValue {
+        NewValue {
+            index: header.version.index,
+            position: (header.fields.first_ms == 0).then_some(header.version.position),
+            gone_ms: (header.gone_ms() != 0).then(|| clock.real_ms(header.gone_ms())),
+            is_polled: false,
+        }
+    }
+}
+
+impl Record {
+    pub fn new(first: WriteId, group: u32) -> Record {
+        Record {
+            old: None,
+            new: None,
+            group,
+            first,
+            first_other: None,
+            later: Later::Nothing,
+            is_source: false,
+            is_undone: false,
+            is_copied: false,
+        }
+    }
+
+    /// Notes that another write has changed the key.
+    pub fn note_change(&mut self, write: WriteId, later: Later) {
+        self.first_other.get_or_insert(write);
+        self.later = self.later.min(Later::Deleted).max(later);
+    }
+
+    /// Notes that another write has named the key in a deletion. It precedes [`Record::note_change`].
+    pub fn note_deletion(&mut self, write: WriteId) {
+        self.first_other.get_or_insert(write);
+        let is_untouched = matches!(self.later, Later::Nothing | Later::DeletedAgain);
+        self.later = if is_untouched { Later::DeletedAgain } else { Later::Deleted };
+    }
+
+    /// Notes that an undo has made the key what it was before the write `undone`.
+    pub fn note_undo(&mut self, undone: WriteId, new: Option<NewValue>) {
+        if self.first_other.is_none_or(|other| undone <= other) {
+            (self.is_undone, self.later, self.new) = (undone <= self.first, Later::Nothing, new);
+        }
+    }
+
+    /// Returns the latest known version of the key, which had `read` before the log was last read.
+    pub fn latest_version(&self, read: Version) -> Version {
+        match self.new {
+            Some(NewValue { index, position: Some(position), is_polled: true, .. })
+                if read != Version::ABSENT && self.later == Later::Nothing =>
+            {
+                read.max(Version { index, position })
+            }
+            _ => read,
+        }
+    }
+
+    /// Returns what others have done to the key, which has `version` at the time of day `now_ms`. The
+    /// version reveals evictions, and the writes that were not read from the log.
+    pub fn later_at(&self, version: Version, now_ms: u64) -> Later {
+        let is_as_left = match (self.new, version == Version::ABSENT) {
+            (None, is_absent) => is_absent,
+            (Some(new), true) => new.gone_ms.is_some_and(|gone_ms| gone_ms <= now_ms),
+            (Some(new), false) => {
+                new.index == version.index && new.position.is_none_or(|it| it == version.position)
+            }
+        };
+        self.later.max(if is_as_left { Later::Nothing } else { Later::Edited })
+    }
+}
