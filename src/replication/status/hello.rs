@@ -5,6 +5,10 @@ use resp::{Protocol, Reply};
 use super::modules;
 use crate::status::{NodeInfo, NodeRole};
 
+/// The first request of a tool that must work during an incident. The node replies OK, after its error if it
+/// is at `maxclients`, and then answers the tool even during CLIENT PAUSE. It grants no right.
+pub const TOOL_GREETING: [&str; 2] = ["AK.PROXY", "TOOL"];
+
 /// The Redis version whose commands and replies this server implements. Clients use it to decide
 /// what they may send.
 pub const REDIS_VERSION: &str = "7.4.1";

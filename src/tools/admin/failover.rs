@@ -6,13 +6,12 @@ use anyhow::{Context, bail, ensure};
 use resp::Reply;
 
 use super::status::ClusterStatus;
+use super::status::patience::{self, PATIENCE};
 use crate::client::{ClientError, Cluster, Connector, Report};
 use crate::status::hello::host_and_port;
 use crate::status::{MemberInfo, NodeInfo};
 use crate::terminal::progress::print_line;
 
-/// How long a node may take to accept a connection and to reply.
-const REPLY_TIMEOUT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// A master that reports no failover for this long has cancelled it. It may publish the start of a
 /// failover only after its reply.
@@ -32,7 +31,13 @@ pub struct Handover {
 /// `timeout` to catch up. It returns once the new master can acknowledge writes.
 pub fn run(cluster: &Cluster, to: Option<&str>, timeout: Duration) -> anyhow::Result<Handover> {
     let connector = &cluster.connector;
-    let status = ClusterStatus::of_contact(connector, cluster.contact_to_change(REPLY_TIMEOUT)?);
+    let status = ClusterStatus::of_contact(
+        connector,
+        patience::contact(cluster, Cluster::contact_to_change)?,
+    );
+    if let Some(why) = status.unknown_master() {
+        bail!("no master answers, so none can hand over. {why}; see `arakoon status`");
+    }
     let (from, master) = status
         .master()
         .context("no master answers, so none can hand over; see `arakoon status`")?;
@@ -129,7 +134,7 @@ fn is_idle(connector: &Connector, node: &MemberInfo) -> bool {
 
 /// Sends one command without retries, because a repeated FAILOVER would move the master again.
 fn call(connector: &Connector, address: &str, request: &[&str]) -> Result<Reply, ClientError> {
-    let mut client = connector.open(address, REPLY_TIMEOUT)?;
+    let mut client = connector.for_incidents().open(address, PATIENCE)?;
     connector.log_in(&mut client)?;
     client.call(request)
 }

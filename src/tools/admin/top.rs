@@ -2,18 +2,16 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use resp::Reply;
 use serde::Serialize;
 
 use super::status::ClusterStatus;
+use super::status::patience::PATIENCE;
 use crate::client::{Connector, Nodes};
 use crate::status::diagnosis::{self, Finding};
 use crate::status::top::{Consumer, Top};
-
-const REPLY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// What a command, script, client or key costs on all nodes together.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -126,12 +124,12 @@ fn rows(tops: &[(&str, Top)], list: fn(&Top) -> &[Consumer]) -> Vec<Row> {
 }
 
 pub(super) fn node_at(connector: &Connector, address: &str) -> Nodes {
-    Nodes::new(connector.clone(), vec![address.to_owned()])
+    Nodes::new(connector.for_incidents(), vec![address.to_owned()])
 }
 
 /// Sends one command. An error reply becomes an error.
 pub(super) fn call(node: &mut Nodes, words: &[&str]) -> anyhow::Result<Reply> {
-    match node.exchange(REPLY_TIMEOUT, |client| client.call(words))? {
+    match node.exchange(PATIENCE, |client| client.call(words))? {
         Reply::Error(text) if text.starts_with("ERR unknown command") => {
             bail!("its release has no {}; upgrade it", words[0])
         }
@@ -149,11 +147,15 @@ pub(super) fn fetch(node: &mut Nodes, seconds: u64) -> anyhow::Result<Top> {
 
 /// Returns the findings of all nodes, the master's first. They name clients and keys if the user may run AK.TOP.
 pub fn findings(status: &ClusterStatus, connector: &Connector) -> Vec<Finding> {
-    let mut nodes: Vec<_> = status.reachable().filter(|(_, it)| !it.findings.is_empty()).collect();
+    let mut nodes: Vec<_> = status.reachable().collect();
     nodes.sort_by_key(|(_, it)| Reverse(it.is_master()));
     let detailed = nodes.iter().map(|(member, info)| {
-        let top = fetch(&mut node_at(connector, &member.client), 0);
-        (member.name.as_str(), top.map_or_else(|_| info.findings.clone(), |top| top.findings))
+        let top =
+            (!info.findings.is_empty()).then(|| fetch(&mut node_at(connector, &member.client), 0));
+        (
+            member.name.as_str(),
+            top.and_then(Result::ok).map_or_else(|| info.findings.clone(), |top| top.findings),
+        )
     });
     let detailed: Vec<_> = detailed.collect();
     diagnosis::merge(&Vec::from_iter(detailed.iter().map(|it| (it.0, &*it.1))))

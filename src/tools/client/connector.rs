@@ -13,6 +13,13 @@ use super::connection::Replies;
 use super::login::{Login, PasswordFile};
 use super::{Client, ClientError};
 use crate::net::{ClientTls, Stream};
+use crate::status::hello::TOOL_GREETING;
+
+/// The reply of a server at `maxclients`. Redis has no error code for it.
+pub(crate) const FULL: &str = "ERR max number of clients";
+/// A full node that many clients keep dialing reads only some of the greetings.
+const GREETINGS_MAX: usize = 10;
+const GREETING_PAUSE: Duration = Duration::from_millis(30);
 
 /// How to connect to any node of one cluster. The default uses plain TCP and does not log in.
 #[derive(Clone, Debug, Default)]
@@ -23,6 +30,8 @@ pub struct Connector {
     /// Why the config's password could not be read. It matters only if a server demands a login.
     pub(super) password_problem: Option<String>,
     pub(super) database: u32,
+    /// Whether blocking connections begin with [`TOOL_GREETING`].
+    pub(super) greets: bool,
 }
 
 /// A request that prepares a new connection.
@@ -46,6 +55,11 @@ impl Connector {
         Connector { database, ..self }
     }
 
+    /// Returns a connector that a node also serves at `maxclients` and during CLIENT PAUSE.
+    pub(crate) fn for_incidents(&self) -> Connector {
+        Connector { greets: true, ..self.clone() }
+    }
+
     /// Returns how connections are secured, if they are.
     pub fn tls(&self) -> Option<&ClientTls> {
         self.tls.as_ref()
@@ -63,7 +77,24 @@ impl Connector {
     pub fn open(&self, address: &str, timeout: Duration) -> Result<Client, ClientError> {
         // The files may have been renewed. While they are unusable, those of the start have to do.
         let renewed = self.tls.as_ref().and_then(|tls| tls.reload().ok().flatten());
-        Client::open(address, renewed.as_ref().or(self.tls.as_ref()), timeout)
+        let open = || Client::open(address, renewed.as_ref().or(self.tls.as_ref()), timeout);
+        for _ in 0..if self.greets { GREETINGS_MAX } else { 0 } {
+            let mut client = open()?;
+            let reply = match client.call(&TOOL_GREETING) {
+                Ok(Reply::Error(text)) if text.starts_with(FULL) => client.receive(),
+                reply => reply,
+            };
+            match reply {
+                Ok(reply) if reply == Reply::OK => return Ok(client),
+                Err(ClientError::Closed | ClientError::Other(_)) => {
+                    std::thread::sleep(GREETING_PAUSE)
+                }
+                Err(error) => return Err(error),
+                // A proxy and an older node do not know the greeting.
+                Ok(_) => break,
+            }
+        }
+        open()
     }
 
     /// Logs a new connection in, and selects the database. The connection remains usable after

@@ -26,6 +26,7 @@ mod url;
 pub use cluster::{Cluster, Contact, DEV_ID, Origin};
 pub use connection::Client;
 pub use connector::Connector;
+pub(crate) use connector::FULL;
 pub use error::ClientError;
 pub use login::Password;
 pub use master::{Master, has_code};

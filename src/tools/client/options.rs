@@ -56,6 +56,7 @@ impl ClientOptions {
         let password = self.password_option()?.or(in_url).or_else(|| password_in(variable));
         let uses_tls = self.asks_for_tls() || url.tls;
         Ok(Connector {
+            greets: false,
             tls: uses_tls.then(|| ClientTls::load(&self.tls)).transpose()?,
             login: login(self.user.clone().or(url.user.clone()), password),
             password_file: self.password_file.clone().map(PasswordFile::new),
@@ -83,6 +84,7 @@ impl ClientOptions {
             _ => self.password_file.clone(),
         };
         Ok(Connector {
+            greets: false,
             password_file: password_file.map(PasswordFile::new),
             tls: self.tls_for_config(&config.tls)?,
             login: login(self.user.clone(), password).map(|login| Login { is_optional, ..login }),

@@ -56,7 +56,9 @@ impl Operator<'_> {
             row.is_some_and(|row| row.cell("ROLE") == "unreachable")
         };
         let holds = !status.succeeded
-            && status.text.contains("No master")
+            && ["No master", "The master is unknown", "could not be asked"]
+                .iter()
+                .any(|it| status.text.contains(it))
             && self.cluster().servers().into_iter().all(is_named);
         self.check(Check::NoQuorum, holds, || status.to_string())
     }

@@ -1,9 +1,8 @@
 //! Follows a member list that is newer than the one that was queried first.
 
-use super::QueriedNode;
 use super::strangers::Reference;
+use super::{QueriedNode, patience};
 use crate::client::Connector;
-use crate::client::query;
 
 /// Returns the members of the newest list that a node of the cluster reports, with their reports. A
 /// member that does not answer at the list's address keeps the one in `queried`, if it answered there:
@@ -26,9 +25,7 @@ pub(super) fn present(
     let answers = |node: &QueriedNode| {
         node.status().is_some_and(|it| cluster.objection(&node.member.name, it).is_none())
     };
-    let reports = query::fetch_all(connector, &members, query::REPLY_TIMEOUT);
-    let nodes =
-        members.into_iter().zip(reports).map(|(member, report)| QueriedNode { member, report });
+    let nodes = patience::query(connector, members).into_iter();
     let better = |node: QueriedNode| {
         // An empty process at an old address is not the member.
         let is_member =

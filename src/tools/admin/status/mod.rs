@@ -2,6 +2,7 @@
 
 mod members;
 pub mod other_clusters;
+pub(super) mod patience;
 mod strangers;
 
 pub use self::strangers::Reference;
@@ -36,7 +37,7 @@ impl ClusterStatus {
     pub fn of(cluster: &Cluster) -> anyhow::Result<ClusterStatus> {
         let connector = &cluster.connector;
         let Some(config) = &cluster.config else {
-            return Ok(Self::of_contact(connector, cluster.contact(query::REPLY_TIMEOUT)?));
+            return Ok(Self::of_contact(connector, patience::contact(cluster, Cluster::contact)?));
         };
         cluster.announce();
         Ok(Self::query(connector, query::config_members(config), &config.cluster.id, None))
@@ -65,9 +66,7 @@ impl ClusterStatus {
         id: &str,
         cluster: Option<Reference>,
     ) -> ClusterStatus {
-        let reports = query::fetch_all(connector, &members, query::REPLY_TIMEOUT);
-        let nodes = members.into_iter().zip(reports);
-        let nodes: Vec<_> = nodes.map(|(member, report)| QueriedNode { member, report }).collect();
+        let nodes = patience::query(connector, members);
         let statuses: Vec<&NodeInfo> = nodes.iter().filter_map(QueriedNode::status).collect();
         let cluster = cluster.unwrap_or_else(|| Reference::most_common(&statuses, id));
         ClusterStatus { nodes: members::present(connector, &cluster, nodes), cluster }
@@ -105,6 +104,46 @@ impl ClusterStatus {
     /// Returns the member that reports to be the master.
     pub fn master(&self) -> Option<(&MemberInfo, &NodeInfo)> {
         self.reachable().find(|(_, status)| status.is_master())
+    }
+
+    /// Explains why there may be a master although none has answered. It returns `None` if one has, or if the
+    /// answers show that there is none.
+    #[doc(hidden)]
+    pub fn unknown_master(&self) -> Option<String> {
+        if self.master().is_some() {
+            return None;
+        }
+        let failed = || {
+            self.nodes.iter().filter_map(|it| Some((&it.member.name, it.report.as_ref().err()?)))
+        };
+        for (follower, status) in self.reachable() {
+            let master =
+                status.members.iter().find(|it| Some(&it.client) == status.master_address.as_ref());
+            if let Some((name, error)) =
+                failed().find(|it| master.is_some_and(|master| master.name == *it.0))
+            {
+                return Some(format!(
+                    "{} follows the master {name}, which could not be asked: {error}",
+                    follower.name
+                ));
+            }
+        }
+        // A master needs a majority, and so one of any half of the nodes.
+        let is_down = |error: &ClientError| match error {
+            ClientError::Unreachable(error) => {
+                error.kind() == std::io::ErrorKind::ConnectionRefused
+            }
+            error => matches!(error, ClientError::Loading(_)),
+        };
+        let hidden: Vec<&str> =
+            failed().filter(|it| !is_down(it.1)).map(|it| it.0.as_str()).collect();
+        if self.reachable().next().is_none() {
+            return Some("The master is unknown, because no member answers".to_owned());
+        }
+        let voters = self.nodes.iter().filter(|it| it.member.role() != "learner").count();
+        (2 * hidden.len() > voters).then(|| {
+            format!("The master is unknown, because {} could not be asked", hidden.join(", "))
+        })
     }
 
     /// Returns whether a master can acknowledge writes.

@@ -1,0 +1,75 @@
+//! Asks again where a first, quick query has failed because a node is full, paused or slow.
+
+use std::time::Duration;
+
+use super::QueriedNode;
+use crate::client::{ClientError, Cluster, Connector, Contact, FULL, query};
+use crate::status::MemberInfo;
+
+/// How long a node may take at the second attempt.
+pub(in crate::admin) const PATIENCE: Duration = Duration::from_secs(5);
+
+/// Queries `members`. A node that hangs costs more than a second only while it may be the master.
+pub(super) fn query(connector: &Connector, members: Vec<MemberInfo>) -> Vec<QueriedNode> {
+    let reports = query::fetch_all(connector, &members, query::REPLY_TIMEOUT);
+    let nodes =
+        members.into_iter().zip(reports).map(|(member, report)| QueriedNode { member, report });
+    let (mut nodes, urgent) = (Vec::from_iter(nodes), connector.for_incidents());
+    let is_silent = |node: &QueriedNode| matches!(node.report, Err(ClientError::Silent(_)));
+    let may_hide_master = |nodes: &[QueriedNode]| {
+        nodes.iter().any(is_silent)
+            && !nodes.iter().filter_map(QueriedNode::status).any(|it| it.is_master())
+    };
+    repeat(&urgent, &mut nodes, PATIENCE, |node| match &node.report {
+        Err(ClientError::Other(text) | ClientError::Refused(text)) => text.contains(FULL),
+        _ => false,
+    });
+    if may_hide_master(&nodes) {
+        // The others may have given that master up meanwhile.
+        repeat(&urgent, &mut nodes, query::REPLY_TIMEOUT, |node| node.report.is_ok());
+    }
+    let answers: Vec<_> = nodes.iter().filter_map(QueriedNode::status).collect();
+    if may_hide_master(&nodes)
+        && (answers.is_empty() || answers.iter().any(|it| it.master_address.is_some()))
+    {
+        repeat(&urgent, &mut nodes, PATIENCE, is_silent);
+        if may_hide_master(&nodes) {
+            repeat(&urgent, &mut nodes, query::REPLY_TIMEOUT, |node| node.report.is_ok());
+        }
+    }
+    nodes
+}
+
+/// Queries the chosen nodes again. A failure leaves the earlier result.
+fn repeat(
+    connector: &Connector,
+    nodes: &mut [QueriedNode],
+    timeout: Duration,
+    is_chosen: impl Fn(&QueriedNode) -> bool,
+) {
+    let chosen: Vec<&mut QueriedNode> = nodes.iter_mut().filter(|it| is_chosen(it)).collect();
+    let members: Vec<_> = chosen.iter().map(|it| it.member.clone()).collect();
+    for (node, report) in chosen.into_iter().zip(query::fetch_all(connector, &members, timeout)) {
+        if report.is_ok() {
+            node.report = report;
+        }
+    }
+}
+
+/// Finds a first node with `contact`, which is one of the methods of [`Cluster`].
+pub(in crate::admin) fn contact(
+    cluster: &Cluster,
+    contact: fn(&Cluster, Duration) -> anyhow::Result<Contact>,
+) -> anyhow::Result<Contact> {
+    contact(cluster, query::REPLY_TIMEOUT).or_else(|error| {
+        let (text, silence) =
+            (error.to_string(), ClientError::Silent(query::REPLY_TIMEOUT).to_string());
+        if !text.contains(FULL) && !text.contains(&silence) {
+            return Err(error);
+        }
+        contact(
+            &Cluster { connector: cluster.connector.for_incidents(), ..cluster.clone() },
+            PATIENCE,
+        )
+    })
+}
